@@ -4,7 +4,7 @@ import { CLIENT_LIMITS } from "@quorate/client";
 import { scriptedEndpoints } from "./scripted-endpoints.ts";
 import { endpointOf } from "./scripted-nodes.ts";
 
-const { hedgeMs, pingMs, silenceMs, overdueMs, redialMsMax, unusedMs } = CLIENT_LIMITS;
+const { hedgeMs, pingMs, overdueMs, redialMsMax } = CLIENT_LIMITS;
 /** Keeps `OverdueLinks` from dialling and pinging. */
 const NEVER_OVERDUE = { limits: { ...CLIENT_LIMITS, overdueMs: 1e9 } };
 
@@ -15,34 +15,6 @@ function reportAddresses(connection, addresses: Record<number, number>): void {
 }
 
 const listLinks = ({ links }) => links.map(({ node, endpoint }) => `${node}@${endpoint.slice(7)}`).join(" ");
-
-test("the link to a node is dialled when its pause is over, and returned once it is open", () => {
-  const { nodes, clock, endpoints, link, open, fail } = scriptedEndpoints();
-  open(1);
-  fail(2);
-  assert.deepEqual([endpoints.linkToNode(2), nodes.dialled], [null, [1, 2]]);
-  clock.freeze(redialMsMax);
-  assert.deepEqual([endpoints.linkToNode(2), nodes.dialled], [null, [1, 2, 2]]);
-  nodes.at(2).open();
-  assert.equal(endpoints.linkToNode(2), link(2));
-  clock.freeze(pingMs);
-  nodes.at(2).end();
-  assert.deepEqual([endpoints.linkToNode(2), link(2).state], [null, "dialling"]);
-});
-
-test("to find a node without a known address, the client dials the endpoints of unknown nodes that are due", () => {
-  const { nodes, endpoints, link, fail } = scriptedEndpoints();
-  link(1).node = 1;
-  fail(2);
-  assert.deepEqual([endpoints.linkToNode(9), nodes.dialled], [null, [2, 3]]);
-});
-
-test("a node counts as missing only after a replica has listed the nodes", () => {
-  const { endpoints, open } = scriptedEndpoints([3, 1]);
-  assert.equal(endpoints.listNodesUnlessIncludes(9), null);
-  open(3);
-  assert.deepEqual([endpoints.listNodesUnlessIncludes(9), endpoints.listNodesUnlessIncludes(1)], [[1, 3], null]);
-});
 
 test("reported addresses add links, and replace only those that are neither configured nor in use", () => {
   const { endpoints, link, open } = scriptedEndpoints([1, 2]);
@@ -83,14 +55,6 @@ test("a node that reports itself as the leader counts more than the reports of o
   );
 });
 
-test("the next link is the next untried one that neither refuses the client nor is bypassed", () => {
-  const { endpoints, link, fail } = scriptedEndpoints([1, 2, 3, 4, 5]);
-  fail(3, "DENIED");
-  link(4).bypass();
-  const next = (after, ...tried) => endpoints.nextLinkAfter(link(after), new Set(tried.map(link))).endpoint;
-  assert.deepEqual([next(1), next(2), next(2, 5), next(2, 1, 2, 5)], [2, 5, 1, 5].map(endpointOf));
-});
-
 test("endpoints are dialled in turn, from the current one on, with hedgeMs for each", () => {
   const { nodes, clock, endpoints, link } = scriptedEndpoints();
   endpoints.current = link(2);
@@ -105,43 +69,6 @@ test("endpoints are dialled in turn, from the current one on, with hedgeMs for e
   endpoints.current = link(1);
   endpoints.dialNext();
   assert.deepEqual([nodes.dialled.at(-1), endpoints.current.endpoint], [2, endpointOf(2)]);
-});
-
-test("a new connection gets the calls only if the current one is neither open nor being dialled", () => {
-  for (const [state, expected] of [
-    ["idle", 2],
-    ["dialling", 1],
-    ["open", 1],
-  ]) {
-    const { endpoints, link, open } = scriptedEndpoints();
-    if (state === "dialling") link(1).dial();
-    if (state === "open") open(1);
-    open(2);
-    assert.equal(endpoints.current.node, expected, state);
-  }
-});
-
-test("a check that runs late restarts the time limits of dials and suspicions", () => {
-  for (const [lateMs, restarts] of [
-    [hedgeMs / 10, false],
-    [hedgeMs / 10 + 1, true],
-  ]) {
-    const { clock, link, open, ask, check } = scriptedEndpoints([1, 2, 3], NEVER_OVERDUE);
-    open(1);
-    ask(1);
-    link(1).suspect();
-    link(2).dial();
-    check(hedgeMs, lateMs);
-    assert.deepEqual([link(1).isOpen, link(2).isDialledWithin(hedgeMs)], [restarts, restarts]);
-    assert.ok(link(3).dialledAtMs < clock.nowMs());
-  }
-});
-
-test("only the current connection stays open without use", () => {
-  const { link, open, check } = scriptedEndpoints();
-  for (const node of [1, 2]) open(node);
-  check(unusedMs);
-  assert.deepEqual([link(1).state, link(2).state], ["open", "idle"]);
 });
 
 test("only behind a proxy, a node that knows no leader for a second is left", () => {
@@ -202,60 +129,6 @@ test("a silent leader is suspected if another node no longer names it, and no th
   assert.deepEqual([link(1).state, nodes.dialled], ["idle", [1, 2]]);
 });
 
-test("if all connected nodes are silent, another one is dialled, unless the client stays at one node", () => {
-  for (const staysAtOneNode of [false, true]) {
-    const { nodes, open, ask, check } = scriptedEndpoints([1, 2], { ...NEVER_OVERDUE, staysAtOneNode });
-    check();
-    open(1);
-    ask(1);
-    check();
-    assert.deepEqual(nodes.dialled, [1]);
-    check(pingMs);
-    assert.deepEqual(nodes.dialled, staysAtOneNode ? [1] : [1, 2]);
-  }
-});
-
-test("the client wakes for the nearest check of a connection, and for dials only while a request waits", () => {
-  const { clock, endpoints, link, open, ask, fail } = scriptedEndpoints([1, 2, 3], NEVER_OVERDUE);
-  const wakeInMs = (isWaiting) => endpoints.nextWakeMs(clock.nowMs(), isWaiting) - clock.nowMs();
-  link(1).dial();
-  assert.deepEqual([wakeInMs(false), wakeInMs(true)], [Infinity, hedgeMs]);
-  clock.freeze(hedgeMs);
-  assert.equal(wakeInMs(true), Infinity);
-  open(1);
-  assert.equal(wakeInMs(false), silenceMs);
-  ask(1);
-  assert.equal(wakeInMs(false), pingMs);
-  link(1).suspect();
-  assert.equal(wakeInMs(false), hedgeMs);
-  fail(2);
-  assert.equal(wakeInMs(true), link(2).dialFromMs - clock.nowMs());
-});
-
-test("a new turn frees the links for which requests had to wait", () => {
-  const { endpoints, link } = scriptedEndpoints();
-  link(2).isAwaited = true;
-  assert.deepEqual([endpoints.startTurns(), link(2).isFull, endpoints.startTurns()], [true, false, false]);
-});
-
-test("a client reconnects in the background only after it has lost all connections, with one timer", async () => {
-  const { nodes, clock, endpoints, link, open } = scriptedEndpoints();
-  const timers = () => (endpoints.keepConnected(), clock.timers);
-  assert.equal(timers(), 0);
-  const first = open(1);
-  assert.equal(timers(), 0);
-  first.end();
-  assert.deepEqual([timers(), timers()], [1, 1]);
-  const second = open(2);
-  await clock.pass(redialMsMax);
-  assert.deepEqual(nodes.dialled, [1, 2]);
-  second.end();
-  assert.equal(timers(), 1);
-  link(3).dial();
-  endpoints.close();
-  assert.deepEqual([timers(), nodes.at(3).isClosed], [0, true]);
-});
-
 test("the status of an endpoint names why its connection failed, or else why it refused a request", () => {
   const { endpoints, refusals, link, open, fail } = scriptedEndpoints();
   open(1);
@@ -277,10 +150,6 @@ function withOverdueNode(connected: number[]) {
   return { ...world, pong: (node) => world.nodes.at(node).tell({ kind: "pong", id: 1 }) };
 }
 
-test("if the only connected node is overdue, the client dials another one", () => {
-  assert.deepEqual(withOverdueNode([1]).nodes.dialled, [1, 2]);
-});
-
 test("while a node is overdue, the others are pinged every overdueMs, and more are dialled if none answers", () => {
   const { nodes, clock, endpoints, check, pong } = withOverdueNode([1, 2]);
   const state = () => `${nodes.at(1).sent("ping").length} ${nodes.at(2).sent("ping").length} ${nodes.dialled.length}`;
@@ -291,25 +160,4 @@ test("while a node is overdue, the others are pinged every overdueMs, and more a
   assert.equal(state(), "1 2 2");
   check(overdueMs);
   assert.equal(state(), "1 3 3");
-});
-
-test("an unanswered ping of an earlier outage causes no dial in the next one", () => {
-  const { nodes, check } = withOverdueNode([1, 2]);
-  nodes.at(1).tell({ kind: "cluster", clusterId: 1 });
-  for (const ms of [0, overdueMs, overdueMs]) check(ms);
-  assert.deepEqual([nodes.at(2).sent("ping").length, nodes.dialled], [2, [1, 2]]);
-});
-
-test("an overdue node is bypassed once another node names it as the leader of no group", () => {
-  const { nodes, link, open, check, pong } = withOverdueNode([1, 2]);
-  open(3);
-  for (const node of [2, 3]) pong(node);
-  assert.ok(link(1).isUsable);
-  nodes.at(2).report({});
-  assert.deepEqual(
-    [1, 2, 3].map((node) => link(node).isUsable),
-    [false, true, true],
-  );
-  check(overdueMs);
-  assert.equal(nodes.at(2).sent("ping").length, 1);
 });

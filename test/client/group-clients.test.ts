@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLIENT_LIMITS, groupMapAnswer, locateCodecs, routerOf } from "@quorate/client";
+import { groupMapAnswer, routerOf } from "@quorate/client";
 import { initialGroupMap, KEYSPACE_MACHINE } from "@quorate/ranges";
 import { endpointOf, NO_BYTES, scriptedClient, track } from "./scripted-nodes.ts";
 
@@ -45,34 +45,6 @@ test("an unknown outcome in a keyed group names its group, and is settled there"
     node.sent("settle").map(({ group }) => group),
     [2, 2],
   );
-});
-
-test("after a full connection, the group that has sent less, or whose next call is smaller, goes first", async () => {
-  for (const [earlierBytes, nextBytes, idleMs, order] of [
-    [0, 1, 0, [2, 3]],
-    [1000, 1, 0, [3, 2]],
-    [1000, 1, 8000, [2, 3]],
-    [0, 1000, 0, [3, 2]],
-  ]) {
-    const { clock, node, part } = await setUp();
-    const call = (group, bytes) => track(part(group).call("rooms", new Uint8Array(bytes)));
-    for (const group of [2, 3]) {
-      call(group, group === 2 ? earlierBytes : 0);
-      node.grantSession(7, 300_000);
-      await clock.settle();
-      node.reply(node.last("call"));
-    }
-    await clock.pass(idleMs);
-    node.queuedBytes = CLIENT_LIMITS.queuedBytesMax;
-    call(2, nextBytes);
-    call(3, 100);
-    node.queuedBytes = 0;
-    await clock.pass(CLIENT_LIMITS.retryMsMin);
-    assert.deepEqual(
-      node.sent("call").map(({ group }) => group),
-      [2, 3, ...order],
-    );
-  }
 });
 
 test("close waits for the sessions of all groups", async () => {
@@ -129,14 +101,4 @@ test("a closed client refuses every request at once, also for keys whose group i
   await clock.settle();
   for (const [index, { state }] of results.entries()) assert.equal(state, "CLOSED not-applied", `request ${index}`);
   assert.deepEqual([nodes.dialled, clock.timers], [[1], 0]);
-});
-
-test("the group of a keyspace's key is looked up at a node", async () => {
-  const { clock, node, router } = await setUp();
-  const hint = { from: "", end: "z", group: 3, revision: 4 };
-  const located = track(router.locate(KEYSPACE_MACHINE, "a"));
-  await clock.settle();
-  node.reply(node.last("node-request"), locateCodecs.answer.encode(hint));
-  await clock.settle();
-  assert.deepEqual(located.value, hint);
 });

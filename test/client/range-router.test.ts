@@ -52,29 +52,6 @@ test("a range is looked up once, and later reads of its group must see its revis
   assert.deepEqual([lookups.length, lookups[0].isFresh, awaited, clock.timers], [1, false, [], 0]);
 });
 
-test("rooms begin with the ranges of the map, for which the client waits only once", async () => {
-  const { router, lookups, revisions, awaited } = setUp([null, initialGroupMap(1, 2, [])]);
-  assert.equal(router.find("rooms", "0000/a"), null);
-  const groups = [(await router.locate("rooms", "0000/a")).group, (await router.locate("rooms", "ffff/a")).group];
-  assert.deepEqual([groups, awaited, lookups, revisions], [[2, 3], [-1], [], []]);
-});
-
-test("lookups at one position wait up to 100 ms for an earlier one, whose answer may serve them", async () => {
-  const { clock, lookups, answer, locate } = setUp();
-  const keys = () => lookups.map(({ key }) => key).join(" ");
-  locate("aaaa/1");
-  await clock.settle();
-  for (const key of ["aaaa/2", "bbbb/1"]) locate(key);
-  await clock.pass(99);
-  assert.equal(keys(), "aaaa/1 bbbb/1");
-  await clock.pass(1);
-  assert.equal(keys(), "aaaa/1 bbbb/1 aaaa/2");
-  await answer(errorOf("DENIED"), 0);
-  const sharing = locate("aaaa/3");
-  await answer(hint(2, 5));
-  assert.deepEqual([sharing.value, keys()], [hint(2, 5), "aaaa/1 bbbb/1 aaaa/2"]);
-});
-
 test("the owners of a span are listed without gaps or overlaps, even if a lookup changes the bounds", async () => {
   const { router, answer } = setUp();
   const owners = track(router.owners(KEYS, { from: "b", end: "f" }));

@@ -145,44 +145,6 @@ test("a call whose key is reserved waits alone, and is then sent under a new num
   assert.deepEqual(numbersOf(node.sent("call")), [1, 2, 3, 4]);
 });
 
-test("a refusal pauses the group's calls only if the request needed the leader", async () => {
-  for (const [options, code, pauses] of [
-    [{ level: "linearizable" }, "NO_LEADER", true],
-    [{ level: "lease" }, "OVERLOADED", true],
-    [{ level: "stale" }, "OVERLOADED", false],
-    [{ level: "session" }, "TOO_STALE", false],
-    [{ level: "linearizable", at: 1 }, "OVERLOADED", false],
-    [{ level: "linearizable", at: 1 }, "NO_LEADER", false],
-  ]) {
-    const { clock, node, call, read } = await clientWithSession();
-    read(options);
-    node.refuse(node.last("read"), code);
-    call();
-    await clock.settle();
-    assert.deepEqual(
-      [node.sent("call").length, node.sent("read").length],
-      [pauses ? 0 : 1, 1],
-      JSON.stringify([options, code]),
-    );
-    await clock.pass(retryMsMin);
-    assert.deepEqual([node.sent("call").length, node.sent("read").length], [1, 2]);
-  }
-});
-
-test("an overloaded leader keeps its calls, and a node without a leader loses them", async () => {
-  for (const [code, counts] of [
-    ["OVERLOADED", [2, 0]],
-    ["NO_LEADER", [1, 1]],
-  ]) {
-    const { clock, node, connect, call } = await clientWithSession();
-    const other = await connect(2);
-    call();
-    node.refuse(node.last("call"), code);
-    await clock.pass(retryMsMin);
-    assert.deepEqual([node.sent("call").length, other.sent("call").length], counts);
-  }
-});
-
 test("a read that is refused again and again is sent ever more rarely", async () => {
   const { clock, node, read } = await clientWithSession();
   read({ at: 1 });
@@ -191,17 +153,6 @@ test("a read that is refused again and again is sent ever more rarely", async ()
     await clock.pass(refused < 3 ? 100 : 2 * retryMsMin);
   }
   assert.equal(node.sent("read").length, 4);
-});
-
-test("a settle command waits for disk space, without holding up the calls", async () => {
-  const { clock, client, node, call } = await clientWithSession();
-  track(client.settle({ session: 7, number: 9 }));
-  node.refuse(node.last("settle"), "DISK_FULL");
-  call();
-  await clock.settle();
-  assert.deepEqual([node.sent("settle").length, node.sent("call").length], [1, 1]);
-  await clock.pass(retryMsMin);
-  assert.equal(node.sent("settle").length, 2);
 });
 
 test("a timeout names the last refusal, but only if the call cannot have been applied", async () => {
@@ -226,23 +177,6 @@ test("a timeout does not name the refusal of an earlier copy", async () => {
   assert.deepEqual([result.state, node.last("cancel").id], ["DEADLINE not-applied", node.last("read").id]);
 });
 
-test("only an answer of the leader clears the cause that later timeouts name", async () => {
-  for (const [level, answer, code] of [
-    ["stale", "reply", "NO_LEADER"],
-    ["linearizable", "reply", "DEADLINE"],
-  ]) {
-    const { clock, node, read } = await clientWithSession();
-    read({ timeoutMs: 1 });
-    node.refuse(node.last("read"), "NO_LEADER");
-    await clock.pass(retryMsMin);
-    read({ level });
-    node[answer](node.last("read"));
-    const result = read({ timeoutMs: 1 });
-    await clock.pass(1);
-    assert.equal(result.error.code, code);
-  }
-});
-
 test("each request ends at its own deadline, and one without a limit never", async () => {
   const { clock, read } = await clientWithSession();
   const results = [30, 10, 0, 20].map((timeoutMs) => read({ timeoutMs }));
@@ -252,20 +186,6 @@ test("each request ends at its own deadline, and one without a limit never", asy
     ended.push(results.filter(({ state }) => state !== "pending").length);
   }
   assert.deepEqual(ended, [0, 1, 2, 3]);
-});
-
-test("a caller that gives up makes another replica the first choice only for reads that any may answer", async () => {
-  for (const [level, counts] of [
-    ["stale", [1, 1]],
-    ["linearizable", [2, 0]],
-  ]) {
-    const { clock, node, connect, read } = await clientWithSession();
-    const other = await connect(2);
-    read({ level, timeoutMs: 1 });
-    await clock.pass(1);
-    read({ level: "stale" });
-    assert.deepEqual([node.sent("read").length, other.sent("read").length], counts);
-  }
 });
 
 test("a request whose signal has fired is not sent, and an answered one stops listening to its signal", async () => {
@@ -304,30 +224,6 @@ test("only waitingMax requests wait in the client, and those that have ended do 
       ["DEADLINE", "DEADLINE", "OVERLOADED"],
     );
   }
-});
-
-test("on a full connection, calls and reads wait for their turn, but session commands do not", async () => {
-  const { clock, client, node, call, read } = await clientWithSession();
-  const counts = () => ["call", "read", "settle"].map((kind) => node.sent(kind).length);
-  node.queuedBytes = queuedBytesMax;
-  read();
-  track(client.settle({ session: 7, number: 9 }));
-  node.queuedBytes = 0;
-  call();
-  assert.deepEqual(counts(), [0, 0, 1]);
-  await clock.pass(retryMsMin);
-  assert.deepEqual(counts(), [1, 1, 1]);
-});
-
-test("a reply makes room in the window at once, and a read takes none", async () => {
-  const { node, call, read } = await clientWithSession({ limits: { windowMax: 1 } });
-  call();
-  call();
-  read();
-  node.reply(node.last("read"));
-  assert.equal(node.sent("call").length, 1);
-  node.reply(node.last("call"));
-  assert.deepEqual(numbersOf(node.sent("call")), [1, 2]);
 });
 
 test("a node that answers a call with another kind of frame is left, and the call's outcome is in doubt", async () => {

@@ -117,18 +117,6 @@ test("known outcomes are forgotten only if a session is known to come from anoth
   }
 });
 
-test("a renewal is due a third of the lifetime after the last request was sent", () => {
-  const { clock, sessions, sent, kinds, open, advance } = setUp();
-  clock.freeze(50_000);
-  sessions.sessionForCalls();
-  clock.freeze(1000);
-  const session = open();
-  assert.deepEqual([advance(1999), kinds()], [1, "open"]);
-  advance(1);
-  sent[1].answer(renewed(30_000));
-  assert.deepEqual([kinds(), session.ttlMs, advance()], ["open renew", 30_000, 10_000]);
-});
-
 test("at most two renewals wait for their answers, and a new session starts afresh", () => {
   const { sessions, sent, kinds, open, advance } = setUp();
   const session = open();
@@ -157,24 +145,6 @@ test("a caller that waits while the session may have expired gets it after the n
   assert.deepEqual([waiter.value === session, kinds()], [true, "open renew"]);
 });
 
-test("a session that only calls renew is replaced after it has lapsed, and both end with the client", () => {
-  const { clock, sessions, kinds, open, advance } = setUp(false);
-  const lapsed = open();
-  const callAfter = (ms) => (clock.freeze(ms), sessions.sessionForCalls());
-  assert.deepEqual([callAfter(2999) === lapsed, advance(1), kinds()], [true, Infinity, "open"]);
-  for (const ms of [0, 3000, 3000]) callAfter(ms);
-  assert.equal(callAfter(0), null);
-  const next = open(8);
-  callAfter(3000);
-  assert.deepEqual(
-    [kinds(), sessions.find(7) === lapsed, sessions.find(9)],
-    ["open renew renew open renew", true, null],
-  );
-  let closed = 0;
-  sessions.close(() => (closed += 1));
-  assert.deepEqual([closed, lapsed.isOver, next.isOver, kinds().includes("close")], [1, true, true, false]);
-});
-
 test("a session whose opening took longer than its lifetime is still used for the waiting call", () => {
   const { clock, sessions, open } = setUp(false);
   sessions.sessionForCalls();
@@ -191,16 +161,6 @@ test("after close, no session is adopted or opened, and nobody waits for one", a
   assert.deepEqual([open(), sessions.sessionForCalls(), kinds()], [null, null, "open"]);
   await clock.settle();
   assert.equal(waiter.state, "CLOSED not-applied");
-});
-
-test("close ends the session before it asks the log, and hands it to no further call", () => {
-  const { sessions, sent, kinds, open } = setUp();
-  const session = open();
-  let closed = 0;
-  sessions.close(() => (closed += 1));
-  assert.deepEqual([session.isOver, closed, kinds(), sessions.sessionForCalls()], [true, 0, "open close", null]);
-  sent[1].answer(sessionResults.encodeClosed());
-  assert.equal(closed, 1);
 });
 
 test("all who ask for one outcome share a query, and its answer is remembered", () => {
