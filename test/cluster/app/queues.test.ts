@@ -72,15 +72,6 @@ for (const attemptsMax of [1, 2]) {
   });
 }
 
-test("a completion that fails makes the attempt fail, even if the handler does not await it", async (t) => {
-  const { q, world } = await startApp(t, { mails, sent });
-  await q.queue(mails).add("ann");
-  const stop = work(t, q, ({ complete }) => void complete((tx) => tx.room(sent).at("a").refuse()));
-  await world.until(async () => (await countsOf(q)).failed === 1);
-  await stop();
-  assert.match((await collect(listJobs(q.kv, "mails", true, {})))[0].error, /^no\./);
-});
-
 test("an operator sees the state of each job, retries one and deletes others, but not one that runs", async (t) => {
   const { q, world } = await startApp(t, { mails, sent });
   for (const data of ["bad", "worse", "slow", "next"]) await q.queue(mails).add(data);

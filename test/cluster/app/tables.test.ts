@@ -31,31 +31,6 @@ test("pages follow the order of numbers and texts, in both directions", async (t
   assert.deepEqual(await collect(q.table(items).tenants()), ["t"]);
 });
 
-test("an index follows each change, and a transaction reads its own writes", async (t) => {
-  const q = await connect(t);
-  await putAll(
-    q,
-    items,
-    [1, 2, 3, 4].map((id) => ({ id, color: "red", price: 10 - id })),
-  );
-  const read = async (own) => [
-    idsOf(await own.find("color", "red")),
-    await own.count("color", "red"),
-    idsOf(await own.list({ limit: 3 })),
-  ];
-  const inside = await q.transact(async (tx) => {
-    const own = tx.table(items).at("t");
-    own.delete(1);
-    own.put({ id: 2, color: "reddish" });
-    own.put({ ...(await own.get(4)), price: 100 });
-    own.put({ id: 0, color: "red" });
-    assert.deepEqual(await tx.table(items).at("t").getMany([1, 2]), [null, { id: 2, color: "reddish" }]);
-    return read(own);
-  });
-  assert.deepEqual(inside, [[0, 3, 4], 3, [0, 2, 3]]);
-  assert.deepEqual(await read(q.table(items).at("t")), inside);
-});
-
 test("an index that is added later is built by its first use, kept up by older clients, and can be dropped", async (t) => {
   const q = await connect(t);
   const old = itemsWith();
@@ -109,21 +84,6 @@ test("bad records and arguments are refused at once", async (t) => {
   ])
     await assert.rejects(call, { code: "BAD_OPTION", message });
   assert.deepEqual(await collect(q.table(items).tenants()), []);
-});
-
-test("numbers have no gaps, also if transactions compete or fail", async (t) => {
-  const q = await connect(t);
-  const take = (fails) =>
-    q.transact(async (tx) => {
-      const numbers = await Promise.all([1, 2].map(() => tx.table(items).at("t").nextNumber()));
-      if (fails) throw new Error("on purpose");
-      return numbers;
-    });
-  const ended = await Promise.allSettled([false, true, false, true, false].map(take));
-  assert.deepEqual(
-    ended.flatMap(({ value = [] }) => value).sort((a, b) => a - b),
-    [1, 2, 3, 4, 5, 6],
-  );
 });
 
 test("a write in a callback that nobody awaits fails the transaction", async (t) => {

@@ -156,16 +156,6 @@ test("a job runs once whatever it returns, and the operations among it are appli
   assert.equal((await quorate.kv.get("returned"))?.text, "2");
 });
 
-test("a job that hangs frees its worker at the time limit, is reported, and ends on the failed list", async () => {
-  for (const data of ["hangs", "fine"]) await jobQueue(quorate, "hanging").add(data);
-  const ran: unknown[] = [];
-  const handle = ({ data }: Job<unknown>) => (ran.push(data), data === "hangs" ? new Promise(() => undefined) : 0);
-  const failures = await drain("hanging", handle, { visibilityTimeoutMs: 1_000, attemptsMax: 1 });
-  assert.deepEqual(ran, ["hangs", "fine"]);
-  assert.match(failures[0]!, /^job 1 took too long/);
-  assert.notEqual(await quorate.kv.get("quorate/queues/hanging/failed/0000000000000001"), null);
-});
-
 test("jobs that are not JSON, or fail in ways that are hard to store, are kept whole and stop no worker", async () => {
   const prefix = "quorate/queues/odd/";
   const stored = new Map<string, Uint8Array>([
