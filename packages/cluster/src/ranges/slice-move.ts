@@ -156,8 +156,10 @@ export class SliceMove {
       return revision;
     } catch (error) {
       const abort = abortOf(error, isDeciding ? to : from, 0);
-      if (isDeciding && (error as QuorateError).outcome !== "not-applied")
+      if (isDeciding && (error as QuorateError).outcome !== "not-applied") {
+        this.#context.clock.reached?.("move-outcome-unknown");
         return (await calls.inquire(attempt, [from])) || abort;
+      }
       await calls.resolve([from], attempt.id, 0);
       return abort;
     }
@@ -226,6 +228,7 @@ export class SliceMove {
   #shrinkPieces(error: unknown): void {
     const isTooLarge = error instanceof QuorateError && error.code === "TOO_LARGE" && error.outcome === "not-applied";
     if (!isTooLarge || this.#pieceBytes <= PIECE_BYTES_MIN) throw error;
+    this.#context.clock.reached?.("move-pieces-shrunk");
     this.#pieceBytes /= 2;
   }
 }

@@ -78,7 +78,10 @@ export class NodeTransactions implements NodePart {
       ...context,
       calls: this.calls,
       releases: this.#releases,
-      onRecovered: () => this.recovered++,
+      onRecovered: () => {
+        clock.reached?.("attempt-recovered");
+        this.recovered++;
+      },
     };
   }
 
@@ -190,7 +193,10 @@ export class NodeTransactions implements NodePart {
       patienceMs: Math.max(PATIENCE_MS_MIN, request.patienceMs),
       ...(membership.members.standby !== undefined || this.#context.isStandbySet() ? { hasStandby: true } : {}),
     };
-    const count = (outcome: string): void => void this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);
+    const count = (outcome: string): void => {
+      this.#context.clock.reached?.(`attempt-${outcome}`);
+      this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);
+    };
     // The others would hold their keys while the driver waits for a group that does not exist.
     const hasGroups = request.groups.at(-1)!.group < FIRST_KEYED_GROUP + this.#context.countGroups();
     const mayReserve = hasGroups && openBallot !== 0 && (versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
