@@ -3,7 +3,6 @@ import { FAULT_KINDS, type FaultKind } from "../facts/fault.ts";
 import type { ChildResult, ChildTask, Kill } from "./child.ts";
 import type { Mutant } from "./mutant.ts";
 import type { Patch } from "./plant.ts";
-import { digestOfSources } from "./sources.ts";
 import { Workers } from "./workers.ts";
 
 /** Simulated seconds of load and faults in each run of a hunt, the search for one planted bug. 0 lets the seed decide. */
@@ -44,8 +43,6 @@ export interface HuntResult {
   readonly id: string;
   /** Checksum of the mutant's patches. If the patches change, the result is outdated. */
   readonly patches: number;
-  /** Digest of the sources to which the patches were applied. */
-  readonly sources: string;
   readonly seconds: number;
   /** Number of runs and CPU time of the hunt. */
   readonly runs: number;
@@ -77,8 +74,7 @@ export async function hunt(mutant: Mutant, options: HuntOptions): Promise<HuntRe
   const task = { seed, seeds: 1e9, seconds, without: [], cpuSecondsMax: options.cpuMinutes * 60, shrinkCpuSecondsMax };
   const needs = mutant.needs ?? "models";
   const { runs, cpuSeconds, kill } = await runChild(mutant.patches, { ...task, needs }, options);
-  const sources = digestOfSources();
-  return { id: mutant.id, patches: checksumOf(mutant), sources, seconds, runs, cpuSeconds, kill, control: null };
+  return { id: mutant.id, patches: checksumOf(mutant), seconds, runs, cpuSeconds, kill, control: null };
 }
 
 /**

@@ -20,7 +20,6 @@ import { type Mutant, rowOf } from "./mutant.ts";
 import { MUTANTS } from "./patches/index.ts";
 import { isAsExpected, nextStep, type Step, type PlanOptions } from "./plan.ts";
 import { readResults, type Results, withResult, writeResults } from "./results.ts";
-import { digestOfSources } from "./sources.ts";
 import { missingOf, summaryOf, tableOf } from "./table.ts";
 import { Workers } from "./workers.ts";
 
@@ -166,8 +165,8 @@ class Campaign {
     const clean = await runUnmodified(seeds, this.#options);
     this.results = { ...this.results, clean };
     writeResults(file, this.results);
-    const violatedInvariant = clean.violation?.invariant ?? "nothing";
-    console.log(isJson ? JSON.stringify({ clean }) : `no patch: ${violatedInvariant} in ${clean.seeds} runs`);
+    const found = clean.violation === null ? "nothing" : `${clean.violation.invariant} (${clean.violation.witness})`;
+    console.log(isJson ? JSON.stringify({ clean }) : `no patch: ${found} in ${clean.seeds} runs`);
   }
 
   async #work(): Promise<void> {
@@ -220,8 +219,8 @@ async function main(): Promise<number> {
   if (only.length === 0 || only.includes("clean")) await campaign.runUnmodified();
   workers.close();
   const { results, failed } = campaign;
-  if (table === "-") console.log(tableOf(MUTANTS, results, digestOfSources()));
-  else if (table !== "") writeFileSync(table, tableOf(MUTANTS, results, digestOfSources()));
+  if (table === "-") console.log(tableOf(MUTANTS, results));
+  else if (table !== "") writeFileSync(table, tableOf(MUTANTS, results));
   const summary =
     only.length > 0
       ? summaryOf(selected, results, [...new Set(selected.map(({ id }) => rowOf(id)))])

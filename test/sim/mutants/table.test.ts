@@ -15,7 +15,6 @@ import {
 const ONE: Mutant = { id: "1a", what: "One.", patches: [], expects: ["A2"], revealedBy: ["power-loss"] };
 const OTHER: Mutant = { ...ONE, id: "1b", what: "Other.", originalBug: "another bug", revealedBy: "contention" };
 
-const SOURCES = "abc";
 const SURVIVED: Control = { without: ["power-loss"], seeds: 50, cpuSeconds: 20, violation: null, complete: true };
 const BROKEN: Control = { ...SURVIVED, without: FAULT_KINDS, seeds: 3, violation: { invariant: "C2", witness: "" } };
 
@@ -39,7 +38,6 @@ function resultOf(mutant: Mutant, killed: boolean): HuntResult {
   return {
     id,
     patches: checksumOf(mutant),
-    sources: SOURCES,
     seconds: 20,
     runs: 4,
     cpuSeconds: 9,
@@ -71,37 +69,25 @@ test("a result of other patches is none: the mutant counts as not hunted", () =>
   const changed: Mutant = { ...ONE, patches: [{ file: "a", anchor: "b", replacement: "c" }] };
   const found = results(resultOf(ONE, true));
   assert.ok(summaryOf([changed], found).survivors.includes("1a"));
-  assert.match(tableOf([changed], found, SOURCES), /\| 1a \| One\. \| not hunted \|/);
+  assert.match(tableOf([changed], found), /\| 1a \| One\. \| not hunted \|/);
 });
 
 test("the table tells runs, time, invariant, faults and control of each mutant, and what it stands for", () => {
-  const page = tableOf([ONE, OTHER], results(resultOf(ONE, true), resultOf(OTHER, false)), SOURCES);
+  const page = tableOf([ONE, OTHER], results(resultOf(ONE, true), resultOf(OTHER, false)));
   assert.match(page, /\| 1a \| One\. \| 4 \| 7 \| J2 \| 9 → 1: kill \| survives 50 runs without power-loss \|/);
   assert.match(page, /\| 1b \| Other\. \*\(stands for another bug\)\* \| \*\*survived 4\*\* \|/);
-  assert.match(
-    tableOf([ONE], results({ ...resultOf(ONE, true), control: null }), SOURCES),
-    /\| 9 → 1: kill \| not run \|/,
-  );
-  assert.match(page, /violated no invariant in 50 runs/);
-  assert.doesNotMatch(page, /changed since/);
+  assert.match(tableOf([ONE], results({ ...resultOf(ONE, true), control: null })), /\| 9 → 1: kill \| not run \|/);
 });
 
 test("the control run of a mutant that needs only contention may find it; for any other mutant, that is highlighted", () => {
   const controlled = (mutant: Mutant, control: Control): string =>
-    tableOf([mutant], results({ ...resultOf(mutant, true), control }), SOURCES);
+    tableOf([mutant], results({ ...resultOf(mutant, true), control }));
   assert.match(controlled(OTHER, BROKEN), /\| needs only contention between clients: C2 in run 3 without any fault \|/);
   assert.match(
     controlled(OTHER, { ...SURVIVED, without: FAULT_KINDS }),
     /\| needs contention, .*: survives 50 runs without any fault \|/,
   );
   assert.match(controlled(ONE, { ...BROKEN, without: ["power-loss"] }), /\| \*\*C2 in run 3 without power-loss\*\* \|/);
-});
-
-test("the table says which results come from other sources", () => {
-  assert.match(
-    tableOf([ONE, OTHER], results(resultOf(ONE, true), { ...resultOf(OTHER, true), sources: "older" }), SOURCES),
-    /The sources have changed since the runs of 1b\./,
-  );
 });
 
 test("what is known is not done again: a kill is made small, then controlled; other patches or lengths of runs are another hunt", () => {
