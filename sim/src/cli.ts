@@ -4,8 +4,8 @@
  *
  * Exit codes:
  * - 0: no invariant was violated. With `--replay`: the run was the same as the saved one.
- * - 1: an invariant was violated, a repeated run differed, or a long campaign missed an event that
- *   it must cover. With `--replay`: the run differed from the saved one.
+ * - 1: an invariant was violated, a repeated run differed, a workload did too little, or a soak or long campaign missed a
+ *   rare condition. With `--replay`: the run differed from the saved one.
  * - 2: wrong usage, or a file that cannot be replayed.
  */
 import { parseArgs } from "node:util";
@@ -16,11 +16,11 @@ import {
   runDefaultCampaign,
   type Share,
 } from "./campaign/campaign.ts";
-import { describeMeetings } from "./campaign/meetings.ts";
 import { createSharedSteering, endWithParent, runShares, sendToParent } from "./campaign/shares.ts";
-import { MEETING_PREFIX, MOMENT_PREFIX } from "./facts/coverage.ts";
+import { describeWork, findUnreached } from "./campaign/work.ts";
+import { WORK_PREFIX } from "./facts/coverage.ts";
 import { FAULT_KINDS, type FaultKind } from "./facts/fault.ts";
-import { AIMS, MOMENTS } from "./faults/aims.ts";
+import { AIMS } from "./faults/aims.ts";
 import { readRepro, ReproError } from "./report/read-repro.ts";
 import { replayRepro } from "./report/replay-repro.ts";
 import { NOT_STRUCK, type Repro } from "./report/repro.ts";
@@ -28,7 +28,8 @@ import { writeFailure } from "./report/write-failure.ts";
 import { type PlantedBug, PLANTED_BUGS } from "./facts/config.ts";
 import { SCENARIO_NAMES } from "./scenarios/draw.ts";
 
-const USAGE = `npm run sim -- [options]
+const USAGE = `npm run sim -- [soak] [options]
+  soak              runs for an hour by default, and fails for each rare condition that never held
   --seeds N         number of runs (default 20)
   --seed S          seed of the first run (default 1); each further run uses the next one
   --seconds T       simulated seconds of load and faults in each run (default: drawn from the seed, mostly 2 to 5, at most 30)
@@ -163,19 +164,18 @@ async function replay(file: string): Promise<number> {
   return isSame ? 0 : 1;
 }
 
-function describe(result: CampaignResult, moments: readonly string[]): string {
-  const unreached = moments.filter((moment) => !(MOMENT_PREFIX + moment in result.coverage));
+function describe(result: CampaignResult): string {
+  const unreached = findUnreached(result.coverage);
   const rate = (result.simulatedSeconds / result.wallSeconds).toFixed(1);
-  const counts = Object.entries(result.coverage).filter(([name]) => !name.startsWith(MEETING_PREFIX));
-  const hits = counts.map(([name, count]) => `  ${name}: ${count}`);
-  const hasMeetings = counts.length < Object.keys(result.coverage).length;
+  const held = Object.entries(result.coverage).filter(([name, count]) => count > 0 && !name.startsWith(WORK_PREFIX));
   return [
     `${result.runs} runs, ${result.simulatedSeconds} simulated seconds in ${result.wallSeconds} s (${rate} per second), ${result.events} events`,
     `${result.violations} violations; ${result.repeatedRuns} runs repeated, ${result.divergedRuns} of them differed`,
     "Coverage:",
-    ...hits,
-    ...(hasMeetings ? ["Steps under faults:", ...describeMeetings(result.coverage)] : []),
-    ...(unreached.length === 0 ? [] : [`Moments not reached (see --aim): ${unreached.join(", ")}`]),
+    ...held.map(([name, count]) => `  ${name}: ${count}`),
+    ...(unreached.length === 0 ? [] : ["Never held:", ...unreached.map((name) => `  ${name}`)]),
+    "Work:",
+    ...describeWork(result.coverage),
     ...result.missed.map((name) => `MISSED: ${name}`),
   ].join("\n");
 }
@@ -191,7 +191,9 @@ async function main(words: readonly string[]): Promise<number> {
   if (positionals.length > (isSoak ? 1 : 0))
     throw new UsageError(`"${positionals.at(-1)}" is not a command; the only one is "soak"`);
   const forText = values.for ?? (isSoak ? "1h" : null);
-  const options: CampaignOptions = {
+  const options: CampaignOptions & DefaultCampaignOptions = {
+    isSoak,
+    ...parseScenario(words, values.scenario, values.faults),
     seed: parseNumber("seed", values.seed, 0, 2 ** 31 - 1),
     seeds: values.seeds !== undefined ? parseNumber("seeds", values.seeds, 1, 1e9) : forText === null ? 20 : Infinity,
     ...parseDurations(values.seconds, values.calm),
@@ -214,24 +216,24 @@ async function main(words: readonly string[]): Promise<number> {
       console.log(`Shrunk ${how}. Saved as\n${files.join("\n")}\n`);
     },
   };
-  const chosen = parseScenario(words, values.scenario, values.faults);
-  const run = (own: DefaultCampaignOptions): Promise<CampaignResult> => runDefaultCampaign({ ...own, ...chosen });
   if (values.share !== undefined && process.send !== undefined) {
     endWithParent();
     const progress: CampaignOptions["progress"] = (...progress) => sendToParent({ progress });
     const share = parseShare(values.share);
-    sendToParent({ result: await run({ ...options, share, progress, steering: createSharedSteering(share) }) });
+    sendToParent({
+      result: await runDefaultCampaign({ ...options, share, progress, steering: createSharedSteering(share) }),
+    });
     return 0;
   }
   const jobs = parseNumber("jobs", values.jobs, 1, 64);
   const result =
     jobs > 1
       ? await runShares(words, jobs, options)
-      : await run(values.share === undefined ? options : { ...options, share: parseShare(values.share) });
+      : await runDefaultCampaign(
+          values.share === undefined ? options : { ...options, share: parseShare(values.share) },
+        );
   if (process.stderr.isTTY) process.stderr.write("\n");
-  console.log(
-    values.json ? JSON.stringify(result) : describe(result, values.scenario === undefined ? Object.keys(MOMENTS) : []),
-  );
+  console.log(values.json ? JSON.stringify(result) : describe(result));
   return result.violations + result.divergedRuns + result.missed.length === 0 ? 0 : 1;
 }
 

@@ -69,10 +69,7 @@ function listSimulatorRuns(): string[] {
   const runsOf = (name: string, length: number): string[] =>
     Array.from({ length }, (_, index) => `${name} ${index + 1}`);
   const seeds = options["simSeeds"];
-  return [
-    ...runsOf("default", seeds),
-    ...[...SCENARIOS.keys()].flatMap(({ name }) => runsOf(name, Math.floor(seeds / 30))),
-  ];
+  return [...runsOf("default", seeds), ...SCENARIOS.flatMap(({ name }) => runsOf(name, Math.floor(seeds / 30)))];
 }
 
 /** Returns the checks that a change can affect: the most promising first, and as many as the time limit allows. */

@@ -1,5 +1,5 @@
 import type { Verdict } from "@quorate/check";
-import { Coverage } from "../facts/coverage.ts";
+import { Coverage, MODELS, nameWork } from "../facts/coverage.ts";
 import { keepFaults, scheduleOf } from "../faults/schedule.ts";
 import type { Violation } from "../facts/catalogue.ts";
 import type { ShrinkBudget } from "../shrink/attempts.ts";
@@ -8,8 +8,8 @@ import type { FailingCase } from "../shrink/shrink.ts";
 import type { ConfigOptions, Plan } from "../facts/config.ts";
 import { runOnce } from "../run/run.ts";
 import { caseOf, namedPlanOf, planOf } from "../scenarios/draw.ts";
-import { findMissed, RUNS_PREFIX } from "./missed.ts";
 import { type Course, Steering } from "./steering.ts";
+import { findMissed, type JudgedOptions } from "./work.ts";
 
 /** Every 25th run is repeated to check that it is deterministic. */
 const REPEAT_EVERY = 25;
@@ -74,12 +74,12 @@ export interface CampaignResult {
    */
   readonly searched: Readonly<Record<Verdict, number>>;
   readonly coverage: Readonly<Record<string, number>>;
-  /** Events that a campaign of this length must cover but did not. Empty if none is missing. */
+  /** The work and the rare conditions that a campaign of this length owes. Empty if nothing is missing. */
   readonly missed: readonly string[];
 }
 
 /** The options of a campaign that only the simulator's own commands set. */
-export interface DefaultCampaignOptions extends Omit<CampaignOptions, "failed"> {
+export interface DefaultCampaignOptions extends Omit<CampaignOptions, "failed">, JudgedOptions {
   /** By default, failures are neither shrunk nor traced. */
   readonly failed?: CampaignOptions["failed"];
   /** Whether every 25th run is repeated. The default is true. */
@@ -88,8 +88,6 @@ export interface DefaultCampaignOptions extends Omit<CampaignOptions, "failed"> 
   readonly steering?: Steering;
   /** One of `SCENARIO_NAMES`, which every run then gets. */
   readonly scenario?: string | undefined;
-  /** The numbers of the faults that may strike, from 1. By default, all may. */
-  readonly onlyFaults?: readonly number[] | undefined;
   /** Returns whether to leave out a run, given its plan. That of a run with models is null. */
   readonly skips?: (plan: Plan | null) => boolean;
 }
@@ -116,14 +114,12 @@ async function drawCase(
   steering: Steering,
   options: DefaultCampaignOptions,
 ): Promise<FailingCase & Course> {
-  const index = seed - options.seed;
   if (plan !== null) {
-    const meetings = await steering.meetingsOf(index, seed, plan);
-    const { config, schedule } = caseOf(seed, plan, meetings);
+    const { config, schedule } = caseOf(seed, plan);
     const { onlyFaults } = options;
-    return { seed, config, schedule: onlyFaults === undefined ? schedule : keepFaults(schedule, onlyFaults), meetings };
+    return { seed, config, schedule: onlyFaults === undefined ? schedule : keepFaults(schedule, onlyFaults) };
   }
-  const course = await steering.courseOf(index, seed, options);
+  const course = await steering.courseOf(seed - options.seed, seed, options);
   const { kinds, seconds, gapMs, faultsFromMs } = course.config;
   return { ...course, seed, schedule: scheduleOf(seed, kinds, seconds, gapMs, faultsFromMs) };
 }
@@ -158,7 +154,8 @@ export async function runDefaultCampaign(options: DefaultCampaignOptions): Promi
     totals.events += result.events;
     totals.operations += result.operations;
     for (const [name, count] of Object.entries(result.coverage)) add(name, count);
-    if (plan !== null) add(RUNS_PREFIX + plan.scenario, 1);
+    for (const part of plan === null ? [MODELS] : [plan.scenario, ...plan.workloads]) add(nameWork("runs", part), 1);
+    if (plan !== null) add(nameWork("faults", plan.scenario), result.faultLines!.size);
     if (result.violation !== null) {
       totals.violations += 1;
       options.violationFound?.(result.violation, index);

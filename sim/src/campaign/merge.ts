@@ -1,12 +1,11 @@
-import type { ConfigOptions } from "../facts/config.ts";
 import type { CampaignResult } from "./campaign.ts";
-import { findMissed } from "./missed.ts";
+import { findMissed, type JudgedOptions } from "./work.ts";
 
 /**
  * Merges the results of several shares of one campaign, which ran at the same time with different
  * seeds.
  */
-export function mergeResults(results: readonly CampaignResult[], options: ConfigOptions): CampaignResult {
+export function mergeResults(results: readonly CampaignResult[], options: JudgedOptions): CampaignResult {
   const sum = (value: (part: CampaignResult) => number): number =>
     results.reduce((total, part) => total + value(part), 0);
   const coverage = new Map(

@@ -1,10 +1,8 @@
-import type { ConfigOptions, Plan, RunConfig } from "../facts/config.ts";
+import type { ConfigOptions, RunConfig } from "../facts/config.ts";
 import { MOMENT_PREFIX } from "../facts/coverage.ts";
 import { keyedBits, Purpose } from "../facts/keyed-random.ts";
 import { aimOf, AIMS, MOMENTS, withAim } from "../faults/aims.ts";
 import { configOf } from "../faults/swarm.ts";
-import type { Meeting } from "../scenarios/draw.ts";
-import { MeetingScores } from "./meetings.ts";
 
 /** A run is steered by those at least this far before it, so that parallel jobs seldom wait for each other. */
 export const STEERING_LAG: number = 16;
@@ -18,8 +16,6 @@ export interface Course {
   readonly config: RunConfig;
   /** The name, as in the coverage, of what the run was steered towards. */
   readonly target?: string;
-  /** The same in a scenario. */
-  readonly meetings?: readonly Meeting[];
 }
 
 export interface RunReport extends Course {
@@ -39,8 +35,7 @@ interface Target {
 /**
  * Steers some runs of a campaign towards the moments and events that it has reached least, or never. A target with an
  * aim gets that aim. Any other one gets the configuration of the first short run that reached it, under a new seed. If
- * the target is a moment, faults strike right there. Each run of a scenario is steered towards some meetings of a step
- * and a kind of fault.
+ * the target is a moment, faults strike right there.
  */
 export class Steering {
   /** The other jobs of the campaign whose reports a steered run waits for, by the index of their share. */
@@ -49,7 +44,6 @@ export class Steering {
   readonly #onReport: (report: RunReport) => void;
   readonly #reports = new Map<number, RunReport>();
   readonly #targets = new Map<string, Target>();
-  readonly #meetings = new MeetingScores();
   /** The first run that the scores do not include. */
   #nextIndex = 0;
   #wake: () => void = () => undefined;
@@ -76,11 +70,6 @@ export class Steering {
     const rarest = [...this.#targets].filter(([, { score }]) => score <= lowest + SCORE_MARGIN);
     const [name, target] = rarest[keyedBits(seed, Purpose.swarm, 99) % rarest.length]!;
     return { config: target.configOf(config), target: name };
-  }
-
-  async meetingsOf(index: number, seed: number, plan: Plan): Promise<readonly Meeting[]> {
-    await this.#scoreUpTo(index - STEERING_LAG, true);
-    return this.#meetings.choose(seed, plan);
   }
 
   /** Must be called after each run of this job. */
@@ -115,8 +104,8 @@ export class Steering {
     }
   }
 
-  #score({ config, target, meetings, reached }: RunReport): void {
-    if (meetings !== undefined) return this.#meetings.add(meetings, reached);
+  #score({ config, target, reached }: RunReport): void {
+    if (config.plan !== undefined) return;
     if (target !== undefined) this.#targets.get(target)!.score += 1;
     for (const name of reached) {
       if (!this.#targets.has(name) && isShort(config))

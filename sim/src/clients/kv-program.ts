@@ -49,16 +49,30 @@ export const kvProgram: Program = (world, client, number) => useKeys(world, clie
 export const readProgram: Program = (world, client, number) =>
   useKeys(world, client, number, (bits) => (bits % 100 < 80 ? READ_CHOICE_MIN : SESSION_READ_CHOICE_MIN));
 
-/**
- * Makes one call after another on a few keys. `choose` converts random bits into a number from 0 to
- * 99, which selects the kind of call.
- */
+/** Makes one call after another, with pauses. */
 async function useKeys(
   world: ModelCluster,
   client: SimulatedClient,
   number: number,
   choose: (bits: number) => number,
 ): Promise<void> {
+  const makeCall = createKvCaller(world, client, number, choose);
+  for (let count = 1; world.isLoaded; count++) {
+    await client.sleep(2 * world.thinkMs * keyedFraction(world.seed, Purpose.program, number, count, 1));
+    await makeCall(count);
+  }
+}
+
+/**
+ * Returns a function that makes the call with a given number on one of a few keys. `choose` converts random bits into
+ * a number from 0 to 99, which selects the kind of call. By default, no read has the level `session`.
+ */
+export function createKvCaller(
+  world: ModelCluster,
+  client: SimulatedClient,
+  number: number,
+  choose: (bits: number) => number = (bits) => bits % SESSION_READ_CHOICE_MIN,
+): (count: number) => Promise<void> {
   const store = kv(client.caller);
   const { keys, valueBytes, leaseMs, kinds } = world.config;
   // The fault `clock-drift` violates the limit on clock drift that leases rely on. A read under a
@@ -67,8 +81,7 @@ async function useKeys(
   const randomBits = (count: number, what: number): number =>
     keyedBits(world.seed, Purpose.program, number, count, what);
   const knownRevisions = new Map<string, number>();
-  for (let count = 1; world.isLoaded; count++) {
-    await client.sleep(2 * world.thinkMs * keyedFraction(world.seed, Purpose.program, number, count, 1));
+  return async (count) => {
     const key = `key-${randomBits(count, 2) % keys}`;
     const value = `${number}-${count}`.padEnd(valueBytes, ".");
     const choice = choose(randomBits(count, 3));
@@ -103,7 +116,7 @@ async function useKeys(
     } else {
       await readInSession(world, client, number, key);
     }
-  }
+  };
 }
 
 /**

@@ -71,6 +71,8 @@ export const INVARIANTS = {
   K5: "Once the healed cluster has settled, no session in use expires and no lock is lost.",
   K6: "Once the healed cluster has settled, its leader keeps leading.",
   K7: "A leader with a full disk hands over while a quorum of the other voters has space.",
+  K10: "While no fault strikes, every call ends within a bound on its time, also under dense load.",
+  K11: "While no fault strikes, no node gets a part of a snapshot again that it has stored, and few get an entry twice.",
   L1: "Repeating a run gives exactly the same run.",
   M1: "Recovery reads everything that was synced. Of later writes, it reads at most a prefix.",
   M2: "Recovery reports an unreadable synced record as damaged, never as missing.",

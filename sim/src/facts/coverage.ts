@@ -1,5 +1,3 @@
-import type { ConfigOptions } from "./config.ts";
-
 /**
  * Events that must occur at least once in every long campaign. An event that never occurred was not
  * tested.
@@ -76,64 +74,52 @@ export const COVERAGE_EVENTS = [
   "impure replica took a snapshot",
   "fault at a named moment",
   "machines upgraded again",
+  "snapshot copied without faults",
 ] as const;
 
 /** One of the {@link COVERAGE_EVENTS}. */
 export type CoverageEvent = (typeof COVERAGE_EVENTS)[number];
 
-/** A campaign that simulates at least this many seconds must reach all {@link COVERAGE_EVENTS}. */
-export const LONG_CAMPAIGN_SECONDS = 5000;
-
-/**
- * Returns the events that a campaign should have covered but did not. The result is empty for a
- * short campaign, or if the options exclude faults, fix the number of nodes or plant a bug.
- */
-export function uncoveredEvents(
-  counts: ReadonlyMap<string, number>,
-  simulatedSeconds: number,
-  { nodes, without, plant }: ConfigOptions,
-): readonly CoverageEvent[] {
-  const isUnrestricted = nodes === 0 && without.length === 0 && plant === "none";
-  if (!isUnrestricted || simulatedSeconds < LONG_CAMPAIGN_SECONDS) return [];
-  return COVERAGE_EVENTS.filter((name) => (counts.get(name) ?? 0) === 0);
-}
-
 /** Marks the named moments among the counts of a run. */
 export const MOMENT_PREFIX = "moment ";
 
-/** Marks the meetings of a step and a kind of fault among the counts of a run. */
-export const MEETING_PREFIX = "met ";
+/** What a campaign counts for each scenario and workload. Only a call that has succeeded counts. */
+export const WORK = ["runs", "faults", "calls", "calls under faults"] as const;
+export type Work = (typeof WORK)[number];
 
-export function nameMeeting(step: string, kind: string): string {
-  return `${MEETING_PREFIX}${step} under ${kind}`;
+/** Marks these among the counts of a run. */
+export const WORK_PREFIX = "work: ";
+/** The runs with models count as one workload of this name. */
+export const MODELS = "models";
+
+export function nameWork(work: Work, part: string): string {
+  return `${WORK_PREFIX}${work} of ${part}`;
 }
 
-/** Counts how often each event was reached. */
+/** Counts how often each rare condition has held, and the work of a run. */
 export class Coverage {
   readonly #counts = new Map<string, number>(COVERAGE_EVENTS.map((name) => [name, 0]));
-  readonly #moments = new Map<string, number>();
-  readonly #notes = new Map<string, number>();
 
   hit(name: CoverageEvent): void {
-    this.#counts.set(name, this.#counts.get(name)! + 1);
+    this.note(name);
   }
 
-  /** Counts a moment that production code has named. */
-  reach(moment: string): void {
-    this.#moments.set(moment, (this.#moments.get(moment) ?? 0) + 1);
+  /** Counts a successful call of a workload. */
+  countCall(workload: string, isUnderFaults: boolean): void {
+    this.note(nameWork("calls", workload));
+    if (isUnderFaults) this.note(nameWork("calls under faults", workload));
   }
 
-  /** Counts an event of a scenario, or a meeting of a step and a fault. */
+  /** Counts a moment, or an event of a scenario. */
   note(name: string): void {
-    this.#notes.set(name, (this.#notes.get(name) ?? 0) + 1);
+    this.#counts.set(name, this.count(name) + 1);
   }
 
-  count(name: CoverageEvent): number {
-    return this.#counts.get(name)!;
+  count(name: string): number {
+    return this.#counts.get(name) ?? 0;
   }
 
   all(): Readonly<Record<string, number>> {
-    const moments = [...this.#moments].map(([moment, count]) => [MOMENT_PREFIX + moment, count] as const);
-    return Object.fromEntries([...this.#counts, ...moments, ...this.#notes]);
+    return Object.fromEntries(this.#counts);
   }
 }

@@ -1,4 +1,4 @@
-/** The steps of the protocols, at which faults aim, and whose meetings with faults a campaign counts. */
+/** The steps of the protocols, at which faults aim, and their rare branches. A long campaign must reach each. */
 import { CODE_MACHINE, codeCodecs } from "@quorate/app";
 import { LOCK_MACHINE } from "@quorate/lock";
 import {
@@ -28,6 +28,13 @@ export const STEPS_BY_PROTOCOL = {
 export type Step = (typeof STEPS_BY_PROTOCOL)[keyof typeof STEPS_BY_PROTOCOL][number];
 
 export const STEPS: readonly Step[] = Object.values(STEPS_BY_PROTOCOL).flat();
+
+/** The further rare branches that production code names, and that the scenarios must reach. */
+export const RARE_MOMENTS: readonly string[] = [
+  ...["attempt-blocked", "attempt-moved", "attempt-silent", "attempt-late", "attempt-recovered"],
+  ...["move-pieces-shrunk", "move-outcome-unknown"],
+  ...["rows-lost", "states-rebuilt", "snapshot-unreadable", "diverged", "fell-back", "watches-ended-without-leader"],
+];
 
 const NAMES: ReadonlySet<string> = new Set(STEPS);
 

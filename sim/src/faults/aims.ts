@@ -111,6 +111,18 @@ export const MOMENTS: Readonly<Record<string, Aim>> = {
   },
   "lease-adjusted": { ...SERVING, kinds: ["reconfigure"], gapMs: 800, seconds: 5 },
   "links-opened": { kinds: ["kill"], wire: true },
+  // Faults alone do not fill the queue of a link.
+  "frames-shed-by-slow-peer": {
+    ...WRITING,
+    ...THREE_VOTERS,
+    kinds: ["pause", "one-way"],
+    kvClients: 6,
+    thinkMs: 20,
+    gapMs: 100,
+    tightLimits: true,
+    wire: true,
+    weight: 0,
+  },
 };
 
 /** Coverage events that runs aim at. They need no further fault. */

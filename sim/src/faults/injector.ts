@@ -1,8 +1,6 @@
-/** Carries out a schedule of faults, and counts which steps of the protocols they meet. */
+/** Carries out a schedule of faults. */
 import type { RunConfig } from "../facts/config.ts";
-import { nameMeeting } from "../facts/coverage.ts";
 import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
-import { isStep } from "../facts/steps.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
@@ -47,8 +45,8 @@ export class Injector {
   readonly #world: VirtualWorld;
   readonly #config: RunConfig;
   readonly #schedule: readonly Fault[];
-  /** The kinds of the faults that are in force, by the function that ends each. Null if one has missed. */
-  readonly #active = new Map<Undo, FaultKind | null>();
+  /** The functions that end the faults in force. */
+  readonly #active = new Set<Undo>();
   /** The faults that wait for their step, by index. They keep waiting from one period to the next. */
   readonly #aimed = new Set<number>();
   /** Null while no fault may strike. */
@@ -89,30 +87,26 @@ export class Injector {
     this.#period = null;
     this.#passedMs += this.#world.nowMs - this.#beganMs;
     this.#world.areFaultsActive = false;
-    for (const undo of [...this.#active.keys()]) undo();
+    for (const undo of [...this.#active]) undo();
   }
 
   #reached(moment: string, at: object, group: number): void {
     const period = this.#period;
-    if (period === null || !isStep(moment)) return;
-    const cluster = period.clusters.find(({ nodes }) => nodes.some((node) => node === at));
+    const cluster = period?.clusters.find(({ nodes }) => nodes.some((node) => node === at));
     if (cluster === undefined) return;
-    const place = { cluster, node: at as VirtualNode, group };
-    for (const kind of this.#active.values()) if (kind !== null) this.#world.coverage.note(nameMeeting(moment, kind));
     const index = [...this.#aimed].find((each) => this.#schedule[each]!.step === moment);
     if (index === undefined) return;
     this.#aimed.delete(index);
-    const { kind, peer } = this.#schedule[index]!;
+    const { peer } = this.#schedule[index]!;
     this.#world.time.after(AFTER_STEP_MS[peer % AFTER_STEP_MS.length]!, () => {
-      if (this.#period === period && this.#strike(index, place)) this.#world.coverage.note(nameMeeting(moment, kind));
+      if (this.#period === period) this.#strike(index, { cluster, node: at as VirtualNode, group });
     });
   }
 
-  /** Returns whether the fault applied. */
-  #strike(index: number, place: Place | null): boolean {
+  #strike(index: number, place: Place | null): void {
     const fault = this.#schedule[index]!;
     const targets = this.#findTargets(fault, place);
-    if (targets === null) return false;
+    if (targets === null) return;
     const { cluster, group } = targets;
     const definition = FAULTS[fault.kind];
     cluster.observer.faultStruck(index, fault, group.operator.leader()?.id ?? 0, group.id);
@@ -127,12 +121,11 @@ export class Injector {
       end?.();
       cluster.observer.faultEnded(index, fault);
     };
-    this.#active.set(undo, end === MISSED ? null : fault.kind);
+    this.#active.add(undo);
     this.#world.time.after(durationMs(fault), undo);
-    if (end === MISSED) return false;
+    if (end === MISSED) return;
     const when = place === null ? "" : `at ${fault.step}, `;
     this.lines.set(index, `${(this.#world.nowMs / 1000).toFixed(3)} s: ${when}${what}`);
-    return true;
   }
 
   /** The fields `node` and `peer` of a fault select its targets. Returns null if no group exists yet. */

@@ -2,6 +2,7 @@ import { type Client, CLIENT_LIMITS, createClient, type Dial } from "@quorate/cl
 import type { Caller } from "@quorate/machine";
 import { dialOver, type Socket } from "@quorate/net";
 import { connectFrom, createProvingDial, type Quorate } from "@quorate/sdk";
+import { MODELS } from "../facts/coverage.ts";
 import type { Observer } from "../facts/observer.ts";
 import type { Checks } from "../invariants/checks.ts";
 import { createClientOpener } from "../world/sockets.ts";
@@ -156,7 +157,10 @@ export class SimulatedClient {
       },
       commandApplied: (machine, reply) => checks?.replied(who, machine, reply),
       queryAnswered: (machine, query, reply) => checks?.queryAnswered(who, machine, query, reply),
-      answered: (call, reply) => world.observer.callAnswered(this.id, call, reply, group),
+      answered: (call, reply) => {
+        world.world.coverage.countCall(MODELS, world.areFaultsActive);
+        world.observer.callAnswered(this.id, call, reply, group);
+      },
       watchDelivered: (revision) => world.observer.watchDelivered(this.id, revision, group),
       failed: (call, error) => world.observer.callFailed(this.id, call, error, group),
     });

@@ -1,9 +1,12 @@
 import { QuorateError } from "@quorate/base";
 import type { Verdict } from "@quorate/check";
+import { KV_NAME } from "@quorate/kv";
+import { createKvCaller } from "../clients/kv-program.ts";
 import type { Program, SystemUnderTest } from "../clients/program.ts";
 import type { InvariantId } from "../facts/catalogue.ts";
 import type { Fault } from "../facts/fault.ts";
 import { Injector } from "../faults/injector.ts";
+import { DenseChecker } from "../invariants/dense.ts";
 import type { LivenessChecker } from "../invariants/liveness.ts";
 import { ResourceChecker, type ResourceUse } from "../invariants/resources.ts";
 import { OmittedCall } from "../model/call-ledger.ts";
@@ -44,9 +47,11 @@ const SEARCH_EVERY = 10;
 /** Time between two comparisons of whole states, while an impure replica awaits its repair. */
 const REPAIR_POLL_MS = 250;
 const REST_POLL_MS = 20;
+/** The callers of the dense phase have numbers from this one on, above those of all clients. */
+const DENSE = { numberFrom: 1000, callers: 4, calls: 20, callMs: 1000 };
 
 /**
- * The phases of one run: load with faults, healing, an optional calm phase, and the final checks.
+ * The phases of one run: load with faults, healing, an optional calm phase, a dense phase, and the final checks.
  */
 export class Phases {
   /** The verdict of the search for a linearization; null if there was no search. */
@@ -56,6 +61,7 @@ export class Phases {
   readonly #promises: PromiseWatch;
   readonly #programs = new Map<SimulatedClient, Program>();
   readonly #injector: Injector;
+  readonly #dense: DenseChecker;
   /** All clients of the run, also those that have ended. */
   readonly #clients: SimulatedClient[] = [];
   #core: readonly VirtualNode[] = [];
@@ -71,6 +77,8 @@ export class Phases {
     this.#systemUnderTest = systemUnderTest;
     world.replaceClient = (client) => this.#replaceClient(client);
     for (const program of systemUnderTest.programs) this.#addClient(program);
+    this.#dense = new DenseChecker(world.world);
+    world.observe(this.#dense);
     this.#injector = new Injector(world.world, world.config, schedule);
     this.#injector.begin([world]);
   }
@@ -102,7 +110,9 @@ export class Phases {
       this.#reportStuck("calls are open");
     // Wrong answers may have been under way until the last program ended.
     for (const { impurity } of this.#world.groups) impurity.resolve();
-    if (this.#world.violation === null) await this.#readBack(endMs + RECOVERY_MS_MAX);
+    if (this.#world.violation === null) await this.#runDensePhase();
+    if (this.#world.violation === null)
+      await this.#runAlone(this.#systemUnderTest.readBack, endMs + RECOVERY_MS_MAX, "the last reads are open");
     if (this.#world.violation === null) await this.#checkRegistrations();
     if (this.#world.violation === null) await this.#checkRetainedState();
     if (this.#world.violation === null) await this.#checkRest();
@@ -113,7 +123,6 @@ export class Phases {
     this.#world.history.check(report);
     if (this.#world.violation !== null || this.#world.seed % SEARCH_EVERY === 0)
       this.searchVerdict = this.#world.history.search(report);
-    for (const node of this.#world.nodes) node.running?.recordRequestCoverage();
     for (const node of this.#world.nodes)
       for (const { id } of this.#world.groups) this.#world.hash.add(node.supervisor.checkStateIn(id)?.appliedTo ?? 0);
     this.#world.hash.add(this.#world.history.length);
@@ -152,6 +161,7 @@ export class Phases {
     if (leader === null || !isCoreServing(world, this.#core) || !canFillDisk(world, this.#core, leader)) return;
     const client = this.#newClient();
     const mustHandOver = (): boolean => leadsSparingGroup(world, this.#core, leader);
+    this.#dense.watchTransfers(false);
     const freeDisk = fillDiskOf(world, leader, client, mustHandOver);
     await this.#runUntil(time.nowMs + FILLED_MS_MAX, () => leader.isDiskFull || !mustHandOver());
     await this.#runUntil(time.nowMs + HANDOVER_MS_MAX, () => !leader.isDiskFull || !mustHandOver());
@@ -163,6 +173,7 @@ export class Phases {
       );
     }
     freeDisk();
+    this.#dense.watchTransfers(true);
   }
 
   /**
@@ -289,17 +300,39 @@ export class Phases {
     await new IdleGroupTest(this.#world, this.#core, (endMs, isMet) => this.#runUntil(endMs, isMet)).run();
   }
 
-  async #readBack(endMs: number): Promise<void> {
-    let isReadBackDone = false;
-    const client = this.#newClient();
-    this.#reportProgramError(
-      this.#systemUnderTest.readBack(this.#world, client, this.#clients.length).then(() => {
-        isReadBackDone = true;
-      }),
-      () => undefined,
-    );
-    await this.#runUntil(endMs, () => isReadBackDone && hasConverged(this.#world, this.#core));
-    if (this.#world.violation === null && !isReadBackDone) this.#reportStuck("the last reads are open");
+  /** Lets several callers use the store without a pause (K10, K11). */
+  async #runDensePhase(): Promise<void> {
+    if (!this.#systemUnderTest.ownMachines.includes(KV_NAME)) return;
+    const program: Program = async (cluster, client) => {
+      const { config, world, nodes } = cluster;
+      // A healed cluster may still change its leader (K2).
+      const msMax = DENSE.callMs + 2 * (config.electionTimeoutMs + config.leaseMs);
+      // The other nodes still suffer from a fault.
+      world.cut(
+        client,
+        nodes.filter((node) => !this.#core.includes(node)),
+      );
+      const callers = Array.from({ length: DENSE.callers }, (_, index) =>
+        createKvCaller(cluster, client, DENSE.numberFrom + index),
+      );
+      // The first calls wait for connections, the leader and a session.
+      await Promise.all(callers.map((makeCall) => makeCall(0)));
+      await this.#dense.run(
+        msMax,
+        callers.map((makeCall) => async (timed) => {
+          for (let count = 1; count <= DENSE.calls; count++) await timed("a call of the store", () => makeCall(count));
+        }),
+      );
+    };
+    await this.#runAlone(program, this.#world.time.nowMs + RECOVERY_MS_MAX, "the calls of the dense phase are open");
+  }
+
+  /** Runs a program on a new client, until it has ended and the replicas agree. */
+  async #runAlone(program: Program, endMs: number, problem: string): Promise<void> {
+    let isDone = false;
+    this.#reportProgramError(program(this.#world, this.#newClient(), this.#clients.length), () => (isDone = true));
+    await this.#runUntil(endMs, () => isDone && hasConverged(this.#world, this.#core));
+    if (this.#world.violation === null && !isDone) this.#reportStuck(problem);
   }
 
   /** Runs steps until `isMet` returns true, the time is over, or an invariant is violated. */
@@ -360,6 +393,7 @@ export class Phases {
 
   #heal(): void {
     this.#injector.end();
+    this.#dense.watchTransfers(true);
     this.#core = chooseCore(this.#world);
     // From now on, the operators request no membership changes, because they might need nodes that
     // never recover. The placement controllers must notice by themselves which nodes are dead.

@@ -1,9 +1,8 @@
-/** Draws the scenario of a seed, its workloads and its faults, each independently of the others. */
+/** Deals a scenario and its workloads to a seed, and draws its faults and limits. */
 import type { Plan, RunConfig } from "../facts/config.ts";
 import { type Fault, FAULT_FAMILIES, type FaultKind, ROW_KINDS, SCENARIO_KINDS } from "../facts/fault.ts";
 import { dataLimitsOf, hasDataOnDisk } from "../facts/data-limits.ts";
 import { ALL_LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
-import { evenDraws } from "../faults/draws.ts";
 import { scheduleOf } from "../faults/schedule.ts";
 import { configOf } from "../faults/swarm.ts";
 import { findScenario, SCENARIOS } from "./index.ts";
@@ -22,9 +21,18 @@ const OBJECT_KINDS: ReadonlySet<FaultKind> = new Set([
   ...(["leader-duel", "leader-overtaken", "leader-reelected"] as const),
 ]);
 const TRAP_KINDS = FAULT_FAMILIES.network.filter((kind) => SCENARIO_KINDS.includes(kind));
-const DECK = [...SCENARIOS].flatMap(([{ name }, count]) =>
-  Array.from({ length: count }, (_, copy) => ({ name, copy, count })),
-);
+/** Each run has a pair of faults of any kind at each of so many steps, so that every kind meets every step. */
+const AIMED_STEPS = 3;
+
+/** The scenarios take turns in this order. A plus marks those that get workloads: six of any ten in a row. */
+const TURNS = [
+  "one-site+ standby+ losses one-site+ service one-site+ standby+ halts one-site+ standby",
+  "one-site+ standby+ losses one-site+ registers one-site+ sites+ old-logs one-site+ standby",
+]
+  .flatMap((line) => line.split(" "))
+  .map((word) => ({ scenario: word.replace("+", ""), hasWorkloads: word.endsWith("+") }));
+/** A workload is left out of fewer than so many runs with workloads in a row, and so of fewer than 30 seeds. */
+const WORKLOAD_EVERY = 6;
 
 /** Names for `one-site` with certain workloads. */
 const CHOICES: Readonly<Record<string, (random: Random) => readonly string[]>> = {
@@ -33,13 +41,7 @@ const CHOICES: Readonly<Record<string, (random: Random) => readonly string[]>> =
 };
 
 /** The values of `--scenario`. */
-export const SCENARIO_NAMES: readonly string[] = [
-  ...[...SCENARIOS.keys()].map(({ name }) => name),
-  ...Object.keys(CHOICES),
-];
-
-/** A step, and a kind of fault that must meet it. */
-export type Meeting = readonly [step: string, kind: FaultKind];
+export const SCENARIO_NAMES: readonly string[] = [...SCENARIOS.map(({ name }) => name), ...Object.keys(CHOICES)];
 
 export interface ScenarioCase {
   readonly config: RunConfig;
@@ -48,50 +50,58 @@ export interface ScenarioCase {
 
 /** Returns the plan of a seed in a campaign of everything; null if it is a run with models. */
 export function planOf(seed: number): Plan | null {
-  if (seed % SCENARIO_EVERY !== SCENARIO_EVERY - 1) return null;
-  const index = Math.floor(seed / SCENARIO_EVERY);
-  const { name, copy, count } = evenDraws(index).pick(0, DECK);
-  return { ...namedPlanOf(name, seed), turn: Math.floor(index / DECK.length) * count + copy };
+  return seed % SCENARIO_EVERY === SCENARIO_EVERY - 1 ? planAt(Math.floor(seed / SCENARIO_EVERY)) : null;
 }
 
 /** @param name - one of `SCENARIO_NAMES`. */
 export function namedPlanOf(name: string, seed: number): Plan {
-  const random = new Random(seed, "workloads");
-  if (Object.hasOwn(CHOICES, name)) return { scenario: "one-site", workloads: CHOICES[name]!(random), turn: seed };
-  const hasWorkloads = random.fraction() < findScenario(name).workloadShare;
-  // Only the lists judge every kind of read.
-  const drawn = [
-    ...(random.below(2) === 0 ? ["lists"] : []),
-    ...sample(random, Object.keys(WORKLOADS), random.pick([1, 2])),
-  ];
-  return { scenario: name, workloads: hasWorkloads ? [...new Set(drawn)] : [], turn: seed };
+  if (Object.hasOwn(CHOICES, name))
+    return { scenario: "one-site", workloads: CHOICES[name]!(new Random(seed, "workloads")), turn: seed };
+  const places = TURNS.flatMap(({ scenario }, place) => (scenario === name ? [place] : []));
+  return planAt(Math.floor(seed / places.length) * TURNS.length + places[seed % places.length]!);
 }
 
-/** Returns the kinds of fault that may strike in a run, and the steps at which they may aim. */
-export function choicesOf(plan: Plan): { readonly kinds: readonly FaultKind[]; readonly steps: readonly string[] } {
-  const parts = partsOf(plan);
+/** @param index - counts the runs of all scenarios. */
+function planAt(index: number): Plan {
+  const { scenario, hasWorkloads } = TURNS[index % TURNS.length]!;
+  const countBefore = (isSuch: (turn: (typeof TURNS)[number]) => boolean): number =>
+    Math.floor(index / TURNS.length) * TURNS.filter(isSuch).length +
+    TURNS.slice(0, index % TURNS.length).filter(isSuch).length;
+  const workloads = hasWorkloads ? dealWorkloads(countBefore((turn) => turn.hasWorkloads)) : [];
+  return { scenario, workloads, turn: countBefore((turn) => turn.scenario === scenario) };
+}
+
+/** Each workload returns at a slightly different rate, so that it runs with every other one, and in every scenario. */
+function dealWorkloads(count: number): readonly string[] {
+  const due = Object.keys(WORKLOADS).filter((_, index) => {
+    const rate = (1 + (index + 1) / 101) / WORKLOAD_EVERY;
+    const passed = (count + index) * rate;
+    return Math.floor(passed + rate) > Math.floor(passed);
+  });
+  // Only the lists judge every kind of read.
+  const hasLists = due.length === 0 || new Random(count, "lists").below(2) === 0;
+  return [...new Set([...(hasLists ? ["lists"] : []), ...due])];
+}
+
+export function caseOf(seed: number, plan: Plan): ScenarioCase {
+  const random = new Random(seed, "faults");
+  const parts = [findScenario(plan.scenario), ...plan.workloads.map((name) => WORKLOADS[name]!)];
+  const steps = parts.flatMap((part) => part.steps);
   const excluded = new Set(parts.flatMap(({ excludes = [] }) => excludes));
   if (findScenario(plan.scenario).needsSockets === true) for (const kind of OBJECT_KINDS) excluded.add(kind);
-  const kinds = Object.values(FAULT_FAMILIES).flatMap((family) => family.filter((kind) => !excluded.has(kind)));
-  return { kinds, steps: parts.flatMap(({ steps }) => steps) };
-}
-
-/** @param meetings - some faults are of these kinds, and aim at these steps. */
-export function caseOf(seed: number, plan: Plan, meetings: readonly Meeting[] = []): ScenarioCase {
-  const random = new Random(seed, "faults");
-  const parts = partsOf(plan);
-  const { kinds: allowed, steps } = choicesOf(plan);
-  const families = Object.values(FAULT_FAMILIES).map((family) => family.filter((kind) => allowed.includes(kind)));
+  const families = Object.values(FAULT_FAMILIES)
+    .map((family) => family.filter((kind) => !excluded.has(kind)))
+    .filter((family) => family.length > 0);
   const general = sample(random, families, random.pick([1, 2, 2, 3])).flatMap((family) => sample(random, family, 3));
-  const traps = random.below(3) === 0 ? [] : TRAP_KINDS.filter((kind) => allowed.includes(kind));
+  const traps = random.below(3) === 0 ? [] : TRAP_KINDS.filter((kind) => !excluded.has(kind));
   // The parts' own faults are half of all.
   const own = parts.flatMap(({ always = [] }) => always);
   const lowLimits = lowLimitsOf(seed, parts);
   const others = [...general, ...traps, ...(hasDataOnDisk(lowLimits) ? rowKindsOf(seed, parts) : [])];
   const kinds = [...others, ...(own.length === 0 ? [] : others.map((_, index) => own[index % own.length]!)), ...own];
   const gapMs = Math.max(random.pick([60, 120, 250]), ...parts.map((part) => part.gapMs ?? 0));
-  const aimed = meetings.flatMap(([step, kind], index) =>
-    scheduleOf(seed + index + 1, [kind], 2, 1000).map((fault) => ({
+  const aimed = sample(new Random(seed, "steps"), [...new Set(steps)], AIMED_STEPS).flatMap((step, index) =>
+    scheduleOf(seed + index + 1, new Random(seed, step).pick(families), 2, 1000).map((fault) => ({
       ...fault,
       gapMs: 0,
       forMs: fault.forMs % 1500,
@@ -133,13 +143,4 @@ function lowLimitsOf(seed: number, parts: readonly FaultWishes[]): LowLimits {
 function rowKindsOf(seed: number, parts: readonly FaultWishes[]): readonly FaultKind[] {
   const isExcluded = (kind: FaultKind): boolean => parts.some(({ excludes = [] }) => excludes.includes(kind));
   return ROW_KINDS.filter((kind) => new Random(seed, kind).below(3) > 0 && !isExcluded(kind));
-}
-
-/** Returns the events that the runs of a plan can reach. */
-export function eventsOf(plan: Pick<Plan, "scenario" | "workloads">): readonly string[] {
-  return partsOf(plan).flatMap(({ events }) => events);
-}
-
-function partsOf({ scenario, workloads }: Pick<Plan, "scenario" | "workloads">): readonly FaultWishes[] {
-  return [findScenario(scenario), ...workloads.map((name) => WORKLOADS[name]!)];
 }

@@ -31,15 +31,13 @@ export interface FaultWishes {
   readonly always?: readonly FaultKind[];
   /** The least mean time between two faults. Their durations grow with it. */
   readonly gapMs?: number;
-  /** Events that a long campaign must reach. */
+  /** The rare conditions that a long campaign must reach. */
   readonly events: readonly string[];
 }
 
-/** A layout of clusters, and the story of what happens to it. To add one, give it a folder and list it in `index.ts`. */
+/** A layout of clusters, and the story of what happens to it. To add one, give it a folder and list it in `index.ts` and `draw.ts`. */
 export interface Scenario extends FaultWishes {
   readonly name: string;
-  /** The share of its runs that get workloads; 0 if it runs only its own clients. */
-  readonly workloadShare: number;
   /** Whether it needs the production transport between nodes. */
   readonly needsSockets?: boolean;
   /** May depend on nothing but `run`. An error is a violation of X1. */
@@ -84,6 +82,7 @@ export class ScenarioRun {
     this.plan = config.plan!;
     this.world = new VirtualWorld({ seed, limitMs: RUN_MS_MAX });
     this.world.lowLimits = config.lowLimits ?? {};
+    this.world.areFaultsActive = false;
     this.world.time.onError = (error) => this.#failWith(error);
     this.#injector = new Injector(this.world, config, schedule);
     this.#observers = [...observers];
@@ -121,6 +120,11 @@ export class ScenarioRun {
 
   hit(event: string): void {
     this.world.coverage.note(event);
+  }
+
+  /** Counts a call of a workload, or of a scenario's own clients, if it has succeeded. */
+  countCall(name: string, hasSucceeded: boolean): void {
+    if (hasSucceeded) this.world.coverage.countCall(name, this.world.areFaultsActive);
   }
 
   /** Ends the run with a violation. The caller continues until its next `await`. */

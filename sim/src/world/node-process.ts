@@ -13,11 +13,8 @@ import type { ListeningSide } from "./socket-pair.ts";
 import { createPeerOpener } from "./sockets.ts";
 import type { NodeView } from "./surroundings.ts";
 
-/**
- * Maps counters of the client port and the transport to coverage events. An event has happened if its counter is
- * above 0.
- */
-const EVENTS_BY_COUNTER: Readonly<Record<string, CoverageEvent>> = {
+/** The moments of the client port and the transport that are also coverage events. */
+const EVENTS_BY_MOMENT: Readonly<Record<string, CoverageEvent>> = {
   "refused-without-hello": "silent connection closed",
   "bad-frames": "invalid client data refused",
   "refused-in-flight": "client with too many calls refused",
@@ -55,7 +52,10 @@ export class NodeProcess {
     const { hostLimits = { ...hostLimitsOf(limits, electionTimeoutMs, engineLimits), isMemoryFull } } = options;
     const endpointsOf = (ids: readonly number[]): Map<number, string> =>
       new Map(ids.map((peer) => [peer, cluster.endpointOf(peer)]));
-    process.onReached = (moment) => cluster.reached(machine, moment);
+    process.onReached = (moment) => {
+      if (moment in EVENTS_BY_MOMENT) cluster.coverage.hit(EVENTS_BY_MOMENT[moment]!);
+      cluster.reached(machine, moment);
+    };
     // A node is configured with the addresses of the initial nodes only, and learns the others from its peers.
     this.transport = !cluster.wire
       ? null
@@ -111,14 +111,6 @@ export class NodeProcess {
     if (!(error instanceof QuorateError)) return cluster.time.onError(error);
     if (!this.process.isAlive || supervisor.handleFailure(error)) return;
     (this.options.hooks?.[hook] ?? ((failure): unknown => failures.push(failure)))(error);
-  }
-
-  /** Records in the run's coverage whether connections or requests were refused or passed on. */
-  recordRequestCoverage(): void {
-    const counters = { ...this.transport?.counters(), ...this.node.clients.counters() };
-    for (const [counter, event] of Object.entries(EVENTS_BY_COUNTER)) {
-      if ((counters[counter] ?? 0) > 0) this.#machine.cluster.coverage.hit(event);
-    }
   }
 
   #createHooks(): NodeHooks {

@@ -4,7 +4,7 @@ import type { Entry, Sender } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { ConnectOptions } from "@quorate/sdk";
 import type { Report } from "../facts/catalogue.ts";
-import type { Coverage } from "../facts/coverage.ts";
+import { type Coverage, MOMENT_PREFIX } from "../facts/coverage.ts";
 import type { FaultKind } from "../facts/fault.ts";
 import { combineGroupObservers } from "../facts/group-observers.ts";
 import { combineObservers, type ObservedRun, type Observer } from "../facts/observer.ts";
@@ -336,7 +336,7 @@ export class VirtualCluster {
       this.#hasFailedOver = true;
       this.#connectObservers();
     }
-    this.coverage.reach(moment);
+    this.coverage.note(MOMENT_PREFIX + moment);
     if (this.world.moments.isArmed) this.world.moments.fire({ node, moment, group });
   }
 

@@ -202,7 +202,6 @@ export class VirtualNode implements End {
 
   #endProcess(): void {
     this.disk.processEnded();
-    this.running?.recordRequestCoverage();
     this.process?.end();
     this.process = null;
     this.running = null;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runCampaign, COVERAGE_EVENTS } from "@quorate/sim";
-import { uncoveredEvents } from "../../../sim/src/facts/coverage.ts";
+import { findMissed, findUnreached } from "../../../sim/src/campaign/work.ts";
 
 test("a campaign counts its runs, takes some of them twice, and tells what they covered", async () => {
   const seen: number[] = [];
@@ -25,18 +25,33 @@ test("a campaign counts its runs, takes some of them twice, and tells what they 
   assert.equal(result.divergedRuns, 0);
   assert.ok(result.simulatedSeconds >= 9);
   assert.ok(result.events > 1000 && result.operations > 0);
-  assert.deepEqual(
-    Object.keys(result.coverage).filter((name) => !name.startsWith("moment ")),
-    [...COVERAGE_EVENTS],
-  );
+  assert.ok(COVERAGE_EVENTS.every((name) => name in result.coverage));
+  assert.equal(result.coverage["work: runs of models"], 3);
+  assert.ok(result.coverage["work: calls of models"] > result.coverage["work: calls under faults of models"]);
 });
 
-test("a long campaign misses what it never hit, unless it is short or was kept from it", () => {
-  const counts = new Map<string, number>(COVERAGE_EVENTS.map((name) => [name, name === "ballot rejected" ? 0 : 1]));
-  const wishes = { seconds: 30, nodes: 0, without: [], plant: "none" } as const;
-  assert.deepEqual(uncoveredEvents(counts, 5000, wishes), ["ballot rejected"]);
-  assert.deepEqual(uncoveredEvents(counts, 4999, wishes), []);
-  assert.deepEqual(uncoveredEvents(counts, 5000, { ...wishes, nodes: 1 }), []);
-  assert.deepEqual(uncoveredEvents(counts, 5000, { ...wishes, without: ["kill"] }), []);
-  assert.deepEqual(uncoveredEvents(counts, 5000, { ...wishes, plant: "reads-are-stale" }), []);
+const FREE = { seconds: 0, nodes: 0, without: [], plant: "none" } as const;
+const SHORT = { runs: 10, simulatedSeconds: 4999 };
+const workOf = (part, work) =>
+  Object.fromEntries(Object.entries({ runs: 10, ...work }).map(([what, count]) => [`work: ${what} of ${part}`, count]));
+
+test("a campaign fails for a workload with too few successful calls, and for a scenario without faults", () => {
+  const missed = (part, work) => findMissed(workOf(part, work), SHORT, FREE).join();
+  assert.equal(missed("lists", { calls: 2000, "calls under faults": 200 }), "");
+  assert.match(missed("lists", { calls: 220, "calls under faults": 200 }), /^lists has had 220 calls in 10 runs/u);
+  assert.match(missed("bank", { calls: 2000 }), /^bank has had 0 calls under faults in 10 runs/u);
+  assert.match(missed("standby", { calls: 2000 }), /^standby has had 0 faults in 10 runs/u);
+  assert.equal(missed("bank", { runs: 1, calls: 1 }), "", "faults may stop nearly all calls of one run");
+  assert.match(missed("bank", { runs: 1 }), /^bank has had 0 calls in/u);
+});
+
+test("a soak or a long campaign fails for a condition that never held, unless its runs were restricted", () => {
+  const work = workOf("models", { calls: 2000, "calls under faults": 2000 });
+  const never = ["ballot rejected", "moment inbox-full"];
+  const counts = { ...work, ...Object.fromEntries(findUnreached(work).map((name) => [name, +!never.includes(name)])) };
+  assert.deepEqual(findMissed(counts, SHORT, FREE), []);
+  assert.deepEqual(findMissed(counts, SHORT, { ...FREE, isSoak: true }), never);
+  assert.deepEqual(findMissed(counts, { ...SHORT, simulatedSeconds: 5000 }, FREE), never);
+  for (const restriction of [{ nodes: 1 }, { without: ["kill"] }, { plant: "reads-are-stale" }, { aim: "opened" }])
+    assert.deepEqual(findMissed(counts, SHORT, { ...FREE, isSoak: true, ...restriction }), []);
 });

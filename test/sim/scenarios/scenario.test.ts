@@ -9,37 +9,49 @@ import { WORKLOADS } from "../../../sim/src/scenarios/workloads/index.ts";
 
 const SEED = 2;
 
-async function runTwice(plan) {
+async function runCleanly(plan) {
   const { config, schedule } = caseOf(SEED, plan);
   const result = await runOnce(config, SEED, schedule);
   assert.equal(result.violation, null);
-  assert.deepEqual(await runOnce(config, SEED, schedule), result);
+  assert.ok(result.faultLines.size > 0);
+  for (const name of plan.workloads) assert.ok(result.coverage[`work: calls of ${name}`] > 0, name);
+  return result;
 }
 
-for (const { name } of SCENARIOS.keys())
-  test(`a run of the scenario ${name} violates nothing, and is the same twice`, () =>
-    runTwice(namedPlanOf(name, SEED)));
+for (const { name } of SCENARIOS)
+  test(`a run of the scenario ${name} meets faults, violates nothing, and is the same twice`, async () => {
+    const dealt = namedPlanOf(name, SEED);
+    const plan = { ...dealt, workloads: dealt.workloads.slice(0, 1) };
+    assert.deepEqual(await runCleanly(plan), await runCleanly(plan));
+  });
 
 test("all workloads can run together", () =>
-  runTwice({ scenario: "one-site", workloads: Object.keys(WORKLOADS), turn: 0 }));
+  runCleanly({ scenario: "one-site", workloads: Object.keys(WORKLOADS), turn: 0 }));
 
-test("a campaign gives every workload to every scenario that takes workloads", () => {
-  const plans = Array.from({ length: 6_000 }, (_, seed) => planOf(seed)).filter((plan) => plan !== null);
-  for (const { name, workloadShare } of SCENARIOS.keys()) {
-    const own = plans.filter(({ scenario }) => scenario === name);
-    const workloads = new Set(own.flatMap((plan) => plan.workloads));
-    assert.deepEqual(workloads, new Set(workloadShare > 0 ? Object.keys(WORKLOADS) : []), name);
-    assert.equal(new Set(own.map(({ turn }) => turn)).size, own.length, `${name} takes its stories in turn`);
+const PLANS = Array.from({ length: 9_000 }, (_, seed) => planOf(seed));
+const workloadsOf = (plans) => new Set(plans.flatMap((plan) => plan?.workloads ?? []));
+const ALL = new Set(Object.keys(WORKLOADS));
+
+test("any 30 seeds in a row draw every workload", () => {
+  for (let seed = 0; seed + 30 <= PLANS.length; seed++)
+    assert.deepEqual(workloadsOf(PLANS.slice(seed, seed + 30)), ALL, `from seed ${seed} on`);
+});
+
+test("every workload runs with every other one, and in every scenario that takes workloads", () => {
+  for (const name of ALL) assert.deepEqual(workloadsOf(PLANS.filter((plan) => plan?.workloads.includes(name))), ALL);
+  for (const { name } of SCENARIOS) {
+    const own = PLANS.filter((plan) => plan?.scenario === name);
+    assert.deepEqual(workloadsOf(own), ["one-site", "standby", "sites"].includes(name) ? ALL : new Set(), name);
+    assert.ok(own.length > 0 && own.every(({ turn }, index) => turn === index), `${name} takes its stories in turn`);
   }
 });
 
-test("a fault that aims at a step strikes there, and counts as a meeting", async () => {
+test("a fault that aims at a step strikes there", async () => {
   const { config } = caseOf(SEED, { scenario: "one-site", workloads: ["bank"], turn: 0 });
   const fault = { kind: "kill", step: "decide", gapMs: 0, forMs: 100, node: 1, peer: 0, randomBits: 0 };
-  const { faultLines, coverage, violation } = await runOnce(config, SEED, [fault]);
+  const { faultLines, violation } = await runOnce(config, SEED, [fault]);
   assert.equal(violation, null);
   assert.match(faultLines.get(0), /at decide, node \d is killed/u);
-  assert.ok(coverage["met decide under kill"] > 0);
 });
 
 test("a write that is lost on a node which is down leaves no disk to replace", async () => {

@@ -81,6 +81,7 @@ import { effectBugs } from "./200-effects.ts";
 import { deployBugs } from "./220-deploys.ts";
 import { etcdBugs } from "./240-etcd.ts";
 import { rowBugs } from "./250-rows.ts";
+import { denseBugs } from "./260-dense.ts";
 import { siteBugs } from "./140-sites.ts";
 import { standbyBugs } from "./150-standby.ts";
 
@@ -170,4 +171,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...deployBugs,
   ...etcdBugs,
   ...rowBugs,
+  ...denseBugs,
 ];

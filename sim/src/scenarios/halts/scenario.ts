@@ -1,6 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { FAULT_KINDS, type FaultKind } from "../../facts/fault.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
+import { runDensePhase } from "../dense.ts";
 import { pickTurns } from "../random.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { Books } from "./books.ts";
@@ -14,7 +15,6 @@ const HARMLESS_KINDS: readonly FaultKind[] = ["pause", "starve", "delay", "reord
 /** The application's machines exhaust the stack, differ between nodes or throw, and an operator gets them going again. */
 export const halts: Scenario = {
   name: "halts",
-  workloadShare: 0,
   steps: [],
   // After a crash, a replica rightly waits for an operator at a step that it may have run.
   excludes: FAULT_KINDS.filter((kind) => !HARMLESS_KINDS.includes(kind)),
@@ -31,6 +31,7 @@ export const halts: Scenario = {
       limits: { checkpointEntries: random.pick([8, 8, 1000]), digestMs: random.pick([50, 1000]) },
       perNode: ({ id }) => ({ machines: machinesOf(flaws, id), isMemoryFull: () => flaws.fullNode === id }),
     });
+    await runDensePhase(run, cluster);
     const client = cluster.connect({ sessionTtlMs: 300_000 });
     const books = new Books(run, cluster, flaws);
     await books.open(client);

@@ -1,6 +1,7 @@
 import { catalogMachine } from "@quorate/catalog";
 import { callGroup, queryGroup, readLossReport, untilRepaired } from "@quorate/cluster";
 import { ALL_KEYS, FIRST_KEYED_GROUP, KEYSPACE_MACHINE, MAIN_GROUP, ROUTING_END } from "@quorate/ranges";
+import { runDensePhase } from "../dense.ts";
 import { awaitRecovery } from "../recovery.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import { GroupGhost } from "../mix/group-ghost.ts";
@@ -20,7 +21,6 @@ const FAULTS_MS = 2_000;
 /** Transactions, moves and effects run while the standby loses some groups, and then the primary dies. */
 export const losses: Scenario = {
   name: "losses",
-  workloadShare: 0,
   steps: ["timeline-entered", "timeline-opened", "opened", "close", "close", "repair", "repair"],
   gapMs: 200,
   events: [
@@ -33,6 +33,7 @@ export const losses: Scenario = {
   async run(run) {
     const random = run.random("layout");
     const isBrief = random.below(3) === 0;
+    const rttMs = run.random("distance").pick([2, 20]);
     const ghost = new GroupGhost(run);
     const sites = new TwoSites(
       run.world,
@@ -40,7 +41,7 @@ export const losses: Scenario = {
         mode: "performance",
         hasArbiter: false,
         sizes: [1, random.pick([1, 1, 1, 3])],
-        rttMs: random.pick([2, 20]),
+        rttMs,
         groups: random.pick([2, 3]),
         machines: [books],
         limits: { checkpointEntries: random.pick([30, 1_000]) },
@@ -54,12 +55,15 @@ export const losses: Scenario = {
     const writer = sites.connect(sites.east);
     await transfers.prepare(writer);
     await writer.close();
+    await runDensePhase(run, sites.cluster, [transfers.namedStep], rttMs);
     await sites.operate((operator) => operator.until("the standby", ({ isReady, lagMs }) => isReady && lagMs === 0));
     const moving = await losePrimary(run, sites, { ghost, transfers, isBrief });
     const client = sites.connect(sites.west);
     disturbRepair(run, sites, client);
-    const isDisturbed = random.below(2) === 0;
-    await Promise.all([failOver(sites), isDisturbed && run.disturb({ ms: FAULTS_MS, clusters: [sites.cluster] })]);
+    const failingOver = failOver(sites);
+    // In half of the runs, only the repair meets random faults.
+    if (random.below(2) === 0) await failingOver;
+    await Promise.all([failingOver, run.disturb({ ms: FAULTS_MS, clusters: [sites.cluster] })]);
     await untilRepaired(client, client.process.clock, LIMIT);
     await Promise.all([awaitRecovery(sites.cluster), ...moving]);
     await eventually(run, "Y10", 20_000, () => describeDisorder(client));
@@ -94,7 +98,7 @@ async function losePrimary(
 ): Promise<readonly Promise<unknown>[]> {
   const { world, cluster, east } = sites;
   const random = run.random("loss");
-  const load = new Load(run, cluster, [transfers], 1_000);
+  const load = new Load(run, cluster, [transfers.namedStep], 1_000);
   // The functions that move ranges read `endMs` once, so they end by themselves.
   const healthyMs = 300 + random.below(1_200);
   const moves = { ghost, targets: transfers.targets, endMs: world.nowMs + healthyMs + 700, round: 1 };

@@ -5,14 +5,15 @@ import { hasKey } from "@quorate/ranges";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import {
-  attempt,
   drawNames,
   eventually,
   keyTarget,
+  type NamedStep,
   ORDERS,
   PATIENT,
   roomTarget,
   sample,
+  succeeds,
   type Target,
   type Workload,
 } from "../workloads/workload.ts";
@@ -50,6 +51,7 @@ interface Contents {
 /** Each transfer leaves its id in two rooms and in a key of its own, so it shows which of its parts were applied. */
 export class Transfers implements Omit<Workload, "verify"> {
   readonly targets: readonly Target[];
+  readonly namedStep: NamedStep = ["losses", (...call) => this.step(...call)];
   readonly #run: ScenarioRun;
   readonly #rooms: readonly string[];
   /** Gets the effects of the first room. */
@@ -71,7 +73,7 @@ export class Transfers implements Omit<Workload, "verify"> {
     ]);
   }
 
-  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
+  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
     const id = `t${this.#tried.length}`;
     const [rooms, key] = [sample(random, this.#rooms, 2), `${random.pick(SHELVES)}/${id}`];
     this.#tried.push({ id, rooms, key });
@@ -81,7 +83,7 @@ export class Transfers implements Omit<Workload, "verify"> {
       .do(client.keyspace(ORDERS), operation.put(key, ""))
       .call(client.keyed(books).at(from), this.#entryOf(from, id))
       .call(client.keyed(books).at(to), this.#entryOf(to, id));
-    await attempt(() => atomic.commit(options));
+    return succeeds(() => atomic.commit(options));
   }
 
   /** @param isWhole - whether no wait for the standby was cut short. */

@@ -2,16 +2,16 @@ import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import type { Workload } from "../workloads/workload.ts";
+import type { NamedStep } from "../workloads/workload.ts";
 
 const CLIENTS = 3;
 /** More than one, so that a reserved key does not stop a client. */
 const WORKERS_PER_CLIENT = 2;
-/** Each worker pauses for up to this time, or longer in a long load, so that it costs no more than a short one. */
+/** Each worker pauses for up to this time, or longer in a long load, so that it costs no more than a short one. Several workloads halve the pause. */
 const PAUSE_MS = 120;
 const PAUSES_MAX = 12;
-
-type Stepping = Required<Pick<Workload, "step">>;
+/** Each time limit grows by so many round trips. Otherwise nearly no call between distant sites would succeed. */
+const CALL_ROUND_TRIPS = 4;
 
 /** Clients that run the steps of workloads. Faults hit them. */
 export class Load {
@@ -19,17 +19,19 @@ export class Load {
   readonly clients: VirtualClient[] = [];
   readonly #run: ScenarioRun;
   readonly #cluster: VirtualCluster;
-  readonly #workloads: readonly Stepping[];
+  readonly #steps: readonly NamedStep[];
   readonly #pauseMs: number;
+  readonly #rttMs: number;
   readonly #work = new Map<VirtualClient, Promise<unknown>>();
   #isOver = false;
 
-  /** @param ms - about how long it will run. */
-  constructor(run: ScenarioRun, cluster: VirtualCluster, workloads: readonly Stepping[], ms: number) {
+  /** It will run for about `ms`. `rttMs` is the round trip between the sites. */
+  constructor(run: ScenarioRun, cluster: VirtualCluster, steps: readonly NamedStep[], ms: number, rttMs: number = 0) {
     this.#run = run;
     this.#cluster = cluster;
-    this.#workloads = workloads;
-    this.#pauseMs = Math.max(PAUSE_MS, ms / PAUSES_MAX);
+    this.#steps = steps;
+    this.#rttMs = rttMs;
+    this.#pauseMs = Math.max(PAUSE_MS, ms / PAUSES_MAX) / Math.min(steps.length, 2);
     for (let index = 0; index < CLIENTS; index++) cluster.clients.push(this.#startClient(index));
   }
 
@@ -79,8 +81,10 @@ export class Load {
     const isInUse = (): boolean => !this.#isOver && client.process.isAlive && this.clients.includes(client);
     for (; isInUse(); await world.sleep(random.below(this.#pauseMs))) {
       // The longest limit outlasts a failover.
-      const timeoutMs = random.pick(worker === 0 ? [300, 300, 300, 3_000, 15_000] : [70, 150]);
-      await random.pick(this.#workloads).step(client, random, { timeoutMs, signal: signal() });
+      const timeoutMs =
+        random.pick(worker === 0 ? [300, 300, 300, 3_000, 15_000] : [70, 150]) + CALL_ROUND_TRIPS * this.#rttMs;
+      const [name, step] = random.pick(this.#steps);
+      this.#run.countCall(name, await step(client, random, { timeoutMs, signal: signal() }));
     }
   }
 }

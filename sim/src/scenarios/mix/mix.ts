@@ -4,14 +4,16 @@ import { HOLD_MS_MAX, type MachineDefinition, RANGES_ADDRESS, rangesCommands, ty
 import { hasKey, hintsOfMap, KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
 import { limitsOfPart } from "../../facts/low-limits.ts";
 import { STEPS_BY_PROTOCOL, type Step } from "../../facts/steps.ts";
+import type { DenseChecker } from "../../invariants/dense.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
+import { runDensePhase } from "../dense.ts";
 import { awaitRecovery } from "../recovery.ts";
 import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { ON_PURPOSE } from "../workloads/deployed-app.ts";
 import { WORKLOADS } from "../workloads/index.ts";
-import { attempt, eventually, PATIENT, type Target, type Workload } from "../workloads/workload.ts";
+import { attempt, eventually, type NamedStep, PATIENT, type Target, type Workload } from "../workloads/workload.ts";
 import { ColdGroups } from "./cold-groups.ts";
 import { GroupGhost } from "./group-ghost.ts";
 import { Handovers } from "./handovers.ts";
@@ -45,7 +47,9 @@ export class Mix {
   readonly #clients: VirtualClient[] = [];
   #cluster: VirtualCluster | null = null;
   #coldGroups: ColdGroups | null = null;
+  #dense: DenseChecker | null = null;
   #load: Load | null = null;
+  #rttMs = 0;
   #loadEndMs = 0;
   #loadCount = 0;
 
@@ -100,15 +104,11 @@ export class Mix {
     this.workloads = run.plan.workloads.map((name) => WORKLOADS[name]!.create(run, cluster, this.#connect));
   }
 
-  /** Runs before the faults. */
-  async prepare(): Promise<void> {
-    if (this.workloads.length === 0) return;
-    const watcher = this.#connect();
-    this.#cluster!.clients.push(watcher);
-    for (const workload of this.workloads) await workload.prepare?.(watcher);
-    if (this.mover === "planner") return;
-    const move = createMoveTarget(this.#run, this.#cluster!, this.ghost);
-    for (const workload of this.workloads) await workload.stageMoves?.(watcher, move);
+  /** Runs before the faults, and ends with the dense phase. `rttMs` is the round trip between the sites. */
+  async prepare(rttMs: number = 0): Promise<void> {
+    this.#rttMs = rttMs;
+    if (this.workloads.length > 0) await this.#prepareWorkloads();
+    this.#dense = await runDensePhase(this.#run, this.#cluster!, this.#steps, rttMs);
   }
 
   /** Runs the workloads and moves their keys for `ms`, and then waits for the last operations. */
@@ -116,8 +116,8 @@ export class Mix {
     const [run, cluster] = [this.#run, this.#cluster!];
     if (this.workloads.length === 0) return;
     const endMs = (this.#loadEndMs = run.world.nowMs + ms);
-    const stepping = this.workloads.filter((workload) => workload.step !== undefined) as Required<Workload>[];
-    const load = (this.#load = stepping.length === 0 ? null : new Load(run, cluster, stepping, ms));
+    const steps = this.#steps.filter((_, index) => this.workloads[index]!.worksAlone !== true);
+    const load = (this.#load = steps.length === 0 ? null : new Load(run, cluster, steps, ms, this.#rttMs));
     const moves = { ghost: this.ghost, targets: this.targets, endMs, round: ++this.#loadCount };
     await Promise.all([
       this.mover === "operator" && operate(run, cluster, moves),
@@ -129,7 +129,9 @@ export class Mix {
 
   /** Waits until the cluster has recovered, the protocols have cleaned up, and every key has an owner. */
   async settle(cluster: VirtualCluster = this.#cluster!, ghost: GroupGhost = this.ghost): Promise<void> {
+    this.#dense!.watchTransfers(true);
     await awaitRecovery(cluster);
+    this.#dense!.watchTransfers(false);
     if (this.workloads.length === 0) return;
     const machines = [KEYSPACE_MACHINE, ...this.machines.filter(({ sharding }) => sharding).map(({ name }) => name)];
     await this.#useUnusedGroups(cluster, ghost);
@@ -158,6 +160,19 @@ export class Mix {
     this.workloads = [];
     this.ghost.stop();
     this.handovers?.stop();
+  }
+
+  get #steps(): readonly NamedStep[] {
+    return this.workloads.map((workload, index) => [this.#run.plan.workloads[index]!, workload.step.bind(workload)]);
+  }
+
+  async #prepareWorkloads(): Promise<void> {
+    const watcher = this.#connect();
+    this.#cluster!.clients.push(watcher);
+    for (const workload of this.workloads) await workload.prepare?.(watcher);
+    if (this.mover === "planner") return;
+    const move = createMoveTarget(this.#run, this.#cluster!, this.ghost);
+    for (const workload of this.workloads) await workload.stageMoves?.(watcher, move);
   }
 
   readonly #connect: VirtualCluster["connect"] = (options) => {

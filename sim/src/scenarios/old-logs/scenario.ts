@@ -6,6 +6,7 @@ import { showData } from "../../facts/show-data.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
+import { runDensePhase } from "../dense.ts";
 import { checkNoneDiverged } from "../divergence.ts";
 import { journal } from "../journal.ts";
 import { codeOf, insist, PATIENT } from "../patience.ts";
@@ -20,7 +21,6 @@ const FAULTS_MS = 1_500;
 /** Today's nodes take over the disks of the first release, under faults. Each has its checkpoint at another slot. */
 export const oldLogs: Scenario = {
   name: "old-logs",
-  workloadShare: 0,
   needsSockets: true,
   steps: STEPS_BY_PROTOCOL.log,
   // A lock lasts for a span of log time.
@@ -62,6 +62,7 @@ export const oldLogs: Scenario = {
     for (const each of cluster.nodes) each.losePower();
     await cluster.start();
     await checkReplicas(run, cluster, client, acknowledged);
+    await runDensePhase(run, cluster);
     checkNoneDiverged(run, cluster, "V15");
   },
 };

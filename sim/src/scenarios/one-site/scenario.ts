@@ -32,7 +32,6 @@ const STAGED_COPIES = [
 /** Workloads run in one site while ranges move, and backups are saved. These are then restored. */
 export const oneSite: Scenario = {
   name: "one-site",
-  workloadShare: 1,
   steps: [...MIX_STEPS, ...STEPS_BY_PROTOCOL.backups],
   events: [
     ...["split", "merge", "add"].map((kind) => `operator's ${kind} ended`),

@@ -6,8 +6,11 @@ import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
+import { runDensePhase } from "../dense.ts";
 import { CallHistory } from "../history.ts";
+import type { Random } from "../random.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
+import type { Step } from "../workloads/workload.ts";
 import { backUp, restore } from "./restore.ts";
 
 const NAME = "r";
@@ -48,10 +51,9 @@ interface User {
 /** Three users share registers in three stores, one of which may be restored from an old backup. */
 export const leaderless: Scenario = {
   name: "registers",
-  workloadShare: 0,
   steps: ["kv call", "kv call", "session settle"],
   gapMs: 400,
-  events: ["call answered", "call with an unknown outcome", "store refilled", "run with R + W ≤ N"],
+  events: ["call with an unknown outcome", "store refilled", "run with R + W ≤ N"],
   async run(run) {
     const plan = run.random("plan");
     // The checks of the log need its whole history, which a restored store lacks.
@@ -64,6 +66,9 @@ export const leaderless: Scenario = {
     const victim = plan.pick(stores);
     const backups = [await backUp(victim)];
     await operator.registers.repair();
+    const history = new CallHistory();
+    const step: Step = async (_client, random) => (await use(history, operator, "dense", random, 0.5)) === null;
+    await runDensePhase(run, victim, [["registers", step]]);
     backups.push(await backUp(victim));
     const byDistance = [victim, ...stores.filter((store) => store !== victim)];
     const users = plan.pick(LAYOUTS).map((delaysMs) => {
@@ -73,7 +78,6 @@ export const leaderless: Scenario = {
       user.connections[0]!.process.clocks.jumpWallClock(plan.pick([0, 50, -5000, 3_600_000]));
       return user;
     });
-    const history = new CallHistory();
     const endMs = run.world.nowMs + LOAD_MS;
     const loses = quorums.w > 1 && plan.fraction() < 0.7;
     const clusters = stores.filter((store) => !loses || store !== victim);
@@ -107,6 +111,23 @@ async function read(user: User, key: string): Promise<string | null> {
   return (await user.registers.get(key, { timeoutMs: 3000 }))?.text ?? null;
 }
 
+/** @param writes - the chance that the call is a write. */
+function use(
+  history: CallHistory,
+  user: User,
+  key: string,
+  random: Random,
+  writes: number,
+): Promise<QuorateError | null> {
+  if (random.fraction() >= writes) return history.record("read", key, null, () => read(user, key));
+  const value = random.fraction() < 0.1 ? null : `${random.below(2 ** 30)}`;
+  return history.record("write", key, value, async () => {
+    const options = { timeoutMs: 3000 };
+    await (value === null ? user.registers.delete(key, options) : user.registers.put(key, value, options));
+    return null;
+  });
+}
+
 async function work(
   run: ScenarioRun,
   history: CallHistory,
@@ -116,17 +137,10 @@ async function work(
   endMs: number,
 ): Promise<void> {
   const random = run.random(`${user.connections[0]!.owner} ${key}`);
-  for (let count = 0; run.world.nowMs < endMs; count++) {
-    const value = random.fraction() < 0.1 ? null : `${user.connections[0]!.address}.${count}`;
-    const write = async (): Promise<null> => {
-      const options = { timeoutMs: 3000 };
-      await (value === null ? user.registers.delete(key, options) : user.registers.put(key, value, options));
-      return null;
-    };
-    const error = await (random.fraction() < writes
-      ? history.record("write", key, value, write)
-      : history.record("read", key, null, () => read(user, key)));
-    if (error?.outcome !== "not-applied") run.hit(error === null ? "call answered" : "call with an unknown outcome");
+  while (run.world.nowMs < endMs) {
+    const error = await use(history, user, key, random, writes);
+    run.countCall("registers", error === null);
+    if (error?.outcome === "unknown") run.hit("call with an unknown outcome");
     await run.world.sleep(random.below(300));
   }
 }

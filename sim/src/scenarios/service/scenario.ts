@@ -1,6 +1,7 @@
 import { awaitRecovery } from "../recovery.ts";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
+import { DENSE_KEY, runDensePhase } from "../dense.ts";
 import { checkNoneDiverged } from "../divergence.ts";
 import { pickTurns } from "../random.ts";
 import type { Scenario } from "../scenario.ts";
@@ -19,7 +20,6 @@ const CLIENT = { sessionTtlMs: 300_000 };
 /** An operator services a cluster, and does each job twice, while applications use the cluster. */
 export const service: Scenario = {
   name: "service",
-  workloadShare: 0,
   needsSockets: true,
   steps: [...STEPS_BY_PROTOCOL.log, "reserve", "decide", "resolve"],
   // Its jobs set the clocks themselves, and its applications need every outcome.
@@ -52,6 +52,9 @@ export const service: Scenario = {
       },
     });
     const desk: Desk = Object.assign(state, { run, cluster, random, admin: cluster.connect(CLIENT) });
+    await runDensePhase(run, cluster);
+    // The twins must begin with the same keys.
+    await desk.admin.kv.delete(DENSE_KEY);
     let isOver = false;
     const load = Promise.all([useTwins, useBoxes].map((use) => use(run, cluster.connect(CLIENT), () => isOver)));
     run.spawn(load);

@@ -31,7 +31,6 @@ const LIMIT = { timeoutMs: 20_000 };
 /** Two to four distant sites get their settings, suffer faults, and then lose one site. */
 export const sites: Scenario = {
   name: "sites",
-  workloadShare: 0.7,
   steps: MIX_STEPS,
   always: ["site"],
   // With a tiny window, a session of 1 s ends before its first calls have crossed the distance.
@@ -44,7 +43,7 @@ export const sites: Scenario = {
     const mix = new Mix(run, ["drivers", "drivers", "none"]);
     const world = new SiteWorld(run, mix);
     await world.start();
-    await mix.prepare();
+    await mix.prepare(world.layout.rttMs);
     const faults = { clusters: [world.cluster], site: world.faults(), workload: mix.strikes };
     await Promise.all([mix.load(FAULTS_MS), run.disturb({ ms: FAULTS_MS, ...faults })]);
     await mix.verify();
@@ -56,7 +55,7 @@ export const sites: Scenario = {
 class SiteWorld {
   readonly cluster: VirtualCluster;
   readonly #run: ScenarioRun;
-  readonly #layout: Layout;
+  readonly layout: Layout;
   readonly #client: VirtualClient;
   /** A key in each keyed group. */
   readonly #keys = new Map<number, string>();
@@ -64,7 +63,7 @@ class SiteWorld {
   constructor(run: ScenarioRun, mix: Mix) {
     const layout = drawLayout(run.random("layout"));
     this.#run = run;
-    this.#layout = layout;
+    this.layout = layout;
     this.cluster = run.createCluster({
       nodes: layout.sites.length,
       groups: GROUPS.length - 1,
@@ -82,7 +81,7 @@ class SiteWorld {
   }
 
   async start(): Promise<void> {
-    const { sites: siteOf, settings } = this.#layout;
+    const { sites: siteOf, settings } = this.layout;
     const { nodes } = this.cluster;
     // Half of the clusters get their sites only after their groups, so that replicas must move.
     const isLate = this.#run.random("late").pick([false, true]);
@@ -98,7 +97,7 @@ class SiteWorld {
   }
 
   faults(): Strikes {
-    const { names } = this.#layout;
+    const { names } = this.layout;
     return {
       "site-loss": (random) => {
         const site = random.pick(names);
@@ -120,9 +119,9 @@ class SiteWorld {
       const problem = GROUPS.map((group) => this.#findProblem(group)).find((each) => each !== null);
       if (problem === undefined) continue;
       placedSinceMs = world.nowMs;
-      if (world.nowMs > endMs) this.#run.fail(problem[0], `${problem[1]}, with ${JSON.stringify(this.#layout)}`);
+      if (world.nowMs > endMs) this.#run.fail(problem[0], `${problem[1]}, with ${JSON.stringify(this.layout)}`);
     }
-    if (this.#layout.settings.replicas === 5) this.#run.hit("five replicas placed");
+    if (this.layout.settings.replicas === 5) this.#run.hit("five replicas placed");
     // Like the command, use a new client. An old one may still have a dead connection to a node that lost power.
     const operator = this.cluster.connect();
     const catalog = await operator.machine(catalogMachine).read(null, LIMIT);
@@ -155,7 +154,7 @@ class SiteWorld {
     if (holders.length > 1 && copied !== undefined)
       run.fail("Z4", `group ${copied} got a replica while ${name} was lost`);
     run.hit(stopped.length === 0 ? "site loss survived" : "site loss stopped a group");
-    if (this.#layout.settings.leaders!.includes(name)) run.hit("site of the leaders lost");
+    if (this.layout.settings.leaders!.includes(name)) run.hit("site of the leaders lost");
     restart();
     for (const [index, group] of GROUPS.entries()) {
       const value = await this.#read(group);
@@ -164,11 +163,11 @@ class SiteWorld {
   }
 
   #findProblem(group: number): readonly [invariant: InvariantId, what: string] | null {
-    const { sites: siteOf, names, settings } = this.#layout;
+    const { sites: siteOf, names, settings } = this.layout;
     const leader = this.cluster.nodes.find((node) => node.replica(group)?.state().role === "leader");
     if (leader === undefined) return ["Z1", `group ${group} has no leader`];
     const { members } = leader.replica(group)!.state().membership;
-    const misplaced = group === MAIN_GROUP ? null : findMisplacedVoters(this.#layout, members);
+    const misplaced = group === MAIN_GROUP ? null : findMisplacedVoters(this.layout, members);
     if (misplaced !== null) return ["Z1", `group ${group} ${misplaced}`];
     const votersIn = (site: string): number => members.voters.filter(({ node }) => siteOf[node - 1] === site).length;
     const decisive = names.find((site) => 2 * votersIn(site) >= members.voters.length);
@@ -188,7 +187,7 @@ class SiteWorld {
   }
 
   #inSite(site: string): readonly VirtualNode[] {
-    return this.cluster.nodes.filter(({ id }) => this.#layout.sites[id - 1] === site);
+    return this.cluster.nodes.filter(({ id }) => this.layout.sites[id - 1] === site);
   }
 
   /** Returns the function that starts the nodes again. */

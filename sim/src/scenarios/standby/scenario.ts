@@ -22,13 +22,13 @@ const YIELD_MS_MAX = 25_000;
 /** The workloads begin this long before the climax, and their last operations outlast it. */
 const LEAD_MS = 400;
 const DISTURBED_MS = 3_000;
+const BRIEF_MS = 1_500;
 const WITNESS_TTL_MS = 300_000;
 const LIMIT = { timeoutMs: 40_000 };
 
 /** A primary with a standby is disturbed. Then it loses one link, or a site dies or is cut off, and returns. */
 export const standby: Scenario = {
   name: "standby",
-  workloadShare: 0.6,
   steps: ["import", "opened", "marks-stored", "release", "timeline-entered", "timeline-opened"],
   // The ledger reads under a lease, and a lock must stay held.
   excludes: ["clock-drift"],
@@ -112,7 +112,9 @@ class StandbyRun {
     const followed = await witness.kv.follow("ledger/");
     // A site that is only cut off goes on serving its own clients.
     await this.#ledger.run(client, 200).run(sites.connect(this.#losers), 200).untilWritten(2);
-    await this.#mix.prepare();
+    await this.#mix.prepare(plan.layout.rttMs);
+    // Faults may cause a failover, which one cut link must not.
+    if (plan.prelude !== "faults" && !plan.isDisturbed && plan.climax !== "one link") await this.#disturbBriefly();
     const lasting = await PRELUDES[plan.prelude](run, sites, this.#mix);
     if (plan.prelude === "switchover" || plan.prelude === "new replica") await this.#requireReady();
     this.#lastLoad = this.#mix.load(3 * LEAD_MS);
@@ -205,9 +207,18 @@ class StandbyRun {
     };
     requireNoFailover();
     await this.#requireReady();
+    await this.#lastLoad;
+    requireNoFailover();
+    await this.#disturbBriefly();
     await this.#requireNothingLost(sites.connect());
     await this.#verifyWorkloads();
-    requireNoFailover();
+  }
+
+  /** Gives random faults to a story that has none. */
+  async #disturbBriefly(): Promise<void> {
+    await Promise.all([this.#mix.load(BRIEF_MS), disturbSites(this.#run, this.#sites, this.#mix, BRIEF_MS)]);
+    await awaitRecovery(this.#sites.cluster);
+    await this.#requireReady();
   }
 
   /** Returns the function that brings the site back. */

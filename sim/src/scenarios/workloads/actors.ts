@@ -28,12 +28,13 @@ export const actors: WorkloadKind = {
   excludes: ["clock-drift"],
   always: ["workload"],
   gapMs: 400,
-  events: ["actor call answered", "actor call with an unknown outcome", "actor taken over", "message handled again"],
+  events: ["actor call with an unknown outcome", "actor taken over", "message handled again"],
   create: (run, cluster, connect) => new Actors(run, cluster, connect),
 };
 
 class Actors implements Workload {
   readonly targets: readonly Target[] = KEYS.map((key) => roomTarget(actorsMachine().name, `counters/${key}`));
+  readonly worksAlone = true;
   readonly strikes: Strikes;
   readonly #run: ScenarioRun;
   readonly #cluster: VirtualCluster;
@@ -59,6 +60,11 @@ class Actors implements Workload {
     await this.#call(this.#workers.hermit, "a", "read", HEALED_MS);
   }
 
+  async step(client: VirtualClient, random: Random): Promise<boolean> {
+    const kind = random.pick<CounterMessage>(["read", "add", "add-to-even"]);
+    return (await this.#call(client, random.pick(KEYS), kind, HEALED_MS)) === null;
+  }
+
   async work(endMs: number): Promise<void> {
     const [run, { hermit }] = [this.#run, this.#workers];
     const reconnect = run.world.cut(hermit, this.#cluster.nodes);
@@ -69,8 +75,8 @@ class Actors implements Workload {
       while (run.world.nowMs < endMs) {
         const kind = isHermit ? "read" : random.pick<CounterMessage>(["read", "add", "add-to-even"]);
         const error = await this.#call(client, random.pick(KEYS), kind, isHermit ? 50 : random.pick([300, 1500]));
-        if (error?.outcome !== "not-applied")
-          run.hit(error === null ? "actor call answered" : "actor call with an unknown outcome");
+        run.countCall("actors", error === null);
+        if (error?.outcome === "unknown") run.hit("actor call with an unknown outcome");
         await new Promise<void>((resolve) => client.process.clock.after(random.below(isHermit ? 60 : 120), resolve));
       }
     };

@@ -23,6 +23,7 @@ export function createBallast(run: ScenarioRun): Workload {
     async step(client, _random, options) {
       const { value } = await attempt(() => client.keyspace(ORDERS).count({ prefix: PREFIX }, options));
       if (value !== undefined && value.count !== KEYS.length) run.fail("R4", `${value.count} keys are counted`);
+      return value !== undefined;
     },
     verify,
     verifyCopy: (client, { wholeAtMs }) => (wholeAtMs === null ? Promise.resolve() : verify(client)),

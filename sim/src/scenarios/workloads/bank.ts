@@ -4,7 +4,7 @@ import type { InvariantId } from "../../facts/catalogue.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { attempt, drawNames, keyTarget, ORDERS, PATIENT, roomTarget, sample, type Workload } from "./workload.ts";
+import { drawNames, keyTarget, ORDERS, PATIENT, roomTarget, sample, succeeds, type Workload } from "./workload.ts";
 
 const BALANCE = 10;
 const [FEES, LIGHT] = ["bank/fees", "bank/light"];
@@ -61,9 +61,9 @@ export function createBank(run: ScenarioRun): Workload {
   };
   return {
     targets: [...names.map((name) => roomTarget(accounts.name, name)), keyTarget(FEES), keyTarget(LIGHT)],
-    async step(client, random, options) {
+    step(client, random, options) {
       const kind = random.pick([transfer, transfer, toggle, null]);
-      await attempt(() => (kind === null ? audit(client, options, "V3") : kind(client, random, options)));
+      return succeeds(() => (kind === null ? audit(client, options, "V3") : kind(client, random, options)));
     },
     verify: (client) => audit(client, PATIENT, "V3"),
     verifyCopy: (client, { wholeAtMs }) => (wholeAtMs === null ? Promise.resolve() : audit(client, PATIENT, "V5")),

@@ -10,7 +10,7 @@ const tallies: KeyedMachineDefinition<number, null, number> = keyed(
 export const counters: WorkloadKind = {
   machines: [tallies],
   steps: STEPS_BY_PROTOCOL.sessions,
-  events: ["increment acknowledged", "increment with an unknown outcome"],
+  events: ["increment with an unknown outcome"],
   create(run) {
     const bounds = ["a", "b", "c", "d", "e"].map((key) => ({ key, least: 0, greatest: 0 }));
     return {
@@ -22,10 +22,10 @@ export const counters: WorkloadKind = {
         const { outcome, value: sum } = await attempt(() => client.keyed(tallies).at(key).call(null, options));
         if (outcome === "not-applied") counter.greatest -= 1;
         if (outcome === "unknown") run.hit("increment with an unknown outcome");
-        if (sum === undefined) return;
+        if (sum === undefined) return false;
         if (sum <= least) run.fail("V1", `an increment of ${key} returned ${sum} after ${least} were acknowledged`);
         counter.least += 1;
-        run.hit("increment acknowledged");
+        return true;
       },
       async verify(client) {
         for (const { key, least, greatest } of bounds) {

@@ -106,14 +106,15 @@ class Deploys implements Workload {
     }
   }
 
-  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
+  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
     if (random.below(3) === 0) return this.#orders.place(client, random, options);
     const id = random.pick(this.#ids);
     const marked = client.room(marks).at(id, options);
     const input = { peer: random.pick(this.#ids), timerMs: random.pick([null, null, 0, 200]) };
-    await attemptDated(this.#cluster, () =>
+    const { outcome } = await attemptDated(this.#cluster, () =>
       this.#see(id, random.below(3) === 0 ? marked.mark : () => marked.touch(input)),
     );
+    return outcome === "ok";
   }
 
   async verify(client: VirtualClient): Promise<void> {

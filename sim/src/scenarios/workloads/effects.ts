@@ -92,20 +92,21 @@ class Effects extends IgnoringObserver implements Workload {
     if (this.#backlog === "cycle") await startCycle(this.#run, client);
   }
 
-  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
+  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
     const run = this.#run;
     const [one, other] = [random.pick(KEYS), random.pick(KEYS)].map((key) => client.keyed(relays).at(key));
     if (random.below(5) === 0) {
       const atomic = client.atomic().call(one!, drawCommand(random)).call(other!, drawCommand(random));
-      if ((await attemptDated(this.#cluster, () => atomic.commit(options))).outcome === "ok")
-        run.hit("transaction with effects");
-      return;
+      const { outcome } = await attemptDated(this.#cluster, () => atomic.commit(options));
+      if (outcome === "ok") run.hit("transaction with effects");
+      return outcome === "ok";
     }
     const sentMs = this.#epochMs + run.world.time.trueMs;
     const { value: dateMs } = await attemptDated(this.#cluster, () => one!.call(drawCommand(random), options));
     const lagMsMax = this.#isStrict && !this.#mayLag ? 300 : Infinity;
     if (dateMs !== undefined && (dateMs > this.#epochMs + run.world.time.trueMs + 300 || dateMs < sentMs - lagMsMax))
       run.fail("Q1", `${one!.key} saw a date ${Math.round(dateMs - sentMs)} ms after its command was sent`);
+    return dateMs !== undefined;
   }
 
   async verify(client: VirtualClient): Promise<void> {

@@ -64,6 +64,7 @@ export const etcd: WorkloadKind = {
 
 class Etcd implements Workload {
   readonly targets: readonly Target[] = [keyTarget("etcd")];
+  readonly worksAlone = true;
   readonly #run: ScenarioRun;
   readonly #cluster: VirtualCluster;
   /** All clients wait by its clock, and so end with it. */
@@ -81,6 +82,11 @@ class Etcd implements Workload {
     this.#resident = resident;
   }
 
+  async step(_client: VirtualClient, random: Random): Promise<boolean> {
+    if (random.below(2) === 0) return this.#write(random, WAIT_MS);
+    return (await this.#read(random, WAIT_MS)) !== null;
+  }
+
   async work(endMs: number): Promise<void> {
     const { world } = this.#run;
     const programs: ((random: Random) => Promise<unknown>)[] = [
@@ -95,7 +101,8 @@ class Etcd implements Workload {
     await Promise.all(
       programs.map(async (program, index) => {
         const random = this.#run.random(`etcd ${index} until ${endMs}`);
-        for (; world.nowMs < endMs; await this.#pause(random.below(100))) await program(random);
+        for (; world.nowMs < endMs; await this.#pause(random.below(100)))
+          this.#run.countCall("etcd", Boolean(await program(random)));
       }),
     );
   }
@@ -131,13 +138,14 @@ class Etcd implements Workload {
     run.hit("etcd restored");
   }
 
-  async #write(random: Random): Promise<boolean> {
+  async #write(random: Random, patienceMs?: number): Promise<boolean> {
     const [number, newest] = [this.#writes.push(null) - 1, this.#newest];
     const isGuarded = random.below(3) === 0;
-    const response = await this.#call(random, "Txn", {
+    const request = {
       compare: isGuarded ? [{ ...PAIR, target: ENUMS.CompareTarget.indexOf("MOD"), mod_revision: newest }] : [],
       success: PAIR_KEYS.map((key) => ({ request_put: { key, value: textToKey(`${number}`), prev_kv: true } })),
-    });
+    };
+    const response = await this.#call(random, "Txn", request, patienceMs);
     if (response === null) return false;
     const before = response.responses[0]?.response_put!.prev_kv?.mod_revision ?? 0;
     if (response.succeeded && (isGuarded ? before !== newest : before < newest))
@@ -146,9 +154,9 @@ class Etcd implements Workload {
     return response.succeeded;
   }
 
-  async #read(random: Random): Promise<Follower | null> {
+  async #read(random: Random, patienceMs?: number): Promise<Follower | null> {
     const newest = this.#newest;
-    const response = await this.#call(random, "Range", PAIR);
+    const response = await this.#call(random, "Range", PAIR, patienceMs);
     if (response === null) return null;
     const { mod_revision = 0, version = 0 } = response.count === 0 ? {} : this.#notePair("Q9", response.kvs);
     if (mod_revision < newest) this.#run.fail("Q9", `a read returns revision ${mod_revision} after ${newest}`);
@@ -243,9 +251,10 @@ class Etcd implements Workload {
     random: Random,
     method: M,
     request: Sent<RequestName<M>>,
+    patienceMs: number = random.pick([5, 300, 1_000, 1_000]),
   ): Promise<Received<ResponseName<M>> | null> {
     const call = new EtcdCall(random.pick(this.#cluster.nodes), method, WITH_LEADER).send(request).finish();
-    const ending = await Promise.race([call.ended, this.#pause(random.pick([5, 300, 1_000, 1_000]))]);
+    const ending = await Promise.race([call.ended, this.#pause(patienceMs)]);
     call.cancel();
     await this.#pause(0);
     const isMistake =

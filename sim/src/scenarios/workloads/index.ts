@@ -30,7 +30,7 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
     create: (run) => new Lists(run),
   },
   bank: { machines: [accounts], steps, events: ["otherwise committed"], create: createBank },
-  seats: { machines: [], steps, events: ["range read by a commit"], create: createSeats },
+  seats: { machines: [], steps, events: [], create: createSeats },
   tickets: {
     machines: [],
     steps: [...steps, "claim"],

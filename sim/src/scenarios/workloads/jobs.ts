@@ -71,9 +71,9 @@ class Jobs implements Workload {
     this.#workers.start();
   }
 
-  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
-    if (random.below(2) === 0)
-      await this.#add(client, random.pick([0, 0, 30, 400]), random.pick([0, 0, 0, 0, 1, 3]), options);
+  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
+    const { counts } = await this.#add(client, random.pick([0, 0, 30, 400]), random.pick([0, 0, 0, 0, 1, 3]), options);
+    return !counts.includes(0);
   }
 
   async verify(client: VirtualClient): Promise<void> {

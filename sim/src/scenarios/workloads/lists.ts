@@ -76,7 +76,7 @@ export class Lists implements Workload {
     await run.world.sleep(20);
   }
 
-  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
+  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
     const kind = random.pick([
       "single",
       "single",
@@ -98,16 +98,20 @@ export class Lists implements Workload {
       return cell.read(options, client).then((list) => [list]);
     });
     const { cell, element } = random.pick(steps);
-    if (outcome !== "ok" || element === null) return;
+    if (outcome !== "ok" || element === null) return outcome === "ok";
     if (kind !== "single") this.#run.hit(`${kind} committed`);
-    if (random.below(3) > 0) return;
-    // The participant may not have resolved its intent yet.
+    if (random.below(3) === 0) await this.#readBack(client, { cell, element }, random, options);
+    return true;
+  }
+
+  /** The participant may not have resolved its intent yet. */
+  async #readBack(client: VirtualClient, { cell, element }: Step, random: Random, options: CallOptions): Promise<void> {
     if (random.below(2) === 0) {
       await this.#history.record([{ cell, element: null }], async () => [await cell.read(options, client)]);
       return;
     }
     const { value } = await attempt(() => cell.read({ ...options, level: "session" }, client));
-    if (value?.includes(element) === false)
+    if (value?.includes(element!) === false)
       this.#run.fail("R2", `${client.owner} misses its ${element} in ${cell.name}`);
   }
 
@@ -169,7 +173,7 @@ export class Lists implements Workload {
   }
 
   /** Each key of a scan, and each that it leaves out, counts as a read. */
-  async #scan(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
+  async #scan(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
     const invokedAt = this.#history.now();
     const kind = random.pick(["keys", "entries", "scan", "pages"]);
     const isOfRooms = kind === "keys" || kind === "entries";
@@ -188,7 +192,7 @@ export class Lists implements Workload {
         after = page.next || null;
       }
     });
-    if (outcome !== "ok") return;
+    if (outcome !== "ok") return false;
     this.#run.hit("scan completed");
     const cells = isOfRooms ? this.#rooms : this.#keys;
     const listed = new Map(found);
@@ -199,6 +203,7 @@ export class Lists implements Workload {
       const list = listed.get(cell.key);
       if (list !== null) this.#history.addRead(cell, list ?? [], invokedAt);
     }
+    return true;
   }
 
   async #readAll(client: VirtualClient): Promise<Map<string, List>> {

@@ -60,12 +60,12 @@ class Locks implements Workload {
     const random = this.#run.random(`locks until ${endMs}`);
     const compete = async (): Promise<void> => {
       for (; world.nowMs < endMs; await world.sleep(random.below(60)))
-        await this.step(this.#resident, random, { timeoutMs: random.pick([3, 30, 300]) });
+        this.#run.countCall("locks", await this.step(this.#resident, random, { timeoutMs: random.pick([3, 30, 300]) }));
     };
     await Promise.all([compete(), compete()]);
   }
 
-  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
+  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
     const kind = random.pick(["acquire", "acquire", "tryAcquire", "campaign"] as const);
     const names = sample(random, NAMES, kind === "campaign" ? 1 : random.pick([1, 1, 2]));
     const tokenBefore = Math.max(...names.map((name) => this.#latest.get(name)?.token ?? 0));
@@ -75,13 +75,17 @@ class Locks implements Workload {
         ? (await election(names[0]!, client.client, client.lock).campaign(new Uint8Array(1), acquiring)).held
         : client.lock[kind](names, acquiring),
     );
-    if (held === null) return this.#run.hit("lock not acquired");
+    if (held === null) {
+      this.#run.hit("lock not acquired");
+      return false;
+    }
     if (held.token <= tokenBefore) this.#run.fail("Q7", `${names.join()} has token ${held.token} after ${tokenBefore}`);
     this.#rely(held, askedMs);
     await new Promise<void>((resolve) => client.process.clock.after(random.below(30), resolve));
     await this.#write(client, held, options);
     const { outcome } = await attempt(() => held.release());
     if (outcome === "ok" && random.below(4) === 0) await this.#write(client, held, options);
+    return true;
   }
 
   async verify(client: VirtualClient): Promise<void> {

@@ -39,7 +39,7 @@ export class Orders {
     this.#workers.start();
   }
 
-  async place(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
+  async place(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
     const isRepeated = this.#numbers.length > 0 && random.below(3) === 0;
     const request = isRepeated ? random.below(this.#numbers.length) : this.#numbers.push(0) - 1;
     const { value: number } = await attempt(() =>
@@ -54,12 +54,13 @@ export class Orders {
         { ...options, idempotencyKey: `order ${request}` },
       ),
     );
-    if (number === undefined) return;
+    if (number === undefined) return false;
     const earlier = this.#numbers[request]!;
     if (earlier !== 0 && earlier !== number)
       this.#run.fail("U8", `request ${request} got the numbers ${earlier} and ${number}`);
     if (earlier !== 0) this.#run.hit("order repeated");
     this.#numbers[request] = number;
+    return true;
   }
 
   async verify(client: VirtualClient): Promise<void> {

@@ -27,9 +27,8 @@ export function createSeats(run: ScenarioRun): Workload {
           return keys;
         }, options),
       );
-      if (taken === undefined) return;
-      run.hit("range read by a commit");
-      check(taken);
+      if (taken !== undefined) check(taken);
+      return taken !== undefined;
     },
     async verify(client) {
       const page = await client.transact(

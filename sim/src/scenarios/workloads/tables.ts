@@ -4,7 +4,7 @@ import { TABLE_KEYSPACES, type TableHandle } from "@quorate/sdk";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { attempt, keyTarget, PATIENT, type Workload, type WorkloadKind } from "./workload.ts";
+import { keyTarget, PATIENT, succeeds, type Workload, type WorkloadKind } from "./workload.ts";
 
 interface Item {
   readonly id: number;
@@ -73,13 +73,14 @@ function createTables(run: ScenarioRun): Workload {
     async step(client, random, options) {
       const items = client.table(oldRelease).at(TENANT, options);
       const [choice, id] = [random.below(8), random.below(IDS)];
-      if (choice < 4) await attempt(() => items.put(drawItem(random, id)));
-      else if (choice < 5) await attempt(() => items.delete(id));
-      else if (choice < 7 || isBuilt) await attempt(() => audit(client, random, options, isBuilt));
-      else
-        isBuilt ||=
-          (await attempt(() => client.table(newRelease).at(TENANT, options).count("size", 0))).outcome === "ok";
-      if (isBuilt) run.hit("index built under load");
+      if (choice < 4) return succeeds(() => items.put(drawItem(random, id)));
+      if (choice < 5) return succeeds(() => items.delete(id));
+      if (choice < 7 || isBuilt) return succeeds(() => audit(client, random, options, isBuilt));
+      // An index that the dense phase has built would meet no fault.
+      if (!run.world.areFaultsActive && run.random("early index").below(4) > 0) return succeeds(() => items.get(id));
+      if (!(await succeeds(() => client.table(newRelease).at(TENANT, options).count("size", 0)))) return false;
+      run.hit("index built under load");
+      return (isBuilt = true);
     },
     verify: check,
     verifyCopy: (client, { wholeAtMs }) => (wholeAtMs === null ? Promise.resolve() : check(client)),

@@ -34,7 +34,7 @@ export function createTickets(run: ScenarioRun): Workload {
   return {
     targets: [keyTarget(COUNTER)],
     async step(client, random, options) {
-      await Promise.all([0, 1].map(() => draw(client, random.pick([0, 0, 5, 40]), options)));
+      return (await Promise.all([0, 1].map(() => draw(client, random.pick([0, 0, 5, 40]), options)))).includes(true);
     },
     async verify(client) {
       const random = run.random("crowd");

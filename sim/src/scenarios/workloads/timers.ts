@@ -5,7 +5,6 @@ import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { StepTraps } from "../../world/step-traps.ts";
 import {
-  attempt,
   drawNames,
   eventually,
   keyTarget,
@@ -13,6 +12,7 @@ import {
   ORDERS,
   PATIENT,
   roomTarget,
+  succeeds,
   type Target,
   type Workload,
 } from "./workload.ts";
@@ -106,7 +106,7 @@ export class Timers implements Workload {
       run.fail("R3", `the clock of room ${room.key} has run for ${passedMs} ms, also during its move`);
   }
 
-  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
+  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
     const drawTime = (choices: readonly number[]): SetAlarm => {
       const afterMs = random.pick(choices);
       // Log time may run 2 % too fast, and is rounded.
@@ -116,7 +116,7 @@ export class Timers implements Workload {
     const orders = client.keyspace(ORDERS);
     const [ttlMs, earliestMs] = drawTime([10, 60, 300, 1000]);
     const key = random.pick(KEYS);
-    await attempt(async () => {
+    return succeeds(async () => {
       if (random.below(4) === 0) return void (await orders.put(key, String(earliestMs), { ...options, ttlMs }));
       // These alarms are due while the transaction has the rooms.
       await Promise.all(rooms.map((room) => room.call(drawTime([4, 8, 15]), options)));

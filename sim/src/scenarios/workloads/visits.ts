@@ -1,7 +1,7 @@
 import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { attempt, drawNames, eventually, PATIENT, roomTarget, type Workload } from "./workload.ts";
+import { drawNames, eventually, PATIENT, roomTarget, succeeds, type Workload } from "./workload.ts";
 
 const SETTLE_MS = 15_000;
 
@@ -60,15 +60,16 @@ export function createVisits(run: ScenarioRun, cluster: VirtualCluster): Workloa
       const caller = kind === "guest" ? cluster.connect({ sessionTtlMs: 600 }) : client;
       const room = caller.keyed(machine).at(name);
       const other = caller.keyed(machine).at(random.pick(names));
-      await attempt<unknown>(() =>
+      const hasSucceeded = await succeeds(() =>
         kind === "transaction"
           ? caller.atomic().call(room, "").call(other, "").commit(options)
           : room.call(caller.owner, options),
       );
-      if (caller === client) return;
+      if (caller === client) return hasSucceeded;
       await run.world.sleep(random.below(50));
       if (random.below(8) === 0) caller.process.end();
       else await caller.close();
+      return hasSucceeded;
     },
     verify: (client) =>
       eventually(run, "R5", SETTLE_MS, async () => {

@@ -57,6 +57,11 @@ export interface WorkloadKind extends FaultWishes {
   create(run: ScenarioRun, cluster: VirtualCluster, connect: VirtualCluster["connect"]): Workload;
 }
 
+/** Runs one operation, and returns whether it has succeeded. It never ends if the client dies. */
+export type Step = (client: VirtualClient, random: Random, options: CallOptions) => Promise<boolean>;
+/** A step, and the name under which its calls count. */
+export type NamedStep = readonly [name: string, step: Step];
+
 /** Operations on some keys, with their checks. */
 export interface Workload {
   /** The keys at which moves aim. */
@@ -65,9 +70,10 @@ export interface Workload {
   prepare?(client: VirtualClient): Promise<void>;
   /** Makes moves whose order or timing chance seldom produces. Nothing else moves meanwhile. */
   stageMoves?(client: VirtualClient, move: MoveTarget): Promise<void>;
-  /** Runs one operation. It never ends if the client dies. */
-  step?(client: VirtualClient, random: Random, options: CallOptions): Promise<void>;
-  /** Runs clients of its own until `endMs`. A scenario may call it several times. */
+  readonly step: Step;
+  /** Whether only the dense phase takes its steps, because `work` has better clients for faults. */
+  readonly worksAlone?: boolean;
+  /** Runs clients of its own until `endMs`, and counts their calls. A scenario may call it several times. */
   work?(endMs: number): Promise<void>;
   /** Its own faults, for the kind `workload`. */
   readonly strikes?: Strikes;
@@ -93,6 +99,10 @@ export async function attempt<T>(call: () => Promise<T>): Promise<Tried<T>> {
     if (MISTAKES.has(error.code) && !isClientDenied(error)) throw error;
     return { outcome: error.outcome === "not-applied" ? "not-applied" : "unknown" };
   }
+}
+
+export async function succeeds(call: () => Promise<unknown>): Promise<boolean> {
+  return (await attempt(call)).outcome === "ok";
 }
 
 /** Fails the run unless `findProblem` returns an empty text within `ms`. */

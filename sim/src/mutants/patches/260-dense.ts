@@ -1,0 +1,27 @@
+import type { Mutant } from "../mutant.ts";
+import { bug } from "./220-deploys.ts";
+
+/** These bugs change no result. They only waste time. */
+export const denseBugs: readonly Mutant[] = [
+  bug(
+    "260",
+    "workloads",
+    ["K10", "R6"],
+    "A driver leaves its commit to the clean-up, so the keys stay held for a second.",
+    [
+      "cluster/src/transactions/driver.ts",
+      "if (participants.length > 0) return cleanUp.finishCommit(",
+      "if (participants.length < 0) return cleanUp.finishCommit(",
+    ],
+  ),
+  bug("261", "models", ["K11"], "A leader sends each new entry twice.", [
+    "paxos/src/leader/accept-phase.ts",
+    "this.core.send(others, accept);",
+    "for (const copy of [accept, { ...accept }]) this.core.send(others, copy);",
+  ]),
+  bug("262", "models", ["K11"], "The transfer of a snapshot begins anew when a chunk is late.", [
+    "log/src/transfer/receive.ts",
+    "if (!incoming.isBusy) this.#requestNextChunk(incoming);",
+    "if (!incoming.isBusy) this.#requestNextChunk(Object.assign(incoming, { position: 0 }));",
+  ]),
+];
