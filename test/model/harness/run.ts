@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { ALL_KEYS, KEYSPACE_MACHINE, positionBound, spanOfPrefix } from "@quorate/ranges";
 import type { ConnectOptions } from "@quorate/sdk";
 import { setKnobs } from "../../../sim/src/facts/data-limits.ts";
+import { Handovers } from "../../../sim/src/scenarios/mix/handovers.ts";
+import { Random } from "../../../sim/src/scenarios/random.ts";
 import type { Target } from "../../../sim/src/scenarios/workloads/workload.ts";
 import {
   type ClusterOptions,
@@ -60,6 +62,8 @@ export interface Component {
 
 /** A step waits this long for its lane. Then it is queued there, since a later step may be what the lane waits for. */
 const LANE_WAIT_MS = 100;
+/** A twin is restored from a snapshot after about so many batches. */
+const TWIN_BATCHES = 6;
 /** All steps must have ended by then. */
 const LIMIT_MS = 600_000;
 
@@ -128,6 +132,7 @@ export class Run {
   async #runSteps(): Promise<void> {
     const { callers, steps } = this.#program;
     const prepared = this.#component.prepare?.(this);
+    this.#addTwins();
     await this.cluster.start();
     while (this.callers.length < callers) this.callers.push(new Caller(this.connect()));
     this.#model = await this.#component.start(this, prepared);
@@ -139,6 +144,16 @@ export class Run {
     }
     await this.untilIdle();
     await this.#model.end();
+  }
+
+  /** Restarts are too rare to meet a checkpoint at each moment. A twin of each group is restored all the time. */
+  #addTwins(): void {
+    const checker = {
+      random: (purpose: string) => new Random(this.#program.seed, purpose),
+      fail: (_invariant: string, witness: string) => assert.fail(witness),
+      hit: () => undefined,
+    };
+    new Handovers(checker, this.cluster, TWIN_BATCHES);
   }
 
   #commandOf({ name, parameters }: Step, lane: number): () => Promise<void> {

@@ -4,6 +4,7 @@ import {
   type Composite,
   type Delivery,
   effectsCommands,
+  type Image,
   rangesCommands,
   readWholeImage,
 } from "@quorate/machine";
@@ -26,12 +27,16 @@ const CHANGED_BY_RESTORE =
   /^\.(?:revision$|ranges\.(?:readsFrom$|pauses\.)|quorate\.ranges\.dueMs$|effects\.verdicts)/u;
 const DELIVERIES_VIEWED = 30;
 
+type Run = Pick<ScenarioRun, "random" | "fail" | "hit">;
+
 interface Group {
   readonly createEmpty: () => Composite;
   /** The batches that have taken effect, each with the digest after it. */
   readonly log: (Pick<Entry, "slot" | "bytes"> & { readonly digest: number })[];
   /** Has applied all of them. It belongs to no node, so it wakes no background work. */
   twin: Composite;
+  /** An image of the twin from its restore, which is read only at the next one, as a slow checkpoint would do. */
+  frozen?: { readonly image: Image; readonly bytes: Uint8Array };
 }
 
 /**
@@ -40,7 +45,8 @@ interface Group {
  * a target show what a move has lost (E7). A takeover and a restore change only what is documented (E8).
  */
 export class Handovers extends IgnoringObserver {
-  readonly #run: ScenarioRun;
+  readonly #run: Run;
+  readonly #restoreEvery: number;
   readonly #cluster: VirtualCluster;
   readonly #random: Random;
   readonly #groups = new Map<number, Group>();
@@ -52,9 +58,14 @@ export class Handovers extends IgnoringObserver {
   readonly #deliveries: Delivery[] = [];
   #isStopped = false;
 
-  /** Must be called before the cluster starts. */
-  constructor(run: ScenarioRun, cluster: VirtualCluster) {
+  /**
+   * Must be called before the cluster starts.
+   *
+   * @param restoreEvery - even frequent steps are followed by a restore once in about so many batches.
+   */
+  constructor(run: Run, cluster: VirtualCluster, restoreEvery: number = Infinity) {
     super();
+    this.#restoreEvery = restoreEvery;
     this.#run = run;
     this.#cluster = cluster;
     this.#random = run.random("twins");
@@ -88,9 +99,14 @@ export class Handovers extends IgnoringObserver {
     const earlier = `a snapshot that has applied the batches up to ${place}`;
     if (hasDiverged) this.#compare("E6", earlier, live, twin);
     this.#report("E6", earlier, findLoss({ image }, { image: readWholeImage(twin.image()) }, null));
+    if (group.frozen !== undefined) {
+      const loss = findLoss({ image: group.frozen.bytes }, { image: readWholeImage(group.frozen.image) }, null);
+      this.#report("E6", `reading an image only after ${place}`, loss);
+    }
     const restore = twin.restore();
     restore.push(image);
     group.twin = restore.end();
+    group.frozen = { image: group.twin.image(), bytes: image };
     this.#compare("E6", `a snapshot after "${step}" in ${place}`, live, group.twin);
   }
 
@@ -124,7 +140,7 @@ export class Handovers extends IgnoringObserver {
   #pickStep(steps: readonly string[]): string | null {
     for (const step of steps.length === 0 ? ["clock"] : new Set(steps)) {
       const count = this.#restoreCounts.get(step) ?? 0;
-      if (this.#random.below(2 ** count) > 0) continue;
+      if (this.#random.below(Math.min(2 ** count, this.#restoreEvery)) > 0) continue;
       this.#restoreCounts.set(step, count + 1);
       return step;
     }
