@@ -11,3 +11,20 @@ test("the limit holds if the grants do not fit into one page of the store", asyn
   for (let count = 0; count < 5; count++) assert.equal(await limiter.tryAcquire(), true);
   assert.equal(await limiter.tryAcquire(), false);
 });
+
+test("a caller gets its answer if the history ends between two pages of the read", async (t) => {
+  t.after(lowerKnobs({ "kv.pageBytesMax": 1 }));
+  const cluster = await startCluster(t, { nodes: 1 });
+  const [quorate, { kv }] = [cluster.connect(), cluster.connect()];
+  const limiter = rateLimiter(quorate, "mails", { limit: 1, periodMs: 60_000 });
+  assert.equal(await limiter.tryAcquire(), true);
+  let readCount = 0;
+  const secondPage = cluster.world.hold(
+    ({ from, frame }) => from === quorate && frame?.kind === "read" && ++readCount === 2,
+  );
+  const answer = limiter.tryAcquire();
+  await cluster.world.until(() => readCount === 2);
+  await kv.compact((await kv.put("other", "")).revision);
+  secondPage.end();
+  assert.equal(await answer, false);
+});

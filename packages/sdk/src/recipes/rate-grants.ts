@@ -1,4 +1,13 @@
-import { compare, type Condition, type Kv, type KvEntry, type Operation, operation } from "@quorate/kv";
+import { QuorateError } from "@quorate/base";
+import {
+  compare,
+  type Condition,
+  type Kv,
+  type KvEntry,
+  type Operation,
+  operation,
+  type TransactionResult,
+} from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { sleep } from "./holding.ts";
 import { type RecipeTools, toolsOf } from "./tools.ts";
@@ -10,6 +19,7 @@ const GRANTED_MAX = 1_000;
 /** Bounds of the time over which processes spread their attempts after a grant has expired. */
 const SPREAD_MS_MIN = 20;
 const SPREAD_MS_MAX = 1_000;
+const READ_ATTEMPTS = 10;
 
 /**
  * The keys of one rate limit. Each grant is a key whose value is the number of granted actions, and
@@ -41,11 +51,7 @@ export class RateGrants {
   /** Grants up to `wanted()` actions. `revision` is the one at which the earlier grants were counted. */
   async take(wanted: () => number): Promise<{ readonly granted: number; readonly revision: number }> {
     for (;;) {
-      const read = [operation.get(this.#turnKey), operation.range({ prefix: this.#grantPrefix })];
-      const { results, revision } = await this.#kv
-        .transaction()
-        .do(...read)
-        .commit();
+      const { results, revision } = await this.#read();
       const [turns, grants] = results.filter((result) => result.kind === "range");
       const free = this.#limit - (await this.#countActions(grants!));
       const granted = Math.min(wanted(), free);
@@ -67,6 +73,21 @@ export class RateGrants {
     }
     // All waiting processes wake at once. Without a pause, each would write for every free action.
     if (this.#spreadMs >= 1) await sleep(this.#tools, this.#tools.random() * this.#spreadMs, signal);
+  }
+
+  /** A store with small pages answers in several requests, between which a short history may drop the revision. */
+  async #read(): Promise<TransactionResult> {
+    const read = [operation.get(this.#turnKey), operation.range({ prefix: this.#grantPrefix })];
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#kv
+          .transaction()
+          .do(...read)
+          .commit();
+      } catch (error) {
+        if (!(error instanceof QuorateError) || error.code !== "COMPACTED" || attempt === READ_ATTEMPTS) throw error;
+      }
+    }
   }
 
   /**
