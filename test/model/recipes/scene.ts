@@ -1,5 +1,4 @@
 /** What the models of all recipes share. */
-import assert from "node:assert/strict";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 import { Patience } from "../harness/patience.ts";
 import type { Run } from "../harness/run.ts";
