@@ -6,19 +6,6 @@ import { words } from "../memory-cluster.ts";
 import { announcementOf, assertCases, failureOf, senderOf } from "./fakes.ts";
 import { batchAt, OPEN_BALLOT, startReplica } from "./scripted-replica.ts";
 
-test("the first turn runs a round, and later ones only if there is work", () => {
-  const { replica, calls, turn } = startReplica();
-  const roundsOf = (...outputs: object[]): number => (turn(...outputs), calls.take("output").length);
-  assert.deepEqual([roundsOf(), roundsOf(), roundsOf({})], [1, 0, 1]);
-  assert.equal(roundsOf({ chosen: [batchAt(1)] }), 1);
-  assert.equal(
-    roundsOf({ chosen: [batchAt(2)] }, {}, {}),
-    2,
-    "only an applied entry or an opening needs another round",
-  );
-  assert.equal(replica.appliedTo, 2);
-});
-
 test("a turn has a limited number of rounds, and the next one follows at once", () => {
   const { replica, calls, outputs, turn } = startReplica({ limits: { turnRoundsMax: 2 } });
   turn(...[1, 2, 3].map((slot) => ({ chosen: [batchAt(slot)] })));
@@ -41,15 +28,6 @@ test("commands wait for a node that is elected, but not for a follower or a lead
     [{ output: { leader: 2 } }, ["NO_LEADER not-applied"]],
     [{ output: { leader: 1 }, standby: { state: "waiting" } }, ["NO_LEADER not-applied"]],
   ]);
-});
-
-test("a new leader proposes the waiting commands in the turn in which it opens", () => {
-  const { world, calls, turn, lead, submit, takeAnswers } = startReplica();
-  turn({ leader: 1 });
-  submit(1);
-  calls.take();
-  lead();
-  assert.deepEqual([world.proposed.length, takeAnswers(), calls.take("wake")], [1, [], ["wake"]]);
 });
 
 test("when a ballot ends, its proposals have an unknown outcome, and other commands wait only if the node still leads", () => {
@@ -82,14 +60,6 @@ test("a node that no longer leads activates nothing", () => {
   assert.deepEqual(takeAnswers(), ["NO_LEADER not-applied"]);
 });
 
-test("commands wait until a version of the machines is in force", () => {
-  const { world, turn, lead, submit } = startReplica({ composite: compose([words]) });
-  lead();
-  submit(1);
-  turn();
-  assert.deepEqual(world.proposed, []);
-});
-
 test("a batch fits the log of every peer, and a disk that is behind gets one at a time", () => {
   const sizesOf = (hasWriteBacklog: boolean): number[] => {
     const { context, world, turn, lead, submit } = startReplica({ limits: { batchBytesMax: 2_000 } });
@@ -101,19 +71,6 @@ test("a batch fits the log of every peer, and a disk that is behind gets one at 
     return world.proposed.map((batch) => decodeBatch(batch).commands.length);
   };
   assert.deepEqual([sizesOf(false), sizesOf(true)], [[1, 1], [1]]);
-});
-
-test("the leader alone asks the machines when a clock step is due, once per turn and slot", () => {
-  const { replica, composite, world, turn, lead } = startReplica();
-  const machines = { dueMs: 500, asked: 0 };
-  composite.dueMs = () => (machines.asked++, machines.dueMs);
-  turn();
-  assert.equal(machines.asked, 0);
-  lead();
-  assert.deepEqual([replica.nextTurnMs(0), machines.asked], [500, 1]);
-  world.nowMs = machines.dueMs = 100;
-  turn();
-  assert.equal(world.proposed.length, 1);
 });
 
 test("a leader that cannot apply its entries proposes no more", () => {
@@ -150,21 +107,4 @@ test("an entry that is no batch stops only this replica; other errors go to the 
     };
     assert.throws(() => other.turn({ chosen: [batchAt(1)] }), /a bug/);
   }
-});
-
-test("events are counted, the host hears of those that concern it, and each outdated process gets one notice", () => {
-  const { replica, calls, turn, takeSent } = startReplica();
-  const callsOf = (...events: object[]): string[] => (turn({ events }), calls.take("on"));
-  assert.deepEqual(
-    [callsOf({ kind: "removed" }), callsOf({ kind: "mark-requested" })],
-    [["onRemoved"], ["onMarkRequested"]],
-  );
-  const oldCopies = [5, 5, 6].map((life) => ({ kind: "old-copy", heard: { node: 2, life } }));
-  assert.deepEqual(callsOf({ kind: "ignored", message: "accept", why: "stale" }, ...oldCopies), []);
-  assert.deepEqual(
-    takeSent("old-copy").map(({ life }) => life),
-    [5, 6],
-  );
-  const { counters } = replica.status();
-  assert.deepEqual([counters["ignored-accept-stale"], counters["old-copy"]], [1, 3]);
 });

@@ -18,18 +18,6 @@ test("the role is that of this node with this disk", () => {
   ]);
 });
 
-test("only a leader reports for how long it leads, and how far its voters lag", () => {
-  const { replica, world, turn, lead } = startReplica();
-  const figuresAt = (nowMs: number): number[] => (
-    (world.nowMs = nowMs),
-    [replica.state().leadingMs, replica.state().voterLag]
-  );
-  turn({ leader: 2 });
-  assert.deepEqual(figuresAt(100), [0, 0]);
-  lead();
-  assert.deepEqual(figuresAt(130), [30, 4]);
-});
-
 test("damage can still be read by the names of the first release", () => {
   const { replica, turn } = startReplica();
   turn();

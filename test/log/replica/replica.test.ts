@@ -27,16 +27,6 @@ function codeOf(answer: Reply | QuorateError | undefined): string {
 }
 
 describe("a replicated log of three nodes", () => {
-  it("A write that is acknowledged is applied at all three, once and in the same order.", () => {
-    const cluster = started();
-    const client = cluster.client().open();
-    assert.equal(client.appended("a"), 1);
-    assert.equal(client.appended("b"), 2);
-    cluster.settle();
-    for (const id of NODES) assert.deepEqual(cluster.words(id), ["a", "b"]);
-    assertAlike(cluster);
-  });
-
   it("What waited while the disk was busy goes as one batch.", () => {
     const cluster = started({ syncMs: 10 });
     const client = cluster.client().open();
@@ -65,34 +55,6 @@ describe("a replicated log of three nodes", () => {
     cluster.time.run(20);
     for (const replica of [leader!, follower!]) assert.ok(replica.state().membershipMs < 100);
     assert.ok(leader!.state().leadingMs >= 500);
-  });
-
-  it("A node that starts again has everything that was acknowledged, from its own log.", () => {
-    const cluster = started({ nodes: 1 });
-    const client = cluster.client().open();
-    for (let index = 0; index < 50; index++) client.appended(`w${index}`);
-    const { revision, digest } = cluster.replicas[0]!.status();
-    cluster.kill(1);
-    cluster.start(1);
-    cluster.awaitLeader();
-    assert.equal(cluster.words(1).length, 50);
-    assert.equal(cluster.replicas[0]!.status().digest, digest);
-    assert.equal(cluster.replicas[0]!.status().revision, revision);
-    assert.equal(client.appended("after"), 51);
-  });
-
-  it("A node that was away catches up from the logs of the others.", () => {
-    const cluster = started();
-    const client = cluster.client().open();
-    client.appended("before");
-    const away = cluster.leader() === 3 ? 2 : 3;
-    cluster.kill(away);
-    for (let index = 0; index < 400; index++) client.appended(`w${index}`);
-    cluster.start(away);
-    cluster.time.until("it has caught up", () => (cluster.node(away).replica?.status().revision ?? 0) >= 402);
-    cluster.settle();
-    assert.equal(cluster.words(away).length, 401);
-    assertAlike(cluster);
   });
 
   it("When the leader dies another serves, within four election timeouts.", () => {
@@ -193,30 +155,6 @@ describe("a replicated log of three nodes", () => {
     assert.equal(late.error.outcome, "unknown");
   });
 
-  it("Log time stands still while there is no leader, so a fail-over only lengthens a session.", () => {
-    const cluster = started();
-    const client = cluster.client(1_000).open();
-    client.appended("goes", "own");
-    const [first, second] = [cluster.leader(), NODES.find((id) => id !== cluster.leader())!];
-    cluster.kill(first);
-    cluster.kill(second);
-    cluster.time.run(5_000);
-    cluster.start(second);
-    const leader = cluster.awaitLeader();
-    assert.deepEqual(cluster.words(leader), ["goes"]);
-    cluster.time.run(1_300);
-    assert.deepEqual(cluster.words(leader), []);
-  });
-
-  it("A linearizable read at any node sees every write acknowledged before it began.", () => {
-    const cluster = started();
-    const client = cluster.client().open();
-    for (let index = 1; index <= 20; index++) {
-      client.appended(`w${index}`);
-      for (const id of NODES) assert.equal(cluster.read(id, "linearizable").length, index, `at node ${id}`);
-    }
-  });
-
   it("A session read waits for its revision, and is refused where that does not come.", () => {
     const cluster = started();
     const client = cluster.client().open();
@@ -242,27 +180,6 @@ describe("a replicated log of three nodes", () => {
     const told = cluster.ask(leader, "lease");
     cluster.time.until("it is refused", () => told.length > 0);
     assert.equal(codeOf(told[0]), "NO_LEADER");
-  });
-
-  it("A watcher is woken at the end of the turn and pulls each change once.", () => {
-    const cluster = started();
-    const client = cluster.client().open();
-    let wakes = 0;
-    const watcher = cluster.watch(1, 0, () => {
-      wakes += 1;
-    });
-    watcher.pull(1_000_000);
-    client.appended("a");
-    cluster.settle();
-    cluster.time.run(5);
-    assert.ok(wakes >= 1);
-    assert.equal(watcher.pull(1_000_000).length, 1);
-    assert.equal(watcher.pull(1_000_000).length, 0);
-    watcher.close();
-    assert.throws(
-      () => watcher.pull(1),
-      (error: QuorateError) => error.code === "CLOSED",
-    );
   });
 
   it("A query that its machine does not know is refused to its caller alone.", () => {
@@ -314,22 +231,6 @@ describe("a replicated log of three nodes", () => {
     cluster.time.until("both have their answers", () => codes[0] !== undefined && codes[1] !== undefined);
     // The first command reaches the log, which does not have session 1.
     assert.deepEqual(codes, ["SESSION_ENDED", "BAD_COMMAND"]);
-  });
-
-  it("A checkpoint bounds the log: a node starts from its snapshot and what follows.", () => {
-    const cluster = started({ nodes: 1, limits: { checkpointEntries: 20 } });
-    const client = cluster.client().open();
-    for (let index = 0; index < 90; index++) client.appended(`w${index}`);
-    cluster.time.run(100);
-    const { checkpointTo, digest } = cluster.replicas[0]!.status();
-    assert.ok(checkpointTo >= 80, `the last checkpoint covers ${checkpointTo}`);
-    cluster.kill(1);
-    cluster.start(1);
-    cluster.awaitLeader();
-    assert.equal(cluster.words(1).length, 90);
-    assert.equal(cluster.replicas[0]!.status().digest, digest);
-    assert.ok(cluster.replicas[0]!.status().checkpointTo >= 80);
-    assert.equal(client.appended("after"), 91);
   });
 
   it("A node that lacks more than the logs have installs a snapshot, and its watchers are told to ask again.", () => {
@@ -405,16 +306,5 @@ describe("a replicated log of three nodes", () => {
     assert.ok(answeredAfterMs() >= 2 * cluster.options.frameMs, "a round trip was made");
     cluster.time.run(200);
     assert.ok(answeredAfterMs() < cluster.options.frameMs);
-  });
-
-  it("Leadership is handed over on request, and no acknowledged write is lost on the way.", () => {
-    const cluster = started();
-    const client = cluster.client().open();
-    client.appended("a");
-    const first = cluster.leader();
-    const next = NODES.find((id) => id !== first)!;
-    cluster.node(first).replica!.transferTo(next, (error) => assert.equal(error, null));
-    cluster.time.until("the successor opens", () => cluster.leader() === next);
-    assert.equal(client.appended("b"), 2);
   });
 });

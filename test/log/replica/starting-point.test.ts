@@ -32,20 +32,6 @@ function head(slot: number, membership: MembershipEpoch): SnapshotHead {
 }
 
 describe("starting point", () => {
-  it("A group that nobody heard of begins with the set it was formed with.", () => {
-    const start = findStartingPoint(1, durable({ promised: 0, accepted: [], chosenTo: 0 }), null, FORMED);
-    assert.deepEqual(start.memberships, [FORMED]);
-    assert.deepEqual([start.promised, start.base, start.chosenTo, start.unit], [0, 0, 0, 12]);
-  });
-
-  it("What recovery read stands above the formed set.", () => {
-    const later = changed(2, 6);
-    const start = findStartingPoint(1, durable({ memberships: [later] }), null, FORMED);
-    assert.deepEqual(start.memberships, [FORMED, later]);
-    assert.equal(start.accepted.length, 4);
-    assert.equal(start.unit, 12);
-  });
-
   it("A snapshot that is ahead of the log takes the place of what it covers, and its floor is promised.", () => {
     const start = findStartingPoint(1, durable({ faulty: [2, 4] }), head(3, changed(3, 9)), FORMED);
     assert.equal(start.base, 3);

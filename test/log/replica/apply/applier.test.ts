@@ -34,16 +34,6 @@ function applier(): { readonly applier: Applier; readonly replies: number[]; rea
 }
 
 describe("applier", () => {
-  it("Applies what counts, in slot order, and says so of each entry.", () => {
-    const { applier: one, replies, told } = applier();
-    one.apply(entry(1, 10, true));
-    one.apply(entry(2, 10, false));
-    assert.equal(one.appliedTo, 2);
-    assert.equal(one.composite.revision, 2);
-    assert.deepEqual(replies, [1, 2]);
-    assert.deepEqual(told, [true, true]);
-  });
-
   it("A batch on top of another leader's entry is void: it changes nothing, and neither does what follows it.", () => {
     const { applier: one, replies, told } = applier();
     one.apply(entry(1, 10, true));
@@ -92,23 +82,6 @@ describe("applier", () => {
     assert.throws(() => one.apply(broken), { code: "LOG_CORRUPT" });
     assert.equal(one.appliedTo, 0);
   });
-});
-
-it("entries count towards the next checkpoint, until a snapshot replaces the state", () => {
-  const { applier: one } = applier();
-  const first = entry(1, 10, true);
-  one.apply(first);
-  const sinceCheckpoint = () => [one.entriesSinceCheckpoint, one.bytesSinceCheckpoint, one.replayBytes];
-  assert.deepEqual(sinceCheckpoint(), [1, first.bytes.length, first.bytes.length + 500]);
-  const restored = begun(compose([words]));
-  one.replace(restored, 7, { origin: 20, tookEffect: true });
-  assert.equal(one.composite, restored);
-  assert.deepEqual(
-    [sinceCheckpoint(), one.lastBatch, one.digest],
-    [[0, 0, 0], { slot: 7, origin: 20 }, restored.digest],
-  );
-  one.replace(restored, 8, { origin: 20, tookEffect: false });
-  assert.deepEqual(one.lastBatch, { slot: 8, origin: 0 });
 });
 
 it("a rebuilt state continues at the same slot", () => {

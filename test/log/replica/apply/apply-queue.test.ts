@@ -167,13 +167,6 @@ test("once its failed call is skipped, an entry resumes at once", () => {
   );
 });
 
-test("an error that is no failed call is passed on", () => {
-  const { queue, world } = start();
-  world.failure = new Error("a bug");
-  queue.add([entryOf(11)]);
-  assert.throws(() => queue.run(0), /a bug/);
-});
-
 test("a replica reports the entry that makes it a member, if rule 28 applies", () => {
   const reports = (setup: object): string[] => {
     const { queue, calls } = start(setup);

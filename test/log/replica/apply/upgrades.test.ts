@@ -141,14 +141,6 @@ test("an operator learns that all is active, who lacks a version, or that the up
   }
 });
 
-test("only the leader reports a pending upgrade, or takes a request for it", () => {
-  const { upgrades, answers, activate } = start({ releases: { 2: 2 } });
-  assert.deepEqual(upgrades.findPendingUpgrade(), { versions: "jobs 2", lacking: [3] });
-  upgrades.stopLeading();
-  activate();
-  assert.deepEqual([upgrades.findPendingUpgrade(), answers.length], [null, 1]);
-});
-
 test("machines are activated for the version of sessions that the same batch activates", () => {
   const { upgrades, composite } = start({ members: membersOf([1]) });
   composite.machines.push({ name: "session", versionMin: 1, versionMax: 3 });

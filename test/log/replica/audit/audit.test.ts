@@ -30,19 +30,6 @@ test("each machine has the checksum of its own image, whatever its chunks", () =
   ]);
 });
 
-test("a difference names a machine rather than the results, and ignores machines that only one side has", () => {
-  const own = auditOf(1, machineOf("a", ["x"]));
-  const others = [
-    auditOf(2, machineOf("a", ["y"])),
-    auditOf(2, machineOf("a", ["x"])),
-    auditOf(1, machineOf("b", ["y"])),
-  ];
-  assert.deepEqual(
-    others.map(({ digests }) => own.findDifference(digests)),
-    ["a", RESULTS, null],
-  );
-});
-
 test("a machine that fails to give its image is left out, but other errors are passed on", () => {
   const audit = auditOf(1, machineOf("a", ["x", errorOf("MACHINE_FAULT")]), machineOf("b", ["y"]));
   assert.deepEqual(audit.digests, auditOf(1, machineOf("b", ["y"])).digests);

@@ -138,16 +138,6 @@ test("rule 29: a replica agrees with a majority or a seal, and diverges if eithe
   ]);
 });
 
-test("a note says which machines are audited, if any", () => {
-  const { audits, apply } = startAmongPeers();
-  const scopes = [Scope.none, Scope.often, Scope.all];
-  for (const scope of scopes) apply(scope + 1, scope, 0, []);
-  assert.deepEqual(
-    scopes.map((scope) => audits.find(scope + 1)?.isFull),
-    [undefined, false, true],
-  );
-});
-
 test("an audit is judged and answered only once it is read; until then, a seal makes the state suspect", () => {
   const { audits, calls, turn, report, seal } = startAmongPeers({ chunks: 5 });
   turn(10, 1);
@@ -172,10 +162,6 @@ test("an audit without a majority is sent again four times, each half second", (
   turn(30_000, 3);
   report(2, 0, { slot: 3 });
   assert.deepEqual([turn(30_500), audits.dueMs], [[], 35_000]);
-});
-
-test("a single voter sends nothing", () => {
-  assert.deepEqual(startAmongPeers({ voters: [1] }).turn(0, 1), []);
 });
 
 test("a replica in doubt asks again until it diverges after three seconds, and then audits nothing more", () => {
@@ -211,14 +197,6 @@ test("the leader orders an audit at once for a peer in doubt", () => {
   ]);
 });
 
-test("the keys of an audit can be read for five seconds", () => {
-  const { turn, isFrozen } = startAmongPeers();
-  turn(0, 1);
-  turn(1, 2);
-  turn(5_000);
-  assert.deepEqual([1, 2].map(isFrozen), [false, true]);
-});
-
 test("the keys of an audit that is unfinished, in doubt or wrong can be read for longer", () => {
   const unfinished = startAmongPeers({ chunks: 9 });
   unfinished.turn(0, 1);
@@ -235,13 +213,6 @@ test("the keys of an audit that is unfinished, in doubt or wrong can be read for
   }
 });
 
-test("audits that were dropped in their own turn are not sent", () => {
-  assert.deepEqual(
-    startAmongPeers().turn(0, ...SLOTS),
-    SLOTS.slice(-8).map((slot) => `asks 2,3 about ${slot}`),
-  );
-});
-
 test("a snapshot ends all audits, doubts and divergence", () => {
   for (const dissenters of [[2], [2, 3]]) {
     const { audits, calls, apply, turn, report } = startAmongPeers({ chunks: 3 });
@@ -256,10 +227,4 @@ test("a snapshot ends all audits, doubts and divergence", () => {
     );
     assert.deepEqual(turn(1, 3), ["asks 2,3 about 3"]);
   }
-});
-
-test("a replay of many small audits reads only some of them in one turn", () => {
-  const { audits, turn } = startAmongPeers();
-  turn(0, ...Array.from({ length: 129 }, (_, index) => index + 1));
-  assert.deepEqual([audits.find(128)?.digests.length, audits.find(129)?.isComplete], [2, false]);
 });

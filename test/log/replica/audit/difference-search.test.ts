@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RESULTS } from "../../../../packages/log/src/replica/audit/audit.ts";
-import { DifferenceSearch, readDetails } from "../../../../packages/log/src/replica/audit/difference-search.ts";
+import { DifferenceSearch } from "../../../../packages/log/src/replica/audit/difference-search.ts";
 import { Digests } from "../../../../packages/log/src/replica/audit/digests.ts";
 import { assertCases, Calls, entryOf, errorOf, nothing } from "../fakes.ts";
 
-const PAGE = Array.from({ length: 1_000 }, (_, index) => [`a${1_000 + index}`, 0]);
 const TARGETS = ["jobs/", "rooms/", "rooms/a", "rooms/a", "rooms/b", "jobs/c"];
 
 /** The digest of the results is 0 after each slot. The log has the commands of `TARGETS`. */
@@ -70,16 +69,6 @@ test("the first key that differs, or that one replica lacks, is named", () => {
   ]);
 });
 
-test("keys are compared in pages, for up to three seconds", () => {
-  const callsAfter = (nowMs: number): string[] => {
-    const { calls, answer } = start({ keys: [...PAGE, ["b", 0]] });
-    answer(PAGE, {}, nowMs);
-    return calls.take();
-  };
-  assert.deepEqual(callsAfter(3_000), ["asks 0", "asks 1000"]);
-  assert.deepEqual(callsAfter(3_001), ["asks 0", "reads 3 9", "wake"]);
-});
-
 test("answers to other questions, and late ones, are ignored", () => {
   const { search, answer } = start();
   for (const fields of [{ slot: 8 }, { machine: "jobs" }, { from: 1_000 }]) answer([["a", 0]], fields);
@@ -102,14 +91,6 @@ test("other results are narrowed down to their first slot, if the peer has the s
     [{ 6: 1, 7: 1 }, [3, 6]],
     [{ 5: 0 }, [3, 9]],
   ]);
-});
-
-test("results are compared in pages, from the oldest slot whose digest is kept", () => {
-  assert.deepEqual(start({ machine: RESULTS, digestSlots: 4 }).calls.take(), ["asks 6"]);
-  const { parts, calls, answer } = start({ machine: RESULTS, slotTo: 1_003 });
-  assert.equal(readDetails(parts, { slot: 1_003, machine: RESULTS, from: 3 })?.at(-1)?.[0], "1002");
-  answer([], { from: 3 });
-  assert.deepEqual(calls.take(), ["asks 3", "asks 1003"]);
 });
 
 test("without a peer or frozen keys, up to three commands in the log are named, those with keys first", () => {

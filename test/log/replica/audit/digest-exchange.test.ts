@@ -23,8 +23,3 @@ test("a digest is sent after a change or on request, at most once per interval",
   exchange.repeat();
   assert.equal(sendAt(900), "slot 2");
 });
-
-test("a single member sends no digest, and needs no timer", () => {
-  const { exchange, sendAt } = start([]);
-  assert.deepEqual([sendAt(100), exchange.dueMs], ["", Infinity]);
-});

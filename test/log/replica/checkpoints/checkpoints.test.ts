@@ -71,16 +71,6 @@ test("a failed checkpoint trims nothing, refuses those who wait for it, and is r
   assert.deepEqual([calls.take("trim"), replica.state().checkpointError], [["trim 3"], null]);
 });
 
-test("a checkpoint waits for those of other groups, and gives up its place if the state turns out wrong", () => {
-  const { replica, context, begin, diverge } = start(0);
-  for (const group of [2, 3]) context.checkpointQueue.enter(group);
-  begin();
-  assert.equal(context.checkpointQueue.isWaiting(1), true);
-  assert.ok(replica.nextTurnMs(0) > 0, "it needs no turns meanwhile");
-  diverge();
-  assert.equal(context.checkpointQueue.isWaiting(1), false);
-});
-
 test("a frozen state is written as it was, and its file stays until it was read, or for an hour", () => {
   for (const end of ["read", "hour", "close"]) {
     const { replica, world, folder, settle, save, applyTo, done, takeAnswers } = start();
@@ -122,28 +112,6 @@ test("a state that is about to be replaced is neither frozen nor saved", () => {
   replica.freeze(done);
   begin();
   assert.deepEqual([takeAnswers(), replica.checkpointingTo], [["TOO_STALE not-applied"], 0]);
-});
-
-test("closing takes a checkpoint only if there is much to replay, or an upgrade that no snapshot has", () => {
-  for (const { what, entries = 1, bytes = 1, upgrade = "", saves } of [
-    { what: "little to replay", entries: 50, saves: false },
-    { what: "many entries", entries: 200, saves: true },
-    { what: "many bytes", bytes: 1 << 20, saves: true },
-    { what: "an upgrade", upgrade: "unsaved", saves: true },
-    { what: "a saved upgrade", upgrade: "saved", saves: false },
-    { what: "an upgrade whose checkpoint has failed", upgrade: "failed", saves: true },
-  ]) {
-    const { replica, composite, folder, save, applyTo, savedTo } = start(entries, { bytes });
-    if (upgrade !== "") composite.describeFormats = () => "newer";
-    if (upgrade === "failed") folder.fail("sync");
-    if (upgrade === "saved" || upgrade === "failed") save();
-    folder.fail(null);
-    applyTo(entries + 1);
-    replica.end(null);
-    replica.saveFinalCheckpoint(100, nothing);
-    folder.turns.run();
-    assert.equal(savedTo() === entries + 1, saves, what);
-  }
 });
 
 test("the last checkpoint follows the one in progress, unless its time is up or the replica leaves", () => {

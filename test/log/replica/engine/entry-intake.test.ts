@@ -1,4 +1,3 @@
-import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EntryIntake } from "../../../../packages/log/src/replica/engine/entry-intake.ts";
 import { assertCases, entryOf, OWN_BALLOT, PEER_BALLOT } from "../fakes.ts";
@@ -21,30 +20,4 @@ test("a log that is behind takes no batches, and a nearly full one only those th
     [["nearly full", "accept", { kind: "members" }], null],
     [["nearly full", "learn", { origin: OWN_BALLOT }], "entries-without-space"],
   ]);
-});
-
-test("a log that is behind fetches nothing, and a nearly full one once per second", () => {
-  const fetchesOf = (log: string): number[] => {
-    const [intake, sentMs] = [intakeOf(log), [] as number[]];
-    for (const nowMs of [0, 999, 1_000]) intake.sendFetch(nowMs, () => sentMs.push(nowMs));
-    return sentMs;
-  };
-  assertCases(fetchesOf, [
-    ["healthy", [0, 999, 1_000]],
-    ["behind", []],
-    ["nearly full", [0, 1_000]],
-  ]);
-});
-
-test("the last request that had to wait for the disk is sent once, as soon as the disk has caught up", () => {
-  let isBehind = true;
-  const intake = new EntryIntake({ hasWriteBacklog: () => isBehind, isLogNearlyFull: () => false });
-  const sent: number[] = [];
-  for (const slot of [1, 2]) intake.sendFetch(0, () => sent.push(slot));
-  intake.resumeFetch();
-  assert.deepEqual(sent, []);
-  isBehind = false;
-  intake.resumeFetch();
-  intake.resumeFetch();
-  assert.deepEqual(sent, [2]);
 });

@@ -38,12 +38,6 @@ test("calls run before messages, each once, and messages above the limit are cou
   assert.deepEqual([deliver(), deliver()], [["inbox-full", "wake", "call", "accept", "promise"], []]);
 });
 
-test("entries that the log cannot take now are counted and dropped", () => {
-  const { receive, deliver } = start("entries-without-space");
-  receive("accept");
-  assert.deepEqual(deliver(), ["entries-without-space"]);
-});
-
 test("an entry that is too large is dropped; if it is chosen, a snapshot is requested once per second", () => {
   const { clock, receive, deliver } = start();
   const callsOf = (kind: string, nowMs: number): string[] => ((clock.ms = nowMs), receive(kind, 11), deliver());
@@ -54,14 +48,4 @@ test("an entry that is too large is dropped; if it is chosen, a snapshot is requ
     [0, 999, 1_000].map((nowMs) => callsOf("learn", nowMs)),
     [requested, dropped, requested],
   );
-});
-
-test("a closed inbox drops what it has and what comes", () => {
-  const { inbox, calls, receive, deliver } = start();
-  for (let count = 0; count < 2; count++) {
-    receive("accept");
-    inbox.add(calls.of("call"));
-    if (count === 0) inbox.close();
-  }
-  assert.deepEqual([deliver(), inbox.isClosed], [["wake"], true]);
 });

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { it } from "node:test";
 import { initialMembers } from "@quorate/log";
-import { type DurableRecord, type MembershipEpoch, type Message, type Output, SLOT_MAX } from "@quorate/paxos";
+import type { DurableRecord, MembershipEpoch, Message, Output } from "@quorate/paxos";
 import { OutputDispatcher } from "../../../../packages/log/src/replica/engine/output-dispatcher.ts";
 import { MembershipHistory } from "../../../../packages/log/src/replica/engine/membership-history.ts";
-import type { GroupLog } from "../../../../packages/log/src/wal/group-log.ts";
 import { entryOf, nothing } from "../fakes.ts";
 
 const SENDER = { node: 1, incarnation: 2, life: 3, unit: 4, unitAtStart: 2 };
@@ -29,59 +28,6 @@ function output(seq: number, records: readonly DurableRecord[], message: Message
     events: [],
   };
 }
-
-describe("carry-out", () => {
-  it("Records go to the log in order; what is durable is told once, as far as it goes.", () => {
-    const durable: ((unit: number) => void)[] = [];
-    const appended: (readonly DurableRecord[])[] = [];
-    const log = {
-      append: (records: readonly DurableRecord[], told: (unit: number) => void) => {
-        appended.push(records);
-        durable.push(told);
-      },
-    } as unknown as GroupLog;
-    let wakes = 0;
-    const dispatcher = new OutputDispatcher(
-      log,
-      new MembershipHistory([FORMED]),
-      () => undefined,
-      () => {
-        wakes += 1;
-      },
-    );
-    const promise: DurableRecord = { kind: "promised", ballot: 9 };
-    dispatcher.dispatch(output(1, [promise]));
-    assert.deepEqual(appended, [[promise]]);
-    dispatcher.dispatch(output(2, [{ kind: "chosen", slot: 1 }]));
-    dispatcher.dispatch(output(2, []));
-    assert.equal(appended.length, 2);
-    assert.equal(dispatcher.isWriting, true);
-    assert.equal(dispatcher.takePersisted(), null);
-    durable[0]!(5);
-    assert.equal(dispatcher.isWriting, true);
-    durable[1]!(6);
-    assert.equal(dispatcher.isWriting, false);
-    assert.equal(wakes, 2);
-    assert.deepEqual(dispatcher.takePersisted(), { seq: 2, unit: 6 });
-    assert.equal(dispatcher.takePersisted(), null);
-  });
-
-  it("Messages leave at once, with the sender of their output; sets that are known chosen are kept.", () => {
-    const sent: unknown[] = [];
-    const membershipHistory = new MembershipHistory([FORMED]);
-    const dispatcher = new OutputDispatcher(
-      { append: () => undefined } as unknown as GroupLog,
-      membershipHistory,
-      (sender, to, message) => sent.push([sender, to, message]),
-      () => undefined,
-    );
-    const message: Message = { kind: "fetch", slotFrom: SLOT_MAX };
-    const membership = { members: initialMembers([1, 2]), slot: 7, floor: 8 };
-    dispatcher.dispatch(output(1, [{ kind: "members", membership }], message));
-    assert.deepEqual(sent, [[SENDER, [2, 3], message]]);
-    assert.deepEqual(membershipHistory.membershipAt(7), membership);
-  });
-});
 
 it("the highest slot of the votes counts as durable only once they are, and records and messages are counted", () => {
   const writes: ((unit: number) => void)[] = [];

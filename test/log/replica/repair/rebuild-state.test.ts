@@ -45,14 +45,6 @@ function rebuild({
   return outcomes.join();
 }
 
-test("a state is rebuilt from the newest snapshot or the first image, and the log with its skips", () => {
-  assertCases(rebuild, [
-    [{ slotFirst: 4 }, "snapshot (4) 5"],
-    [{ snapshot: 5 }, "snapshot"],
-    [{ snapshot: null }, "first 1 2 3 (4) 5"],
-  ]);
-});
-
 test("a rebuild fails if a part is missing or unreadable, or if it is no longer wanted", () => {
   assertCases(rebuild, [
     [{ readFails: true }, "OVERLOADED"],

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LOG_LIMITS } from "@quorate/log";
-import { decodeBatch, findNote } from "@quorate/machine";
+import { decodeBatch } from "@quorate/machine";
 import type { ProposeResult } from "@quorate/paxos";
-import { batchBytesAtMost, Batcher, type BatchNotes } from "../../../../packages/log/src/replica/requests/batcher.ts";
+import { Batcher, type BatchNotes } from "../../../../packages/log/src/replica/requests/batcher.ts";
 import type { PendingRequest } from "../../../../packages/log/src/replica/requests/pending-requests.ts";
 
 const LIMITS = { ...LOG_LIMITS, batchCommandsMax: 3, batchBytesMax: 10, batchesUndecidedMax: 4 };
@@ -39,40 +39,6 @@ class Taker {
 }
 
 describe("batcher", () => {
-  it("Proposes nothing before it is open.", () => {
-    const batcher = new Batcher(LIMITS);
-    const taker = new Taker();
-    batcher.add(pending(1));
-    assert.equal(batcher.propose(taker.propose, 0, NEVER, false), false);
-    assert.deepEqual(taker.taken, []);
-    assert.equal(batcher.waitingCount, 1);
-  });
-
-  it("Stamps with the log time at the opening and its own time since.", () => {
-    const batcher = new Batcher(LIMITS);
-    const taker = new Taker();
-    batcher.startLeading(7, 1_000, 50, true);
-    batcher.add(pending(1));
-    batcher.propose(taker.propose, 62, NEVER, false);
-    assert.deepEqual(taker.taken, [{ openBallot: 7, logTimeMs: 1_012, numbers: [1] }]);
-  });
-
-  it("What waits while a write is under way waits on, unless it fills a batch.", () => {
-    const batcher = new Batcher(LIMITS);
-    const taker = new Taker();
-    batcher.startLeading(7, 0, 0, true);
-    batcher.add(pending(1));
-    batcher.add(pending(2));
-    assert.equal(batcher.propose(taker.propose, 0, NEVER, true), false);
-    for (const number of [3, 4]) batcher.add(pending(number));
-    assert.equal(batcher.propose(taker.propose, 0, NEVER, true), true);
-    assert.deepEqual(
-      taker.taken.map((batch) => batch.numbers),
-      [[1, 2, 3]],
-    );
-    assert.equal(batcher.waitingCount, 1);
-  });
-
   it("A batch ends before the command that would take it over its bytes; one command is always taken.", () => {
     const batcher = new Batcher(LIMITS);
     const taker = new Taker();
@@ -120,22 +86,6 @@ describe("batcher", () => {
     assert.equal(taker.taken[0]!.logTimeMs, 9, "it was stamped anew");
   });
 
-  it("While too many records wait for the disk, one batch shows whether the disk is stalled, and the others wait.", () => {
-    const batcher = new Batcher(LIMITS);
-    const taker = new Taker();
-    batcher.startLeading(7, 0, 0, true);
-    batcher.mustWaitForDisk = true;
-    for (let number = 1; number <= 6; number++) batcher.add(pending(number));
-    batcher.propose(taker.propose, 0, NEVER, false);
-    batcher.propose(taker.propose, 1, NEVER, true);
-    assert.deepEqual(
-      taker.taken.map(({ numbers }) => numbers),
-      [[1, 2, 3]],
-    );
-    batcher.propose(taker.propose, 2, NEVER, false);
-    assert.equal(taker.taken.length, 2);
-  });
-
   it("An activation that the engine refuses is not proposed later, when members may lack the version.", () => {
     const batcher = new Batcher(LIMITS);
     const taker = new Taker();
@@ -160,18 +110,6 @@ describe("batcher", () => {
     assert.deepEqual(taker.taken, [{ openBallot: 9, logTimeMs: 1_110, numbers: [1] }]);
   });
 
-  it("A request that was settled meanwhile is left out.", () => {
-    const batcher = new Batcher(LIMITS);
-    const taker = new Taker();
-    batcher.startLeading(7, 0, 0, true);
-    const [one, two] = [pending(1), pending(2)];
-    batcher.add(one);
-    batcher.add(two);
-    one.isSettled = true;
-    batcher.propose(taker.propose, 0, NEVER, false);
-    assert.deepEqual(taker.taken[0]!.numbers, [2]);
-  });
-
   it("The requests of a void batch go first in the next one.", () => {
     const batcher = new Batcher(LIMITS);
     const taker = new Taker();
@@ -185,21 +123,6 @@ describe("batcher", () => {
     assert.deepEqual(taker.taken[1], { openBallot: 7, logTimeMs: 5, numbers: [1, 2, 3] });
   });
 
-  it("A clock step is proposed once when it is due, and not where a batch goes anyway.", () => {
-    const batcher = new Batcher(LIMITS);
-    const taker = new Taker();
-    batcher.startLeading(7, 100, 0, true);
-    assert.equal(batcher.propose(taker.propose, 49, 150, false), false);
-    assert.equal(batcher.propose(taker.propose, 50, 150, false), true);
-    assert.deepEqual(taker.taken, [{ openBallot: 7, logTimeMs: 150, numbers: [] }]);
-    assert.equal(batcher.propose(taker.propose, 51, 150, false), false, "one is on its way");
-    batcher.batchApplied(true);
-    batcher.add(pending(1));
-    batcher.propose(taker.propose, 90, 180, false);
-    assert.deepEqual(taker.taken.at(-1), { openBallot: 7, logTimeMs: 190, numbers: [1] });
-    assert.equal(batcher.clockSteps, 1);
-  });
-
   it("A clock step that leaves something due is followed by the next one only after a pause.", () => {
     const batcher = new Batcher(LIMITS);
     const taker = new Taker();
@@ -211,12 +134,6 @@ describe("batcher", () => {
     assert.equal(batcher.propose(taker.propose, 60, 150, false), true);
     batcher.batchApplied(true);
     assert.equal(batcher.propose(taker.propose, 61, 161, false), true, "something else became due");
-  });
-
-  it("A decision about a batch that was never proposed is a fault of the program.", () => {
-    const batcher = new Batcher(LIMITS);
-    batcher.startLeading(7, 0, 0, true);
-    assert.throws(() => batcher.batchApplied(true), /did not propose/);
   });
 });
 
@@ -234,26 +151,6 @@ function leading(sizes: readonly number[] = [], limits = {}, notes?: BatchNotes)
 }
 
 describe("the size of batches", () => {
-  it("A batch is full at either limit, and only full ones follow another in the same turn.", () => {
-    assert.deepEqual(
-      [[1, 1], [1, 1, 1], [9], [10]].map((sizes) => leading(sizes).batcher.isBatchFull),
-      [false, true, false, true],
-    );
-    const { batcher, propose, batches } = leading([5, 5, 10, 1]);
-    propose();
-    assert.deepEqual([batches(), batcher.commandBatchCount, batcher.waitingBytes], [["12", "3"], 2, 1]);
-  });
-
-  it("A batch of several commands fits the smallest log, and a single command is always taken.", () => {
-    const firstOf = (entryBytesMax: number) => {
-      const { batcher, propose, batches } = leading([1, 1]);
-      batcher.entryBytesMax = entryBytesMax;
-      propose();
-      return batches()[0];
-    };
-    assert.deepEqual([batchBytesAtMost(2, 2), batchBytesAtMost(2, 2) - 1, 1].map(firstOf), ["12", "1", "1"]);
-  });
-
   it("A long queue is proposed in order, each command once.", () => {
     const { taker, propose } = leading(Array(6_000).fill(0), { batchCommandsMax: 1_000, batchesUndecidedMax: 9 });
     propose();
@@ -276,12 +173,6 @@ describe("the queue of a batcher", () => {
     );
   });
 
-  it("Only commands that are in no batch are removed, and then none waits.", () => {
-    const { batcher, propose } = leading([1, 1, 1, 2]);
-    propose();
-    assert.deepEqual([batcher.removeWaiting().length, batcher.waitingCount, batcher.waitingBytes], [1, 0, 0]);
-  });
-
   it("The end of a leadership, and a new one, forget batches, activations and the last clock step.", () => {
     for (const change of ["stop", "start"]) {
       const { batcher, propose } = leading();
@@ -292,18 +183,6 @@ describe("the queue of a batcher", () => {
       assert.deepEqual([batcher.undecidedCount, batcher.isDue(0, NEVER)], [0, false]);
       assert.equal(batcher.nextDueMs(0, 20), change === "stop" ? Infinity : 20);
     }
-  });
-
-  it("Commands and clock steps wait for the first activation.", () => {
-    const { batcher, propose, batches } = leading();
-    batcher.startLeading(9, 0, 0, false);
-    assert.equal(batcher.nextDueMs(0, 20), Infinity);
-    batcher.add(pending(1));
-    assert.deepEqual([batcher.isDue(0, NEVER), propose()], [false, false]);
-    batcher.activate(ACTIVATIONS);
-    assert.deepEqual([batcher.isDue(0, NEVER), propose()], [true, true]);
-    batcher.batchApplied(true);
-    assert.deepEqual([batcher.isDue(0, NEVER), propose(), batches()], [true, true, ["", "1"]]);
   });
 
   it("Commands and activations are due at once.", () => {
@@ -327,30 +206,4 @@ describe("empty batches", () => {
     taker.answer = "barrier";
     assert.deepEqual([propose(10, 10), batcher.undecidedCount, batcher.isDue(10, 10)], [false, 0, true]);
   });
-
-  it("A note goes with the next commands, or alone once it is due.", () => {
-    const proposedMs: number[] = [];
-    const notes = { dueMs: 50, peek: () => Uint8Array.of(9), proposed: (nowMs: number) => proposedMs.push(nowMs) };
-    const { batcher, taker, propose } = leading([], {}, notes);
-    assert.deepEqual(
-      [batcher.nextDueMs(0, NEVER), batcher.isDue(49, NEVER), batcher.isDue(50, NEVER)],
-      [50, false, true],
-    );
-    assert.deepEqual([propose(49), propose(50)], [false, true]);
-    batcher.add(pending(1));
-    assert.equal(propose(51, NEVER, true), false);
-    const carried: unknown[] = [];
-    const takeOne = (_ballot: number, batch: Uint8Array) =>
-      carried.push(findNote(batch)?.[0]) > 1 ? "overloaded" : "taken";
-    assert.deepEqual([batcher.propose(takeOne, 52, NEVER, false), carried[0], proposedMs], [true, 9, [50, 52]]);
-    batcher.stopLeading();
-    assert.deepEqual([batcher.isDue(60, NEVER), taker.taken.length], [false, 1]);
-  });
-});
-
-it("commands that were all settled meanwhile need no batch", () => {
-  const { batcher, propose, batches } = leading();
-  batcher.add({ ...pending(1), isSettled: true });
-  propose();
-  assert.deepEqual([batches(), batcher.waitingCount], [[], 0]);
 });

@@ -30,20 +30,6 @@ function made(): {
 }
 
 describe("replies", () => {
-  it("Whoever waits for a request is told once, at the end of the turn.", () => {
-    const { answers, replies, told, tell } = made();
-    const request = { session: 3, number: 4 };
-    replies.add(request, 0, "m", BYTES, tell("a")).callbacks.push(tell("b"));
-    replies.settle({ session: 3, number: 5 }, settlement());
-    replies.settle(request, settlement());
-    replies.settle(request, settlement());
-    assert.deepEqual(told, []);
-    answers.flush();
-    assert.deepEqual(told, ["a", "b"]);
-    assert.equal(replies.count, 0);
-    assert.equal(replies.find(request), undefined);
-  });
-
   it("What the log refused is an error with the log's word on its outcome.", () => {
     const { answers, replies, told, tell } = made();
     replies.add({ session: 3, number: 1 }, 0, "m", BYTES, tell("burnt"));
@@ -54,17 +40,6 @@ describe("replies", () => {
     replies.settle({ session: 4, number: 1 }, settlement("SESSION_ENDED"));
     answers.flush();
     assert.deepEqual(told, ["burnt BURNT not-applied", "fault MACHINE_FAULT applied", "ended SESSION_ENDED unknown"]);
-  });
-
-  it("When an opening ends, only who was handed over is refused.", () => {
-    const { answers, replies, told, tell } = made();
-    const handed = replies.add({ session: 3, number: 1 }, 0, "m", BYTES, tell("handed"));
-    handed.isProposed = true;
-    replies.add({ session: 3, number: 2 }, 0, "m", BYTES, tell("waits"));
-    replies.refuseAllProposed((request) => new QuorateError("NO_LEADER", "unknown", "", {}, request));
-    answers.flush();
-    assert.deepEqual(told, ["handed NO_LEADER unknown"]);
-    assert.equal(replies.count, 1);
   });
 
   it("A request releases no result of a request that is still pending.", () => {

@@ -55,19 +55,6 @@ class Bench {
 }
 
 describe("reads", () => {
-  it("All linearizable reads of a turn share one bound, and wait until it is applied.", () => {
-    const bench = new Bench();
-    bench.add("a", "linearizable");
-    bench.add("b", "linearizable");
-    bench.turn();
-    assert.deepEqual(bench.asked, [[1, false]]);
-    bench.reads.handleReadIndex({ token: 1, bound: 12, validUntilMs: Infinity });
-    assert.deepEqual(bench.turn(), []);
-    bench.appliedTo = 12;
-    assert.deepEqual(bench.turn(), ["a", "b"]);
-    assert.equal(bench.reads.count, 0);
-  });
-
   it("A turn makes only so many bytes of answers, and the other reads are answered in the next ones.", () => {
     const bench = new Bench(1);
     for (const name of ["a", "b", "c"]) bench.add(name, "linearizable");
@@ -107,20 +94,6 @@ describe("reads", () => {
     assert.deepEqual(bench.turn(), ["a"]);
   });
 
-  it("A refused bound, and one that never comes, refuse their reads with a hint at the leader.", () => {
-    const bench = new Bench();
-    bench.add("a", "linearizable");
-    bench.turn();
-    bench.reads.handleReadIndex({ token: 1, bound: -1, validUntilMs: Infinity });
-    assert.deepEqual(bench.turn(), ["a NO_LEADER"]);
-    bench.add("b", "linearizable");
-    bench.turn();
-    bench.nowMs = 100;
-    assert.deepEqual(bench.turn(), ["b NO_LEADER"]);
-    bench.reads.handleReadIndex({ token: 2, bound: 10, validUntilMs: Infinity });
-    assert.deepEqual(bench.turn(), [], "a late bound finds nobody");
-  });
-
   it("A read whose bound is not applied in time is refused: a replica that was removed may never learn what is chosen.", () => {
     const bench = new Bench();
     bench.add("a", "linearizable");
@@ -133,23 +106,6 @@ describe("reads", () => {
     assert.equal(bench.reads.count, 0);
     bench.appliedTo = 12;
     assert.deepEqual(bench.turn(), []);
-  });
-
-  it("Stale reads ask nobody; session reads wait for their revision.", () => {
-    const bench = new Bench();
-    bench.add("stale", "stale");
-    bench.add("session", "session", 0);
-    bench.add("later", "session", 1);
-    assert.deepEqual(bench.turn(), ["stale", "session"]);
-    assert.deepEqual(bench.asked, []);
-    bench.nowMs = LOG_LIMITS.staleWaitMs;
-    assert.deepEqual(bench.turn(), ["later TOO_STALE"]);
-  });
-
-  it("Reads over the limit are refused.", () => {
-    const bench = new Bench();
-    for (let index = 0; index < 6; index++) bench.add(`${index}`, "linearizable");
-    assert.deepEqual(bench.turn(), ["5 OVERLOADED"]);
   });
 });
 

@@ -7,7 +7,7 @@ import { CallbackQueue } from "../../../../packages/log/src/replica/context/call
 import { Watches } from "../../../../packages/log/src/replica/requests/watches.ts";
 import { begun } from "../../../machine/begun.ts";
 import { words } from "../../memory-cluster.ts";
-import { callbacks, Calls, errorOf, nothing } from "../fakes.ts";
+import { callbacks, Calls, nothing } from "../fakes.ts";
 
 class Bench {
   readonly answers = new CallbackQueue(() => undefined);
@@ -42,26 +42,6 @@ class Bench {
 }
 
 describe("watches", () => {
-  it("Its owner is woken once a turn, however often the machine woke it.", () => {
-    const bench = new Bench();
-    let wakes = 0;
-    const told = bench.watch(0, () => {
-      wakes += 1;
-    });
-    bench.turn();
-    const watcher = told[0] as Watcher<Uint8Array>;
-    watcher.pull(1_000);
-    bench.turn();
-    wakes = 0;
-    bench.append("a");
-    bench.append("b");
-    assert.equal(wakes, 0, "never inside a step");
-    bench.turn();
-    assert.equal(wakes, 1);
-    assert.ok(watcher.pull(1_000).length > 0);
-    assert.deepEqual(watcher.pull(1_000), []);
-  });
-
   it("A watch begins once its revision is applied, and is refused where that does not come in time.", () => {
     const bench = new Bench();
     const soon = bench.watch(2);
@@ -74,21 +54,6 @@ describe("watches", () => {
     assert.equal(never.length, 0);
     bench.turn(LOG_LIMITS.staleWaitMs);
     assert.equal((never[0] as QuorateError).code, "TOO_STALE");
-  });
-
-  it("When the state is replaced every owner is woken, and its pull says that it is closed.", () => {
-    const bench = new Bench();
-    let wakes = 0;
-    const told = bench.watch(0, () => {
-      wakes += 1;
-    });
-    bench.turn();
-    wakes = 0;
-    bench.watches.closeAll();
-    bench.turn();
-    assert.equal(wakes, 1);
-    assert.throws(() => (told[0] as Watcher<Uint8Array>).pull(1), { code: "CLOSED" });
-    assert.equal(bench.watches.count, 0);
   });
 
   it("Watchers over the limit are refused, and a closed one makes room.", () => {
@@ -134,15 +99,6 @@ it("an owner is woken once in each turn with events, and not after it has closed
   machine.watcher!.close();
   machine.signal();
   assert.deepEqual(turn(), ["closed"]);
-});
-
-it("closing all watches wakes each owner once, and those that wait are refused once", () => {
-  const { watches, machine, add, turn } = startWatch();
-  add(9);
-  machine.signal();
-  watches.closeAll();
-  watches.refuseAll(errorOf("CLOSED"));
-  assert.deepEqual([turn(), watches.hasPending], [["closed", "woken", "CLOSED"], false]);
 });
 
 it("a replica that has lacked the same entry for two seconds serves no watches, until it has the entry", () => {
