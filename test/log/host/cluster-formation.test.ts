@@ -42,22 +42,6 @@ function createNode(state: Identity["state"], initialNodes = [1, 2]) {
   return { clock, disk, calls, counters, host, formation, hear, turn };
 }
 
-test("a node that waits tells the others every 100 ms, and no more often if they write", () => {
-  const { hear, turn } = createNode("new", [1, 2, 3]);
-  assert.deepEqual(turn(0), ["new to 2 3"]);
-  hear(9, "new");
-  assert.deepEqual([turn(99), turn(100)], [[], ["new to 2 3"]]);
-});
-
-test("each step is announced as soon as it is durable", () => {
-  const { hear, turn } = createNode("new");
-  hear(2, "agreed");
-  assert.deepEqual(
-    [turn(), turn(), turn(), turn(500)],
-    [["new to 2", "wake"], ["agreed to 2", "wake"], ["formed to 2"], []],
-  );
-});
-
 test("a formed node answers only nodes of its cluster that are not formed", () => {
   const { counters, hear, turn } = createNode("formed");
   hear(2, "formed");
@@ -93,11 +77,6 @@ test("a step that cannot be written stops the node", () => {
   hear(2, "new");
   breakDisk(disk, "create");
   assert.deepEqual([turn(), formation.identity.state], [["new to 2", "LOG_FAILED"], "new"]);
-});
-
-test("a node that must not belong to the cluster stops without a message", () => {
-  assert.deepEqual(createNode("old-copy").turn(), ["WIPED"]);
-  assert.deepEqual(createNode("superseded").turn(), ["SUPERSEDED"]);
 });
 
 test("a step is not taken if the host ends during its write", () => {

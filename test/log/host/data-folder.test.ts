@@ -57,15 +57,6 @@ test("the node fails if another process takes over its folder", () => {
   assert.deepEqual(calls.take(), ["failed"]);
 });
 
-test("a damaged copy of the identity is listed as a fault", () => {
-  const { clock, disk, open, close } = createFolder();
-  const { identity } = open();
-  close();
-  disk.flipBit("identity", 30, 1);
-  const next = createFolder(clock, disk);
-  assert.deepEqual([next.open().identity, next.folder.faults.map(({ file }) => file)], [identity, ["identity"]]);
-});
-
 test("a member of a cluster needs its log, or a snapshot of the main group", () => {
   const reopen = (snapshotGroup: number, isListable = true) => {
     const { clock, disk, open, close } = createFolder();

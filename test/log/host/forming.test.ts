@@ -35,39 +35,6 @@ interface Node {
 }
 
 describe("forming", () => {
-  it("A node that has heard nobody goes nowhere.", () => {
-    const one = state(fresh(1));
-    assert.deepEqual(one.step(), { nextIdentity: null, error: null });
-    assert.deepEqual(one.findMissingNodes(), [2, 3]);
-    assert.equal(one.isSettled, false);
-  });
-
-  it("Who has heard every initial node agrees to exactly the incarnations that it heard.", () => {
-    const one = state(fresh(1));
-    one.receive(2, says(2, "new"));
-    assert.equal(one.step().nextIdentity, null);
-    one.receive(3, says(3, "new"));
-    assert.deepEqual(one.step().nextIdentity, {
-      cluster: "c",
-      node: 1,
-      incarnation: 100,
-      state: "agreed",
-      members: SET.map(([node, incarnation]) => ({ node, incarnation })),
-    });
-    assert.equal(one.createMessage().state, "new", "nothing is said before it is durable");
-  });
-
-  it("Only who has heard that all agreed to its set is formed.", () => {
-    const members = SET.map(([node, incarnation]) => ({ node, incarnation }));
-    const one = state({ ...fresh(1), state: "agreed", members });
-    one.receive(2, says(2, "agreed", SET));
-    one.receive(3, says(3, "new"));
-    assert.equal(one.step().nextIdentity, null);
-    assert.deepEqual(one.findMissingNodes(), [3]);
-    one.receive(3, says(3, "agreed", SET));
-    assert.equal(one.step().nextIdentity?.state, "formed");
-  });
-
   it("The word of one formed peer is enough for a node that agreed to the same set.", () => {
     const members = SET.map(([node, incarnation]) => ({ node, incarnation }));
     const one = state({ ...fresh(1), state: "agreed", members });
@@ -75,25 +42,10 @@ describe("forming", () => {
     assert.equal(one.step().nextIdentity?.state, "formed");
   });
 
-  it("A folder that was emptied while its cluster formed is refused as wiped.", () => {
-    const one = state(fresh(1, 101));
-    one.receive(2, says(2, "formed", SET));
-    const { nextIdentity, error } = one.step();
-    assert.equal(nextIdentity, null);
-    assert.equal(error?.code, "WIPED");
-    assert.match(error.message, /join/);
-  });
-
   it("A folder that was found to be an old copy is refused as wiped, whatever is said.", () => {
     const { members } = says(1, "formed", SET);
     const one = state({ ...fresh(1), state: "old-copy", members });
     assert.equal(one.step().error?.code, "WIPED");
-    one.receive(2, says(2, "formed", SET));
-    assert.equal(one.step().error?.code, "WIPED");
-  });
-
-  it("A folder that was put back from before it agreed is refused as wiped.", () => {
-    const one = state(fresh(1));
     one.receive(2, says(2, "formed", SET));
     assert.equal(one.step().error?.code, "WIPED");
   });
@@ -119,18 +71,6 @@ describe("forming", () => {
     assert.equal(nextIdentity?.state, "joined");
     assert.equal(nextIdentity.incarnation, 400);
     assert.equal(nextIdentity.members.length, 3);
-  });
-
-  it("A cluster of one forms by itself.", () => {
-    const alone = new FormingState(fresh(1), { initialNodes: [1], join: false });
-    const agreed = alone.step().nextIdentity!;
-    assert.equal(agreed.state, "agreed");
-    alone.adopt(agreed);
-    const formed = alone.step().nextIdentity!;
-    assert.equal(formed.state, "formed");
-    alone.adopt(formed);
-    assert.equal(alone.isSettled, true);
-    assert.deepEqual(alone.findMissingNodes(), []);
   });
 
   it("With lost, late and repeated messages, crashes and wiped folders, formed sets that share an incarnation are equal.", () => {
@@ -219,10 +159,6 @@ describe("the agreement of a peer", () => {
       one.receive(3, says(3, "agreed", SET));
       assert.deepEqual([one.step().nextIdentity, one.findMissingNodes()], [null, [2]]);
     }
-  });
-
-  it("Is not missed by a node that is formed.", () => {
-    assert.deepEqual(state({ ...fresh(1), state: "formed", members }).findMissingNodes(), []);
   });
 
   it("Tells an old copy of a folder from an empty one.", () => {

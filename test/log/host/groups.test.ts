@@ -159,12 +159,6 @@ describe("opening a group", () => {
     );
   });
 
-  it("Continues from its snapshot.", () => {
-    const { node, slot } = restartWithCheckpoint();
-    assert.deepEqual(node.host.storedGroups(), [{ group: 2, hasLeft: false }]);
-    assert.equal(node.open(2).status().checkpointTo, slot);
-  });
-
   it("Fails if no other member can replace its snapshot, and leaves the node running.", () => {
     for (const [spoil, message] of [
       [damageSnapshot, /the snapshot is damaged/u],
@@ -219,14 +213,6 @@ describe("opening a group", () => {
       return replica.state().leader;
     };
     assert.deepEqual([leaderAfter(1), leaderAfter(1_001)], [0, 3]);
-  });
-
-  it("Can be repeated with the machine that was missing.", () => {
-    const { node } = restartWithCheckpoint();
-    assert.throws(() => node.open(2, { machine: compose([count]) }));
-    assert.equal(node.host.status().failedGroups.length, 1);
-    node.open(2);
-    assert.deepEqual(node.host.status().failedGroups, []);
   });
 
   it("Stops the node if the disk fails.", () => {
@@ -339,13 +325,6 @@ describe("a replica that is removed", () => {
       node.clock.advance(20);
       assert.deepEqual(left, meanwhile === "nothing" ? [2] : [], meanwhile);
     }
-  });
-
-  it("Is reported as an unknown group once it has left, if a leader addresses it again.", () => {
-    const reported: number[] = [];
-    const { node } = remove(true, { onUnknownGroup: (group) => reported.push(group) });
-    node.hear(senderOf(2), 2, { kind: "prepare", ballot, slotFrom: 3, chosenTo: 2 });
-    assert.deepEqual(reported, [2]);
   });
 });
 

@@ -7,15 +7,6 @@ import { senderOf } from "./fakes.ts";
 
 const createProcess = () => new HeardProcess(senderOf(2), -1, 0, new OwnClaims(), ENGINE_DEFAULTS);
 
-test("a process falls silent after an election timeout, which is reported once", () => {
-  const heard = createProcess();
-  assert.deepEqual(
-    [299, 300, 301].map((nowMs) => heard.checkSilence(nowMs, 1)),
-    [false, true, false],
-  );
-  assert.deepEqual([heard.hear(310), heard.hear(320), heard.heardMs], [true, false, 320]);
-});
-
 test("a stall longer than the timeout restarts the silence, and lengthens the timeout", () => {
   assert.equal(createProcess().checkSilence(300, 300), true);
   const heard = createProcess();

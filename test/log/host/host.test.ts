@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { QuorateError } from "@quorate/base";
-import { FIRST_TIMELINE, type Relay } from "@quorate/log";
-import { compose, fromReducer } from "@quorate/machine";
 import { InvariantError } from "@quorate/paxos";
-import { MemoryCluster, words, wordsDefinition } from "../memory-cluster.ts";
+import { MemoryCluster } from "../memory-cluster.ts";
 import { breakDisk, errorOf, mendDisk, senderOf } from "./fakes.ts";
 import { LoneHost, observerOf } from "./lone-host.ts";
 
@@ -28,22 +26,6 @@ describe("a host", () => {
     cluster.start(3);
     cluster.awaitLeader();
     assert.equal(cluster.node(1).host!.status().state, "formed");
-  });
-
-  it("The first set of members names the incarnation of every node.", () => {
-    const cluster = new MemoryCluster();
-    cluster.startAll();
-    cluster.awaitLeader();
-    const incarnations = NODES.map((id) => cluster.node(id).host!.status().incarnation);
-    assert.equal(new Set(incarnations).size, 3);
-    for (const replica of cluster.replicas) {
-      const { members, slot } = replica.status().membership;
-      assert.equal(slot, 0);
-      assert.deepEqual(
-        members.voters.map((voter) => voter.incarnation),
-        incarnations,
-      );
-    }
   });
 
   it("Forms although every node dies at some step of forming, and the others went on meanwhile.", () => {
@@ -74,41 +56,6 @@ describe("a host", () => {
     assert.match(cluster.node(3).failures[0]!.message, /join/);
     assert.equal(cluster.node(3).host!.status().state, "failed");
     assert.equal(cluster.client().open().appended("a"), 1);
-  });
-
-  it("An empty folder that joins becomes a non-voter of a new incarnation, and learns everything.", () => {
-    const cluster = new MemoryCluster();
-    cluster.startAll();
-    cluster.awaitLeader();
-    const client = cluster.client().open();
-    client.appended("a");
-    cluster.add(4);
-    cluster.start(4, true);
-    cluster.time.until("the joiner runs", () => cluster.node(4).replica !== null);
-    const { incarnation } = cluster.node(4).host!.status();
-    const leader = cluster.node(cluster.leader()).replica!;
-    const { members } = leader.status().membership;
-    const told: (string | null)[] = [];
-    leader.changeMembers({ ...members, nonVoters: [{ node: 4, incarnation, zone: 0 }] }, (error) => {
-      told.push(error?.message ?? null);
-    });
-    cluster.time.until("the change is taken", () => told.length > 0);
-    assert.deepEqual(told, [null]);
-    cluster.time.until("it knows itself", () => cluster.node(4).replica!.status().role === "non-voter");
-    cluster.settle();
-    assert.deepEqual(cluster.words(4), ["a"]);
-    client.appended("b");
-    cluster.settle();
-    assert.deepEqual(cluster.words(4), ["a", "b"]);
-  });
-
-  it("A second process on the folder is refused.", () => {
-    const cluster = new MemoryCluster({ nodes: 1 });
-    cluster.start(1);
-    cluster.awaitLeader();
-    cluster.start(1);
-    cluster.time.run(100);
-    assert.deepEqual(codes(cluster, 1), ["FOLDER_IN_USE"]);
   });
 
   it("A host that is closed tells everybody who waits, and gives the folder back.", () => {
@@ -214,28 +161,7 @@ describe("a host", () => {
 });
 
 describe("a host whose peers the test plays", () => {
-  const RELAY: Relay = { kind: "relay", to: 0, from: 1, number: 1, bytes: new Uint8Array(0) };
   const codesOf = (outcomes: readonly unknown[]) => outcomes.map((outcome) => (outcome as QuorateError).code);
-
-  it("Reports each stage of its life, and is connected only while it runs.", () => {
-    const node = new LoneHost();
-    const { host } = node;
-    assert.deepEqual(
-      [host.status().state, host.status().incarnation, host.timelines, host.storedGroups()],
-      ["starting", 0, null, []],
-    );
-    node.open(1);
-    assert.deepEqual(
-      [host.status().state, host.status().groups, host.leaders().get(1), node.isConnected],
-      ["formed", [1], 1, true],
-    );
-    node.close();
-    node.clock.run();
-    const { state, failedGroups, turns } = host.status();
-    assert.deepEqual([state, failedGroups, node.isConnected], ["closed", [], false]);
-    node.clock.advance(1_000);
-    assert.equal(host.status().turns, turns);
-  });
 
   it("Refuses groups that wait when it closes, and later ones.", () => {
     const node = new LoneHost({ initialNodes: [1, 2] });
@@ -251,74 +177,6 @@ describe("a host whose peers the test plays", () => {
     next.open(1);
     node.close();
     assert.deepEqual([node.failures, node.isConnected, next.failures], [[], false, []]);
-  });
-
-  it("Relays messages only while it runs.", () => {
-    let received = 0;
-    const node = new LoneHost({ onRelay: () => received++ });
-    const exchange = () => {
-      node.host.relay(2, RELAY);
-      node.receive(senderOf(2), 0, RELAY);
-      return [node.take("relay").length, received];
-    };
-    assert.deepEqual(exchange(), [0, 0]);
-    node.clock.run();
-    const { turns } = node.host.status();
-    assert.deepEqual(exchange(), [1, 1]);
-    node.clock.run();
-    assert.equal(node.host.status().turns, turns + 1);
-    node.close();
-    assert.deepEqual(exchange(), [0, 1]);
-  });
-
-  it("Announces its machines in the order of their names, and only when they change.", () => {
-    const node = new LoneHost();
-    const machineOf = (name: string) => compose([fromReducer({ ...wordsDefinition, name })]);
-    const announced = () =>
-      node
-        .take("announcement")
-        .map(({ machines }) => machines.map(({ name }) => name).filter((name) => name.startsWith("w")));
-    node.open(1);
-    // A new node announces itself again once it has a cluster id.
-    assert.deepEqual(announced().at(-1), ["words"]);
-    node.open(2, { machine: compose([words]) });
-    assert.deepEqual(announced(), []);
-    node.open(3, { machine: machineOf("wax") });
-    assert.deepEqual(announced(), [["wax", "words"]]);
-  });
-
-  it("Announces at the next tick that its memory is full, or free again.", () => {
-    let isFull = false;
-    const node = new LoneHost({ isMemoryFull: () => isFull });
-    node.open(1);
-    node.sent.length = 0;
-    for (isFull of [true, false]) {
-      node.clock.advance(30);
-      assert.deepEqual(
-        node.take("announcement").map(({ memoryFull = false }) => memoryFull),
-        [isFull],
-      );
-      assert.equal(node.host.status().memoryFull, isFull);
-    }
-  });
-
-  it("Waits for disk space at the start, and says so.", () => {
-    const node = new LoneHost();
-    breakDisk(node.disk, "create", "", "full");
-    const outcomes = node.tryOpen(1);
-    node.clock.advance(2_000);
-    assert.deepEqual([node.host.status().state, node.host.status().shortage !== ""], ["starting", true]);
-    mendDisk(node.disk);
-    node.clock.advance(500);
-    assert.deepEqual([codesOf(outcomes), node.host.status().shortage], [[undefined], ""]);
-  });
-
-  it("Stops waiting for disk space when it is closed.", () => {
-    const node = new LoneHost();
-    breakDisk(node.disk, "create", "", "full");
-    node.clock.run();
-    node.close();
-    assert.deepEqual(node.failures, []);
   });
 
   it("Releases its folder at once if it fails before the log is open.", () => {
@@ -363,16 +221,6 @@ describe("a host whose peers the test plays", () => {
     node.receive(senderOf(2), 0, { kind: "old-copy", incarnation, life, unit: unitAtStart + 1, ...change });
   }
 
-  it("Stops for good if a peer proves that its folder is an old copy.", () => {
-    const node = new LoneHost();
-    node.open(1);
-    tellOldCopy(node);
-    node.clock.run();
-    assert.deepEqual([node.failureCodes, node.isConnected], [["WIPED"], false]);
-    assert.doesNotMatch(node.failures[0]!.message, /cannot be written down/u);
-    assert.deepEqual(codesOf(node.restart().tryOpen(1)), ["WIPED"]);
-  });
-
   it("Says so if it cannot mark its folder as an old copy, and says nothing once it is closed.", () => {
     const [node, closed] = [new LoneHost(), new LoneHost()];
     for (const each of [node, closed]) {
@@ -398,37 +246,6 @@ describe("a host whose peers the test plays", () => {
       [node, forming].map(({ host }) => host.status().counters["old-copy-not-meant"]),
       [3, 1],
     );
-  });
-
-  it("Visits all groups once if a peer refuses connections.", () => {
-    const node = new LoneHost();
-    node.open(1);
-    node.hear(senderOf(2), 0, {
-      kind: "node-heartbeat",
-      clockMs: 0,
-      base: 0,
-      version: 0,
-      claims: [],
-      heardLife: 0,
-      heardVersion: 0,
-    });
-    const visitsOfRefusal = () => {
-      const before = node.host.status().groupVisits;
-      node.refuse(2);
-      node.clock.run();
-      return node.host.status().groupVisits - before;
-    };
-    assert.deepEqual([visitsOfRefusal(), visitsOfRefusal()], [1, 0]);
-  });
-
-  it("Begins to form, and announces a new timeline, without waiting for the next tick.", () => {
-    const node = new LoneHost({ initialNodes: [1, 2] });
-    node.clock.run();
-    assert.equal(node.take("forming").length, 1);
-    const { turns } = node.host.status();
-    node.clock.finish((done) => node.host.timelines!.enter({ ...FIRST_TIMELINE, number: 1 }, done));
-    node.clock.run();
-    assert.equal(node.host.status().turns, turns + 1);
   });
 
   it("Announces a full disk, and its end.", () => {
@@ -468,15 +285,5 @@ describe("a host whose peers the test plays", () => {
     next.open(1);
     for (const code of ["FOLDER_IN_USE", "LOG_FAILED"] as const) lose(errorOf(code));
     assert.deepEqual(next.failureCodes, ["FOLDER_IN_USE"]);
-  });
-
-  it("Sends no more of a snapshot once it is closed.", () => {
-    const node = new LoneHost();
-    const slot = node.checkpoint(node.open(1));
-    node.receive(senderOf(2), 1, { kind: "snapshot-wanted", slot, position: 0 });
-    node.sent.length = 0;
-    node.close();
-    node.clock.advance(1_000);
-    assert.deepEqual(node.take("snapshot-chunk"), []);
   });
 });

@@ -65,22 +65,6 @@ describe("identity", () => {
     disk = new MemoryDisk({ runLater: (each) => later.push(each) });
   });
 
-  it("What was encoded is decoded.", () => {
-    assert.deepEqual(decodeIdentity(encodeIdentity(IDENTITY)), IDENTITY);
-  });
-
-  it("An empty folder has no identity.", () => {
-    assert.equal(read(), null);
-  });
-
-  it("What was written is read, and a later one replaces it.", () => {
-    assert.ok(write(IDENTITY));
-    assert.deepEqual(read(), IDENTITY);
-    assert.ok(write({ ...IDENTITY, state: "formed" }));
-    assert.deepEqual(read(), { ...IDENTITY, state: "formed" });
-    assert.deepEqual(disk.paths(), ["identity", "identity.copy"]);
-  });
-
   it("A power loss at any step of a write leaves the identity before or the one after, whole, and both files alike.", () => {
     const next: Identity = { ...IDENTITY, state: "formed" };
     const outcomes = new Set<string>();

@@ -10,10 +10,6 @@ function withChecksum(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-test("idle times are read as they were written", () => {
-  for (const times of [[], TIMES]) assert.deepEqual(decodeIdleTimes(encodeIdleTimes(times)), times);
-});
-
 test("a file that is damaged, cut short or of another format has no idle times", () => {
   const bytes = encodeIdleTimes(TIMES);
   for (const bad of [

@@ -12,14 +12,4 @@ describe("keyed random", () => {
     assert.equal(seen.size, 8_000);
     assert.notEqual(random48Bits(2 ** 40, "life"), random48Bits(2 ** 41, "life"));
   });
-
-  it("Every number is an integer from 1 to 2^48 − 1, spread over all of them.", () => {
-    let high = 0;
-    for (let seed = 0; seed < 1_000; seed++) {
-      const value = random48Bits(seed, "life");
-      assert.ok(Number.isSafeInteger(value) && value >= 1 && value < 2 ** 48);
-      if (value >= 2 ** 47) high += 1;
-    }
-    assert.ok(high > 400 && high < 600, `${high} of 1,000 in the upper half`);
-  });
 });

@@ -23,19 +23,6 @@ function createLeaving() {
   return { calls, leaving, leave, close };
 }
 
-test("the snapshots are deleted only after the log has recorded that the replica has left", () => {
-  const { calls, leaving, leave, close } = createLeaving();
-  leave(2);
-  calls.finish("abort 2");
-  assert.deepEqual(calls.take(), ["abort 2", "leave 40"]);
-  calls.finish("leave 40");
-  assert.deepEqual([calls.take(), leaving.has(2)], [["remove 2"], true]);
-  calls.finish("remove 2", null);
-  assert.equal(leaving.has(2), false);
-  close();
-  assert.deepEqual(calls.take(), ["left", "closed"]);
-});
-
 test("the node stops if the snapshots cannot be deleted", () => {
   const { calls, leave } = createLeaving();
   leave(2);

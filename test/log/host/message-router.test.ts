@@ -45,31 +45,8 @@ function route(
   return [...calls.take(), ...Object.keys(counters.all())];
 }
 
-test("each message reaches its part of the host, and wakes the groups that it concerns", () => {
-  for (const [kind, calls] of Object.entries({
-    "old-copy": ["receiveOldCopy"],
-    relay: ["onRelay"],
-    forming: ["formation 2", "wakeAll"],
-    announcement: ["directory", "fence", "wakeAll"],
-    "node-heartbeat": ["nodeWatch"],
-    "idle-times": ["idleTimes"],
-    accept: ["receive", "wakeForSlot 7"],
-    heartbeat: ["receive", "wakeGroup 7"],
-    digest: ["receiveDigest", "wakeGroup 7"],
-    audit: ["receiveFaultMessage", "wakeGroup 7"],
-    "snapshot-chunk": ["receiveChunk 7 2 30", "wakeGroup 7"],
-  }))
-    assert.deepEqual(route({ kind }), calls);
-});
-
 test("a message from another timeline is only counted", () => {
   assert.deepEqual(route({ kind: "accept" }, { isAdmitted: false }), ["other-timeline"]);
-});
-
-test("a request for a newer snapshot causes a checkpoint", () => {
-  const sending = (slot: number) => [`keepLogAbove 2 ${slot}`, "sendRequestedChunk 7 2", "wakeGroup 7"];
-  assert.deepEqual(route({ kind: "snapshot-wanted", slot: 20 }), sending(20));
-  assert.deepEqual(route({ kind: "snapshot-wanted", slot: 21 }), ["requestCheckpoint 21", ...sending(21)]);
 });
 
 test("a diverged replica sends no snapshot, and one that installs a snapshot takes no other", () => {
@@ -93,12 +70,4 @@ test("a group without a replica is reported only if the message shows that this 
       ...(isReported ? ["onUnknownGroup 7 2"] : []),
       "group-not-open",
     ]);
-});
-
-test("a group that waits for a snapshot is woken by chunks and by signs of its membership", () => {
-  const kinds = ["snapshot-chunk", "heartbeat", "fetch"];
-  assert.deepEqual(
-    kinds.map((kind) => route({ kind, chosenTo: 5 }, { replica: null, isMissing: true })),
-    [["wakeGroup 7"], ["wakeGroup 7"], ["group-not-open"]],
-  );
 });

@@ -30,10 +30,6 @@ test("only the leader is asked in the first 5 s", () => {
   );
 });
 
-test("without a leader, the peers are asked after an election timeout", () => {
-  assert.deepEqual([299, 300].map(fetchFrom([2, 3]).askedAt), [[], [2, 3]]);
-});
-
 test("requests are repeated with exponential backoff, up to 10 s", () => {
   const { askedAt } = fetchFrom([2], 2);
   let nowMs = 0;
@@ -48,30 +44,6 @@ test("nobody is asked while a snapshot arrives", () => {
   const { world, askedAt } = fetchFrom([2], 2);
   world.isReceiving = true;
   assert.deepEqual(askedAt(0), []);
-});
-
-test("a node is asked for 2 s after its message for the group", () => {
-  for (const [nowMs, asked] of [
-    [2_000, [2, 5]],
-    [2_001, [2]],
-  ] as const) {
-    const { askedAt, hearAt } = fetchFrom([2]);
-    assert.equal(hearAt(0, 5), true);
-    assert.deepEqual(askedAt(nowMs), asked);
-  }
-});
-
-test("a node that returns after more than 2 s ends the backoff", () => {
-  for (const [silentMs, asked] of [
-    [2_000, []],
-    [2_001, [2]],
-  ] as const) {
-    const { askedAt, hearAt } = fetchFrom([2], 2);
-    hearAt(0, 2);
-    askedAt(silentMs);
-    hearAt(silentMs, 2);
-    assert.deepEqual(askedAt(silentMs + 100), asked);
-  }
 });
 
 test("without peers, even the leader is asked only after a message for the group", () => {

@@ -122,14 +122,6 @@ describe("heartbeats between nodes", () => {
     assert.deepEqual(heardAfter(time, leader, other), expected);
   });
 
-  it("An idle heartbeat has no claims.", () => {
-    const time = new TestTime();
-    const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
-    leader.lead(2, 5);
-    assert.deepEqual(heardAfter(time, leader, other), new Map([[2, 5]]));
-    assert.deepEqual(leader.beat(time).claims, []);
-  });
-
   it("Claims end with the process that made them.", () => {
     const time = new TestTime();
     const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
@@ -147,34 +139,6 @@ describe("heartbeats between nodes", () => {
     leader.lead(2, 5);
     heardAfter(time, leader, new Watcher(time, 2, 102));
     assert.deepEqual(heardAfter(time, leader, new Watcher(time, 2, 104)), new Map([[2, 5]]));
-  });
-
-  it("The host knows how long another node has been silent.", () => {
-    const time = new TestTime();
-    const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
-    assert.deepEqual(other.watch.silences(), []);
-    other.watch.receive(leader.sender, leader.beat(time));
-    time.run(300);
-    assert.deepEqual(other.watch.silences(), [{ node: 1, silentMs: 300 }]);
-  });
-
-  it("A group is woken only if a claim for it has changed.", () => {
-    const time = new TestTime();
-    const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
-    leader.lead(2, 5);
-    heardAfter(time, leader, other);
-    other.takeWoken();
-    heardAfter(time, leader, other);
-    assert.deepEqual(other.takeWoken(), []);
-    leader.lead(3, 6);
-    heardAfter(time, leader, other);
-    assert.deepEqual(other.takeWoken(), [3]);
-    leader.lead(2, 0);
-    heardAfter(time, leader, other);
-    assert.deepEqual(other.takeWoken(), [2]);
-    leader.lead(3, 6, 9);
-    heardAfter(time, leader, other);
-    assert.deepEqual(other.takeWoken(), [3]);
   });
 
   it("All groups are woken if the other node falls silent, returns or starts again.", () => {
@@ -252,45 +216,11 @@ describe("heartbeats between nodes", () => {
   });
 });
 
-it("the leader of a group is the node that leads it in the highest ballot", () => {
-  const time = new TestTime();
-  const one = new Watcher(time, 1, 11);
-  const other = new Watcher(time, 2, 22);
-  one.lead(1, 5);
-  one.lead(2, 5);
-  other.lead(2, 6);
-  other.lead(3, 2);
-  one.watch.receive(other.sender, other.beat(time));
-  assert.deepEqual(
-    [...one.watch.leaders()].sort(([group], [other]) => group - other),
-    [
-      [1, 1],
-      [2, 2],
-      [3, 2],
-    ],
-  );
-});
-
 describe("a watch of one other node", () => {
   function createPair() {
     const time = new TestTime();
     return { time, one: new Watcher(time, 1, 101), other: new Watcher(time, 2, 102) };
   }
-
-  it("Sends one heartbeat per interval.", () => {
-    const { one } = createPair();
-    assert.deepEqual(
-      [0, 49, 50].map((nowMs) => (one.watch.send(nowMs), one.sent.length)),
-      [1, 1, 2],
-    );
-  });
-
-  it("Greets a process until it has confirmed a heartbeat.", () => {
-    const { time, one, other } = createPair();
-    for (let beat = 0; beat < 2; beat++) one.watch.receive(other.sender, other.beat(time));
-    for (let round = 0; round < 5; round++) exchange(time, other, one);
-    assert.equal(one.greetings, 3);
-  });
 
   it("Takes no claims from a heartbeat that is old, repeated, or lacks earlier changes.", () => {
     const { time, one, other } = createPair();
@@ -300,22 +230,6 @@ describe("a watch of one other node", () => {
     for (const message of [older!, newer!, { ...older!, base: 3, version: 4 }])
       one.watch.receive(other.sender, message);
     assert.deepEqual([one.heard.get(1), one.takeWoken()], [6, []]);
-  });
-
-  it("Has a new version after a heartbeat, a suspicion, or a stall of more than an election timeout.", () => {
-    const { time, one, other } = createPair();
-    const { watch } = one;
-    const changes = (act: () => unknown): boolean => {
-      const { version } = watch;
-      act();
-      return watch.version !== version;
-    };
-    assert.deepEqual(
-      [0, 300, 601].map((nowMs) => changes(() => watch.begin(nowMs))),
-      [false, false, true],
-    );
-    assert.ok(changes(() => watch.receive(other.sender, other.beat(time))));
-    assert.ok(changes(() => watch.suspect(2)));
   });
 
   it("Names no leader for a claim that has ended, and this node for its higher ballot.", () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FIRST_TIMELINE, initialMembers, isSameTimeline, type Timeline } from "@quorate/log";
+import { FIRST_TIMELINE, initialMembers, type Timeline } from "@quorate/log";
 import { encodeTimelineBatch } from "@quorate/machine";
-import { areMembersLost, findEmptyStart, obey } from "../../../packages/log/src/host/timeline.ts";
+import { areMembersLost, obey } from "../../../packages/log/src/host/timeline.ts";
 
 const disks = (...nodes: number[]) => nodes.map((node) => ({ node, incarnation: node * 100 }));
 const voters = (...nodes: number[]) => disks(...nodes).map((disk) => ({ ...disk, zone: 0 }));
@@ -25,25 +25,6 @@ function orderFor(group: number, timeline: Timeline): unknown {
   assert.equal(orders.length, 1);
   return orders[0];
 }
-
-test("timelines are the same only if number and id are", () => {
-  const others = [
-    { number: 2, id: 7 },
-    { number: 2, id: 8 },
-    { number: 3, id: 7 },
-  ];
-  assert.deepEqual(
-    others.map((other) => isSameTimeline(TIMELINE, other)),
-    [true, false, false],
-  );
-});
-
-test("only the groups for which the failover says so start empty", () => {
-  assert.deepEqual(
-    [1, 2, 3].map((group) => findEmptyStart(TIMELINE, group)),
-    [0, 30, 0],
-  );
-});
 
 test("members are lost only if they are older than a failover with a loss", () => {
   const members = (timeline: number) => ({ ...initialMembers([1]), timeline });

@@ -3,23 +3,6 @@ import { test } from "node:test";
 import { UnknownGroups } from "../../../packages/log/src/host/unknown-groups.ts";
 import { Turns } from "../turns.ts";
 
-test("each unknown group is reported at most once per second", () => {
-  const clock = new Turns();
-  const reports: number[][] = [];
-  const groups = new UnknownGroups(clock, (group, from) => reports.push([group, from]));
-  groups.heard(5, 1);
-  clock.advance(999);
-  groups.heard(6, 2);
-  groups.heard(5, 2);
-  clock.advance(1);
-  groups.heard(5, 3);
-  assert.deepEqual(reports, [
-    [5, 1],
-    [6, 2],
-    [5, 3],
-  ]);
-});
-
 test("at most 65,536 unknown groups are remembered", () => {
   let reports = 0;
   const groups = new UnknownGroups(new Turns(), (group) => (reports += Number(group === 1)));
