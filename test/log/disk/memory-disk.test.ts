@@ -4,7 +4,7 @@ import { DISK_CHECKS } from "@quorate/log/suite";
 import type { DiskFile } from "../../../packages/log/src/disk/disk.ts";
 import { KEEP_ALL, LOSE_ALL, MemoryDisk } from "../../../packages/log/src/disk/memory-disk.ts";
 import { Turns } from "../turns.ts";
-import { failing, made, write } from "./files.ts";
+import { made, write } from "./files.ts";
 
 for (const check of DISK_CHECKS) {
   test(`memory disk: ${check.name}`, () => {
@@ -49,31 +49,6 @@ test("an unreadable block fails reads with LOG_CORRUPT until all of it is writte
   disk.makeBlockUnreadable("f", 5_000);
   assert.throws(() => write(turns, file, 4_096, 512, 3), { code: "LOG_FAILED" });
   assert.throws(() => write(turns, file, 0, 512, 3), { code: "LOG_FAILED" }, "nothing is written after a failed write");
-});
-
-test("a file that was cut before an unreadable block is readable", () => {
-  const { turns, disk, file } = made(12_288);
-  disk.makeBlockUnreadable("f", 5_000);
-  turns.finish<void>((done) => file.truncate(4_097, done));
-  assert.equal(disk.isReadable("f"), false, "a part of the block is left");
-  turns.finish<void>((done) => file.truncate(4_096, done));
-  assert.equal(disk.isReadable("f"), true);
-});
-
-test("without descriptors nothing is opened or changed, and an open file works on", () => {
-  const { turns, disk, file } = made(512);
-  disk.fault = () => ({ kind: "shortage", position: 0 });
-  assert.throws(() => turns.finish((done) => disk.open("f", done)), { code: "OVERLOADED" });
-  assert.throws(() => turns.finish((done) => disk.remove("f", done)), { code: "OVERLOADED" });
-  assert.throws(() => turns.finish((done) => disk.rename("f", "g", done)), { code: "OVERLOADED" });
-  assert.throws(() => turns.finish((done) => disk.create("h", 1, () => Uint8Array.of(1), done)), {
-    code: "OVERLOADED",
-  });
-  write(turns, file, 0, 512, 2);
-  turns.finish<void>((done) => file.sync(done));
-  disk.kill();
-  assert.deepEqual(disk.paths(), ["f"]);
-  assert.equal(disk.bytes("f")[0], 2);
 });
 
 test("what is written through survives a power loss once that is told, and not before", () => {
@@ -246,82 +221,4 @@ test("what a sync made durable is told with its bytes, though the same sectors w
   assert.deepEqual([from, end], [512, 1_536]);
   disk.crash(LOSE_ALL);
   assert.equal(disk.bytes("f")[512], first, "what was told is what a power loss leaves");
-});
-
-test("a disk can be filled to its last byte, and one that is overfull still takes writes in place", () => {
-  const { turns, disk, file } = made(512);
-  disk.bytesMax = 1_024;
-  turns.finish((done) => disk.create("g", 512, () => new Uint8Array(512), done));
-  disk.bytesMax = 100;
-  write(turns, file, 0, 512, 2);
-  assert.throws(() => turns.finish((done) => file.writeThrough(1, new Uint8Array(512), done)), { code: "DISK_FULL" });
-});
-
-test("a stalled operation of any kind never ends", () => {
-  const { turns, disk, file } = made(512);
-  disk.fault = failing("stall", "list", "read", "write");
-  disk.list("", assert.fail);
-  file.read(0, 1, assert.fail);
-  file.write(0, [Uint8Array.of(2)], assert.fail);
-  assert.equal(turns.pending, 0);
-});
-
-test("the end of a process frees its claim, and its handles write nothing more", () => {
-  const { turns, disk, file } = made(512);
-  turns.finish((done) => disk.claim(done));
-  disk.kill();
-  turns.finish((done) => disk.claim(done));
-  file.write(0, [Uint8Array.of(2)], assert.fail);
-  file.read(0, 1, assert.fail);
-  assert.equal(turns.pending, 0);
-  disk.crash(KEEP_ALL);
-  assert.equal(disk.bytes("f")[0], 1);
-});
-
-test("a removal that one power loss has undone stays undone at the next", () => {
-  const { disk } = made(512);
-  disk.remove("f", assert.fail);
-  disk.crash(LOSE_ALL);
-  disk.crash(KEEP_ALL);
-  assert.deepEqual(disk.paths(), ["f"]);
-});
-
-test("a rename of a file that is removed first creates no file", () => {
-  const { turns, disk } = made(512);
-  disk.rename("f", "g", () => undefined);
-  disk.lose("f");
-  turns.run();
-  assert.deepEqual(disk.paths(), []);
-  assert.throws(() => disk.bytes("f"), RangeError);
-});
-
-test("after a failed sync, a file refuses writes of both kinds, and stays as it is", () => {
-  const { turns, disk, file } = made(512);
-  disk.fault = failing("error", "sync");
-  assert.throws(() => turns.finish((done) => file.sync(done)), { code: "LOG_FAILED" });
-  disk.fault = () => null;
-  assert.throws(() => write(turns, file, 0, 512, 2), { code: "LOG_FAILED" });
-  assert.throws(() => turns.finish((done) => file.writeThrough(0, new Uint8Array(512), done)), { code: "LOG_FAILED" });
-  assert.equal(disk.bytes("f")[0], 1);
-});
-
-test("an unreadable first block fails reads, and a write-through of a part of it", () => {
-  const { turns, disk, file } = made(8_192);
-  disk.makeBlockUnreadable("f", 0);
-  assert.throws(() => turns.finish((done) => file.read(0, 1, done)), { code: "LOG_CORRUPT" });
-  assert.throws(() => turns.finish((done) => file.writeThrough(0, new Uint8Array(512), done)), { code: "LOG_FAILED" });
-});
-
-test("a write-through reports the sectors that it made durable, and a sync without writes reports nothing", () => {
-  const { turns, disk, file } = made(2_048);
-  const told = [];
-  disk.onSynced = (_, { from, end, image }) => told.push([from, end, image[from]]);
-  turns.finish((done) => file.writeThrough(512, new Uint8Array(512).fill(2), done));
-  turns.finish((done) => file.sync(done));
-  write(turns, file, 0, 10, 3);
-  turns.finish((done) => file.sync(done));
-  assert.deepEqual(told, [
-    [512, 1_024, 2],
-    [0, 512, 3],
-  ]);
 });

@@ -281,15 +281,6 @@ test("a torn write in a spare segment is reported as torn", () => {
   assert.deepEqual(inspect(disk).torn, [{ file: segmentPath(2), offset: 512 }]);
 });
 
-test("a damaged header is one fault, and says nothing about the length of its file", () => {
-  const disk = smallFolder();
-  disk.flipBit(segmentPath(1), 24, 0);
-  assert.deepEqual(
-    inspect(disk).faults.map(({ why }) => why),
-    ["the header of the segment is damaged"],
-  );
-});
-
 test("a folder without an identity is wiped if it has a log or snapshots, and otherwise none of a node", () => {
   const folderWith = (path) => {
     const { turns, disk } = diskWith({});

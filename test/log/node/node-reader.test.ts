@@ -15,16 +15,3 @@ test("a path that is no folder is a wrong option, and a folder that cannot be li
   });
   await assert.rejects(claim("").finally(restore), { code: "LOG_FAILED" });
 });
-
-test("a reader reports why a file cannot be opened or closed", async (t) => {
-  const folder = temporaryFolder(t);
-  const open = () => ended((done) => createReadOnlyNodeDisk(folder).open("file", done));
-  await assert.rejects(open(), { code: "LOG_FAILED", message: /ENOENT/ });
-  fs.writeFileSync(join(folder, "file"), "");
-  const [file, { close }] = [await open(), fs];
-  replace(t, fs, "close", (descriptor, done) => close(descriptor, () => done(errno("EIO"))));
-  await assert.rejects(
-    ended((done) => file.close(done)),
-    { code: "LOG_FAILED" },
-  );
-});

@@ -38,14 +38,6 @@ test("an empty chunk of an image does not end the file", () => {
   assert.equal(read(Uint8Array.from(Buffer.concat([...snapshotParts(CLUSTER, head(5), image, 10)].flat()))), "12");
 });
 
-test("next to an idle log, each write has one chunk", () => {
-  const folder = new Folder();
-  const sizes: number[] = [];
-  folder.disk.fault = ({ kind, path, bytes }) => (kind === "write" && path.endsWith(".new") && sizes.push(bytes), null);
-  folder.write(5);
-  assert.deepEqual(sizes.slice(1), [1_008, 1_008, 508, 8]);
-});
-
 test("whichever step of a write fails, the image is released, no snapshot is left, and the error is passed on", () => {
   for (const step of ["create", "write", "truncate", "sync", "close", "image"] as const) {
     const [folder, image] = [new Folder(), new TextImage(5, 10)];

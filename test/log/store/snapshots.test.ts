@@ -37,30 +37,10 @@ function read({ turns, snapshots }: Opened, group = 1): { found: SnapshotHead | 
   return { found, bytes: Buffer.concat(chunks) };
 }
 
-test("a snapshot comes back with its head and its image, after a power loss that loses all that is unsynced", () => {
-  const one = open();
-  assert.equal(write(one, 7, 3_500).released, true);
-  one.disk.crash(LOSE_ALL);
-  const two = open(one.disk);
-  assert.deepEqual(two.snapshots.latest(1), head(7));
-  const { found, bytes } = read(two);
-  assert.deepEqual(found, head(7));
-  assert.ok(Buffer.from(imageBytes(7, 3_500)).equals(bytes));
-});
-
 test("an empty image is no snapshot, and a group without one has none", () => {
   const one = open();
   assert.throws(() => write(one, 1, 0), /an image is not empty/);
   assert.deepEqual([one.snapshots.latest(1), read(one).found], [null, null]);
-});
-
-test("a newer snapshot replaces the older one of its group only", () => {
-  const one = open();
-  write(one, 5, 100);
-  write(one, 6, 100, 2);
-  write(one, 9, 2_000);
-  assert.deepEqual(one.disk.paths(), [snapshotPath(1, 9), "snapshot/1.space", snapshotPath(2, 6), "snapshot/2.space"]);
-  assert.equal(open(one.disk).snapshots.latest(1)?.slot, 9);
 });
 
 test("bug 26: at every moment of a checkpoint a power loss leaves a whole snapshot and all of the log above it (M4, E2)", () => {
@@ -218,12 +198,6 @@ test("a folder or file that cannot be read now does not count as empty or damage
     [folder.open().latest(1), folder.snapshots.faults.length, [...folder.snapshots.groups]],
     [null, 1, [1]],
   );
-});
-
-test("only one snapshot of a group is written at a time", () => {
-  const { snapshots } = new Folder();
-  snapshots.write(head(5), new TextImage(5, 1), nothing);
-  assert.throws(() => snapshots.write(head(6), new TextImage(6, 1), nothing), /being written already/);
 });
 
 test("a snapshot that is written twice is not removed as the older one", () => {

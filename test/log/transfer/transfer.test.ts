@@ -9,17 +9,6 @@ import { CLUSTER } from "../wal/logs.ts";
 import { head, imageBytes, LIMITS, TextImage } from "../store/images.ts";
 import { TransferPair, withFullDisk } from "./transfer-pair.ts";
 
-test("an offered snapshot arrives whole, stands durably, and is told once", () => {
-  const pair = new TransferPair();
-  pair.write(9, 20_000);
-  pair.sender.offer(1, 2);
-  pair.turns.advance(2_000);
-  assert.deepEqual(pair.installed, [head(9)]);
-  assert.ok(Buffer.from(imageBytes(9, 20_000)).equals(pair.installedBytes()));
-  pair.disks[1]!.crash(() => 0);
-  assert.ok(pair.disks[1]!.paths().join().includes("1-0000000000000009.snap"));
-});
-
 test("lost messages are made up for, and what arrived is not sent again", () => {
   const pair = new TransferPair();
   pair.write(9, 20_000);

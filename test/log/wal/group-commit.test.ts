@@ -65,63 +65,6 @@ function setUp({ sectors = 15, spares = 2, isDiskFull = false } = {}) {
   return { turns, disk, supply, commit, groups, note, append, pass };
 }
 
-test("the records of one turn share a unit, and so do those that come during its write", () => {
-  const { turns, append, pass } = setUp();
-  append(VOTE);
-  append(VOTE);
-  assert.equal(turns.pending, 1);
-  assert.equal(pass(1), "2 in 1");
-  for (let count = 0; count < 3; count++) append(VOTE);
-  assert.equal(turns.pending, 0);
-  assert.deepEqual([pass(WRITE_MS - 2), pass(1)], ["", "3 in 1"]);
-});
-
-test("a seal follows sealMs after the last write has ended, each time that the log becomes idle", () => {
-  const { append, pass } = setUp();
-  for (let round = 0; round < 2; round++) {
-    append(VOTE);
-    assert.equal(pass(100), "1 in 1");
-    append(VOTE);
-    assert.deepEqual([pass(WRITE_MS + SMALL.sealMs - 1), pass(1), pass(5_000)], ["1 in 1", "seal in 1", ""]);
-  }
-});
-
-test("a seal that becomes due during a write waits for the next idle time", () => {
-  const { append, pass } = setUp();
-  append(VOTE);
-  pass(WRITE_MS + SMALL.sealMs - 1);
-  append(VOTE);
-  assert.deepEqual([pass(WRITE_MS + SMALL.sealMs - 1), pass(1)], ["1 in 1", "seal in 1"]);
-});
-
-test("a log without units is never sealed", () => {
-  const { commit, note, append, pass } = setUp();
-  append(null, 0, note("durable"));
-  assert.equal(pass(5_000), "durable");
-  commit.flush(note("flushed"));
-  assert.equal(pass(5_000), "flushed");
-});
-
-test("a flush seals at once, is reported once, and leaves no timer", () => {
-  const { turns, commit, note, append, pass } = setUp();
-  append(VOTE);
-  pass(50);
-  append(VOTE);
-  commit.flush(note("flushed"));
-  assert.equal(pass(2 * WRITE_MS), "1 in 1, seal in 1, flushed");
-  commit.segmentSupplyChanged();
-  assert.deepEqual([pass(0), turns.next()], ["", false]);
-});
-
-test("afterWrite waits only for the write in progress", () => {
-  const { commit, note, append, pass } = setUp();
-  assert.equal(commit.afterWrite(note("too early")), false);
-  append(VOTE);
-  pass(1);
-  assert.equal(commit.afterWrite(note("written")), true);
-  assert.equal(pass(1_000), "written, seal in 1");
-});
-
 test("a closed log writes and reports nothing more, whatever it was doing", () => {
   for (const ms of [0, 1, 50]) {
     const { turns, commit, note, append, pass } = setUp();

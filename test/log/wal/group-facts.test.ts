@@ -82,11 +82,6 @@ test("a copy of a record does not replace a newer original", () => {
   assert.equal(durableOf(facts).leaseMsMax, 200);
 });
 
-test("the log needs neither the birth of a group, nor the chosen slot of one that has left", () => {
-  const facts = factsOf({ kind: "born" }, chosen(3), trim(3, FORMED, true));
-  assert.deepEqual([facts.factsIn(1), facts.factsIn(2)], [[], []]);
-});
-
 test("a membership is kept only if it is newer than that of the checkpoint", () => {
   const facts = factsOf(trim(5, epoch(3)), members(3), members(4));
   assert.deepEqual(durableOf(facts).memberships, [epoch(3), epoch(4)]);

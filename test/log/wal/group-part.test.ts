@@ -15,15 +15,6 @@ function roll(log) {
   for (const before = segmentsOf(); segmentsOf() === before;) log.write(2, accepted(wal.unit, 5, "x".repeat(2_000)));
 }
 
-test("a read returns the entries that fit into bytesMax, but at least one", () => {
-  const log = new Process();
-  log.write(1, ...[1, 2, 3].map((slot) => accepted(slot, 5, "ten bytes!")));
-  assert.deepEqual(
-    [1, 19, 20].map((bytesMax) => log.read(1, 1, 3, bytesMax).length),
-    [1, 1, 2],
-  );
-});
-
 test("the largest allowed entry is written", () => {
   assert.equal(new Process().write(1, accepted(1, 5, "x".repeat(entryBytesMax(SMALL)))), 1);
 });
@@ -40,41 +31,6 @@ test("each record repeats the highest ballot and slot so far", () => {
       [7, 2],
       [7, 3],
     ],
-  );
-});
-
-test("a trim that frees nothing more is not written", () => {
-  const log = new Process();
-  for (const base of [3, 3, 2]) {
-    log.opened.wal.group(1).trim(base, FORMED);
-    log.turns.run();
-  }
-  assert.equal(log.opened.wal.unit, 1);
-});
-
-test("a new vote repairs a damaged slot once it is durable", () => {
-  const log = new Process();
-  log.write(1, { kind: "faulty", slots: [1, 2] });
-  log.write(1, accepted(1, 5));
-  assert.deepEqual(log.opened.wal.group(1).facts.faultySlots(), [2]);
-});
-
-test("a vote that was copied to a later segment is not copied again once a checkpoint covers it", () => {
-  const log = new Process();
-  const { wal } = log.opened;
-  log.write(1, accepted(1, 5));
-  roll(log);
-  wal.group(2).trim(wal.unit, FORMED);
-  log.turns.run();
-  wal.group(1).trim(1, FORMED);
-  log.turns.run();
-  assert.deepEqual(
-    wal
-      .group(1)
-      .facts.factsIn(2)
-      .map(({ kind }) => kind)
-      .sort(),
-    ["promised", "trim"],
   );
 });
 

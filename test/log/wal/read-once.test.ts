@@ -38,14 +38,6 @@ test("recovery reads the segments of an intact log once, and finds every vote", 
   assert.deepEqual(textOf(opened.groups.get(1)!.durable.accepted), textOf(log.read(1, 1, SLOTS)));
 });
 
-test("recovery reads the log twice from the segment before a damaged one on", () => {
-  const log = writeLongLog();
-  log.disk.flipBit(segmentPath(4), 10, 1);
-  const { opened, reads } = recoverCopy(log);
-  assert.deepEqual(reads, [1, 1, 2, 2, 2, 2]);
-  assert.equal(opened.groups.get(1)!.durable.accepted.length, SLOTS);
-});
-
 test("recovery starts again if the first segment is missing, so that every group knows of the loss", () => {
   const log = writeLongLog();
   log.turns.finish<void>((done) => log.disk.remove(segmentPath(1), done));

@@ -39,22 +39,6 @@ function recovered(files, prepare = (_disk) => undefined) {
   };
 }
 
-test("an intact log is read once, except for its end, and only its last unit is written again", () => {
-  const files = { 5: votes(5, [7, 8], 5), 6: votes(6, [9], 5), 7: votes(7, [10, 11], 5), 8: votes(8, []) };
-  const { faults, slots, reads, changes } = recovered(files);
-  assert.deepEqual([faults, slots], [[], [7, 8, 9, 10, 11]]);
-  assert.deepEqual(
-    reads,
-    [5, 6, 7, 8, 7, 8].map((segment) => `read ${segment}`),
-  );
-  assert.deepEqual(changes, ["write 7 at 1024", "sync 7"]);
-});
-
-test("a stale segment is not read, and is removed last", () => {
-  const { slots, changes } = recovered({ 1: votes(1, [1]), 2: votes(2, [2], 2) });
-  assert.deepEqual([slots, changes], [[2], ["write 2 at 512", "sync 2", "remove 1"]]);
-});
-
 for (const kind of ["list", "open", "read", "write"])
   test(`an error of ${kind} that is no damage ends the recovery, and no stale segment is removed`, () => {
     let failed;

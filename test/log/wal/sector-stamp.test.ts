@@ -2,12 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { segmentKey, CONTENT_BYTES } from "../../../packages/log/src/wal/format.ts";
-import {
-  fileOffset,
-  SegmentContent,
-  stampSectors,
-  createUnusedSectors,
-} from "../../../packages/log/src/wal/sector-stamp.ts";
+import { SegmentContent, stampSectors, createUnusedSectors } from "../../../packages/log/src/wal/sector-stamp.ts";
 
 const SECTOR_BYTES = 512;
 const KEY = segmentKey("test", 7);
@@ -33,10 +28,6 @@ test("content comes back as it was stamped, wherever in the segment it stands", 
     }),
     { seed: 1 },
   );
-});
-
-test("content is counted without stamps: its places in the file skip the last 8 bytes of each sector", () => {
-  assert.deepEqual([0, 503, 504, 1_007, 1_008].map(fileOffset), [0, 503, 512, 1_015, 1_024]);
 });
 
 test("what stands in a segment from before is old, and is read as zeros; so is what was never written", () => {

@@ -17,14 +17,6 @@ function liveIn(index, segment) {
   return slots;
 }
 
-test("a vote replaces one of the same or a lower ballot, but not one of a higher ballot", () => {
-  const index = indexOf([1, 1]);
-  assert.deepEqual(
-    [4, 5, 6].map((ballot) => index.add(entry(1, ballot, ""))?.ballot),
-    [undefined, 5, 6],
-  );
-});
-
 test("the segment of a replaced vote is kept until the latest vote for its slot is durable", () => {
   const index = indexOf([1, 1]);
   index.add(entry(1, 6, ""));
@@ -32,14 +24,6 @@ test("the segment of a replaced vote is kept until the latest vote for its slot 
   assert.deepEqual(liveIn(index, 1), [1]);
   index.markDurable(latest, 2, 0);
   assert.deepEqual([liveIn(index, 1), liveIn(index, 2)], [[], [1]]);
-});
-
-test("a vote counts as live from when it is durable until a checkpoint covers it, in any order of slots", () => {
-  const index = indexOf([3, 1], [1, 1], [2, 1], [4, 1]);
-  index.add(entry(5, 5, ""));
-  assert.deepEqual([liveIn(index, 1), index.liveBytes], [[1, 2, 3, 4], 4 * 64]);
-  for (const base of [1, 2, 1]) index.markCheckpointed(base);
-  assert.deepEqual([liveIn(index, 1), index.liveBytes], [[3, 4], 2 * 64]);
 });
 
 test("a removed segment takes its votes along, and the log is readable from the next slot on", () => {

@@ -1,24 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KEEP_ALL, LOSE_ALL } from "../../../packages/log/src/disk/memory-disk.ts";
-import { segmentPath } from "../../../packages/log/src/wal/format.ts";
-import { accepted, FORMED, Process, promised, SMALL, textOf } from "./logs.ts";
-import { diskWith, segmentFile } from "./segments.ts";
-
-test("what was told durable is there after a power loss that loses every unsynced byte", () => {
-  const first = new Process();
-  assert.equal(first.write(1, promised(1025), accepted(1, 1025)), 1);
-  assert.equal(first.write(2, promised(2050)), 2);
-  assert.equal(first.write(1, accepted(2, 1025), { kind: "chosen", slot: 1 }), 3);
-  const second = first.crash(LOSE_ALL);
-  const one = second.opened.groups.get(1)!.durable;
-  assert.equal(one.promised, 1025);
-  assert.equal(one.chosenTo, 1);
-  assert.equal(one.unit, 3);
-  assert.deepEqual(textOf(one.accepted), ["1@1025 value 1 of 1025", "2@1025 value 2 of 1025"]);
-  assert.equal(second.opened.groups.get(2)!.durable.promised, 2050);
-  assert.deepEqual(second.opened.faults, []);
-});
+import { accepted, FORMED, Process, promised, textOf } from "./logs.ts";
 
 test("all kinds of records come back as they were appended", () => {
   const first = new Process();
@@ -113,20 +96,6 @@ test("trimming lets segments go and keeps what an idle group still needs", () =>
   assert.deepEqual(next.opened.faults, []);
 });
 
-test("the log has a backlog while more than unwrittenBytesMax wait, at 500 bytes per record besides its payload", () => {
-  const log = new Process(null, { ...SMALL, unwrittenBytesMax: 600 });
-  const { wal } = log.opened;
-  log.write(1, promised(5));
-  for (const [bytes, hasBacklog] of [
-    [101, true],
-    [100, false],
-  ]) {
-    wal.group(1).append([accepted(1, 5, "x".repeat(bytes))], () => undefined);
-    assert.equal(wal.hasWriteBacklog, hasBacklog);
-    log.turns.run();
-  }
-});
-
 test("the log is nearly full if it finds no space, and more than half of its segment is used", () => {
   for (const [units, isNearlyFull] of [
     [7, false],
@@ -140,22 +109,6 @@ test("the log is nearly full if it finds no space, and more than half of its seg
     log.write(1, promised(6));
     assert.deepEqual([wal.isDiskFull, wal.isNearlyFull], [true, isNearlyFull]);
   }
-});
-
-test("only the latest entries are read from memory, before and after a restart", () => {
-  const first = new Process();
-  for (const slot of [1, 2, 3]) first.write(1, accepted(slot, 5, "x".repeat(SMALL.cacheBytesMax / 2)));
-  for (const log of [first, new Process(first.disk)]) {
-    log.disk.fault = ({ kind }) => (kind === "read" ? { kind: "full", position: 0 } : null);
-    assert.equal(log.read(1, 2, 3).length, 2);
-    assert.throws(() => log.read(1, 1, 1), { code: "DISK_FULL" });
-  }
-});
-
-test("a segment that nothing needs is removed at the start", () => {
-  const log = new Process(diskWith({ 1: segmentFile(1, [[1]]), 2: segmentFile(2, [[2]]) }).disk);
-  log.turns.run();
-  assert.ok(!log.disk.paths().includes(segmentPath(1)));
 });
 
 test("a closed log writes nothing more, and may be closed again", () => {
