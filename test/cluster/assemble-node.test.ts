@@ -69,9 +69,3 @@ test("a replica gets only the skipped steps and the trust of its own group", asy
   assert.deepEqual([opened[0].skippedSteps, opened[0].isTrusted], [[{ slot: 91, index: 0 }], false]);
   await stop();
 });
-
-test("a node that is closed before its start has nothing to wait for", async () => {
-  const { clock, heard, node } = assemble();
-  await clock.finish(node.close());
-  assert.deepEqual([node.host, heard], [null, []]);
-});

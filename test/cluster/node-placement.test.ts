@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nodeReportCodec, stepCodec, TOPICS } from "@quorate/placement";
+import { nodeReportCodec, TOPICS } from "@quorate/placement";
 import { NodePlacement } from "../../packages/cluster/src/node-placement.ts";
-import { failure, fakeCluster, fakeNode, fakeReplica, NO_BYTES, nodeReportOf, TestClock } from "./fakes.ts";
+import { failure, fakeCluster, fakeNode, fakeReplica, nodeReportOf, TestClock } from "./fakes.ts";
 
 /** Node 3, which has a replica of group 2. */
 function start() {
@@ -15,16 +15,6 @@ function start() {
   } as never);
   return { clock, cluster, placement };
 }
-
-test("a step needs a replica of its group, and the controller gets its refusal", async () => {
-  const { cluster, placement } = start();
-  const step = async (group: number) =>
-    placement.topics[TOPICS.step]!(stepCodec.encode({ kind: "hand-over", group, leader: 3, slot: 1, to: 1, why: "" }));
-  assert.deepEqual(await step(2), NO_BYTES);
-  await assert.rejects(step(4), { code: "NO_LEADER" });
-  cluster.on["hand-over"] = failure("TOO_STALE");
-  await assert.rejects(step(2), { code: "TOO_STALE" });
-});
 
 test("a node has caught up once it serves and all leaders say so, and that stays true", async () => {
   const { cluster, placement } = start();

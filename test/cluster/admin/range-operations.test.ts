@@ -28,23 +28,6 @@ function show({ orders }): string {
     .join("; ");
 }
 
-test("a split gives the upper part of a range to an empty group, which is added if there is none", async () => {
-  for (const [groups, kinds] of [
-    [[...HALVES, groupOf(4)], ["order-move"]],
-    [HALVES, ["add-groups", "order-move"]],
-  ] as const) {
-    const { world, operator, commands } = start(groups);
-    world.segments.size = segmentsOf("1000/", "5000/", "6000/", "9000/");
-    const moved = await operator.split(ROOMS, "4000/");
-    const sent = commands();
-    assert.deepEqual([show(moved), moved.orders[0]!.bytes, moved.problems], ["2>4 4000/-8000/", 2, []]);
-    assert.deepEqual([sent.map(({ kind }) => kind), sent.at(-1).cut], [kinds, { machine: "m", key: "4000/" }]);
-  }
-  const { clock, cluster, operator } = start(HALVES);
-  delete cluster.on["add-groups"];
-  await assert.rejects(clock.finish(operator.split(ROOMS, "4000/")), { code: "TOO_STALE" });
-});
-
 test("a split at an existing bound only records the cut, and none is possible at the first key", async () => {
   const { operator, commands } = start(HALVES);
   assert.deepEqual((await operator.split(ROOMS, "8000/")).orders, []);

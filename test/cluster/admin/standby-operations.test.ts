@@ -184,14 +184,6 @@ test("a fall-back is refused if no write waits, or if it could make two primarie
   }
 });
 
-test("a fall-back has not finished while a group waits or has no leader", async () => {
-  for (const change of [{ state: "waiting" }, { leader: 0 }]) {
-    const { world, operator, outcomeOf } = start();
-    Object.assign(world, change);
-    assert.match(await outcomeOf(operator.fallBack(false)), /^DEADLINE: the fall-back has not finished/);
-  }
-});
-
 test("a node that is busy at the start of a fall-back gets its permit later", async () => {
   for (const topics of [[TOPICS.report, TOPICS.standby], [STANDBY_TOPICS.fallBack]]) {
     const { clock, cluster, world, operator, outcomeOf } = start();

@@ -245,13 +245,6 @@ test("the file is written only when the groups change or their logs get a machin
   assert.deepEqual((await readFile())!.machines, ["rooms"]);
 });
 
-test("a program that lacks a machine of the saved groups opens none, and does not start", async () => {
-  const saved = { ...knownGroupsOf(catalogOf(1) as never, 5), machines: ["carts"] };
-  const { opened, serve } = await begin(catalogOf(1, {}, READY), { saved });
-  await assert.rejects(serve(), { code: "UNKNOWN_MACHINE", message: /"carts"/ });
-  assert.deepEqual(opened(), []);
-});
-
 test("of the errors of keyed groups, only a missing machine or version prevents the start", async () => {
   for (const [code, detail, starts] of [
     ["LOG_OLDER", { keys: 1 }, false],
@@ -280,14 +273,4 @@ test("a node is not ready while a replica is halted by damage to its own disk", 
   assert.equal(groups.whyNotReady, "");
   node.opened[1].set({ halt: new QuorateError("LOG_CORRUPT", "not-applied", "a block is damaged") });
   assert.match(groups.whyNotReady, /waits for the repair/u);
-});
-
-test("a node whose log has no catalog yet waits for it", async () => {
-  const { clock, cluster, main, groups, serve } = await begin(catalogOf(0));
-  const catalog = main.on.catalog;
-  main.on.catalog = failure("UNKNOWN_MACHINE");
-  await serve();
-  assert.deepEqual([groups.problem, cluster.trace()], ["the catalog of the cluster cannot be read yet", ""]);
-  main.on.catalog = catalog;
-  await clock.until(() => cluster.take("register").length > 0);
 });

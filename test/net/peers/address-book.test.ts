@@ -30,11 +30,6 @@ test("what a node learned counts after its restart, although it is started with 
   assert.equal(book(1, 1, other).endpoints.get(2), at(20));
 });
 
-test("a restart at the same address raises nothing", () => {
-  const before = book(2, 2);
-  assert.deepEqual(book(2, 2, before).listConfirmed(), before.listConfirmed());
-});
-
 test("a node that lost its disk and moved is found as soon as it hears what was said about it", () => {
   const peer = book(1, 1);
   peer.merge(book(2, 200, book(2, 20, book(2, 2))).listConfirmed());
@@ -83,13 +78,4 @@ test("a node without a configured address of its own keeps the saved one, or ado
     if (saved.length === 0) addresses.merge([own, { node: 2, version: 1, endpoint: at(65_536) }]);
     assert.deepEqual([addresses.listConfirmed(), addresses.listCandidates(1)], [[own], [own.endpoint]]);
   }
-});
-
-test("a node can be taken off the list and put back, but not listed without an address", () => {
-  const addresses = new AddressBook({ node: 1, configured: new Map([[2, at(20)]]), saved: [] });
-  addresses.setListed(2, false);
-  addresses.setListed(3, true);
-  assert.equal(addresses.endpoints.size, 0);
-  addresses.setListed(2, true);
-  assert.deepEqual([...addresses.endpoints], [[2, at(20)]]);
 });

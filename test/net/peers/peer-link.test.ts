@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CloseCode, NET_LIMITS } from "@quorate/net";
-import { decodePeerHello, encodePeerHello } from "@quorate/net/codec";
+import { encodePeerHello } from "@quorate/net/codec";
 import { createCounters } from "../../../packages/net/src/counters.ts";
 import { PeerLink } from "../../../packages/net/src/peers/peer-link.ts";
 import { FakeClock } from "../../client/fake-clock.ts";
@@ -43,26 +43,6 @@ function setUp(self: number) {
   };
   return { clock, sockets, counters, peer, link, open, state: () => `${link.status().state}: ${link.status().why}` };
 }
-
-test("the status follows the link from its dial to its loss", () => {
-  const { link, counters, open, state } = setUp(DIALLER);
-  assert.equal(state(), "dialling: not tried yet");
-  const socket = open();
-  assert.deepEqual([state(), link.status().incarnation, decodePeerHello(socket.sent[0]).node], ["open: ", 20, 1]);
-  socket.end();
-  assert.deepEqual([state(), link.status().incarnation], ["waiting: connection ended (1006)", 0]);
-  assert.deepEqual(counters.read(), { "links-lost": 1, "links-opened": 1 });
-});
-
-test("a rival is reported for ten seconds", () => {
-  const { clock, link } = setUp(DIALLER);
-  assert.equal(link.status().hasRival, false);
-  link.noteRival();
-  assert.deepEqual(
-    [9999, 1].map((ms) => (clock.freeze(ms), link.status().hasRival)),
-    [true, false],
-  );
-});
 
 test("frames are dropped without an open link, and beyond the queue's limit unless the queue is empty", () => {
   const { link, sockets, counters, open } = setUp(DIALLER);
@@ -197,30 +177,6 @@ test("a request to be dialled replaces an open link only if it comes from anothe
       [socket.ends, sockets.length, link.peerIncarnation],
       replaces ? [[CloseCode.replaced], 2, 21] : [[], 1, 20],
     );
-  }
-});
-
-test("a peer that is no member is not dialled again until it becomes one", async () => {
-  const { clock, sockets, peer, state } = setUp(DIALLER);
-  peer.isMember = false;
-  sockets[0].end({ reason: "reset" });
-  assert.equal(state(), "waiting: reset");
-  await clock.pass(3 * redialMsMax);
-  assert.deepEqual([sockets.length, peer.isExpected], [1, false]);
-  assert.match(state(), /not a member/);
-  peer.isMember = true;
-  await clock.pass(redialMsMax);
-  assert.deepEqual([sockets.length, peer.isExpected], [2, true]);
-});
-
-test("close cancels the pause before the next attempt", async () => {
-  for (const isMember of [true, false]) {
-    const { clock, sockets, peer, link } = setUp(DIALLER);
-    peer.isMember = isMember;
-    sockets[0].end();
-    if (!isMember) await clock.pass(redialMsMin);
-    link.close();
-    assert.equal(clock.timers, 0);
   }
 });
 

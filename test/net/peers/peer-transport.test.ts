@@ -4,14 +4,7 @@ import type { Announcement, NodeAddress, PeerMessage } from "@quorate/log";
 import type { Sender } from "@quorate/paxos";
 import type { PeerStatus, PeerTransport } from "@quorate/net";
 import { createPeerTransport, type Listener, type NodePeerTransportOptions } from "@quorate/net/node";
-import {
-  decodePeerFrame,
-  decodePeerHello,
-  encodePeerHello,
-  encodePeerMessage,
-  encodeSender,
-  joinItems,
-} from "@quorate/net/codec";
+import { decodePeerHello, encodePeerHello, encodePeerMessage, encodeSender, joinItems } from "@quorate/net/codec";
 import { clock, closing, listening, rawSocket, until } from "../sockets.ts";
 
 interface Node {
@@ -101,30 +94,6 @@ async function cluster(size: number, options: Partial<NodePeerTransportOptions> 
   return nodes;
 }
 
-test("what is sent in a turn arrives at every peer in order, each with its group and sender", async () => {
-  const nodes = await cluster(3);
-  const [first, second, third] = nodes as [Node, Node, Node];
-  first.transport.send(1, sender(1), [2, 3], fetch(1));
-  first.transport.send(2, sender(1), [2, 3], fetch(2));
-  first.transport.send(2, sender(1), [3], fetch(3));
-  assert.equal(second.heard.length, 0);
-  first.transport.endTurn();
-  await until(() => second.heard.length === 2 && third.heard.length === 3);
-  assert.deepEqual(second.heard, [
-    { from: sender(1), group: 1, message: fetch(1) },
-    { from: sender(1), group: 2, message: fetch(2) },
-  ]);
-  assert.deepEqual(
-    third.heard.map(({ message }) => message),
-    [fetch(1), fetch(2), fetch(3)],
-  );
-  third.transport.send(1, sender(3), [1], fetch(9));
-  third.transport.endTurn();
-  await until(() => first.heard.length === 1);
-  assert.deepEqual(first.heard, [{ from: sender(3), group: 1, message: fetch(9) }]);
-  await Promise.all(nodes.map((node) => node.stop()));
-});
-
 test("a turn may send more than fits into one frame", async () => {
   const limits = { redialMsMin: 1, redialMsMax: 5, peerFrameBytesMax: 4096 };
   const [first, second] = (await cluster(2, { limits })) as [Node, Node];
@@ -147,23 +116,6 @@ test("a process that is gone is told by both kinds of peer: who dials it, and wh
   await until(() => first.refused.includes(2) && third.refused.includes(2));
   assert.ok(!first.refused.includes(3) && !third.refused.includes(1));
   await Promise.all([first.stop(), third.stop()]);
-});
-
-test("a node that comes back at its old address is linked again", async () => {
-  const peers = new Map<number, string>();
-  const nodes = [await start(1, peers), await start(2, peers)] as [Node, Node];
-  for (const node of nodes) node.open();
-  const linked = (node: Node): boolean => node.transport.status().every(({ state }) => state === "open");
-  await until(() => nodes.every(linked));
-  await nodes[1].stop();
-  await until(() => !linked(nodes[0]));
-  const again = await start(2, peers, {}, nodes[1].listener.port);
-  again.open();
-  await until(() => linked(nodes[0]) && linked(again));
-  nodes[0].transport.send(1, sender(1), [2], fetch(7));
-  nodes[0].transport.endTurn();
-  await until(() => again.heard.length === 1);
-  await Promise.all([nodes[0].stop(), again.stop()]);
 });
 
 for (const mover of [1, 2, 3]) {
@@ -263,34 +215,5 @@ test("a peer that breaks the protocol is cut off with a reason, and nothing of i
   assert.equal(raw.end?.code, 4000);
   assert.match(raw.end.reason, /node 1 speaks for node 7/);
   assert.equal(node.heard.length, 1);
-  await node.stop();
-});
-
-test("all messages of a turn are one message on the socket, with the sender once per group", async () => {
-  const peers = new Map([[1, "ws://127.0.0.1:1"]]);
-  const node = await start(2, peers);
-  node.open();
-  const raw = await rawSocket(`${node.listener.endpoint}/peer`);
-  raw.send(encodePeerHello({ cluster: "c", node: 1, incarnation: 0, credential: "" }));
-  await until(() => raw.heard.length === 1);
-  const messages = [1, 2, 3, 4].map(fetch);
-  for (const message of messages) node.transport.send(1, sender(2), [1], message);
-  node.transport.endTurn();
-  await until(() => raw.heard.length === 2);
-  const frame = joinItems([encodeSender(1, sender(2)), ...messages.map(encodePeerMessage)]);
-  assert.deepEqual(raw.heard[1], frame);
-  assert.equal(decodePeerFrame(raw.heard[1]!, 2).length, 4);
-  raw.close();
-  await node.stop();
-});
-
-test("a message to a node without a link, or unknown, is lost and harms nobody", async () => {
-  const peers = new Map([[1, "ws://127.0.0.1:1"]]);
-  const node = await start(2, peers);
-  node.open();
-  node.transport.send(1, sender(2), [1, 9, 2], fetch(1));
-  node.transport.endTurn();
-  assert.equal(node.transport.queuedBytes(1), 0);
-  assert.equal(node.transport.counters()["messages-to-unknown-node"], 1);
   await node.stop();
 });

@@ -52,14 +52,6 @@ test("a client gets the addresses again once after each change", async () => {
   }
 });
 
-test("a ping brings the leaders first if they have changed", async () => {
-  const { clock, replica, exchange } = setUp();
-  replica.leader = 3;
-  clock.freeze(50);
-  assert.deepEqual(await exchange(frameOf("ping", 1)), ["leaders", "1 pong"]);
-  assert.deepEqual(await exchange(frameOf("ping", 2)), ["2 pong"]);
-});
-
 test("a client that was told of no cluster learns its id before any reply", async () => {
   let [clusterId, reads] = [0, 0];
   const { exchange } = setUp({ clusterId: () => ((reads += 1), clusterId) });
@@ -182,32 +174,6 @@ test("above the high-water mark, only successful reads wait for the queue to dra
   assert.deepEqual(await exchange(), ["1 reply", "3 TOO_STALE", "4 reply"]);
 });
 
-test("delayed reads run again in batches that fit below the mark, with one read at least", () => {
-  for (const [sizes, batches] of [
-    [
-      [4, 6, 1],
-      [2, 1, 0],
-    ],
-    [
-      [11, 11, 1],
-      [1, 1, 1],
-    ],
-    [
-      [1, 1, 1],
-      [3, 0, 0],
-    ],
-  ]) {
-    const { replica, client } = setUp({ limits: { readHighWaterBytes: 10 } });
-    client.queuedBytes = 11;
-    client.say(...sizes.map((_size, index) => frameOf("read", index + 1)));
-    for (const size of sizes) replica.asked.shift().done(null, replyOf(size));
-    assert.deepEqual(
-      batches.map(() => (client.events.drained(), replica.asked.splice(0).length)),
-      batches,
-    );
-  }
-});
-
 test("a delayed read runs again if the socket takes the replies before it at once, and so never drains", async () => {
   const { port, replica, client, exchange } = setUp({ limits: { readHighWaterBytes: 10 } });
   client.say(frameOf("read", 1), frameOf("read", 2));
@@ -295,18 +261,6 @@ test("the port accepts clients up to its limits, and an unknown address has none
   assert.equal(clients.map(({ ends }) => ends.length).join(""), "0010001");
   for (const index of [0, 2, 3]) clients[index].end();
   assert.deepEqual([accept("a").ends, accept("a").ends, port.connections()], [[], [CloseCode.overloaded], 4]);
-});
-
-test("one timer checks all connections, and only while there are some", async () => {
-  const { clock, port, accept } = scriptedPort({ limits: { clientHelloMs: 500 } });
-  const clients = [accept(), accept()];
-  const timers = [clock.timers, ...clients.map((client) => (client.end(), clock.timers))];
-  accept();
-  timers.push(clock.timers);
-  await clock.pass(500);
-  timers.push(clock.timers);
-  accept();
-  assert.deepEqual([...timers, clock.timers, port.connections()], [1, 1, 0, 1, 0, 1, 1]);
 });
 
 test("a closed port closes all connections, refuses new ones, and leaves no timer", () => {

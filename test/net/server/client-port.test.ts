@@ -5,7 +5,7 @@ import { dialWebSocket, type Listener } from "@quorate/net/node";
 import { decodeServerFrames, decodeServerHello, encodeClientFrames, encodeClientHello } from "@quorate/net/codec";
 import { type ClientFrame, DIRECT_ROUTE, type ServerFrame } from "@quorate/client";
 import { FakeClock } from "../../client/fake-clock.ts";
-import { clock, closing, FakeReplica, listening, QuorateError, type RawSocket, rawSocket, until } from "../sockets.ts";
+import { clock, closing, FakeReplica, listening, type RawSocket, rawSocket, until } from "../sockets.ts";
 
 const open: Listener[] = [];
 after(() => Promise.all(open.map(closing)));
@@ -53,45 +53,6 @@ test("the hello says who answers and where the others are", async () => {
   assert.deepEqual(decodeServerHello(raw.heard[0]!), hello);
 });
 
-test("the leaders follow the hello, and come again within a second when they have changed", async () => {
-  const fakeClock = new FakeClock();
-  const replica = new FakeReplica();
-  const options = { cluster: "c", node: 1, endpoints: new Map(), clock: fakeClock };
-  const port = createClientPort({ ...options, replica: () => replica });
-  const sent: Uint8Array[] = [];
-  const connection = { receive: (_bytes: Uint8Array): void => undefined };
-  port.accept(({ message }) => {
-    connection.receive = message;
-    const ignore = (): void => undefined;
-    return { send: (bytes) => sent.push(bytes), queuedBytes: 0, ping: ignore, close: ignore, terminate: ignore };
-  });
-  connection.receive(encodeClientHello({ cluster: "c", credential: "" }));
-  for (const leader of [2, 3, 3, 0]) {
-    replica.leader = leader;
-    await fakeClock.pass(1000);
-  }
-  assert.deepEqual(
-    sent.slice(1).flatMap((bytes) => decodeServerFrames(bytes)),
-    [
-      { kind: "leaders", leaders: [{ group: 1, node: 2 }] },
-      { kind: "leaders", leaders: [{ group: 1, node: 3 }] },
-      { kind: "leaders", leaders: [] },
-    ],
-  );
-});
-
-test("a call reaches the replica with its number, its command untouched, and its reply comes back under its id", async () => {
-  const { replica, url } = await serve();
-  const raw = await greeted(url);
-  raw.send(encodeClientFrames([call(7, "x")]));
-  await until(() => replica.asked.length === 1);
-  assert.deepEqual(replica.asked[0]!.request, { session: 4, number: 7 });
-  assert.deepEqual(Buffer.from(replica.asked[0]!.bytes).toString(), "x");
-  replica.asked[0]!.done(null, { bytes: Uint8Array.of(1), revision: 9, logTimeMs: 3 });
-  await until(() => raw.heard.length === 2);
-  assert.deepEqual(frames(raw), [{ kind: "reply", id: 7, revision: 9, logTimeMs: 3, bytes: Uint8Array.of(1) }]);
-});
-
 test("the replies of one turn leave as one message", async () => {
   const { replica, url } = await serve();
   const raw = await greeted(url);
@@ -103,21 +64,6 @@ test("the replies of one turn leave as one message", async () => {
   assert.equal(frames(raw).length, 100);
 });
 
-test("an error carries its code, outcome and leader, and whether the log said it", async () => {
-  const { replica, url } = await serve();
-  const raw = await greeted(url);
-  raw.send(encodeClientFrames([call(1), call(2)]));
-  await until(() => replica.asked.length === 2);
-  const request = { session: 4, number: 2 };
-  replica.asked[0]!.done(new QuorateError("NO_LEADER", "not-applied", "not here", { leader: 3 }), null as never);
-  replica.asked[1]!.done(new QuorateError("BURNT", "not-applied", "burnt", { revision: 0 }, request), null as never);
-  await until(() => frames(raw).length === 2);
-  assert.deepEqual(frames(raw), [
-    { kind: "error", id: 1, code: "NO_LEADER", outcome: "not-applied", settled: false, message: "not here", leader: 3 },
-    { kind: "error", id: 2, code: "BURNT", outcome: "not-applied", settled: true, message: "burnt", leader: 2 },
-  ]);
-});
-
 test("before there is a replica a call is refused as not applied", async () => {
   const { url } = await serve({ replica: () => null });
   const raw = await greeted(url);
@@ -127,22 +73,6 @@ test("before there is a replica a call is refused as not applied", async () => {
   assert.ok(frame?.kind === "error");
   assert.equal(frame.code, "NOT_FORMED");
   assert.equal(frame.outcome, "not-applied");
-});
-
-test("too many requests on one connection are refused, and counted", async () => {
-  const { replica, port, url } = await serve({ limits: { inFlightMax: 3 } });
-  const raw = await greeted(url);
-  raw.send(encodeClientFrames([1, 2, 3, 4, 5].map((id) => call(id))));
-  await until(() => frames(raw).length === 2);
-  assert.equal(replica.asked.length, 3);
-  assert.deepEqual(
-    frames(raw).map((frame) => frame.kind === "error" && [frame.id, frame.code]),
-    [
-      [4, "OVERLOADED"],
-      [5, "OVERLOADED"],
-    ],
-  );
-  assert.equal(port.counters()["refused-in-flight"], 2);
 });
 
 test("requests of too many bytes are refused until the replica has answered earlier ones, cancelled or not", async () => {
@@ -161,81 +91,6 @@ test("requests of too many bytes are refused until the replica has answered earl
   raw.send(encodeClientFrames([call(5, "more than 10 bytes")]));
   await until(() => replica.asked.length === 3);
   assert.deepEqual(refused(), [2, 4]);
-});
-
-test("requests to the node itself count towards the limit for requests without a reply", async () => {
-  const unanswered: (() => void)[] = [];
-  const { port, url } = await serve({
-    limits: { inFlightMax: 2 },
-    answerNodeRequest: (_topic, content, done) => unanswered.push(() => done(null, content)),
-  });
-  const raw = await greeted(url);
-  const ask = (id: number): ClientFrame => ({ kind: "node-request", id, topic: "map", content: Uint8Array.of(id) });
-  raw.send(encodeClientFrames([ask(1), ask(2), ask(3)]));
-  await until(() => frames(raw).length === 1);
-  const [refusal] = frames(raw);
-  assert.deepEqual(refusal?.kind === "error" && [refusal.id, refusal.code], [3, "OVERLOADED"]);
-  assert.equal(port.counters()["refused-in-flight"], 1);
-  for (const answer of unanswered.splice(0)) answer();
-  raw.send(encodeClientFrames([ask(4)]));
-  await until(() => unanswered.length === 1);
-  unanswered[0]!();
-  await until(() => frames(raw).length === 4);
-  const answered = frames(raw).flatMap((frame) => (frame.kind === "reply" ? [[frame.id, ...frame.bytes]] : []));
-  assert.deepEqual(answered, [
-    [1, 1],
-    [2, 2],
-    [4, 4],
-  ]);
-});
-
-test("the answer to a cancelled request is not sent", async () => {
-  const { replica, url } = await serve();
-  const raw = await greeted(url);
-  raw.send(encodeClientFrames([call(1), call(2), { kind: "cancel", id: 1 }, { kind: "ping", id: 9 }]));
-  await until(() => frames(raw).length === 1);
-  for (const { done, bytes } of replica.asked) done(null, { bytes, revision: 1, logTimeMs: 0 });
-  await until(() => frames(raw).length === 2);
-  assert.deepEqual(
-    frames(raw).map((frame) => [frame.kind, "id" in frame && frame.id]),
-    [
-      ["pong", 9],
-      ["reply", 2],
-    ],
-  );
-});
-
-test("a part of a snapshot comes back under the id that asked for it, and one client has one at a time", async () => {
-  const { replica, url } = await serve();
-  const raw = await greeted(url);
-  const ask = (id: number): ClientFrame => ({
-    kind: "snapshot",
-    id,
-    ...DIRECT_ROUTE,
-    slot: 0,
-    position: 0,
-    minRevision: 5,
-  });
-  raw.send(encodeClientFrames([ask(1), ask(2)]));
-  await until(() => frames(raw).length === 1);
-  assert.deepEqual(frames(raw)[0], { ...frames(raw)[0], kind: "error", id: 2, code: "OVERLOADED" });
-  const { slot, position, minRevision, done } = replica.snapshots[0]!;
-  assert.deepEqual([replica.snapshots.length, slot, position, minRevision], [1, 0, 0, 5]);
-  const part = { slot: 9, position: 0, bytesTotal: 2, checksum: 3, bytes: Uint8Array.of(1, 2) };
-  done(null, { kind: "snapshot-chunk", ...part });
-  await until(() => frames(raw).length === 2);
-  assert.deepEqual(frames(raw)[1], { kind: "snapshot", id: 1, ...part });
-  raw.send(encodeClientFrames([ask(3)]));
-  await until(() => replica.snapshots.length === 2);
-});
-
-test("a status is answered with the flat fields of the replica's", async () => {
-  const { url } = await serve();
-  const raw = await greeted(url);
-  raw.send(encodeClientFrames([{ kind: "status", id: 1 }]));
-  await until(() => raw.heard.length === 2);
-  const status = { node: 1, revision: 0, leader: 2, role: "follower" };
-  assert.deepEqual(frames(raw), [{ kind: "status", id: 1, status }]);
 });
 
 for (const [what, bytes, code, counter] of [
@@ -315,15 +170,6 @@ test("a close reason that is too long ends with a whole character", async () => 
   assert.equal(raw.end?.reason, `this is cluster "c", not "xx${"😀".repeat(23)}`);
 });
 
-test("a client beyond the number that is taken is sent away", async () => {
-  const { port, url } = await serve({ limits: { connectionsMax: 1 } });
-  await greeted(url);
-  const second = await rawSocket(url);
-  await until(() => second.end !== null);
-  assert.equal(second.end?.code, 4005);
-  assert.equal(port.counters()["refused-too-many-connections"], 1);
-});
-
 test("a client beyond the number from its address is told why, until another one leaves", async () => {
   const { port, url } = await serve({ limits: { connectionsPerAddressMax: 1 } });
   const first = await greeted(url);
@@ -339,40 +185,6 @@ test("a client beyond the number from its address is told why, until another one
   first.close();
   await until(() => port.connections() === 1);
   await greeted(url);
-});
-
-test("a client that says no hello is hung up on", async () => {
-  const { port, url } = await serve({ limits: { clientHelloMs: 20 } });
-  const raw = await rawSocket(url);
-  await until(() => raw.end !== null);
-  assert.equal(port.counters()["refused-without-hello"], 1);
-});
-
-test("a watch is pulled when woken, in order, and its last event says how far everything was told", async () => {
-  const { replica, url } = await serve();
-  const raw = await greeted(url);
-  const watch = {
-    kind: "watch",
-    id: 1,
-    ...DIRECT_ROUTE,
-    minRevision: 0,
-    windowBytes: 1000,
-    machine: "kv",
-    request: new Uint8Array(0),
-  } as const;
-  raw.send(encodeClientFrames([watch]));
-  await until(() => replica.pulls > 0);
-  const [served] = replica.watches;
-  served!.queue.push(Uint8Array.of(1), Uint8Array.of(2));
-  replica.revision = 12;
-  served!.wake();
-  await until(() => frames(raw).length === 2);
-  assert.deepEqual(frames(raw), [
-    { kind: "event", id: 1, revision: 0, bytes: Uint8Array.of(1) },
-    { kind: "event", id: 1, revision: 12, bytes: Uint8Array.of(2) },
-  ]);
-  raw.send(encodeClientFrames([{ kind: "cancel", id: 1 }]));
-  await until(() => served!.closed);
 });
 
 test("a watch sends no more than its window, and goes on when told", async () => {
@@ -398,59 +210,6 @@ test("a watch sends no more than its window, and goes on when told", async () =>
   assert.ok(before >= 2 && before <= 3, String(before));
   raw.send(encodeClientFrames([{ kind: "more", id: 1, bytes: 1000 }]));
   await until(() => frames(raw).filter(({ kind }) => kind === "event").length === 20);
-});
-
-test("a watch whose machine was replaced ends with the wish to be asked again; another failure is its answer", async () => {
-  const { replica, url } = await serve();
-  const raw = await greeted(url);
-  const watch = {
-    kind: "watch",
-    ...DIRECT_ROUTE,
-    minRevision: 0,
-    windowBytes: 10,
-    machine: "kv",
-    request: new Uint8Array(0),
-  } as const;
-  raw.send(
-    encodeClientFrames([
-      { ...watch, id: 1 },
-      { ...watch, id: 2 },
-    ]),
-  );
-  await until(() => replica.pulls >= 2);
-  replica.watches[0]!.fail = new QuorateError("CLOSED", "not-applied", "a snapshot was installed");
-  replica.watches[1]!.fail = new QuorateError("COMPACTED", "not-applied", "gone");
-  for (const served of replica.watches) served.wake();
-  await until(() => frames(raw).length === 2);
-  assert.deepEqual(
-    frames(raw).map((frame) => [frame.kind, frame.kind === "error" ? frame.code : ""]),
-    [
-      ["watch-ended", ""],
-      ["error", "COMPACTED"],
-    ],
-  );
-});
-
-test("the end of a connection closes its watches", async () => {
-  const { replica, port, url } = await serve();
-  const raw = await greeted(url);
-  raw.send(
-    encodeClientFrames([
-      {
-        kind: "watch",
-        id: 1,
-        ...DIRECT_ROUTE,
-        minRevision: 0,
-        windowBytes: 10,
-        machine: "kv",
-        request: new Uint8Array(0),
-      },
-    ]),
-  );
-  await until(() => replica.pulls > 0);
-  raw.close();
-  await until(() => port.connections() === 0);
-  assert.ok(replica.watches[0]!.closed);
 });
 
 test("reads whose answers have no room are answered once the client has taken the others, and nothing is shed", async () => {

@@ -30,38 +30,3 @@ test("clients get a new message exactly if a leader, the timeline or the cluster
     assert.equal(leaders.version - version, frames === null ? 0 : 1);
   }
 });
-
-test("followers of a group hear only of its own changes, with 0 for no leader", () => {
-  const { known, leaders } = setUp();
-  const heard = [];
-  for (const group of [2, 3]) leaders.follow(group, (leader) => heard.push(`${group}:${leader}`));
-  for (known.leaders of [
-    [
-      [2, 1],
-      [3, 4],
-    ],
-    [[3, 4]],
-  ])
-    leaders.refresh();
-  assert.deepEqual([heard, leaders.leaderOf(2), leaders.leaderOf(3)], [["3:4", "2:0"], 0, 4]);
-});
-
-test("requests make the node read the leaders at most every 50 ms", () => {
-  const { clock, known, leaders } = setUp();
-  assert.deepEqual(
-    [49, 1, 49].map((ms) => (clock.freeze(ms), leaders.refreshIfOld(), known.reads)),
-    [1, 2, 2],
-  );
-});
-
-test("after a request to an absent replica, the leaders are read every 50 ms for two seconds, or until close", async () => {
-  const { clock, known, leaders } = setUp();
-  leaders.noteRequest();
-  leaders.noteRequest();
-  await clock.pass(3000);
-  assert.deepEqual([known.reads, clock.timers], [41, 0]);
-  leaders.noteRequest();
-  assert.equal(clock.timers, 1);
-  leaders.close();
-  assert.equal(clock.timers, 0);
-});

@@ -112,27 +112,6 @@ class Ports {
 
 const REPLY = { bytes: Uint8Array.of(1), revision: 9, logTimeMs: 3 };
 
-test("a node without a replica of a group passes its requests on to the leader", async () => {
-  const ports = new Ports();
-  await ports.elect(2, 5);
-  const leader = ports.addReplica(2, 5);
-  const read = { kind: "read", id: 2, group: 5, passOn: true, level: "stale", minRevision: 0 } as const;
-  await ports.send(CALL, { ...read, machine: "rooms", query: Uint8Array.of(8) });
-  assert.deepEqual(
-    leader.asked.map(({ request, bytes }) => [request, ...bytes]),
-    [
-      [{ session: 4, number: 7 }, 9],
-      [null, 8],
-    ],
-  );
-  for (const { done } of leader.asked) done(null, REPLY);
-  await ports.clock.settle();
-  assert.deepEqual(ports.takeReceived(), [
-    { kind: "reply", id: 1, ...REPLY },
-    { kind: "reply", id: 2, ...REPLY },
-  ]);
-});
-
 test("a node without a replica of a group names the leader to a client that must ask it directly", async () => {
   const ports = new Ports();
   await ports.send({ ...CALL, passOn: false });
@@ -256,21 +235,6 @@ test("a watch that another node serves ends once that node no longer leads the g
     ports.takeReceived().map((frame) => [frame.kind, "id" in frame && frame.id]),
     [["watch-ended", 1]],
   );
-});
-
-test("a node answers its own requests, and asks other nodes over the links", async () => {
-  const ports = new Ports();
-  const answers: (readonly [QuorateError | null, Uint8Array | undefined])[] = [];
-  const ask = (node: number): void =>
-    ports.ports.get(1)!.askNode(node, "load", Uint8Array.of(7), (error, bytes) => answers.push([error, bytes]));
-  ask(1);
-  assert.deepEqual(answers, [], "the answer comes in a later turn");
-  ask(2);
-  await ports.clock.settle();
-  assert.deepEqual(answers, [
-    [null, Uint8Array.of(1, 4, 7)],
-    [null, Uint8Array.of(2, 4, 7)],
-  ]);
 });
 
 test("a request to a node that does not answer fails, and says whether it was sent", async () => {

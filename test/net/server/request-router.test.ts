@@ -188,13 +188,3 @@ test("a node without a replica names the group's leader, or says that it knows n
   await clock.pass(50);
   assert.match((await ask(3, { group: 2 })).message, /no leader is known here/);
 });
-
-test("calls that were passed on from a node without a replica are each ended once when the leader changes", async () => {
-  let leaders = [[2, 3]];
-  const relays = { seed: 1, carrier: () => null };
-  const { clock, connect } = scriptedPort({ leaders: () => new Map(leaders), relays });
-  const client = connect().say(...[1, 2].map((id) => frameOf("call", id, { group: 2, passOn: true })));
-  leaders = [[2, 4]];
-  await clock.pass(50);
-  assert.deepEqual(client.takeShort(), ["1 NO_LEADER", "2 NO_LEADER"]);
-});

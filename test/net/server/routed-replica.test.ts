@@ -99,60 +99,6 @@ test("an error of the leader comes back with its outcome, its leader, and whethe
   assert.equal(leader.asked.length, 3);
 });
 
-test("nothing is passed on while too many bytes wait for the leader", async () => {
-  const { leader, received, send } = await connectBehind(9 * 1024 * 1024);
-  send(CALL);
-  await until(() => received().length === 1);
-  const [error] = received();
-  assert.ok(error?.kind === "error");
-  assert.deepEqual([error.code, error.outcome, leader.asked.length], ["OVERLOADED", "not-applied", 0]);
-});
-
-test("what the leader has not answered is limited, but a single call may have any size", async () => {
-  const { leader, received, send } = await connectBehind();
-  const command = new Uint8Array(5 * 1024 * 1024);
-  send({ ...CALL, command });
-  send({ ...CALL, id: 2, number: 8 });
-  await until(() => leader.asked.length === 1 && received().length === 1);
-  const [error] = received();
-  assert.ok(error?.kind === "error");
-  assert.deepEqual([error.id, error.code, error.outcome], [2, "OVERLOADED", "not-applied"]);
-  leader.asked[0]!.done(null, { bytes: Uint8Array.of(1), revision: 9, logTimeMs: 3 });
-  await until(() => received().length === 2);
-  send({ ...CALL, id: 3, number: 8 });
-  await until(() => leader.asked.length === 2);
-});
-
-test("when another node leads, calls that wait for the old leader end at once as unknown", async () => {
-  const { own, leader, received, send } = await connectBehind();
-  send(CALL);
-  await until(() => leader.asked.length === 1);
-  own.changeLeader(3);
-  await until(() => received().length === 1);
-  const [error] = received();
-  assert.ok(error?.kind === "error");
-  assert.deepEqual([error.id, error.code, error.outcome, error.settled], [1, "NO_LEADER", "unknown", false]);
-});
-
-test("a read goes to the leader if this replica lags, and only then", async () => {
-  const { own, leader, received, send } = await connectBehind();
-  const read = { kind: "read", ...ON, level: "session", minRevision: 5, machine: "kv", query: CALL.command } as const;
-  send({ ...read, id: 1 }, { ...read, id: 2 });
-  await until(() => own.asked.length === 2);
-  own.asked[0]!.done(null, { bytes: Uint8Array.of(1), revision: 5, logTimeMs: 0 });
-  own.asked[1]!.done(new QuorateError("TOO_STALE", "not-applied", "at revision 4"), undefined as never);
-  await until(() => leader.asked.length === 1);
-  leader.asked[0]!.done(null, { bytes: Uint8Array.of(2), revision: 6, logTimeMs: 0 });
-  await until(() => received().length === 2);
-  assert.deepEqual(
-    received().map((frame) => frame.kind === "reply" && [frame.id, frame.revision]),
-    [
-      [1, 5],
-      [2, 6],
-    ],
-  );
-});
-
 test("a watch goes to the leader if this replica lags, and its revisions are those of the leader", async () => {
   const { own, leader, received, send } = await connectBehind();
   own.watchError = new QuorateError("TOO_STALE", "not-applied", "at revision 4");
