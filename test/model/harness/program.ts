@@ -42,13 +42,22 @@ const CALLERS_MAX = 4;
 /** Of 100 steps. */
 const FAULT_SHARE = 10;
 
-/** `Run` has a method for each. */
+/** A session must outlast the longest stall. */
+const SESSION_LIMITS = { "sessions.callTtlMs": [4_000, 4_000] };
+
+/** `Run` has a method for each. A model may list one among its commands, to have more of it. */
 export const FAULTS: Commands = {
   restart: [2, fc.nat(2), fc.constantFrom("kill", "stop", "power"), fc.constantFrom(0, 50, 700)],
   move: [4, fc.nat(), fc.nat(), fc.boolean()],
   stall: [2, fc.constantFrom(20, 300, 1_500)],
   disconnect: [1],
   vanish: [1],
+  trap: [
+    0,
+    fc.constantFrom("delay", "delay", "delayReply", "repeat", "hideOutcome"),
+    fc.constantFrom("reserve", "decide", "resolve", "resolve", "forget", "reserve-slice", "import"),
+    fc.constantFrom(20, 150),
+  ],
 };
 
 export function programsOf(shape: ProgramShape) {
@@ -59,7 +68,7 @@ export function programsOf(shape: ProgramShape) {
   );
   return fc.record<Program>({
     steps: fc.array(step, { maxLength: stepsMax, size: "max" }),
-    limits: limitsOf({ ...Object.fromEntries(ALL_LOW_VALUES), ...limits }),
+    limits: limitsOf({ ...Object.fromEntries(ALL_LOW_VALUES), ...SESSION_LIMITS, ...limits }),
     nodes: fc.constantFrom(...nodes),
     callers: fc.integer({ min: 1, max: CALLERS_MAX }),
     seed: fc.noShrink(fc.nat()),

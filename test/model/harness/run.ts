@@ -1,7 +1,10 @@
 /** Runs one program on real nodes and clients in virtual time. */
 import assert from "node:assert/strict";
-import { ALL_KEYS, KEYSPACE_MACHINE, positionBound, spanOfPrefix } from "@quorate/ranges";
+import { MemoryDisk } from "@quorate/log";
+import { ALL_KEYS, FIRST_KEYED_GROUP, KEYSPACE_MACHINE, positionBound, spanOfPrefix } from "@quorate/ranges";
 import type { ConnectOptions } from "@quorate/sdk";
+import { replaceFile } from "../../../packages/log/src/disk/whole-file.ts";
+import { encodeIdleTimes, IDLE_TIMES_FILE } from "../../../packages/log/src/host/idle-times-file.ts";
 import { setKnobs } from "../../../sim/src/facts/data-limits.ts";
 import { Handovers } from "../../../sim/src/scenarios/mix/handovers.ts";
 import { Random } from "../../../sim/src/scenarios/random.ts";
@@ -58,6 +61,8 @@ export interface Component {
   readonly client?: Partial<ConnectOptions>;
   /** The keys that moves take to other groups. */
   readonly targets?: readonly Target[];
+  /** The log time of each keyed group at the start, as if they were created far apart. The default is 0. */
+  readonly agesMs?: readonly number[];
 }
 
 /** A step waits this long for its lane. Then it is queued there, since a later step may be what the lane waits for. */
@@ -85,6 +90,7 @@ export class Run {
   readonly #answers: unknown[] = [];
   /** The last step of each lane of callers, and of the lanes `restart` and `move`. */
   readonly #lanes = new Map<number | string, Promise<void>>();
+  #rival: Caller | undefined;
   #model!: Model;
   #fail!: (error: unknown) => void;
 
@@ -119,6 +125,11 @@ export class Run {
     return this.cluster.connect({ ...this.#component.client, ...options });
   }
 
+  /** A caller that has no lane, and that no fault hits. */
+  get rival(): Caller {
+    return (this.#rival ??= new Caller(this.connect()));
+  }
+
   /** Fails the run if `work` fails. Nothing waits for it. */
   spawn(work: Promise<unknown>): void {
     work.catch(this.#fail);
@@ -133,6 +144,7 @@ export class Run {
     const { callers, steps } = this.#program;
     const prepared = this.#component.prepare?.(this);
     this.#addTwins();
+    if (this.#component.agesMs !== undefined) await this.#ageGroups(this.#component.agesMs);
     await this.cluster.start();
     while (this.callers.length < callers) this.callers.push(new Caller(this.connect()));
     this.#model = await this.#component.start(this, prepared);
@@ -154,6 +166,19 @@ export class Run {
       hit: () => undefined,
     };
     new Handovers(checker, this.cluster, TWIN_BATCHES);
+  }
+
+  /** The first leader of a group continues from the idle time on its disk. */
+  async #ageGroups(agesMs: readonly number[]): Promise<void> {
+    const times = agesMs.map((reachedMs, index) => ({
+      group: FIRST_KEYED_GROUP + index,
+      revision: 0,
+      batchMs: 0,
+      reachedMs,
+    }));
+    const aged = new MemoryDisk({ runLater: (run) => queueMicrotask(run) });
+    assert.ifError(await new Promise((done) => replaceFile(aged, IDLE_TIMES_FILE, encodeIdleTimes(times), done)));
+    for (const { disk } of this.cluster.nodes) disk.replaceBy(aged);
   }
 
   #commandOf({ name, parameters }: Step, lane: number): () => Promise<void> {
@@ -220,6 +245,11 @@ export class Run {
 
   disconnect(lane: number): void {
     this.world.resetConnections(this.callers[lane]!.client);
+  }
+
+  /** Hits the next such step between groups. See `StepTraps`. */
+  trap(_lane: number, how: "delay" | "delayReply" | "repeat" | "hideOutcome", step: string, ms: number): void {
+    this.cluster.stepTraps[how](step, 1, ms);
   }
 
   async vanish(lane: number): Promise<void> {
