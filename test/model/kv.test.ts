@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { compare, operation } from "@quorate/kv";
 import fc from "fast-check";
+import { whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { COMMANDS } from "./kv/commands.ts";
@@ -247,6 +248,18 @@ class KvModel {
     return this.#watchers.follow(caller, this.#kvOf(caller), range);
   }
 
+  /** The watchers of a caller miss some writes, and the history may have lost them when it is back. */
+  async outage(caller: Caller, [before, ...during], options, back: number): Promise<void> {
+    const { rival } = this.#run;
+    const range = { prefix: before[0][1] };
+    for (const [name, ...parameters] of before) await this[name](caller, ...parameters);
+    await Promise.all([this.follow(caller, range), this.watch(caller, range, options, null, 0)]);
+    await whileCutOff(this.#run, caller, async () => {
+      for (const [name, ...parameters] of during.flat()) await this[name](rival, ...parameters);
+      await this.compact(rival, back);
+    });
+  }
+
   stopWatching(caller: Caller, isGentle: boolean): Promise<void> {
     return this.#watchers.stop(caller, isGentle);
   }
@@ -303,7 +316,8 @@ class KvModel {
 const isRead = ([name]): boolean => name === "get" || name === "range";
 
 testModel("the key-value store and its watches agree with a map", {
-  runs: 25,
+  runs: 22,
+  stepsMax: 140,
   commands: COMMANDS,
   start: (run) => new KvModel(run),
   client: { sessionTtlMs: SESSION_TTL_MS },

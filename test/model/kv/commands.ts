@@ -72,6 +72,14 @@ export const watching = some({
 /** After each event, the reader is busy for this long. */
 export const readerMs = fc.constantFrom(0, 0, 30, 400);
 
+/** Writes of one key, as `[name, ...parameters]`. It often comes back with a version or a value that it has had. */
+export const churn = key.chain((hot) => {
+  const put = named("put", fc.constant(hot), fc.constantFrom("0", "1"), fc.constant({}));
+  const remove = named("delete", fc.constant(hot), fc.constant({}));
+  const writes = fc.oneof(fc.tuple(put), fc.tuple(remove), fc.tuple(remove, put), fc.tuple(remove, put));
+  return fc.array(writes, { minLength: 2, maxLength: 3 });
+});
+
 export const COMMANDS = {
   put: [14, ...WRITES.put],
   touch: [2, ...WRITES.touch],
@@ -91,5 +99,6 @@ export const COMMANDS = {
   compact: [1, fc.nat(8)],
   watch: [3, range, watching, fc.option(fc.nat(8)), readerMs],
   follow: [1, fc.oneof(range, fc.constantFrom("", "a/"))],
+  outage: [2, churn, watching, fc.constantFrom(0, 0, 0, 1, 8)],
   stopWatching: [1, flag],
 } as const;
