@@ -4,9 +4,10 @@ import { compare, type Keyspace, operation } from "@quorate/kv";
 import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import fc from "fast-check";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
+import { whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
-import { COMMANDS, LAST_REVISION, LONG_TTL_MS, SPACES } from "./keyspaces/commands.ts";
+import { AGE_MS, COMMANDS, LAST_REVISION, LONG_TTL_MS, SPACES } from "./keyspaces/commands.ts";
 import { type Call, Ledger } from "./keyspaces/ledger.ts";
 import { Watchers } from "./keyspaces/watchers.ts";
 import { KEYS } from "./kv/commands.ts";
@@ -55,6 +56,7 @@ class KeyspacesModel {
       await watch.started();
       this.#run.spawn(this.#witness(space, watch));
     }
+    await this.fill(this.#run.callers[0]!);
     // So even the first commands cross groups.
     await this.#run.move(0, 0, 0, false);
     return this;
@@ -80,6 +82,7 @@ class KeyspacesModel {
   append = this.#writing("append");
   transaction = this.#writing("transaction");
   readTransaction = this.transaction;
+  readPages = (caller, pages) => this.transaction(caller, SPACES[0], [], pages, []);
   delete = this.#writing("delete", ({ deleted, previous }) => ({
     kind: "delete",
     count: Number(deleted),
@@ -118,6 +121,12 @@ class KeyspacesModel {
     }
     const tried = unlessRefused(() => step.copy()[name](...parameters, real));
     return tried.refusal === undefined ? step[name](...parameters, real) : tried;
+  }
+
+  /** Deletions of ranges would otherwise leave too few keys to fill a page. */
+  fill(caller: Caller) {
+    const puts = KEYS.map((key, index) => ["put", key, "1", index % 3 === 0 ? { ttlMs: LONG_TTL_MS } : {}]);
+    return this.transaction(caller, SPACES[0]!, [], puts, []);
   }
 
   /** With a limit, each group deletes its keys separately. So it is a read of a page, and a deletion of each key. */
@@ -248,6 +257,18 @@ class KeyspacesModel {
   follow = (caller, ...rest) => this.#watchers.follow(caller, ...rest);
   stopWatching = (caller, isGentle) => this.#watchers.stop(caller, isGentle);
 
+  /** The watchers of a caller miss some writes, and a move between them. */
+  async outage(caller: Caller, churn, options, target: number): Promise<void> {
+    const [space, { rival }] = [SPACES[0]!, this.#run];
+    await Promise.all([this.follow(caller, space, ""), this.watch(caller, space, ALL, options, 0)]);
+    await whileCutOff(this.#run, caller, async () => {
+      for (const [index, writes] of churn.entries()) {
+        if (index === 1) await this.#run.move(0, target, 0, false);
+        for (const [name, ...parameters] of writes) await this[name](rival, space, ...parameters);
+      }
+    });
+  }
+
   /** An operator splits or merges the ranges of `orders`, while the callers go on. */
   reshape(_caller: Caller, how: "split" | "merge", key: string): void {
     const prefix = tenantPrefix("orders", "");
@@ -283,7 +304,7 @@ class KeyspacesModel {
     for (let pauseMs = 20; ; pauseMs *= 2) {
       const entries = new Map();
       for await (const entry of keyspace.scan(ALL)) entries.set(entry.key, entry);
-      const stays = ({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > LONG_TTL_MS / 2;
+      const stays = ({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs % AGE_MS > LONG_TTL_MS / 2;
       if ([...entries.values()].every(stays)) return entries;
       assert.ok(pauseMs < RESTART_MS, "a key outlives its TTL");
       await this.#run.world.sleep(pauseMs);
@@ -324,16 +345,16 @@ async function withRevisions(keyspace: Keyspace, name: string, parameters) {
 
 testModel("keyspaces and their watches agree with a map, while their ranges move", {
   runs: 10,
+  stepsMax: 130,
   commands: COMMANDS,
   start: (run) => new KeyspacesModel(run).start(),
+  agesMs: [0, AGE_MS],
   targets: [
     ...["a/", "a/1", "a/2", "a0", "b", "b/1"].map((key) => keyTarget(key)),
     ...["", "b"].map((key) => keyTarget(key, "mail", "ann")),
   ],
   limits: {
     "ranges.splitBytes": [3_000],
-    // A session must outlast a stall.
-    "sessions.callTtlMs": [4_000],
     // The witness must keep up with the history.
     "keyspace.historyRevisionsMax": [20],
     "keyspace.historyBytesMax": [8_192],

@@ -1,13 +1,15 @@
 /** What the callers of keyspaces do. The first argument of most commands is the name of a space. */
 import fc from "fast-check";
 import { FAULTS } from "../harness/program.ts";
-import { compared, few, flag, key, named, operator, paging, range } from "../kv/commands.ts";
+import { churn, compared, few, flag, key, KEYS, named, operator, paging, range } from "../kv/commands.ts";
 import { readerMs, some, text, watching } from "../kv/commands.ts";
 
 /** Each is `NAME/TENANT`. One tenant's name begins with that of another. */
 export const SPACES = ["orders/", "mail/ann", "mail/an", "mail/"];
 /** Outlasts a run. */
 export const LONG_TTL_MS = 3_600_000;
+/** The log times of the groups differ by this much, which is more than any TTL. */
+export const AGE_MS = 2 * LONG_TTL_MS;
 /** Stands for the `modRevision` that the key has just before the command. */
 export const LAST_REVISION = "last revision";
 
@@ -50,6 +52,18 @@ const transactionOf = (each: fc.Arbitrary<unknown>) => [few(condition, 2), few(e
 const level = fc.constantFrom("linearizable", "lease", "session", "session", "stale");
 const watched = range.filter(({ from, end }) => end === undefined || from < end);
 const cut = fc.constantFrom("a/1", "a0", "b");
+/** Pages that are likely to cross groups, and to end before their range does. */
+const page = named(
+  "range",
+  fc.shuffledSubarray(KEYS, { minLength: 2, maxLength: 2 }).map((keys) => {
+    const [from, end] = keys.toSorted();
+    return { from, end };
+  }),
+  fc.record(
+    { ...paging, limit: fc.integer({ min: 1, max: 4 }), countOnly: flag },
+    { requiredKeys: ["limit", "descending"] },
+  ),
+);
 
 export const COMMANDS = {
   put: [14, space, ...WRITES.put],
@@ -62,6 +76,8 @@ export const COMMANDS = {
   append: [2, space, ...WRITES.append],
   transaction: [12, space, ...transactionOf(operation)],
   readTransaction: [2, space, ...transactionOf(reading)],
+  readPages: [3, fc.array(page, { minLength: 8, maxLength: 8 })],
+  fill: [1],
   get: [3, space, key, some({ level })],
   read: [2, space, key, some({ level })],
   range: [5, space, range, some({ ...paging, level })],
@@ -72,8 +88,10 @@ export const COMMANDS = {
   watch: [3, space, watched, watching, readerMs],
   resumeWatch: [2, fc.nat()],
   follow: [1, space, fc.oneof(watched, fc.constantFrom("", "a/"))],
+  outage: [1, churn, watching, fc.nat()],
   stopWatching: [1, flag],
   unsupported: [1, space, fc.nat()],
   move: [6, ...FAULTS["move"]!.slice(1)],
+  trap: [2, ...FAULTS["trap"]!.slice(1)],
   reshape: [1, fc.constantFrom("split", "split", "merge"), cut],
 } as const;
