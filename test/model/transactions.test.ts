@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { compare, operation } from "@quorate/kv";
 import { keyTarget, roomTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import { History } from "./harness/history.ts";
+import { interleave } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { COMMANDS, KEYS, ROOMS, SPACES } from "./transactions/commands.ts";
@@ -89,6 +90,29 @@ class TransactionsModel {
       ["write", write],
     ];
     await Promise.all([1, 2, 3].map(() => this.transact(caller, script)));
+  }
+
+  /** Between any two requests of a transaction, a rival swaps which of two things exists. So each state comes back. */
+  readDuringSwaps(caller: Caller, one, other, write: Part | null): Promise<void> {
+    const script = [one, other].map(({ read }) => ["read", read]);
+    // With one caller, chance must not decide on the order of writes.
+    if (write !== null && !this.#run.isSerial) script.push(["write", write]);
+    const swap = (from, to) => () => this.atomic(this.#run.rival, [from.off, to.on], null);
+    const [there, back] = [swap(one, other), swap(other, one)];
+    return interleave(this.#run, caller, () => this.transact(caller, script), [there, back, there, back]);
+  }
+
+  /** The participants learn of several commits only late. Reads must see them all the same. */
+  async readUnresolved(caller: Caller, rounds): Promise<void> {
+    const disarm = this.#run.cluster.stepTraps.delay("resolve", 2 * rounds.length, 150);
+    const readings = [];
+    for (const { additions, read } of rounds) {
+      await this.atomic(caller, additions, null);
+      readings.push(this.transact(caller, [["read", read]]));
+      this.#run.spawn(readings.at(-1));
+    }
+    disarm();
+    await Promise.all(readings);
   }
 
   /** Does one thing in the function of `transact`. */
@@ -184,14 +208,11 @@ class TransactionsModel {
 
 testModel("transactions over rooms and keyspaces in several groups are strictly serializable", {
   runs: 12,
-  stepsMax: 120,
+  stepsMax: 90,
   commands: COMMANDS,
   start: (run) => new TransactionsModel(run).start(),
   cluster: { groups: 3, machines: Object.values(MACHINES) },
-  limits: {
-    // A session must outlast a stall.
-    "sessions.callTtlMs": [4_000],
-  },
+  agesMs: [7_200_000, 0, 14_400_000],
   targets: [
     ...["b", "a", "c"].map((key) => keyTarget(key, "stock")),
     keyTarget("c", "mail", "ann"),

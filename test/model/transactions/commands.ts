@@ -3,6 +3,7 @@
  * (`MACHINE/KEY`) or a keyspace (`NAME/TENANT`).
  */
 import fc from "fast-check";
+import { TOO_LATE_MS } from "../../../sim/src/world/step-traps.ts";
 import { FAULTS } from "../harness/program.ts";
 import { few, flag, named, operator, some } from "../kv/commands.ts";
 
@@ -81,6 +82,48 @@ const haste = weighted(
 );
 const idempotencyKey = weighted([4, fc.constant(null)], [1, fc.constantFrom("1", "2", "3", "4", "5", "6")]);
 
+/** Each way to read one key, also as a range. */
+const readOfKey = (name: string, one: string) => {
+  const narrow = { from: one, end: `${one}0` };
+  return { get: [name, "get", one], range: [name, "range", narrow, {}], count: [name, "count", narrow] };
+};
+/** A key or a room, with the additions that create and remove it, and a read of it. */
+const cell = weighted(
+  [
+    5,
+    fc.tuple(space, key, fc.constantFrom("get", "get", "get", "get", "range", "count")).map(([name, one, how]) => ({
+      on: ["do", [name, "put", one, "1", {}]],
+      off: ["do", [name, "delete", one, {}]],
+      read: readOfKey(name, one)[how],
+    })),
+  ],
+  [
+    1,
+    account.map((name) => ({
+      on: ["call", [name, "call", 1], {}],
+      off: ["call", [name, "call", -1], {}],
+      read: [name, "read"],
+    })),
+  ],
+);
+/** Transactions across groups that have no key in common, each with a read of what it writes. */
+const disjoint = fc
+  .tuple(
+    space,
+    fc.shuffledSubarray(KEYS, { minLength: 3, maxLength: 3 }),
+    fc.constantFrom("get", "range", "range", "count"),
+    text,
+  )
+  .map(([name, keys, how, value]) =>
+    keys.map((one, index) => ({
+      additions: [
+        ...SPACES.map((each) => ["do", [each, "put", one, value, {}]]),
+        ["call", [ROOMS[index], "call", 1], {}],
+      ],
+      read: readOfKey(name, one)[how],
+    })),
+  );
+
 export const COMMANDS = {
   atomic: [6, few(addition, 5), haste],
   guardedAtomic: [6, few(guarded, 6), haste],
@@ -88,7 +131,11 @@ export const COMMANDS = {
   readOnly: [4, few(readsOf(readOne), 5)],
   misbehave: [1, script, flag],
   crowd: [1, room, write],
+  readDuringSwaps: [3, cell, cell, fc.option(write, { freq: 2 })],
+  readUnresolved: [1, disjoint],
   write: [6, write],
   read: [6, readOne],
   move: [2, ...FAULTS["move"]!.slice(1)],
+  // After the long delay, a participant has asked for the outcome.
+  trap: [3, ...FAULTS["trap"]!.slice(1, -1), weighted([5, FAULTS["trap"]![3]!], [1, fc.constant(TOO_LATE_MS)])],
 } as const;
