@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import { History } from "./harness/history.ts";
+import { interleave } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { COMMANDS, FILLED_PLACES, IDS, PLACES, SIZE_INDEXES, SIZES, TABLES } from "./tables/commands.ts";
@@ -137,21 +138,34 @@ class TablesModel {
   /** Clients that do not know the index change records which the build has passed, or has yet to reach. */
   async buildDuringWrites(caller: Caller, release: number, writes): Promise<void> {
     const place = PLACES[0]!;
-    await this.#during(({ marks }) => {
-      marks.add("indexes");
-      return this.#tableOf(caller, 0, "items").dropIndex(SIZE_INDEXES[release]);
-    });
+    await this.#drop(caller, release);
     const building = this.readSeveral(caller, release, place, ["count", ["size", 0]], 0);
     await Promise.all([building, this.#writeAll(caller, writes)]);
     for (const size of SIZES) await this.readSeveral(caller, release, place, ["count", ["size", size]], 0);
   }
 
   /** A record may change between the reads of its index entry and of itself. */
-  async readDuringWrites(caller: Caller, release: number, operation, writes): Promise<void> {
-    const writer = { isDone: false };
-    this.#run.spawn(this.#writeAll(caller, writes).then(() => (writer.isDone = true)));
-    while (!writer.isDone)
-      await this.readSeveral(caller, release, PLACES[0]!, operation, 0).then(() => caller.sleep(1));
+  readDuringWrites(caller: Caller, release: number, operation, writes): Promise<void> {
+    const acts = writes.map((write) => () => this.call(this.#run.rival, 0, PLACES[0]!, write));
+    return interleave(this.#run, caller, () => this.readSeveral(caller, release, PLACES[0]!, operation, 0), acts);
+  }
+
+  /** After some requests of a read, a rival drops its index, and may build it again. */
+  async readDuringDrop(caller: Caller, release: number, operation, requests: number, rebuilds: boolean): Promise<void> {
+    const readAs = (reader: Caller) => this.readSeveral(reader, release, PLACES[0]!, operation, 0);
+    const { rival } = this.#run;
+    const drop = () => this.#drop(rival, release).then(() => rebuilds && readAs(rival));
+    await readAs(caller);
+    await interleave(this.#run, caller, () => readAs(caller), [...Array(requests).fill(() => undefined), drop]);
+    // Otherwise chance would decide whether the index is there.
+    await readAs(caller);
+  }
+
+  #drop(caller: Caller, release: number): Promise<void> {
+    return this.#during(({ marks }) => {
+      marks.add("indexes");
+      return this.#tableOf(caller, 0, "items").dropIndex(SIZE_INDEXES[release]);
+    });
   }
 
   async #writeAll(caller: Caller, writes): Promise<void> {
@@ -289,7 +303,7 @@ async function collect(items) {
 
 testModel("tables and their indexes agree with maps, in transactions and outside", {
   runs: 6,
-  stepsMax: 110,
+  stepsMax: 95,
   // Three nodes cost thrice as much, and tables are code in the client.
   nodes: [1, 1, 1, 1, 1, 1, 1, 3],
   commands: COMMANDS,

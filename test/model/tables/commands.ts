@@ -32,6 +32,7 @@ const extra = fc.constantFrom(1, new Map([[1, new Set(["a"])]]), new Date(5), 2n
 const row = fc.record({ id, color: orNothing(color), size: orNothing(size), extra }, { noNullPrototype: true });
 const badRow = fc.constantFrom({ id: true }, { id: NaN }, { color: "red" }, { id: 2, note: 1 }, { id: 2, color: [] });
 const query = fc.oneof(fc.tuple(fc.constant("color"), color), fc.tuple(fc.constant("size"), size));
+const commonSize = fc.constant(["size", 0]);
 const paging = some({ limit: fc.integer({ min: 1, max: 4 }), descending: fc.boolean() });
 /** The caller reads pages until it has this many records. */
 const wanted = fc.constantFrom(1, 3, Infinity, Infinity);
@@ -74,6 +75,13 @@ export const COMMANDS = {
     release,
     fc.oneof(several, named("find", fc.constant(["color", "red"]), paging, wanted)),
     writes,
+  ],
+  readDuringDrop: [
+    1,
+    fc.constantFrom(1, 2),
+    fc.oneof(named("count", commonSize), named("find", commonSize, paging, wanted)),
+    fc.constantFrom(1, 1, 2, 3),
+    fc.boolean(),
   ],
   giveUp: [1, place, fc.oneof(write, single, several)],
 } as const;
