@@ -236,6 +236,17 @@ class KvModel {
     this.#assertDropped(compactedTo);
   }
 
+  /** While the history drops the earlier lives of a deleted key, its oldest revision must stay readable. */
+  async lookBack(caller: Caller, churn): Promise<void> {
+    const key = churn[0][0][1];
+    for (const [name, ...parameters] of churn.flat()) await this[name](caller, ...parameters);
+    await this.delete(caller, key, {});
+    for (const back of [3, 1]) {
+      await this.compact(caller, back);
+      await Promise.all([this.read(caller, key, { back }), this.range(caller, { prefix: "" }, { back })]);
+    }
+  }
+
   async watch(caller: Caller, range, drawn, back: number | null, readerMs: number): Promise<void> {
     const [floor, fromRevision] = [this.#acknowledged, back === null ? undefined : this.#changed.at(-1 - back)];
     const options = { ...drawn, ...(fromRevision && { fromRevision }) };

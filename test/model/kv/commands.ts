@@ -97,6 +97,7 @@ export const COMMANDS = {
   count: [2, range, some(freshness)],
   status: [1],
   compact: [1, fc.nat(8)],
+  lookBack: [1, churn],
   watch: [3, range, watching, fc.option(fc.nat(8)), readerMs],
   follow: [1, fc.oneof(range, fc.constantFrom("", "a/"))],
   outage: [2, churn, watching, fc.constantFrom(0, 0, 0, 1, 8)],
