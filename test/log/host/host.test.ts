@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { QuorateError } from "@quorate/base";
+import { compose, fromReducer } from "@quorate/machine";
 import { InvariantError } from "@quorate/paxos";
-import { MemoryCluster } from "../memory-cluster.ts";
+import { MemoryCluster, words, wordsDefinition } from "../memory-cluster.ts";
 import { breakDisk, errorOf, mendDisk, senderOf } from "./fakes.ts";
 import { LoneHost, observerOf } from "./lone-host.ts";
 
@@ -179,6 +180,22 @@ describe("a host whose peers the test plays", () => {
     assert.deepEqual([node.failures, node.isConnected, next.failures], [[], false, []]);
   });
 
+  it("Announces its machines in the order of their names, and only when they change.", () => {
+    const node = new LoneHost();
+    const machineOf = (name: string) => compose([fromReducer({ ...wordsDefinition, name })]);
+    const announced = () =>
+      node
+        .take("announcement")
+        .map(({ machines }) => machines.map(({ name }) => name).filter((name) => name.startsWith("w")));
+    node.open(1);
+    // A new node announces itself again once it has a cluster id.
+    assert.deepEqual(announced().at(-1), ["words"]);
+    node.open(2, { machine: compose([words]) });
+    assert.deepEqual(announced(), []);
+    node.open(3, { machine: machineOf("wax") });
+    assert.deepEqual(announced(), [["wax", "words"]]);
+  });
+
   it("Releases its folder at once if it fails before the log is open.", () => {
     const node = new LoneHost();
     breakDisk(node.disk, "create");
@@ -246,6 +263,27 @@ describe("a host whose peers the test plays", () => {
       [node, forming].map(({ host }) => host.status().counters["old-copy-not-meant"]),
       [3, 1],
     );
+  });
+
+  it("Visits all groups once if a peer refuses connections.", () => {
+    const node = new LoneHost();
+    node.open(1);
+    node.hear(senderOf(2), 0, {
+      kind: "node-heartbeat",
+      clockMs: 0,
+      base: 0,
+      version: 0,
+      claims: [],
+      heardLife: 0,
+      heardVersion: 0,
+    });
+    const visitsOfRefusal = () => {
+      const before = node.host.status().groupVisits;
+      node.refuse(2);
+      node.clock.run();
+      return node.host.status().groupVisits - before;
+    };
+    assert.deepEqual([visitsOfRefusal(), visitsOfRefusal()], [1, 0]);
   });
 
   it("Announces a full disk, and its end.", () => {

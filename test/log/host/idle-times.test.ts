@@ -53,6 +53,19 @@ test("times are ordered by revision, then by the time of the batch, then by the 
   }
 });
 
+test("the file is written at most every 3 s, and only for more than 1 s of unsaved log time", () => {
+  const { measured, turnAfter } = createNode();
+  measured[0] = timeOf(1_100);
+  assert.equal(turnAfter(3_000), null);
+  measured[0] = timeOf(1_101);
+  assert.equal(turnAfter(2_999), null);
+  assert.deepEqual(turnAfter(1), [timeOf(1_101)]);
+  measured[0] = timeOf(2_101);
+  assert.deepEqual(turnAfter(3_000), [timeOf(1_101)]);
+  measured[0] = timeOf(2_102);
+  assert.deepEqual(turnAfter(3_000), [timeOf(2_102)]);
+});
+
 test("saves never overlap, and closing ends once", () => {
   const { clock, calls, counters, measured, times, saved } = createNode();
   clock.advance(3_000);
@@ -85,6 +98,17 @@ test("an unreadable file is counted, and does not hold up the groups", () => {
     clock.run();
     assert.deepEqual([times.isLoaded, times.get(1), counters.all()], [true, undefined, { "idle-times-unreadable": 1 }]);
   }
+});
+
+test("a peer is told once, after the load, about groups that were idle for more than 1 s", () => {
+  const { clock, sent, measured, times, turnAfter } = createNode();
+  measured.push(timeOf(1_100), timeOf(1_101, 2));
+  times.tell(2);
+  times.turn(clock.nowMs());
+  assert.equal(sent.length, 0);
+  turnAfter(1);
+  turnAfter(1);
+  assert.deepEqual(sent, [{ to: [2], times: [timeOf(1_101, 2)] }]);
 });
 
 test("a message has at most 1,024 times", () => {

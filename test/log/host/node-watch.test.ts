@@ -141,6 +141,25 @@ describe("heartbeats between nodes", () => {
     assert.deepEqual(heardAfter(time, leader, new Watcher(time, 2, 104)), new Map([[2, 5]]));
   });
 
+  it("A group is woken only if a claim for it has changed.", () => {
+    const time = new TestTime();
+    const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
+    leader.lead(2, 5);
+    heardAfter(time, leader, other);
+    other.takeWoken();
+    heardAfter(time, leader, other);
+    assert.deepEqual(other.takeWoken(), []);
+    leader.lead(3, 6);
+    heardAfter(time, leader, other);
+    assert.deepEqual(other.takeWoken(), [3]);
+    leader.lead(2, 0);
+    heardAfter(time, leader, other);
+    assert.deepEqual(other.takeWoken(), [2]);
+    leader.lead(3, 6, 9);
+    heardAfter(time, leader, other);
+    assert.deepEqual(other.takeWoken(), [3]);
+  });
+
   it("All groups are woken if the other node falls silent, returns or starts again.", () => {
     const time = new TestTime();
     const [one, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
@@ -230,6 +249,22 @@ describe("a watch of one other node", () => {
     for (const message of [older!, newer!, { ...older!, base: 3, version: 4 }])
       one.watch.receive(other.sender, message);
     assert.deepEqual([one.heard.get(1), one.takeWoken()], [6, []]);
+  });
+
+  it("Has a new version after a heartbeat, a suspicion, or a stall of more than an election timeout.", () => {
+    const { time, one, other } = createPair();
+    const { watch } = one;
+    const changes = (act: () => unknown): boolean => {
+      const { version } = watch;
+      act();
+      return watch.version !== version;
+    };
+    assert.deepEqual(
+      [0, 300, 601].map((nowMs) => changes(() => watch.begin(nowMs))),
+      [false, false, true],
+    );
+    assert.ok(changes(() => watch.receive(other.sender, other.beat(time))));
+    assert.ok(changes(() => watch.suspect(2)));
   });
 
   it("Names no leader for a claim that has ended, and this node for its higher ballot.", () => {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeTuple } from "@quorate/base";
-import { encodeBatch, noteActivation } from "@quorate/machine";
+import { encodeBatch, findNote, noteActivation } from "@quorate/machine";
 import { Scope } from "../../../packages/log/src/replica/audit/audit-plan.ts";
-import { entryOf, membersOf, PEER_BALLOT, senderOf } from "./fakes.ts";
+import { entryOf, errorOf, membersOf, PEER_BALLOT, senderOf } from "./fakes.ts";
 import { batchAt, OPEN_BALLOT, startReplica } from "./scripted-replica.ts";
 
 const sending = (...messages: object[]) => ({ sends: messages.map((message) => ({ to: [2], message })) });
@@ -86,6 +86,21 @@ test("no checkpoint is taken of a state that differs from a voter, or between a 
   assert.equal(writesOf(batchAt(1, { bytes, kind: "noop" }), [[0, -1]]), 1);
 });
 
+test("a checkpoint of the leader, and only of the leader, is followed by an audit of all machines", () => {
+  const hasNote = (leader: number): boolean => {
+    const { replica, world, turn, settle, lead, submit } = startReplica();
+    turn({ leader, chosen: [batchAt(1)] });
+    replica.requestCheckpoint(1, "peer");
+    turn();
+    settle();
+    lead();
+    submit(1);
+    turn();
+    return findNote(world.proposed[0]) !== null;
+  };
+  assert.deepEqual([1, 2].map(hasNote), [true, false]);
+});
+
 test("only a batch of the open ballot counts as one of its proposals", () => {
   const { replica, world, turn, lead, submit } = startReplica();
   lead();
@@ -94,6 +109,17 @@ test("only a batch of the open ballot counts as one of its proposals", () => {
   assert.deepEqual([replica.state().undecided, world.proposed.length], [1, 1]);
   turn({ chosen: [batchAt(3, { origin: OPEN_BALLOT })] });
   assert.equal(replica.state().undecided, 0);
+});
+
+test("the log is kept from the first entry that a peer needs; if that is unreadable, a checkpoint must cover it", () => {
+  const { replica, world, folder, calls, turn } = startReplica();
+  const supply = [{ to: 2, slotFrom: 2, slotTo: 2 }];
+  world.logError = errorOf("LOG_CORRUPT");
+  turn({ chosen: [batchAt(1), batchAt(2)], supply });
+  assert.deepEqual([calls.take("keep"), replica.checkpointingTo], [["keep 2 1"], 2]);
+  folder.turns.run();
+  turn({ supply });
+  assert.equal(replica.checkpointingTo, 0);
 });
 
 test("a fetch leaves in the first turn after the disk has caught up", () => {

@@ -73,6 +73,14 @@ test("only the next chunk of the same file, with its checksum, is written", () =
   }
 });
 
+test("a chunk is written once, whichever peer sends it, and that peer is asked for the next", () => {
+  const { send, pass } = startTransfer();
+  for (const from of [3, 4]) send(0, { from });
+  assert.deepEqual(pass(), ["ask 3 for 9 1000"]);
+  send(1_000);
+  assert.deepEqual(pass(giveUpMs), ["received 9"]);
+});
+
 test("a request is repeated until the transfer is given up, and a slow disk is no reason for that", () => {
   const { folder, receiver, send, pass } = startTransfer();
   assert.deepEqual([pass(giveUpMs).length, receiver.isReceiving(1)], [giveUpMs / retryMs, true]);

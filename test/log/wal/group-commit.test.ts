@@ -65,6 +65,25 @@ function setUp({ sectors = 15, spares = 2, isDiskFull = false } = {}) {
   return { turns, disk, supply, commit, groups, note, append, pass };
 }
 
+test("the records of one turn share a unit, and so do those that come during its write", () => {
+  const { turns, append, pass } = setUp();
+  append(VOTE);
+  append(VOTE);
+  assert.equal(turns.pending, 1);
+  assert.equal(pass(1), "2 in 1");
+  for (let count = 0; count < 3; count++) append(VOTE);
+  assert.equal(turns.pending, 0);
+  assert.deepEqual([pass(WRITE_MS - 2), pass(1)], ["", "3 in 1"]);
+});
+
+test("a seal that becomes due during a write waits for the next idle time", () => {
+  const { append, pass } = setUp();
+  append(VOTE);
+  pass(WRITE_MS + SMALL.sealMs - 1);
+  append(VOTE);
+  assert.deepEqual([pass(WRITE_MS + SMALL.sealMs - 1), pass(1)], ["1 in 1", "seal in 1"]);
+});
+
 test("a closed log writes and reports nothing more, whatever it was doing", () => {
   for (const ms of [0, 1, 50]) {
     const { turns, commit, note, append, pass } = setUp();

@@ -15,6 +15,15 @@ function roll(log) {
   for (const before = segmentsOf(); segmentsOf() === before;) log.write(2, accepted(wal.unit, 5, "x".repeat(2_000)));
 }
 
+test("a read returns the entries that fit into bytesMax, but at least one", () => {
+  const log = new Process();
+  log.write(1, ...[1, 2, 3].map((slot) => accepted(slot, 5, "ten bytes!")));
+  assert.deepEqual(
+    [1, 19, 20].map((bytesMax) => log.read(1, 1, 3, bytesMax).length),
+    [1, 1, 2],
+  );
+});
+
 test("the largest allowed entry is written", () => {
   assert.equal(new Process().write(1, accepted(1, 5, "x".repeat(entryBytesMax(SMALL)))), 1);
 });

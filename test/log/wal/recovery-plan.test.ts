@@ -39,6 +39,11 @@ function recovered(files, prepare = (_disk) => undefined) {
   };
 }
 
+test("a stale segment is not read, and is removed last", () => {
+  const { slots, changes } = recovered({ 1: votes(1, [1]), 2: votes(2, [2], 2) });
+  assert.deepEqual([slots, changes], [[2], ["write 2 at 512", "sync 2", "remove 1"]]);
+});
+
 for (const kind of ["list", "open", "read", "write"])
   test(`an error of ${kind} that is no damage ends the recovery, and no stale segment is removed`, () => {
     let failed;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KEEP_ALL, LOSE_ALL } from "../../../packages/log/src/disk/memory-disk.ts";
-import { accepted, FORMED, Process, promised, textOf } from "./logs.ts";
+import { accepted, FORMED, Process, promised, SMALL, textOf } from "./logs.ts";
 
 test("all kinds of records come back as they were appended", () => {
   const first = new Process();
@@ -108,6 +108,16 @@ test("the log is nearly full if it finds no space, and more than half of its seg
     log.disk.fault = () => ({ kind: "full", position: 0 });
     log.write(1, promised(6));
     assert.deepEqual([wal.isDiskFull, wal.isNearlyFull], [true, isNearlyFull]);
+  }
+});
+
+test("only the latest entries are read from memory, before and after a restart", () => {
+  const first = new Process();
+  for (const slot of [1, 2, 3]) first.write(1, accepted(slot, 5, "x".repeat(SMALL.cacheBytesMax / 2)));
+  for (const log of [first, new Process(first.disk)]) {
+    log.disk.fault = ({ kind }) => (kind === "read" ? { kind: "full", position: 0 } : null);
+    assert.equal(log.read(1, 2, 3).length, 2);
+    assert.throws(() => log.read(1, 1, 1), { code: "DISK_FULL" });
   }
 });
 

@@ -192,3 +192,12 @@ test("a new node that announces its address is saved, announced to the others, a
     [1, 3, 4, 5],
   );
 });
+
+test("a peer's new address is dialled at once, whoever tells of it", () => {
+  const { dialled, accept } = setUp();
+  const news = encodePeerMessage(announcementOf([{ node: 4, version: 1, endpoint: at(4, "moved") }]));
+  accept()
+    .receive(helloOf(1))
+    .receive(helloOf(1, [encodeSender(0, senderOf(1)), news]));
+  assert.deepEqual([dialled[1].ends, dialled[2].url], [["terminated"], "ws://moved:4/peer"]);
+});

@@ -263,6 +263,18 @@ test("the port accepts clients up to its limits, and an unknown address has none
   assert.deepEqual([accept("a").ends, accept("a").ends, port.connections()], [[], [CloseCode.overloaded], 4]);
 });
 
+test("one timer checks all connections, and only while there are some", async () => {
+  const { clock, port, accept } = scriptedPort({ limits: { clientHelloMs: 500 } });
+  const clients = [accept(), accept()];
+  const timers = [clock.timers, ...clients.map((client) => (client.end(), clock.timers))];
+  accept();
+  timers.push(clock.timers);
+  await clock.pass(500);
+  timers.push(clock.timers);
+  accept();
+  assert.deepEqual([...timers, clock.timers, port.connections()], [1, 1, 0, 1, 0, 1, 1]);
+});
+
 test("a closed port closes all connections, refuses new ones, and leaves no timer", () => {
   const { clock, port, accept, connect } = scriptedPort();
   const clients = [connect().say(frameOf("read", 1, { group: 2 })), new ScriptedClient()];

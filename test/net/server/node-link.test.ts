@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { decodeClientFrames, encodeServerFrames, encodeServerHello } from "@quorate/net/codec";
 import { NodeLink } from "../../../packages/net/src/server/node-link.ts";
 import { FakeClock } from "../../client/fake-clock.ts";
-import { openInto } from "../scripted-socket.ts";
+import { ignore, openInto } from "../scripted-socket.ts";
 
 function setUp(isClusterLarge = () => false) {
   const [clock, sockets, got] = [new FakeClock(), [], []];
@@ -71,4 +71,16 @@ test("if its node is silent, the requests are refused without being sent", async
   const { got, clock } = await useAfterRest();
   await clock.pass(2600);
   assert.deepEqual(got, [false, false]);
+});
+
+test("an unused connection is closed, and then no timer is left", async () => {
+  const { clock, sockets, use, answer } = setUp();
+  use();
+  const socket = answer();
+  socket.send = () => socket.receive(encodeServerFrames([{ kind: "pong", id: 1 }]));
+  socket.ping = ignore;
+  await clock.pass(29_000);
+  assert.deepEqual(socket.ends, []);
+  await clock.pass(1300);
+  assert.deepEqual([socket.ends.length, sockets.length, clock.timers], [1, 1, 0]);
 });

@@ -84,6 +84,23 @@ describe("applier", () => {
   });
 });
 
+it("entries count towards the next checkpoint, until a snapshot replaces the state", () => {
+  const { applier: one } = applier();
+  const first = entry(1, 10, true);
+  one.apply(first);
+  const sinceCheckpoint = () => [one.entriesSinceCheckpoint, one.bytesSinceCheckpoint, one.replayBytes];
+  assert.deepEqual(sinceCheckpoint(), [1, first.bytes.length, first.bytes.length + 500]);
+  const restored = begun(compose([words]));
+  one.replace(restored, 7, { origin: 20, tookEffect: true });
+  assert.equal(one.composite, restored);
+  assert.deepEqual(
+    [sinceCheckpoint(), one.lastBatch, one.digest],
+    [[0, 0, 0], { slot: 7, origin: 20 }, restored.digest],
+  );
+  one.replace(restored, 8, { origin: 20, tookEffect: false });
+  assert.deepEqual(one.lastBatch, { slot: 8, origin: 0 });
+});
+
 it("a rebuilt state continues at the same slot", () => {
   const { applier: one } = applier();
   one.apply(entry(1, 10, true));

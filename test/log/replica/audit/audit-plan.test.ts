@@ -4,6 +4,8 @@ import { encodeTuple } from "@quorate/base";
 import { AuditPlan, decodeNote, Scope } from "../../../../packages/log/src/replica/audit/audit-plan.ts";
 import { assertCases } from "../fakes.ts";
 
+const SEAL = [[1, 2]] as const;
+
 /** The budget allows an audit each second. */
 function start({ burst = 1, auditedChanges = 0 } = {}) {
   const composite = { auditedChanges };
@@ -22,6 +24,15 @@ function start({ burst = 1, auditedChanges = 0 } = {}) {
   const assertIdle = (): void => assert.deepEqual([plan.dueMs, noteAt(1e6)], [Infinity, null]);
   return { plan, world, composite, change, noteAt, assertIdle };
 }
+
+test("the changes in a checkpoint are audited after a start, but not those in a snapshot from a peer", () => {
+  assert.equal(start({ auditedChanges: 1 }).plan.dueMs, 550);
+  const { plan, composite, assertIdle } = start();
+  composite.auditedChanges = 5;
+  plan.stateReplaced();
+  plan.batchApplied(null, 0);
+  assertIdle();
+});
 
 test("after its burst, an audit waits for one period, however many notes a replay has applied", () => {
   const allowedAt = ({ burst, notes }) => {
@@ -45,6 +56,45 @@ test("no audit is ordered while one is read, and no empty batch while a disk is 
   assertIdle();
   Object.assign(world, { isBusy: false, hasFullDisk: true });
   assert.deepEqual([plan.dueMs, noteAt(0)?.[0]], [Infinity, Scope.often]);
+});
+
+test("the next note waits until the last one is applied, or for two seconds", () => {
+  const { plan, change, noteAt } = start();
+  change(0);
+  plan.proposed(0);
+  assert.deepEqual([plan.dueMs, noteAt(1_999), noteAt(2_000)?.[0]], [2_000, null, Scope.often]);
+  plan.batchApplied([Scope.none, 0, []], 10);
+  assert.deepEqual([plan.dueMs, noteAt(10)?.[0]], [500, Scope.often]);
+});
+
+test("an audit of all machines is ordered until it is in the log, and needs no batch of its own", () => {
+  const { plan, noteAt, assertIdle } = start();
+  plan.auditAll();
+  plan.batchApplied([Scope.often, 0, []], 0);
+  assert.deepEqual([plan.dueMs, noteAt(0)?.[0]], [Infinity, Scope.all]);
+  plan.batchApplied(noteAt(0), 0);
+  assertIdle();
+});
+
+test("urgent audits ignore the budget, but are a second apart", () => {
+  const { plan, noteAt, assertIdle } = start();
+  plan.auditNow(100);
+  plan.auditNow(150);
+  assert.deepEqual([plan.dueMs, noteAt(100)?.[0]], [100, Scope.often]);
+  plan.batchApplied(noteAt(100), 200);
+  assertIdle();
+  plan.auditNow(300);
+  assert.deepEqual([plan.dueMs, noteAt(1_099), noteAt(1_100)?.[0]], [1_100, null, Scope.often]);
+});
+
+test("the newest seal is proposed until it is in the log", () => {
+  const { plan, noteAt, assertIdle } = start();
+  plan.seal(5, SEAL, false, 0);
+  for (const slot of [4, 5]) plan.seal(slot, [], false, 50);
+  plan.batchApplied([Scope.none, 4, []], 60);
+  assert.deepEqual([plan.dueMs, noteAt(60)], [100, [Scope.none, 5, SEAL]]);
+  plan.batchApplied(noteAt(60), 60);
+  assertIdle();
 });
 
 test("a note of a later release is ignored", () => {

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EntryIntake } from "../../../../packages/log/src/replica/engine/entry-intake.ts";
 import { assertCases, entryOf, OWN_BALLOT, PEER_BALLOT } from "../fakes.ts";
@@ -20,4 +21,17 @@ test("a log that is behind takes no batches, and a nearly full one only those th
     [["nearly full", "accept", { kind: "members" }], null],
     [["nearly full", "learn", { origin: OWN_BALLOT }], "entries-without-space"],
   ]);
+});
+
+test("the last request that had to wait for the disk is sent once, as soon as the disk has caught up", () => {
+  let isBehind = true;
+  const intake = new EntryIntake({ hasWriteBacklog: () => isBehind, isLogNearlyFull: () => false });
+  const sent: number[] = [];
+  for (const slot of [1, 2]) intake.sendFetch(0, () => sent.push(slot));
+  intake.resumeFetch();
+  assert.deepEqual(sent, []);
+  isBehind = false;
+  intake.resumeFetch();
+  intake.resumeFetch();
+  assert.deepEqual(sent, [2]);
 });

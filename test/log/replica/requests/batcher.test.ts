@@ -173,6 +173,12 @@ describe("the queue of a batcher", () => {
     );
   });
 
+  it("Only commands that are in no batch are removed, and then none waits.", () => {
+    const { batcher, propose } = leading([1, 1, 1, 2]);
+    propose();
+    assert.deepEqual([batcher.removeWaiting().length, batcher.waitingCount, batcher.waitingBytes], [1, 0, 0]);
+  });
+
   it("The end of a leadership, and a new one, forget batches, activations and the last clock step.", () => {
     for (const change of ["stop", "start"]) {
       const { batcher, propose } = leading();

@@ -7,7 +7,7 @@ import { CallbackQueue } from "../../../../packages/log/src/replica/context/call
 import { Watches } from "../../../../packages/log/src/replica/requests/watches.ts";
 import { begun } from "../../../machine/begun.ts";
 import { words } from "../../memory-cluster.ts";
-import { callbacks, Calls, nothing } from "../fakes.ts";
+import { callbacks, Calls, errorOf, nothing } from "../fakes.ts";
 
 class Bench {
   readonly answers = new CallbackQueue(() => undefined);
@@ -99,6 +99,15 @@ it("an owner is woken once in each turn with events, and not after it has closed
   machine.watcher!.close();
   machine.signal();
   assert.deepEqual(turn(), ["closed"]);
+});
+
+it("closing all watches wakes each owner once, and those that wait are refused once", () => {
+  const { watches, machine, add, turn } = startWatch();
+  add(9);
+  machine.signal();
+  watches.closeAll();
+  watches.refuseAll(errorOf("CLOSED"));
+  assert.deepEqual([turn(), watches.hasPending], [["closed", "woken", "CLOSED"], false]);
 });
 
 it("a replica that has lacked the same entry for two seconds serves no watches, until it has the entry", () => {
