@@ -62,14 +62,10 @@ const folder = mkdtempSync(join(ROOT, ".tests-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
 const execArgv = [...(needsBuild ? [] : ["--conditions=quorate-source"]), "--import", "tsx"];
 const hasSourceMap = names.length > 0 && !flags.times;
+const processes = flags.times ? files.map((file) => [file]) : shareProcesses(files);
+const paths = await bundle(processes, { folder, execArgv, hasSourceMap });
 /** The first test file of each program. */
-const programs = new Map(
-  await Promise.all(
-    (flags.times ? files.map((file) => [file]) : shareProcesses(files)).map(
-      async (shared) => [await bundle(shared, { folder, execArgv, hasSourceMap }), relative(ROOT, shared[0]!)] as const,
-    ),
-  ),
-);
+const programs = new Map(paths.map((path, index) => [path, relative(ROOT, processes[index]![0]!)]));
 
 // A process with tests ends before inlining has paid for its time in the compiler.
 process.execArgv = ["--no-turbo-inlining", ...(hasSourceMap ? ["--enable-source-maps"] : [])];
