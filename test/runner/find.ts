@@ -39,7 +39,6 @@ const UNIT_FOLDERS = [
   "log",
   "machine",
   "model",
-  "mutation",
   "net",
   "paxos",
   "placement",
