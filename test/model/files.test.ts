@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { keyTarget, roomTarget } from "../../sim/src/scenarios/workloads/workload.ts";
-import { AtRest } from "./files/at-rest.ts";
+import { AtRest, type RotEverywhere } from "./files/at-rest.ts";
 import { COMMANDS } from "./files/commands.ts";
 import { Copies } from "./files/copies.ts";
 import { Faults } from "./files/faults.ts";
@@ -36,6 +36,7 @@ class FilesModel {
   /** No fault hits this client. */
   readonly #writer;
   #restores = 0;
+  #lastRot: RotEverywhere | undefined;
 
   constructor(run: Run, nodes: Nodes) {
     this.#run = run;
@@ -128,6 +129,9 @@ class FilesModel {
 
   restartAt = (_: Caller, ...rest) => this.#faults.restartAt(...rest);
   rot = (_: Caller, ...rest) => this.#faults.rot(...rest);
+  /** This happens at the end, because any other fault could take the last intact copy of a row. */
+  rotEverywhere = (_: Caller, place: number, operations: number | undefined) =>
+    void (this.#lastRot = { place, operations });
   replaceReplica = (_: Caller, ...rest) => this.#spawn(this.#faults.replaceReplica(...rest));
   fillDisk = (_: Caller, ...rest) => this.#spawn(this.#faults.fillDisk(...rest));
   spoilReads = (_: Caller, ...rest) => this.#spawn(this.#faults.spoilReads(...rest));
@@ -154,7 +158,7 @@ class FilesModel {
       await this.scan(this.#run.callers[0]!, store, {});
       await this.#writeMany(this.#writer, store, NAMES.slice(0, 4), 20);
     }
-    await new AtRest(this.#run, this.#nodes, this.#rows, this.#copies).check(this.#faults.rotting);
+    await new AtRest(this.#run, this.#nodes, this.#rows, this.#copies).check(this.#faults.rotting, this.#lastRot);
   }
 }
 

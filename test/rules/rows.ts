@@ -2,6 +2,7 @@ import type { Removal } from "./removal.ts";
 
 const TABLE = "machine/src/contract/rows/row-table.ts";
 const MODEL = "test/log/rows/model.test.ts";
+const MEND = "test/log/rows/mend.test.ts";
 const COMPOSITE = "test/log/rows/composite.test.ts";
 const COLD_GROUPS = "test/log/host/cold-groups.test.ts";
 
@@ -52,6 +53,16 @@ export const ROWS: readonly Removal[] = [
     "log/src/host/host.ts",
     "this.#parts?.lostFiles.tick();",
     "",
+  ]),
+  removal(58, "a mend keeps a guess whose rows have only the right count and size", MEND, [
+    "log/src/format/mend.ts",
+    "isSameSize && (one.sum + other.sum) >>> 0 === totals.sum",
+    "isSameSize",
+  ]),
+  removal(58, "a damaged replica does not save its changes before a mend", COLD_GROUPS, [
+    "log/src/replica/checkpoints/checkpoints.ts",
+    "isRight && applier.appliedTo > store.head!.slot",
+    "isRight && applier.appliedTo < store.head!.slot",
   ]),
   removal(58, "a damaged replica never checks its files again", COLD_GROUPS, [
     "log/src/replica/repair/repair.ts",

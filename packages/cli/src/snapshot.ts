@@ -116,8 +116,8 @@ async function save(file: string, options: SaveOptions): Promise<void> {
     allowDeploy: options.allowDeploy,
     skippedSteps: skipStep,
   });
-  const { incompleteGroups, missingGroups, failedSteps } = saved;
-  if (json) return printJson({ ...snapshotToJson(file, saved), incompleteGroups, missingGroups, failedSteps });
+  const { incompleteGroups, missingGroups, failedSteps, damage } = saved;
+  if (json) return printJson({ ...snapshotToJson(file, saved), incompleteGroups, missingGroups, failedSteps, damage });
   print(`saved ${describeSnapshot(saved)}`);
   const warnings = folderWarnings(saved);
   for (const line of warnings) printMessage(line);
@@ -194,7 +194,7 @@ function replacementWarnings({ note, head }: SavedSnapshot): string[] {
 }
 
 /** Returns warnings about changes that may be missing in a file that was saved from data folders. */
-function folderWarnings({ incompleteGroups, missingGroups, failedSteps }: SavedFolders): string[] {
+function folderWarnings({ incompleteGroups, missingGroups, failedSteps, damage = [] }: SavedFolders): string[] {
   const warnings = failedSteps.map(
     (step) => `UNSAFE: the file lacks ${step}. If a node has applied it, its change is MISSING`,
   );
@@ -208,7 +208,7 @@ function folderWarnings({ incompleteGroups, missingGroups, failedSteps }: SavedF
     warnings.push(
       `UNSAFE: the folders have no intact data of these groups: ${missingGroups.join(", ")}. If you restore a cluster from this file, the keys of keyed state machines in these groups are LOST`,
     );
-  return warnings;
+  return [...damage, ...warnings];
 }
 
 function describeSnapshot({ note, head, keyedGroups, missing }: SavedCluster): string {

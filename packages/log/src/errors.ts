@@ -134,6 +134,11 @@ export function checkpointAborted(group: number): QuorateError {
   return new QuorateError("CLOSED", "not-applied", words, { group });
 }
 
+export function mendAborted(group: number): QuorateError {
+  const words = `the snapshot of group ${group} is not mended, because the replica has stopped or is getting another one`;
+  return new QuorateError("TOO_STALE", "not-applied", words, { group });
+}
+
 /** Creates the error for the download of a snapshot that was replaced by a newer one. */
 export function snapshotGone(group: number, slot: number): QuorateError {
   return new QuorateError(

@@ -57,9 +57,11 @@ export { WAL_DEFAULTS, type WalLimits } from "./wal/limits.ts";
 export type { WalFault } from "./wal/recovered.ts";
 export type {
   AuditReport,
+  BytesWanted,
   Details as AuditDetails,
   DetailsWanted as AuditDetailsWanted,
   FaultMessage,
+  LentBytes,
   Progress as ApplyProgress,
   Ruling,
   StateDigest,

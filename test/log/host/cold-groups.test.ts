@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
 import { lowerKnobs, QuorateError } from "@quorate/base";
 import { keyspaceMachine } from "@quorate/kv";
-import { initialMembers, type Replica } from "@quorate/log";
+import { initialMembers, openSalvage, type Replica, salvageGroup } from "@quorate/log";
 import { compose, rangesMachine } from "@quorate/machine";
 import { KEYSPACE_MACHINE, POSITIONS, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import { put, remove } from "../../kv/keyspace/group.ts";
@@ -20,6 +20,7 @@ const PREFIX = tenantPrefix("space", "");
 /** Its history is short, so that each value is in one place of a snapshot. */
 const keyspace = keyspaceMachine({ historyRevisionsMax: 1 });
 
+const createMachine = () => compose([rangesMachine([{ from: 0, end: POSITIONS }]), keyspace], { group: GROUP });
 const keyOf = (index: number): string => PREFIX + String(index).padStart(4, "0");
 const isSnapshotRead = ({ kind, path }): boolean => kind === "read" && path.startsWith(`snapshot/`);
 
@@ -47,8 +48,7 @@ class ColdCluster extends MemoryCluster {
   startKeyed(id: number): void {
     const node = this.node(id);
     this.start(id);
-    const machine = compose([rangesMachine([{ from: 0, end: POSITIONS }]), keyspace], { group: GROUP });
-    const options = { group: GROUP, machine, members: initialMembers([...this.nodes.keys()]) };
+    const options = { group: GROUP, machine: createMachine(), members: initialMembers([...this.nodes.keys()]) };
     node.host!.open({ ...options, onProblem: (error) => node.problems.push(error) }, (error, replica) => {
       assert.ifError(error);
       this.keyed.set(id, replica);
@@ -82,6 +82,10 @@ class ColdCluster extends MemoryCluster {
     assert.ok(!(this.#await((done) => this.keyed.get(id)!.snapshot(0, 0, revision, done)) instanceof QuorateError));
   }
 
+  download(id: number, slot: number, position: number) {
+    return this.#await((done) => this.keyed.get(id)!.snapshot(slot, position, 0, done));
+  }
+
   /** Returns the values of a span as one node has them, or the error. */
   values(id: number, span = spanOfPrefix(PREFIX)): string[] | QuorateError {
     const query = keyspace.codecs.query.encode({ kind: "page", ...span, limit: 0, flags: 0 });
@@ -91,12 +95,32 @@ class ColdCluster extends MemoryCluster {
   }
 
   /** Flips a bit in the value of a key, and returns the path of the file. */
-  damage(id: number, index: number): string {
+  damage(id: number, index: number, text = `value ${index};`): string {
     const { disk } = this.node(id);
-    const find = (path: string): number => Buffer.from(disk.bytes(path)).indexOf(`value ${index};`);
+    const find = (path: string): number => Buffer.from(disk.bytes(path)).indexOf(text);
     const path = disk.paths().find((each) => each.endsWith(".snap") && find(each) >= 0)!;
     disk.flipBit(path, find(path), 0);
     return path;
+  }
+
+  /** Kills all nodes, and returns the values that their folders have, or what these lack. */
+  salvage(): string[] {
+    for (const id of this.nodes.keys()) this.stop(id);
+    const folders = [...this.nodes.values()].map(({ disk }) => this.#await((done) => openSalvage(disk, done)));
+    const lacks: string[] = [];
+    const salvaged = this.#await((done) =>
+      salvageGroup(folders, GROUP, createMachine(), folders[0].identity.members, done, [], ({ message }) =>
+        lacks.push(message),
+      ),
+    );
+    if (salvaged?.isComplete !== true) return lacks;
+    const query = keyspace.codecs.query.encode({ kind: "page", ...spanOfPrefix(PREFIX), limit: 0, flags: 0 });
+    const { entries } = keyspace.codecs.answer.decode(salvaged.composite.query(KEYSPACE_MACHINE, query));
+    return entries.map(([, value]) => Buffer.from(value).toString());
+  }
+
+  get expected(): string[] {
+    return this.#values;
   }
 
   data(id: number) {
@@ -206,6 +230,91 @@ for (const what of ["the leader and a follower", "both followers"]) {
     cluster.assertIntact();
   });
 }
+
+const sumOf = (cluster: ColdCluster, counter: string) =>
+  [1, 2, 3].reduce((sum, id) => sum + cluster.count(id, counter), 0);
+
+for (const { what, prepare } of [
+  { what: "at rest", prepare: () => undefined },
+  {
+    what: "within a step",
+    prepare: (cluster: ColdCluster) => {
+      for (const replica of cluster.keyed.values()) replica["store"].prefetcher.prefetch = () => true;
+    },
+  },
+  {
+    what: "in a small snapshot at a start",
+    prepare: (cluster: ColdCluster) => {
+      lowerKnobs({ ...KNOBS, "rows.smallBytesMax": 1 << 20 });
+      for (const id of [1, 2, 3]) cluster.restart(id);
+    },
+  },
+]) {
+  test(`rule 58: replicas that all find damage ${what} heal from each other's rows`, () => {
+    const cluster = new ColdCluster();
+    for (const id of [1, 2, 3]) cluster.damage(id, 100 * id);
+    prepare(cluster);
+    for (const id of [1, 2, 3]) cluster.put(100 * id, "changed");
+    cluster.assertIntact();
+    assert.ok(sumOf(cluster, "snapshots-mended") > 0);
+    for (const id of [1, 2, 3]) cluster.restart(id);
+    cluster.assertIntact();
+  });
+}
+
+/** Each node has a snapshot of another slot, and its damaged row has changed between any two of them. */
+function damageRowsThatChange(): ColdCluster {
+  const cluster = new ColdCluster();
+  for (const saving of [1, 2, 3]) {
+    for (let index = 0; index < KEY_COUNT; index += 100)
+      cluster.put(index, `round ${saving} of ${index};`.padEnd(2_000));
+    for (const index of [398, 399]) cluster.put(index, "leaves the history");
+    cluster.save(saving);
+  }
+  cluster.time.run(1_000);
+  for (const id of [1, 2, 3]) cluster.damage(id, 0, `round ${id} of ${100 * id};`);
+  return cluster;
+}
+
+test("rule 58: halted replicas lend the rows that only their memory has", () => {
+  const cluster = damageRowsThatChange();
+  for (const replica of cluster.keyed.values()) replica["store"].scrub(() => undefined);
+  cluster.time.until("a snapshot is mended", () => sumOf(cluster, "snapshots-mended") > 0);
+  cluster.assertIntact();
+});
+
+test("rule 58: a salvage gets a row that no snapshot has from the log of a damaged folder", () => {
+  const cluster = damageRowsThatChange();
+  assert.deepEqual(cluster.salvage(), cluster.expected);
+});
+
+test("rule 58: a row without an intact copy halts the group, and both the halt and a salvage say where it is", () => {
+  const cluster = new ColdCluster({ limits: { heldEntriesMax: 1, heldForMs: 1 } });
+  for (const id of [1, 2, 3]) cluster.damage(id, 7);
+  for (const id of [1, 2, 3]) cluster.values(id);
+  const lack = /lacks 2 of the rows of .*keys, with keys after ".*0005" up to ".*0007"/su;
+  cluster.time.run(10_000);
+  for (const replica of cluster.keyed.values()) assert.match(replica.state().halt!.message, lack);
+  assert.match(cluster.salvage()[0]!, lack);
+});
+
+test("rule 58: a download that a mend has interrupted goes on with the same bytes", () => {
+  const cluster = new ColdCluster({ snapshotLimits: { chunkBytes: 4_096 } });
+  const { slot, bytes: first } = cluster.download(1, 0, 0);
+  const rest = (): Buffer => {
+    const parts = [cluster.download(1, slot, first.length)];
+    for (let last = parts[0]; last.position + last.bytes.length < last.bytesTotal; parts.push(last))
+      last = cluster.download(1, slot, last.position + last.bytes.length);
+    return Buffer.concat(parts.map(({ bytes }) => bytes));
+  };
+  const intact = rest();
+  cluster.download(1, slot, 0);
+  for (const id of [1, 2, 3]) cluster.damage(id, 100 * id);
+  for (const id of [1, 2, 3]) cluster.keyed.get(id)!["store"].scrub(() => undefined);
+  cluster.time.until("node 1 has mended its snapshot", () => cluster.count(1, "states-rebuilt") > 0);
+  cluster.assertIntact();
+  assert.deepEqual([rest(), cluster.count(1, "rows-lost")], [intact, 1]);
+});
 
 test("rule 58: a read that finds damage gets an error, and the replica is repaired although nobody writes", () => {
   const cluster = new ColdCluster();

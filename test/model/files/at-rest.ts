@@ -1,12 +1,14 @@
 /** What must be true of each node once all commands and faults have ended. */
 import assert from "node:assert/strict";
 import type { FolderReport, SnapshotReport } from "@quorate/log";
+import { runReadsNow } from "../../../packages/log/src/format/file-reads.ts";
+import { readParts } from "../../../packages/log/src/format/part.ts";
 import { writeBackup } from "../../../sim/src/clients/backup-file.ts";
 import type { VirtualClient, VirtualNode } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "../harness/run.ts";
 import type { Copies } from "./copies.ts";
 import { GROUPS, LIMITS, type Nodes } from "./nodes.ts";
-import { NAMES, PATIENT, type Rows, type StoreName } from "./rows.ts";
+import { NAMES, PATIENT, type Rows, type StoreName, type Value } from "./rows.ts";
 import { isSnapshot } from "./watched-disk.ts";
 
 const HEALING_MS = 20_000;
@@ -18,6 +20,13 @@ const KNOWN_DEFECTS = {
   /** An old file replaces the shared reserve while that is being extended, and nothing extends it again. */
   reserveIsReplaced: true,
 };
+
+export interface RotEverywhere {
+  /** Chooses the rows. */
+  readonly place: number;
+  /** All nodes lose power after so many changes to their snapshots. */
+  readonly operations: number | undefined;
+}
 
 export class AtRest {
   readonly #run: Run;
@@ -34,7 +43,7 @@ export class AtRest {
     this.#client = run.connect();
   }
 
-  async check(rotting: VirtualNode | undefined): Promise<void> {
+  async check(rotting: VirtualNode | undefined, rot: RotEverywhere | undefined): Promise<void> {
     const [{ world }, { all }] = [this.#run, this.#nodes];
     const intact = all.filter((node) => node !== rotting);
     await this.#endAbandonedReads();
@@ -53,6 +62,7 @@ export class AtRest {
     for (const node of all) this.#checkReports(node);
     if (rotting !== undefined) await this.#checkScrubbing(rotting);
     if (all.length === 1) await this.#checkRepairFromMemory(all[0]!);
+    else if (rot !== undefined) await this.#checkMending(rot);
     await Promise.all(all.map((node) => node.stop()));
     for (const [node, { openFiles }] of this.#nodes.disks) {
       assert.deepEqual(pathsOf(openFiles), [], `node ${node.id} has stopped with open files`);
@@ -177,6 +187,37 @@ export class AtRest {
     await this.#checkScrubbing(node, "kv");
   }
 
+  /** Each node loses a block of one group, but never of both tables. So each row keeps an intact copy. */
+  async #checkMending({ place, operations }: RotEverywhere): Promise<void> {
+    const [{ world, cluster }, { all, budgets }] = [this.#run, this.#nodes];
+    for (const node of all) budgets.set(node, 0);
+    await world.sleep(200);
+    const possible = this.#rows.beginRead()();
+    for (const group of GROUPS.slice(1)) {
+      const places = all.map((node, index) => {
+        const values = NAMES.map((name) => possible(index === place % 3 ? "rooms" : "keyspace", name)[0]);
+        const found = values.flatMap((value) => findInRows(node, group, value));
+        return found[(place >> (4 * index)) % found.length];
+      });
+      if (places.includes(undefined)) continue;
+      for (const [index, node] of all.entries()) {
+        this.#nodes.noteFault("rot", node);
+        node.disk.damage.flipBit(...places[index]!, 0);
+      }
+    }
+    let left = operations ?? Infinity;
+    const isChange = (_, { kind, path }) => path.startsWith("snapshot/") && !["open", "read", "close"].includes(kind);
+    let restarted: Promise<void> | undefined;
+    const disarm = cluster.whenDiskOperates(
+      (node, operation) => isChange(node, operation) && left-- === 0,
+      () => void (restarted = this.#run.restart(0, "all", "power", 20)),
+    );
+    await Promise.all([this.#copies.salvage(false), this.#copies.backUp({ pauseMs: 0 })]);
+    disarm();
+    await restarted;
+    await this.#untilWell();
+  }
+
   /** A node must repair a row that nobody reads. */
   async #checkScrubbing(node: VirtualNode, store: StoreName = "rooms"): Promise<void> {
     const { memory } = node.disk;
@@ -209,6 +250,21 @@ export class AtRest {
       await world.sleep(pauseMs);
     }
   }
+}
+
+/** Returns where the blocks of a group have a value. The images may have it too, in a history. */
+function findInRows({ disk: { memory } }: VirtualNode, group: number, value: Value): [string, number][] {
+  const paths = memory.paths().filter((path) => isSnapshot(path) && path.startsWith(`snapshot/${group}-`));
+  return paths.flatMap((path) => {
+    const file = Buffer.from(memory.bytes(path));
+    const parts = runReadsNow(readParts(path, file.length), ({ position, bytes }) =>
+      file.subarray(position, position + bytes),
+    );
+    return parts.flatMap(({ offset, imageEnd, bytes }) => {
+      const position = value === undefined ? -1 : file.subarray(0, offset + bytes).indexOf(value, offset + imageEnd);
+      return position < 0 ? [] : [[path, position]];
+    });
+  });
 }
 
 const isReserve = (path: string): boolean => /^snapshot\/(?:\d+|shared)\.space$/u.test(path);

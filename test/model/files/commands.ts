@@ -53,5 +53,6 @@ export const COMMANDS = {
   spoilReads: [1, node, readFault, faultMs],
   lackDescriptors: [1, node, flag, faultMs],
   failSync: [1, node],
+  rotEverywhere: [1, fc.nat(), fc.option(fc.nat(40), { nil: undefined })],
   rot: [1, node, fc.nat(), fc.nat(), fc.constantFrom("flip", "flip", "unreadable", "vanish")],
 } as const;

@@ -157,6 +157,14 @@ export const peerMessages: Readonly<Record<PeerMessage["kind"], fc.Arbitrary<Pee
     from: natural,
     digests: fc.array(fc.tuple(fc.string(), fc.nat())),
   }),
+  "bytes-wanted": record({ kind: of("bytes-wanted"), slot: natural, position: natural, bytesMax: natural }),
+  "lent-bytes": record({
+    kind: of("lent-bytes"),
+    slot: natural,
+    position: natural,
+    bytesTotal: natural,
+    bytes: fc.uint8Array(),
+  }),
   digest: record({ kind: of("digest"), slot: natural, digest: fc.nat(), revision: natural }),
   forming: record({
     kind: of("forming"),

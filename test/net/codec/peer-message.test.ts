@@ -89,6 +89,7 @@ test("an announcement tells of full memory, and whether its timeline is open", (
     { logExhausted: true },
     { nodeJs: "24.1.0" },
     { rareHeartbeats: true },
+    { lendsBytes: true },
     ...timelines,
   ])
     assert.deepEqual(transmit(announcement(fields)), announcement(fields));

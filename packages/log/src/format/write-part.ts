@@ -8,7 +8,15 @@ import type { SnapshotHead } from "../wal/group-log.ts";
 import { Block, BlockWriter } from "./block.ts";
 import { type Cursor, cursorsOf, MergedCursor } from "./cursor.ts";
 import { createFilter } from "./filter.ts";
-import { decodeTail, encodePointer, encodePosition, encodeTail, type Part, type PartTable } from "./part.ts";
+import {
+  decodeTail,
+  encodePointer,
+  encodePosition,
+  encodeTail,
+  type Footer,
+  type Part,
+  type PartTable,
+} from "./part.ts";
 import { Stretches } from "./stretches.ts";
 
 /** A block ends with the first row that makes it this large. Each cold key costs the read of one. */
@@ -53,6 +61,10 @@ export function* writePart(
     imageChecksum: image.checksum,
     tables,
   };
+  return yield* endPart(path, footer, output);
+}
+
+export function* endPart(path: string, footer: Footer, output: Output): Writes<Part> {
   const tail = encodeTail(footer, output.position);
   output.append(tail);
   yield output.take();
@@ -128,7 +140,7 @@ class ChangeCursor implements Cursor {
 }
 
 /** Collects blocks until they fill a chunk. */
-class Output {
+export class Output {
   /** The position in the part after all that was appended. */
   position: number;
   readonly #chunkBytes: number;
@@ -164,7 +176,7 @@ class Output {
 }
 
 /** Builds the three levels of a table. */
-class TableWriter {
+export class TableWriter {
   readonly #output: Output;
   readonly #rows = new BlockWriter();
   readonly #index = new BlockWriter();

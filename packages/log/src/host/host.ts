@@ -568,6 +568,7 @@ function createAnnouncement(
     diskFull,
     ...(memoryFull ? { memoryFull } : {}),
     rareHeartbeats: true,
+    lendsBytes: true,
   };
 }
 

@@ -108,6 +108,8 @@ export class MessageRouter {
       case "audit":
       case "details-wanted":
       case "details":
+      case "bytes-wanted":
+      case "lent-bytes":
         replica.receiveFaultMessage(from, message);
         break;
       default:

@@ -10,11 +10,12 @@ import { readRulings } from "../replica/context/ruling-file.ts";
 import { Applier } from "../replica/apply/applier.ts";
 import { ImageReader } from "../store/image-reader.ts";
 import { SNAPSHOT_DEFAULTS } from "../store/limits.ts";
-import { openSnapshots } from "../store/snapshots.ts";
+import { openSnapshots, type Snapshots } from "../store/snapshots.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import { recover } from "../wal/recovery.ts";
 import { durableStatesOf } from "../wal/wal.ts";
 import type { Step } from "../transport/fault-messages.ts";
+import { type MendCopiesOptions, readMended, type StoredCopy } from "./mend-copies.ts";
 import { findChosenTo, type GroupCopy, findMergedChosenTo, hasAllChosen, mergeVotes } from "./merge-copies.ts";
 
 /** The data folder of a stopped node, opened for reading. */
@@ -52,6 +53,9 @@ export interface Salvaged {
   readonly failedSteps?: readonly string[];
 }
 
+/** The files behind the folders that `openSalvage` has returned. */
+const filesOfFolders = new WeakMap<SalvagedFolder, { readonly disk: Disk; readonly snapshots: Snapshots }>();
+
 /**
  * Opens the data folder of a stopped node, for the case that a quorum is lost permanently. Changes
  * nothing on disk.
@@ -85,10 +89,14 @@ export function openSalvage(disk: Disk, done: Done<SalvagedFolder>): void {
           readSnapshot: (group, push, readDone) => snapshots.read(group, push, readDone),
         };
         const files = [...recovery.segments, ...recovery.spares];
+        const end: Done<SalvagedFolder> = (error, opened) => {
+          filesOfFolders.set(opened, { disk: readOnlyDisk, snapshots });
+          done(error, opened);
+        };
         runInOrder(
           files,
           ({ file }, next) => file.close(next),
-          (closeError) => (closeError === null ? addSkippedSteps(readOnlyDisk, folder, done) : fail(closeError)),
+          (closeError) => (closeError === null ? addSkippedSteps(readOnlyDisk, folder, end) : fail(closeError)),
         );
       });
     });
@@ -106,8 +114,8 @@ function addSkippedSteps(disk: Disk, folder: SalvagedFolder, done: Done<Salvaged
 }
 
 /**
- * Reads the state of one group from the data folders of several nodes: restores the newest intact
- * snapshot, and applies all later entries, as a new leader would. `done` gets null if no folder has
+ * Reads the state of one group from the data folders of several nodes: restores the newest snapshot that is
+ * intact or can be mended, and applies all later entries, as a new leader would. `done` gets null if no folder has
  * intact data of the group. A step that fails for lack of stack or memory is skipped.
  *
  * Errors: `UNKNOWN_MACHINE`, `LOG_CORRUPT`, `LOG_NEWER`, `LOG_FAILED`.
@@ -115,6 +123,7 @@ function addSkippedSteps(disk: Disk, folder: SalvagedFolder, done: Done<Salvaged
  * @param machine - a composite of the same state machines as in the log, before its first batch.
  * @param firstMembers - the members with which the group began.
  * @param skippedSteps - steps that an operator wants skipped, for example because they never end.
+ * @param onUnmended - learns what a snapshot lacks that is left out because it cannot be mended.
  */
 export function salvageGroup(
   folders: readonly SalvagedFolder[],
@@ -123,14 +132,25 @@ export function salvageGroup(
   firstMembers: Identity["members"],
   done: Done<Salvaged | null>,
   skippedSteps: readonly Step[] = [],
+  onUnmended: (error: QuorateError) => void = () => undefined,
 ): void {
   const copies = folders.map((folder) => folder.find(group));
   const slotOf = (folder: SalvagedFolder): number => folder.find(group).snapshot?.slot ?? 0;
   const newestFirst = [...folders].sort((one, other) => slotOf(other) - slotOf(one));
   const agreedSteps = folders.flatMap((folder) => folder.findSkipped?.(group) ?? []);
   const skips: Skips = { steps: [...skippedSteps, ...agreedSteps], failed: [] };
+  const mend: MendFolder = (folder, push, mendDone) => {
+    const [damaged] = findStoredCopy(folder, group);
+    if (damaged === undefined) return mendDone(null);
+    const others = newestFirst.flatMap((other) => (other === folder ? [] : findStoredCopy(other, group)));
+    const options = { cluster: folder.identity.cluster, machine, replay: replayPart(copies, skips) };
+    readMended(damaged, others, options, push, (error) => {
+      if (error !== null) onUnmended(error);
+      mendDone(error === null ? damaged.snapshot.head : null);
+    });
+  };
   const attempt = (): void =>
-    readSnapshot(newestFirst, group, machine, (error, { head, image }) => {
+    readSnapshot(newestFirst, group, machine, mend, (error, { head, image }) => {
       if (error !== null) return done(error, null);
       let salvaged: ReturnType<typeof replay>;
       try {
@@ -151,11 +171,37 @@ interface ReadSnapshot {
   readonly image: ImageReader;
 }
 
-/** Reads the snapshot of the first folder. If it is damaged, continues with the next folder. */
+/** Like `readSnapshot` of a folder whose snapshot is damaged. `done` gets null if it cannot be mended. */
+type MendFolder = (
+  folder: SalvagedFolder,
+  push: (chunk: Uint8Array) => void,
+  done: (head: SnapshotHead | null) => void,
+) => void;
+
+/** Returns nothing unless the folder has a snapshot with rows. */
+function findStoredCopy(folder: SalvagedFolder, group: number): StoredCopy[] {
+  const files = filesOfFolders.get(folder);
+  const snapshot = files?.snapshots.newest(group);
+  return snapshot?.hasRows === true ? [{ disk: files!.disk, snapshot }] : [];
+}
+
+/** See `MendCopiesOptions.replay`. What fails in a guessed state is not added to `skips`. */
+function replayPart(copies: readonly GroupCopy[], skips: Skips): MendCopiesOptions["replay"] {
+  return (composite, head, slotTo) => {
+    const applier = new Applier(composite, ignore, ignore);
+    const ownSkips = { steps: [...skips.steps], failed: [] };
+    applier.replace(composite, head.slot, head.orderState);
+    mergeVotes(copies, head.slot).every((entry) => entry.slot <= slotTo && applySkipping(applier, entry, ownSkips));
+    return applier.appliedTo;
+  };
+}
+
+/** Reads the snapshot of the first folder. If it is damaged and cannot be mended, continues with the next folder. */
 function readSnapshot(
   [folder, ...others]: readonly SalvagedFolder[],
   group: number,
   machine: Composite,
+  mend: MendFolder,
   done: Done<ReadSnapshot>,
 ): void {
   const image = new ImageReader(machine.restore());
@@ -164,8 +210,13 @@ function readSnapshot(
     group,
     (chunk) => image.push(chunk),
     (error, head) => {
-      if (error?.code === "LOG_CORRUPT") readSnapshot(others, group, machine, done);
-      else done(error, { head, image });
+      if (error?.code !== "LOG_CORRUPT") return done(error, { head, image });
+      const mended = new ImageReader(machine.restore());
+      const end = (mendedHead: SnapshotHead | null): void =>
+        mendedHead === null
+          ? readSnapshot(others, group, machine, mend, done)
+          : done(null, { head: mendedHead, image: mended });
+      mend(folder, (chunk) => mended.push(chunk), end);
     },
   );
 }
@@ -211,11 +262,7 @@ function replay(
   const base = head?.slot ?? 0;
   const entries = mergeVotes(copies, base);
   const chosenTo = findMergedChosenTo(copies, base);
-  const applier = new Applier(
-    composite,
-    () => undefined,
-    () => undefined,
-  );
+  const applier = new Applier(composite, ignore, ignore);
   if (head !== null) applier.replace(composite, head.slot, head.orderState);
   if (!entries.every((entry) => applySkipping(applier, entry, skips))) return "torn";
   const { appliedTo: slot, orderState } = applier;
@@ -254,3 +301,5 @@ function findLastSlot(copy: GroupCopy): number {
   const lastVote: Entry | undefined = copy.durable.accepted.at(-1);
   return Math.max(copy.hasLeft ? 0 : findChosenTo(copy), lastVote?.slot ?? 0);
 }
+
+function ignore(): void {}

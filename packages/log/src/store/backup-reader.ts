@@ -32,10 +32,10 @@ export class BackupReader {
 
   /** Whether `read` can go on at `position`. A new reader must read all bytes before it. */
   isAt(position: number): boolean {
-    return this.#state === "idle" && this.#from <= position && position <= this.#end;
+    return this.#state === "idle" && !this.#snapshot.isReplaced && this.#from <= position && position <= this.#end;
   }
 
-  /** `done` may run at once. After an error, the reader is of no use. */
+  /** `done` may run at once. After an error, the reader is of no use. No bytes mean that the snapshot is gone. */
   read(position: number, bytesMax: number, done: Done<Uint8Array>): void {
     const end = Math.min(this.bytesTotal, position + bytesMax);
     const pin = this.#snapshot.pin("backup");
@@ -48,7 +48,7 @@ export class BackupReader {
     this.#driver.run(isEnough, (error) => {
       pin.release();
       this.#state = error === null ? "idle" : "failed";
-      done(error, error === null ? this.#slice(position, end) : NO_BYTES);
+      done(this.#snapshot.isReplaced ? null : error, error === null ? this.#slice(position, end) : NO_BYTES);
     });
   }
 

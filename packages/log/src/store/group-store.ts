@@ -11,7 +11,7 @@ import { Prefetcher } from "./prefetcher.ts";
 import { Reading } from "./reading.ts";
 import type { Pin, Snapshot } from "./snapshot-chain.ts";
 import { SnapshotRows } from "./snapshot-rows.ts";
-import type { CheckpointImage, Snapshots } from "./snapshots.ts";
+import type { CheckpointImage, Donors, SnapshotBytes, Snapshots } from "./snapshots.ts";
 
 /** A snapshot up to this size is restored with all its rows, which takes fewer reads than loading them later. */
 const SMALL_BYTES_MAX = new Knob("rows.smallBytesMax", 64 << 10);
@@ -58,6 +58,8 @@ export interface SaveOptions {
   /** Merges as little as possible. */
   readonly isStopping: boolean;
   readonly isDiskFull: boolean;
+  /** Reads no file, for a state whose files are damaged. */
+  readonly mergesNothing?: boolean;
   /** Called before each write. Throws to abort. */
   readonly check: () => void;
 }
@@ -132,12 +134,16 @@ export class GroupStore {
    * @param like - any state of the group. It is not changed.
    */
   restore(like: Composite, done: (outcome: RestoreOutcome) => void): void {
+    this.#restore(like, SMALL_BYTES_MAX.value, done);
+  }
+
+  #restore(like: Composite, wholeBytesMax: number, done: (outcome: RestoreOutcome) => void): void {
     const { snapshots, blocks } = this.#node;
     const snapshot = snapshots.newest(this.#group);
     if (snapshot === null) return snapshots.check(this.#group, () => done({ kind: "none" }));
     const { head } = snapshot;
-    const leavesRows =
-      like.restoreOver !== undefined && blocks.canReadNow && snapshot.hasRows && snapshot.bytes > SMALL_BYTES_MAX.value;
+    const mayLeaveRows = like.restoreOver !== undefined && blocks.canReadNow && snapshot.hasRows;
+    const leavesRows = mayLeaveRows && snapshot.bytes > wholeBytesMax;
     const files = leavesRows ? new SnapshotRows(snapshot, blocks) : null;
     // A rebuild replays the log over these files, while a newer snapshot may arrive.
     const pin = files?.snapshot.pin("restore");
@@ -149,6 +155,8 @@ export class GroupStore {
     };
     const image = new ImageReader(files === null ? like.restore() : like.restoreOver!(files));
     const onRead = (error: QuorateError | null): void => {
+      // Only a replica that runs can mend its rows, and lend the others to its peers.
+      if (error?.code === "LOG_CORRUPT" && mayLeaveRows && !leavesRows) return this.#restore(like, 0, done);
       if (error !== null) return fail(error.code === "LOG_CORRUPT" ? "damaged" : "failed", error);
       let composite: Composite;
       try {
@@ -230,7 +238,7 @@ export class GroupStore {
       const files = new SnapshotRows(snapshot, this.#node.blocks);
       if (capture.onSaved(files)) this.#readFrom(files);
     };
-    const imageFor = ({ isStopping, isDiskFull, check }: SaveOptions): CheckpointImage => {
+    const imageFor = ({ check, ...options }: SaveOptions): CheckpointImage => {
       // An earlier checkpoint may have ended since the capture. The changes since its start include those since its end.
       const base = isCurrent() ? (this.#files?.snapshot ?? null) : null;
       const checkBase = (): void => {
@@ -238,7 +246,7 @@ export class GroupStore {
         if (!isCurrent() && (base !== null || !isComplete)) throw stateReplaced(this.#group);
         check();
       };
-      return { ...image, check: checkBase, rows: { tables, base, isStopping, isDiskFull, onSaved } };
+      return { ...image, check: checkBase, rows: { tables, base, ...options, onSaved } };
     };
     return { image, imageFor };
   }
@@ -288,6 +296,29 @@ export class GroupStore {
       done();
       if (error !== null && error.code !== "OVERLOADED" && this.#listener !== null) this.reportDamage(snapshot, error);
     });
+  }
+
+  /** Reads a part of the files of a snapshot for a peer that mends its own. The next parts may follow. */
+  lend(slot: number, position: number, bytesMax: number, done: Done<SnapshotBytes | null>): void {
+    this.backups.pinForNextPart(slot);
+    this.#node.snapshots.readBytes(this.#group, slot, position, bytesMax, done);
+  }
+
+  /** Mends the newest snapshot, which must have rows. The state cannot read its files afterwards, and must be rebuilt. */
+  mend(donors: Donors, done: Done): void {
+    const { snapshots } = this.#node;
+    const onReplaced = (): void => {
+      if (this.#files === null) return;
+      // Reads that are on their way fail, and must not blame the new file.
+      this.#files.onFailure = () => undefined;
+      this.#files.forgetBlocks();
+    };
+    snapshots.mend(snapshots.newest(this.#group)!, donors, onReplaced, done);
+  }
+
+  /** Whether the state reads from the newest snapshot. */
+  get isOnNewest(): boolean {
+    return this.#files !== null && this.#files.snapshot.head.slot === this.head?.slot;
   }
 
   /** Handles damage in any file of `snapshot` (rule 58). */

@@ -20,7 +20,9 @@ export class Snapshot {
   /** Newest first. */
   readonly files: readonly SnapshotFile[];
   readonly bytes: number;
-  readonly #pins = new Map<Pin, PinPurpose>();
+  /** Whether its file has other bytes by now, so that a failed read shows no damage. */
+  isReplaced = false;
+  #pins = new Map<Pin, PinPurpose>();
 
   constructor(file: SnapshotFile, previous: Snapshot | null) {
     must(previousSlotOf(file) === (previous?.head.slot ?? 0), "the chain of a snapshot has no gap");
@@ -36,6 +38,14 @@ export class Snapshot {
     const previous = older.find(({ head }) => head.slot === previousSlotOf(file));
     const fits = previous?.hasRows === true && follows(file.parts.at(-1)!, previous.files[0]!.parts[0]!);
     return fits ? new Snapshot(file, previous) : null;
+  }
+
+  /** Returns the snapshot of the full file that a mend has put in place of its own. That has the same rows and pins. */
+  replaceBy(file: SnapshotFile): Snapshot {
+    const mended = new Snapshot(file, null);
+    mended.#pins = this.#pins;
+    this.isReplaced = true;
+    return mended;
   }
 
   /** Whether it has format 2. */

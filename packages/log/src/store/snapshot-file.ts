@@ -3,7 +3,7 @@ import type { Image } from "@quorate/machine";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { logCorrupt } from "../errors.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
-import { ReadDriver, readerOf, type Reads, runReads, type Writes } from "../format/file-reads.ts";
+import { ReadDriver, readerOf, type ReadFile, type Reads, runReads, type Writes } from "../format/file-reads.ts";
 import { encodeImage, type Push } from "../format/image-chunks.ts";
 import { readOutline, readWhole, type SnapshotFile } from "../format/read-snapshot.ts";
 import type { SnapshotReserve } from "./snapshot-reserve.ts";
@@ -21,6 +21,8 @@ export interface SnapshotContent<T> {
   readonly writes: Writes<T>;
   /** Called before each write. May throw to abort. */
   readonly check?: (() => void) | undefined;
+  /** By default, `writes` reads from the same disk. */
+  readonly read?: ReadFile;
   release(): void;
 }
 
@@ -70,7 +72,9 @@ export function writeSnapshotFile<T>(
       });
     };
     let chunks: (readonly Uint8Array[])[] = [];
-    const driver = new ReadDriver(checked(content, unfinishedPath), readerOf(disk), (chunk) => chunks.push(chunk));
+    const driver = new ReadDriver(checked(content, unfinishedPath), content.read ?? readerOf(disk), (chunk) =>
+      chunks.push(chunk),
+    );
     const next = (position: number): void => {
       const count = pace.beginWrite();
       driver.run(

@@ -5,7 +5,8 @@ import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { logCorrupt } from "../errors.ts";
 import { encodeSnapshot } from "../format/encode-snapshot.ts";
-import { OpenReads, readerOf, type Reads, runReads } from "../format/file-reads.ts";
+import { OpenReads, readerOf, type ReadFile, type Reads, runReads } from "../format/file-reads.ts";
+import { chooseGuesses, type RowCopy, toleratingDamage, writeMended } from "../format/mend.ts";
 import { chooseMerging, planMerge } from "../format/merge-plan.ts";
 import { readImage, readOutline, readWhole, type SnapshotFile } from "../format/read-snapshot.ts";
 import { parseSnapshotName, SNAPSHOT_FOLDER, snapshotPath } from "../format/snapshot-format.ts";
@@ -47,8 +48,18 @@ export interface RowsToSave {
   readonly base: Snapshot | null;
   readonly isStopping: boolean;
   readonly isDiskFull: boolean;
+  readonly mergesNothing?: boolean | undefined;
   /** Called when the snapshot is durable, before older files are removed. */
   onSaved(snapshot: Snapshot): void;
+}
+
+/** The snapshots of peers, for a mend. */
+export interface Donors {
+  readonly copies: readonly RowCopy[];
+  /** Gives no bytes if it cannot get them. */
+  readonly read: ReadFile;
+  /** Returns why the mend must end; null while it may go on. */
+  findAbort(): QuorateError | null;
 }
 
 /** What a checkpoint writes. */
@@ -240,8 +251,57 @@ export class Snapshots {
       }
       this.#add(snapshot);
       image.rows?.onSaved(snapshot);
-      const listNewest = (): readonly Snapshot[] => [...this.#snapshots.values()].flatMap((all) => all.at(-1) ?? []);
-      this.removeOlder(() => this.#reserves.renew(snapshot, listNewest, () => end()));
+      this.#cleanUpAfter(snapshot, end);
+    });
+  }
+
+  #cleanUpAfter(saved: Snapshot, done: () => void): void {
+    const listNewest = (): readonly Snapshot[] => [...this.#snapshots.values()].flatMap((all) => all.at(-1) ?? []);
+    this.removeOlder(() => this.#reserves.renew(saved, listNewest, () => done()));
+  }
+
+  /**
+   * Replaces a damaged snapshot by a full file of the same slot (rule 58). No other one of the group may be written
+   * meanwhile. The damaged files stay until the rename, because they may have the only copy of rows that peers lack.
+   *
+   * @param onReplaced - called before the older files are removed.
+   */
+  mend(snapshot: Snapshot, donors: Donors, onReplaced: () => void, done: Done): void {
+    const { disk, cluster, limits } = this.#options;
+    const { head, path } = snapshot.files[0]!;
+    const { group } = head;
+    const [mend, pin] = [{ files: snapshot.files, donors: donors.copies }, snapshot.pin("merge")];
+    const readOwn = toleratingDamage(readerOf(disk));
+    const read: ReadFile = (wanted, next) => {
+      const abort = donors.findAbort();
+      if (abort !== null) next(abort, undefined as never);
+      else (snapshot.hasFile(wanted.path) ? readOwn : donors.read)(wanted, next);
+    };
+    const end = (error: QuorateError | null = null): void => {
+      pin.release();
+      done(error, undefined);
+    };
+    runReads(chooseGuesses(mend, cluster), read, (guessError, choices) => {
+      if (guessError !== null) return end(guessError);
+      const loan = this.#reserves.borrow(group, this.#shortages.has(group));
+      const writes = writeMended(mend, choices, cluster, limits.chunkBytes);
+      const content = { group, writes, read, release: (): void => undefined };
+      writeSnapshotFile(disk, path, content, new WritePace(limits.chunkBytes), loan.reserve, (error, written) => {
+        loan.end();
+        if (error?.code === "DISK_FULL") this.#shortages.set(group, 1);
+        if (error !== null) return end(error);
+        const all = this.#snapshots.get(group) ?? [];
+        must(!all.some(({ previous }) => previous === snapshot), "no snapshot builds on one that is mended");
+        const mended = snapshot.replaceBy({ path, head, bytes: written.bytes, parts: [written.value] });
+        this.#snapshots.set(
+          group,
+          all.filter((one) => one !== snapshot),
+        );
+        this.#add(mended);
+        this.writtenBytes += written.bytes;
+        onReplaced();
+        this.#cleanUpAfter(mended, end);
+      });
     });
   }
 
@@ -489,12 +549,12 @@ export class Snapshots {
 
 /** Divides the files of the base into those that are merged into the new one, and the snapshot that is `kept` below it. */
 function selectMerged(
-  { tables, base, isStopping }: RowsToSave,
+  { tables, base, isStopping, mergesNothing }: RowsToSave,
   shortages: number,
 ): Omit<PartContent, "image"> & { readonly kept: Snapshot | null } {
   const chain = base?.chain ?? [];
   const files = chain.map(({ files: [file] }) => file!.parts);
-  const count = planMerge(files, tables, chooseMerging(isStopping, shortages));
+  const count = mergesNothing === true ? 0 : planMerge(files, tables, chooseMerging(isStopping, shortages));
   const kept = chain[count] ?? null;
   const previous = kept && { slot: kept.head.slot, part: files[count]![0]! };
   return { tables, merged: files.slice(0, count).flat(), previous, kept };

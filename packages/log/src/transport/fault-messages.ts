@@ -70,5 +70,26 @@ export interface Details extends Omit<DetailsWanted, "kind"> {
   readonly digests: readonly (readonly [key: string, digest: number])[];
 }
 
-/** The messages by which replicas deal with failed steps and with states that differ. */
-export type FaultMessage = Progress | AuditReport | DetailsWanted | Details;
+/**
+ * Requests bytes of the files of a snapshot, damaged or not, to mend the sender's own (rule 58). Slot 0 means the newest.
+ * Only for peers that announce `lendsBytes`.
+ */
+export interface BytesWanted {
+  readonly kind: "bytes-wanted";
+  readonly slot: number;
+  readonly position: number;
+  readonly bytesMax: number;
+}
+
+/** The answer to {@link BytesWanted}. It may have fewer bytes, and has none if they are gone or unreadable. */
+export interface LentBytes {
+  readonly kind: "lent-bytes";
+  readonly slot: number;
+  readonly position: number;
+  /** The size of the whole snapshot. */
+  readonly bytesTotal: number;
+  readonly bytes: Uint8Array;
+}
+
+/** The messages by which replicas deal with failed steps, with states that differ, and with damage. */
+export type FaultMessage = Progress | AuditReport | DetailsWanted | Details | BytesWanted | LentBytes;

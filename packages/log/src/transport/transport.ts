@@ -151,6 +151,8 @@ export interface Announcement {
   readonly nodeJs?: string;
   /** Set if the node can decode `NodeHeartbeat.allowsRare`. Older releases cannot. */
   readonly rareHeartbeats?: true;
+  /** Set if the node can decode `BytesWanted`. Older releases cannot. */
+  readonly lendsBytes?: true;
 }
 
 /** A node's statement that it leads a group and accepts commands (that it is the _open_ leader). */

@@ -22,6 +22,7 @@ export function encodeAnnouncement({
   clusterId,
   nodeJs,
   rareHeartbeats,
+  lendsBytes,
 }: Announcement): readonly Tuple[] {
   return [
     ["machines", machines.map(({ name, versionMin, versionMax }) => [name, versionMin, versionMax])],
@@ -36,6 +37,7 @@ export function encodeAnnouncement({
     ...(clusterId === undefined ? [] : [["clusterId", clusterId]]),
     ...(nodeJs === undefined ? [] : [["nodeJs", nodeJs]]),
     ...(rareHeartbeats === true ? [["rareHeartbeats", true]] : []),
+    ...(lendsBytes === true ? [["lendsBytes", true]] : []),
   ];
 }
 
@@ -76,6 +78,7 @@ export function decodeAnnouncement(value: unknown): Announcement {
     ...(fields.has("clusterId") ? { clusterId: readNatural(fields.get("clusterId")) } : {}),
     ...(fields.has("nodeJs") ? { nodeJs: readText(fields.get("nodeJs")) } : {}),
     ...(fields.get("rareHeartbeats") === true ? { rareHeartbeats: true } : {}),
+    ...(fields.get("lendsBytes") === true ? { lendsBytes: true } : {}),
   };
 }
 

@@ -227,6 +227,11 @@ const tupleMessageConversion = unionField<Exclude<PeerMessage, Announcement>>({
   ],
   "details-wanted": [PeerTag.detailsWanted, { slot: readNatural, machine: readText, from: readNatural }],
   details: [PeerTag.details, { slot: readNatural, machine: readText, from: readNatural, digests: keyDigestsField }],
+  "bytes-wanted": [PeerTag.bytesWanted, { slot: readNatural, position: readNatural, bytesMax: readNatural }],
+  "lent-bytes": [
+    PeerTag.lentBytes,
+    { slot: readNatural, position: readNatural, bytesTotal: readNatural, bytes: expectBytes },
+  ],
   forming: [
     PeerTag.forming,
     { cluster: readText, state: wordField(FORMING_STATES), incarnation: checkIdentity, members: membersField },

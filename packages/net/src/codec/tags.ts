@@ -41,6 +41,8 @@ export const PeerTag = {
   detailsWanted: 43,
   details: 44,
   idleTimes: 48,
+  bytesWanted: 52,
+  lentBytes: 53,
 } as const;
 
 /** Kinds of items in a frame from a client. */

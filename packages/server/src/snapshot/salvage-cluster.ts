@@ -24,6 +24,8 @@ import type { SaveFoldersOptions } from "./snapshot-options.ts";
 interface SalvageOptions extends Pick<SaveFoldersOptions, "skippedSteps"> {
   readonly machines: readonly MachineDefinition<Shape>[];
   readonly savedAt: string;
+  /** Gets what is unreadable in the snapshots of a group that is missing or incomplete. */
+  readonly onDamage?: (what: string) => void;
 }
 
 /** The other lists are those of `SavedFolders`. They are complete once all snapshots are written. */
@@ -37,7 +39,7 @@ interface SalvagePlan {
 /** Plans the file of `saveFolders`. Returns null if no folder has intact data of the main group. */
 export async function planSalvage(
   folders: readonly SalvagedFolder[],
-  { machines, skippedSteps = [], savedAt }: SalvageOptions,
+  { machines, skippedSteps = [], savedAt, onDamage }: SalvageOptions,
 ): Promise<SalvagePlan | null> {
   const groupMachines = new GroupMachines({ machines, skippedRequests: [], onFault: () => undefined });
   const incompleteGroups: number[] = [];
@@ -48,6 +50,7 @@ export async function planSalvage(
     composite: Composite,
     firstMembers: readonly FormedMember[],
   ): Promise<Salvaged | null> => {
+    const unmended = new Set<string>();
     const salvaged = await promiseOf<Salvaged | null>((done) =>
       salvageGroup(
         folders,
@@ -56,11 +59,13 @@ export async function planSalvage(
         firstMembers,
         done,
         skippedSteps.filter((step) => step.group === group),
+        ({ message }) => unmended.add(message),
       ),
     );
     failedSteps.push(...(salvaged?.failedSteps ?? []));
     if (salvaged === null) missingGroups.push(group);
     else if (!salvaged.isComplete) incompleteGroups.push(group);
+    if (salvaged?.isComplete !== true) for (const what of unmended) onDamage?.(what);
     return salvaged;
   };
   const main = await readGroup(MAIN_GROUP, groupMachines.composeMainGroup(), folders[0]!.identity.members);

@@ -25,6 +25,8 @@ export interface SavedFolders extends SavedCluster {
   readonly missingGroups: readonly number[];
   /** Describes the steps that were left out because they failed, for example for lack of stack. */
   readonly failedSteps: readonly string[];
+  /** Describes the rows without an intact copy, for which a group is missing or incomplete. Absent if there are none. */
+  readonly damage?: readonly string[];
 }
 
 /**
@@ -49,14 +51,17 @@ export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFol
   argument.checkArguments("saveFolders", SAVE_FOLDERS_ARGUMENTS, [options]);
   const { data, file, skippedSteps = [] } = options;
   const machines = machinesOfNode(options);
+  const damage: string[] = [];
   const plan = await planSalvage(await openFolders(data), {
     machines,
     skippedSteps,
     savedAt: new Date().toISOString(),
+    onDamage: (what) => damage.push(what),
   });
   if (plan === null) throw createMissingMainGroupError(data);
   const { snapshots, ...findings } = plan;
-  return { ...toSavedCluster(await writeSavedFile(file, snapshots)), ...findings };
+  const saved = toSavedCluster(await writeSavedFile(file, snapshots));
+  return { ...saved, ...findings, ...(damage.length > 0 ? { damage } : {}) };
 }
 
 /** Opens the folders, and checks that they belong to the same cluster. */

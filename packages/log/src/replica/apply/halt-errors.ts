@@ -30,13 +30,19 @@ export function rowsLost({ group, node }: Where, damage: QuorateError): QuorateE
   const { file = "a file", offset = 0 } = damage.detail;
   const words =
     `group ${group} is halted on node ${node}: ${String(file)} cannot be read at offset ${String(offset)}, and its data is not in memory. ` +
-    `The replica serves again once a peer has sent a snapshot, or the file is readable. If no replica of the group is intact, restore a backup. Check the disk of this node`;
+    `The replica serves again once a peer has sent a snapshot, or the peers have the rows that it lacks, or the file is readable. If no replica has them, restore a backup. Check the disk of this node`;
   return new QuorateError("LOG_CORRUPT", "not-applied", words, { group, node, file, offset }, null, damage);
+}
+
+/** Adds to the error of `rowsLost` why the last attempt at a repair has failed. */
+export function notMended(damage: QuorateError, why: QuorateError): QuorateError {
+  const { code, outcome, message, detail } = damage;
+  return new QuorateError(code, outcome, `${message}. The last repair has failed: ${why.message}`, detail, null, why);
 }
 
 /** Creates the error for the callers of a replica that cannot read rows, while a peer may have them. */
 export function replacesRows({ group, node }: Where): QuorateError {
-  const words = `node ${node} cannot read data of group ${group} from its disk, and asks its peers for a snapshot: ask another node`;
+  const words = `node ${node} cannot read data of group ${group} from its disk, and asks its peers for a snapshot or for rows: ask another node`;
   return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
 }
 

@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/base";
 import type { DurableState, Engine } from "@quorate/paxos";
-import { checkpointAborted } from "../../errors.ts";
+import { checkpointAborted, mendAborted } from "../../errors.ts";
 import type { Capture, Restored } from "../../store/group-store.ts";
 import type { SnapshotHead } from "../../wal/group-log.ts";
 import type { Applier } from "../apply/applier.ts";
@@ -165,6 +165,45 @@ export class Checkpoints {
     return head.slot;
   }
 
+  /**
+   * Lets a damaged replica mend its snapshot, in place of a checkpoint (rule 58). Returns false while another operation
+   * runs. `mend` must end soon once `findAbort` returns an error.
+   *
+   * @param isRight - whether the state is neither torn nor suspect. Its changes are then saved first, so that the snapshot
+   * has its latest rows, also for the peers. The log is not trimmed before the replica is well.
+   */
+  mend(isRight: boolean, mend: (findAbort: () => QuorateError | null, done: () => void) => void): boolean {
+    const { context, applier, inbox, counters } = this.#parts;
+    const { group, store } = context;
+    if (this.#isSaving || this.isInstalling || !store.isOnNewest) return false;
+    this.#isSaving = true;
+    this.writingTo = applier.appliedTo;
+    const findAbort = (): QuorateError | null =>
+      inbox.isClosed || this.#arrivedSnapshot !== null ? mendAborted(group) : null;
+    const end = (): void => {
+      const onWritten = this.#onWritten;
+      this.writingTo = this.#onWritten = null;
+      inbox.add(() => {
+        this.#isSaving = false;
+        this.#installNext();
+      });
+      onWritten?.();
+    };
+    const head = isRight && applier.appliedTo > store.head!.slot ? this.#describeState() : null;
+    if (head === null) mend(findAbort, end);
+    else {
+      context.observer?.checkpointing(head, applier.composite);
+      const options = { isStopping: true, isDiskFull: context.isDiskFull(), mergesNothing: true, check: ignore };
+      store.capture(head).save(options, (error) => {
+        // The older snapshot can be mended all the same.
+        counters.add(error === null ? "checkpoints" : `checkpoint-failed-${error.code}`);
+        if (error === null) context.observer?.checkpointed(head);
+        mend(findAbort, end);
+      });
+    }
+    return true;
+  }
+
   /** A checkpoint of the same slot, or a snapshot from a peer, may have come first. */
   #dropIfCovered({ capture }: CapturedState): void {
     if ((this.#parts.context.store.head?.slot ?? 0) < capture.head.slot) return;
@@ -325,6 +364,8 @@ export class Checkpoints {
     engine.applied(head.slot);
     this.restoredTo = head.slot;
     this.savedTo = head.slot;
+    // No retry would clear it: nothing is left to save.
+    this.error = null;
     this.#savedFormats = composite.describeFormats();
     counters.add("snapshots-installed");
     context.observer?.installed(head, composite, engine);
@@ -363,12 +404,18 @@ export class Checkpoints {
    * Returns the header for a snapshot of the present state; null if no checkpoint can be taken now.
    */
   #createHead(): SnapshotHead | null {
+    return this.#parts.isSuspect() ? null : this.#describeState();
+  }
+
+  #describeState(): SnapshotHead | null {
     const { context, applier, membershipHistory } = this.#parts;
     const { appliedTo, composite, orderState } = applier;
     const membership = membershipHistory.membershipAt(appliedTo);
     // A membership change was applied, but the engine has not recorded the new membership yet.
-    if (membership.slot < this.#membersSlot || this.#parts.isSuspect()) return null;
+    if (membership.slot < this.#membersSlot) return null;
     const { revision, digest } = composite;
     return { group: context.group, slot: appliedTo, membership, orderState, revision, digest };
   }
 }
+
+function ignore(): void {}

@@ -18,6 +18,7 @@ import {
   callFailed,
   type Difference,
   diverged,
+  notMended,
   readsStalled,
   replacesRows,
   rowsLost,
@@ -25,6 +26,7 @@ import {
   takesSnapshot,
   waitsForResources,
 } from "../apply/halt-errors.ts";
+import { Lending } from "./lending.ts";
 import { rebuildState } from "./rebuild-state.ts";
 import type { ReplayCheck } from "../audit/replay-check.ts";
 import type { SkipAgreement } from "../apply/skip-agreement.ts";
@@ -39,6 +41,11 @@ const READ_PATIENCE_MS = 2_000;
 /** A peer that has not answered for this long is not asked for a snapshot. */
 const HEARD_MS_MAX = 3_000;
 const REBUILD_RETRY_MS_MAX = 60_000;
+/** After a failed attempt, it also rests this many times as long as that has taken, up to the second limit. */
+const REST_FACTOR = 4;
+const REST_MS_MAX = 600_000;
+/** The peers may have to halt and save their rows first. Callers learn of the damage after so many failed attempts. */
+const MENDS_AWAITED = 3;
 /** A removed replica stays for this long if it has not applied its last entries: its peers may need its ruling. */
 const LEAVE_WAIT_MS = 10_000;
 
@@ -70,6 +77,7 @@ class Wait {
   /** The rulings that the peers were told last. */
   toldRulings: unknown = null;
   isReported = false;
+  failedRebuilds = 0;
   /** Until then, the wait needs no turn. */
   quietToMs = 0;
 
@@ -94,6 +102,8 @@ export class Repair {
   readonly #parts: RepairParts;
   readonly #firstImage: Uint8Array | null;
   #wait: Wait | null = null;
+  /** Most replicas never need it. */
+  #createdLending: Lending | null = null;
   /** The last report of a peer at which a step has failed. */
   #stuckPeer: { readonly appliedTo: number; readonly heardMs: number } | null = null;
   #lastSkipSlot = 0;
@@ -124,6 +134,11 @@ export class Repair {
   get #search(): Search | null {
     const { state } = this.#parts.health;
     return state.kind === "diverged" ? state.search : null;
+  }
+
+  get #lending(): Lending {
+    const { context, view, inbox } = this.#parts;
+    return (this.#createdLending ??= new Lending(context, view, inbox));
   }
 
   get #lacksRows(): boolean {
@@ -200,6 +215,7 @@ export class Repair {
     if (isShortage) health.starved(problem);
     else health.damaged(problem);
     this.#wait = null;
+    this.#rebuildAtMs = Math.min(this.#rebuildAtMs, context.clock.nowMs() + PATIENCE_MS);
     watches.closeAll();
     counters.add(isShortage ? "reads-starved" : "rows-lost");
     context.report(problem);
@@ -224,6 +240,10 @@ export class Repair {
         return audits.receive(from, message);
       case "details":
         return this.#search?.receive(message, context.clock.nowMs());
+      case "bytes-wanted":
+        return this.#lending.lend(from, message);
+      case "lent-bytes":
+        return this.#lending.receive(from, message);
       case "details-wanted": {
         const digests = readDetails(this.#parts, message);
         if (digests !== null) context.send(context.sender(), [from.node], { ...message, kind: "details", digests });
@@ -357,8 +377,10 @@ export class Repair {
     for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
     const hasSource = this.#wantSnapshot(wait, nowMs, ({ appliedTo }) => appliedTo > wait.appliedTo);
     const mayFindSource = view.otherMembers.length > 0 && nowMs - wait.sinceMs < PATIENCE_MS;
-    this.halt = hasSource || mayFindSource ? replacesRows(context) : damage;
-    // The error may have passed.
+    const mayMend = wait.peers.size > 0 && wait.failedRebuilds < MENDS_AWAITED;
+    if (hasSource || mayFindSource || mayMend) this.halt = replacesRows(context);
+    else this.halt = this.#rebuildError === null ? damage : notMended(damage, this.#rebuildError);
+    // The error may have passed, or the peers may have the rows that this replica lacks.
     if (!hasSource && !mayFindSource) this.#rebuild(nowMs);
   }
 
@@ -449,7 +471,7 @@ export class Repair {
     const finish = (error: QuorateError | null, rebuilt?: StoredState & Pin): void =>
       inbox.add(() => {
         this.#isRebuilding = false;
-        if (isWanted()) this.#finishRebuild(error, rebuilt!);
+        if (isWanted()) this.#finishRebuild(error, rebuilt!, nowMs);
         rebuilt?.release();
       });
     const begin = (error: QuorateError | null): void => {
@@ -457,16 +479,45 @@ export class Repair {
       else rebuildState(context, { composite, firstImage: this.#firstImage, slotTo, skippedIn, isWanted }, finish);
     };
     // A cold state restores without reading the damaged block, and would only fail at it again.
-    if (health.state.kind === "damaged") context.store.check(begin);
+    if (health.state.kind === "damaged")
+      context.store.check((error) =>
+        inbox.add(() => (error !== null && isWanted() ? this.#mend(error, begin) : begin(error))),
+      );
     else begin(null);
   }
 
-  #finishRebuild(error: QuorateError | null, rebuilt: StoredState): void {
-    const { context, applier, health, audits, watches, counters } = this.#parts;
+  /** Every damaged replica tries this. It is enough if one succeeds, because the others can then take its snapshot. */
+  #mend(damage: QuorateError, done: (error: QuorateError | null) => void): void {
+    const { context, health, audits, replayCheck, checkpoints, counters } = this.#parts;
+    const isRight = !health.isTorn && !audits.isSuspect && replayCheck?.isPending !== true;
+    const sinceMs = context.clock.nowMs() - HEARD_MS_MAX;
+    const peers = [...(this.#wait?.peers.values() ?? [])].flatMap(({ from, heardMs }) =>
+      heardMs > sinceMs ? from : [],
+    );
+    const hasBegun = checkpoints.mend(isRight, (findAbort, end) =>
+      this.#lending.findDonors(peers, findAbort, (donors) =>
+        context.store.mend(donors, (error) => {
+          if (error === null) counters.add("snapshots-mended");
+          end();
+          done(error);
+        }),
+      ),
+    );
+    if (!hasBegun) done(damage);
+  }
+
+  #finishRebuild(error: QuorateError | null, rebuilt: StoredState, beganMs: number): void {
+    const { context, applier, health, audits, watches, checkpoints, counters } = this.#parts;
+    const nowMs = context.clock.nowMs();
+    const restMs = Math.min(REST_FACTOR * (nowMs - beganMs), health.state.kind === "damaged" ? REST_MS_MAX : 0);
     this.#rebuildError = error;
     this.#rebuildRetryMs = error === null ? ASK_MS_MIN : Math.min(2 * this.#rebuildRetryMs, REBUILD_RETRY_MS_MAX);
-    this.#rebuildAtMs = error === null ? 0 : context.clock.nowMs() + this.#rebuildRetryMs;
+    this.#rebuildAtMs = error === null ? 0 : nowMs + Math.max(this.#rebuildRetryMs, restMs);
+    if (error !== null && this.#wait !== null) this.#wait.failedRebuilds++;
     if (error !== null) return health.state.kind === "starved" ? this.rowsLost(error) : undefined;
+    // A mend may have saved the state, but has not trimmed the log.
+    if (health.lacksRows && (context.store.head?.slot ?? 0) > checkpoints.savedTo)
+      checkpoints.request(applier.appliedTo, "damage");
     watches.closeAll();
     applier.rewind(rebuilt.composite);
     context.store.use(rebuilt);

@@ -1,0 +1,194 @@
+/**
+ * Rebuilds the rows of a damaged snapshot with the help of other replicas' snapshots (rule 58). These have other slots,
+ * and may be damaged or wrong themselves. So they give only guesses, and the totals in the own footer judge them.
+ */
+import { QuorateError } from "@quorate/base";
+import { countRow, decodeRowKey, noRows, type RowTotals } from "@quorate/machine";
+import { compareBytes } from "./block.ts";
+import type { ReadFile, Reads, Writes } from "./file-reads.ts";
+import { encodeImage } from "./image-chunks.ts";
+import type { Part, PartTable } from "./part.ts";
+import { type Hole, isAbove, PartWalk } from "./part-walk.ts";
+import { readImage, type SnapshotFile } from "./read-snapshot.ts";
+import { ROWS_VERSION } from "./snapshot-format.ts";
+import { endPart, Output, TableWriter } from "./write-part.ts";
+
+const NO_BYTES: Uint8Array = new Uint8Array(0);
+/** An error shows this much of a key. */
+const SHOWN_CHARACTERS_MAX = 80;
+
+/** The rows of a group at one slot. */
+export interface RowCopy {
+  readonly slot: number;
+  /** Newest first. */
+  readonly parts: readonly Part[];
+}
+
+/** A damaged snapshot, and those that may have its unreadable rows. The paths of all must differ. */
+export interface Mend {
+  /** Newest first. */
+  readonly files: readonly SnapshotFile[];
+  readonly donors: readonly RowCopy[];
+}
+
+/** By table: which of its guesses is right. */
+export type Choices = ReadonlyMap<string, number>;
+
+/** Null stands for no row. */
+type Value = Uint8Array | null;
+
+/** Gets each key in ascending order: with its value, or with one for each guess if a hole may have it. */
+type Visit = (key: Uint8Array, found: Value | Value[]) => void;
+
+/** A mend needs this of its reads: bytes that cannot be read are a hole, and no error. */
+export function toleratingDamage(read: ReadFile): ReadFile {
+  return (wanted, done) =>
+    read(wanted, (error, bytes) =>
+      error === null || error.code === "OVERLOADED" ? done(error, bytes) : done(null, NO_BYTES),
+    );
+}
+
+/**
+ * Tries all guesses in one pass, and writes nothing.
+ *
+ * @throws QuorateError `LOG_CORRUPT` if no guess is right for a table, or if the image is damaged.
+ */
+export function* chooseGuesses(mend: Mend, cluster: string): Reads<Choices> {
+  const choices = new Map<string, number>();
+  yield* readImage(mend.files[0]!, cluster, () => undefined);
+  for (const [table, { totals }] of mend.files[0]!.parts[0]!.tables) {
+    const known = noRows();
+    const guessed: RowTotals[] = [noRows()];
+    const holes = yield* walkTable(mend, table, (key, found) => {
+      if (Array.isArray(found)) found.forEach((value, at) => count((guessed[at] ??= noRows()), key, value));
+      else count(known, key, found);
+    });
+    const choice = guessed.findIndex((rest) => addUpTo(totals, known, rest));
+    if (choice < 0) throw unknownRows(mend, table, totals.count - known.count, holes);
+    choices.set(table, choice);
+  }
+  return choices;
+}
+
+/**
+ * Generates a full part with the head, the image and the rows of the damaged snapshot. It checks the totals again,
+ * because the donors may have changed.
+ *
+ * @param choices - null takes the likeliest guesses unchecked. The result may then serve only as a donor.
+ */
+export function* writeMended(mend: Mend, choices: Choices | null, cluster: string, chunkBytes: number): Writes<Part> {
+  const newest = mend.files[0]!;
+  const chunks: Uint8Array[] = [];
+  yield* readImage(newest, cluster, (chunk) => chunks.push(chunk));
+  const copy = { next: (): Value => chunks.shift() ?? null, release: (): void => undefined };
+  const image = yield* encodeImage(cluster, newest.head, copy, chunkBytes, ROWS_VERSION);
+  const output = new Output(image.end, chunkBytes);
+  const tables = new Map<string, PartTable>();
+  for (const [table, { totals }] of newest.parts[0]!.tables) {
+    const [writer, written] = [new TableWriter(output, false), noRows()];
+    const walk = walkTable(mend, table, (key, found) => {
+      const value = Array.isArray(found) ? (found[choices?.get(table) ?? 0] as Value) : found;
+      if (value !== null) writer.add(key, value);
+      count(written, key, value);
+    });
+    let step = walk.next();
+    for (; step.done !== true; step = walk.next(yield step.value)) if (output.isFull) yield output.take();
+    if (choices !== null && !addUpTo(totals, written, noRows()))
+      throw unknownRows(mend, table, totals.count - written.count, step.value);
+    tables.set(table, { totals: written, ...writer.finish() });
+  }
+  const footer = { previousSlot: 0, previousChecksum: 0, imageEnd: image.end, imageChecksum: image.checksum, tables };
+  return yield* endPart(newest.path, footer, output);
+}
+
+/** Returns the span of all holes; null if there is none. It reads donors only there, and holds a stretch of each part. */
+function* walkTable({ files, donors }: Mend, table: string, visit: Visit): Reads<Omit<Hole, "filter"> | null> {
+  const own = files.flatMap(({ parts }) => parts.map((part) => new PartWalk(part, table, true)));
+  const views = listViews(donors, table, files[0]!.head.slot);
+  // Each part is the newest of one view.
+  const lent = views.map((walks) => walks[0]!);
+  let span: Omit<Hole, "filter"> | null = null;
+  for (let bound: Value = null; ;) {
+    for (const walk of own) yield* walk.moveAbove(bound);
+    let key = findFirstKey(own, null);
+    const hole = findFirstHole(own);
+    if (hole !== null && (key === null || isAbove(key, hole.after))) {
+      span = span === null ? hole : { after: span.after, last: isAbove(hole.last, span.last) ? hole.last : span.last };
+      const after = hole.after !== null && isAbove(hole.after, bound) ? hole.after : bound;
+      for (const walk of lent) yield* walk.moveAbove(after);
+      key = findFirstKey(lent, key);
+      if (key === null || isAbove(key, hole.last)) {
+        bound = hole.last;
+        continue;
+      }
+    }
+    if (key === null) return span;
+    const { value, isKnown } = lookUp(own, key);
+    visit(key, isKnown ? value : guess(views, key, value));
+    bound = key;
+  }
+}
+
+/**
+ * The older parts of a snapshot are one too, so each donor has a view for each part. A row in a hole has not changed
+ * since its part was written, so the latest view up to `slot` is the likeliest to have it. Later ones follow.
+ */
+function listViews(donors: readonly RowCopy[], table: string, slot: number): readonly (readonly PartWalk[])[] {
+  const views = donors.flatMap((donor) => {
+    const walks = donor.parts.map((part) => new PartWalk(part, table, false));
+    return walks.map((_, at) => ({ slot: donor.parts[at - 1]?.previousSlot ?? donor.slot, walks: walks.slice(at) }));
+  });
+  const distanceOf = (view: { readonly slot: number }): number => (view.slot <= slot ? slot - view.slot : view.slot);
+  return views.sort((one, other) => distanceOf(one) - distanceOf(other)).map(({ walks }) => walks);
+}
+
+/** Guess number n believes view n. Where that has a hole too, it believes the likeliest other one, and last `older`. */
+function guess(views: readonly (readonly PartWalk[])[], key: Uint8Array, older: Value): Value[] {
+  const answers = views.map((walks) => lookUp(walks, key));
+  const { value: likeliest } = answers.find(({ isKnown }) => isKnown) ?? { value: older };
+  return answers.length === 0 ? [older] : answers.map(({ value, isKnown }) => (isKnown ? value : likeliest));
+}
+
+/** Returns the newest readable version. It is not known to count if a hole in a newer part may have replaced it. */
+function lookUp(walks: readonly PartWalk[], key: Uint8Array): { readonly value: Value; readonly isKnown: boolean } {
+  let isKnown = true;
+  for (const walk of walks) {
+    if (walk.isAt(key)) return { value: walk.value, isKnown };
+    isKnown &&= !walk.mayHide(key);
+  }
+  return { value: null, isKnown };
+}
+
+function findFirstKey(walks: readonly PartWalk[], other: Value): Value {
+  let first = other;
+  for (const { key } of walks) if (key !== null && (first === null || compareBytes(key, first) < 0)) first = key;
+  return first;
+}
+
+function findFirstHole(walks: readonly PartWalk[]): Hole | null {
+  let first: Hole | null = null;
+  for (const { holes } of walks) {
+    const hole = holes[0];
+    if (hole !== undefined && (first === null || (first.after !== null && isAbove(first.after, hole.after))))
+      first = hole;
+  }
+  return first;
+}
+
+function count(totals: RowTotals, key: Uint8Array, value: Value): void {
+  if (value !== null) countRow(totals, key, value);
+}
+
+function addUpTo(totals: RowTotals, one: RowTotals, other: RowTotals): boolean {
+  const isSameSize = one.count + other.count === totals.count && one.bytes + other.bytes === totals.bytes;
+  return isSameSize && (one.sum + other.sum) >>> 0 === totals.sum;
+}
+
+function unknownRows({ files }: Mend, table: string, rows: number, span: Omit<Hole, "filter"> | null): QuorateError {
+  const [{ head }] = files as [SnapshotFile];
+  const show = (key: Uint8Array): string => JSON.stringify(decodeRowKey(key).slice(0, SHOWN_CHARACTERS_MAX));
+  const keys =
+    span === null ? "" : `, with keys ${span.after ? `after ${show(span.after)} ` : ""}up to ${show(span.last)}`;
+  const words = `the snapshot of group ${head.group} at slot ${head.slot} lacks ${rows} of the rows of ${table}${keys}, and no other copy has them as they were then`;
+  return new QuorateError("LOG_CORRUPT", "not-applied", words, { group: head.group, slot: head.slot });
+}
