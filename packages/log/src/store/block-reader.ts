@@ -1,6 +1,6 @@
 import { type Clock, Knob, plainBytes, QuorateError } from "@quorate/base";
 import type { Disk } from "../disk/disk.ts";
-import type { Block } from "../format/block.ts";
+import { Block } from "../format/block.ts";
 import { BlockCache } from "./block-cache.ts";
 import { OpenFiles } from "./open-files.ts";
 import { type BlockPointer, checkBlock, type Part } from "../format/part.ts";
@@ -16,8 +16,8 @@ const HELD_BYTES_MIN = new Knob("rows.heldBytesMin", 8 << 20);
 type ReadCounts = Record<"coldReads" | "coldReadMs" | "unforeseenReads", number>;
 
 export interface BlockWaiter {
-  /** Gets the block, or why it cannot be read. */
-  arrived(id: number, block: Block | QuorateError, part: Part): void;
+  /** Gets the block, or why it cannot be read. Null if its part was forgotten before the read began. */
+  arrived(id: number, block: Block | QuorateError | null, part: Part): void;
 }
 
 /** Adjacent blocks, which are read at once. */
@@ -150,6 +150,14 @@ export class BlockReader {
     return this.#queues[this.#lastQueue]!.shift();
   }
 
+  /** The file of a forgotten part may be gone. If not, nobody would close it. */
+  #beginNext(): void {
+    for (let next = this.#takeNext(); next !== undefined; next = this.#takeNext()) {
+      if (!this.#forgotten.has(next.part)) return this.#begin(next);
+      this.#finish(next, null);
+    }
+  }
+
   #begin(load: Load): void {
     const { part, pointers } = load;
     const [from, last] = [pointers[0]!.position, pointers.at(-1)!];
@@ -160,13 +168,12 @@ export class BlockReader {
       if (this.#isClosed) return;
       this.counts.coldReads++;
       this.counts.coldReadMs += this.#clock.nowMs() - beganMs;
-      const next = this.#takeNext();
-      if (next !== undefined) this.#begin(next);
+      this.#beginNext();
       this.#finish(load, error ?? splitBlocks(load, plainBytes(bytes)));
     });
   }
 
-  #finish(load: Load, blocks: readonly Block[] | QuorateError): void {
+  #finish(load: Load, blocks: readonly Block[] | QuorateError | null): void {
     const { part, pointers, cache } = load;
     const mayRetry = blocks instanceof QuorateError && !this.#forgotten.has(part);
     const isShortage = blocks instanceof QuorateError && blocks.code === "OVERLOADED";
@@ -174,8 +181,8 @@ export class BlockReader {
     if (pauseMs !== undefined) return void this.#clock.after(pauseMs, () => this.#enqueue(load, true));
     for (const [index, { position }] of pointers.entries()) {
       const id = this.idOf(part) + position;
-      const block = blocks instanceof QuorateError ? blocks : blocks[index]!;
-      if (!(block instanceof QuorateError)) cache.add(id, block);
+      const block = blocks === null || blocks instanceof QuorateError ? blocks : blocks[index]!;
+      if (block instanceof Block) cache.add(id, block);
       const waiters = this.#waiters.get(id) ?? [];
       this.#waiters.delete(id);
       for (const waiter of waiters) waiter.arrived(id, block, part);

@@ -89,9 +89,9 @@ export class Reading implements BlockWaiter {
     this.#requested.add(id);
   }
 
-  arrived(id: number, block: Block | QuorateError, part: Part): void {
+  arrived(id: number, block: Block | QuorateError | null, part: Part): void {
     if (block instanceof QuorateError) this.#owner.onUnreadable(part, block);
-    else this.#held.set(id, block);
+    else if (block !== null) this.#held.set(id, block);
     if (this.#pending.delete(id) && !this.isWaiting) this.#owner.onReady();
   }
 }
