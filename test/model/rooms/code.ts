@@ -21,6 +21,8 @@ export interface Action {
   /** It fails after it has done everything else. */
   readonly fails?: "refuse" | "throw" | "unencodable";
   readonly refusedUntilMs?: number;
+  /** It causes its effects, but leaves the state as it is. */
+  readonly isSilent?: boolean;
 }
 
 export interface Entry {
@@ -67,6 +69,7 @@ function reduce(state, action: Action, { logTimeMs, session }, self, ending = {}
   // A target is a machine, or its name.
   const send = (name, id, sent) => self.send(id.length === 1 ? name : MACHINES[name], id, sent);
   causeEffects(action, dateMs, send, (data, options) => self.addJob(QUEUE, data, options));
+  if (action.isSilent) return [state, null];
   const { timer: set } = action;
   const timer =
     set === undefined ? state.timer : set && { ...set, dueMs: (set.onDate ? dateMs : logTimeMs) + set.afterMs };
@@ -120,6 +123,9 @@ export function definitionsOf(release: number) {
 
   const roomOf = (name: string, state, append) => {
     const act = (c, action: Action) => {
+      const send = (target, id, sent) => c.room(all[target]).at(id).act(sent);
+      const addJob = (data, options) => c.queue(all.notes).add(data, options);
+      if (action.isSilent) return causeEffects(action, c.dateMs, send, addJob);
       append(c, { tag: action.tag, dateMs: c.dateMs, release, format: formatOf(c.state) });
       c.state.padding = action.isLarge ? PADDING : "";
       if (action.deletes) {
@@ -130,8 +136,7 @@ export function definitionsOf(release: number) {
         c.state.onTimer = action.timer?.action ?? null;
         c.setTimer(action.timer && c.dateMs + action.timer.afterMs);
       }
-      const send = (target, id, sent) => c.room(all[target]).at(id).act(sent);
-      causeEffects(action, c.dateMs, send, (data, options) => c.queue(all.notes).add(data, options));
+      causeEffects(action, c.dateMs, send, addJob);
       return resultOf(action, c.id, c.state.journal);
     };
     return room({

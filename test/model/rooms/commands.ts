@@ -27,9 +27,25 @@ function actionOf(depth: number, fields = {}): fc.Arbitrary<unknown> {
   return fc.record({ ...own, sends: oneIn(3, few(message, 3)), timer: oneIn(3, fc.option(timer, { freq: 8 })) });
 }
 
-const action = actionOf(2, {
-  fails: oneIn(7, fc.constantFrom("refuse", "throw", "unencodable")),
-  isLarge: oneIn(40, yes),
+const last = actionOf(0);
+const oneSend = fc.tuple(fc.record({ to: room, action: last }));
+/** Each firing sets a timer that is due at once, so that one step has them all. */
+function firingsOf(count: number): fc.Arbitrary<unknown> {
+  if (count === 0) return last;
+  const timer = fc.record({ afterMs: fc.constantFrom(-5, 0), onDate: flag, action: firingsOf(count - 1) });
+  return fc.record({ sends: oneSend, timer });
+}
+
+const action = fc.oneof(firingsOf(2), {
+  weight: 14,
+  arbitrary: actionOf(2, {
+    fails: oneIn(7, fc.constantFrom("refuse", "throw", "unencodable")),
+    isLarge: oneIn(40, yes),
+  }),
+});
+const burst = fc.array(fc.record({ refusedForMs: oneIn(5, fc.constant(30)), action: last }), {
+  minLength: 2,
+  maxLength: 3,
 });
 const level = oneIn(2, fc.constantFrom("linearizable", "lease", "session", "stale"));
 const prefix = fc.constantFrom("", "", "a", "a/", "b");
@@ -39,8 +55,10 @@ const readerMs = fc.constantFrom(0, 0, 30, 300);
 const calls = fc.array(fc.tuple(room, action), { minLength: 1, maxLength: 3 });
 
 const COMMON = {
-  call: [16, room, action],
-  callAndMove: [4, room, action],
+  call: [13, room, action],
+  callAndMove: [3, room, action],
+  sendAroundMove: [1, room, room, burst, fc.constantFrom("sender", "sender", "target")],
+  relay: [2, room, oneIn(2, room), flag],
   transact: [4, room, calls, oneIn(2, fc.constantFrom("first", "second", "third"))],
   callWithoutChange: [1, room],
   read: [4, room, level],

@@ -75,7 +75,7 @@ export class Past {
   /** The jobs that are due. */
   get jobs(): string[] {
     const steps = [...this.#byTag.values()].filter(({ action: { job } }) => job !== undefined && job !== NEVER_MS);
-    return steps.map(({ entry }) => entry.tag).sort();
+    return steps.map(({ entry }) => entry.tag);
   }
 
   /** Throws if something has happened that must not, and fills `pending`. */

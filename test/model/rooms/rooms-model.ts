@@ -42,6 +42,8 @@ export class RoomsModel {
   /** The transactions of each idempotency key. */
   readonly #attempts = Object.fromEntries(["first", "second", "third"].map((key) => [key, [] as Call[][]]));
   readonly #judges: ((past: Past) => void)[] = [];
+  /** The jobs of the actions that no journal has. */
+  readonly #silentJobs: string[] = [];
   #tags = 0;
 
   constructor(run: Run, kind: Kind) {
@@ -90,6 +92,26 @@ export class RoomsModel {
     return answer;
   }
 
+  /** One end of a channel moves while several effects wait in it, and a further one follows them. */
+  async sendAroundMove(caller: Caller, from: number, to: number, burst, moving: string): Promise<void> {
+    await this.call(caller, from, { sends: burst.map((each) => ({ ...each, to })) });
+    await this.run.move(0, (moving === "sender" ? from : to) % this.#kind.rooms.length, 0, false);
+    await this.call(caller, from, { sends: [{ to, action: {} }] });
+  }
+
+  /** A room adds a job, or has another room add it. Neither changes its state. */
+  relay(caller: Caller, index: number, via: number | undefined, isInTransaction: boolean): Promise<void> {
+    const [{ client }, room, tag] = [caller, this.#roomWithoutSessions(index), `silent ${++this.#tags}`];
+    const adding = { tag, isSilent: true, job: null };
+    const action =
+      via === undefined ? adding : { tag, isSilent: true, sends: [{ to: this.roomAt(via), action: adding }] };
+    this.#silentJobs.push(tag);
+    return caller.shield(async () => {
+      if (isInTransaction) await client.transact((tx) => void this.#kind.inTransaction(client, tx, room).act(action));
+      else await this.#kind.one(client, room).act(action);
+    });
+  }
+
   /** Reads one room, and calls others. Its result is the tag of its first call. */
   async transact({ client }: Caller, readIndex: number, drawn, idempotencyKey?: string) {
     const [calls, readRoom] = [this.#plan(null, drawn), this.roomAt(readIndex)];
@@ -124,12 +146,17 @@ export class RoomsModel {
     return "applied";
   }
 
-  /** It must not store a new room. A room with sessions would note that of the caller. */
+  /** It must not store a new room. */
   async callWithoutChange({ client }: Caller, index: number): Promise<void> {
-    const rooms = this.#kind.rooms.filter((room) => !hasSessions(room));
-    const [room, note] = [rooms[index % rooms.length]!, this.beginRead(client, "a call without change")];
+    const [room, note] = [this.#roomWithoutSessions(index), this.beginRead(client, "a call without change")];
     const count = await this.#kind.one(client, room).count();
     note(room, (step) => journalAfter(step).length === count);
+  }
+
+  /** Any call changes a room with sessions, which notes that of the caller. */
+  #roomWithoutSessions(index: number): string {
+    const rooms = this.#kind.rooms.filter((room) => !hasSessions(room));
+    return rooms[index % rooms.length]!;
   }
 
   #plan(client: object | null, drawn): Call[] {
@@ -313,7 +340,8 @@ export class RoomsModel {
     while (this.#watchers.stopped.length > 0) this.resumeWatching(this.run.callers[0]!);
     await this.#watchers.end(past, this.expectFormat());
     this.sightings.judge(past);
-    assert.deepEqual(await this.#takeJobs(past.jobs.length), past.jobs);
+    const jobs = [...past.jobs, ...this.#silentJobs].sort();
+    assert.deepEqual(await this.#takeJobs(jobs.length), jobs);
   }
 
   /** Waits until no effect is left in any group, and no timer or session is due. */
