@@ -18,12 +18,14 @@ const name = fc.constantFrom(...NAMES);
 const oneName = fc.tuple(name);
 const names = fc.oneof(oneName, oneName, fc.shuffledSubarray([...NAMES, "l/0", "l/c"], { minLength: 2 }));
 const flag = fc.boolean();
+const mostlyFalse = fc.constantFrom(false, false, false, true);
 const waiting = {
   holdMs: fc.constantFrom(0, 5, 40, 40, 300, 900, 2_500),
   exit: fc.constantFrom("release", "release", "dispose"),
   timeoutMs: fc.constantFrom(0, 0, 1, 30, 600),
   delayMs: fc.constantFrom(undefined, 0, 100, 100),
   onDelayed: fc.constantFrom(undefined, true),
+  isStubborn: fc.boolean(),
 };
 const mode = fc.constantFrom(
   ...[{}, {}, {}, { shared: false }, { shared: true }, { shared: true }, { shared: true }],
@@ -42,14 +44,15 @@ const COMMANDS = {
   campaign: [4, oneName, fc.record(waiting)],
   giveUp: [6, recent],
   proclaim: [3],
-  forceRelease: [5, name, some({ now: flag, token: recent })],
+  forceRelease: [4, name, some({ now: flag, token: recent })],
+  acquireAndForce: [2, fc.constantFrom("acquire", "withLock", "campaign"), names, fc.record(waiting), mostlyFalse],
   describe: [4, name, reading],
   list: [3, fc.constantFrom("l/", "l/", "l/a"), some({ after: name, limit: fc.integer({ min: 1, max: 3 }) }), reading],
   validate: [3, recent, fc.option(name), reading],
   audit: [1, reading],
   leader: [2, name, reading],
   observe: [1, name, fc.constantFrom(0, 0, 100)],
-  writeIfHeld: [3, recent, fc.option(name)],
+  writeIfHeld: [2, recent, fc.option(name)],
   writeIfAlive: [1, recent],
   writeOutside: [2, recent],
   pause: [3, fc.constantFrom(30, 30, 150, 700)],
@@ -88,11 +91,14 @@ class LocksModel {
   readonly #closing = new AbortController();
   readonly #fence: Fence;
   readonly #outside = { persisted: 0, written: 0, offered: 0 };
+  /** No fault hits it. */
+  readonly #witness: Caller;
   #count = 0;
 
   constructor(run: Run) {
     this.run = run;
     this.patience = new Patience(run);
+    this.#witness = new Caller(run.connect());
     const persist = (token: number) => run.world.sleep(3).then(() => void (this.#outside.persisted = token));
     this.#fence = run.cover("Fence", new Fence({ persist }));
     listen(run, {
@@ -116,7 +122,8 @@ class LocksModel {
     change();
     this.#locks.grant(step);
     const { claims, audit } = this.#locks;
-    if (claims === this.#states.at(-1)!.claims) return;
+    const before = this.#states.at(-1)!.claims;
+    if (claims === before) return;
     this.#states.push({ revision: step.revision, claims, audit: [...audit] });
     for (const acquisitions of this.#acquisitions.values())
       for (const [index, each] of acquisitions.entries())
@@ -124,10 +131,13 @@ class LocksModel {
           claims,
           claims.find(({ session, claim }) => session === each.session && claim === index + 1),
         );
-    for (const { session, claim, endsAtMs } of claims.filter((each) => each.endsAtMs > step.logTimeMs)) {
+    for (const { session, claim, endsAtMs, names, token } of claims.filter((each) => each.endsAtMs > step.logTimeMs)) {
       const isRunning = (each) => each.session === session && each.claim === claim && each.endsAtMs === endsAtMs;
-      const hasEnded = () => !this.#locks.claims.some(isRunning);
-      this.patience.expect(null, "the end of a delay or a revocation", hasEnded, endsAtMs - step.logTimeMs);
+      if (before.some(isRunning)) continue;
+      const [hasEnded, leftMs] = [() => !this.#locks.claims.some(isRunning), endsAtMs - step.logTimeMs];
+      this.patience.expect(null, "the end of a delay or a revocation", hasEnded, leftMs);
+      // A late write of the holder arrives in this time, whose end a replica may know only from a snapshot.
+      this.run.spawn(this.#witness.sleep(0.8 * leftMs).then(() => this.#writeUnder(this.#witness, names[0]!, token)));
     }
   }
 
@@ -221,6 +231,13 @@ class LocksModel {
     });
   }
 
+  /** A forced release at a random moment seldom finds a holder. */
+  async acquireAndForce(caller: Caller, method: string, names: string[], options, now: boolean): Promise<void> {
+    const wanted = method === "campaign" ? names.slice(0, 1) : names;
+    await this.#start(caller, method, wanted, { ...options, holdMs: 40 + options.holdMs }, true);
+    await this.forceRelease(caller, wanted.at(-1)!, { now });
+  }
+
   describe(caller: Caller, name: string, options) {
     const read = () => this.#lockOf(caller).describe(name, options).then(withoutTime);
     return this.#read(options, read, ({ claims }) => describe(claims, name));
@@ -294,6 +311,10 @@ class LocksModel {
 
   writeIfHeld(caller: Caller, back: number, otherName: string | null) {
     const { name, token } = this.#grantAt(back, otherName);
+    return this.#writeUnder(caller, name, token);
+  }
+
+  #writeUnder(caller: Caller, name: string, token: number): Promise<void> {
     const claimsAt = (revision: number) => this.#states.findLast((state) => state.revision <= revision)!.claims;
     return this.#writeIf(caller, compare.lockHeld(name, token), (at) => isHeldUnder(claimsAt(at), name, token));
   }

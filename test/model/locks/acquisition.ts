@@ -47,10 +47,14 @@ export class Acquisition {
   #wasDelayed = false;
   #hasHeardOfDelay = false;
   readonly #hearsOfDelays: boolean;
+  /** Once revoked, it works on until its lock is lost. */
+  readonly #isStubborn: boolean;
 
   /** @param value - undefined for the default. */
   constructor(context: Context, caller: Caller, method: string, names: string[], options, value: string | undefined) {
+    const { isStubborn, ...others } = options;
     const { shared, permits, delayMs = 1_000 } = options;
+    this.#isStubborn = isStubborn;
     this.#context = context;
     this.caller = caller;
     this.mayWait = method !== "tryAcquire";
@@ -65,7 +69,7 @@ export class Acquisition {
       sessionTtlMs: SESSION_TTL_MS,
       value: value ?? caller.client.owner,
     };
-    context.run.spawn(this.#call(method, names, options, value).finally(() => (this.isOver = true)));
+    context.run.spawn(this.#call(method, names, others, value).finally(() => (this.isOver = true)));
   }
 
   get isAnswered(): boolean {
@@ -181,6 +185,8 @@ export class Acquisition {
     held.onState(() => states.push("a listener that has unsubscribed"))();
     if (!this.#abort.signal.aborted)
       await new Promise<void>((resolve) => void this.caller.sleep(holdMs).then((this.#leave = resolve)));
+    while (this.#isStubborn && this.#wasRevoked && !held.signal.aborted && !this.#abort.signal.aborted)
+      await this.caller.sleep(50);
     const { state } = held;
     assert.equal(state, states.at(-1), "onState misses a change");
     assert.equal(held.signal.aborted, state === "lost");
