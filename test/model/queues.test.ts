@@ -54,6 +54,11 @@ class QueuesModel {
     });
   }
 
+  async addWhileRepliesLag(caller: Caller, drawn, forMs: number): Promise<void> {
+    if (this.#run.hasFaults) this.#workers.delayReplies(forMs);
+    await this.add(caller, drawn, false);
+  }
+
   /** The transactions meet at one key, so their functions run several times. */
   addInTransaction(caller: Caller, drawn, commits: boolean): Promise<void> {
     return this.#adding(caller, drawn, commits, (jobs) =>

@@ -39,12 +39,20 @@ const newJob = fc.record({
   content: fc.constantFrom(null, 'é\n"', [{ a: -1.5 }], "long".repeat(60)),
   waitMs: fc.constantFrom(null, null, null, null, -1_000, 60, 400, 1_200),
 });
+/** Its first attempt ends at about its time limit. */
+const slowJob = fc.record({
+  name,
+  plan: fc.tuple(fc.constantFrom("is late", "hangs", "is slow")),
+  content: fc.constant(null),
+  waitMs: fc.constant(null),
+});
 const mostly = fc.constantFrom(true, true, true, false);
 /** A worker runs in its caller's process, or in one of its own. */
 const fate = fc.constantFrom("in its caller", "in its caller", "alone", "dies", "is cut off");
 
 export const COMMANDS = {
-  add: [6, newJob, fc.boolean()],
+  add: [5, newJob, fc.boolean()],
+  addWhileRepliesLag: [2, slowJob, fc.constantFrom(400, 400, 1_500)],
   addInTransaction: [3, fc.array(newJob, { minLength: 1, maxLength: 2 }), mostly],
   addInRoom: [2, newJob, mostly],
   addBadly: [1, name],
@@ -53,5 +61,5 @@ export const COMMANDS = {
   retryFailed: [2, name],
   retryOne: [1, name],
   deleteOne: [1, fc.nat()],
-  wait: [4, fc.constantFrom(30, 150, 500)],
+  wait: [3, fc.constantFrom(30, 150, 500)],
 } as const;

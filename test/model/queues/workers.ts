@@ -19,6 +19,7 @@ import { ATTEMPTS_MAX, definitions, RETRY_MS, VISIBILITY_MS } from "./commands.t
 /** The jobs of a worker that dies or is cut off must come back with the end of its session, long before this. */
 const LONG_VISIBILITY_MS = 600_000;
 const SHORT_SESSION_MS = 1_000;
+const LAG_MS = 300;
 const ON_PURPOSE = "on purpose";
 
 export class Workers {
@@ -81,6 +82,13 @@ export class Workers {
   async end(): Promise<void> {
     await Promise.all(this.#all.map((worker) => this.stop(worker)));
     if (!this.#run.hasFaults) for (const worker of this.#all) assertReported(worker);
+  }
+
+  /** All workers lag alike, or a quick one would take each job. The time limit of a claim runs while its reply travels. */
+  delayReplies(forMs: number): void {
+    const { world, cluster } = this.#run;
+    const clients = [...new Set(this.active.map(({ host }) => host.client))];
+    world.time.after(forMs, world.delay(cluster.nodes, clients, LAG_MS, { isOneWay: true }));
   }
 
   /** Hits a worker while it has a job. */
