@@ -5,16 +5,21 @@ import { testModel } from "./harness/test-model.ts";
 
 const MINUTE_MS = 60_000;
 /** A calendar has its times at the minutes since 1970 that leave the rest `at` when divided by `every`. */
-const CALENDARS = {
-  report: { cron: "*/5 * * * *", timeZone: "UTC", every: 5, at: 0 },
-  "report/india": { cron: "0 * * * *", timeZone: "Asia/Kolkata", every: 60, at: 30 },
-};
+const CALENDARS = [
+  { name: "report", cron: "*/5 * * * *", timeZone: "UTC", every: 5, at: 0 },
+  // Another release has edited it.
+  { name: "report", cron: "2-59/5 * * * *", timeZone: "UTC", every: 5, at: 2 },
+  { name: "report/india", cron: "0 * * * *", timeZone: "Asia/Kolkata", every: 60, at: 30 },
+];
+type Calendar = (typeof CALENDARS)[number];
+const rivalOf = (calendar: Calendar) => CALENDARS.find((each) => each !== calendar && each.name === calendar.name);
 const SESSION_TTL_MS = 4_000;
 /** Without faults, a few requests take no longer than this. */
 const SOON_MS = 400;
 
 interface Scheduler {
-  readonly name: string;
+  readonly calendar: Calendar;
+  readonly beganMs: number;
   readonly caller: Caller;
   readonly stop: AbortController;
   ended?: Promise<void>;
@@ -38,8 +43,6 @@ class SchedulesModel {
   readonly #runs: ScheduledRun[] = [];
   /** What the next runs do. */
   readonly #plan: { readonly takesMs: number; readonly throws: boolean }[] = [];
-  /** By name: when `schedule` was first called. */
-  readonly #beganMs = new Map<string, number>();
   /** From `atMs` on, the date of the nodes is this far ahead of the world's time. */
   readonly #offsets: { readonly atMs: number; readonly aheadMs: number }[];
 
@@ -48,12 +51,12 @@ class SchedulesModel {
     this.#offsets = [{ atMs: -Infinity, aheadMs: run.cluster.node(1).clocks.wallMs() - run.world.nowMs }];
   }
 
-  schedule(caller: Caller, name: string): void {
-    const scheduler: Scheduler = { name, caller, stop: new AbortController(), runs: [] };
-    const { cron, timeZone } = CALENDARS[name];
+  schedule(caller: Caller, calendar: Calendar): void {
+    const beganMs = this.#run.world.nowMs;
+    const scheduler: Scheduler = { calendar, beganMs, caller, stop: new AbortController(), runs: [] };
+    const { name, cron, timeZone } = calendar;
     const { signal } = scheduler.stop;
     const onFailed = (error) => (scheduler.runs.at(-1)!.error = error);
-    if (!this.#beganMs.has(name)) this.#beganMs.set(name, this.#run.world.nowMs);
     scheduler.ended = caller.client
       .schedule(name, { cron, timeZone, signal, onFailed }, (lost) => this.#perform(scheduler, lost))
       .then(() => {
@@ -75,10 +78,10 @@ class SchedulesModel {
   wait = (caller: Caller, ms: number) => caller.sleep(ms);
 
   /** Passes `missed` times of a calendar, and goes to shortly before the next one. */
-  skip(_caller: Caller, name: string, missed: number, leftMs: number): void {
+  skip(_caller: Caller, calendar: Calendar, missed: number, leftMs: number): void {
     const { world, cluster } = this.#run;
     const dateMs = this.#dateAt(world.nowMs);
-    const byMs = nextTime(name, dateMs + leftMs) + missed * CALENDARS[name].every * MINUTE_MS - leftMs - dateMs;
+    const byMs = nextTime(calendar, dateMs + leftMs) + missed * calendar.every * MINUTE_MS - leftMs - dateMs;
     for (const { clocks } of cluster.nodes) clocks.jumpWallClock(byMs);
     this.#offsets.push({ atMs: world.nowMs, aheadMs: this.#offsets.at(-1)!.aheadMs + byMs });
   }
@@ -88,7 +91,8 @@ class SchedulesModel {
     const run: ScheduledRun = { scheduler, signal, startMs: this.#run.world.nowMs, state: "running" };
     const isValid = (other: ScheduledRun): boolean =>
       other.state === "running" && !other.signal.aborted && other.scheduler.caller.client.process.isRunning;
-    if (this.#runsOf(scheduler.name).some(isValid)) this.#run.spawn(Promise.reject(new Error("two runs overlap")));
+    if (this.#runsOf(scheduler.calendar.name).some(isValid))
+      this.#run.spawn(Promise.reject(new Error("two runs overlap")));
     this.#runs.push(run);
     scheduler.runs.push(run);
     await scheduler.caller.sleep(takesMs);
@@ -104,26 +108,35 @@ class SchedulesModel {
     // The locks of vanished callers must end.
     if (this.#living.length < this.#schedulers.length) await world.sleep(2.5 * SESSION_TTL_MS);
     else if (this.#run.hasFaults) await world.sleep(SESSION_TTL_MS / 2);
-    for (const name of Object.keys(CALENDARS)) {
+    for (const name of new Set(CALENDARS.map((each) => each.name))) {
+      const findLast = () => this.#runsOf(name).findLast(({ state }) => state === "returned");
+      const calendar = findLast()?.scheduler.calendar ?? CALENDARS.find((each) => each.name === name)!;
       // New processes make up for what has failed or was missed.
-      for (const caller of callers) this.schedule(caller, name);
+      for (const caller of callers) this.schedule(caller, calendar);
       await world.sleep(SOON_MS);
-      const last = this.#runsOf(name).findLast(({ state }) => state === "returned");
-      const dueMs = last === undefined ? Infinity : nextTime(name, this.#dateAt(last.startMs));
+      const last = findLast();
+      const dueMs = last === undefined ? Infinity : nextTime(calendar, this.#dateAt(last.startMs));
       assert.ok(dueMs > this.#dateAt(world.nowMs - SOON_MS), `${name} is overdue`);
-      await this.#assertRunsOnce(name);
+      await this.#assertRunsOnce(rivalOf(calendar) ?? calendar);
       this.#assertEachRunWasDue(name);
     }
   }
 
-  async #assertRunsOnce(name: string): Promise<void> {
+  /** The releases take turns before the time comes. The first turn may make up for a missed time. */
+  async #assertRunsOnce(calendar: Calendar): Promise<void> {
     const { world, callers } = this.#run;
+    const rival = rivalOf(calendar);
+    const turns = rival === undefined ? [calendar] : [rival, calendar, rival];
+    const leftMs = (turns.length * SOON_MS) / 2;
+    await world.sleep(SOON_MS / 2);
+    this.skip(callers[0]!, calendar, 0, leftMs);
+    const timeMs = world.nowMs + leftMs;
+    for (const each of turns) {
+      for (const caller of each === rival ? [callers[0]!] : [...callers, callers[0]!]) this.schedule(caller, each);
+      await world.sleep(SOON_MS / 2);
+    }
     await world.sleep(SOON_MS);
-    this.skip(callers[0]!, name, 0, SOON_MS);
-    const timeMs = world.nowMs + SOON_MS;
-    for (const caller of [...callers, callers[0]!]) this.schedule(caller, name);
-    await world.sleep(2 * SOON_MS);
-    const runs = this.#runsOf(name).filter(({ startMs }) => startMs >= timeMs);
+    const runs = this.#runsOf(calendar.name).filter(({ startMs }) => startMs >= timeMs);
     assert.deepEqual(
       runs.map(({ state }) => state),
       ["returned"],
@@ -133,10 +146,17 @@ class SchedulesModel {
   /** Each run needs a time of its own: one since the last run that was recorded. */
   #assertEachRunWasDue(name: string): void {
     const { hasFaults } = this.#run;
-    let sinceMs = this.#dateAt(this.#beganMs.get(name)! - 1);
+    const firstDateOf = (isMeant: (calendar: Calendar) => boolean) =>
+      this.#dateAt(this.#schedulers.find(({ calendar }) => isMeant(calendar))!.beganMs - 1);
+    let sinceMs = firstDateOf((each) => each.name === name);
     for (const { scheduler, startMs, state, error } of this.#runsOf(name)) {
-      const timeMs = nextTime(name, sinceMs);
-      assert.ok(timeMs <= this.#dateAt(startMs), `${name} runs at ${startMs}, although no time has come`);
+      const [{ calendar }, dateMs] = [scheduler, this.#dateAt(startMs)];
+      const timeMs = nextTime(calendar, sinceMs);
+      assert.ok(timeMs <= dateMs, `${name} runs at ${startMs}, although no time has come`);
+      // A time before the edit counts only if the old calendar has missed one too.
+      const editedMs = firstDateOf((each) => each === calendar);
+      if (nextTime(calendar, editedMs) > dateMs)
+        assert.ok(nextTime(rivalOf(calendar)!, sinceMs) <= dateMs, `an edit starts ${name} at ${startMs}`);
       if (!scheduler.caller.client.process.isAlive) continue;
       if (state === "threw" || !hasFaults) assert.equal(error?.message, state === "threw" ? "on purpose" : undefined);
       // A run reads the date some time before it starts.
@@ -150,7 +170,7 @@ class SchedulesModel {
   }
 
   #runsOf(name: string): ScheduledRun[] {
-    return this.#runs.filter(({ scheduler }) => scheduler.name === name);
+    return this.#runs.filter(({ scheduler }) => scheduler.calendar.name === name);
   }
 
   #dateAt(ms: number): number {
@@ -159,21 +179,20 @@ class SchedulesModel {
 }
 
 /** Returns the first time of a calendar after a date. */
-function nextTime(name: string, afterMs: number): number {
-  const { every, at } = CALENDARS[name];
+function nextTime({ every, at }: Calendar, afterMs: number): number {
   return ((Math.floor((afterMs / MINUTE_MS - at) / every) + 1) * every + at) * MINUTE_MS;
 }
 
-const name = fc.constantFrom("report", "report", "report/india");
+const calendar = fc.constantFrom(CALENDARS[0], ...CALENDARS);
 
 const SCHEDULES_TEST = {
   stepsMax: 60,
   nodes: [1, 1, 1, 1, 1, 3],
   commands: {
-    schedule: [8, name],
+    schedule: [8, calendar],
     stop: [3, fc.nat(3)],
     plan: [2, fc.constantFrom(0, 100, 700), fc.boolean()],
-    skip: [3, name, fc.constantFrom(0, 0, 0, 2), fc.constantFrom(30, 200)],
+    skip: [3, calendar, fc.constantFrom(0, 0, 0, 2), fc.constantFrom(30, 200)],
     wait: [5, fc.constantFrom(30, 250)],
   },
   start: (run) => new SchedulesModel(run),
