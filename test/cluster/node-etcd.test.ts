@@ -1,6 +1,7 @@
 /** etcd's API in virtual time. `test/etcd` has the tests with real clients. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { lowerKnobs } from "@quorate/base";
 import { type MethodName, type RequestName, type Sent, textToKey } from "@quorate/etcd";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
@@ -62,6 +63,40 @@ test("a node that is cut off ends the streams that need a leader, and is not hea
   await call(cluster.others(node)[0]!, "Put", { key });
   heal();
   assert.equal((await cluster.world.until(() => patient!.responses[1])).events[0]!.kv!.version, 2);
+});
+
+test("a slow watch gets each event once, although a snapshot replaces the state between two responses", async (t) => {
+  t.after(lowerKnobs({ "etcd.pullBytes": 500 }));
+  const smallLog = { segmentBytes: 8_192, batchBytesMax: 2_048, commandBytesMax: 2_048, batchCommandsMax: 16 };
+  const cluster = await startCluster(t, { etcdUrl, limits: { ...smallLog, checkpointEntries: 8, heldEntriesMax: 0 } });
+  const { world } = cluster;
+  const leader = await cluster.leader();
+  const follower = cluster.others(leader)[0]!;
+  const stream = new EtcdCall(follower, "Watch").send({ create_request: { key, range_end: textToKey("b") } });
+  await world.until(() => stream.responses.length === 1);
+  stream.setRoom(false);
+  const names = ["a", "a1", "a2", "a3", "a4", "a5"];
+  const put = (name: string) => ({ key: textToKey(name), value: new Uint8Array(100) });
+  await call(follower, "Put", put("a"));
+  await call(follower, "Txn", { success: names.slice(1).map((name) => ({ request_put: put(name) })) });
+  await call(follower, "Range", { key });
+  // One pull has the first revision, and a part of the second.
+  stream.setRoom(true, 1);
+  await world.until(() => stream.responses.length === 2);
+
+  const heal = world.isolate(follower);
+  await world.sleep(3_000);
+  for (let count = 0; count < 80; count++) await call(leader, "Put", put("b"));
+  const received = world.record(({ to, message }) => to === follower && message?.kind === "snapshot-chunk");
+  heal();
+  await call(follower, "Range", { key });
+  assert.ok(received.packets.length > 0, "the follower needs a snapshot");
+  stream.setRoom(true);
+  await world.until(() => stream.responses.length > 2);
+  assert.deepEqual(
+    stream.responses.flatMap(({ events }) => events.map(({ kv }) => kv!.key)),
+    names.map(textToKey),
+  );
 });
 
 test("calls name the upgrade until all nodes have version 3 of kv, and then see the old keys", async (t) => {

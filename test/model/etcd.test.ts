@@ -107,9 +107,11 @@ class EtcdModel {
     return this.#patience.wasTroubled(null, this.#run.world.nowMs) ? 0 : this.#keys.acknowledged;
   }
 
+  /** Halfway, the client takes one response, so that the stream is full again in the midst of its backlog. */
   stopReading(caller: Caller, ms: number): void {
     const { real } = this.#streamOf.get(caller)?.call ?? {};
     real?.setRoom(false);
+    this.#run.world.time.after(ms / 2, () => real?.setRoom(true, 1));
     this.#run.world.time.after(ms, () => real?.setRoom(true));
   }
 
@@ -217,6 +219,7 @@ class EtcdModel {
 
   lock = (caller, name, back) => this.#contend(caller, "Lock", name, back, "");
   campaign = (caller, name, back, value) => this.#contend(caller, "Campaign", name, back, value);
+  contendAgain = (_caller, back) => this.#elections.contendAgain(back);
   proclaim = (caller, back, value) => caller.shield(() => this.#elections.proclaim(back, value));
   leave = (caller, back) => caller.shield(() => this.#elections.leave(back));
   leader = (_caller, name) => this.#elections.leader(name);

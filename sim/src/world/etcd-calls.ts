@@ -25,6 +25,8 @@ export class EtcdCall<M extends MethodName> {
   readonly #inNode: (run: () => void) => void;
   #exchange: Exchange | null = null;
   readonly #outlet = { hasRoom: true };
+  /** The stream is full once it has this many responses. */
+  #fullAtCount = Infinity;
 
   constructor(node: VirtualNode, method: M, sender: Sender = NOBODY) {
     const { process, running } = node;
@@ -37,8 +39,10 @@ export class EtcdCall<M extends MethodName> {
     this.ended = new Promise((end) => {
       const face = running?.node.etcd.face ?? null;
       if (face === null) return end(new EtcdError(Status.unavailable, "the node does not serve"));
-      const send = (response: object): void =>
-        void this.responses.push(withDefaults<ResponseName<M>>(METHODS[method][3], response));
+      const send = (response: object): void => {
+        this.responses.push(withDefaults<ResponseName<M>>(METHODS[method][3], response));
+        if (this.responses.length >= this.#fullAtCount) this.#outlet.hasRoom = false;
+      };
       this.#inNode(() => {
         try {
           this.#exchange = face.begin(method, sender, Object.assign(this.#outlet, { send, end }));
@@ -55,8 +59,9 @@ export class EtcdCall<M extends MethodName> {
     return this;
   }
 
-  /** Lets the client stop reading, or go on. */
-  setRoom(hasRoom: boolean): void {
+  /** Lets the client stop reading, or go on until it has `count` further responses. */
+  setRoom(hasRoom: boolean, count: number = Infinity): void {
+    this.#fullAtCount = this.responses.length + count;
     this.#outlet.hasRoom = hasRoom;
     if (hasRoom) this.#inNode(() => this.#exchange?.drained());
   }

@@ -82,7 +82,7 @@ const watch = all(
 const name = fc.constantFrom("b", "b", "c");
 
 export const COMMANDS = {
-  put: [14, put, isGuest],
+  put: [12, put, isGuest],
   deleteRange: [2, deletion, isGuest],
   range: [8, read, isGuest],
   txn: [10, txnOf(rarely(fc.record({ request_txn: txnOf(simple) }), simple, 4)), isGuest],
@@ -101,6 +101,7 @@ export const COMMANDS = {
   listLeases: [1],
   lock: [3, name, fc.option(recent)],
   campaign: [3, name, fc.option(recent), value],
+  contendAgain: [2, recent],
   proclaim: [2, recent, value],
   leave: [4, recent],
   leader: [2, name],

@@ -10,10 +10,22 @@ import type { State, Timeline } from "./timeline.ts";
 import { type Call, UNKNOWN, type Wire } from "./wire.ts";
 
 interface Contender {
+  readonly method: "Lock" | "Campaign";
+  readonly request: { readonly name: string; readonly lease: string; readonly value: string };
   readonly key: string;
   readonly call: Call;
   isCancelled: boolean;
 }
+
+const isWaiting = ({ call, isCancelled }: Contender): boolean => call.endedMs === Infinity && !isCancelled;
+
+function cancel(contender: Contender): void {
+  contender.isCancelled = true;
+  contender.call.real.cancel();
+}
+
+/** A repeated call may have created the key again. */
+const hasEnded = ({ keys }: State, { key, rev }): boolean => keys.get(key)?.create_revision !== rev;
 
 function leaderOf({ keys }: State, name: string): KeyValue | undefined {
   const contenders = select(keys, { key: `${name}/`, range_end: `${name}0` });
@@ -40,17 +52,41 @@ export class Elections {
   }
 
   /** Does not wait for the answer. */
-  async contend(method: "Lock" | "Campaign", name: string, lease: string, value: string): Promise<void> {
+  async contend(method: Contender["method"], name: string, lease: string, value: string): Promise<void> {
     const call = await this.#wire.open(method);
     const key = `${name}/${BigInt(lease).toString(16)}`;
-    if (this.#contenders.some((each) => each.key === key)) return;
-    const [contender, floor] = [{ key, call, isCancelled: false }, this.#keys.acknowledged];
+    if (this.#callsFor(key).length === 0)
+      this.#enter({ method, request: { name, lease, value }, key, call, isCancelled: false });
+  }
+
+  /** A client repeats a call that waits. The node of the first call learns late that it was given up: the key stays. */
+  async contendAgain(back: number): Promise<void> {
+    const modRevisionOf = ({ key }: Contender) => this.#timeline.latest.keys.get(key)?.mod_revision;
+    const mayRepeat = (each: Contender) =>
+      isWaiting(each) && modRevisionOf(each) !== undefined && this.#callsFor(each.key).length === 1;
+    const waiting = this.#contenders.filter(mayRepeat);
+    const first = waiting[back % waiting.length];
+    if (first === undefined) return;
+    const call = await this.#wire.open(first.method);
+    if (!mayRepeat(first)) return;
+    const [second, before] = [{ ...first, call }, modRevisionOf(first)];
+    this.#enter(second);
+    while (isWaiting(second) && modRevisionOf(first) === before) await this.#run.world.sleep(5);
+    if (isWaiting(first)) cancel(first);
+  }
+
+  #callsFor(key: string): Contender[] {
+    return this.#contenders.filter((each) => each.key === key);
+  }
+
+  #enter(contender: Contender): void {
+    const { method, request, key, call } = contender;
+    const [{ name, lease, value }, floor] = [request, this.#keys.acknowledged];
     this.#contenders.push(contender);
     this.#keys.allow({ operation: { request_put: { key, value, lease } }, floor, beganMs: call.beganMs });
-    call.send({ name, lease, value }).real.finish();
+    call.send(request).real.finish();
     const mustWait = ({ keys } = this.#timeline.latest) => keys.has(key) && leaderOf({ keys }, name)!.key !== key;
-    const isOver = () => call.endedMs < Infinity || contender.isCancelled;
-    this.#patience.keep(null, `${key} is answered once it has won or gone`, () => isOver() || mustWait());
+    this.#patience.keep(null, `${key} is answered once it has won or gone`, () => !isWaiting(contender) || mustWait());
     const judge = (error: string | undefined): void => {
       if (error === UNKNOWN) return this.#allowDeletion(key);
       if (error === LEASE_NOT_FOUND) return this.#leases.judge(lease, true, call);
@@ -76,14 +112,17 @@ export class Elections {
     const present = this.#contenders.filter(({ key }) => keys.has(key));
     const contender = present[back % present.length] ?? this.#contenders.at(-1);
     if (contender === undefined) return;
-    const { key, call } = contender;
+    const { key, call, request } = contender;
     const { leader } = call.responses[0] ?? {};
     const floor = this.#keys.acknowledged;
     this.#allowDeletion(key);
-    if (call.endedMs === Infinity && !contender.isCancelled) {
-      contender.isCancelled = true;
-      call.real.cancel();
-      const mayStay = () => call.responses.length > 0 || this.#patience.wasTroubled(null, call.beganMs);
+    if (isWaiting(contender)) {
+      cancel(contender);
+      // A call leaves the key to its repetition, and that leaves it to the first call if it may have won.
+      const [first, second] = this.#callsFor(key);
+      const isShared = () =>
+        second !== undefined && (contender === first || leaderOf(this.#timeline.latest, request.name)?.key === key);
+      const mayStay = () => call.responses.length > 0 || isShared() || this.#patience.wasTroubled(null, call.beganMs);
       return this.#patience.expect(null, `${key} goes`, () => !this.#timeline.latest.keys.has(key) || mayStay());
     }
     if (call.responses.length === 0) return;
@@ -92,7 +131,8 @@ export class Elections {
       : this.#wire.ask("Unlock", { key }));
     if (error === UNKNOWN) return;
     assert.equal(error, undefined);
-    this.#keys.judgeAt(response.header, floor, `the end of ${key}`, (state) => assert.ok(!state.keys.has(key)));
+    const isGone = (state: State) => (leader ? hasEnded(state, leader) : !state.keys.has(key));
+    this.#keys.judgeAt(response.header, floor, `the end of ${key}`, (state) => assert.ok(isGone(state)));
   }
 
   async proclaim(back: number, value: string): Promise<void> {
@@ -108,7 +148,7 @@ export class Elections {
     if (error === UNKNOWN) return this.#keys.allow(asked);
     if (error !== undefined) {
       assert.equal(error, "election: not leader");
-      return this.#keys.judgeSome(floor, call.endedMs, error, ({ keys }) => !keys.has(key));
+      return this.#keys.judgeSome(floor, call.endedMs, error, (state) => hasEnded(state, leader));
     }
     const responses = [{ response_put: { ...response, prev_kv: null } }];
     this.#keys.noteResponse(asked, { response_txn: { ...response, succeeded: true, responses } });
