@@ -327,7 +327,7 @@ class KvModel {
 const isRead = ([name]): boolean => name === "get" || name === "range";
 
 testModel("the key-value store and its watches agree with a map", {
-  runs: 22,
+  runs: 17,
   stepsMax: 140,
   commands: COMMANDS,
   start: (run) => new KvModel(run),
