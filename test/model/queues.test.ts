@@ -240,6 +240,6 @@ testModel("without faults, each attempt of a job starts and ends on time", { ...
 
 testModel("each job runs at least once, and takes effect once", {
   ...QUEUES_TEST,
-  runs: 5,
+  runs: 6,
   targets: [keyTarget("", "counts"), keyTarget("", ENDINGS_KEYSPACE, "mail"), roomTarget(APP_MACHINE, "senders/a")],
 });
