@@ -15,8 +15,6 @@ const HEALING_MS = 20_000;
 
 /** Each turns off the check that finds a defect of the store. Delete it with the defect. */
 const KNOWN_DEFECTS = {
-  /** A sender ends a finished transfer, and frees its files, only when it next sends a snapshot. */
-  transferKeepsFiles: true,
   /** An old file replaces the shared reserve while that is being extended, and nothing extends it again. */
   reserveIsReplaced: true,
 };
@@ -52,9 +50,9 @@ export class AtRest {
       await this.#checkRows(rotting);
     }
     await this.#untilWell();
-    // A transfer keeps its files for this long after its last chunk.
-    if (all.length > 1) await world.sleep(world.lowLimits["snapshot.giveUpMs"] ?? LIMITS.giveUpMs);
-    if (!KNOWN_DEFECTS.transferKeepsFiles) await this.#checkFiles(intact, isSnapshot);
+    // A transfer keeps its files for up to this long after its last chunk.
+    if (all.length > 1) await world.sleep(2 * (world.lowLimits["snapshot.giveUpMs"] ?? LIMITS.giveUpMs));
+    await this.#checkFiles(intact, isSnapshot);
     for (const node of intact) await this.#checkRows(node);
     for (const node of all) await this.#eventually(() => this.#checkMemory(node));
     await this.#checkFiles(intact, (path) => !isReserve(path));

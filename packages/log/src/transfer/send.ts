@@ -84,6 +84,8 @@ class ChunkSender implements SnapshotSender {
   readonly #readyChunks: ChunkQueue;
   /** Earliest time at which the next chunk may be sent. */
   #nextSendMs = 0;
+  /** Null while there are no transfers. */
+  #cancelSweep: (() => void) | null = null;
   #isClosed = false;
 
   constructor(options: SnapshotSenderOptions) {
@@ -146,8 +148,6 @@ class ChunkSender implements SnapshotSender {
   readPart(group: number, slot: number, position: number, done: Done<SnapshotChunk | null>): void {
     const name = `${group}/slot ${slot}`;
     this.#endIdleTransfers();
-    if (!this.#transfers.has(name))
-      this.#options.clock.after(2 * this.#options.limits.giveUpMs, () => this.#endIdleTransfers());
     const { snapshots, clock, onUnreadable } = this.#options;
     const transfer = this.#startOrContinueTransfer(group, name, slot);
     const { chunkSize, backups } = transfer;
@@ -166,6 +166,7 @@ class ChunkSender implements SnapshotSender {
 
   close(): void {
     this.#isClosed = true;
+    this.#cancelSweep?.();
     this.#readyChunks.clear();
     for (const name of this.#transfers.keys()) this.#end(name);
   }
@@ -220,7 +221,18 @@ class ChunkSender implements SnapshotSender {
       backups: [],
     };
     this.#transfers.set(name, transfer);
+    this.#scheduleSweep();
     return transfer;
+  }
+
+  /** A receiver does not say that it has finished, so only the time frees the files of its transfer. */
+  #scheduleSweep(): void {
+    if (this.#cancelSweep !== null || this.#transfers.size === 0) return;
+    this.#cancelSweep = this.#options.clock.after(this.#options.limits.giveUpMs, () => {
+      this.#cancelSweep = null;
+      this.#endIdleTransfers();
+      this.#scheduleSweep();
+    });
   }
 
   #endIdleTransfers(): void {
