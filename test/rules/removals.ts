@@ -1,3 +1,4 @@
+import { BEHIND } from "./behind.ts";
 import { BIRTH } from "./birth.ts";
 import { ENGINE } from "./engine.ts";
 import { FAULTY_MACHINES } from "./faults.ts";
@@ -14,4 +15,5 @@ export const REMOVALS: readonly Removal[] = [
   ...FAULTY_MACHINES,
   ...ROWS,
   ...BIRTH,
+  ...BEHIND,
 ].sort((one, other) => one.rule - other.rule);

@@ -21,7 +21,7 @@ class Bench {
   wakes = 0;
   readonly entrySupplier: EntrySupplier;
 
-  constructor(slotFirst: number = 1, restoredTo: number = 0) {
+  constructor(slotFirst: number = 1, chosenAbove: number = 0) {
     const log = {
       slotFirst,
       entries: (slotFrom: number, slotTo: number, _bytesMax: number, done: Done<readonly Entry[]>) => {
@@ -33,7 +33,7 @@ class Bench {
       log,
       membershipHistory: new MembershipHistory([{ members: initialMembers([1, 2, 3]), slot: 4, floor: 9 }]),
       messageEntriesMax: 2,
-      restoredTo: () => restoredTo,
+      chosenAbove: () => chosenAbove,
       appliedTo: () => 20,
       nowMs: () => 0,
       chosenTo: () => 21,

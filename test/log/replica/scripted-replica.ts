@@ -95,6 +95,8 @@ export function startReplica({
     log: {
       slotFirst: 1,
       append: nothing,
+      vouchFor: nothing,
+      findChosenAbove: (slot) => slot,
       entries: (slot, _to, _bytesMax, done) => done(world.logError, [batchAt(slot)]),
     },
     retention: {
@@ -103,6 +105,7 @@ export function startReplica({
       keepAbove: calls.of("keep"),
       snapshotOffered: nothing,
       noteApplied: nothing,
+      restarts: nothing,
       trim: calls.of("trim"),
       snapshotInstalled: calls.of("trim"),
     },

@@ -38,7 +38,7 @@ export function createReplicaContext(
     store,
     totalSnapshotBytes: context.wholeSnapshotBytes,
     isDiskFull: () => wal.isDiskFull || context.space.isLogTooLong,
-    awaitedMembers: () => (store.isCold && context.pressure().mayHoldEntries ? otherMembers() : []),
+    awaitedMembers: () => (context.pressure().mayHoldEntries ? otherMembers() : []),
   });
   return {
     group,

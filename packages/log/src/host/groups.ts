@@ -16,7 +16,7 @@ import { CheckpointQueue } from "../replica/context/checkpoint-queue.ts";
 import { AuditBudget } from "../replica/context/audit-budget.ts";
 import { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { ReplicaStart } from "../replica/context/replica-context.ts";
+import type { ReplicaContext, ReplicaStart } from "../replica/context/replica-context.ts";
 import { findStartingPoint } from "../replica/starting-point.ts";
 import { withSharedShape } from "../shared-shape.ts";
 import type { LeaderClaim } from "../transport/transport.ts";
@@ -320,13 +320,11 @@ export class Groups {
     };
     const otherMembers = (): readonly number[] => this.#replicas.get(group)?.otherMembers ?? [];
     const context = createReplicaContext(this.#context, opening.options, identity, groupFields, otherMembers);
-    // If the snapshot is newer than the last trim, an earlier process ended before it could trim
-    // the log. So trim the log now.
-    if (head !== null && head.slot > (recovered?.base ?? 0)) context.log.trim(head.slot, head.membership);
     const replica = new GroupReplica(context, engine, durable, start);
     log.groups.delete(group);
     replica.emptyAt = opening.options.emptyAt ?? 0;
     this.#replicas.set(group, replica);
+    trimAtStart(context, head, recovered?.base ?? 0);
     this.#options.set(group, opening.options);
     callbacks.add(opening.done, null, replica);
     wakeGroup(group);
@@ -355,6 +353,15 @@ export class Groups {
     this.#requestedGroups.delete(group);
     this.#failures.set(group, error);
   }
+}
+
+/** The snapshot is newer than the last trim if the earlier process has kept entries for peers, or has crashed. */
+function trimAtStart({ log, retention, clock }: ReplicaContext, head: SnapshotHead | null, base: number): void {
+  if (head === null || head.slot <= base) return;
+  // Without the trim, a start that finds the snapshot damaged would replay unchosen votes.
+  if (log.findChosenAbove(head.slot) > base) return log.trim(head.slot, head.membership);
+  retention.restarts(clock.nowMs(), base);
+  retention.trim(head.slot, head.membership);
 }
 
 function nodesOf({ members }: MembershipEpoch): readonly number[] {

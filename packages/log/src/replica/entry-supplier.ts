@@ -11,11 +11,8 @@ export interface EntrySupplierContext {
   readonly membershipHistory: MembershipHistory;
   /** The maximum number of entries in one `learn` message. */
   readonly messageEntriesMax: number;
-  /**
-   * The slot of the snapshot that the state was restored from. This process did not apply the
-   * entries up to that slot.
-   */
-  restoredTo(): number;
+  /** See `Checkpoints.chosenAbove`. */
+  chosenAbove(): number;
   appliedTo(): number;
   nowMs(): number;
   chosenTo(): number;
@@ -78,12 +75,8 @@ export class EntrySupplier {
     this.#readNext(to, stream);
   }
 
-  /**
-   * Up to `restoredTo`, the log may contain votes for entries that were not chosen. Only the snapshot is certain to
-   * contain the chosen ones.
-   */
   #hasEntry(slot: number): boolean {
-    return slot > this.#context.restoredTo() && slot >= this.#context.log.slotFirst;
+    return slot > this.#context.chosenAbove() && slot >= this.#context.log.slotFirst;
   }
 
   #readNext(to: number, stream: Stream): void {

@@ -237,7 +237,7 @@ function createEntrySupplier(
     queuedBytes,
     wake,
     membershipHistory,
-    restoredTo: () => checkpoints.restoredTo,
+    chosenAbove: () => checkpoints.chosenAbove,
     appliedTo: () => applier.appliedTo,
     nowMs: () => context.clock.nowMs(),
     chosenTo: () => view.chosenTo,

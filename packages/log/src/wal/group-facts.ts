@@ -78,6 +78,9 @@ export class GroupFacts {
    */
   hasLeft = false;
 
+  /** The slots for whose votes the replica has vouched last (rule 62); null if there are none. */
+  vouched: { readonly from: number; readonly to: number } | null = null;
+
   /**
    * Whether the promised ballot may be lost. If so, the node abstains.
    */
@@ -215,6 +218,7 @@ export class GroupFacts {
         this.#lastPromisedRecord = record.ballot;
         break;
       case "chosen":
+        if (record.vouchedFrom !== undefined) this.vouched = { from: record.vouchedFrom, to: record.slot };
         if (record.slot < this.#chosenTo && this.#facts.has("chosen")) return;
         this.#chosenTo = Math.max(this.#chosenTo, record.slot);
         break;

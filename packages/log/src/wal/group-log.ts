@@ -30,6 +30,10 @@ export interface GroupLog {
    * before a damaged entry; fails with `LOG_CORRUPT` if the first entry is damaged.
    */
   entries(slotFrom: number, slotTo: number, bytesMax: number, done: Done<readonly Entry[]>): void;
+  /** Records that the entries of these slots, as they were appended last, are the chosen ones (rule 62). */
+  vouchFor(from: number, to: number): void;
+  /** Returns the slot above which the log has no unchosen vote up to `snapshotSlot`. It need not have the entries. */
+  findChosenAbove(snapshotSlot: number): number;
   /**
    * Allows the log to drop the records up to slot `base`, which a durable checkpoint covers.
    * `membership` is the membership in force at `base`.

@@ -74,8 +74,8 @@ export class GroupPart implements GroupLog, CommitListener {
   }
 
   /**
-   * Appends records that do not come from the engine: the first record of the group, or records of
-   * the damage that recovery found.
+   * Appends records that do not come from the engine: the first record of the group, records of
+   * the damage that recovery found, or that of `vouchFor`.
    */
   appendInternal(records: readonly StoredRecord[]): void {
     this.#shared.commit.append(records.map((record) => this.#createWaiting(record, null)));
@@ -102,6 +102,15 @@ export class GroupPart implements GroupLog, CommitListener {
     runLater(() => {
       done(null, entries);
     });
+  }
+
+  vouchFor(from: number, to: number): void {
+    if (from <= to) this.appendInternal([{ kind: "chosen", slot: to, vouchedFrom: from }]);
+  }
+
+  findChosenAbove(snapshotSlot: number): number {
+    const { vouched } = this.facts;
+    return vouched !== null && vouched.to >= snapshotSlot ? Math.min(vouched.from - 1, snapshotSlot) : snapshotSlot;
   }
 
   get hasLeft(): boolean {

@@ -62,8 +62,21 @@ export interface BornRecord {
   readonly kind: "born";
 }
 
+/**
+ * All slots up to `slot` are chosen. With `vouchedFrom`, the newest votes of this log from there to `slot` are the chosen
+ * entries, even if a snapshot covers them (rule 62).
+ */
+export interface ChosenRecord {
+  readonly kind: "chosen";
+  readonly slot: number;
+  readonly vouchedFrom?: number;
+}
+
 /** Every record that the log can store. */
-export type StoredRecord = DurableRecord | TrimRecord | PromisedLostRecord | BornRecord;
+export type StoredRecord = Exclude<DurableRecord, { kind: "chosen" }> | ChosenRecord | TrimRecord | PromisedLostRecord | BornRecord;
+
+/** A reader ignores a `vouchedFrom` of any other version. */
+const VOUCH_VERSION = 1;
 
 const KINDS: readonly EntryKind[] = ["batch", "noop", "members"];
 
@@ -177,6 +190,7 @@ export function prepareRecord(
   summary: GroupSummary,
 ): RecordToWrite {
   const entry = record.kind === "accepted" ? record.entry : null;
+  const vouchedFrom = record.kind === "chosen" ? record.vouchedFrom : undefined;
   const payload = payloadOf(record);
   return {
     group,
@@ -188,8 +202,8 @@ export function prepareRecord(
       (record.kind === "trim" && record.hasLeft ? FLAG_LEFT : 0),
     entryKind: entry === null ? 0 : KINDS.indexOf(entry.kind),
     subject: subjectOf(record),
-    ballot: ballotOfRecord(record),
-    origin: entry === null ? 0 : entry.origin,
+    ballot: vouchedFrom ?? ballotOfRecord(record),
+    origin: entry?.origin ?? (vouchedFrom === undefined ? 0 : VOUCH_VERSION),
     summary,
     payload,
     payloadChecksum: xxh32(payload),
@@ -328,7 +342,9 @@ function decodeRecord(type: number, flags: number, entry: Entry): StoredRecord |
       return membership === null ? null : { kind: "members", membership };
     }
     case RecordType.chosen:
-      return { kind: "chosen", slot: entry.slot };
+      return entry.origin === VOUCH_VERSION
+        ? { kind: "chosen", slot: entry.slot, vouchedFrom: entry.ballot }
+        : { kind: "chosen", slot: entry.slot };
     case RecordType.faulty: {
       const slots = decodeSlots(entry.bytes);
       if (slots === null) return null;

@@ -10,7 +10,7 @@ import type { GroupLog, RecoveredGroup, Wal } from "./group-log.ts";
 import { GroupPart, type SharedLog } from "./group-part.ts";
 import { entryBytesMax } from "./limits.ts";
 import { OpenSegments } from "./open-segments.ts";
-import type { Recovery, WalFault } from "./recovered.ts";
+import type { RecoveredPart, Recovery, WalFault } from "./recovered.ts";
 import { recoverWithRetries, type RetryOptions } from "./recovery-attempts.ts";
 import { fileOffset } from "./sector-stamp.ts";
 import { FIRST_UNIT_OFFSET, createSegment, type Segment, SegmentSupply } from "./segment.ts";
@@ -80,12 +80,22 @@ export function openWal(options: WalOptions, done: Done<OpenedWal>): void {
 function finishOpening(options: WalOptions, recovery: Recovery, done: Done<OpenedWal>): void {
   const wal = new SharedWal(options, recovery);
   const { groups, initialState } = durableStatesOf(recovery);
+  if (recovery.faults.length > 0) recovery.parts.forEach(distrustCoveredVotes);
   for (const { facts, index } of recovery.parts.values()) index.finishRecovery(facts.base);
   wal.start(recovery);
   const states = [initialState, ...[...groups.values()].map(({ durable }) => durable)];
   const hasLostPromises = states.some(({ promisedLost }) => promisedLost);
   const { faults, hasLostRecords } = recovery;
   done(null, { wal, groups, faults, initialState, hasLostRecords, hasLostPromises });
+}
+
+/**
+ * Damage may hide a chosen entry, and uncover an older vote of its slot (rule 62). Such a vote must not be copied either,
+ * because the copy would outlive the damage.
+ */
+function distrustCoveredVotes({ facts, index, coveredTo }: RecoveredPart): void {
+  facts.vouched = null;
+  for (const { slot } of index.values()) if (slot <= coveredTo) index.delete(slot);
 }
 
 /** Returns the state of each group in a recovered log, and the initial state of any other group. */

@@ -287,6 +287,7 @@ export class Acceptor {
   }
 
   private store(entry: Entry): void {
+    must(entry.slot > this.learner.chosenTo, "no record replaces the entry of a chosen slot (rule 62)");
     this.votes.set(entry);
     this.durability.record({ kind: "accepted", entry });
     if (this.faulty.delete(entry.slot)) this.countRepaired(1);

@@ -11,12 +11,12 @@ const heldLogBytesMax = LOG_LIMITS.logBytesMax + LOG_LIMITS.heldLogBytesMax;
 class Bench {
   readonly cuts: number[] = [];
   logBytes = 0;
-  readonly store = { bytes: 0, durableTo: 0 };
+  readonly store = { bytes: 0, durableTo: 0, isCold: true };
   awaited: number[] = [];
   totalSnapshotBytes = 0;
   diskFull = false;
   readonly held = new LogRetention({
-    log: { trim: (base) => this.cuts.push(base) },
+    log: { trim: (base) => this.cuts.push(base), liveBytes: 0 },
     limits: LOG_LIMITS,
     logBytes: () => this.logBytes,
     store: this.store,

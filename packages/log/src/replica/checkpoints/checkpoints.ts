@@ -77,12 +77,12 @@ export class Checkpoints {
   writingTo: number | null = null;
   /** The last slot that the newest durable checkpoint covers. */
   savedTo: number;
-  /**
-   * The slot of the snapshot that the state was restored from. This process did not apply the
-   * entries up to this slot. In these slots, the log may have votes for entries that were not
-   * chosen. So a peer that lacks these slots must get a snapshot, not entries from the log.
-   */
+  /** The slot of the snapshot that the state was restored from. This process did not apply the entries up to it. */
   restoredTo: number;
+  /** Up to this slot, the log may have votes that were not chosen. So a peer that lacks it needs a snapshot (rule 62). */
+  chosenAbove: number;
+  /** The last slot with a skipped step. After a restart, a peer gets no entry that it may be unable to run. */
+  #skippedSlot = 0;
   /** `Composite.describeFormats` at the newest checkpoint. */
   #savedFormats: string;
   /** Why the last checkpoint failed; null if it succeeded. */
@@ -94,6 +94,8 @@ export class Checkpoints {
     this.savedTo = base;
     this.#savedFormats = parts.applier.composite.describeFormats();
     this.restoredTo = Math.max(base, parts.applier.appliedTo);
+    // A new replica could not run the entries (rule 28), and this program may lack their versions. It asks for slot 1.
+    this.chosenAbove = Math.max(parts.context.log.findChosenAbove(this.restoredTo), Math.min(this.restoredTo, 1));
   }
 
   /** Notes that a membership change was applied at `slot`. */
@@ -104,6 +106,7 @@ export class Checkpoints {
   /** Takes a checkpoint in the next turn, if this replica has applied `slot`. */
   request(slot: number, why: CheckpointReason): void {
     if (slot > this.#parts.applier.appliedTo) return;
+    if (why === "skip") this.#skippedSlot = slot;
     this.#requestedFor ??= why;
     this.#parts.context.wake();
   }
@@ -250,7 +253,9 @@ export class Checkpoints {
    * start replays the log.
    */
   saveFinal(msMax: number, done: () => void): void {
-    this.#abortAtMs = this.#parts.context.clock.nowMs() + msMax;
+    const { clock, retention } = this.#parts.context;
+    this.#abortAtMs = clock.nowMs() + msMax;
+    retention.restarts(clock.nowMs());
     if (this.writingTo !== null) this.#onWritten = () => this.#saveLast(done);
     else this.#saveLast(done);
   }
@@ -288,7 +293,7 @@ export class Checkpoints {
   }
 
   #write({ capture, formats }: CapturedState, done: (error: QuorateError | null) => void): void {
-    const { group, clock, retention, snapshotReceiver, checkpointQueue, isDiskFull } = this.#parts.context;
+    const { group, clock, log, retention, snapshotReceiver, checkpointQueue, isDiskFull } = this.#parts.context;
     const { slot, membership } = capture.head;
     const check = (): void => {
       if (clock.nowMs() >= this.#abortAtMs) throw checkpointAborted(group);
@@ -303,6 +308,7 @@ export class Checkpoints {
       onWritten?.();
     };
     this.writingTo = slot;
+    log.vouchFor(Math.max(this.chosenAbove, this.#skippedSlot) + 1, slot);
     capture.save({ isStopping: this.#abortAtMs < Infinity, isDiskFull: isDiskFull(), check }, (error) => {
       // Only now: even after a power loss, there must be a complete snapshot, and the log must have every entry above it.
       if (error === null) retention.trim(slot, membership);
@@ -363,6 +369,7 @@ export class Checkpoints {
     // The engine may know later slots to be chosen. It then ignores `installed`.
     engine.applied(head.slot);
     this.restoredTo = head.slot;
+    this.chosenAbove = head.slot;
     this.savedTo = head.slot;
     // No retry would clear it: nothing is left to save.
     this.error = null;

@@ -6,7 +6,7 @@ import type { GroupLog } from "../../wal/group-log.ts";
 /** What `LogRetention` needs to know. */
 export interface LogRetentionContext {
   readonly log: Pick<GroupLog, "trim" | "slotFirst" | "liveBytes">;
-  readonly store: Pick<GroupStore, "bytes" | "durableTo">;
+  readonly store: Pick<GroupStore, "bytes" | "durableTo" | "isCold">;
   readonly limits: LogLimits;
   /** Bytes that the log of all groups together takes on disk. */
   logBytes(): number;
@@ -14,11 +14,7 @@ export interface LogRetentionContext {
   totalSnapshotBytes(): number;
   /** Whether the disk is full, or too small for the present log. */
   isDiskFull(): boolean;
-  /**
-   * The other members if the replica is cold, and its node has memory for more entries. Otherwise none. The checkpoints
-   * of a cold replica follow each other within seconds, so a member would need a copy of all its data after each restart
-   * under load.
-   */
+  /** The other members, if the node has memory for more entries. Otherwise none. */
   awaitedMembers(): readonly number[];
 }
 
@@ -28,6 +24,8 @@ const CHECK_MS = 100;
 const AWAITED_CHECK_MS = 1_000;
 /** How long a trim waits for such members. Enough for a restart or an upgrade of a node. */
 const AWAIT_MS = 300_000;
+/** Nodes that have stopped together start within this time of each other. */
+const RESTART_MS = 30_000;
 
 /**
  * After a transfer of a snapshot, the entries after it are kept for this many times the duration of
@@ -69,6 +67,9 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
   readonly #requested = new Map<number, Hold & { readonly sinceMs: number }>();
   /** By node: the last slot that it has applied, as far as this replica knows. */
   readonly #appliedTo = new Map<number, number>();
+  /** The same for the members that have reported nothing to this process. */
+  #presumedAppliedTo = 0;
+  #restartEndMs = -Infinity;
   #trimmedTo = 0;
   #nowMs = 0;
 
@@ -103,6 +104,16 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
     const sinceMs = previous?.slot === slot ? previous.sinceMs : this.#nowMs;
     const endMs = this.#nowMs + Math.max(this.#context.limits.heldForMs, INSTALL_TIME_FACTOR * (this.#nowMs - sinceMs));
     this.#requested.set(node, { slot, sinceMs, endMs });
+  }
+
+  /**
+   * Must be called when the replica starts, with the slot up to which its log is trimmed, and when it stops. The other
+   * nodes may be restarting too, a few slots behind (rule 62).
+   */
+  restarts(nowMs: number, base: number = this.#presumedAppliedTo): void {
+    this.#nowMs = nowMs;
+    this.#restartEndMs = nowMs + RESTART_MS;
+    this.#presumedAppliedTo = base;
   }
 
   noteApplied(node: number, slot: number): void {
@@ -164,10 +175,14 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
   /** The holds of members that request nothing, because they may be away. */
   #listAwaited(): readonly Hold[] {
     const { log, store, awaitedMembers } = this.#context;
-    // The snapshot is then cheaper to send than the entries.
-    if (log.liveBytes > store.bytes) return [];
-    const endMs = this.#pendingTrims[0]!.sinceMs + AWAIT_MS;
-    const holds = awaitedMembers().map((node) => ({ slot: this.#appliedTo.get(node) ?? 0, endMs }));
+    // The checkpoints of a cold replica follow each other within seconds, so a member would need a copy after each
+    // restart under load. But a snapshot that is smaller than the entries is cheaper to send.
+    const isWorthIt = store.isCold && log.liveBytes <= store.bytes;
+    const endMs = Math.max(this.#restartEndMs, isWorthIt ? this.#pendingTrims[0]!.sinceMs + AWAIT_MS : -Infinity);
+    const holds = awaitedMembers().map((node) => ({
+      slot: this.#appliedTo.get(node) ?? this.#presumedAppliedTo,
+      endMs,
+    }));
     // A member that lacks older entries is likely to need a snapshot anyway.
     return holds.filter(({ slot }) => slot >= this.#trimmedTo);
   }
