@@ -134,6 +134,7 @@ class FilesModel {
     void (this.#lastRot = { place, operations });
   replaceReplica = (_: Caller, ...rest) => this.#spawn(this.#faults.replaceReplica(...rest));
   fillDisk = (_: Caller, ...rest) => this.#spawn(this.#faults.fillDisk(...rest));
+  fillMemory = (_: Caller, ...rest) => this.#spawn(this.#faults.fillMemory(...rest));
   spoilReads = (_: Caller, ...rest) => this.#spawn(this.#faults.spoilReads(...rest));
   lackDescriptors = (_: Caller, ...rest) => this.#spawn(this.#faults.lackDescriptors(...rest));
   failSync = (_: Caller, index: number) => this.#spawn(this.#faults.failSync(index));

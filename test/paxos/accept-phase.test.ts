@@ -106,6 +106,13 @@ test("entries stay in memory for voters that have answered within an election ti
   }
 });
 
+test("rule 63: of the chosen entries, only as many stay in memory as one message holds", () => {
+  const { core, accepts } = createLeader([4, 4, 4, 4, 20], { messageBytesMax: 10 });
+  chooseTo(core, 4);
+  peerOf(core, 2, { acceptedTo: 0, answeredMs: 0 });
+  assert.equal(accepts.lowestSlotToKeep(), 3);
+});
+
 test("a chosen entry frees its bytes in the window", () => {
   const { core, accepts } = createLeader([6, 3], { windowBytesMax: 10 });
   accepts.recordChosen(core.votes.get(1)!);

@@ -2,6 +2,7 @@ import type { Removal } from "./removal.ts";
 import { removal } from "./rows.ts";
 
 const RESTARTS = "test/log/host/restarted-supplier.test.ts";
+const MEMORY = "test/log/host/short-memory.test.ts";
 
 /** Removals of the rules on replicas that are behind. */
 export const BEHIND: readonly Removal[] = [
@@ -24,5 +25,20 @@ export const BEHIND: readonly Removal[] = [
     "log/src/replica/context/log-retention.ts",
     "nowMs + RESTART_MS",
     "nowMs - RESTART_MS",
+  ]),
+  removal(63, "a replica keeps any amount of entries behind a gap", MEMORY, [
+    "log/src/host/upkeep/plan.ts",
+    "aheadBytes > aheadMax",
+    "aheadBytes > aheadMax * Infinity",
+  ]),
+  removal(63, "a leader keeps a whole window for a follower", "test/paxos/accept-phase.test.ts", [
+    "paxos/src/leader/accept-phase.ts",
+    "if (bytes > messageBytesMax) return slot + 1;",
+    "if (bytes > messageBytesMax * Infinity) return slot + 1;",
+  ]),
+  removal(63, "a paused replica takes a snapshot of any size", MEMORY, [
+    "log/src/replica/memory-pause.ts",
+    "SNAPSHOT_SHARE_MAX = 1 / 4",
+    "SNAPSHOT_SHARE_MAX = Infinity",
   ]),
 ];

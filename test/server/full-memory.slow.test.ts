@@ -39,7 +39,7 @@ const isAccepted = (call: Promise<unknown>) =>
     ({ code }) => code !== "MEMORY_FULL" && assert.fail(code),
   );
 
-test("while one member has no memory, only writes that need none work, until that member is gone", async () => {
+test("while two members have no memory, only writes that need none work, until one has more", async () => {
   const [rooms, note] = [keyed(text("rooms")), text("note")];
   const peers = new Map((await freePorts(3)).map((port, index) => [index + 1, `127.0.0.1:${port}`]));
   const endpoints = [...peers.values()];
@@ -65,10 +65,14 @@ test("while one member has no memory, only writes that need none work, until tha
     q.machine(note).call("four"),
     q.kv.put("k", "10"),
   ]);
-  await nodes[2]!.close();
-  nodes[2] = await start(3, 1_000_000);
+  const restart = async (id: number, memoryBytesMax: number) => {
+    await nodes[id - 1]!.close();
+    nodes[id - 1] = await start(id, memoryBytesMax);
+  };
+  await restart(3, 1_000_000);
+  await restart(2, 1_000_000);
 
-  const refused = { code: "MEMORY_FULL", outcome: "not-applied", message: /memory of node 3 is full/ };
+  const refused = { code: "MEMORY_FULL", outcome: "not-applied", message: /memory of node [23] is full/ };
   // The announcement reaches each leader a moment later.
   for (let count = 0; await isAccepted(q.kv.put(`probe/${count}`, "")); count++);
   for (let length = 5; await isAccepted(room("a").call("x".repeat(length))); length++);
@@ -89,8 +93,12 @@ test("while one member has no memory, only writes that need none work, until tha
   assert.match(metrics, /^quorate_memory_full 1$/m);
   assert.match(metrics, /^quorate_memory_limit_bytes 1000000$/m);
 
-  await nodes[2].close();
+  await restart(2, 0);
   while (!(await isAccepted(q.kv.put("new", "key")))) await pause(5);
+  assert.match(
+    (await quorate(["status", "--endpoints", endpoints.join(",")])).stderr,
+    /node 3 lacks memory, and takes no writes/,
+  );
 });
 
 test("while the memory is full, sessions and locks live, and a worker waits and then goes on", async (t) => {

@@ -163,11 +163,17 @@ function diskProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
 
 function memoryProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
   const inMebibytes = (bytes: unknown): number => Math.round(Number(bytes) / 2 ** 20);
-  return answers.flatMap(({ node, memory = "ok", memoryBytes, memoryBytesMax, oversizedKeys = 0 }) => {
+  return answers.flatMap((answer) => {
+    const { node, memory = "ok", memoryBytes, memoryBytesMax, oversizedKeys = 0, groupsPausedForMemory = 0 } = answer;
     const use = `node ${node} uses ${inMebibytes(memoryBytes)} of ${inMebibytes(memoryBytesMax)} MiB of memory`;
-    const effect = `${memory === "full" ? ", so" : ". At 75 %,"} writes that need more are refused`;
+    const effect = `${memory === "full" ? ", so" : ". At 75 %,"} writes that need more are refused unless the other nodes are a quorum`;
     return [
       ...(memory === "ok" ? [] : [`${use}${effect}: give it more memory, or delete data that stays in memory`]),
+      ...(groupsPausedForMemory === 0
+        ? []
+        : [
+            `node ${node} lacks memory, and takes no writes in ${groupsPausedForMemory} of its groups: they have one copy less`,
+          ]),
       ...(oversizedKeys === 0
         ? []
         : [`node ${node} has ${oversizedKeys} keys that are too large to read; see its log`]),

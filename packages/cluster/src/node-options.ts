@@ -50,6 +50,7 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
     | "snapshotLimits"
     | "protocol"
     | "isMemoryFull"
+    | "memoryShortage"
     | "dataBytesMax"
     | "blockReadsMax"
     | "openRowFilesMax"

@@ -37,6 +37,9 @@ export function statusFields(
     logDiskBytes: hostStatus?.walBytes ?? 0,
     ...dataFields(hostStatus?.data),
     diskFull: hostStatus?.diskFull === true ? 1 : 0,
+    ...(hostStatus?.groupsPausedForMemory === undefined
+      ? {}
+      : { groupsPausedForMemory: hostStatus.groupsPausedForMemory }),
     shortage: hostStatus?.shortage ?? "",
     missing: hostStatus?.missing.join(" ") ?? "",
     damagedPlaces: hostStatus?.faults.length ?? 0,

@@ -100,7 +100,7 @@ export function memoryFull(group: number, node: number, request: RequestId): Quo
   return new QuorateError(
     "MEMORY_FULL",
     "not-applied",
-    `group ${group} refuses writes that need memory, because the memory of node ${node} is full. Restart the node with more memory, or delete data that stays in memory, such as keys of kv; writes resume by themselves`,
+    `group ${group} refuses writes that need memory, because the memory of node ${node} is full, and the others are no quorum. Restart the node with more memory, or delete data that stays in memory, such as keys of kv; writes resume by themselves`,
     { group, node },
     request,
   );

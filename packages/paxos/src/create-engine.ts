@@ -364,6 +364,15 @@ class PaxosEngine implements Engine, EngineActions {
     return 0;
   }
 
+  get missingTo(): number {
+    const { acknowledgedTo } = this.follower;
+    return acknowledgedTo > this.core.learner.chosenTo ? acknowledgedTo : 0;
+  }
+
+  get aheadBytes(): number {
+    return this.missingTo === 0 ? 0 : this.core.acceptor.undecidedBytes;
+  }
+
   copy(): Engine {
     return copyOf(this);
   }

@@ -198,6 +198,10 @@ export interface Engine {
   readonly durableTo: number;
   /** The highest slot above chosenTo in which this node has a readable batch; 0 if there is none. */
   readonly undecidedBatchSlot?: number;
+  /** The last slot that the leader has reported as chosen, if this node lacks it; otherwise 0. */
+  readonly missingTo?: number;
+  /** The size of the entries that wait in memory behind such missing ones. The host must limit it (rule 63). */
+  readonly aheadBytes?: number;
   /** Returns an independent engine with the same state. For tests. */
   copy(): Engine;
   /**

@@ -2,7 +2,7 @@ import type { KeyMemory } from "@quorate/machine";
 import type { MemoryMeter, MemorySample, MemoryUse } from "./memory-meter.ts";
 import type { NodeEvent } from "./observe/node-event.ts";
 
-/** `low`: the node warns. `full`: its groups refuse writes that need memory. */
+/** `low`: the node warns. `full`: groups that have no quorum without it refuse writes that need memory. */
 export type MemoryLevel = "ok" | "low" | "full";
 
 /**
@@ -11,6 +11,9 @@ export type MemoryLevel = "ok" | "low" | "full";
  */
 const LOW_SHARE = 0.6;
 const FULL_SHARE = 0.75;
+/** See `HostOptions.memoryShortage`. Nodes of equal size stay below these shares, because their quorum refuses writes first. */
+const SEVERE_SHARE = 0.8;
+const CRITICAL_SHARE = 0.9;
 /** Above this share, rooms and keyspaces give way, and stay on disk. They keep the second share in any case. */
 const DATA_SHARE = 0.5;
 const DATA_SHARE_MIN = 0.1;
@@ -29,6 +32,7 @@ const CHECK_MS = 100;
 /** Compares the memory of the process with its limits, and lets keyed machines encode their idle keys. */
 export class MemoryGuard {
   level: MemoryLevel = "ok";
+  shortage: "none" | "severe" | "critical" = "none";
   use: MemoryUse;
   readonly #meter: MemoryMeter;
   readonly #memoryBytesMax: number;
@@ -98,7 +102,9 @@ export class MemoryGuard {
     }
     const { live, present } = this.#meter.read();
     this.use = this.#findTightestUse(live);
-    const level = this.#levelOf(this.#withoutPeak(this.use, nowMs));
+    const share = this.#withoutPeak(this.use, nowMs);
+    const level = this.#levelOf(share);
+    this.shortage = this.#shortageOf(share);
     // Only a collection tells garbage from state. V8 may start the next one too late to refuse
     // writes in time, or, on a node that refuses them, never.
     const withGarbage = this.#findTightestUse(present);
@@ -129,6 +135,12 @@ export class MemoryGuard {
   #levelOf(share: number): MemoryLevel {
     if (share >= FULL_SHARE - (this.level === "full" ? HYSTERESIS : 0)) return "full";
     return share >= LOW_SHARE - (this.level === "ok" ? 0 : HYSTERESIS) ? "low" : "ok";
+  }
+
+  #shortageOf(share: number): MemoryGuard["shortage"] {
+    // A process survives exceeding `memoryBytesMax`.
+    if (share >= CRITICAL_SHARE && this.use.limit !== "memoryBytesMax") return "critical";
+    return share >= SEVERE_SHARE - (this.shortage === "none" ? 0 : HYSTERESIS) ? "severe" : "none";
   }
 
   #findTightestUse({ heapBytes, externalBytes }: MemorySample): MemoryUse {

@@ -215,7 +215,13 @@ export class NodeParts {
     const { arbiterTls: tls, arbiterToken: token } = this.#options;
     const isMemoryFull = (): boolean => this.#memory?.level === "full";
     const dataBytesMax = (usedBytes: number): number => this.#memory?.dataBytesMax(usedBytes) ?? Infinity;
-    const memory = { isMemoryFull, dataBytesMax, blockReadsMax: Math.max(1, this.#pool.threads - THREADS_OF_LOG) };
+    const memoryShortage = (): MemoryGuard["shortage"] => this.#memory?.shortage ?? "none";
+    const memory = {
+      isMemoryFull,
+      memoryShortage,
+      dataBytesMax,
+      blockReadsMax: Math.max(1, this.#pool.threads - THREADS_OF_LOG),
+    };
     const hostLimits = {
       limits,
       walLimits: limits,

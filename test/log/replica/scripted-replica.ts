@@ -113,6 +113,7 @@ export function startReplica({
     snapshotSender: { offer: calls.of("offer"), readPart: (_group, _slot, _position, done) => done(...world.part) },
     snapshotReceiver: { isReceiving: () => false, abort: (_group, done) => done() },
     pressure: () => ({}),
+    memoryShortage: () => "none",
     checkpointQueue: new CheckpointQueue(nothing),
     auditBudget: new AuditBudget(),
     rulings: { latest: () => NO_RULINGS, durable: () => NO_RULINGS, set: nothing, error: null },

@@ -50,6 +50,7 @@ export const COMMANDS = {
   fallBehind: [3, node, fc.constantFrom("none", "cut", "receiver", "peer")],
   replaceReplica: [2, node, fc.constantFrom(2, 3), flag],
   fillDisk: [1, fc.oneof(node, fc.constant("all")), fc.constantFrom(0, 1_000, 10_000), flag, faultMs],
+  fillMemory: [1, node, faultMs],
   spoilReads: [1, node, readFault, faultMs],
   lackDescriptors: [1, node, flag, faultMs],
   failSync: [1, node],

@@ -48,6 +48,12 @@ export class Faults {
     return Promise.all(nodes.map((node) => this.#hit("full", node, ms, node.disk.fill({ freeBytes, copiesOnWrite }))));
   }
 
+  async fillMemory(index: number, ms: number): Promise<void> {
+    if (this.#nodes.withoutMemory !== undefined) return;
+    this.#nodes.withoutMemory = this.#nodes.at(index);
+    await this.#hit("memory", this.#nodes.withoutMemory, ms, () => (this.#nodes.withoutMemory = undefined));
+  }
+
   /** The errors end with the process, because the next one would rightly take its files for lost. */
   async spoilReads(index: number, fault, ms: number): Promise<void> {
     const node = this.#nodes.at(index);

@@ -35,11 +35,13 @@ const OTHER_METHODS = {
 const SURFACE = readFileSync(join(ROOT, "test/compat/surface.txt"), "utf8");
 const PUBLIC_METHODS = [...SURFACE.matchAll(/^type (Host|Replica)\.(\w+)\??\(\d+ required\)/gmu)];
 
-export type FaultKind = "cut" | "full" | "unreadable" | "rot" | "failed sync" | "removed" | "shortage";
+export type FaultKind = "cut" | "full" | "unreadable" | "rot" | "failed sync" | "removed" | "shortage" | "memory";
 
 /** The errors that a fault explains. Any other fails the run. */
 const CAUSES: Partial<Record<Code, FaultKind[]>> = {
   DISK_FULL: ["full"],
+  // The node may be alone, or another one away.
+  MEMORY_FULL: ["memory"],
   LOG_CORRUPT: ["unreadable", "rot"],
   // An old snapshot with an unreadable block may become the reserve, and fail the next write.
   LOG_FAILED: ["failed sync", "rot"],
@@ -54,6 +56,8 @@ export class Nodes {
   readonly disks = new Map<VirtualNode, WatchedDisk>();
   /** The memory that each node has for rows. */
   readonly budgets = new Map<VirtualNode, number>();
+  /** The node whose memory is full. */
+  withoutMemory: VirtualNode | undefined;
   readonly #run: Run;
   readonly #faults: { kind: FaultKind; node: VirtualNode; endMs: number }[] = [];
 
@@ -70,7 +74,11 @@ export class Nodes {
         const hostLimits = hostLimitsOf({ ...LIMITS, ...limits }, undefined, engineLimits);
         return {
           disk: this.disks.get(node)!,
-          hostLimits: { ...hostLimits, dataBytesMax: () => this.budgets.get(node)! },
+          hostLimits: {
+            ...hostLimits,
+            dataBytesMax: () => this.budgets.get(node)!,
+            isMemoryFull: () => this.withoutMemory === node,
+          },
         };
       });
     }

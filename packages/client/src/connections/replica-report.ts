@@ -34,8 +34,10 @@ export interface ReplicaReport {
   readonly checkpointBytes?: number;
   /** 1 while writes wait for disk space; else 0. */
   readonly diskFull: number;
-  /** `low`: the node uses 60 % of `memoryBytesMax`. `full`: 75 %, so writes that need memory are refused. */
+  /** `low`: the node uses 60 % of `memoryBytesMax`. `full`: 75 %, so writes that need memory are refused unless the others are a quorum. */
   readonly memory?: "ok" | "low" | "full";
+  /** While the memory is full: the number of groups in which the node takes no entries, and so falls behind. */
+  readonly groupsPausedForMemory?: number;
   /** The use of the memory limit that the node is closest to, and that limit. */
   readonly memoryBytes?: number;
   readonly memoryBytesMax?: number;

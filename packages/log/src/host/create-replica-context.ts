@@ -52,6 +52,7 @@ export function createReplicaContext(
     snapshotSender: context.snapshotSender,
     snapshotReceiver: context.snapshotReceiver,
     pressure: context.pressure,
+    memoryShortage: () => options.memoryShortage?.() ?? (options.isMemoryFull?.() === true ? "severe" : "none"),
     rulings: folder.rulings,
     applied: folder.applied,
     skippedSteps,

@@ -44,6 +44,9 @@ interface GroupOpening {
   readonly done: Done<Replica>;
 }
 
+/** What a running replica keeps of its options. `machine` may become its state, which a snapshot must be able to free. */
+type KeptOptions = Pick<ReplicaOptions, "group"> & { readonly onLeft?: ReplicaOptions["onLeft"] };
+
 /** The groups of one node. Opens a group by restoring its snapshot and starting its replica. */
 export class Groups {
   readonly #context: GroupsContext;
@@ -54,9 +57,9 @@ export class Groups {
   /** Why groups could not be opened. */
   readonly #failures = new Map<number, QuorateError>();
   /** The replicas that were removed from their groups in this turn, and that must leave now. */
-  readonly #removed = new Map<number, ReplicaOptions>();
+  readonly #removed = new Map<number, KeptOptions>();
   /** The options of the replicas in `#replicas`. */
-  readonly #options = new Map<number, ReplicaOptions>();
+  readonly #options = new Map<number, KeptOptions>();
   readonly #leaving: LeavingGroups;
   readonly #checkpointQueue: CheckpointQueue;
   readonly #auditBudget = new AuditBudget();
@@ -144,7 +147,7 @@ export class Groups {
     return true;
   }
 
-  #leave(replica: GroupReplica, options: ReplicaOptions): void {
+  #leave(replica: GroupReplica, options: KeptOptions): void {
     const { group } = options;
     this.#replicas.delete(group);
     this.#options.delete(group);
@@ -156,7 +159,7 @@ export class Groups {
   }
 
   /** Makes a group that this node has left ready to be opened again. */
-  #close({ group, onLeft }: ReplicaOptions, claim: LeaderClaim | null): void {
+  #close({ group, onLeft }: KeptOptions, claim: LeaderClaim | null): void {
     this.#requestedGroups.delete(group);
     this.#context.onLeft(group, claim);
     if (onLeft !== undefined) this.#context.callbacks.add(() => onLeft(), null, undefined);
@@ -308,10 +311,11 @@ export class Groups {
       if (thrown instanceof InvariantError) return this.#refuse(opening, assertionFailed(options.id, thrown));
       throw thrown;
     }
+    const kept = { group, onLeft: opening.options.onLeft };
     const groupFields = {
       store,
       onRemoved: (): void => {
-        if (leavesWhenRemoved) this.#removed.set(group, opening.options);
+        if (leavesWhenRemoved) this.#removed.set(group, kept);
       },
       nextReadToken: this.#nextReadToken,
       checkpointQueue: this.#checkpointQueue,
@@ -325,7 +329,7 @@ export class Groups {
     replica.emptyAt = opening.options.emptyAt ?? 0;
     this.#replicas.set(group, replica);
     trimAtStart(context, head, recovered?.base ?? 0);
-    this.#options.set(group, opening.options);
+    this.#options.set(group, kept);
     callbacks.add(opening.done, null, replica);
     wakeGroup(group);
   }

@@ -49,6 +49,8 @@ export interface HostStatus {
   readonly diskFull: boolean;
   /** See `HostOptions.isMemoryFull`. */
   readonly memoryFull: boolean;
+  /** The number of groups whose replicas take no entries. See `HostOptions.memoryShortage`. */
+  readonly groupsPausedForMemory?: number;
   /** Absent until the data folder is open. */
   readonly data?: DataStatus;
   /**

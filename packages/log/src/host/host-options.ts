@@ -53,10 +53,17 @@ export interface HostOptions {
    */
   readonly onUnknownGroup?: (group: number, from: number) => void;
   /**
-   * Returns whether this node has no memory for more state. The leaders of its groups then refuse
-   * commands that need memory. Called once per tick. By default, the memory is never full.
+   * Returns whether this node has no memory for more state. A group that has no quorum without such nodes
+   * refuses commands that need memory. Called often. By default, the memory is never full.
    */
   readonly isMemoryFull?: () => boolean;
+  /**
+   * Returns how close a node with full memory is to dying of it (rule 63). Called often. By default, full memory is `severe`.
+   *
+   * - `severe`: its replicas neither lead nor take entries, unless their groups need them.
+   * - `critical`: those that have fallen behind for this reason do not catch up even then.
+   */
+  readonly memoryShortage?: () => "none" | "severe" | "critical";
   /**
    * Returns whether replicas that have lost their promise may regain their vote (rule 5). Return true only once no
    * process of a release before 0.4.0 is left, not even a removed or frozen one. By default, they abstain for good.

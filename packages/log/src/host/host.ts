@@ -126,6 +126,9 @@ class RunningHost implements Host {
       walBytesWritten: wal?.bytesWritten ?? 0,
       diskFull: wal?.isDiskFull ?? false,
       memoryFull: this.#isMemoryFull,
+      ...(this.#isMemoryFull
+        ? { groupsPausedForMemory: [...this.#replicas()].filter((one) => one.isPaused).length }
+        : {}),
       ...(parts === null ? {} : { data: parts.upkeep.status }),
       hasLostPromises: this.#folder.log?.hasLostPromises ?? false,
       votesInNewGroups: this.#folder.log?.initialState.promisedLost !== true,
@@ -550,7 +553,7 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
  * its disk or its memory is full.
  */
 function createAnnouncement(
-  composites: Iterable<Composite>,
+  composites: Iterable<Pick<Composite, "machines" | "limits">>,
   limits: LogLimits,
   walLimits: WalLimits,
   diskFull: boolean,

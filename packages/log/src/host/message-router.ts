@@ -88,7 +88,8 @@ export class MessageRouter {
     if (replica === undefined) return this.#receiveWithoutReplica(from, group, message);
     switch (message.kind) {
       case "snapshot-chunk":
-        if (!replica.isInstalling) snapshotReceiver.receiveChunk(group, from.node, message, replica.appliedTo);
+        if (replica.hearSnapshot(message.bytesTotal))
+          snapshotReceiver.receiveChunk(group, from.node, message, replica.appliedTo);
         break;
       case "snapshot-wanted":
         if (replica.isBroken) break;

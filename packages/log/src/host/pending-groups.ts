@@ -12,12 +12,14 @@ export interface PendingOpen {
 /** The groups that the program has opened on this node. They start once the cluster is formed. */
 export class PendingGroups {
   /** The state machines of these groups, by group. Also contains groups that are open already. */
-  readonly #machines = new Map<number, Composite>();
+  readonly #machines = new Map<number, Pick<Composite, "machines" | "limits">>();
   #opens: PendingOpen[] = [];
 
   add(options: ReplicaOptions, done: Done<Replica>): void {
     this.#opens.push({ options, done });
-    this.#machines.set(options.group, options.machine);
+    // Not the composite itself: it may become the state, which a snapshot must be able to free.
+    const { machines, limits } = options.machine;
+    this.#machines.set(options.group, { machines, limits });
   }
 
   /** Returns the requests that were added since the last call. */
@@ -36,7 +38,7 @@ export class PendingGroups {
     return this.#machines.has(group);
   }
 
-  get machines(): Iterable<Composite> {
+  get machines(): Iterable<Pick<Composite, "machines" | "limits">> {
     return this.#machines.values();
   }
 }

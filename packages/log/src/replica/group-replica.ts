@@ -95,6 +95,16 @@ export class GroupReplica implements Replica {
     return this.#parts.queue.bytes;
   }
 
+  /** See `Engine.aheadBytes`. */
+  get aheadBytes(): number {
+    return this.#failure === null ? (this.#engine.aheadBytes ?? 0) : 0;
+  }
+
+  /** See `MemoryPause.isOn`. */
+  get isPaused(): boolean {
+    return this.#parts.memoryPause.isOn;
+  }
+
   /** Why this replica serves no requests now; null if it does. */
   get #refusal(): QuorateError | null {
     const { repair, view } = this.#parts;
@@ -313,6 +323,11 @@ export class GroupReplica implements Replica {
     this.#parts.inbox.add(() => this.#engine.suspended());
   }
 
+  /** Notes that a peer offers or sends a snapshot of this size. Returns whether this replica may take it now. */
+  hearSnapshot(bytes: number): boolean {
+    return !this.isInstalling && this.#parts.memoryPause.hearSnapshot(bytes);
+  }
+
   /** Installs a snapshot that was received completely and is durable on this disk. */
   installSnapshot(head: SnapshotHead): void {
     this.#parts.checkpoints.install(head);
@@ -380,6 +395,7 @@ export class GroupReplica implements Replica {
       this.#engine.allowVoteRecovery?.();
     inbox.deliver(this.#engine);
     if (!isShort) fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
+    if (!isShort) this.#parts.memoryPause.turn(nowMs);
     if (!isShort) this.#parts.admission.followSpace(this.#parts.requests);
     this.#engine.followEagerly?.(this.#parts.watches.isAwaited || this.#parts.reads.awaitsRevision);
     rounds.run(nowMs);

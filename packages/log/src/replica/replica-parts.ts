@@ -22,6 +22,7 @@ import { NodeReports } from "./context/heard-nodes.ts";
 import { Inbox } from "./engine/inbox.ts";
 import { LogClock } from "./context/log-clock.ts";
 import { MembershipHistory } from "./engine/membership-history.ts";
+import { MemoryPause } from "./memory-pause.ts";
 import { OutputDispatcher } from "./engine/output-dispatcher.ts";
 import { PendingRequests } from "./requests/pending-requests.ts";
 import { Reads } from "./requests/reads.ts";
@@ -30,6 +31,9 @@ import type { ReplicaContext, ReplicaStart } from "./context/replica-context.ts"
 import { SnapshotRequests } from "./requests/snapshot-requests.ts";
 import { Upgrades } from "./apply/upgrades.ts";
 import { Watches } from "./requests/watches.ts";
+
+/** A replica may always keep this much behind a gap. So it bridges a lost message, even while other groups are copied. */
+const AHEAD_BYTES_MIN = 256 << 10;
 
 /** The parts of one replica. */
 export interface ReplicaParts {
@@ -49,6 +53,7 @@ export interface ReplicaParts {
   readonly snapshotRequests: SnapshotRequests;
   readonly entrySupplier: EntrySupplier;
   readonly fullDisk: FullDiskPolicy;
+  readonly memoryPause: MemoryPause;
   readonly upgrades: Upgrades;
   readonly digests: Digests;
   readonly digestExchange: DigestExchange;
@@ -102,19 +107,10 @@ export function createReplicaParts(
   const upgrades = createUpgrades(context, view, applier, () => repair);
   const snapshotRequests = new SnapshotRequests(context);
   const fullDisk = new FullDiskPolicy({ group, node, engine, directory, isDiskFull: context.isDiskFull });
-  const intake = createIntake(context, () => queue);
+  const intake = createIntake(context, engine, () => parts);
   const inbox = new Inbox(context, intake, counters);
   const admission = new Admission(context, view, batcher, fullDisk, applier);
-  const send = (from: Sender, to: readonly number[], message: Message): void => {
-    // A pre-vote with ballot 0 only asks whether this node was removed.
-    if (message.kind === "pre-vote" && message.ballot !== 0 && !repair.mayCampaign(context.clock.nowMs())) return;
-    if (message.kind === "pre-vote" && context.isStopping()) return;
-    // With a standby, this node hears of the next leader only after a round trip between the sites.
-    if (message.kind === "resign" && view.membership.members.standby !== undefined) view.successor = message.successor;
-    if (message.kind !== "fetch") return context.send(from, to, message);
-    watches.noteMissingSlot(message.slotFrom, context.clock.nowMs());
-    intake.sendFetch(context.clock.nowMs(), () => context.send(from, to, message));
-  };
+  const send = createSend(context, intake, () => parts);
   const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wakeForSlot);
   const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
@@ -125,8 +121,38 @@ export function createReplicaParts(
   const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
   const entrySupplier = createEntrySupplier(context, { view, membershipHistory, applier, checkpoints, counters });
   const rounds = new EngineRounds(withSharedShape({ ...shared, queue, logClock, entrySupplier, upgrades, counters }));
-  const serving = { admission, rounds, entrySupplier, fullDisk, upgrades };
-  return withSharedShape({ ...stateParts, ...serving, logClock, nodeReports, checkpoints, queue, repair });
+  const memoryPause = new MemoryPause({ context, engine, view, applier, queue, checkpoints });
+  const serving = { admission, rounds, entrySupplier, fullDisk, memoryPause, upgrades };
+  const parts: ReplicaParts = withSharedShape({
+    ...stateParts,
+    ...serving,
+    logClock,
+    nodeReports,
+    checkpoints,
+    queue,
+    repair,
+  });
+  return parts;
+}
+
+/** Returns the function that sends the messages of the engine, except those that this replica cannot stand by now. */
+function createSend(
+  context: ReplicaContext,
+  intake: EntryIntake,
+  parts: () => ReplicaParts,
+): (from: Sender, to: readonly number[], message: Message) => void {
+  return (from, to, message) => {
+    const { view, repair, watches, memoryPause } = parts();
+    // A pre-vote with ballot 0 only asks whether this node was removed.
+    if (message.kind === "pre-vote" && message.ballot !== 0 && !repair.mayCampaign(context.clock.nowMs())) return;
+    if (message.kind === "pre-vote" && (context.isStopping() || (message.ballot !== 0 && memoryPause.isOn))) return;
+    // With a standby, this node hears of the next leader only after a round trip between the sites.
+    if (message.kind === "resign" && view.membership.members.standby !== undefined) view.successor = message.successor;
+    if (message.kind !== "fetch") return context.send(from, to, message);
+    watches.noteMissingSlot(message.slotFrom, context.clock.nowMs());
+    if (memoryPause.isOn) memoryPause.fallBehind(to, context.clock.nowMs());
+    else intake.sendFetch(context.clock.nowMs(), () => context.send(from, to, message));
+  };
 }
 
 /** Creates the parts that apply entries to the state, save it and repair it. */
@@ -178,11 +204,13 @@ function createAudits(context: ReplicaContext, view: EngineView, applier: Applie
 }
 
 /** A replica that cannot apply its entries stops taking more, as if its disk were too slow. */
-function createIntake(context: ReplicaContext, queue: () => ApplyQueue): EntryIntake {
+function createIntake(context: ReplicaContext, engine: Engine, parts: () => ReplicaParts): EntryIntake {
   return new EntryIntake({
     isLogNearlyFull: context.isLogNearlyFull,
     hasWriteBacklog: () =>
-      context.hasWriteBacklog() || queue().bytes > context.limits.waitingBytesMax || queue().isBehind,
+      context.hasWriteBacklog() || parts().queue.bytes > context.limits.waitingBytesMax || parts().queue.isBehind,
+    isTooFarAhead: () => context.pressure().isTooFarAhead && (engine.aheadBytes ?? 0) > AHEAD_BYTES_MIN,
+    isPaused: () => parts().memoryPause.isOn,
   });
 }
 

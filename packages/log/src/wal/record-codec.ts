@@ -73,7 +73,8 @@ export interface ChosenRecord {
 }
 
 /** Every record that the log can store. */
-export type StoredRecord = Exclude<DurableRecord, { kind: "chosen" }> | ChosenRecord | TrimRecord | PromisedLostRecord | BornRecord;
+export type StoredRecord =
+  Exclude<DurableRecord, { kind: "chosen" }> | ChosenRecord | TrimRecord | PromisedLostRecord | BornRecord;
 
 /** A reader ignores a `vouchedFrom` of any other version. */
 const VOUCH_VERSION = 1;

@@ -224,6 +224,15 @@ export class Acceptor {
     );
   }
 
+  /** The size of the votes and early entries above chosenTo. */
+  get undecidedBytes(): number {
+    let bytes = 0;
+    for (let slot = this.learner.chosenTo + 1; slot <= this.votes.lastSlot; slot++)
+      bytes += this.votes.get(slot)?.bytes.length ?? 0;
+    for (const entry of this.earlyEntries.values()) bytes += entry.bytes.length;
+    return bytes;
+  }
+
   get hasUndecidedFaults(): boolean {
     return [...this.faulty].some((slot) => slot > this.learner.chosenTo);
   }

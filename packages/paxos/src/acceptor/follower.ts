@@ -23,6 +23,8 @@ export class Follower {
    * to learn up to which slot this node's votes are durable.
    */
   isAcceptedDue = false;
+  /** The last slot that the leader has reported as chosen. */
+  acknowledgedTo = 0;
   private isEager = false;
   /** The `acceptedTo` and the ballot of the last `accepted` message. */
   private reportedTo = 0;
@@ -189,6 +191,7 @@ export class Follower {
    */
   private learnAcknowledged(leader: number, ballot: Ballot, ackFrom: number, ackTo: number): void {
     const { core } = this;
+    this.acknowledgedTo = ackTo;
     while (core.learner.chosenTo < ackTo) {
       const next = core.learner.chosenTo + 1;
       const vote = core.votes.get(next);

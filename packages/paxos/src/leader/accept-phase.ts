@@ -159,7 +159,8 @@ export class AcceptPhase {
 
   /**
    * Returns the lowest slot whose entry must stay in memory. A follower that still responds may
-   * have missed this entry, and the leader must then send it again.
+   * have missed this entry, and the leader must then send it again. A follower that lacks more
+   * chosen entries than one message holds fetches them from the log (rule 63).
    */
   lowestSlotToKeep(): number {
     const { core } = this;
@@ -170,7 +171,13 @@ export class AcceptPhase {
       if (core.nowMs - peer.answeredMs < core.currentElectionTimeoutMs)
         lowestSlotNeeded = Math.min(lowestSlotNeeded, peer.acceptedTo + 1);
     }
-    return Math.max(lowestSlotNeeded, this.nextSlot - core.config.limits.windowSlots);
+    const { windowSlots, messageBytesMax } = core.config.limits;
+    const lowest = Math.max(lowestSlotNeeded, this.nextSlot - windowSlots);
+    for (let slot = core.learner.chosenTo, bytes = 0; slot >= lowest; slot--) {
+      bytes += core.votes.get(slot)?.bytes.length ?? 0;
+      if (bytes > messageBytesMax) return slot + 1;
+    }
+    return lowest;
   }
 
   /**

@@ -63,12 +63,12 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "memory-low": {
     level: "warn",
     text: (use) =>
-      `${describeMemory(use)}. At 75 %, writes that need more are refused: delete data that stays in memory, add nodes, or restart it with ${MORE_MEMORY[use.limit]}`,
+      `${describeMemory(use)}. At 75 %, writes that need more are refused unless the other nodes are a quorum: delete data that stays in memory, add nodes, or restart it with ${MORE_MEMORY[use.limit]}`,
   },
   "memory-full": {
     level: "error",
     text: (use) =>
-      `${describeMemory(use)}, so writes that need more are refused: delete data that stays in memory, or restart it with ${MORE_MEMORY[use.limit]}`,
+      `${describeMemory(use)}, so writes that need more are refused unless the other nodes are a quorum: delete data that stays in memory, or restart it with ${MORE_MEMORY[use.limit]}`,
   },
   "memory-ok": { level: "info", text: describeMemory },
   "keys-need-attention": { level: "warn", text: ({ machine, what }) => `state machine ${machine}: ${what}` },

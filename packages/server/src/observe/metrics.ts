@@ -353,13 +353,13 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_memory_limit_bytes",
     type: "gauge",
-    help: "That limit. The node warns at 60 % of it, and refuses writes that need memory at 75 %. The cache counts for at most 10 %.",
+    help: "That limit. The node warns at 60 % of it, and is full at 75 %. The cache counts for at most 10 %.",
     read: ({ memory }) => singleSample(memory.use.limitBytes),
   },
   {
     name: "quorate_memory_full",
     type: "gauge",
-    help: "1 if writes that need memory are refused because of this node, otherwise 0.",
+    help: "1 if the memory of this node is full, otherwise 0. Groups that have no quorum without it refuse writes that need memory.",
     read: ({ memory }) => flagSample(memory.level === "full"),
   },
   {

@@ -42,7 +42,7 @@ export type NodeEvent =
   | { readonly kind: "disk-has-space" }
   /** The node uses 60 % of a limit of its memory. */
   | ({ readonly kind: "memory-low" } & MemoryUse)
-  /** It uses 75 %, so its groups refuse writes that need memory. */
+  /** It uses 75 %, so groups that have no quorum without it refuse writes that need memory. */
   | ({ readonly kind: "memory-full" } & MemoryUse)
   | ({ readonly kind: "memory-ok" } & MemoryUse)
   /** A key of a keyed machine is too large to read, or keys are older than this release supports. */

@@ -144,15 +144,16 @@ const rescueDisks: Episode = async (stage) => {
   return book;
 };
 
-/** While a node lacks memory, a command that would enlarge the state of a reducer must be refused. */
+/** While a majority lacks memory, a command that would enlarge the state of a reducer must be refused. */
 const fillMemory: Episode = async ({ random, flaws, books }) => {
   const book = books.reducers[0]!;
-  flaws.fullNode = random.pick(ALL);
+  const spared = random.pick(ALL);
+  flaws.fullNodes = ALL.filter((node) => node !== spared);
   await books.eventually("V14", async () => {
     const error = await books.write(book, { word: books.newWord(book) });
-    return error?.code === "MEMORY_FULL" ? undefined : `node ${flaws.fullNode} lacks memory, but a state still grows`;
+    return error?.code === "MEMORY_FULL" ? undefined : `only node ${spared} has memory, but a state still grows`;
   });
-  flaws.fullNode = 0;
+  flaws.fullNodes = [];
   return book;
 };
 

@@ -15,7 +15,7 @@ export class Flaws {
   readonly wrongResults: Map<string, number> = new Map();
   /** These words leave another state on each node. */
   readonly impure: Set<string> = new Set();
-  fullNode = 0;
+  fullNodes: readonly number[] = [];
   failingImage = 0;
   failingRestore = 0;
   /** Whether a failing restore exhausts the stack. */

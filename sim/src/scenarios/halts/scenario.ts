@@ -29,7 +29,7 @@ export const halts: Scenario = {
       setup: { isChecked: false },
       sessionLimits: LIMITS,
       limits: { checkpointEntries: random.pick([8, 8, 1000]), digestMs: random.pick([50, 1000]) },
-      perNode: ({ id }) => ({ machines: machinesOf(flaws, id), isMemoryFull: () => flaws.fullNode === id }),
+      perNode: ({ id }) => ({ machines: machinesOf(flaws, id), isMemoryFull: () => flaws.fullNodes.includes(id) }),
     });
     await runDensePhase(run, cluster);
     const client = cluster.connect({ sessionTtlMs: 300_000 });

@@ -31,6 +31,9 @@ const fillMemory: Job = async (desk) => {
     Promise.all(stores.map((store) => codeOf(store.compareAndSet("absent", "never", "x", { timeoutMs: 300 }))));
   await write();
   fullNodes.add(random.pick(cluster.nodes).id);
+  await run.world.sleep(300);
+  await waitFor(desk, async () => (await write()).every((code) => code === ""));
+  for (const { id } of cluster.nodes) fullNodes.add(id);
   await waitFor(desk, async () => (await write()).every((code) => code === "MEMORY_FULL"));
   const deletions = await Promise.all(stores.map((store) => codeOf(store.delete("absent", PATIENT))));
   await run.world.sleep(300);

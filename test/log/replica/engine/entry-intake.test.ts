@@ -4,7 +4,12 @@ import { EntryIntake } from "../../../../packages/log/src/replica/engine/entry-i
 import { assertCases, entryOf, OWN_BALLOT, PEER_BALLOT } from "../fakes.ts";
 
 function intakeOf(log: string): EntryIntake {
-  return new EntryIntake({ hasWriteBacklog: () => log === "behind", isLogNearlyFull: () => log === "nearly full" });
+  return new EntryIntake({
+    hasWriteBacklog: () => log === "behind",
+    isLogNearlyFull: () => log === "nearly full",
+    isPaused: () => log === "paused",
+    isTooFarAhead: () => log === "ahead",
+  });
 }
 
 test("a log that is behind takes no batches, and a nearly full one only those that a new leader proposes again", () => {
@@ -16,6 +21,10 @@ test("a log that is behind takes no batches, and a nearly full one only those th
     [["behind", "learn"], "entries-above-backlog"],
     [["behind", "promise"], null],
     [["behind", "accept", { kind: "noop" }], null],
+    [["paused", "learn"], "entries-without-memory"],
+    [["paused", "prepare"], null],
+    [["ahead", "accept"], "entries-without-memory"],
+    [["ahead", "learn"], null],
     [["nearly full", "accept"], "entries-without-space"],
     [["nearly full", "accept", { origin: OWN_BALLOT }], null],
     [["nearly full", "accept", { kind: "members" }], null],

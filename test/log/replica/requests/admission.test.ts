@@ -14,6 +14,7 @@ function refusalOf({
   announced = {},
   alive = [2, 3, 4],
   needsMemory = true,
+  members = membersOf([1, 2], [3]),
 }): unknown {
   const directory = new PeerDirectory(1);
   directory.setOwnAnnouncement(announcementOf({ limits: { commandBytesMax: 100 }, ...announced[1] }));
@@ -28,7 +29,7 @@ function refusalOf({
       clock: { nowMs: () => 0 },
       limits: { waitingCommandsMax: 5, waitingBytesMax: 50 },
     } as never,
-    { leader, findLeaderHint: () => leader, membership: { members: membersOf([1, 2], [3]) } } as never,
+    { leader, findLeaderHint: () => leader, membership: { members } } as never,
     { openBallot: 0, waitingCount: 0, waitingBytes: 0, ...batcher } as never,
     { findRefusal: () => null } as never,
     { composite: { needsMemory: () => needsMemory } } as never,
@@ -67,16 +68,26 @@ test("a command must fit the limit of every member, but not that of other nodes"
   );
 });
 
-test("a command that needs memory is refused while that of a living member is full", () => {
-  const full = { memoryFull: true };
+test("a command that needs memory is refused only while the members with memory are no quorum", () => {
+  const [full, three] = [{ memoryFull: true }, membersOf([1, 2, 3])];
+  const standby = (mode: string) => ({
+    ...membersOf([1]),
+    nonVoters: three.voters.slice(1).map((member) => ({ ...member, isStandby: true })),
+    standby: { mode },
+  });
   assertCases(
     (setup: object) => refusalOf(setup) !== null,
     [
       [{ announced: { 1: full } }, true],
-      [{ announced: { 3: full } }, true],
-      [{ announced: { 3: full }, needsMemory: false }, false],
-      [{ announced: { 3: full }, alive: [2, 4] }, false],
-      [{ announced: { 4: full } }, false],
+      [{ announced: { 1: full }, needsMemory: false }, false],
+      [{ announced: { 3: full, 4: full } }, false],
+      [{ members: three, announced: { 3: full } }, false],
+      [{ members: three, announced: { 2: full, 3: full } }, true],
+      [{ members: three, announced: { 2: { diskFull: true }, 3: full } }, true],
+      [{ members: three, announced: { 3: full }, alive: [3] }, true],
+      [{ members: three, announced: { 2: full, 3: full }, alive: [] }, false],
+      [{ members: standby("protection"), announced: { 3: full } }, true],
+      [{ members: standby("performance"), announced: { 3: full } }, false],
     ],
   );
 });

@@ -12,6 +12,8 @@ import type { Pressure } from "../../replica/context/replica-context.ts";
 const SHARES = { whole: 0.8, changed: 1 / 2, behind: 7 / 8, queues: 1 / 8, histories: 1 / 8, held: 1 / 4 };
 /** Below this budget, changes, queues and histories keep their shares of it, so that the groups still get on. */
 const WORKING_BYTES_MIN = new Knob("rows.workingBytesMin", 16 << 20);
+/** With memory to spare, the entries that wait behind missing ones may still take only this much. */
+const AHEAD_BYTES_MAX = 64 << 20;
 /** The memory that an entry takes in the index of the log. */
 const HELD_ENTRY_BYTES = 150;
 /** After a crash, a node may read this share of its data to replay its log, or `replayBytesMax`. */
@@ -39,6 +41,8 @@ export interface NodeFacts {
   readonly diskBytes: number;
   /** Whether hardly anything was applied for some seconds. */
   readonly isQuiet: boolean;
+  /** The sum of `Engine.aheadBytes` over all groups. */
+  readonly aheadBytes: number;
 }
 
 export interface GroupFacts {
@@ -173,15 +177,17 @@ export function planCheckpoints(
 }
 
 /** @param groups - those of the occasion `memory`. */
-export function planPressure({ limits, memory }: NodeFacts, groups: Groups): Pressure {
+export function planPressure({ limits, memory, aheadBytes }: NodeFacts, groups: Groups): Pressure {
   const workingBytes = workingBytesOf(memory);
   const heldMax = Math.min(limits.heldEntriesMax, (SHARES.held * workingBytes) / HELD_ENTRY_BYTES);
+  const aheadMax = Math.min(AHEAD_BYTES_MAX, SHARES.queues * Math.max(memory.bytesMax, WORKING_BYTES_MIN.value));
   return {
     hasSpareMemory: memory.wholeBytes <= SHARES.changed * memory.bytesMax,
     // If no checkpoint can run, for example on a full disk, waiting would not help.
     isSavingBehind: sum(groups, changedBytesOf) > SHARES.behind * workingBytes && groups.some((one) => one.isWriting),
     isApplyingBehind: sum(groups, (one) => one.queuedBytes) > SHARES.queues * workingBytes,
     mayHoldEntries: sum(groups, (one) => one.heldEntries) <= heldMax,
+    isTooFarAhead: aheadBytes > aheadMax,
   };
 }
 

@@ -71,10 +71,17 @@ export class Upkeep {
   readonly #context: UpkeepContext;
   readonly #eviction = new Eviction();
   readonly #oldestSegment: OldestSegment;
-  #pressure: Pressure = { hasSpareMemory: false, isSavingBehind: false, isApplyingBehind: false, mayHoldEntries: true };
-  /** These two are as of the last round. */
+  #pressure: Pressure = {
+    hasSpareMemory: false,
+    isSavingBehind: false,
+    isApplyingBehind: false,
+    mayHoldEntries: true,
+    isTooFarAhead: false,
+  };
+  /** These three are as of the last round. */
   #memory: MemoryFacts = { bytesMax: Infinity, rowBytes: 0, wholeBytes: 0, coldGroups: 0 };
   #coldBytes = 0;
+  #aheadBytes = 0;
   #nextRoundMs = -Infinity;
   #nextSecondMs = -Infinity;
   #nextSweepMs = -Infinity;
@@ -159,7 +166,9 @@ export class Upkeep {
   }
 
   #checkMemory(nowMs: number): void {
-    const withRows = [...this.#context.replicas.values()].filter(({ store }) => store.rows !== null);
+    const all = [...this.#context.replicas.values()];
+    this.#aheadBytes = sum(all, ({ aheadBytes }) => aheadBytes);
+    const withRows = all.filter(({ store }) => store.rows !== null);
     // The tables of the others may be in the middle of a step.
     const serving = withRows.filter(({ isServing }) => isServing);
     const hasWork = this.#fitRows(withRows, serving);
@@ -207,6 +216,7 @@ export class Upkeep {
       memory: this.#memory,
       diskBytes: nodeStore.snapshots.totalBytes,
       isQuiet: this.#quietSeconds >= QUIET_SECONDS,
+      aheadBytes: this.#aheadBytes,
     };
   }
 

@@ -4,4 +4,4 @@ export type PlannedReason =
 
 /** Why a checkpoint is taken. `docs/internals/protocol-storage.md` explains each, and a replica counts them. */
 export type CheckpointReason =
-  PlannedReason | "entries" | "bytes" | "retry" | "backup" | "peer" | "skip" | "join" | "damage";
+  PlannedReason | "entries" | "bytes" | "retry" | "backup" | "peer" | "skip" | "join" | "damage" | "memory";

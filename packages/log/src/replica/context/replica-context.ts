@@ -28,7 +28,12 @@ export interface Pressure {
   readonly isApplyingBehind: boolean;
   /** Whether the logs may keep entries for members that are away. */
   readonly mayHoldEntries: boolean;
+  /** Whether the entries that wait behind missing ones take too much memory. */
+  readonly isTooFarAhead: boolean;
 }
+
+/** See `HostOptions.memoryShortage`. */
+export type MemoryShortage = "none" | "severe" | "critical";
 
 /** What the host provides to a replica. */
 export interface ReplicaContext {
@@ -46,6 +51,7 @@ export interface ReplicaContext {
   readonly snapshotSender: Pick<SnapshotSender, "offer" | "readPart">;
   readonly snapshotReceiver: Pick<SnapshotReceiver, "isReceiving" | "abort">;
   pressure(): Pressure;
+  memoryShortage(): MemoryShortage;
   readonly checkpointQueue: CheckpointQueue;
   readonly auditBudget: AuditBudget;
   readonly rulings: RulingFile;

@@ -4,18 +4,26 @@ import type { ReplicaContext } from "../context/replica-context.ts";
 /** Delay between two requests for missing entries while the log is nearly full. */
 const FETCH_INTERVAL_MS = 1_000;
 
+/** Why a replica cannot take more entries. */
+export interface IntakeLimits extends Pick<ReplicaContext, "isLogNearlyFull" | "hasWriteBacklog"> {
+  /** Whether it lacks chosen entries, and keeps too many later ones in memory. */
+  isTooFarAhead(): boolean;
+  /** See `MemoryPause.isOn`. */
+  isPaused(): boolean;
+}
+
 /**
  * Decides whether this node can store more entries from its peers. If it cannot, it drops them, and
  * requests them again later. Messages without commands, such as heartbeats and promises, always
  * pass.
  */
 export class EntryIntake {
-  readonly #log: Pick<ReplicaContext, "isLogNearlyFull" | "hasWriteBacklog">;
+  readonly #log: IntakeLimits;
   #lastFetchMs = -Infinity;
   /** Sends the request that waits for the disk; null if there is none. */
   #heldFetch: (() => void) | null = null;
 
-  constructor(log: Pick<ReplicaContext, "isLogNearlyFull" | "hasWriteBacklog">) {
+  constructor(log: IntakeLimits) {
     this.#log = log;
   }
 
@@ -24,15 +32,17 @@ export class EntryIntake {
    * entries.
    *
    * - If the disk is slower than the group, the waiting entries would otherwise need more and more
-   *   memory.
+   *   memory. So would those that wait behind a gap while the replica copies its group (rule 63).
    * - If the log is nearly full, the remaining space is kept for elections, in which nodes must write
    *   their promises to disk. Without this space, no node could be elected after the death of the
    *   leader.
    */
-  findDropReason(message: Message): "entries-above-backlog" | "entries-without-space" | null {
+  findDropReason(message: Message): `entries-${"above-backlog" | "without-space" | "without-memory"}` | null {
     if (message.kind !== "accept" && message.kind !== "learn") return null;
     const isBatch = ({ kind }: Entry): boolean => kind === "batch";
     if (this.#log.hasWriteBacklog() && message.entries.some(isBatch)) return "entries-above-backlog";
+    const lacksMemory = this.#log.isPaused() || (message.kind === "accept" && this.#log.isTooFarAhead());
+    if (lacksMemory && message.entries.some(isBatch)) return "entries-without-memory";
     if (!this.#log.isLogNearlyFull()) return null;
     // Entries that a new leader proposes again must be stored, because the leader accepts no
     // commands until they are chosen.

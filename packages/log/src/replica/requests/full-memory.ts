@@ -1,6 +1,6 @@
 import type { QuorateError, RequestId } from "@quorate/base";
 import type { BatchCommand, Composite } from "@quorate/machine";
-import type { Members } from "@quorate/paxos";
+import { isSynchronous, type Member, type Members, quorumOf, standbyReplicasOf } from "@quorate/paxos";
 import { memoryFull, readsTooMuch } from "../../errors.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 
@@ -8,7 +8,7 @@ import type { ReplicaContext } from "../context/replica-context.ts";
 const COMMAND_BYTES_MIN = 8 << 20;
 
 /**
- * Refuses a command that needs memory while that of a member is full. The leader decides this before
+ * Refuses a command that needs memory while no quorum has any. The leader decides this before
  * the command is in the log, so no result depends on the memory of a replica.
  */
 export function findMemoryRefusal(
@@ -17,7 +17,7 @@ export function findMemoryRefusal(
   composite: Composite,
   { request, machine, command }: BatchCommand,
 ): QuorateError | null {
-  const node = findMemberWithFullMemory(context, members);
+  const node = findNeededFullMember(context, members);
   if (node === 0 || !composite.needsMemory(request, machine, command)) return null;
   return memoryFull(context.group, node, request);
 }
@@ -33,18 +33,32 @@ export function findReadRefusal(
 }
 
 /**
- * Returns a member that has announced that its memory is full; 0 if there is none. Every member
- * applies every command, so unlike a full disk, one is enough to refuse writes. A member that is
- * down does not count: it could never take its announcement back.
+ * Returns a member with full memory that the group cannot do without; 0 if there is none. The others fall behind
+ * instead (rule 63). A member that is down does not count: it could never take its announcement back.
  */
-function findMemberWithFullMemory(
-  { node: self, directory, heardNodes }: ReplicaContext,
-  { voters, nonVoters }: Members,
-): number {
-  const isAlive = (node: number): boolean =>
-    node === self || [...heardNodes.all()].some((heard) => heard.from.node === node && heard.isAlive);
-  const full = [...voters, ...nonVoters].find(
-    ({ node, incarnation }) => directory.announcementOf(node, incarnation)?.memoryFull === true && isAlive(node),
+export function findNeededFullMember(context: ReplicaContext, members: Members): number {
+  const quorum = quorumOf(members);
+  const isVoterQuorum = (able: readonly Member[]): boolean =>
+    quorum.isAcceptQuorum(able.reduce((bits, { node, incarnation }) => bits | quorum.bit(node, incarnation), 0));
+  const standby = isSynchronous(members) ? standbyReplicasOf(members) : [];
+  return (
+    findNeededAmong(context, members.voters, isVoterQuorum) ||
+    findNeededAmong(context, standby, (able) => 2 * able.length > standby.length)
   );
-  return full?.node ?? 0;
+}
+
+function findNeededAmong(
+  { node: self, directory, heardNodes }: ReplicaContext,
+  members: readonly Member[],
+  isQuorum: (able: readonly Member[]) => boolean,
+): number {
+  const heard = [...heardNodes.all()].filter(({ isAlive }) => isAlive);
+  const living = members.filter(
+    ({ node, incarnation }) =>
+      node === self || heard.some(({ from }) => from.node === node && from.incarnation === incarnation),
+  );
+  const announces = (field: "memoryFull" | "diskFull", { node, incarnation }: Member): boolean =>
+    directory.announcementOf(node, incarnation)?.[field] === true;
+  if (isQuorum(living.filter((one) => !announces("memoryFull", one) && !announces("diskFull", one)))) return 0;
+  return living.find((one) => announces("memoryFull", one))?.node ?? 0;
 }
