@@ -19,6 +19,11 @@ const KEY_COUNT = 400;
 const PREFIX = tenantPrefix("space", "");
 /** Its history is short, so that each value is in one place of a snapshot. */
 const keyspace = keyspaceMachine({ historyRevisionsMax: 1 });
+/** The log soon lacks what a checkpoint covers, so that a replica that was away needs a snapshot. */
+const FORGETFUL = {
+  limits: { batchBytesMax: 8 << 10, commandBytesMax: 8 << 10, batchCommandsMax: 8, heldEntriesMax: 1, heldForMs: 1 },
+  walLimits: { segmentBytes: 64 << 10, unitBytesMax: 16 << 10 },
+};
 
 const createMachine = () => compose([rangesMachine([{ from: 0, end: POSITIONS }]), keyspace], { group: GROUP });
 const keyOf = (index: number): string => PREFIX + String(index).padStart(4, "0");
@@ -437,10 +442,10 @@ test("the shared reserve lets checkpoints succeed on a full disk", () => {
 });
 
 test("a snapshot from a peer takes the shared reserve if the disk has no other space", () => {
-  const cluster = new ColdCluster({ limits: { heldEntriesMax: 1, heldForMs: 1 } });
+  const cluster = new ColdCluster(FORGETFUL);
   const { disk } = cluster.node(1);
   cluster.stop(1);
-  for (let index = 0; index < 20; index++) cluster.put(index, "missed");
+  for (let index = 0; index < 100; index++) cluster.put(index % 20, "missed".padEnd(500));
   for (const peer of [2, 3]) {
     cluster.save(peer);
     cluster.restart(peer);
@@ -452,10 +457,10 @@ test("a snapshot from a peer takes the shared reserve if the disk has no other s
 });
 
 test("a node whose disk lacks readNow keeps all rows in memory, and exchanges snapshots with cold peers", () => {
-  const cluster = new ColdCluster({ limits: { heldEntriesMax: 1, heldForMs: 1 } });
+  const cluster = new ColdCluster(FORGETFUL);
   const missEntries = (id: number, value: string): void => {
     cluster.stop(id);
-    for (let index = 0; index < 20; index++) cluster.put(index, value);
+    for (let index = 0; index < 100; index++) cluster.put(index % 20, value.padEnd(500));
     for (const peer of [1, 2, 3].filter((each) => each !== id)) {
       cluster.save(peer);
       cluster.restart(peer);
