@@ -111,9 +111,9 @@ test("calls name the upgrade until all nodes have version 3 of kv, and then see 
   assert.deepEqual((await call(cluster.node(1), "Range", { key })).kvs[0]!.value, textToKey("old"));
 });
 
-test("full memory on one node refuses puts and raises an alarm, but leases and deletes go on", async (t) => {
+test("full memory on two nodes refuses puts and raises an alarm, but leases and deletes go on", async (t) => {
   let isFull = false;
-  const cluster = await startCluster(t, { etcdUrl, perNode: ({ id }) => ({ isMemoryFull: () => isFull && id === 2 }) });
+  const cluster = await startCluster(t, { etcdUrl, perNode: ({ id }) => ({ isMemoryFull: () => isFull && id > 1 }) });
   const node = cluster.node(1);
   const { ID } = await call(node, "LeaseGrant", { TTL: 60 });
   await call(node, "Put", { key });
@@ -122,7 +122,10 @@ test("full memory on one node refuses puts and raises an alarm, but leases and d
   await assert.rejects(call(node, "Put", { key, value: key }), {
     message: "etcdserver: mvcc: database space exceeded",
   });
-  assert.deepEqual((await call(node, "Alarm", {})).alarms, [{ memberID: 2, alarm: 1 }]);
+  assert.deepEqual(
+    (await call(node, "Alarm", {})).alarms,
+    [2, 3].map((memberID) => ({ memberID, alarm: 1 })),
+  );
   assert.equal((await call(node, "LeaseKeepAlive", { ID })).TTL, 60);
   assert.equal((await call(node, "DeleteRange", { key })).deleted, 1);
 });

@@ -312,12 +312,12 @@ export class AssembledNode {
 
   #completeOptions(options: ReplicaOptions): ReplicaOptions {
     const { skippedSteps = [], trustedGroups = [], hooks } = this.#options;
+    // No closure may capture `options`: its machine may become the state, which a snapshot must be able to free.
+    const { group } = options;
     return hooks.beforeOpen({
       ...options,
-      skippedSteps: skippedSteps
-        .filter(({ group }) => group === options.group)
-        .map(({ slot, index }) => ({ slot, index })),
-      isTrusted: trustedGroups.includes(options.group),
+      skippedSteps: skippedSteps.filter((step) => step.group === group).map(({ slot, index }) => ({ slot, index })),
+      isTrusted: trustedGroups.includes(group),
       onProblem: hooks.onError,
       onMarkRequested: () => this.standby.wake(),
     });

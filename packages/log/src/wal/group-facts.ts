@@ -218,7 +218,7 @@ export class GroupFacts {
         this.#lastPromisedRecord = record.ballot;
         break;
       case "chosen":
-        if (record.vouchedFrom !== undefined) this.vouched = { from: record.vouchedFrom, to: record.slot };
+        if ("vouchedFrom" in record) this.vouched = { from: record.vouchedFrom, to: record.slot };
         if (record.slot < this.#chosenTo && this.#facts.has("chosen")) return;
         this.#chosenTo = Math.max(this.#chosenTo, record.slot);
         break;

@@ -63,18 +63,17 @@ export interface BornRecord {
 }
 
 /**
- * All slots up to `slot` are chosen. With `vouchedFrom`, the newest votes of this log from there to `slot` are the chosen
+ * All slots up to `slot` are chosen. The newest votes of this log from `vouchedFrom` to `slot` are the chosen
  * entries, even if a snapshot covers them (rule 62).
  */
-export interface ChosenRecord {
+export interface VouchRecord {
   readonly kind: "chosen";
   readonly slot: number;
-  readonly vouchedFrom?: number;
+  readonly vouchedFrom: number;
 }
 
 /** Every record that the log can store. */
-export type StoredRecord =
-  Exclude<DurableRecord, { kind: "chosen" }> | ChosenRecord | TrimRecord | PromisedLostRecord | BornRecord;
+export type StoredRecord = DurableRecord | VouchRecord | TrimRecord | PromisedLostRecord | BornRecord;
 
 /** A reader ignores a `vouchedFrom` of any other version. */
 const VOUCH_VERSION = 1;
@@ -191,7 +190,7 @@ export function prepareRecord(
   summary: GroupSummary,
 ): RecordToWrite {
   const entry = record.kind === "accepted" ? record.entry : null;
-  const vouchedFrom = record.kind === "chosen" ? record.vouchedFrom : undefined;
+  const vouchedFrom = "vouchedFrom" in record ? record.vouchedFrom : undefined;
   const payload = payloadOf(record);
   return {
     group,
