@@ -28,18 +28,8 @@ export function createReplicaContext(
   const { options, callbacks, folder, sender, isLeaseValid, wakeGroup } = context;
   const { directory, heardNodes, idleTimes } = context;
   const { id, clock, limits, transport, protocol } = options;
-  const { store } = groupFields;
   const { wal } = folder.log;
   const log = wal.group(group);
-  const retention = new LogRetention({
-    log,
-    limits,
-    logBytes: () => wal.bytes,
-    store,
-    totalSnapshotBytes: context.wholeSnapshotBytes,
-    isDiskFull: () => wal.isDiskFull || context.space.isLogTooLong,
-    awaitedMembers: () => (context.pressure().mayHoldEntries ? otherMembers() : []),
-  });
   return {
     group,
     node: id,
@@ -48,7 +38,7 @@ export function createReplicaContext(
     limits,
     callbacks,
     log,
-    retention,
+    retention: createRetention(context, log, groupFields.store, otherMembers),
     snapshotSender: context.snapshotSender,
     snapshotReceiver: context.snapshotReceiver,
     pressure: context.pressure,
@@ -81,4 +71,23 @@ export function createReplicaContext(
     observer: observer ?? null,
     ...groupFields,
   };
+}
+
+function createRetention(
+  context: GroupsContext,
+  log: ReplicaContext["log"],
+  store: ReplicaContext["store"],
+  otherMembers: () => readonly number[],
+): LogRetention {
+  const { limits } = context.options;
+  const { wal } = context.folder.log;
+  return new LogRetention({
+    log,
+    limits,
+    logBytes: () => wal.bytes,
+    store,
+    totalSnapshotBytes: context.wholeSnapshotBytes,
+    isDiskFull: () => wal.isDiskFull || context.space.isLogTooLong,
+    awaitedMembers: () => (context.pressure().mayHoldEntries ? otherMembers() : []),
+  });
 }
