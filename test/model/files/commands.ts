@@ -48,7 +48,7 @@ export const COMMANDS = {
     flag,
   ],
   fallBehind: [3, node, fc.constantFrom("none", "cut", "receiver", "peer")],
-  replaceReplica: [2, node, fc.constantFrom(2, 3), flag],
+  replaceReplica: [4, node, fc.constantFrom(2, 3), fc.constantFrom(true, true, false)],
   fillDisk: [1, fc.oneof(node, fc.constant("all")), fc.constantFrom(0, 1_000, 10_000), flag, faultMs],
   fillMemory: [1, node, faultMs],
   spoilReads: [1, node, readFault, faultMs],
