@@ -1,6 +1,6 @@
 /** Tables whose rows are in the snapshots of a disk in memory, without a machine or a replica. */
 import { compareKeys, createSortedMap, type QuorateError } from "@quorate/base";
-import { DueTable, type Row, ROWS_MISSING, RowTable } from "@quorate/machine";
+import { DueTable, ROWS_MISSING, RowTable } from "@quorate/machine";
 import type { Span } from "@quorate/ranges";
 import { BlockReader } from "../../../packages/log/src/store/block-reader.ts";
 import { Reading } from "../../../packages/log/src/store/reading.ts";
@@ -14,6 +14,8 @@ export const TINY_KNOBS = {
   "rows.indexedBlocks": 3,
   "rows.filesMax": 3,
   "rows.headRows": 2,
+  "rows.deadRowsMin": 1,
+  "rows.deadSpansMax": 4,
   "rows.heldBytesMin": 600,
   "rows.openFilesMax": 2,
 };
@@ -26,8 +28,8 @@ export function isInSpan({ from, end }: Span, key: string): boolean {
 
 export type TextRow = readonly [key: string, value: string];
 
-export function textRows(rows: Iterable<Row>): TextRow[] {
-  return Array.from(rows, ([key, value]) => [key, Buffer.from(value).toString()]);
+export function textRows(rows: Iterable<readonly [string, Uint8Array | null]>): TextRow[] {
+  return [...rows].flatMap(([key, value]) => (value === null ? [] : [[key, Buffer.from(value).toString()]]));
 }
 
 /** A map of texts that uses a `RowTable` as the machines do. */

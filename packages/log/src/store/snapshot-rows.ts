@@ -1,13 +1,5 @@
 import { QuorateError, xxh32 } from "@quorate/base";
-import {
-  decodeRowKey,
-  encodeRowKey,
-  noRows,
-  type Row,
-  type RowFiles,
-  ROWS_MISSING,
-  type RowTotals,
-} from "@quorate/machine";
+import { decodeRowKey, encodeRowKey, noRows, type RowFiles, ROWS_MISSING, type RowTotals } from "@quorate/machine";
 import { diskFailed } from "../disk/disk-errors.ts";
 import type { Snapshot } from "./snapshot-chain.ts";
 import { type Block, compareBytes } from "../format/block.ts";
@@ -24,6 +16,7 @@ const ATTEMPTS_NOW = 3;
 const GUESSED_STRETCHES_MIN = 2;
 
 type Span = Parameters<RowFiles["scan"]>[1];
+type Rows = ReturnType<RowFiles["scan"]>;
 
 /** The rows of one snapshot, as the machines see them. */
 export class SnapshotRows implements RowFiles, BlockSource {
@@ -99,11 +92,11 @@ export class SnapshotRows implements RowFiles, BlockSource {
     return null;
   }
 
-  scan(table: string, span: Span, descending: boolean): Iterable<Row> {
+  scan(table: string, span: Span, descending: boolean): Rows {
     return scanParts(this, this.#parts, table, span, descending);
   }
 
-  scanAside(table: string): Iterable<Row> {
+  scanAside(table: string): Rows {
     const read = (part: Part, parent: Block, index: number): Block =>
       this.#reader.readNow(part, pointerAt(parent, index));
     return scanParts({ indexBlock: read, rowBlock: read }, this.#parts, table, { from: "", end: "" }, false);
@@ -210,18 +203,12 @@ export class SnapshotRows implements RowFiles, BlockSource {
   }
 }
 
-function* scanParts(
-  source: BlockSource,
-  parts: readonly Part[],
-  table: string,
-  span: Span,
-  descending: boolean,
-): Generator<Row> {
+function* scanParts(source: BlockSource, parts: readonly Part[], table: string, span: Span, descending: boolean): Rows {
   const [from, end] = [span.from, span.end].map((bound) => (bound === "" ? null : encodeRowKey(bound).slice()));
   const cursor = new MergedCursor(cursorsOf(source, parts, table, descending ? end : from, descending), descending);
   for (; cursor.settle(); cursor.step()) {
     const { key, value } = cursor;
     if (descending ? from && compareBytes(key, from) < 0 : end && compareBytes(key, end) >= 0) return;
-    if (value !== null) yield [decodeRowKey(key), value];
+    yield [decodeRowKey(key), value];
   }
 }

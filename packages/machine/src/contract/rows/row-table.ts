@@ -1,7 +1,8 @@
-import { compareKeys, createSortedMap, type SortedMap } from "@quorate/base";
+import { compareKeys, createSortedMap, Knob, type SortedMap } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
+import { DeadSpans } from "./dead-spans.ts";
 import { countRow, encodeRowKey, noRows, type RowTotals } from "./row-bytes.ts";
-import type { FrozenRows, FrozenTable, Row, RowFiles } from "./stored-rows.ts";
+import type { FrozenRows, FrozenTable, Row, RowFiles, RowOrTombstone } from "./stored-rows.ts";
 
 /** The memory of an entry in the map of changed keys. */
 const MARK_BYTES = 40;
@@ -9,6 +10,9 @@ const MARK_BYTES = 40;
 const MARKED_BYTES = 64 << 10;
 /** A query ends its page after about this many bytes of rows, if it may have to read them. */
 const PAGE_BYTES = 2 << 20;
+/** A shorter run of deleted rows, if they are also small, is cheaper to walk over than to remember. */
+const DEAD_ROWS_MIN = new Knob("rows.deadRowsMin", 16);
+const DEAD_BYTES_MIN = 8 << 10;
 
 /** The maps in which a machine keeps the rows of one table. */
 export interface RowMemory {
@@ -53,6 +57,7 @@ export class RowTable {
   /** Memory has all rows below this key; null if it has all. */
   #loadedTo: string | null = null;
   #evictFrom = "";
+  #deadSpans: DeadSpans | null = null;
 
   constructor(memory: RowMemory) {
     this.memory = memory;
@@ -93,6 +98,17 @@ export class RowTable {
   get wholeBytes(): number {
     const missing = this.isWhole ? 0 : Math.max(0, this.#unchanged.count + this.changedCount - this.memory.keys().size);
     return this.memoryBytes + missing * (this.meanRowBytes + this.memory.overheadBytes);
+  }
+
+  /** The encoded size of the rows that have not changed since a file got them. */
+  get unchangedBytes(): number {
+    return this.#unchanged.bytes;
+  }
+
+  /** Roughly the encoded size of the rows in memory. */
+  get loadedRowBytes(): number {
+    const { size } = this.memory.keys();
+    return size === 0 ? 0 : Math.max(size, this.memory.bytes() - size * this.memory.overheadBytes);
   }
 
   /** The mean size of an encoded row. */
@@ -151,7 +167,7 @@ export class RowTable {
   ): Generator<T, void, undefined> {
     const others = inMemory[Symbol.iterator]();
     let other = others.next();
-    for (const [key, value] of this.#files!.scan(this.name, span, descending)) {
+    for (const [key, value] of this.#scanLive(span, descending)) {
       for (; other.done !== true && (descending ? other.value.key > key : other.value.key < key); other = others.next())
         yield other.value;
       if (other.done !== true && other.value.key === key) {
@@ -162,17 +178,52 @@ export class RowTable {
     for (; other.done !== true; other = others.next()) yield other.value;
   }
 
+  /** Yields the rows of the files that are not deleted. It walks over a run of deleted ones only once (rule 55). */
+  *#scanLive(span: Span, descending: boolean): Generator<Row, void, undefined> {
+    const deadSpans = (this.#deadSpans ??= new DeadSpans());
+    const countMin = Math.min(DEAD_ROWS_MIN.value, DEAD_BYTES_MIN / this.meanRowBytes);
+    let run: Span | null = null;
+    let count = 0;
+    const endRun = (): void => {
+      if (run !== null && count >= countMin) deadSpans.add(run);
+      [run, count] = [null, 0];
+    };
+    try {
+      for (let rest: Span | null = span; rest !== null;) {
+        const rows = this.#files!.scan(this.name, rest, descending);
+        rest = null;
+        for (const [key, value] of rows) {
+          if (value !== null && !this.#isDeleted(key)) {
+            if (run !== null) endRun();
+            yield [key, value];
+            continue;
+          }
+          const known = deadSpans.find(key);
+          run = joinSpans(run, known ?? { from: key, end: `${key}\0` });
+          count += known === undefined ? 1 : countMin;
+          if (known === undefined) continue;
+          rest = findRest(span, known, descending);
+          break;
+        }
+      }
+    } finally {
+      // Also if a block is missing, so that the next attempt goes on from here.
+      endRun();
+    }
+  }
+
   /** Loads rows in key order, until it has passed `rowsMax` of them or `bytesMax`. */
   loadMore(rowsMax: number, bytesMax: number = Infinity): void {
     if (this.#loadedTo === null) return;
     let [rows, bytes] = [0, 0];
     for (const [key, value] of this.#files!.scan(this.name, { from: this.#loadedTo, end: "" }, false)) {
-      if (!this.#hasChanged(key) && this.memory.keys().get(key) === undefined) this.memory.load(key, value);
+      if (value !== null && !this.#hasChanged(key) && this.memory.keys().get(key) === undefined)
+        this.memory.load(key, value);
       this.#loadedTo = `${key}\0`;
-      bytes += value.length;
+      bytes += value?.length ?? 0;
       if (++rows >= rowsMax || bytes >= bytesMax) return;
     }
-    this.#loadedTo = null;
+    this.#loadedTo = this.#deadSpans = null;
   }
 
   /** See `RowFiles.prefetch`. */
@@ -203,6 +254,7 @@ export class RowTable {
   /** Gives a table the files of its present rows. Unless it `isWhole`, it was just restored without them. */
   attach(files: RowFiles, isWhole: boolean = false): void {
     this.#files = files;
+    this.#deadSpans = null;
     this.#changed = createSortedMap(compareKeys);
     this.#unchanged = { ...files.totalsOf(this.name) };
     this.#loadedTo = isWhole || this.#unchanged.count === 0 ? null : "";
@@ -277,6 +329,7 @@ export class RowTable {
     for (const [key] of rows) {
       if (this.#hasChanged(key) || !this.memory.evict(key)) continue;
       if (this.#loadedTo === null || key < this.#loadedTo) this.#loadedTo = key;
+      this.#deadSpans?.exclude(key);
     }
     return rows.length;
   }
@@ -284,6 +337,21 @@ export class RowTable {
   #hasChanged(key: string): boolean {
     return this.#changed!.get(key) !== undefined;
   }
+
+  #isDeleted(key: string): boolean {
+    return this.#hasChanged(key) && this.memory.keys().get(key) === undefined;
+  }
+}
+
+function joinSpans(one: Span | null, other: Span): Span {
+  if (one === null) return other;
+  return { from: one.from < other.from ? one.from : other.from, end: one.end > other.end ? one.end : other.end };
+}
+
+/** Returns the part of `span` that a scan reaches after `skipped`; null if there is none. */
+function findRest({ from, end }: Span, skipped: Span, descending: boolean): Span | null {
+  if (descending) return from < skipped.from ? { from, end: skipped.from } : null;
+  return end === "" || skipped.end < end ? { from: skipped.end, end } : null;
 }
 
 /** Copies pairs, so that the caller may change the map. */
@@ -293,12 +361,16 @@ function takePairs<V>(map: SortedMap<string, V>, from: string, count: number): [
   return pairs;
 }
 
-function* listAllRows(rows: FrozenRows, stored: Iterable<Row>, hasChanged: (key: string) => boolean): Generator<Row> {
+function* listAllRows(
+  rows: FrozenRows,
+  stored: Iterable<RowOrTombstone>,
+  hasChanged: (key: string) => boolean,
+): Generator<Row> {
   const keys = rows.keys()[Symbol.iterator]();
   let next = keys.next();
-  for (const row of stored) {
-    for (; next.done !== true && next.value < row[0]; next = keys.next()) yield [next.value, rows.encode(next.value)!];
-    if (next.value !== row[0] && !hasChanged(row[0])) yield row;
+  for (const [key, value] of stored) {
+    for (; next.done !== true && next.value < key; next = keys.next()) yield [next.value, rows.encode(next.value)!];
+    if (value !== null && next.value !== key && !hasChanged(key)) yield [key, value];
   }
   for (; next.done !== true; next = keys.next()) yield [next.value, rows.encode(next.value)!];
 }

@@ -4,6 +4,7 @@ import type { Span } from "@quorate/ranges";
 import type { RowTotals } from "./row-bytes.ts";
 
 export type Row = readonly [key: string, value: Uint8Array];
+export type RowOrTombstone = readonly [key: string, value: Uint8Array | null];
 
 /** Thrown by `RowFiles` for a block that is on its way into memory, or damaged. No machine may turn it into a result. */
 export const ROWS_MISSING: QuorateError = new QuorateError(
@@ -29,9 +30,10 @@ export interface RowFiles {
   readonly failure: QuorateError | null;
   totalsOf(table: string): RowTotals;
   get(table: string, key: string): Uint8Array | null;
-  scan(table: string, span: Span, descending: boolean): Iterable<Row>;
+  /** Yields tombstones too, so that the caller can note how far it has got if a block is missing. */
+  scan(table: string, span: Span, descending: boolean): Iterable<RowOrTombstone>;
   /** Yields all rows past the cache. Damage makes it throw, and has no other effect. */
-  scanAside(table: string): Iterable<Row>;
+  scanAside(table: string): Iterable<RowOrTombstone>;
   /** Returns the size of the rows in `span`, rounded down. Reads nothing. */
   weigh(table: string, span: Span): number;
   /**
