@@ -295,15 +295,16 @@ class KeyspaceClient implements Methods {
     });
   }
 
-  /** Deletes the first `command.limit` keys, range by range. */
+  /** Deletes the first `command.limit` keys, range by range, and in smaller parts if a group cannot hold their values. */
   async #deleteFirst(command: Delete, options: CallOptions): Promise<Deleted> {
     const span = this.#scope.span(command.range);
     let [count, more, previous, from] = [0, false, [] as readonly KeyTuple[], span.from];
+    let partKeysMax = Infinity;
     try {
       while (from < span.end && count < command.limit) {
         const rest = { from, end: span.end };
-        const limit = command.limit - count;
-        const [done, end] = await this.#router.ask(from, options, async (caller, range, remaining) => {
+        const limit = Math.min(command.limit - count, partKeysMax);
+        const asked = this.#router.ask(from, options, async (caller, range, remaining) => {
           const piece = intersect(rest, range);
           const bytes = keyspaceCodecs.command.encode({ ...command, range: { kind: "span", ...piece }, limit });
           return [
@@ -311,7 +312,11 @@ class KeyspaceClient implements Methods {
             piece.end,
           ] as const;
         });
-        [count, more, previous, from] = [count + done.count, done.more, previous.concat(done.previous), end];
+        const answer = await asked.catch((error: unknown) => void (partKeysMax = findSmallerLimit(error, limit)));
+        if (answer === undefined) continue;
+        const [done, end] = answer;
+        [count, more, previous] = [count + done.count, done.more, previous.concat(done.previous)];
+        if (!more || count >= command.limit) from = end;
       }
       more ||= await hasKeys(this.#router, { from, end: span.end }, options);
     } catch (error) {
@@ -336,4 +341,12 @@ class KeyspaceClient implements Methods {
     const cursor = new Cursor(marks).toString();
     return { entries, revision: 0, watch: (signal) => this.watch(range, { cursor, signal }) };
   }
+}
+
+/** Throws `error`, unless it is `MEMORY_FULL`, which a delete gets only if it would read too much from disk (rule 55). */
+function findSmallerLimit(error: unknown, limit: number): number {
+  if (!(error instanceof QuorateError) || error.code !== "MEMORY_FULL" || error.outcome !== "not-applied") throw error;
+  if (limit === 1) throw error;
+  // Half would often be just below the bound, and the history holds the deleted values too.
+  return Math.ceil(limit / 4);
 }

@@ -122,7 +122,7 @@ export interface Keyspace extends Transactional<Operation, OperationResult, Keys
   /**
    * Deletes all keys of a range atomically, but at most 10,000 in one group. For more, set a `limit`
    * and repeat the call while `more` is true. With a `limit`, each group deletes its keys separately,
-   * and the time limit applies to each.
+   * in several steps if their values exceed its memory. The time limit applies to each.
    */
   deleteRange(
     range: KvRange,
