@@ -15,6 +15,7 @@ import { KeyedGroups } from "./groups/keyed-groups.ts";
 import { NodeEtcd } from "./node-etcd.ts";
 import { NodePlacement } from "./node-placement.ts";
 import { handOverAll } from "./hand-over.ts";
+import { addEntry } from "./add-entry.ts";
 import { HistoryTrimmer } from "./history-trimmer.ts";
 import { MachineErrors } from "./machine-errors.ts";
 import { changeMembers } from "./member-change.ts";
@@ -404,6 +405,7 @@ export class AssembledNode {
       onHistoryTooLong: (group, history, bytesMax) => void this.#historyTrimmer.trim(group, history, bytesMax),
       onHistoryTooLarge: (group, history, bytesMax) =>
         void this.#historyTrimmer.trim(group, history, bytesMax, "memory"),
+      onEntryNeeded: (group) => void addEntry(this.#context, group),
       onFailed: (error) => (this.#failStart ?? hooks.onFailed)(error),
     });
   }

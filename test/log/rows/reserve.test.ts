@@ -12,3 +12,24 @@ test("the shared reserve follows a snapshot that grows without a full checkpoint
     assert.ok(disk.bytes("snapshot/shared.space").length >= snapshots.fileBytes(1));
   }
 });
+
+test("on a full disk, changes that free no space do not use up the shared reserve", () => {
+  const tables = new Tables();
+  const { disk, turns } = tables.folder;
+  tables.texts.set("old", "x".repeat(10_000));
+  tables.save(1);
+  const reservedBytes = disk.bytes("snapshot/shared.space").length;
+  disk.bytesMax = disk.bytesUsed;
+  const codes: unknown[] = [];
+  const save = (slot: number): void => {
+    tables.capture(slot)(false, (error) => codes.push(error?.code));
+    turns.run();
+  };
+  tables.texts.set("new", "x".repeat(2_000));
+  for (const slot of [2, 3, 4]) save(slot);
+  assert.deepEqual(codes, ["DISK_FULL", "DISK_FULL", "DISK_FULL"]);
+  assert.equal(disk.bytes("snapshot/shared.space").length, reservedBytes);
+  tables.texts.set("new", null);
+  save(5);
+  assert.equal(codes[3], undefined);
+});

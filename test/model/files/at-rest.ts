@@ -13,12 +13,6 @@ import { isSnapshot } from "./watched-disk.ts";
 
 const HEALING_MS = 20_000;
 
-/** Each turns off the check that finds a defect of the store. Delete it with the defect. */
-const KNOWN_DEFECTS = {
-  /** An old file replaces the shared reserve while that is being extended, and nothing extends it again. */
-  reserveIsReplaced: true,
-};
-
 export interface RotEverywhere {
   /** Chooses the rows. */
   readonly place: number;
@@ -151,10 +145,8 @@ export class AtRest {
     const [main, ...keyed] = this.#snapshotBytes(node);
     const [own, shared] = [sizeOf("snapshot/1.space"), sizeOf("snapshot/shared.space")];
     assert.ok(own >= main! && own <= 2 * main!, `node ${node.id} reserves ${own} bytes for a snapshot of ${main}`);
-    if (KNOWN_DEFECTS.reserveIsReplaced && this.#nodes.disks.get(node)!.replacedPaths.has("snapshot/shared.space"))
-      return;
     assert.ok(
-      shared >= Math.max(...keyed),
+      shared >= Math.max(...keyed) && shared <= 2 * sum(keyed),
       `node ${node.id} reserves ${shared} bytes for snapshots of ${keyed.join()}`,
     );
   }

@@ -12,8 +12,6 @@ interface DiskListener {
 /** The disk as one process sees it, with the files that it has open. */
 export class WatchedDisk implements Disk {
   readonly openFiles = new Set<DiskFile>();
-  /** The files that a rename has replaced. */
-  readonly replacedPaths = new Set<string>();
   readonly #disk: MemoryDisk;
   readonly #listener: DiskListener;
 
@@ -26,14 +24,10 @@ export class WatchedDisk implements Disk {
   claim: Disk["claim"] = (done) => this.#disk.claim(done);
   list: Disk["list"] = (folder, done) => this.#disk.list(folder, done);
   remove: Disk["remove"] = (path, done) => this.#disk.remove(path, done);
+  rename: Disk["rename"] = (from, to, done) => this.#disk.rename(from, to, done);
   measureFree: Disk["measureFree"] = (done) => this.#disk.measureFree(done);
   create: Disk["create"] = (path, bytes, fill, done) =>
     this.#disk.create(path, bytes, fill, (error, file) => done(error, file && this.#watch(file)));
-
-  rename: Disk["rename"] = (from, to, done) => {
-    if (this.#disk.paths().includes(to)) this.replacedPaths.add(to);
-    this.#disk.rename(from, to, done);
-  };
 
   open: Disk["open"] = (path, done) =>
     this.#disk.open(path, (error, file) => {

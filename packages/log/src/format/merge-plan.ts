@@ -22,9 +22,10 @@ export type Merging = "usual" | "all" | "least";
  *
  * @param shortages - how many attempts in a row have found the disk full.
  */
-export function chooseMerging(isStopping: boolean, shortages: number): Merging {
+export function chooseMerging(isStopping: boolean, dropsDeadData: boolean, shortages: number): Merging {
   if (isStopping) return "least";
-  return shortages === 0 ? "usual" : shortages % 2 === 1 ? "all" : "least";
+  if (shortages === 0) return dropsDeadData ? "all" : "usual";
+  return shortages % 2 === 1 ? "all" : "least";
 }
 
 /**

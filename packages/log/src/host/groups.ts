@@ -69,7 +69,7 @@ export class Groups {
 
   constructor(context: GroupsContext) {
     this.#context = context;
-    this.#checkpointQueue = new CheckpointQueue(context.wakeGroup);
+    this.#checkpointQueue = new CheckpointQueue(context.wakeGroup, () => context.folder.log.wal.isDiskFull);
     context.folder.rulings.onDurable = context.wakeGroup;
     this.#leaving = new LeavingGroups({ ...context, isEnded: () => context.stopError() !== null });
   }

@@ -84,6 +84,11 @@ export interface HostOptions {
   readonly dataBytesMax?: (usedBytes: number) => number;
   /** Like `onHistoryTooLong`, but while the data exceeds `dataBytesMax`. */
   readonly onHistoryTooLarge?: (group: number, history: MachineHistory, bytesMax: number) => void;
+  /**
+   * Called every few seconds while the snapshot of an idle group is mostly dead data, but covers all entries. Only a
+   * later slot can get another snapshot, so this should have any entry chosen.
+   */
+  readonly onEntryNeeded?: (group: number) => void;
   /** How many blocks may be read at a time. The default is 2, which leaves two of Node's four threads to the log. */
   readonly blockReadsMax?: number;
   /** How many files of rows stay open between reads. The default, and the most, is 256. */

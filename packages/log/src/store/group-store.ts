@@ -6,12 +6,13 @@ import type { SnapshotHead } from "../wal/group-log.ts";
 import { BackupPins } from "./backup-pins.ts";
 import type { BlockReader } from "./block-reader.ts";
 import { findDamage } from "./damage.ts";
+import { DeadData, NO_SPACE_USE, type SpaceUse } from "./dead-data.ts";
 import { ImageReader } from "./image-reader.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import { Reading } from "./reading.ts";
 import type { Pin, Snapshot } from "./snapshot-chain.ts";
 import { SnapshotRows } from "./snapshot-rows.ts";
-import type { CheckpointImage, Donors, SnapshotBytes, Snapshots } from "./snapshots.ts";
+import type { CheckpointImage, Donors, MergeOptions, SnapshotBytes, Snapshots } from "./snapshots.ts";
 
 /** A snapshot up to this size is restored with all its rows, which takes fewer reads than loading them later. */
 const SMALL_BYTES_MAX = new Knob("rows.smallBytesMax", 64 << 10);
@@ -54,12 +55,7 @@ export type RestoreOutcome =
   | { readonly kind: "none" }
   | { readonly kind: "damaged" | "failed" | "refused"; readonly head: SnapshotHead; readonly error: QuorateError };
 
-export interface SaveOptions {
-  /** Merges as little as possible. */
-  readonly isStopping: boolean;
-  readonly isDiskFull: boolean;
-  /** Reads no file, for a state whose files are damaged. */
-  readonly mergesNothing?: boolean;
+export interface SaveOptions extends MergeOptions {
   /** Called before each write. Throws to abort. */
   readonly check: () => void;
 }
@@ -83,6 +79,7 @@ export class GroupStore {
   durableTo = 0;
   readonly #group: number;
   readonly #node: NodeStore;
+  readonly #deadData = new DeadData();
   #composite: Composite | null = null;
   /** The snapshot that the tables read from. It need not be the newest: that may have come from a peer. */
   #files: SnapshotRows | null = null;
@@ -109,6 +106,13 @@ export class GroupStore {
   /** How many bytes a checkpoint would write again. That of a cold state writes little more than its changes. */
   get checkpointCost(): number {
     return this.isCold ? 0 : this.bytes;
+  }
+
+  /** No step may be running, or have torn the state. */
+  get spaceUse(): SpaceUse {
+    const snapshot = this.#node.snapshots.newest(this.#group);
+    if (snapshot?.hasRows !== true || this.rows === null) return NO_SPACE_USE;
+    return this.#deadData.measure(this.#composite!, snapshot);
   }
 
   /** The tables of the state; null if it stays in memory. */
@@ -167,6 +171,7 @@ export class GroupStore {
         return fail("refused", unreadableImage(this.#group, head.slot, thrown));
       }
       this.durableTo = Math.max(this.durableTo, head.slot);
+      this.#deadData.calibrate(composite)(snapshot);
       done({ kind: "restored", head, composite, files, release });
     };
     snapshots.read(this.#group, (chunk) => image.push(chunk), onRead, leavesRows);
@@ -233,7 +238,10 @@ export class GroupStore {
     const { image, tables, isComplete } = capture;
     if (isComplete && this.#files !== null) this.#readFrom(null);
     const isCurrent = (): boolean => this.rows === rows && capture.isCurrent();
+    const calibrate = this.#deadData.calibrate(this.#composite!);
+    const liveBytes = this.#deadData.measureLive(this.#composite!);
     const onSaved = (snapshot: Snapshot): void => {
+      calibrate(snapshot);
       if (!isCurrent()) return;
       const files = new SnapshotRows(snapshot, this.#node.blocks);
       if (capture.onSaved(files)) this.#readFrom(files);
@@ -246,7 +254,7 @@ export class GroupStore {
         if (!isCurrent() && (base !== null || !isComplete)) throw stateReplaced(this.#group);
         check();
       };
-      return { ...image, check: checkBase, rows: { tables, base, ...options, onSaved } };
+      return { ...image, check: checkBase, rows: { ...options, tables, base, liveBytes, onSaved } };
     };
     return { image, imageFor };
   }

@@ -9,7 +9,7 @@ export type PinPurpose = "state" | "restore" | "transfer" | "backup" | "merge" |
 
 /** Keeps the files of a snapshot on disk, although newer ones replace it. */
 export interface Pin {
-  /** May be called again. The files go with the next checkpoint of any group. */
+  /** May be called again. The files go within a second. */
   release(): void;
 }
 

@@ -23,6 +23,8 @@ export interface SnapshotContent<T> {
   readonly check?: (() => void) | undefined;
   /** By default, `writes` reads from the same disk. */
   readonly read?: ReadFile;
+  /** Gets the size of the reserve that the file has taken. A larger file fails with `DISK_FULL`. */
+  readonly bytesMax?: ((takenBytes: number) => number) | undefined;
   release(): void;
 }
 
@@ -84,6 +86,7 @@ export function writeSnapshotFile<T>(
           const buffers = chunks.flat();
           chunks = [];
           const end = buffers.reduce((at, bytes) => at + bytes.length, position);
+          if (end > (content.bytesMax?.(reservedBytes) ?? Infinity)) return abort(reserveNeeded(path));
           const proceed = (error: QuorateError | null): void => {
             if (error !== null) abort(error);
             else if (last === null) next(end);
@@ -97,6 +100,11 @@ export function writeSnapshotFile<T>(
     };
     next(0);
   });
+}
+
+function reserveNeeded(path: string): QuorateError {
+  const message = `${path} would take the disk space that is reserved for freeing space. Delete data, or free some space`;
+  return new QuorateError("DISK_FULL", "not-applied", message, { file: path });
 }
 
 /** Calls `check` before each step. An image runs code of the application, so whatever it throws only fails the write. */

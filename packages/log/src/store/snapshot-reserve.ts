@@ -1,4 +1,5 @@
 import type { QuorateError } from "@quorate/base";
+import { must } from "@quorate/paxos";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { SNAPSHOT_FOLDER } from "../format/snapshot-format.ts";
 
@@ -26,6 +27,10 @@ export class SnapshotReserve {
    * has the name that it had before.
    */
   readonly #paths = new Map<number, string>();
+  /** The groups whose file is out of `#paths`, but keeps its name, because `extend` works on it. */
+  readonly #extending = new Set<number>();
+  /** The size of the file after the last `extend`; Infinity if it is unknown, because an earlier process has left it. */
+  extendedBytes = 0;
 
   /**
    * @param chunkBytes - the number of bytes to write at a time.
@@ -50,6 +55,7 @@ export class SnapshotReserve {
   noteFiles(names: readonly string[]): void {
     for (const group of names.map(parseReserveName))
       if (group !== 0 && group === this.#ownerOf(Math.abs(group))) this.#paths.set(group, reservePath(group));
+    if (this.#paths.size > 0) this.extendedBytes = Infinity;
   }
 
   /** Forgets the file of `group`, because the caller deletes all files of the group. */
@@ -104,7 +110,8 @@ export class SnapshotReserve {
    */
   recycle(path: string, done: Done): void {
     const group = this.#ownerOf(groupOfFile(path.slice(SNAPSHOT_FOLDER.length + 1)));
-    if (group === 0 || this.#paths.has(group)) return this.#disk.remove(path, done);
+    const isTaken = this.#paths.has(group) || (this.#extending.has(group) && path !== reservePath(group));
+    if (group === 0 || isTaken) return this.#disk.remove(path, done);
     this.#disk.rename(path, reservePath(group), (error) => {
       if (error !== null && !hasChangedNothing(error)) return done(error, undefined);
       this.#paths.set(group, error === null ? reservePath(group) : path);
@@ -116,17 +123,25 @@ export class SnapshotReserve {
    * Reserves more space than the newest snapshot takes, because the next one may be larger. If there
    * is not even space for another snapshot of the same size, changes nothing: the log needs the rest
    * of the disk. Nobody can use the reserved space meanwhile.
+   *
+   * @param keptBytes - up to this size, it keeps what it gets in any case.
    */
-  extend(user: number, snapshotBytes: number, done: () => void): void {
+  extend(user: number, snapshotBytes: number, onEnded: () => void, keptBytes: number = 0): void {
     const group = this.#ownerOf(user);
     const path = reservePath(group);
     const reservedPath = this.#paths.get(group);
     // There was no space to rename the file, so there is none to extend it.
-    if (reservedPath !== undefined && reservedPath !== path) return done();
+    if (reservedPath !== undefined && reservedPath !== path) return onEnded();
     this.#paths.delete(group);
+    this.#extending.add(group);
+    const done = (): void => {
+      this.#extending.delete(group);
+      onEnded();
+    };
     const onOpened: Done<DiskFile> = (error, file) => {
-      if (error === null) return this.#fill(group, file, snapshotBytes, done);
+      if (error === null) return this.#fill(group, file, snapshotBytes, keptBytes, done);
       if (reservedPath !== undefined) this.#paths.set(group, path);
+      else this.extendedBytes = 0;
       done();
     };
     if (reservedPath === undefined) this.#disk.create(path, 0, () => NO_BYTES, onOpened);
@@ -137,10 +152,13 @@ export class SnapshotReserve {
     return this.#isShared ? ALL_GROUPS : group;
   }
 
-  #fill(group: number, file: DiskFile, snapshotBytes: number, done: () => void): void {
+  #fill(group: number, file: DiskFile, snapshotBytes: number, keptBytes: number, done: () => void): void {
+    must(Number.isInteger(keptBytes), "a file is cut to whole bytes");
     const bytesBefore = file.bytes;
     const bytesWanted = Math.ceil(snapshotBytes * RESERVE_FACTOR);
+    const cutTo = (bytes: number): void => this.discard(file, (this.extendedBytes = bytes), done);
     const end = (): void => {
+      this.extendedBytes = file.bytes;
       file.close(() => {
         this.#paths.set(group, file.path);
         done();
@@ -152,12 +170,11 @@ export class SnapshotReserve {
       file.write(file.bytes, [new Uint8Array(bytesMissing)], (error) => {
         if (error === null) next();
         else if (error.code === "DISK_FULL" && file.bytes >= snapshotBytes) end();
-        else this.discard(file, bytesBefore, done);
+        else cutTo(Math.max(bytesBefore, Math.min(file.bytes, keptBytes)));
       });
     };
     // After deletions, the previous snapshot has space that the log may need.
-    if (bytesBefore > bytesWanted)
-      file.truncate(bytesWanted, (error) => (error === null ? end() : this.discard(file, 0, done)));
+    if (bytesBefore > bytesWanted) file.truncate(bytesWanted, (error) => (error === null ? end() : cutTo(0)));
     else next();
   }
 }

@@ -41,14 +41,26 @@ export interface SnapshotBytes {
   readonly bytes: Uint8Array;
 }
 
+/** What decides which files a checkpoint merges, and whether it gets the shared reserve. */
+export interface MergeOptions {
+  /** Merges as little as possible. */
+  readonly isStopping: boolean;
+  readonly isDiskFull: boolean;
+  /** Reads no file, for a state whose files are damaged. */
+  readonly mergesNothing?: boolean;
+  /** Merges all files, if there is space. */
+  readonly dropsDeadData?: boolean;
+  /** Lets it use up more of the shared reserve. */
+  readonly isUrgent?: boolean;
+}
+
 /** The rows that an image leaves out. */
-export interface RowsToSave {
+export interface RowsToSave extends MergeOptions {
   readonly tables: readonly FrozenTable[];
   /** The snapshot that has all other rows; null if `tables` have all. */
   readonly base: Snapshot | null;
-  readonly isStopping: boolean;
-  readonly isDiskFull: boolean;
-  readonly mergesNothing?: boolean | undefined;
+  /** See `SpaceUse`. */
+  readonly liveBytes?: number;
   /** Called when the snapshot is durable, before older files are removed. */
   onSaved(snapshot: Snapshot): void;
 }
@@ -242,6 +254,9 @@ export class Snapshots {
     this.#claimedPaths.add(path);
     this.#writeFile(head, image, (error, snapshot) => {
       this.#claimedPaths.delete(path);
+      const neededBytes = error?.code === "DISK_FULL" ? (image.rows?.liveBytes ?? 0) : 0;
+      this.#reserves.noteNeed(group, neededBytes);
+      if (neededBytes > 0) return this.#reserves.fitShared(this.#listNewest, () => end(error));
       if (error !== null) return end(error);
       const { previous } = snapshot;
       // A pin keeps a file on the disk, but damage may have taken it out of use during the write.
@@ -256,8 +271,7 @@ export class Snapshots {
   }
 
   #cleanUpAfter(saved: Snapshot, done: () => void): void {
-    const listNewest = (): readonly Snapshot[] => [...this.#snapshots.values()].flatMap((all) => all.at(-1) ?? []);
-    this.removeOlder(() => this.#reserves.renew(saved, listNewest, () => done()));
+    this.removeOlder(() => this.#reserves.renew(saved, this.#listNewest, () => done()));
   }
 
   /**
@@ -313,9 +327,9 @@ export class Snapshots {
     const merge = rows === undefined ? null : selectMerged(rows, shortages);
     const pin = rows?.base?.pin("merge");
     const loan = this.#reserves.borrow(group, shortages > 0);
-    if (merge?.kept === null) this.#reserves.expectFullCheckpoint();
+    const bytesMax = rows && this.#reserves.limitGrowth(group, merge!.kept, this.#listNewest(), rows.isUrgent === true);
     const writes = encodeSnapshot(cluster, head, image, merge, limits.chunkBytes);
-    const content = { group, writes, check, release: () => image.release() };
+    const content = { group, writes, check, bytesMax, release: () => image.release() };
     writeSnapshotFile(
       disk,
       path,
@@ -452,6 +466,7 @@ export class Snapshots {
   remove(group: number, done: Done): void {
     this.#snapshots.delete(group);
     this.reserve.forget(group);
+    this.#reserves.noteNeed(group, 0);
     this.#options.disk.list(SNAPSHOT_FOLDER, (error, names) => {
       if (error !== null) return done(error, undefined);
       const paths = names.filter((name) => groupOfFile(name) === group).map((name) => `${SNAPSHOT_FOLDER}/${name}`);
@@ -520,6 +535,8 @@ export class Snapshots {
     );
   }
 
+  readonly #listNewest = (): readonly Snapshot[] => [...this.#snapshots.values()].flatMap((all) => all.at(-1) ?? []);
+
   #find(group: number, slot: number): Snapshot | undefined {
     return this.#snapshots.get(group)?.find((one) => one.head.slot === slot);
   }
@@ -549,12 +566,13 @@ export class Snapshots {
 
 /** Divides the files of the base into those that are merged into the new one, and the snapshot that is `kept` below it. */
 function selectMerged(
-  { tables, base, isStopping, mergesNothing }: RowsToSave,
+  { tables, base, isStopping, mergesNothing, dropsDeadData = false }: RowsToSave,
   shortages: number,
 ): Omit<PartContent, "image"> & { readonly kept: Snapshot | null } {
   const chain = base?.chain ?? [];
   const files = chain.map(({ files: [file] }) => file!.parts);
-  const count = mergesNothing === true ? 0 : planMerge(files, tables, chooseMerging(isStopping, shortages));
+  const merging = chooseMerging(isStopping, dropsDeadData, shortages);
+  const count = mergesNothing === true ? 0 : planMerge(files, tables, merging);
   const kept = chain[count] ?? null;
   const previous = kept && { slot: kept.head.slot, part: files[count]![0]! };
   return { tables, merged: files.slice(0, count).flat(), previous, kept };

@@ -9,18 +9,19 @@ const SHORT = { bytesMax: 80 * MIB, rowBytes: 60 * MIB, wholeBytes: GIB, coldGro
 
 const nodeOf = (facts = {}) => ({
   limits: { replayBytesMax: 10 * MIB, replayMsMax: 3_000, heldEntriesMax: 1e6 },
-  ...{ memory: AMPLE, diskBytes: 0, isQuiet: false, ...facts },
+  ...{ memory: AMPLE, diskBytes: 0, isQuiet: false, extraLogBytes: 0, ...facts },
 });
 
 const groupsOf = (groups: readonly object[]) =>
   groups.map((facts, index) => ({
     ...{ group: index + 1, appliedTo: 50, coveredTo: 10, pinnedSlot: 0, isRequested: false, isWriting: false },
     ...{ checkpointCost: 0, coldBytes: 0, replayBytes: 0, replayMs: 0, queuedBytes: 0, heldEntries: 0 },
-    ...{ changedBytes: 0, changedCount: 0, hasUnmarked: false, ...facts },
+    ...{ changedBytes: 0, changedCount: 0, hasUnmarked: false, storedBytes: 0, liveBytes: 0, ...facts },
   }));
 
 const replay = (mib: number, costMib = 0) => ({ replayBytes: mib * MIB, checkpointCost: costMib * MIB });
 const changed = (mib: number, facts = {}) => ({ changedBytes: mib * MIB, ...facts });
+const stored = (mib: number, liveMib: number) => ({ storedBytes: mib * MIB, liveBytes: liveMib * MIB });
 
 /** By occasion and reason. `chosen` has the groups, counted from 1, in the order of their checkpoints. */
 const CASES = {
@@ -31,6 +32,22 @@ const CASES = {
     { what: "one is requested", groups: [{ pinnedSlot: 40, isRequested: true }], chosen: [] },
   ],
   "full-disk disk-full": [{ what: "only groups that have changed", groups: [{ coveredTo: 50 }, {}], chosen: [2] }],
+  "second dead-data": [
+    { what: "more than half", groups: [stored(20, 10), stored(21, 10)], chosen: [2] },
+    { what: "a third if quiet", node: { isQuiet: true }, groups: [stored(15, 10), stored(16, 10)], chosen: [2] },
+    { what: "too little", groups: [stored(0.2, 0)], chosen: [] },
+    { what: "being saved", groups: [{ ...stored(9, 0), isWriting: true }], chosen: [] },
+  ],
+  "second dead-log": [
+    { what: "quiet", node: { isQuiet: true, extraLogBytes: MIB }, groups: [{}, { pinnedSlot: 50 }], chosen: [2] },
+    { what: "busy", node: { extraLogBytes: MIB }, groups: [{ pinnedSlot: 50 }], chosen: [] },
+    {
+      what: "the snapshots are larger",
+      node: { isQuiet: true, extraLogBytes: MIB },
+      groups: [{ pinnedSlot: 50, checkpointCost: MIB }],
+      chosen: [],
+    },
+  ],
   "second replay-bytes": [
     { what: "at the limit", groups: [replay(10)], chosen: [] },
     { what: "the limit rises with the snapshots", groups: [replay(20, 10), replay(0, 10)], chosen: [] },

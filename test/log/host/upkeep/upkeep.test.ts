@@ -140,10 +140,13 @@ function createUpkeep({ bytes = 2_000, isDiskFull = false, snapshotBytes = 0, li
     freeOldestSegment: () => actions.add("copy"),
   };
   const upkeep = new Upkeep({
-    options: { clock, limits: { ...LOG_LIMITS, logBytesMax: 1_000 } },
+    options: { clock, limits: { ...LOG_LIMITS, logBytesMax: 1_000 }, walLimits: { segmentBytes: 1_000 } },
     wal,
     space: {},
-    nodeStore: { snapshots: { totalBytes: snapshotBytes }, blocks: { bytes: 0, limitTo: () => undefined } },
+    nodeStore: {
+      snapshots: { totalBytes: snapshotBytes, removeOlder: () => undefined },
+      blocks: { bytes: 0, limitTo: () => undefined },
+    },
     replicas: new Map([[1, replica]]),
   } as never);
   /** Returns what it does within that time, in which the entries to replay grow by `grownBytes` a second. */

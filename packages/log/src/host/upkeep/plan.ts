@@ -25,6 +25,11 @@ const REPLAY_COST = 4;
 /** Each millisecond of applying entries pays for this many bytes of a snapshot, which take a fraction of that time. */
 const SNAPSHOT_BYTES_PER_MS = 4 * 1024;
 
+/** Freeing less than this is not worth a checkpoint. */
+const DEAD_BYTES_MIN = new Knob("rows.deadBytesMin", SNAPSHOT_BYTES_MIN);
+/** How many times as large as its live data a snapshot may be. Merges alone keep overwritten rows below the first. */
+const STORED_FACTOR = { quiet: 3 / 2, busy: 2 };
+
 export interface MemoryFacts {
   /** The budget for rows and blocks. */
   readonly bytesMax: number;
@@ -43,6 +48,8 @@ export interface NodeFacts {
   readonly isQuiet: boolean;
   /** The sum of `Engine.aheadBytes` over all groups. */
   readonly aheadBytes: number;
+  /** What the log has written, without the two segments that it needs anyway. */
+  readonly extraLogBytes: number;
 }
 
 export interface GroupFacts {
@@ -58,6 +65,9 @@ export interface GroupFacts {
   readonly checkpointCost: number;
   /** The size of its snapshot if it is cold; otherwise 0. */
   readonly coldBytes: number;
+  /** See `SpaceUse`. Both are 0 unless the occasion is `second`. */
+  readonly storedBytes: number;
+  readonly liveBytes: number;
   /** The memory for the entries that a start would apply again, and how long it took to apply them. */
   readonly replayBytes: number;
   readonly replayMs: number;
@@ -96,13 +106,28 @@ const RULES: readonly Rule[] = [
     // Segments are deleted in order, so the old entries of an idle group keep all later ones.
     why: "log-size",
     on: "long-log",
-    choose: (groups) => groups.filter((one) => one.coveredTo < one.pinnedSlot && one.pinnedSlot <= one.appliedTo),
+    choose: (groups) => groups.filter(pinsOldestSegment),
   },
   {
     // Deleted data leaves the disk only with the next snapshot of its group, which may need no old segment.
     why: "disk-full",
     on: "full-disk",
     choose: (groups) => groups,
+  },
+  {
+    // A delete writes little, so no other rule notices it (rule 54). This one must come first: its checkpoint is full.
+    why: "dead-data",
+    on: "second",
+    choose: (groups, node) => groups.filter((one) => hasDeadData(one, node)),
+  },
+  {
+    // The log still has the values that were deleted. Once it is larger than what replaces it, a quiet node trims it.
+    why: "dead-log",
+    on: "second",
+    choose: (groups, { isQuiet, extraLogBytes }) =>
+      isQuiet && extraLogBytes > sum(groups, (one) => one.checkpointCost + SNAPSHOT_BYTES_MIN)
+        ? groups.filter(pinsOldestSegment)
+        : [],
   },
   {
     // A quiet node has time to rewrite large states, if that shortens its next start.
@@ -176,6 +201,11 @@ export function planCheckpoints(
   return planned;
 }
 
+/** Returns the groups whose dead data stays until they apply another entry, because a slot has only one snapshot. */
+export function planEntries(node: NodeFacts, groups: Groups): readonly number[] {
+  return groups.filter((one) => one.coveredTo === one.appliedTo && hasDeadData(one, node)).map(({ group }) => group);
+}
+
 /** @param groups - those of the occasion `memory`. */
 export function planPressure({ limits, memory, aheadBytes }: NodeFacts, groups: Groups): Pressure {
   const workingBytes = workingBytesOf(memory);
@@ -228,6 +258,15 @@ function reduce(groups: Groups, { of, max, downTo, rank = of }: Limit): Groups {
     chosen.push(group);
   }
   return chosen;
+}
+
+function pinsOldestSegment({ coveredTo, pinnedSlot, appliedTo }: GroupFacts): boolean {
+  return coveredTo < pinnedSlot && pinnedSlot <= appliedTo;
+}
+
+function hasDeadData({ storedBytes, liveBytes, isWriting }: GroupFacts, { isQuiet }: NodeFacts): boolean {
+  const factor = isQuiet ? STORED_FACTOR.quiet : STORED_FACTOR.busy;
+  return !isWriting && storedBytes > factor * liveBytes && storedBytes - liveBytes >= DEAD_BYTES_MIN.value;
 }
 
 /** Rows count as changed until their checkpoint has ended and they are marked. Another one would save them again. */

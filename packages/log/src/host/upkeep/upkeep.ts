@@ -3,6 +3,7 @@ import type { RowTable } from "@quorate/machine";
 import type { LogLimits } from "../../limits.ts";
 import type { Pressure } from "../../replica/context/replica-context.ts";
 import type { GroupReplica } from "../../replica/group-replica.ts";
+import { NO_SPACE_USE, type SpaceUse } from "../../store/dead-data.ts";
 import type { NodeStore } from "../../store/group-store.ts";
 import type { Wal } from "../../wal/group-log.ts";
 import type { DiskSpace } from "./disk-space.ts";
@@ -17,6 +18,7 @@ import {
   type NodeFacts,
   type Occasion,
   planCheckpoints,
+  planEntries,
   planPressure,
   sum,
 } from "./plan.ts";
@@ -27,6 +29,8 @@ const CALM_ROUND_MS_PER_GROUP = 0.5;
 const SECOND_MS = 1_000;
 /** While the disk is full, all groups that have changed take a checkpoint this often. */
 const FULL_CHECKPOINT_MS = 5_000;
+/** A node asks for entries at most this often. */
+const ENTRY_REQUEST_MS = 10_000;
 /** A node is quiet once the entries to replay have grown by at most so many bytes in several seconds in a row. */
 const QUIET_BYTES_MAX = 64 * 1024;
 const QUIET_SECONDS = 3;
@@ -56,6 +60,8 @@ export interface UpkeepContext {
   readonly options: {
     readonly clock: Clock;
     readonly limits: LogLimits;
+    readonly walLimits: { readonly segmentBytes: number };
+    readonly onEntryNeeded?: (group: number) => void;
     readonly dataBytesMax?: (usedBytes: number) => number;
     readonly onHistoryTooLarge?: ShortenHistory;
   };
@@ -85,6 +91,7 @@ export class Upkeep {
   #nextRoundMs = -Infinity;
   #nextSecondMs = -Infinity;
   #nextSweepMs = -Infinity;
+  #nextEntryRequestMs = -Infinity;
   #fullCheckpointMs = Infinity;
   #lastReplayBytes = 0;
   #quietSeconds = 0;
@@ -124,7 +131,7 @@ export class Upkeep {
     const nowMs = this.#context.options.clock.nowMs();
     this.#checkFullDisk(nowMs);
     this.#checkLog(nowMs);
-    if (nowMs >= this.#nextSecondMs) this.#checkReplay(nowMs);
+    if (nowMs >= this.#nextSecondMs) this.#checkGroups(nowMs);
     if (nowMs >= this.#nextRoundMs) this.#checkMemory(nowMs);
   }
 
@@ -154,15 +161,27 @@ export class Upkeep {
     this.#request("long-log", groups);
   }
 
-  #checkReplay(nowMs: number): void {
+  #checkGroups(nowMs: number): void {
+    const { options, wal, nodeStore, replicas } = this.#context;
     this.#nextSecondMs = nowMs + SECOND_MS;
-    const groups = Array.from(this.#context.replicas.values(), (replica) => factsOf(replica));
+    // A backup or a transfer may have released its files, and the next checkpoint may be far off.
+    nodeStore.snapshots.removeOlder(() => undefined);
+    const pinning = this.#nodeFacts.isQuiet && this.#nodeFacts.extraLogBytes > 0 ? wal.findPinningGroups() : [];
+    const pinnedSlots = new Map(pinning.map(({ group, slot }) => [group, slot]));
+    const groups = Array.from(replicas.values(), (replica) =>
+      factsOf(replica, pinnedSlots.get(replica.group), replica.isServing ? replica.store.spaceUse : NO_SPACE_USE),
+    );
     const bytes = sum(groups, ({ replayBytes }) => replayBytes);
     // If the sum has fallen, a checkpoint has begun, which hides the growth.
     const isQuiet = bytes >= this.#lastReplayBytes && bytes - this.#lastReplayBytes <= QUIET_BYTES_MAX;
     this.#quietSeconds = isQuiet ? this.#quietSeconds + 1 : 0;
     this.#lastReplayBytes = bytes;
     this.#request("second", groups);
+    if (nowMs < this.#nextEntryRequestMs) return;
+    for (const group of planEntries(this.#nodeFacts, groups)) {
+      this.#nextEntryRequestMs = nowMs + ENTRY_REQUEST_MS;
+      options.onEntryNeeded?.(group);
+    }
   }
 
   #checkMemory(nowMs: number): void {
@@ -210,13 +229,14 @@ export class Upkeep {
   }
 
   get #nodeFacts(): NodeFacts {
-    const { options, nodeStore } = this.#context;
+    const { options, wal, nodeStore } = this.#context;
     return {
       limits: options.limits,
       memory: this.#memory,
       diskBytes: nodeStore.snapshots.totalBytes,
       isQuiet: this.#quietSeconds >= QUIET_SECONDS,
       aheadBytes: this.#aheadBytes,
+      extraLogBytes: wal.bytesWritten - 2 * options.walLimits.segmentBytes,
     };
   }
 
@@ -232,7 +252,7 @@ function tablesOf({ store }: GroupReplica): readonly RowTable[] {
   return store.rows?.tables ?? NO_TABLES;
 }
 
-function factsOf(replica: GroupReplica, pinnedSlot: number = 0): GroupFacts {
+function factsOf(replica: GroupReplica, pinnedSlot: number = 0, spaceUse: SpaceUse = NO_SPACE_USE): GroupFacts {
   const { store, checkpointingTo } = replica;
   const tables = tablesOf(replica);
   return {
@@ -244,6 +264,8 @@ function factsOf(replica: GroupReplica, pinnedSlot: number = 0): GroupFacts {
     isWriting: checkpointingTo > 0,
     checkpointCost: store.checkpointCost,
     coldBytes: store.isCold ? store.bytes : 0,
+    storedBytes: spaceUse.storedBytes,
+    liveBytes: spaceUse.liveBytes,
     replayBytes: replica.replayBytes,
     replayMs: replica.replayMs,
     changedBytes: sum(tables, ({ changedBytes }) => changedBytes),

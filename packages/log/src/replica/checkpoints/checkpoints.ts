@@ -64,6 +64,8 @@ export class Checkpoints {
   #isInstalling = false;
   /** The reason of the first `request` since the last checkpoint began; null if there was none. */
   #requestedFor: CheckpointReason | null = null;
+  /** Whether the plan has asked for a full checkpoint, and none has succeeded since. */
+  #dropsDeadData = false;
   /** After a failed checkpoint: when the next attempt may start. */
   #notBeforeMs = 0;
   /** The slot of the last applied membership change. */
@@ -108,6 +110,7 @@ export class Checkpoints {
     if (slot > this.#parts.applier.appliedTo) return;
     if (why === "skip") this.#skippedSlot = slot;
     this.#requestedFor ??= why;
+    this.#dropsDeadData ||= why === "dead-data";
     this.#parts.context.wake();
   }
 
@@ -154,9 +157,10 @@ export class Checkpoints {
     if (!checkpointQueue.enter(group)) return;
     this.#isSaving = true;
     this.#parts.counters.add(`checkpoints-for-${this.error === null ? this.#findReason() : "retry"}`);
+    const isForBackup = this.#frozen !== null;
     const state = this.#frozen ?? this.#begin(head, true);
     this.#frozen = null;
-    this.#write(state, (error) => this.#parts.inbox.add(() => this.#handleSaved(head, error)));
+    this.#write(state, isForBackup, (error) => this.#parts.inbox.add(() => this.#handleSaved(head, error)));
   }
 
   /** Makes the present state the next checkpoint, and returns its slot; null if that is not possible now. */
@@ -275,7 +279,7 @@ export class Checkpoints {
     const savedTo = context.store.head?.slot ?? 0;
     const head = this.#isWorthSaving(applier.appliedTo - savedTo) && !this.#isInstalling ? this.#createHead() : null;
     if (head === null) return done();
-    this.#write(this.#capture(head), (error) => {
+    this.#write(this.#capture(head), true, (error) => {
       this.error = error;
       done();
     });
@@ -292,8 +296,10 @@ export class Checkpoints {
     return entries > 0 && hasUpgraded;
   }
 
-  #write({ capture, formats }: CapturedState, done: (error: QuorateError | null) => void): void {
-    const { group, clock, log, retention, snapshotReceiver, checkpointQueue, isDiskFull } = this.#parts.context;
+  /** @param isAwaited - whether a backup or a stop needs it. */
+  #write({ capture, formats }: CapturedState, isAwaited: boolean, done: (error: QuorateError | null) => void): void {
+    const { context } = this.#parts;
+    const { group, clock, log, retention, snapshotReceiver, checkpointQueue, isDiskFull, directory } = context;
     const { slot, membership } = capture.head;
     const check = (): void => {
       if (clock.nowMs() >= this.#abortAtMs) throw checkpointAborted(group);
@@ -309,7 +315,14 @@ export class Checkpoints {
     };
     this.writingTo = slot;
     log.vouchFor(Math.max(this.chosenAbove, this.#skippedSlot) + 1, slot);
-    capture.save({ isStopping: this.#abortAtMs < Infinity, isDiskFull: isDiskFull(), check }, (error) => {
+    const options = {
+      isStopping: this.#abortAtMs < Infinity,
+      isDiskFull: isDiskFull(),
+      dropsDeadData: this.#dropsDeadData,
+      // An exhausted log takes no more deletes until it is trimmed.
+      isUrgent: isAwaited || directory.ownAnnouncement.logExhausted === true,
+    };
+    capture.save({ ...options, check }, (error) => {
       // Only now: even after a power loss, there must be a complete snapshot, and the log must have every entry above it.
       if (error === null) retention.trim(slot, membership);
       // A stalled transfer must not keep the space that was reserved for this checkpoint. If the disk was full, the
@@ -392,6 +405,7 @@ export class Checkpoints {
     this.error = error;
     this.#installNext();
     if (error === null) {
+      this.#dropsDeadData = false;
       this.savedTo = Math.max(this.savedTo, head.slot);
       engine.checkpointed(head.slot);
       context.observer?.checkpointed(head);

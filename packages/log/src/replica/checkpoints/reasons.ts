@@ -1,6 +1,14 @@
 /** The reasons that concern the whole node. `host/upkeep/plan.ts` has their rules. */
 export type PlannedReason =
-  "log-size" | "disk-full" | "replay-bytes" | "replay-quiet" | "replay-time" | "replay-reads" | "changed-rows";
+  | "log-size"
+  | "disk-full"
+  | "replay-bytes"
+  | "replay-quiet"
+  | "replay-time"
+  | "replay-reads"
+  | "changed-rows"
+  | "dead-data"
+  | "dead-log";
 
 /** Why a checkpoint is taken. `docs/internals/protocol-storage.md` explains each, and a replica counts them. */
 export type CheckpointReason =

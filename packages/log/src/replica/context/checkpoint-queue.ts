@@ -11,9 +11,11 @@ export class CheckpointQueue {
   /** The waiting groups, in the order in which they arrived. */
   readonly #waiting = new Set<number>();
   readonly #wakeGroup: (group: number) => void;
+  readonly #isDiskFull: () => boolean;
 
   /** @param wakeGroup - makes sure that the host soon runs a turn of a group. */
-  constructor(wakeGroup: (group: number) => void) {
+  constructor(wakeGroup: (group: number) => void, isDiskFull: () => boolean = () => false) {
+    this.#isDiskFull = isDiskFull;
     this.#wakeGroup = wakeGroup;
   }
 
@@ -43,8 +45,10 @@ export class CheckpointQueue {
   /** Returns the waiting groups that may begin now. */
   #findNext(): readonly number[] {
     const next: number[] = [];
+    // The shared reserve has space for one.
+    const runningMax = this.#isDiskFull() ? 1 : RUNNING_MAX;
     for (const group of this.#waiting) {
-      if (this.#running.size + next.length >= RUNNING_MAX) break;
+      if (this.#running.size + next.length >= runningMax) break;
       next.push(group);
     }
     return next;
