@@ -5,6 +5,7 @@ const MODEL = "test/log/rows/model.test.ts";
 const MEND = "test/log/rows/mend.test.ts";
 const COMPOSITE = "test/log/rows/composite.test.ts";
 const COLD_GROUPS = "test/log/host/cold-groups.test.ts";
+const DEAD_DATA = "test/cluster/dead-data.test.ts";
 
 type Change = readonly [file: string, anchor: string, replacement: string];
 
@@ -28,6 +29,26 @@ export const ROWS: readonly Removal[] = [
     "log/src/store/snapshots.ts",
     "one?.chain ?? []",
     "one ?? []",
+  ]),
+  removal(54, "a growing group uses up the reserve", "test/log/rows/reserve.test.ts", [
+    "log/src/store/reserves.ts",
+    "Math.max(replacedBytes, fitsBytes)",
+    "Math.max(spaceBytes, fitsBytes)",
+  ]),
+  removal(54, "the log takes the space that a failed checkpoint needs", DEAD_DATA, [
+    "log/src/store/reserves.ts",
+    "if (bytes > 0) this.#neededBytes",
+    "if (bytes < 0) this.#neededBytes",
+  ]),
+  removal(54, "dead data is no reason for a checkpoint", DEAD_DATA, [
+    "log/src/host/upkeep/plan.ts",
+    "storedBytes > factor * liveBytes",
+    "storedBytes < factor * liveBytes",
+  ]),
+  removal(55, "a scan skips a row that has left the memory", MODEL, [
+    TABLE,
+    "this.#deadSpans?.exclude(key);",
+    "this.#deadSpans?.find(key);",
   ]),
   removal(55, "a batch does not wait for its rows", COLD_GROUPS, [
     "log/src/replica/apply/apply-queue.ts",

@@ -24,6 +24,9 @@ export const DATA_LIMITS: Readonly<Record<string, readonly (number | null)[]>> =
   // With the defaults, nearly every checkpoint of so few rows would be full.
   "rows.mergeFactor": [0, 0, 1, null],
   "rows.deadShareMax": [1, 1, 1, null],
+  "rows.deadBytesMin": [1, 1_000, null, null],
+  "rows.deadRowsMin": [1, 1, 2, null],
+  "rows.deadSpansMax": [1, 4, null],
   "rows.heldBytesMin": [1, 512, null, null],
   "rows.workingBytesMin": [4_096, 65_536, null, null],
   "rows.headRows": [1, 2, null],
