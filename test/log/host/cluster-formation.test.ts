@@ -42,6 +42,15 @@ function createNode(state: Identity["state"], initialNodes = [1, 2]) {
   return { clock, disk, calls, counters, host, formation, hear, turn };
 }
 
+test("each step is announced as soon as it is durable", () => {
+  const { hear, turn } = createNode("new");
+  hear(2, "agreed");
+  assert.deepEqual(
+    [turn(), turn(), turn(), turn(500)],
+    [["new to 2", "wake"], ["agreed to 2", "wake"], ["formed to 2"], []],
+  );
+});
+
 test("a formed node answers only nodes of its cluster that are not formed", () => {
   const { counters, hear, turn } = createNode("formed");
   hear(2, "formed");

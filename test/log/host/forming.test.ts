@@ -161,6 +161,10 @@ describe("the agreement of a peer", () => {
     }
   });
 
+  it("Is not missed by a node that is formed.", () => {
+    assert.deepEqual(state({ ...fresh(1), state: "formed", members }).findMissingNodes(), []);
+  });
+
   it("Tells an old copy of a folder from an empty one.", () => {
     for (const [incarnation, why] of [
       [100, /it is an old copy/],

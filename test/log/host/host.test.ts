@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { QuorateError } from "@quorate/base";
+import type { Relay } from "@quorate/log";
 import { compose, fromReducer } from "@quorate/machine";
 import { InvariantError } from "@quorate/paxos";
 import { MemoryCluster, words, wordsDefinition } from "../memory-cluster.ts";
@@ -162,6 +163,7 @@ describe("a host", () => {
 });
 
 describe("a host whose peers the test plays", () => {
+  const RELAY: Relay = { kind: "relay", to: 0, from: 1, number: 1, bytes: new Uint8Array(0) };
   const codesOf = (outcomes: readonly unknown[]) => outcomes.map((outcome) => (outcome as QuorateError).code);
 
   it("Refuses groups that wait when it closes, and later ones.", () => {
@@ -178,6 +180,24 @@ describe("a host whose peers the test plays", () => {
     next.open(1);
     node.close();
     assert.deepEqual([node.failures, node.isConnected, next.failures], [[], false, []]);
+  });
+
+  it("Relays messages only while it runs.", () => {
+    let received = 0;
+    const node = new LoneHost({ onRelay: () => received++ });
+    const exchange = () => {
+      node.host.relay(2, RELAY);
+      node.receive(senderOf(2), 0, RELAY);
+      return [node.take("relay").length, received];
+    };
+    assert.deepEqual(exchange(), [0, 0]);
+    node.clock.run();
+    const { turns } = node.host.status();
+    assert.deepEqual(exchange(), [1, 1]);
+    node.clock.run();
+    assert.equal(node.host.status().turns, turns + 1);
+    node.close();
+    assert.deepEqual(exchange(), [0, 1]);
   });
 
   it("Announces its machines in the order of their names, and only when they change.", () => {

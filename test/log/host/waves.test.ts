@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LOG_LIMITS } from "@quorate/log";
+import { Waves } from "../../../packages/log/src/host/waves.ts";
 import { leadGroups } from "./many-groups.ts";
 
 describe("waves of proposals", () => {
@@ -37,5 +38,16 @@ describe("waves of proposals", () => {
     groups[0]!.write();
     cluster.time.run(1);
     assert.ok(groups[1]!.timeWrite() < LOG_LIMITS.tickMs + 2 * 4.2);
+  });
+
+  it("Wait for one write, and wake each group once.", () => {
+    const waiting: (() => void)[] = [];
+    const woken: number[] = [];
+    const waves = new Waves({ afterWrite: (run) => waiting.push(run) > 0 }, (group) => woken.push(group));
+    for (const group of [1, 2, 1]) waves.add(group);
+    assert.deepEqual([woken, waiting.length], [[], 1]);
+    waves.release();
+    waiting[0]!();
+    assert.deepEqual(woken, [1, 2]);
   });
 });

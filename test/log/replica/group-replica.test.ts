@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compose } from "@quorate/machine";
 import { words } from "../memory-cluster.ts";
-import { assertCases, errorOf, membersOf, nothing } from "./fakes.ts";
+import { assertCases, errorOf, membersOf, nothing, senderOf } from "./fakes.ts";
 import { batchAt, OPEN_BALLOT, QUERY, startReplica } from "./scripted-replica.ts";
 
 type Scripted = ReturnType<typeof startReplica>;
@@ -56,6 +56,15 @@ test("a read that is postponed, or has lost its lease, asks for another turn", (
     turn({ reads: [{ token: 1, bound: 0, validUntilMs: 5 }] });
     assert.deepEqual(calls.take("wake"), ["wake"], level);
   }
+});
+
+test("a command waits for the next wave, unless it fills a batch or the node is not open", () => {
+  const { calls, turn, lead, submit } = startReplica({ limits: { batchCommandsMax: 3 } });
+  const callsOf = (number: number): string[] => (calls.take(), submit(number), calls.take());
+  turn({ leader: 1 });
+  assert.deepEqual(callsOf(1), ["wakeForSlot"]);
+  lead();
+  assert.deepEqual([-1, 2, 3, 4].map(callsOf), [[], ["joinWave"], ["joinWave"], ["wakeForSlot"]]);
 });
 
 test("a leader that ends refuses its requests, with an unknown outcome only if they were proposed, and falls silent", () => {
@@ -162,4 +171,15 @@ test("a turn for a slot skips the timers unless they are due, and the upkeep unl
     [{ output: { leader: 2 } }, "upkeep"],
     [{ first: { leader: 1 }, output: { openBallot: OPEN_BALLOT } }, "upkeep"],
   ]);
+});
+
+test("entries that were read for a peer are not sent after the end", () => {
+  const { replica, context, calls, turn } = startReplica();
+  const reads: ((error: null, entries: unknown[]) => void)[] = [];
+  context.log.entries = (_from, _to, _bytesMax, done) => reads.push(done);
+  turn({ chosen: [batchAt(1)], supply: [{ to: 2, slotFrom: 1, slotTo: 1 }] });
+  replica.end(null);
+  replica.receive(senderOf(2), { kind: "fetch", slotFrom: 1 });
+  reads.pop()!(null, []);
+  assert.deepEqual(calls.take("offer"), []);
 });

@@ -122,6 +122,13 @@ test("the log is kept from the first entry that a peer needs; if that is unreada
   assert.equal(replica.checkpointingTo, 0);
 });
 
+test("a disk that is behind holds back no message but fetches", () => {
+  const { world, turn, takeSent } = startReplica();
+  world.hasWriteBacklog = true;
+  turn(sending({ kind: "promise" }));
+  assert.equal(takeSent("promise").length, 1);
+});
+
 test("a fetch leaves in the first turn after the disk has caught up", () => {
   const { world, turn, takeSent } = startReplica();
   world.hasWriteBacklog = true;

@@ -37,6 +37,17 @@ function read({ turns, snapshots }: Opened, group = 1): { found: SnapshotHead | 
   return { found, bytes: Buffer.concat(chunks) };
 }
 
+test("a snapshot comes back with its head and its image, after a power loss that loses all that is unsynced", () => {
+  const one = open();
+  assert.equal(write(one, 7, 3_500).released, true);
+  one.disk.crash(LOSE_ALL);
+  const two = open(one.disk);
+  assert.deepEqual(two.snapshots.latest(1), head(7));
+  const { found, bytes } = read(two);
+  assert.deepEqual(found, head(7));
+  assert.ok(Buffer.from(imageBytes(7, 3_500)).equals(bytes));
+});
+
 test("an empty image is no snapshot, and a group without one has none", () => {
   const one = open();
   assert.throws(() => write(one, 1, 0), /an image is not empty/);

@@ -84,6 +84,26 @@ test("a seal that becomes due during a write waits for the next idle time", () =
   assert.deepEqual([pass(WRITE_MS + SMALL.sealMs - 1), pass(1)], ["1 in 1", "seal in 1"]);
 });
 
+test("a flush seals at once, is reported once, and leaves no timer", () => {
+  const { turns, commit, note, append, pass } = setUp();
+  append(VOTE);
+  pass(50);
+  append(VOTE);
+  commit.flush(note("flushed"));
+  assert.equal(pass(2 * WRITE_MS), "1 in 1, seal in 1, flushed");
+  commit.segmentSupplyChanged();
+  assert.deepEqual([pass(0), turns.next()], ["", false]);
+});
+
+test("afterWrite waits only for the write in progress", () => {
+  const { commit, note, append, pass } = setUp();
+  assert.equal(commit.afterWrite(note("too early")), false);
+  append(VOTE);
+  pass(1);
+  assert.equal(commit.afterWrite(note("written")), true);
+  assert.equal(pass(1_000), "written, seal in 1");
+});
+
 test("a closed log writes and reports nothing more, whatever it was doing", () => {
   for (const ms of [0, 1, 50]) {
     const { turns, commit, note, append, pass } = setUp();

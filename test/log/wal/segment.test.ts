@@ -77,6 +77,18 @@ test("a creation that finds no space or descriptor is cleaned up and repeated", 
   }
 });
 
+test("no retry is left after an earlier attempt has succeeded, or the supply is closed", () => {
+  for (const end of [(supply) => supply.createSpares(), (supply) => supply.close(() => undefined)]) {
+    const { turns, supply, failAt } = setUp();
+    failAt(1, "full");
+    supply.createSpares();
+    turns.run();
+    end(supply);
+    turns.run();
+    assert.equal(turns.next(), false);
+  }
+});
+
 test("an old segment is reused, unless there are enough spares or it has another size", () => {
   for (const [spares, bytes, paths] of [
     [2, SMALL.segmentBytes, [segmentPath(9)]],

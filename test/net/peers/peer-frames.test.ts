@@ -81,6 +81,14 @@ test("each peer gets its own messages of a turn in one frame, and none twice", (
   }
 });
 
+test("peers that get the same messages share one encoded frame", () => {
+  const { transport, link } = setUp();
+  const [three, four] = [link(3), link(4)];
+  transport.send(1, senderOf(2), [3, 4], fetch(1));
+  transport.endTurn();
+  assert.equal(three.sent[0], four.sent[0]);
+});
+
 test("a frame names its sender again only if the group or a field of the sender changes", () => {
   const { transport, link } = setUp();
   const socket = link(3);
@@ -200,4 +208,12 @@ test("a peer's new address is dialled at once, whoever tells of it", () => {
     .receive(helloOf(1))
     .receive(helloOf(1, [encodeSender(0, senderOf(1)), news]));
   assert.deepEqual([dialled[1].ends, dialled[2].url], [["terminated"], "ws://moved:4/peer"]);
+});
+
+test("the host hears that a linked peer's process has ended", async () => {
+  const { clock, dialled, refused, link } = setUp();
+  link(3).end();
+  await clock.settle();
+  dialled.at(-1).end({ refused: true });
+  assert.deepEqual(refused, [3]);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CloseCode, NET_LIMITS } from "@quorate/net";
-import { encodePeerHello } from "@quorate/net/codec";
+import { decodePeerHello, encodePeerHello } from "@quorate/net/codec";
 import { createCounters } from "../../../packages/net/src/counters.ts";
 import { PeerLink } from "../../../packages/net/src/peers/peer-link.ts";
 import { FakeClock } from "../../client/fake-clock.ts";
@@ -43,6 +43,16 @@ function setUp(self: number) {
   };
   return { clock, sockets, counters, peer, link, open, state: () => `${link.status().state}: ${link.status().why}` };
 }
+
+test("the status follows the link from its dial to its loss", () => {
+  const { link, counters, open, state } = setUp(DIALLER);
+  assert.equal(state(), "dialling: not tried yet");
+  const socket = open();
+  assert.deepEqual([state(), link.status().incarnation, decodePeerHello(socket.sent[0]).node], ["open: ", 20, 1]);
+  socket.end();
+  assert.deepEqual([state(), link.status().incarnation], ["waiting: connection ended (1006)", 0]);
+  assert.deepEqual(counters.read(), { "links-lost": 1, "links-opened": 1 });
+});
 
 test("frames are dropped without an open link, and beyond the queue's limit unless the queue is empty", () => {
   const { link, sockets, counters, open } = setUp(DIALLER);

@@ -30,3 +30,11 @@ test("clients get a new message exactly if a leader, the timeline or the cluster
     assert.equal(leaders.version - version, frames === null ? 0 : 1);
   }
 });
+
+test("requests make the node read the leaders at most every 50 ms", () => {
+  const { clock, known, leaders } = setUp();
+  assert.deepEqual(
+    [49, 1, 49].map((ms) => (clock.freeze(ms), leaders.refreshIfOld(), known.reads)),
+    [1, 2, 2],
+  );
+});

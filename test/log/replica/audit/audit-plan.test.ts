@@ -97,6 +97,15 @@ test("the newest seal is proposed until it is in the log", () => {
   assertIdle();
 });
 
+test("the seal of a full audit waits for a command, unless a machine is audited often", () => {
+  const dueMsOf = (auditedChanges: number): number => {
+    const { plan } = start({ auditedChanges });
+    plan.seal(5, SEAL, true, 0);
+    return plan.dueMs;
+  };
+  assert.deepEqual([dueMsOf(0), dueMsOf(1)], [Infinity, 100]);
+});
+
 test("a note of a later release is ignored", () => {
   assert.equal(decodeNote(encodeTuple([3, 0, []])), null);
 });

@@ -138,6 +138,16 @@ test("rule 29: a replica agrees with a majority or a seal, and diverges if eithe
   ]);
 });
 
+test("a note says which machines are audited, if any", () => {
+  const { audits, apply } = startAmongPeers();
+  const scopes = [Scope.none, Scope.often, Scope.all];
+  for (const scope of scopes) apply(scope + 1, scope, 0, []);
+  assert.deepEqual(
+    scopes.map((scope) => audits.find(scope + 1)?.isFull),
+    [undefined, false, true],
+  );
+});
+
 test("an audit is judged and answered only once it is read; until then, a seal makes the state suspect", () => {
   const { audits, calls, turn, report, seal } = startAmongPeers({ chunks: 5 });
   turn(10, 1);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { CallbackQueue } from "../../../../packages/log/src/replica/context/callback-queue.ts";
+import { Calls, nothing } from "../fakes.ts";
 
 describe("answers", () => {
   it("What is answered while answers are told comes in the next turn, which is asked for.", () => {
@@ -24,4 +25,16 @@ describe("answers", () => {
     answers.flush();
     assert.deepEqual(told, ["first", "second"]);
   });
+});
+
+it("only the first callback outside of a turn asks for a turn", () => {
+  const calls = new Calls();
+  const queue = new CallbackQueue(calls.of("wake"));
+  const addTwo = (): number => {
+    for (let count = 0; count < 2; count++) queue.add(nothing, null, undefined);
+    queue.flush();
+    return calls.take().length;
+  };
+  queue.beginTurn();
+  assert.deepEqual([addTwo(), addTwo()], [0, 1]);
 });

@@ -11,6 +11,10 @@ function start(): PeerDirectory {
   return directory;
 }
 
+test("an unchanged announcement need not be sent again", () => {
+  assert.equal(start().setOwnAnnouncement(announcementOf({ limits: LIMITS, settings: { ttl: 1 } })), false);
+});
+
 test("the lowest limits and any shortage count, until the peer takes them back", () => {
   const directory = start();
   const summaryAfter = (fields: object) => {

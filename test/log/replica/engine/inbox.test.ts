@@ -49,3 +49,13 @@ test("an entry that is too large is dropped; if it is chosen, a snapshot is requ
     [requested, dropped, requested],
   );
 });
+
+test("a closed inbox drops what it has and what comes", () => {
+  const { inbox, calls, receive, deliver } = start();
+  for (let count = 0; count < 2; count++) {
+    receive("accept");
+    inbox.add(calls.of("call"));
+    if (count === 0) inbox.close();
+  }
+  assert.deepEqual([deliver(), inbox.isClosed], [["wake"], true]);
+});

@@ -190,6 +190,15 @@ function assertSlowsDown([first, second, third]: readonly number[]): void {
   assert.ok(third! - second! > second! - first!, `at ${first}, ${second} and ${third} ms`);
 }
 
+test("it asks the present members, those at its slot and the leader, and tells them how far it has come", () => {
+  const { parts, world, turn } = start({ leader: 5 });
+  parts.membershipHistory.membershipAt = () => ({ members: membersOf([1, 2], [4]) });
+  assert.deepEqual(turn(0), ["ask 2,3,4,5"]);
+  const progress = { appliedTo: 5, ranFrom: 2, failedIndex: 1, divergedAt: 0, agreedTo: 3, rulings: [] };
+  assert.deepEqual(world.progress, { kind: "progress", wantsAnswer: true, ...progress });
+  assert.deepEqual(start({ voters: [1], leader: 1 }).turn(0), []);
+});
+
 test("after a skip, a replica tells its peers, confirms no slot up to it, and takes a checkpoint", () => {
   const { repair, world, calls } = start({ obstacle: null });
   repair.skipped(5);
@@ -212,6 +221,21 @@ test("a replica that was no member at an entry takes a snapshot if nobody confir
     [[], ["snapshot-wanted 2 6"], null],
   );
   assert.equal(repair.mayCampaign(HALTED_MS), true);
+});
+
+test("requests wait a second for a skip; then the replica halts and reports it once, until it gets on", () => {
+  const { repair, parts, world, turn } = start();
+  turn(0);
+  assert.deepEqual([turn(999, "report"), repair.halt, repair.dueMs], [[], null, 0]);
+  assert.deepEqual([turn(1_000, "report"), turn(1_001, "report")], [["report OUT_OF_RESOURCES"], []]);
+  assert.match(repair.halt!.message, /step 1:6:1: apply of machine "words" failed.* node 3 may have applied it/);
+  parts.applier.appliedTo = 6;
+  turn(1_002);
+  assert.deepEqual([repair.halt, repair.dueMs], [null, 1_002]);
+  turn(2_002);
+  world.obstacle = null;
+  turn(2_003);
+  assert.deepEqual([repair.halt, repair.dueMs], [null, Infinity]);
 });
 
 test("a replica halts for a snapshot from a peer that is past the entry, not diverged and heard lately", () => {
@@ -454,6 +478,15 @@ test("a failed rebuild is retried with exponential backoff, and reported for its
   turn(2_000);
   assert.deepEqual(turn(LONG_MS, "report"), []);
   assert.doesNotMatch(repair.halt!.message, /cannot go on/);
+});
+
+test("a halted replica is due when its next request for a snapshot is", () => {
+  const { repair, turn, hear } = start();
+  for (const nowMs of [0, 100, 300]) turn(nowMs);
+  hear(2);
+  assert.equal(turn(310, "snapshot").length, 1);
+  assert.equal(turn(repair.dueMs, "snapshot").length, 1);
+  assert.ok(repair.dueMs < 1_000);
 });
 
 test("entries are run in place of other members only if these are lost and no peer has a snapshot", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LOG_LIMITS } from "@quorate/log";
-import { decodeBatch } from "@quorate/machine";
+import { decodeBatch, findNote } from "@quorate/machine";
 import type { ProposeResult } from "@quorate/paxos";
 import { Batcher, type BatchNotes } from "../../../../packages/log/src/replica/requests/batcher.ts";
 import type { PendingRequest } from "../../../../packages/log/src/replica/requests/pending-requests.ts";
@@ -211,5 +211,24 @@ describe("empty batches", () => {
     const { batcher, taker, propose } = leading();
     taker.answer = "barrier";
     assert.deepEqual([propose(10, 10), batcher.undecidedCount, batcher.isDue(10, 10)], [false, 0, true]);
+  });
+
+  it("A note goes with the next commands, or alone once it is due.", () => {
+    const proposedMs: number[] = [];
+    const notes = { dueMs: 50, peek: () => Uint8Array.of(9), proposed: (nowMs: number) => proposedMs.push(nowMs) };
+    const { batcher, taker, propose } = leading([], {}, notes);
+    assert.deepEqual(
+      [batcher.nextDueMs(0, NEVER), batcher.isDue(49, NEVER), batcher.isDue(50, NEVER)],
+      [50, false, true],
+    );
+    assert.deepEqual([propose(49), propose(50)], [false, true]);
+    batcher.add(pending(1));
+    assert.equal(propose(51, NEVER, true), false);
+    const carried: unknown[] = [];
+    const takeOne = (_ballot: number, batch: Uint8Array) =>
+      carried.push(findNote(batch)?.[0]) > 1 ? "overloaded" : "taken";
+    assert.deepEqual([batcher.propose(takeOne, 52, NEVER, false), carried[0], proposedMs], [true, 9, [50, 52]]);
+    batcher.stopLeading();
+    assert.deepEqual([batcher.isDue(60, NEVER), taker.taken.length], [false, 1]);
   });
 });
