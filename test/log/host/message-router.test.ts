@@ -49,9 +49,9 @@ test("a message from another timeline is only counted", () => {
   assert.deepEqual(route({ kind: "accept" }, { isAdmitted: false }), ["other-timeline"]);
 });
 
-test("a diverged replica sends no snapshot, and one that installs a snapshot takes no other", () => {
+test("a diverged replica sends no snapshot, and one that refuses a snapshot gets none of it", () => {
   assert.deepEqual(route({ kind: "snapshot-wanted", slot: 20 }, { replica: { isBroken: true } }), ["wakeGroup 7"]);
-  assert.deepEqual(route({ kind: "snapshot-chunk" }, { replica: { isInstalling: true } }), ["wakeGroup 7"]);
+  assert.deepEqual(route({ kind: "snapshot-chunk" }, { replica: { hearSnapshot: () => false } }), ["wakeGroup 7"]);
 });
 
 test("a group without a replica is reported only if the message shows that this node is a member now", () => {

@@ -111,7 +111,7 @@ test("a sender checks its files if a peer reports damage in a snapshot that is n
   const unreadable: unknown[] = [];
   const sender = createSnapshotSender({
     snapshots: folder.snapshots,
-    clock: { nowMs: () => 0, after: (_ms, run) => run() },
+    clock: { nowMs: () => 0, after: (ms, run) => (ms < SNAPSHOT_DEFAULTS.giveUpMs ? run() : undefined) },
     limits: SNAPSHOT_DEFAULTS,
     send: () => undefined,
     queuedBytes: () => 0,
