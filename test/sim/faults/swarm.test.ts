@@ -75,7 +75,9 @@ test("short runs lower every listed limit and have every aim, within what the op
     new Set(configs.flatMap(({ lowLimits = {} }) => Object.keys(lowLimits))),
     new Set([...LOW_VALUES.keys(), ...Object.keys(DATA_LIMITS)]),
   );
-  assert.deepEqual(new Set(configs.flatMap(({ moment }) => moment ?? [])), new Set(Object.keys(MOMENTS)));
+  // Only steered runs have the others.
+  const drawn = Object.keys(MOMENTS).filter((name) => MOMENTS[name]!.weight !== 0);
+  assert.deepEqual(new Set(configs.flatMap(({ moment }) => moment ?? [])), new Set(drawn));
   assert.ok(
     configsOf({ nodes: 5, without: ["kill"] }).every(({ nodes, kinds }) => nodes === 5 && !kinds.includes("kill")),
   );
