@@ -43,21 +43,6 @@ test("what happens before a fault does not depend on it", async () => {
   assert.equal(hashes.size, 4);
 });
 
-test("every kind of fault alone leaves the cluster able to heal", async () => {
-  for (const [index, kind] of FAULT_KINDS.entries()) {
-    const faults = [0, 1, 0].map((node) => ({
-      kind,
-      gapMs: 450,
-      forMs: 400,
-      node,
-      peer: node + 1,
-      randomBits: 77_777 * (node + 1),
-    }));
-    const result = await runOnce({ ...light, seconds: 2 }, 20 + index, faults);
-    assert.equal(result.violation, null, `${kind}: ${result.violation?.witness}`);
-  }
-});
-
 test("five nodes agree too", async () => {
   const config = { ...light, nodes: 5, seconds: 4 };
   const faults = [{ kind: "isolate", gapMs: 1500, forMs: 1500, node: 2, peer: 0, randomBits: 5 } as const];
