@@ -7,6 +7,7 @@ import { relative } from "node:path";
 import { parseArgs } from "node:util";
 import { ROOT, testFilesNamed } from "../runner/find.ts";
 
+const WRONG_USAGE = 2;
 const MODEL_SHARE = 1 / 4;
 /** The test runner stops a process after ten minutes, and shrinking needs time too. */
 const TURN_SECONDS_MAX = 240;
@@ -20,15 +21,17 @@ const [, count, unit = "s"] = /^(\d+)(s|m|h)$/u.exec(String(values.for)) ?? [];
 const seconds = Number(count) * { s: 1, m: 60, h: 3_600 }[unit]!;
 const firstSeed = Number(values.seed);
 
+/** A failure does not end the soak: a short one misses rare conditions, and the models must still run. */
 function runNpm(args: readonly string[], env = {}): void {
   const { status } = spawnSync("npm", args, { cwd: ROOT, stdio: "inherit", env: { ...process.env, ...env } });
-  if (status !== 0) process.exit(status ?? 1);
+  if (status === WRONG_USAGE) process.exit(status);
+  if (status !== 0) process.exitCode = 1;
 }
 
 // The simulator explains a wrong option at once. A single scenario or a replay is no soak of the models.
 if (Number.isNaN(seconds + firstSeed) || words.some((word) => /^--(?:help|replay|scenario|seeds)\b/u.test(word))) {
   runNpm(["run", "--silent", "sim", "--", "soak", ...words]);
-  process.exit(0);
+  process.exit();
 }
 
 runNpm(["run", "--silent", "sim", "--", "soak", ...words, "--for", `${Math.ceil(seconds * (1 - MODEL_SHARE))}s`]);
