@@ -24,6 +24,44 @@ test("a write whose leader dies before it answers is applied once", async (t) =>
   assert.equal((await call(follower, "Range", { key })).kvs[0]!.version, 2);
 });
 
+test("a range has the keys of one revision, whatever is written or compacted between its pages", async (t) => {
+  const services = [kvMachine({ pageBytesMax: 1 }), lockMachine] as never;
+  const node = await (await startCluster(t, { nodes: 1, etcdUrl, services })).leader();
+  const range = { key, range_end: textToKey("z") };
+  const put = (name: string) => ({ request_put: { key: textToKey(name), value: key } });
+  const replaceKeys = async (names: string) => {
+    await call(node, "DeleteRange", range);
+    return (await call(node, "Txn", { success: Array.from(names, put) })).header!.revision;
+  };
+  let rival: (() => Promise<unknown>) | undefined;
+  const replica = node.replica()!;
+  const read = replica.read.bind(replica);
+  // Only the first page is a linearizable read.
+  replica.read = (level, ...rest) => {
+    if (level !== "session" || rival === undefined) return read(level, ...rest);
+    void rival().then(() => read(level, ...rest));
+    rival = undefined;
+  };
+  const write = () => replaceKeys("abde");
+  const compact = async () => call(node, "Compact", { revision: await write() });
+  const inTxn = async () =>
+    (await call(node, "Txn", { success: [{ request_range: range }] })).responses[0]!.response_range!;
+  for (const ask of [
+    () => call(node, "Range", range),
+    () => call(node, "Range", { ...range, sort_order: 2 }),
+    () => call(node, "Range", { ...range, limit: 2 }),
+    inTxn,
+  ])
+    for (const act of [write, compact]) {
+      await replaceKeys("abc");
+      const before = await ask();
+      rival = act;
+      const during = await ask();
+      assert.equal(rival, undefined, "the range has several pages");
+      assert.deepEqual(during, act === write ? before : await ask());
+    }
+});
+
 test("watches and session reads at a quiet follower do not wait for the next heartbeat", async (t) => {
   const cluster = await startCluster(t, { electionTimeoutMs: 3_000 });
   const { world } = cluster;

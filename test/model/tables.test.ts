@@ -205,7 +205,16 @@ class TablesModel {
         await this.readSeveral(caller, release, PLACES[0]!, ["find", ["size", size], {}, Infinity], 0);
     await this.tenants(caller, "items");
     await this.#assertNothingLeft(caller);
+    await this.#findWhileRecordsLeave(caller);
     this.#history.check();
+  }
+
+  /** Before each request of a `find`, another record stops matching. Drawn writes seldom hit one that it has found. */
+  async #findWhileRecordsLeave(caller: Caller): Promise<void> {
+    const putsOf = (color: string) => IDS.slice(0, 4).map((id) => ["put", { id, color, size: 0 }]);
+    const parts = putsOf("red").map((put) => [PLACES[0], put, 0]);
+    await this.transact(caller, 0, parts, {});
+    await this.readDuringWrites(caller, 0, ["find", ["color", "red"], {}, Infinity], putsOf("re"));
   }
 
   /** Without the indexes of `size`, a tenant has its records, an entry for each color, and two keys of its own. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { lowerKnobs } from "@quorate/base";
 import { BlockReader } from "../../../packages/log/src/store/block-reader.ts";
+import { Block } from "../../../packages/log/src/format/block.ts";
 import { pointerAt } from "../../../packages/log/src/format/part.ts";
 import { Tables, TINY_KNOBS } from "./tables.ts";
 
@@ -38,3 +39,21 @@ test("a failed read is repeated after a pause, unless a checkpoint has replaced 
     assert.equal(hasEnded, isReplaced);
   }
 });
+
+for (const [operation, fault] of [
+  ["open", "error"],
+  ["open", "shortage"],
+  ["read", "error"],
+] as const)
+  test(`all blocks arrive after a passing ${fault} in the ${operation} of their file`, (t) => {
+    const { folder, part, root, reader } = setUp(t);
+    const arrived: unknown[] = [];
+    const waiter = { arrived: (_id, block) => void arrived.push(block instanceof Block) };
+    folder.fail(operation, fault);
+    for (const index of [0, 1]) reader.request(part, [pointerAt(root, index)], reader.indexBlocks, waiter, false);
+    folder.turns.run();
+    assert.deepEqual(arrived, []);
+    folder.fail(null);
+    folder.turns.advance(1_000);
+    assert.deepEqual(arrived, [true, true]);
+  });

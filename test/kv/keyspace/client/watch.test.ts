@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyspaceCodecs, operation } from "@quorate/kv";
+import { remove } from "../group.ts";
 import { fourGroups, Groups, PREFIX, toArray, turn } from "./groups.ts";
 
 const ALL = { prefix: "" };
@@ -131,3 +132,31 @@ test("the start of a watch uses its time limit and signal, and the signal also e
   controller.abort();
   assert.deepEqual(await next(), ["ABORTED"]);
 });
+
+for (const [what, act] of [
+  ["changes all keys", (groups) => Array.from("abcdegh", (key) => groups.put(key, "new"))],
+  ["adds keys", (groups) => Array.from("abcdefgh", (key) => groups.put(`${key}1`, "new"))],
+  [
+    "deletes keys",
+    (groups) => [groups.group(2).apply(remove(`${PREFIX}a`)), groups.group(3).apply(remove(`${PREFIX}c`))],
+  ],
+  ["moves a key between changes", (groups) => [groups.put("c", "1"), groups.move("c", "d", 5), groups.put("c", "2")]],
+] as const)
+  test(`a followed map catches up with a rival that ${what}, between any two of its pages`, async () => {
+    const textsOf = (entries) => Object.fromEntries(entries.map(({ key, text }) => [key, text]));
+    // Each of the seven keys has a page of its own.
+    for (let pagesBefore = 1; pagesBefore < 7; pagesBefore++) {
+      const groups = fourGroups({ pageKeysMax: 1 });
+      const ask = groups.ask.bind(groups);
+      groups.ask = (...parameters) => {
+        if (groups.requests.length === pagesBefore) act(groups);
+        return ask(...parameters);
+      };
+      const map = await groups.keyspace.follow(ALL);
+      assert.ok(groups.requests.length > pagesBefore, "the rival has acted");
+      await turn();
+      const stored = await toArray(groups.keyspace.scan(ALL));
+      assert.deepEqual(textsOf([...map.values()]), textsOf(stored), `after ${pagesBefore} pages`);
+      await map.close();
+    }
+  });
