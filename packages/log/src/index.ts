@@ -49,6 +49,7 @@ export {
   type StoredRecord,
   type BornRecord,
   type PromisedLostRecord,
+  type VouchRecord,
   type GroupSummary,
   type TrimRecord,
 } from "./wal/record-codec.ts";
