@@ -5,7 +5,7 @@ import { groupsOf, type PlacementStatus } from "@quorate/placement";
 import { describeState } from "../../packages/cli/src/group.ts";
 import { toNodeRows } from "../../packages/cli/src/node.ts";
 import { withDisk } from "../../packages/cli/src/node-add.ts";
-import { findDependentGroups } from "../../packages/cli/src/node-leave.ts";
+import { findDependentGroups, findLedGroups } from "../../packages/cli/src/node-leave.ts";
 import { describeStatus, explainGroup } from "../../packages/cli/src/placement.ts";
 import { ModelCluster } from "../placement/model-cluster.ts";
 
@@ -72,6 +72,20 @@ test("a node can be restarted if each of its groups has a quorum without it", ()
   cluster.stop(cluster.nodes[2]!);
   cluster.pass(1_000);
   assert.deepEqual([findDependent(2), findDependent(3)], [[2, 3], []]);
+});
+
+test("a drain waits for an election that the node may win, but not for a group without a majority", () => {
+  const cluster = clusterOf(["", "", ""], 1);
+  const findLed = () =>
+    findLedGroups(
+      groupsOf(cluster.view()).map((group) => ({ ...group, leader: 0 })),
+      1,
+    );
+  assert.deepEqual(findLed(), [2]);
+  cluster.stop(cluster.nodes[1]!);
+  cluster.stop(cluster.nodes[2]!);
+  cluster.pass(1_000);
+  assert.deepEqual(findLed(), []);
 });
 
 test("a group of two voters delays the restart of a node only until the other voter has all data", () => {

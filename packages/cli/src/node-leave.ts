@@ -17,18 +17,22 @@ import { readPlacementStatus } from "./placement.ts";
 export function drainNode(node: number, options: CommonOptions): Promise<string> {
   return withChange(options, "node list", async (quorate) => {
     await changeNodeState(quorate, node, "drained", options);
-    let total = 0;
+    let [total, wasDone] = [0, false];
     await waitForChange(quorate, options, `draining node ${node}`, async (cluster) => {
       const { state } = findNode(cluster.catalog, node);
       if (state !== "drained") {
         const message = `node ${node} is no longer drained: its state is ${state}. A restart of the node ends the drain, and so do quorate node add and remove`;
         throw new QuorateError("ABORTED", "unknown", message);
       }
-      const led = cluster.groups.filter(({ leader }) => leader === node).map(({ group }) => group);
+      const led = findLedGroups(cluster.groups, node);
       total = Math.max(total, led.length);
       const progress = measureMoves("leaders", total, led, await explain(quorate, cluster, node, led));
       const dependent = findDependentGroups(cluster.groups, node);
-      if (progress.share < 1 || dependent.length === 0) return progress;
+      const isDone = progress.share === 1 && dependent.length === 0;
+      // A hand-over to the node may have been planned before the drain. The next look sees it.
+      const share = isDone && !wasDone ? 0.99 : progress.share;
+      wasDone = isDone;
+      if (progress.share < 1 || isDone) return { ...progress, share };
       const text = `without node ${node}, no majority of the voters has all data. Start the nodes that are down, and wait`;
       return { share: 0.99, text: showNote({ groups: dependent, text }) };
     });
@@ -75,6 +79,15 @@ export function removeNode(node: number, options: FewerOptions): Promise<string>
     });
     return `node ${node} has no replicas any more: stop it now`;
   });
+}
+
+/** Returns the groups that a node leads, or whose election it may be winning, as after a hand-over to it. */
+export function findLedGroups(groups: readonly GroupState[], node: number): readonly number[] {
+  const mayWin = ({ voters }: GroupState): boolean => {
+    const ready = voters.filter(({ hasCaughtUp }) => hasCaughtUp);
+    return 2 * ready.length > voters.length && ready.some(({ member }) => member.node === node);
+  };
+  return groups.filter((one) => one.leader === node || (one.leader === 0 && mayWin(one))).map(({ group }) => group);
 }
 
 /**

@@ -67,7 +67,8 @@ test("nodes are drained, lost and removed, and no call fails", async () => {
     assert.equal(nodeReportCodec.decode(answer).node, 3);
 
     await drainNode(2, options);
-    assert.ok((await readClusterView(client, LIMIT)).groups.every(({ leader }) => leader !== 2));
+    // All nodes share a thread, so a stall makes them hold elections, which a drained node may win for a moment.
+    await until("the drain", ({ groups }) => groups.every(({ leader }) => leader !== 0 && leader !== 2));
     await nodes[1]!.close();
     nodes[1] = await start(2);
     await until("the restart", ({ catalog }) => findNode(catalog, 2).state === "up");
