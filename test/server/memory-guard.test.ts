@@ -19,7 +19,7 @@ function levelsOf(dataBytes: number, amounts: readonly number[]): string {
 test("a node with much data ignores a peak of memory, unless it lasts or is very high", () => {
   assert.equal(levelsOf(10, [40, 85, 85, 40]), "ok ok ok ok");
   assert.equal(levelsOf(10, [40, 85, 85, 85, 85, 85, 40]), "ok ok ok ok ok full ok");
-  assert.equal(levelsOf(10, [40, 96]), "ok full");
+  assert.equal(levelsOf(10, [40, 140, 150]), "ok ok full");
   assert.equal(levelsOf(1, [40, 85]), "ok full");
 });
 

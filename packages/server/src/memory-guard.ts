@@ -20,6 +20,8 @@ const DATA_SHARE_MIN = 0.1;
 /** A peak is shorter and lower than this. */
 const PEAK_MS = 5_000;
 const PEAK_SHARE_MAX = 0.95;
+/** A process survives exceeding `memoryBytesMax`, and dead buffers alone can take half of a small one. */
+const CHOSEN_PEAK_SHARE_MAX = 1.5;
 /** A level ends this far below its beginning, so that it does not flap. */
 const HYSTERESIS = 0.03;
 /** The share of the heap for the decoded states of busy keys, while memory is fine and while it is not. */
@@ -128,7 +130,8 @@ export class MemoryGuard {
     this.#recent = [...this.#recent.filter(({ atMs }) => atMs > nowMs - PEAK_MS), { atMs: nowMs, share }];
     const hasData = this.#recentDataMs > nowMs - PEAK_MS;
     if (this.#dataBytes > (DATA_SHARE_MIN / 2) * use.limitBytes) this.#recentDataMs = nowMs;
-    if (!hasData || use.limit === "heap" || share >= PEAK_SHARE_MAX) return share;
+    const peakMax = use.limit === "memoryBytesMax" ? CHOSEN_PEAK_SHARE_MAX : PEAK_SHARE_MAX;
+    if (!hasData || use.limit === "heap" || share >= peakMax) return share;
     return Math.min(...this.#recent.map((sample) => sample.share));
   }
 
