@@ -85,7 +85,7 @@ export function* writeMended(mend: Mend, choices: Choices | null, cluster: strin
   const output = new Output(image.end, chunkBytes);
   const tables = new Map<string, PartTable>();
   for (const [table, { totals }] of newest.parts[0]!.tables) {
-    const [writer, written] = [new TableWriter(output, false), noRows()];
+    const [writer, written] = [new TableWriter(output, true), noRows()];
     const walk = walkTable(mend, table, (key, found) => {
       const value = Array.isArray(found) ? (found[choices?.get(table) ?? 0] as Value) : found;
       if (value !== null) writer.add(key, value);

@@ -25,6 +25,8 @@ export const BLOCK_BYTES: Knob = new Knob("rows.blockBytes", 8 << 10);
 const INDEXED_BLOCKS = new Knob("rows.indexedBlocks", 128);
 /** A run of dropped rows must not block the event loop either. */
 const ROWS_PER_TURN = 4_096;
+/** In a full snapshot, a block with more rows has no filter, because the index blocks should fit into memory. */
+const FILTERED_ROWS_MAX = 32;
 const NO_FILTER: Uint8Array = new Uint8Array(0);
 
 /** What the next part of a snapshot consists of. */
@@ -77,7 +79,7 @@ function* writeTable(path: string, table: FrozenTable, content: PartContent, out
   const changes = new ChangeCursor(table);
   // The newest comes first, because of equal keys the first counts.
   const cursor = new MergedCursor([changes, ...cursorsOf(stretches, content.merged, table.name)], false);
-  const writer = new TableWriter(output, !isFull);
+  const writer = new TableWriter(output, isFull);
   const written = noRows();
   for (let rows = 1, hasRow = stretches.settle(cursor); hasRow !== false; hasRow = stretches.settle(cursor), rows++) {
     if (hasRow === null) {
@@ -181,20 +183,21 @@ export class TableWriter {
   readonly #rows = new BlockWriter();
   readonly #index = new BlockWriter();
   readonly #root = new BlockWriter();
-  /** The hashes of the keys in `#rows`; null in a full snapshot, where most lookups find their key. */
-  #hashes: number[] | null;
+  readonly #filteredRowsMax: number;
+  /** The hashes of the keys in `#rows`, as far as a filter may need them. */
+  #hashes: number[] = [];
   #stretchFrom: number;
   #rowBytes = 0;
 
-  constructor(output: Output, hasFilters: boolean) {
+  constructor(output: Output, isFull: boolean) {
     this.#output = output;
-    this.#hashes = hasFilters ? [] : null;
+    this.#filteredRowsMax = isFull ? FILTERED_ROWS_MAX : Infinity;
     this.#stretchFrom = output.position;
   }
 
   add(key: Uint8Array, value: Uint8Array | null): void {
     this.#rows.add(key, value);
-    this.#hashes?.push(xxh32(key));
+    if (this.#rows.count <= this.#filteredRowsMax) this.#hashes.push(xxh32(key));
     this.#rowBytes += key.length + (value?.length ?? 0);
     if (this.#rows.bytes < BLOCK_BYTES.value) return;
     this.#endRows();
@@ -208,8 +211,9 @@ export class TableWriter {
   }
 
   #endRows(): void {
-    this.#endBlock(this.#rows, this.#index, this.#hashes === null ? NO_FILTER : createFilter(this.#hashes));
-    this.#hashes &&= [];
+    const filter = this.#rows.count <= this.#filteredRowsMax ? createFilter(this.#hashes) : NO_FILTER;
+    this.#endBlock(this.#rows, this.#index, filter);
+    this.#hashes = [];
   }
 
   #endIndex(): void {
