@@ -2,8 +2,11 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { catalogMachine } from "@quorate/catalog";
+import { bytesOf } from "@quorate/placement";
 import { connect, type Quorate, saveSnapshot } from "quorate";
 import { Load, pause } from "../../packages/cli/src/load.ts";
+import { createAskNode } from "../../packages/cluster/src/groups/cluster-view.ts";
+import { readRangeView } from "../../packages/cluster/src/ranges/range-view.ts";
 import { THIS_CHECKOUT } from "../checkout.ts";
 import { CappedCluster } from "./capped-cluster.ts";
 import { type Subject, SUBJECTS } from "./subjects.ts";
@@ -27,8 +30,6 @@ const LIMITS = { memoryBytesMax: 256 * MEBI, logBytesMax: 256 * MEBI, splitBytes
 /** 512 MiB, and the stacks of the 16 threads of the pool, which `ulimit -d` counts although they are never used. */
 const CAP_KIB = (512 + 16 * 8) * 1_024;
 const KEY_BYTES = 9;
-/** A room counts as less than so many times its key and state. */
-const ROOM_SIZE_FACTOR = 1.4;
 const CALLERS = 256;
 /** So many reads reach every group. */
 const FIRST_READS = 1_000;
@@ -64,9 +65,7 @@ async function* measureSubject(name: string, options: DiskOptions): AsyncGenerat
       yield [`data that fits, ${what} / earlier release`, own[what] / earlier[what], 1.1];
   }
   if (options.dataBytes === 0) return;
-  // Rooms are spread by hash, so each split moves half of a group. No split keeps up with their import.
-  const groups = name === "rooms" ? Math.ceil((ROOM_SIZE_FACTOR * options.dataBytes) / LIMITS.splitBytes) : undefined;
-  const capped = { checkout: THIS_CHECKOUT, limits: LIMITS, groups, cap: CAP_KIB };
+  const capped = { checkout: THIS_CHECKOUT, limits: LIMITS, cap: CAP_KIB };
   await using run = await Run.start(name, { ...options, ...capped });
   const { cluster, subject } = run;
   await run.fill(Math.ceil(options.dataBytes / (KEY_BYTES + subject.valueBytes)));
@@ -74,6 +73,7 @@ async function* measureSubject(name: string, options: DiskOptions): AsyncGenerat
   yield ["bytes written / put, sequential", cluster.writtenBytes / run.storedBytes, ...amplificationGoal(subject, 8)];
   yield* measureLoad(run, options);
   yield ["seconds until the splits have ended", await run.awaitSplits()];
+  yield ["largest group / splitBytes", (await run.measureLargestGroup()) / LIMITS.splitBytes, 1];
   yield* measureCosts(run, options);
   yield ["failed calls", run.failedCalls, 0];
   yield ["size of the snapshots / keys and values", cluster.snapshotBytes / run.storedBytes, 1.6];
@@ -220,6 +220,12 @@ class Run implements AsyncDisposable {
       if (movedMs - startedMs > SPLITS_MS_MAX) throw new Error("the splits do not end");
     }
     return (movedMs - startedMs) / 1_000;
+  }
+
+  async measureLargestGroup(): Promise<number> {
+    const catalog = await this.quorate.machine(catalogMachine).read(null);
+    const { groups } = await readRangeView(catalog, createAskNode(this.quorate.client), false);
+    return Math.max(...groups.map(bytesOf));
   }
 
   /** Returns the CPU time of the nodes per call. */

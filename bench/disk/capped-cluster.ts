@@ -19,8 +19,6 @@ export interface CappedOptions {
   readonly folder: string;
   readonly nodes: number;
   readonly limits: Readonly<Record<string, number>>;
-  /** How many keyed groups the cluster begins with; by default, one for each node. */
-  readonly groups?: number | undefined;
   /** The operating system refuses a node more memory than this, in KiB. Linux only. */
   readonly cap: number | "unlimited";
 }
@@ -100,13 +98,12 @@ export class CappedCluster implements AsyncDisposable {
   }
 
   #spawn(node: number): ChildProcess {
-    const { checkout, limits, groups, cap } = this.#options;
+    const { checkout, limits, cap } = this.#options;
     const command = [
       ...[process.execPath, "--require", PROBE_FILE, join(checkout, "bin/quorate.js"), "serve"],
       ...["--cluster", "bench", "--id", String(node), "--data", join(this.folder, String(node))],
       ...["--peers", this.endpoints.map((endpoint, index) => `${index + 1}=${endpoint}`).join(",")],
       ...["--machine", join(checkout, "bench/values-machine.mjs")],
-      ...(groups === undefined ? [] : ["--groups", String(groups)]),
       ...Object.entries(limits).flatMap(([name, value]) => ["--limit", `${name}=${value}`]),
     ];
     return spawn("sh", ["-c", `ulimit -d ${cap} && exec "$@"`, "sh", ...command], {

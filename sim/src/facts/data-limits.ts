@@ -26,6 +26,8 @@ export const DATA_LIMITS: Readonly<Record<string, readonly (number | null)[]>> =
   "rows.deadShareMax": [1, 1, 1, null],
   "rows.deadBytesMin": [1, 1_000, null, null],
   "rows.deadRowsMin": [1, 1, 2, null],
+  "rows.windowKeysMax": [1, 3, null],
+  "rows.sliceBytesMax": [1, 500, null],
   "rows.deadSpansMax": [1, 4, null],
   "rows.heldBytesMin": [1, 512, null, null],
   "rows.workingBytesMin": [4_096, 65_536, null, null],

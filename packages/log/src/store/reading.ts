@@ -5,6 +5,8 @@ import type { Part } from "../format/part.ts";
 
 /** Work that needs blocks again after they have left the cache stops waiting after so many such attempts. */
 const REPEATS_MAX = 8;
+/** Two pieces of work could undo each other's progress for ever. */
+const PROGRESS_MAX = 100_000;
 
 /** What a {@link Reading} needs from its group. */
 export interface ReadingOwner {
@@ -30,6 +32,7 @@ export class Reading implements BlockWaiter {
   #pendingBytes = 0;
   #isRepeating = false;
   #repeats = 0;
+  #progress = 0;
 
   constructor(isOptional: boolean, owner: ReadingOwner) {
     this.isOptional = isOptional;
@@ -60,6 +63,13 @@ export class Reading implements BlockWaiter {
 
   endAttempt(): void {
     this.#heldBefore = null;
+  }
+
+  /** A block that is needed again after this is needed for other rows. */
+  noteProgress(): void {
+    if (++this.#progress > PROGRESS_MAX) return;
+    this.#repeats = 0;
+    this.#requested.clear();
   }
 
   find(id: number): Block | undefined {

@@ -148,6 +148,10 @@ export class SnapshotRows implements RowFiles, BlockSource {
     }
   }
 
+  noteProgress(): void {
+    this.#reading?.noteProgress();
+  }
+
   indexBlock(part: Part, root: Block, index: number): Block {
     return this.#findBlock(part, root, index, 0, this.#reader.indexBlocks);
   }

@@ -18,6 +18,8 @@ const DEAD_BYTES_MIN = 8 << 10;
 export interface RowMemory {
   /** An estimate of the memory that they take. */
   bytes(): number;
+  /** The memory of an index that also has rows which are not in the maps. The default is none. */
+  indexBytes?(): number;
   /** What a row takes in them besides its key and value. */
   readonly overheadBytes: number;
   keys(): SortedMap<string, unknown>;
@@ -86,12 +88,13 @@ export class RowTable {
   /** Without the rows that must stay. */
   get memoryBytes(): number {
     const pinnedBytes = (this.memory.pinnedCount?.() ?? 0) * this.#meanMemoryBytes;
-    return Math.max(0, this.memory.bytes() - pinnedBytes) + MARK_BYTES * (this.#changed?.size ?? 0);
+    const otherBytes = MARK_BYTES * (this.#changed?.size ?? 0) + (this.memory.indexBytes?.() ?? 0);
+    return Math.max(0, this.memory.bytes() - pinnedBytes) + otherBytes;
   }
 
   /** The part of `memoryBytes` that only a checkpoint can free. `evict` may free the rest. */
   get changedBytes(): number {
-    return Math.min(this.memoryBytes, this.changedCount * (MARK_BYTES + this.#meanMemoryBytes));
+    return Math.min(this.memoryBytes, this.changedCount * MARK_BYTES + this.#writtenCount * this.#meanMemoryBytes);
   }
 
   /** What `memoryBytes` would be with all rows. */
@@ -114,13 +117,18 @@ export class RowTable {
   /** The mean size of an encoded row. */
   get meanRowBytes(): number {
     const { count, bytes } = this.#unchanged;
-    const { changedCount } = this;
-    return Math.max(1, (bytes + changedCount * this.#meanChangeBytes) / Math.max(1, count + changedCount));
+    const written = this.#writtenCount;
+    return Math.max(1, (bytes + written * this.#meanChangeBytes) / Math.max(1, count + written));
   }
 
   /** How many rows one page of a query may visit. */
   get pageRowsMax(): number {
     return this.isWhole ? Infinity : Math.ceil(PAGE_BYTES / this.meanRowBytes);
+  }
+
+  /** At most so many of the changed rows are not deleted. After a move, the mean of the few others says little. */
+  get #writtenCount(): number {
+    return Math.min(this.changedCount, this.memory.keys().size);
   }
 
   get #meanMemoryBytes(): number {
@@ -238,6 +246,11 @@ export class RowTable {
     return true;
   }
 
+  /** See `RowFiles.noteProgress`. */
+  noteProgress(): void {
+    this.#files?.noteProgress();
+  }
+
   /** Returns how many bytes it may take to read up to `rowsMax` rows of `span` from the files. */
   weigh(span: Span, rowsMax: number): number {
     return this.isWhole ? 0 : Math.min(this.#files!.weigh(this.name, span), rowsMax * this.meanRowBytes);
@@ -277,7 +290,7 @@ export class RowTable {
     return {
       name: this.name,
       unchanged: { ...this.#unchanged },
-      changedBytes: this.changedCount * this.#meanChangeBytes,
+      changedBytes: this.#writtenCount * this.#meanChangeBytes + (this.changedCount - this.#writtenCount) * MARK_BYTES,
       changes: () => (changed === undefined ? rows.rows?.() : undefined) ?? encodeEach(),
       release: () => rows.release(),
     };

@@ -45,6 +45,8 @@ export interface RowFiles {
   prefetch(read: () => unknown): void;
   /** Returns false if `read` has stopped at a missing block. */
   attempt(read: () => unknown): boolean;
+  /** Says that the next attempt of the present work will not need the blocks that it has read so far. */
+  noteProgress(): void;
 }
 
 /** The rows that a table has in memory at one moment. */

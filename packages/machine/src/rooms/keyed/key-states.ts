@@ -5,6 +5,7 @@ import { isDate } from "../../system/date/due-dates.ts";
 import { PositionIndex } from "./position-index.ts";
 import { logDueMs, NO_EXTRAS } from "./room-extras.ts";
 import { decodeRoomRow, roomMemoryOf } from "./room-rows.ts";
+import { SliceLoader } from "./slice-loader.ts";
 import type { StateCells } from "./state-cells.ts";
 import { type KeyFacts, type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 
@@ -23,7 +24,11 @@ export class KeyStates<State> {
   /** The keys that are in memory. */
   readonly cells: StateCells<State>;
   readonly rows: RowTable;
-  readonly byPosition: PositionIndex = new PositionIndex((key) => this.#namesAfter(key));
+  readonly byPosition: PositionIndex = new PositionIndex({
+    keysAfter: (key) => this.#namesAfter(key),
+    rows: () => this.rows,
+  });
+  readonly slice: SliceLoader;
   /** The keys with living sessions. They stay in memory, because one step changes all keys of a session. */
   readonly pinned: SortedMap<string, true> = createSortedMap<string, true>(compareKeys);
   size = 0;
@@ -31,7 +36,12 @@ export class KeyStates<State> {
 
   constructor(cells: StateCells<State>) {
     this.cells = cells;
-    this.rows = new RowTable({ ...roomMemoryOf(cells, this.byPosition, detach), pinnedCount: () => this.pinned.size });
+    this.rows = new RowTable({
+      ...roomMemoryOf(cells, (key) => this.slice.holds(key), detach),
+      indexBytes: () => this.byPosition.bytes,
+      pinnedCount: () => this.pinned.size,
+    });
+    this.slice = new SliceLoader(this);
   }
 
   get(key: string): StoredKey<State> | undefined {

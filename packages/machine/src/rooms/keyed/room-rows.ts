@@ -17,14 +17,13 @@ export function decodeRoomRow(row: Uint8Array): [facts: KeyFacts, state: Uint8Ar
   return [decodeKeyHead(row.subarray(LENGTH_BYTES, stateFrom)), row.subarray(stateFrom)];
 }
 
-/** @param index - counts as memory of the rooms. */
 export function roomMemoryOf<State>(
   cells: StateCells<State>,
-  index: { readonly bytes: number },
+  isHeld: (key: string) => boolean,
   copyKey: (key: string) => string,
 ): RowMemory {
   return {
-    bytes: () => cells.bytes + cells.size * KEY_BYTES + index.bytes,
+    bytes: () => cells.bytes + cells.size * KEY_BYTES,
     overheadBytes: KEY_BYTES + RECORD_BYTES,
     keys: () => cells.entries,
     encode: (key) => encodeRow(cells.get(key), (stored) => cells.viewBytes(stored)),
@@ -42,7 +41,7 @@ export function roomMemoryOf<State>(
     load: (key, row) => cells.restore(copyKey(key), ...decodeRoomRow(row)),
     evict(key) {
       const stored = cells.get(key)!;
-      if (stored.sessions.length > 0 || cells.isWatched(key) || cells.takeUse(stored)) return false;
+      if (stored.sessions.length > 0 || cells.isWatched(key) || isHeld(key) || cells.takeUse(stored)) return false;
       cells.delete(stored);
       return true;
     },

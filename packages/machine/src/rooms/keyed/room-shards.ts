@@ -38,8 +38,6 @@ import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
 
 /** The rough memory of a room besides its key and state. */
 const ROOM_BYTES = 200;
-/** A walk over positions requests this many rooms from disk at a time. */
-const PREFETCHED_ROOMS = 512;
 /** Matches the bounds at which a range of rooms may begin or end. */
 const POSITION_BOUND = /^(?:|~|[0-9a-f]{4}\/)$/u;
 
@@ -121,7 +119,10 @@ export class RoomShards<State> implements Shardable<Shape> {
     return {
       tables: { rooms: states.rows, timers: states.timers.rows, dates: states.dates.rows },
       onRestored: () => this.#rooms.requireUpgrades(),
-      sweep: () => (states.rows.isWhole ? undefined : states.byPosition.sweep()),
+      sweep: () => {
+        states.slice.sweep();
+        if (!states.rows.isWhole) states.byPosition.sweep();
+      },
       prefetchDue: (logTimeMs, dateMs) => {
         states.timers.prefetch(logTimeMs, FIRED_MAX.value, prefetch, this.#rooms.reservedTest());
         states.dates.prefetch(DATE_BASE_MS + dateMs, FIRED_MAX.value, prefetch, this.#rooms.reservedTest());
@@ -144,7 +145,7 @@ export class RoomShards<State> implements Shardable<Shape> {
     const { from, end } = positionsOfSpan(span);
     let keys = 0;
     for (let position = from; position < end; position++) {
-      const count = this.#states.byPosition.keysAt(position)?.length ?? 0;
+      const count = this.#states.byPosition.countAt(position);
       if (count > 0 && (keys >= keysMax || keys * roomBytes >= bytesMax))
         return { keys, bytes: keys * roomBytes, end: spanOfPositions({ from: position, end }).from };
       keys += count;
@@ -220,7 +221,7 @@ export class RoomShards<State> implements Shardable<Shape> {
 
   measure(span: Span, keysMax: number, bytesMax: number): Measured {
     const measured = { keys: 0, bytes: 0, revision: 0, end: span.end };
-    for (const [place, rooms] of this.#positions(span)) {
+    for (const [place, rooms] of this.#positions(span, keysMax, bytesMax)) {
       if (measured.keys >= keysMax || measured.bytes >= bytesMax) return { ...measured, end: place.from };
       for (const stored of rooms) {
         measured.keys += 1;
@@ -238,6 +239,7 @@ export class RoomShards<State> implements Shardable<Shape> {
   }
 
   findPinned(span: Span): Span | null {
+    if (this.#states.pinned.size === 0) return null;
     for (const [place, rooms] of this.#positions(span))
       if (rooms.some(({ sessions }) => sessions.length > 0)) return place;
     return null;
@@ -299,8 +301,12 @@ export class RoomShards<State> implements Shardable<Shape> {
     return [...this.#positions(span)].flatMap(([, rooms]) => rooms);
   }
 
-  /** Yields the positions of `span` that have rooms, each with its rooms in key order. */
-  *#positions(span: Span): Generator<readonly [Span, readonly StoredKey<State>[]]> {
+  /** Yields the positions of `span` that have rooms, each with its rooms in key order. The limits only guide the reads. */
+  *#positions(
+    span: Span,
+    keysMax: number = Infinity,
+    bytesMax: number = Infinity,
+  ): Generator<readonly [Span, readonly StoredKey<State>[]]> {
     const states = this.#states;
     if (isOneKey(span)) {
       const stored = states.get(roomOfRoutingKey(span.from));
@@ -308,26 +314,15 @@ export class RoomShards<State> implements Shardable<Shape> {
       return;
     }
     const { from, end } = positionsOfSpan(span);
-    for (let position = from, prefetchedTo = from; position < end; position++) {
+    let prefetchedTo = states.rows.isWhole ? end : states.slice.load(from, end, keysMax, bytesMax);
+    for (let position = from; position < end; position++) {
       const keys = states.byPosition.keysAt(position);
       if (keys === undefined) continue;
-      if (position >= prefetchedTo && !states.rows.isWhole) prefetchedTo = this.#prefetchPositions(position, end);
+      if (position >= prefetchedTo) prefetchedTo = states.slice.prefetch(position, end);
       yield [
         spanOfPositions({ from: position, end: position + 1 }),
         keys.toSorted(compareKeys).map((key) => states.get(key)!),
       ];
     }
-  }
-
-  /** Returns the first position whose rooms it has not requested. */
-  #prefetchPositions(from: number, end: number): number {
-    let position = from;
-    for (let count = 0; position < end && count < PREFETCHED_ROOMS; position++) {
-      for (const key of this.#states.byPosition.keysAt(position) ?? []) {
-        this.#states.prefetch(key);
-        count++;
-      }
-    }
-    return position;
   }
 }
