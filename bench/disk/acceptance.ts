@@ -73,7 +73,6 @@ async function* measureSubject(name: string, options: DiskOptions): AsyncGenerat
   yield ["bytes written / put, sequential", cluster.writtenBytes / run.storedBytes, ...amplificationGoal(subject, 8)];
   yield* measureLoad(run, options);
   yield ["seconds until the splits have ended", await run.awaitSplits()];
-  yield ["largest group / splitBytes", (await run.measureLargestGroup()) / LIMITS.splitBytes, 1];
   yield* measureCosts(run, options);
   yield ["failed calls", run.failedCalls, 0];
   yield ["size of the snapshots / keys and values", cluster.snapshotBytes / run.storedBytes, 1.6];
@@ -210,19 +209,20 @@ class Run implements AsyncDisposable {
     await Promise.all(Array.from({ length: CALLERS }, repeat));
   }
 
-  /** Returns the seconds until no range moves any more. Moves would count as the CPU time of calls. */
+  /** Returns the seconds until no range moves any more, and no group is too large. Moves would count as the CPU time of calls. */
   async awaitSplits(): Promise<number> {
     const startedMs = performance.now();
     let movedMs = startedMs;
     for (; performance.now() - movedMs < CALM_MS; await pause(500)) {
       const { ranges } = await this.quorate.machine(catalogMachine).read(null);
-      if ((ranges?.moves.length ?? 0) > 0) movedMs = performance.now();
+      if ((ranges?.moves.length ?? 0) > 0 || (await this.#measureLargestGroup()) > LIMITS.splitBytes)
+        movedMs = performance.now();
       if (movedMs - startedMs > SPLITS_MS_MAX) throw new Error("the splits do not end");
     }
     return (movedMs - startedMs) / 1_000;
   }
 
-  async measureLargestGroup(): Promise<number> {
+  async #measureLargestGroup(): Promise<number> {
     const catalog = await this.quorate.machine(catalogMachine).read(null);
     const { groups } = await readRangeView(catalog, createAskNode(this.quorate.client), false);
     return Math.max(...groups.map(bytesOf));

@@ -1,5 +1,6 @@
 import { type Clock, Knob } from "@quorate/base";
 import type { Replica } from "@quorate/log";
+import { type RangesReport, ROWS_MISSING } from "@quorate/machine";
 import type { Segment } from "@quorate/placement";
 import type { Span } from "@quorate/ranges";
 import { queryLocally } from "../runtime/read-locally.ts";
@@ -72,7 +73,14 @@ export class Measurements {
     const query = { kind: "segments", machine, bytesEach: Math.max(1, Math.floor(bytesEach)) } as const;
     for (let spans = allSpans, keysMax = QUERY_KEYS_MIN.value; spans.length > 0;) {
       const beganMs = this.#clock.nowMs();
-      const { segments } = await queryLocally(replica, { ...query, spans, keysMax });
+      let segments: Extract<RangesReport, { kind: "segments" }>["segments"];
+      try {
+        ({ segments } = await queryLocally(replica, { ...query, spans, keysMax }));
+      } catch (error) {
+        // The names of rooms on disk take many seconds. The next query goes on where this one has stopped.
+        if (error === ROWS_MISSING) continue;
+        throw error;
+      }
       for (const { bytes, ...segment } of segments) pages.push({ ...segment, weight: bytes });
       const reached = pages.at(-1)!.end;
       spans = spans.flatMap(({ from, end }) => (end > reached ? { from: from > reached ? from : reached, end } : []));

@@ -9,6 +9,7 @@ import {
 } from "@quorate/catalog";
 import { routerOf } from "@quorate/client";
 import { findLastKeys } from "@quorate/kv";
+import { ROWS_MISSING } from "@quorate/machine";
 import type { MoveProgress, RangeLimits } from "@quorate/placement";
 import { intersect, KEYSPACE_MACHINE, META_KEYS, overlaps, RANGES_MAX, type Span } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
@@ -126,6 +127,11 @@ export class Mover {
     if (result.kind === "conflict") {
       run.slice = slice;
       return result.pauseMs;
+    }
+    // The source goes on where it has stopped, so a slow disk delays the move, but must not end it.
+    if (result.kind === "aborted" && result.abort.reason.includes(ROWS_MISSING.message)) {
+      run.progressMs = clock.nowMs();
+      return 0;
     }
     const isPaused = result.kind === "aborted" && result.abort.cause === "standby";
     if (result.kind === "moved") await this.#noteMoved(run, result);

@@ -14,6 +14,9 @@ import type { Reading } from "./reading.ts";
 const ATTEMPTS_NOW = 3;
 /** A span with fewer is read, because the first stretch of each part may lie outside of it almost entirely. */
 const GUESSED_STRETCHES_MIN = 2;
+/** An attempt holds the blocks that have arrived, and requests as many. Both must fit into what it may hold. */
+const READ_AHEAD_SHARE = 0.4;
+const READ_AHEAD_HELD_MAX = 16 << 20;
 
 type Span = Parameters<RowFiles["scan"]>[1];
 type Rows = ReturnType<RowFiles["scan"]>;
@@ -146,6 +149,37 @@ export class SnapshotRows implements RowFiles, BlockSource {
       if (thrown === ROWS_MISSING) return false;
       throw thrown;
     }
+  }
+
+  /** Each part gets its share, because a scan passes all at once. */
+  readAhead(table: string, from: string): void {
+    if (this.#reading === null) return;
+    const key = encodeRowKey(from).slice();
+    const totalBytes = this.#parts.reduce((sum, { tables }) => sum + (tables.get(table)?.rowBytes ?? 0), 0);
+    for (const part of this.#parts) {
+      const { root, rowBytes = 0 } = part.tables.get(table) ?? {};
+      if (root === undefined || rowBytes === 0) continue;
+      let leftBytes =
+        (READ_AHEAD_SHARE * Math.min(this.#reader.heldBytesMax, READ_AHEAD_HELD_MAX) * rowBytes) / totalBytes;
+      for (let rootAt = root.findFrom(key); rootAt < root.count; rootAt++) {
+        const isLast = leftBytes <= 0;
+        // The index block behind the last one is requested for the next attempt.
+        const isAtHand = this.attempt(
+          () => (leftBytes -= this.#requestRows(part, this.indexBlock(part, root, rootAt), key, leftBytes)),
+        );
+        if (!isAtHand) leftBytes -= pointerAt(root, rootAt).position - stretchFromAt(root, rootAt);
+        if (isLast) break;
+      }
+    }
+  }
+
+  /** Requests about `bytesMax` of the blocks from `key` on, and returns their size. */
+  #requestRows(part: Part, index: Block, key: Uint8Array, bytesMax: number): number {
+    const first = index.findFrom(key);
+    let [end, bytes] = [first, 0];
+    while (end < index.count && bytes < bytesMax) bytes += pointerAt(index, end++).bytes;
+    for (let at = first; at < end; at++) this.attempt(() => this.rowBlock(part, index, at, end - 1 - at));
+    return bytes;
   }
 
   noteProgress(): void {

@@ -31,7 +31,7 @@ test("the index agrees with the keys, however small its window is, and whatever 
           yield key;
         }
       },
-      rows: () => ({ isWhole: false, noteProgress: () => undefined }),
+      rows: () => ({ isWhole: false, noteProgress() {}, readAhead() {} }),
     });
     try {
       for (const { kind, key, budget } of program) {

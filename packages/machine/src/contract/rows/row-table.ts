@@ -246,6 +246,11 @@ export class RowTable {
     return true;
   }
 
+  /** See `RowFiles.readAhead`. */
+  readAhead(from: string): void {
+    this.#files?.readAhead(this.name, from);
+  }
+
   /** See `RowFiles.noteProgress`. */
   noteProgress(): void {
     this.#files?.noteProgress();

@@ -45,6 +45,8 @@ export interface RowFiles {
   prefetch(read: () => unknown): void;
   /** Returns false if `read` has stopped at a missing block. */
   attempt(read: () => unknown): boolean;
+  /** Requests the next few MiB of a long scan. Each wait takes a turn of the event loop, which is long on a busy node. */
+  readAhead(table: string, from: string): void;
   /** Says that the next attempt of the present work will not need the blocks that it has read so far. */
   noteProgress(): void;
 }

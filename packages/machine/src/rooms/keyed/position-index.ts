@@ -39,7 +39,7 @@ interface Index {
 export interface IndexedKeys {
   /** Yields the keys in order. If it throws, the next use continues where it stopped. */
   keysAfter(key: string): Iterable<string>;
-  rows(): Pick<RowTable, "isWhole" | "noteProgress">;
+  rows(): Pick<RowTable, "isWhole" | "noteProgress" | "readAhead">;
 }
 
 /**
@@ -123,8 +123,10 @@ export class PositionIndex {
     const listedMax = rows.isWhole ? Infinity : WINDOW_KEYS_MAX.value;
     try {
       for (const key of this.#source.keysAfter(firstKey)) visit(index, scan, key, listedMax);
-    } finally {
+    } catch (thrown) {
       if (scan.lastKey !== firstKey) rows.noteProgress();
+      rows.readAhead(scan.lastKey);
+      throw thrown;
     }
     index.windows.push({ from: scan.from, end: scan.end });
     index.scan = null;
