@@ -8,13 +8,13 @@ export {
   MACHINE_ADDRESS_LENGTH_MAX,
   peekBatchLogTimeMs,
 } from "./contract/batch.ts";
-export { KEY_LENGTH_MAX, KEY_LIST_MAX } from "./rooms/keyed/definition.ts";
+export { KEY_LENGTH_MAX, KEY_LIST_MAX, TIMER_DUE } from "./rooms/keyed/definition.ts";
 export { LogTimeStamper, nextLogTimeMs } from "./contract/log-time.ts";
 export { type OwnedPositions, RANGES_MACHINE, rangesMachine, type RangesShape } from "./system/ranges-machine.ts";
 export { changeReducerState } from "./compose/change-state.ts";
 export { lostImage, machinesInImage, raiseRevision } from "./compose/raise-revision.ts";
 export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.ts";
-export { SESSION_MACHINE } from "./session/command.ts";
+export { OUTCOMES_SINCE, SESSION_MACHINE } from "./session/command.ts";
 export { type ListedSession, SESSION_LIST_MAX, sessionListQuery } from "./session/query.ts";
 export { settlementError } from "./contract/settlement-error.ts";
 export { MACHINE_NAME_LENGTH_MAX, machineNameOf } from "./contract/versions.ts";
@@ -63,6 +63,7 @@ export {
   rangesCommands,
   type RangesResult,
   rangesResults,
+  mayHaveParts,
   peekParticipantStep,
   READ_KEYS_MAX,
   TRANSACTION_BYTES_MAX,
@@ -91,8 +92,9 @@ export {
   notReady,
   reasonInMessage,
   refusedError,
+  STALE,
 } from "./contract/refuse.ts";
-export { machinesOf } from "./compose/compose.ts";
+export { type LeaderCommands, machinesOf } from "./compose/compose.ts";
 export type { ActiveMachines } from "./system/active-machines.ts";
 export { decodeKeyHead, type KeyHead } from "./rooms/keyed/key-head.ts";
 export { encodeTimelineBatch, readTimelineStart, REVISION_JUMP, TIMELINE_ACTIVATION } from "./compose/timeline.ts";
@@ -137,10 +139,16 @@ export {
   routeOf,
 } from "./system/effects/messages.ts";
 export { isInLongExchange, waitingLaneOf } from "./system/effects/next-effects.ts";
-export { jobCodec, needsOf } from "./rooms/reducer/room.ts";
-export { decodeSealed } from "./rooms/state/state-codec.ts";
+export { CALL_EFFECTS_MAX, CallRoom, jobCodec, needsOf } from "./rooms/reducer/room.ts";
+export { decodeSealed, encodeSealed } from "./rooms/state/state-codec.ts";
 export type { AnswerPiece } from "./rooms/keyed/answer-pieces.ts";
-export { isRoomUpload, type RoomUpload, type RoomUploadResult } from "./rooms/keyed/room-uploads.ts";
+export {
+  isOutcomePiece,
+  isRoomUpload,
+  type OutcomePiece,
+  type RoomUpload,
+  type RoomUploadResult,
+} from "./rooms/keyed/room-uploads.ts";
 export { hookedKeyed } from "./rooms/keyed/keyed.ts";
 export { DueTable } from "./contract/rows/due-table.ts";
 export { countRow, decodeRowKey, encodeRowKey, noRows, type RowTotals } from "./contract/rows/row-bytes.ts";
@@ -154,3 +162,6 @@ export {
   UnreadableRows,
 } from "./contract/rows/stored-rows.ts";
 export { splitImage } from "./compose/split-image.ts";
+export { Later, type Soon, type Take, whenKnown } from "./contract/later.ts";
+export { SEALED_STATES } from "./rooms/state/state-rules.ts";
+export type { AppliedRoom, LeaderView } from "./rooms/keyed/leader-view.ts";

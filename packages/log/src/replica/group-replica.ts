@@ -24,6 +24,7 @@ import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
 import type { IdleTime } from "./context/log-clock.ts";
 import type { CheckpointReason } from "./checkpoints/reasons.ts";
+import { Inspector } from "./inspector.ts";
 import { findUpkeepMs } from "./next-turn.ts";
 
 const NO_ACTIVATIONS: readonly Activation[] = [];
@@ -210,6 +211,11 @@ export class GroupReplica implements Replica {
 
   followLeader(changed: (leader: number) => void): void {
     this.#leaderListeners.push(changed);
+  }
+
+  /** See `Inspector`. */
+  inspect(onReady: () => void): Inspector {
+    return new Inspector(this.#context, this.#parts, () => this.#refusal === null && this.isServing, onReady);
   }
 
   state(): ReplicaState {

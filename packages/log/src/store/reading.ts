@@ -67,7 +67,7 @@ export class Reading implements BlockWaiter {
 
   /** A block that is needed again after this is needed for other rows. */
   noteProgress(): void {
-    if (++this.#progress > PROGRESS_MAX) return;
+    if (this.#requested.size === 0 || ++this.#progress > PROGRESS_MAX) return;
     this.#repeats = 0;
     this.#requested.clear();
   }

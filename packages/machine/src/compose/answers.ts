@@ -2,6 +2,7 @@ import { encodeAnswer, QuorateError } from "@quorate/base";
 import type { ActiveMachine, ActiveMachines } from "../system/active-machines.ts";
 import { keyOf } from "../system/command-decoding.ts";
 import type { MachineFault, OnMachineFault } from "./compose-options.ts";
+import { Later, type Soon, whenKnown } from "../contract/later.ts";
 import type { MachineCalls } from "../contract/machine-calls.ts";
 import { decodeRequest, refusedRequest, wrongGroup } from "../contract/refusals.ts";
 import type { At, Watcher } from "../contract/state-machine.ts";
@@ -26,9 +27,8 @@ export function answerQuery(
     const spans = sharding.spansOfQuery(decoded);
     for (const span of spans) ranges.requireReadable(name, span, spans.length === 1);
   } else if (!machines.owns(positions?.ofQuery(decoded) ?? null)) throw wrongGroup(name);
-  return callMachine(name, "query", onFault, () =>
-    encodeAnswer(name, codecs.answer, machine.query!(decoded, at), machines.resultBytesMax),
-  );
+  const encode = (answer: unknown): Uint8Array => encodeAnswer(name, codecs.answer, answer, machines.resultBytesMax);
+  return callMachine(name, "query", onFault, () => whenKnown(machine.query!(decoded, at), encode));
 }
 
 /** Opens a watch on the machine and encodes its events. Errors: see `Composite.watch`. */
@@ -49,7 +49,8 @@ export function openWatch(
   const watcher = callMachine(name, "watch", onFault, () => machine.watch!(decoded, wake));
   const encode = (event: unknown): Uint8Array => encodeAnswer(name, codecs.event, event, machines.resultBytesMax);
   return {
-    pull: (bytesMax) => callMachine(name, "watch", onFault, () => watcher.pull(bytesMax).map(encode)),
+    pull: (bytesMax) =>
+      callMachine(name, "watch", onFault, () => whenKnown(watcher.pull(bytesMax), (events) => events.map(encode))),
     close: () => watcher.close(),
   };
 }
@@ -57,13 +58,22 @@ export function openWatch(
 /**
  * Runs `call`, which calls a machine. If `call` throws, passes the error to `onFault` and throws it
  * again. A QuorateError is not passed to `onFault`, because it only refuses the request and is no
- * fault of the machine.
+ * fault of the machine. If `call` returns a `Later`, throws that.
  */
-function callMachine<T>(machine: string, during: MachineFault["during"], onFault: OnMachineFault, call: () => T): T {
+function callMachine<T>(
+  machine: string,
+  during: MachineFault["during"],
+  onFault: OnMachineFault,
+  call: () => Soon<T>,
+): T {
+  let value: Soon<T>;
   try {
-    return call();
+    value = call();
   } catch (error) {
     if (!(error instanceof QuorateError)) onFault(machine, during, error);
     throw error;
   }
+  // oxlint-disable-next-line typescript/only-throw-error -- each read would pay for a stack trace
+  if (value instanceof Later) throw value;
+  return value;
 }

@@ -129,6 +129,11 @@ export class Batcher {
     this.#stamper = new LogTimeStamper(logTimeMs, nowMs);
   }
 
+  /** Returns the log time of a batch that is proposed at `nowMs`. */
+  stampMs(nowMs: number): number {
+    return this.#stamper.stampMs(nowMs);
+  }
+
   /**
    * Stops proposing, because this node no longer leads. Forgets the undecided batches: later
    * leaders decide whether they are chosen.

@@ -1,5 +1,5 @@
 import { IdMap, QuorateError, reasonOf } from "@quorate/base";
-import { type Composite, KEY_RESERVED, type ReadLevel, type Reply, ROWS_MISSING } from "@quorate/machine";
+import { type Composite, KEY_RESERVED, Later, type ReadLevel, type Reply, ROWS_MISSING } from "@quorate/machine";
 import type { Engine, ReadAnswer } from "@quorate/paxos";
 import type { Done } from "../../disk/disk.ts";
 import { noLeader, overloaded, tooStale } from "../../errors.ts";
@@ -80,6 +80,8 @@ export class Reads {
   #blockedRevision = 0;
   /** Reads that wait for blocks. */
   #coldReads: PendingRead[] = [];
+  /** Reads that have taken their state, and wait for its answer. */
+  readonly #laterReads = new Set<PendingRead>();
   readonly #requestedRounds = new IdMap<ReadRound>();
   #confirmedRounds: ConfirmedRound[] = [];
   #count = 0;
@@ -184,6 +186,7 @@ export class Reads {
       ...this.#sessionReads,
       ...this.#blockedReads.splice(0),
       ...this.#coldReads.splice(0),
+      ...this.#laterReads,
       ...this.#requestedRounds.values().flatMap((round) => round.reads),
       ...this.#confirmedRounds.flatMap((round) => round.reads),
     ];
@@ -191,6 +194,7 @@ export class Reads {
     this.#newLeaseReads = [];
     this.#staleReads = [];
     this.#sessionReads = [];
+    this.#laterReads.clear();
     this.#requestedRounds.clear();
     this.#confirmedRounds = [];
     for (const read of waitingReads) this.#refuse(read, error);
@@ -310,6 +314,7 @@ export class Reads {
       else bytes = composite.query(read.machine, read.query, read.waitsUpTo);
     } catch (thrown) {
       if (thrown === ROWS_MISSING) return void this.#coldReads.push(read);
+      if (thrown instanceof Later) return this.#replyLater(read, thrown as Later<Uint8Array>, composite);
       if (thrown !== KEY_RESERVED) return this.#refuse(read, queryError(read.machine, thrown));
       const { group, limits } = this.#context;
       if (this.#blockedReads.length >= limits.readsMax)
@@ -321,6 +326,20 @@ export class Reads {
     this.#answeredBytes += bytes.length;
     const { revision, logTimeMs } = composite;
     this.#context.callbacks.add(read.done, null, { bytes, revision, logTimeMs });
+  }
+
+  /** The reply has the revision of the state. With a later one, a transaction would miss a change (rule 37). */
+  #replyLater(read: PendingRead, later: Later<Uint8Array>, { revision, logTimeMs }: Composite): void {
+    this.#laterReads.add(read);
+    later.onEnd = (take) => {
+      if (!this.#laterReads.delete(read)) return;
+      try {
+        this.#context.callbacks.add(read.done, null, { bytes: take(), revision, logTimeMs });
+        this.#count -= 1;
+      } catch (thrown) {
+        this.#refuse(read, queryError(read.machine, thrown));
+      }
+    };
   }
 
   #refuse(read: PendingRead, error: QuorateError): void {

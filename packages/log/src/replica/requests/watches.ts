@@ -1,5 +1,5 @@
 import type { QuorateError } from "@quorate/base";
-import { type Composite, ROWS_MISSING, type Watcher } from "@quorate/machine";
+import { type Composite, Later, ROWS_MISSING, type Take, type Watcher } from "@quorate/machine";
 import type { Done } from "../../disk/disk.ts";
 import { cannotCatchUp, closed, overloaded, tooStale } from "../../errors.ts";
 import type { LogLimits } from "../../limits.ts";
@@ -40,6 +40,10 @@ class LiveWatch implements Watcher<Uint8Array> {
   hasNewEvents = false;
   /** Holds the blocks that the next pull needs. */
   reading: Reading | null = null;
+  /** See `ServedWatcher.revision`. It is 0 while the events lag behind the state. */
+  revision: number | undefined;
+  /** The events of a pull that has thrown a `Later`, once they are known. */
+  #late: "awaited" | Take<readonly Uint8Array[]> | null = null;
 
   constructor(watches: Watches, machine: string, wake: () => void) {
     this.#watches = watches;
@@ -55,12 +59,25 @@ class LiveWatch implements Watcher<Uint8Array> {
    */
   pull(bytesMax: number): readonly Uint8Array[] {
     if (this.machineWatcher === null) throw closed("the watcher", "not-applied", null);
+    const late = this.#late;
+    if (late === "awaited") return [];
+    this.#late = null;
+    this.revision = late === null ? undefined : 0;
     try {
-      return this.#watches.pull(this, this.machineWatcher, bytesMax);
+      return late?.() ?? this.#watches.pull(this, this.machineWatcher, bytesMax);
     } catch (thrown) {
-      if (thrown === ROWS_MISSING) return [];
-      throw queryError(this.#machine, thrown);
+      if (thrown instanceof Later) this.#await(thrown as Later<readonly Uint8Array[]>);
+      else if (thrown !== ROWS_MISSING) throw queryError(this.#machine, thrown);
+      return [];
     }
+  }
+
+  #await(later: Later<readonly Uint8Array[]>): void {
+    [this.#late, this.revision] = ["awaited", 0];
+    later.onEnd = (take) => {
+      this.#late = take;
+      if (this.machineWatcher !== null) this.#watches.notify(this);
+    };
   }
 
   close(): void {
@@ -189,6 +206,10 @@ export class Watches {
     } finally {
       if (!reading.isWaiting) watch.reading = null;
     }
+  }
+
+  notify(watch: LiveWatch): void {
+    this.#callbacks.add(watch.wake, null, undefined);
   }
 
   removeWatch(watch: LiveWatch): void {

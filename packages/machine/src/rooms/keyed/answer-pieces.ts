@@ -1,4 +1,5 @@
 import { cbor, crc32c, encodeAnswer, encodeCbor } from "@quorate/base";
+import { type Soon, whenKnown } from "../../contract/later.ts";
 
 /** The largest answer that can be read in pieces. */
 const ANSWER_BYTES_MAX = 256 << 20;
@@ -34,14 +35,18 @@ export class AnswerPieces {
     this.#pieceBytes = Math.ceil(resultBytesMax / 2);
   }
 
-  read(query: unknown, [offset, checksum]: PieceRequest, answer: () => unknown): AnswerPiece {
+  read(query: unknown, [offset, checksum]: PieceRequest, answer: () => unknown): Soon<AnswerPiece> {
     const queryId = encodeCbor(query).join();
-    let whole = offset === 0 ? undefined : this.#kept.get(`${checksum} ${queryId}`);
-    if (whole === undefined) {
-      whole = encodeAnswer(this.#machine, anyValue, answer(), ANSWER_BYTES_MAX);
+    const kept = offset === 0 ? undefined : this.#kept.get(`${checksum} ${queryId}`);
+    if (kept !== undefined) return this.#cut(queryId, kept, offset, checksum);
+    return whenKnown(answer(), (value) => {
+      const whole = encodeAnswer(this.#machine, anyValue, value, ANSWER_BYTES_MAX);
       const present = crc32c(whole) >>> 0;
-      if (present !== checksum) [offset, checksum] = [0, present];
-    }
+      return this.#cut(queryId, whole, present === checksum ? offset : 0, present);
+    });
+  }
+
+  #cut(queryId: string, whole: Uint8Array, offset: number, checksum: number): AnswerPiece {
     const end = offset + this.#pieceBytes;
     this.#kept.delete(`${checksum} ${queryId}`);
     if (end < whole.length) this.#kept.set(`${checksum} ${queryId}`, whole);

@@ -1,5 +1,16 @@
-import { checkInt, checkList, checkText, checkTuple, encodeCbor, expectInt, Knob, reasonOf } from "@quorate/base";
+import {
+  checkInt,
+  checkList,
+  checkText,
+  checkTuple,
+  encodeCbor,
+  expectInt,
+  Knob,
+  QuorateError,
+  reasonOf,
+} from "@quorate/base";
 import { overlaps, positionOf, POSITIONS, type Span, spanOfPositions } from "@quorate/ranges";
+import { allKnown, Later, type Soon, type Take } from "../../contract/later.ts";
 import { refusedRequest } from "../../contract/refusals.ts";
 import type { MachineContext, Watcher } from "../../contract/state-machine.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
@@ -51,12 +62,14 @@ export function spansOfFeed({ marks }: FeedRequest): Span[] {
   return marks.map(([from, end]) => spanOfPositions({ from, end }));
 }
 
+type RoomEvent = Extract<FeedEvent, { 2: string }>;
+
 interface FeedSource<State> {
   readonly name: string;
   readonly context: MachineContext;
   readonly states: KeyStates<State>;
   /** Returns the state in the version in force, without making the room busy. */
-  peek(stored: StoredKey<State>): State;
+  peek(stored: StoredKey<State>): Soon<State>;
 }
 
 /**
@@ -107,7 +120,10 @@ export class RoomFeed<State> {
     const knownFrom = Math.max(this.#knownFrom, context.restoredRevision ?? 0);
     watcher.resume(knownFrom, this.#departures);
     this.#watchers.add(watcher);
-    return { pull: (bytesMax) => watcher.pull(bytesMax), close: () => void this.#watchers.delete(watcher) };
+    return {
+      pull: (bytesMax) => allKnown(watcher.pull(bytesMax)) as readonly FeedEvent[],
+      close: () => void this.#watchers.delete(watcher),
+    };
   }
 
   #noteDeparture(what: string | Span): void {
@@ -171,18 +187,20 @@ class FeedWatcher<State> {
     this.#wake();
   }
 
-  pull(bytesMax: number): readonly FeedEvent[] {
+  pull(bytesMax: number): readonly Soon<FeedEvent>[] {
     const { name, context } = this.#source;
     for (const { span } of this.#marks) context.ranges?.requireOwned(name, span);
     if (this.#isComplete) return [];
-    const events: FeedEvent[] = [...this.#resets].map(({ from, end }) => [this.#tag, "reset", from, end]);
+    const events: Soon<FeedEvent>[] = [...this.#resets].map(({ from, end }) => [this.#tag, "reset", from, end]);
     this.#resets.clear();
     let bytes = 0;
     // The host wakes the reader when a missing block has arrived.
     const isInMemory = this.#source.states.rows.attempt(() => {
-      for (const event of this.#takeRooms()) {
+      for (const [key, stored] of this.#takeRooms()) {
+        const event: Soon<RoomEvent> = stored === undefined ? [this.#tag, "deleted", key] : this.#describe(stored);
         events.push(event);
-        bytes += event[2].length + (event[3]?.length ?? 0);
+        bytes += key.length;
+        bytes += event instanceof Later ? this.#source.states.cells.sizeOf(stored!) : (event[3]?.length ?? 0);
         if (bytes >= bytesMax) return;
       }
     });
@@ -193,7 +211,7 @@ class FeedWatcher<State> {
     return [...events, [this.#tag, "complete", revision]];
   }
 
-  *#takeRooms(): Generator<Extract<FeedEvent, { 2: string }>> {
+  *#takeRooms(): Generator<readonly [key: string, stored: StoredKey<State> | undefined]> {
     const { states } = this.#source;
     const after = this.#scanAfter;
     for (const stored of after === null ? [] : this.#prefix > after ? states.from(this.#prefix) : states.after(after)) {
@@ -201,29 +219,32 @@ class FeedWatcher<State> {
       this.#scanAfter = stored.key;
       if (stored.revision <= (this.#markOf(stored.key)?.revision ?? Infinity)) continue;
       this.#changed.delete(stored.key);
-      yield this.#describe(stored);
+      yield [stored.key, stored];
     }
     this.#scanAfter = null;
     for (const key of this.#changed) {
       const stored = states.get(key);
       this.#changed.delete(key);
-      yield stored === undefined ? [this.#tag, "deleted", key] : this.#describe(stored);
+      yield [key, stored];
     }
   }
 
   /** One room that is too large, or whose `upgrade` throws, must not end the watch of all. */
-  #describe(stored: StoredKey<State>): Extract<FeedEvent, { 2: string }> {
-    const source = this.#source;
-    try {
-      return [
-        this.#tag,
-        "changed",
-        stored.key,
-        encodeCbor(source.peek(stored), source.context.resultBytesMax - EVENT_OVERHEAD_BYTES),
-      ];
-    } catch (error) {
-      return [this.#tag, "unreadable", stored.key, reasonOf(error).slice(0, KEY_LENGTH_MAX)];
-    }
+  #describe(stored: StoredKey<State>): Soon<RoomEvent> {
+    const [source, tag, { key }] = [this.#source, this.#tag, stored];
+    const bytesMax = source.context.resultBytesMax - EVENT_OVERHEAD_BYTES;
+    const describe = (take: Take<Soon<State>>): Soon<RoomEvent> => {
+      try {
+        const state = take();
+        if (state instanceof Later) return state.map(describe) as Later<RoomEvent>;
+        return [tag, "changed", key, encodeCbor(state, bytesMax)];
+      } catch (error) {
+        // The room is not to blame for a node without a runner. The client starts its watch again.
+        if (error instanceof QuorateError && error.code === "OVERLOADED") throw error;
+        return [tag, "unreadable", key, reasonOf(error).slice(0, KEY_LENGTH_MAX)];
+      }
+    };
+    return describe(() => source.peek(stored));
   }
 
   #resetMark(mark: Mark): void {
