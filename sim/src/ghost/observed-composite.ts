@@ -8,6 +8,7 @@ import {
   type Image,
   type LogRows,
   type MachineHistory,
+  machinesOf,
   type Restore,
   type RowFiles,
   type Settlement,
@@ -40,6 +41,11 @@ export class ObservedComposite implements Required<Composite> {
     this.inner = inner;
     this.#observer = observer;
     this.#versionsTotal = sumOfVersions(inner);
+  }
+
+  /** See `machinesOf`. */
+  get activeMachines(): object {
+    return machinesOf(this.inner);
   }
 
   get machines(): readonly SupportedMachine[] {

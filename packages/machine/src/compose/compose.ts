@@ -35,10 +35,16 @@ import { RANGES_MACHINE, type RangesCommand } from "../system/transactions/comma
 import type { RangesState } from "../system/transactions/ranges-state.ts";
 import { RangesStep } from "../system/transactions/ranges-steps.ts";
 import type { StepHost } from "../system/transactions/staging.ts";
-import { findRefusal, findUnreadiness } from "../contract/refuse.ts";
+import { findRefusal, findUnreadiness, STALE } from "../contract/refuse.ts";
 import { listSessions } from "../session/query.ts";
 import { applySessionCommand } from "../session/apply-command.ts";
-import { ADVANCES_FOR_COMMANDS_SINCE, SESSION_MACHINE, sessionCommands, sessionResults } from "../session/command.ts";
+import {
+  ADVANCES_FOR_COMMANDS_SINCE,
+  OUTCOMES_SINCE,
+  SESSION_MACHINE,
+  sessionCommands,
+  sessionResults,
+} from "../session/command.ts";
 import { decodeRequest } from "../contract/refusals.ts";
 import { sessionLimits } from "../session/limits.ts";
 import { type Session, SessionTable } from "../session/table.ts";
@@ -54,6 +60,11 @@ const UPGRADE_INPUT_SINCE = 3;
 /** The first log version that knows `refuse`. Before, it is an exception like any other. */
 const REFUSES_SINCE = 3;
 const utf8Encoder = new TextEncoder();
+
+/** A machine to which its leader sends commands without a session. Each must be safe to apply twice. */
+export interface LeaderCommands {
+  needsNoSession?(command: Shape["command"]): boolean;
+}
 
 type OnReply = (request: RequestId, settlement: Settlement) => void;
 
@@ -90,9 +101,9 @@ export function compose(definitions: readonly MachineDefinition<Shape>[], option
   return new ComposedMachine(definitions, composeSettings(options), machines, position);
 }
 
-/** Returns the inside of what `compose` has made. The simulator compares states by it, without their encoders. */
+/** Returns the inside of what `compose` has made, for the leader of deployed rooms, and for the simulator's comparisons. */
 export function machinesOf(composite: Composite): ActiveMachines {
-  return ComposedMachine.machinesOf(composite as ComposedMachine);
+  return (composite as ComposedMachine).activeMachines;
 }
 
 class ComposedMachine implements Composite {
@@ -139,8 +150,8 @@ class ComposedMachine implements Composite {
     if (machines.all.some(({ definition }) => settings.auditedOften.has(definition.name))) this.auditedChanges = 1;
   }
 
-  static machinesOf(composite: ComposedMachine): ActiveMachines {
-    return composite.#activeMachines;
+  get activeMachines(): ActiveMachines {
+    return this.#activeMachines;
   }
 
   get versions(): ReadonlyMap<string, number> {
@@ -366,7 +377,8 @@ class ComposedMachine implements Composite {
   #skipCommand(call: MachineCall, request: RequestId): Settlement {
     const settlement = this.#rangesStep?.settleSkipped(call) ?? this.#settleSkipped(call, request);
     this.#rangesStep = null;
-    this.#table.storeSettlement(this.#table.getForUpdate(request.session)!, request.number, settlement);
+    if (request.session !== 0)
+      this.#table.storeSettlement(this.#table.getForUpdate(request.session)!, request.number, settlement);
     return settlement;
   }
 
@@ -520,6 +532,13 @@ class ComposedMachine implements Composite {
    */
   #openSession({ request, machine, command }: BatchCommand): Settlement {
     if (machine === DATE_MACHINE && this.#activeMachines.date !== null) return this.#setDate(request, command);
+    const active = this.#activeMachines.find(machine);
+    if (
+      active !== undefined &&
+      "needsNoSession" in active.definition &&
+      this.#activeMachines.logVersion >= OUTCOMES_SINCE
+    )
+      return this.#checkAndApply(active, request, command);
     if (!this.versions.has(SESSION_MACHINE)) return this.#refusedSettlement("UNKNOWN_MACHINE", "the log has not begun");
     const requestedTtlMs = machine === SESSION_MACHINE ? openingTtlMs(command) : -1;
     if (requestedTtlMs < 0 || request.number < 1) return this.#refusedSettlement("BAD_COMMAND");
@@ -568,7 +587,8 @@ class ComposedMachine implements Composite {
     const settlement =
       machine === SESSION_MACHINE ? this.#applyToSession(session, command) : this.#applyToMachine(session, command);
     // The command may have ended its session, and an ended session keeps no results.
-    if (table.isAlive(session.id)) table.storeSettlement(session, request.number, settlement);
+    if (table.isAlive(session.id) && settlement.error !== "TOO_STALE")
+      table.storeSettlement(session, request.number, settlement);
     return settlement;
   }
 
@@ -610,6 +630,8 @@ class ComposedMachine implements Composite {
     }
     if ("reason" in decoded)
       return { ...this.#refusedSettlement("BAD_COMMAND", "the machine does not understand the command"), ...decoded };
+    if (request.session === 0 && (active.definition as LeaderCommands).needsNoSession?.(decoded.command) === false)
+      return this.#refusedSettlement("BAD_COMMAND");
     const { ranges, outbox } = this.#activeMachines;
     if (outbox !== null && name === EFFECTS_MACHINE) {
       const delivery = decoded.command as EffectsCommand;
@@ -632,6 +654,7 @@ class ComposedMachine implements Composite {
     try {
       result = ignoreRejection(active.machine.apply(decoded.command, this.#currentAt(session, active)));
     } catch (error) {
+      if (error === STALE) return this.#refusedSettlement("TOO_STALE");
       if (this.#activeMachines.logVersion >= REFUSES_SINCE) {
         const [reason, lack] = [findRefusal(error), findUnreadiness(error)];
         if (reason !== null) return this.#refusedSettlement("REFUSED", reason);

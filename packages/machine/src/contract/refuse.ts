@@ -43,6 +43,9 @@ export function findUnreadiness(thrown: unknown): string | null {
   return findMarked(thrown, LACK);
 }
 
+/** What a command throws if the leader has made it for another state. The log stores no result for it (deploy rule 14). */
+export const STALE: Error = new Error("the room has changed while its method ran");
+
 function findMarked(thrown: unknown, mark: symbol): string | null {
   try {
     const reason = (thrown as Readonly<Record<symbol, unknown>> | null | undefined)?.[mark];

@@ -24,11 +24,12 @@ export const SESSION_MACHINE = "session";
  *   default gets no `room`.
  * - 5: In keyed groups, the images of rooms and keyspaces leave their rows out, which may be on disk. Audits
  *   compare sums of them. Replaced values count against the limit of the history of keyspaces.
- * - 6: The retry of a failed timer is stored as a date, so that it is not taken for a postponed timer.
+ * - 6: No step runs deployed code. The leader runs it, and the log stores the outcome.
  */
 export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 6 };
 /** The first version of "session" in which the log calls `StateMachine.advanceFor`. */
 export const ADVANCES_FOR_COMMANDS_SINCE = 2;
+export const OUTCOMES_SINCE = 6;
 
 /** Kinds of commands: the first item of their tuples. */
 const OPEN = 1;

@@ -1,3 +1,5 @@
+import { QuorateError } from "@quorate/base";
+import type { Soon } from "../../contract/later.ts";
 import type { ReducerDefinition } from "../reducer/definition.ts";
 import type { MachineDefinition } from "../../contract/state-machine.ts";
 import type { AnswerPiece, PieceRequest } from "./answer-pieces.ts";
@@ -14,6 +16,9 @@ export interface KeyedAskQuery<Query> {
   readonly key: string;
   readonly query: Query;
 }
+
+/** What a strong read of a room throws while its leader has a timer to fire. See `ignoresTimer`. */
+export const TIMER_DUE: QuorateError = new QuorateError("OVERLOADED", "not-applied", "the timer of the room is due");
 
 /**
  * Asks for one page of the stored keys, in ascending order of their UTF-16 code units. A key is
@@ -95,6 +100,7 @@ export interface FullKeyedShape<State, Command, Result, Query, Answer> extends O
     | KeyedOutdatedQuery
     | KeyedPeekQuery<Query>
     | KeyedPageQuery<Query>
+    | ((KeyedAskQuery<Query> | KeyedPeekQuery<Query>) & { readonly ignoresTimer: true })
     /** Older releases ignore `piece`, and so refuse the query as too large again. */
     | ((KeyedAskQuery<Query> | KeyedPeekQuery<Query> | KeyedPageQuery<Query>) & { readonly piece: PieceRequest })
     /** For the live page: the changes since a revision, and the sizes of some keys after `after`. */
@@ -135,10 +141,21 @@ export interface KeyedOptions {
 export interface RoomHooks<State, Command, Result, Query, Answer> {
   /** Replaces the reducer of the definition. It gets frozen states, not copies, so it must be in strict mode. */
   readonly reducer: ReducerDefinition<State, Command, Result, Query, Answer>;
-  /** A timer that throws or is skipped fires again after this time. */
+  /** Whether the leader runs the code and the timers, and commands bring their outcomes. */
+  takesOutcomes(): boolean;
+  /** Until then, a timer that throws or is skipped fires again after this time. */
   readonly timerRetryMs: number;
+  isFiring(command: Command): boolean;
+  /** Returns the sign of the change in size that an outcome causes. */
+  growthOf(command: Command): number;
+  /** Called within a step when a room gets a timer. It must only set a flag. */
+  noteTimer(dateMs: number): void;
+  /** Returns a state without what only the logs of this cluster may know. */
+  toRecord(state: State): State;
+  /** @param askHere - runs the query of the reducer. */
+  ask(state: State, query: Query, key: string, askHere: () => Answer): Soon<Answer>;
   /** Returns what watches and lists show in place of a state. */
-  present(state: State, key: string): unknown;
+  present(state: State, key: string): Soon<unknown>;
   /** Identifies the code in force. It moves with the rooms. */
   codeId(): number;
   /** Calls `notReady` unless this log may import rooms that come from code `id`. */

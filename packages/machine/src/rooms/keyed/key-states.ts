@@ -32,6 +32,8 @@ export class KeyStates<State> {
   /** The keys with living sessions. They stay in memory, because one step changes all keys of a session. */
   readonly pinned: SortedMap<string, true> = createSortedMap<string, true>(compareKeys);
   size = 0;
+  /** Gets each due time that is added to `dates`. */
+  onDate: (dueMs: number) => void = () => undefined;
   readonly #bySession = new Map<number, Set<string>>();
 
   constructor(cells: StateCells<State>) {
@@ -158,6 +160,7 @@ export class KeyStates<State> {
     if (dueBeforeMs !== dueMs) {
       if (dueBeforeMs !== Infinity) (isDate(dueBeforeMs) ? this.dates : this.timers).remove(key, dueBeforeMs);
       if (dueMs !== Infinity) (isDate(dueMs) ? this.dates : this.timers).add(key, dueMs);
+      if (dueMs !== Infinity && isDate(dueMs)) this.onDate(dueMs);
     }
     if (before.version !== next.version) {
       this.#countVersion(before.version, -1);

@@ -12,17 +12,19 @@ import type {
   StateMachine,
   Watcher,
 } from "../../contract/state-machine.ts";
+import { allKnown, type Soon, whenKnown } from "../../contract/later.ts";
 import { AnswerPieces } from "./answer-pieces.ts";
-import type {
-  KeyedConvertCommand,
-  FullKeyedDefinition,
-  KeyedPageQuery,
-  FullKeyedShape,
-  RoomHooks,
+import {
+  type KeyedConvertCommand,
+  type FullKeyedDefinition,
+  type KeyedPageQuery,
+  type FullKeyedShape,
+  type RoomHooks,
+  TIMER_DUE,
 } from "./definition.ts";
 import { type KeyedHead, keyedImage, keyedImageWithoutRows, keyedParts } from "./image.ts";
 import { FIRED_MAX, type KeyStates } from "./key-states.ts";
-import { dueMsOfDate } from "../../system/date/due-dates.ts";
+import { DATE_BASE_MS, isDate } from "../../system/date/due-dates.ts";
 import { listKeys, listOutdatedKeys } from "./key-lists.ts";
 import { readPage } from "./key-pages.ts";
 import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
@@ -36,7 +38,8 @@ import {
 } from "./room-edits.ts";
 import { type FeedRequest, REVISIONS_SINCE, RoomFeed } from "./room-feed.ts";
 import { RoomShards } from "./room-shards.ts";
-import { isRoomUpload, RoomUploads } from "./room-uploads.ts";
+import { LeaderView } from "./leader-view.ts";
+import { isOutcomePiece, isRoomUpload, RoomUploads } from "./room-uploads.ts";
 import { type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import {
   checkUpgradeProofs,
@@ -47,8 +50,6 @@ import {
   type UpgradeProof,
   type Upgrader,
 } from "./upgrade-proofs.ts";
-
-const RETRIES_BY_DATE_SINCE = 6;
 
 /** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
 const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));
@@ -75,6 +76,7 @@ interface Conversion<State> {
 export class KeyedMachine<State, Command, Result, Query, Answer> implements StateMachine<
   FullKeyedShape<State, Command, Result, Query, Answer>
 > {
+  readonly leaderView: LeaderView;
   readonly #definition: FullKeyedDefinition<State, Command, Result, Query, Answer>;
   readonly #context: MachineContext & LogServices;
   readonly #group: number;
@@ -112,7 +114,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#version = version;
     this.#pieces = new AnswerPieces(parts.definition.name, parts.context.resultBytesMax);
     this.#uploads = new RoomUploads(head.uploads);
-    const peek = (stored: StoredKey<State>): State => this.#present(this.#peek(stored), stored.key);
+    this.leaderView = new LeaderView(parts.states, this.#uploads, () => this.#reservedTest());
+    parts.states.onDate = (dueMs) => parts.hooks?.noteTimer(dueMs - DATE_BASE_MS);
+    const peek = (stored: StoredKey<State>): Soon<State> => this.#present(this.#peek(stored), stored.key);
     this.#feed = new RoomFeed({ ...parts, name: parts.definition.name, peek });
     parts.states.cells.isWatched = (key) => this.#watches.size > 0 && this.#watches.has(key);
     requireUpgrades(this.#upgrader(), head.proofs);
@@ -125,13 +129,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const stored = this.#states.get(key);
     const before = this.#read(stored);
     const state = this.#stateOf(stored, before);
-    const [next, result] = this.#reducer.apply(
-      state,
-      command,
-      atInRoom(at, this.#group, before?.extras ?? NO_EXTRAS),
-      key,
-      before?.dueMs,
-    );
+    const roomAt = atInRoom(at, this.#group, before?.extras ?? NO_EXTRAS);
+    const [next, result] =
+      this.#hooks?.isFiring(command) === true
+        ? this.#reducer.applyFiring(state, command, roomAt, key)
+        : this.#reducer.apply(state, command, roomAt, key, before?.dueMs);
     this.#lastKey = key;
     this.#lastContent = before;
     // A key whose state is still the initial one needs no memory.
@@ -161,7 +163,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   needsMemory([key, command]: readonly [string, Command], at: At): boolean {
-    if (key === "") return !isRoomDeletion(command);
+    if (key === "") return isOutcomePiece(command) ? command.bytes.length > 0 : !isRoomDeletion(command);
     const mayPin = at.session !== 0 && this.#reducer.handlesSessionEnd(at.version) && !this.#states.rows.isWhole;
     const growth = this.#weighGrowth(key, command, at);
     return growth > 0 || (growth === 0 && mayPin && this.#states.get(key)?.sessions.length === 0);
@@ -173,6 +175,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   /** Runs the reducer on trial. Creating or deleting a room counts as infinite. */
   #weighGrowth(key: string, command: Command, at: At): number {
+    // An outcome may follow others that the state does not have yet.
+    if (this.#takesOutcomes) return this.#hooks!.growthOf(command);
     const stored = this.#states.get(key);
     const state = this.#stateOf(stored, this.#read(stored));
     const [{ state: next }] = this.#reducer.apply(
@@ -188,14 +192,14 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   dueMs(): number {
     const isReserved = this.#reservedTest();
-    const dateMs = this.#states.dates.dueMs(isReserved);
+    const dateMs = this.#takesOutcomes ? Infinity : this.#states.dates.dueMs(isReserved);
     const dueMs = Math.min(this.#states.timers.dueMs(isReserved), dateMs);
     return dueMs === Infinity || !this.#context.date ? dueMs : Math.min(dueMs, this.#reducer.inLogTime(dateMs));
   }
 
   advance(at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
     const keys = this.#states.timers.readDue(at.logTimeMs, FIRED_MAX.value, this.#reservedTest());
-    if (this.#context.date) {
+    if (this.#context.date && !this.#takesOutcomes) {
       for (const [dueMs, key] of this.#states.dates.list(this.#reservedTest())) {
         if (keys.length === FIRED_MAX.value || !this.#reducer.isDue(dueMs, at)) break;
         keys.push(key);
@@ -206,7 +210,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   dueMsFor([key]: readonly [string, Command]): number {
     const stored = this.#states.get(key);
-    return stored === undefined ? Infinity : this.#reducer.inLogTime(logDueMs(stored));
+    const dueMs = stored === undefined ? Infinity : logDueMs(stored);
+    return this.#takesOutcomes && isDate(dueMs) ? Infinity : this.#reducer.inLogTime(dueMs);
   }
 
   advanceFor([key]: readonly [string, Command], at: At, enter?: EnterKey): void {
@@ -240,6 +245,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       proofs: () => neededProofs(this.#proofs, this.#states),
       addProofs: (proofs) => this.#addProofs(proofs),
       requireUpgrades: () => requireUpgrades(this.#upgrader(), this.#proofs),
+      awaitsLeader: (stored) => this.#awaitsLeader(stored),
       reservedTest: () => this.#reservedTest(),
       wake: (key) => {
         this.#watches.get(key)?.wake();
@@ -290,20 +296,31 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     return Math.min(this.#version, ...this.#states.versions.keys());
   }
 
+  /** The answer, or that of a watch, is a `Later` if the hooks have returned one. */
   query(
     query: FullKeyedShape<State, Command, Result, Query, Answer>["query"],
     at: At,
   ): FullKeyedShape<State, Command, Result, Query, Answer>["answer"] {
+    return this.#answer(query, at) as FullKeyedShape<State, Command, Result, Query, Answer>["answer"];
+  }
+
+  #answer(
+    query: FullKeyedShape<State, Command, Result, Query, Answer>["query"],
+    at: At,
+  ): Soon<FullKeyedShape<State, Command, Result, Query, Answer>["answer"]> {
     if ("piece" in query) {
       const { piece, ...whole } = query;
-      return this.#pieces.read(whole, piece, () => this.query(whole, at));
+      return this.#pieces.read(whole, piece, () => this.#answer(whole, at));
     }
     switch (query.kind) {
       case "ask":
-        return { kind: "ask", answer: this.#reducer.query(this.#currentState(query.key), query.query, query.key) };
       case "peek": {
-        const answer = this.#reducer.query(this.#currentState(query.key), query.query, query.key);
-        return { kind: "peek", answer, isStored: this.#states.get(query.key) !== undefined };
+        const { kind, key } = query;
+        const stored = this.#states.get(key);
+        if (stored !== undefined && !("ignoresTimer" in query)) this.#requireFired(stored);
+        return whenKnown(this.#ask(this.#stateOf(stored, this.#read(stored)), query.query, key), (answer) =>
+          kind === "ask" ? { kind, answer } : { kind, answer, isStored: stored !== undefined },
+        );
       }
       case "page":
         return this.#readPage(query, at);
@@ -328,7 +345,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       return this.#currentState(key);
     }, wake);
     return {
-      pull: (bytesMax) => pull(bytesMax).map((state) => this.#present(state, key)),
+      pull: (bytesMax) => allKnown(pull(bytesMax).map((state) => this.#present(state, key))) as readonly State[],
       close: () => {
         close();
         if (watches.size === 0 && this.#watches.get(key) === watches) this.#watches.delete(key);
@@ -359,8 +376,31 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     return this.#stateOf(stored, this.#read(stored));
   }
 
-  #present(state: State, key: string): State {
-    return this.#hooks === null ? state : (this.#hooks.present(state, key) as State);
+  #present(state: State, key: string): Soon<State> {
+    return this.#hooks === null ? state : (this.#hooks.present(state, key) as Soon<State>);
+  }
+
+  #ask(state: State, query: Query, key: string): Soon<Answer> {
+    if (this.#hooks === null) return this.#reducer.query(state, query, key);
+    return this.#hooks.ask(state, query, key, () => this.#reducer.query(state, query, key));
+  }
+
+  get #takesOutcomes(): boolean {
+    return this.#hooks?.takesOutcomes() === true;
+  }
+
+  #awaitsLeader({ dueMs }: StoredKey<State>): boolean {
+    return this.#takesOutcomes && dueMs - DATE_BASE_MS <= (this.#context.date?.nowMs ?? -1) && isDate(dueMs);
+  }
+
+  /** A strong read must not find a sale open after its end (deploy rule 19). */
+  #requireFired(stored: StoredKey<State>): void {
+    const ranges = this.#context.ranges as { readonly readWaitsUpTo?: number } | null | undefined;
+    if (this.#awaitsLeader(stored) && ranges?.readWaitsUpTo !== 0) throw TIMER_DUE;
+  }
+
+  #encodeRecord(state: State): Uint8Array {
+    return encodeCopy(this.#reducer, this.#hooks === null ? state : this.#hooks.toRecord(state));
   }
 
   /** For scans, which must not make all rooms busy. */
@@ -405,6 +445,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   #applyToMachine(command: unknown, at: At): unknown {
     if (isRoomEdit(command)) return this.#edit(command, at);
+    if (isOutcomePiece(command)) {
+      this.forgetUndo();
+      return this.#uploads.addOutcomePiece(command);
+    }
     if (!isRoomUpload(command)) return this.#convertKeys(command as KeyedConvertCommand[1]);
     this.forgetUndo();
     return this.#uploads.add(at.session, command, (edit) => this.#edit(edit, at));
@@ -415,9 +459,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const stored = this.#states.get(key);
     if (record === null && stored === undefined) return "absent";
     if ((record?.[1] ?? at.version) !== at.version) return "other-version";
-    const next = record === null ? undefined : roomOfRecord(record, this.#reducer, at);
+    let next = record === null ? undefined : roomOfRecord(record, this.#reducer, at);
+    if (next !== undefined && this.#takesOutcomes) next = { ...next, state: this.#hooks!.toRecord(next.state) };
     if (stored !== undefined && !overwrites) {
-      return record !== null && sameBytes(encodeCopy(this.#reducer, this.#peek(stored)), record[0]) ? "done" : "exists";
+      return record !== null && sameBytes(this.#encodeRecord(this.#peek(stored)), record[0]) ? "done" : "exists";
     }
     this.#set(key, stored, this.#read(stored), next);
     return "done";
@@ -485,21 +530,21 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     });
   }
 
-  /** A near log time would pass for a postponed timer, for which a room refuses calls. */
-  #retryDueMs({ logTimeMs }: At): number {
-    const { date, logVersion = RETRIES_BY_DATE_SINCE } = this.#context;
-    const retryMs = this.#hooks?.timerRetryMs ?? Infinity;
-    const dateMs = logVersion >= RETRIES_BY_DATE_SINCE ? (date?.nowMs ?? null) : null;
-    return dateMs === null ? logTimeMs + retryMs : dueMsOfDate(dateMs + retryMs);
-  }
-
   /** Fires the timer of `key`, which is due. */
   #fire(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
     const before = this.#states.read(this.#states.get(key)!);
+    if (this.#takesOutcomes) {
+      // A timer that was postponed gets its date back, at which the leader finds it.
+      const { dueMs } = this.#reducer.timed(before.state, at.version);
+      return this.#set(key, this.#states.get(key), before, { ...before, dueMs });
+    }
     // Turn the timer off first. If `upgrade` or `fire` throws, the timer then stays off until the
     // next command, the end of a session, or `timerRetryMs`.
     const roomAt = atInRoom(at, this.#group, before.extras);
-    this.#set(key, this.#states.get(key), before, { ...before, dueMs: this.#retryDueMs(roomAt) });
+    this.#set(key, this.#states.get(key), before, {
+      ...before,
+      dueMs: roomAt.logTimeMs + (this.#hooks?.timerRetryMs ?? Infinity),
+    });
     enter?.(key);
     postponing(postpone, () => {
       const stored = this.#states.get(key)!;
@@ -532,17 +577,20 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#proofs = neededProofs([...this.#proofs, ...added], this.#states).sort(([one], [other]) => one - other);
   }
 
-  #readPage(query: KeyedPageQuery<Query>, at: At): FullKeyedShape<State, Command, Result, Query, Answer>["answer"] {
+  #readPage(
+    query: KeyedPageQuery<Query>,
+    at: At,
+  ): Soon<FullKeyedShape<State, Command, Result, Query, Answer>["answer"]> {
     const { content } = query;
     const { rooms, next } = readPage(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
-    const values = (content === "keys" ? [] : rooms).map((stored) => {
+    const values = (content === "keys" ? [] : rooms).map((stored): Soon<State | Answer> => {
       const state = this.#peek(stored);
-      if (content === "records")
-        return recordOfRoom(encodeCopy(this.#reducer, state), stored, this.#group, at) as Answer;
+      if (content === "records") return recordOfRoom(this.#encodeRecord(state), stored, this.#group, at) as Answer;
       if (typeof content === "string") return this.#present(state, stored.key);
-      return this.#reducer.query(state, content.query, stored.key);
+      return this.#ask(state, content.query, stored.key);
     });
-    return { kind: "page", keys: rooms.map(({ key }) => key), values, next };
+    const keys = rooms.map(({ key }) => key);
+    return whenKnown(allKnown(values), (known) => ({ kind: "page", keys, values: known, next }));
   }
 
   #set(

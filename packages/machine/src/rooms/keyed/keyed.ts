@@ -33,7 +33,7 @@ import { KeyStates } from "./key-states.ts";
 import { encodeCopy, KeyedMachine, type KeyedMachineParts } from "./keyed-machine.ts";
 import { checkRoomEdit, isRoomEdit } from "./room-edits.ts";
 import { checkFeedRequest, type FeedRequest, spansOfFeed } from "./room-feed.ts";
-import { checkRoomUpload, isRoomUpload, UPLOADS_SINCE } from "./room-uploads.ts";
+import { checkOutcomePiece, checkRoomUpload, isOutcomePiece, isRoomUpload, UPLOADS_SINCE } from "./room-uploads.ts";
 import { StateCells, type StateCodec } from "./state-cells.ts";
 
 /**
@@ -108,22 +108,24 @@ export function keyed<State, Command, Result, Query, Answer>(
 ): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
   const options = typeof given === "number" || typeof given === "string" ? {} : given;
   argument.checkArguments("keyed", OPTIONS, [options]);
-  return hookedKeyed(machine, options, () => null);
+  return hookedKeyed(machine, options, null);
 }
 
 /** Like `keyed`. `hooksOf` is called for each log. */
 export function hookedKeyed<State, Command, Result, Query, Answer>(
   machine: ReducerMachineDefinition<State, Command, Result, Query, Answer>,
   options: KeyedOptions,
-  hooksOf: (context: MachineContext) => RoomHooks<State, Command, Result, Query, Answer> | null,
+  hooksOf: ((context: MachineContext) => RoomHooks<State, Command, Result, Query, Answer>) | null,
 ): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
   const { name, version, versionMin, reducer: definition, codecs } = machine;
   const checkCommand = createCommandCheck(definition);
   const busyKeys = new BusyKeys();
   const createParts = (context: MachineContext): KeyedMachineParts<State, Command, Result, Query, Answer> => {
-    const hooks = hooksOf(context);
+    const hooks = hooksOf?.(context) ?? null;
     const reducer =
-      hooks === null ? new TimedReducer(definition, context) : new TimedReducer(hooks.reducer, context, "bytes");
+      hooks === null
+        ? new TimedReducer(definition, context)
+        : new TimedReducer(hooks.reducer, context, () => (hooks.takesOutcomes() ? "none" : "bytes"));
     const states = new KeyStates(new StateCells(stateCodecOf(reducer, context), busyKeys, context.resultBytesMax));
     return { definition: keyedDefinition, context, reducer, hooks, states, warn: (what) => busyKeys.warn(what) };
   };
@@ -138,7 +140,9 @@ export function hookedKeyed<State, Command, Result, Query, Answer>(
     codecs: {
       command: cbor((value) => {
         const [key, command] = expectTuple(value, 2);
-        return key === "" ? [key, checkMachineCommand(command) as Command] : [checkKey(key), checkCommand(command)];
+        if (key !== "") return [checkKey(key), checkCommand(command)];
+        const check = hooksOf !== null && isOutcomePiece(command) ? checkOutcomePiece : checkMachineCommand;
+        return [key, check(command) as Command];
       }),
       result: codecs.result,
       query: cbor(createKeyedQueryCheck(createQueryCheck(definition))),
@@ -202,11 +206,12 @@ function createKeyedQueryCheck<Query>(
   check: Check<Query>,
 ): Check<FullKeyedShape<unknown, unknown, unknown, Query, unknown>["query"]> {
   return (value) => {
-    const { kind, key, query, after, limit, positions, prefix, content, afterRevision, piece } = (value ??
+    const { kind, key, query, after, limit, positions, prefix, content, afterRevision, piece, ignoresTimer } = (value ??
       {}) as Readonly<Record<string, unknown>>;
     const inPieces = piece === undefined ? null : { piece: checkPiece(piece) };
-    if (kind === "ask") return { kind, key: checkKey(key), query: check(query), ...inPieces };
-    if (kind === "peek") return { kind, key: checkKey(key), query: check(query), ...inPieces };
+    const options = { ...inPieces, ...(ignoresTimer === true && { ignoresTimer }) };
+    if (kind === "ask") return { kind, key: checkKey(key), query: check(query), ...options };
+    if (kind === "peek") return { kind, key: checkKey(key), query: check(query), ...options };
     if (kind === "list") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 1, KEY_LIST_MAX) };
     if (kind === "outdated") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 0, KEY_LIST_MAX) };
     if (kind === "ranking")

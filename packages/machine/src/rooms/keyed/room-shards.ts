@@ -83,6 +83,7 @@ export interface Rooms<State> {
   addProofs(proofs: readonly UpgradeProof[]): void;
   /** Throws if this release cannot convert some of the rooms. */
   requireUpgrades(): void;
+  readonly awaitsLeader: (stored: StoredKey<State>) => boolean;
   reservedTest(): ((key: string) => boolean) | undefined;
   /** Wakes the watches of a key. */
   wake(key: string): void;
@@ -216,6 +217,12 @@ export class RoomShards<State> implements Shardable<Shape> {
   isOverdue(span: Span, logTimeMs: number): boolean {
     for (const [, rooms] of this.#positions(span))
       if (rooms.some((stored) => inLogTime(logDueMs(stored), this.#rooms.log.date) <= logTimeMs)) return true;
+    return false;
+  }
+
+  awaitsLeader(span: Span): boolean {
+    if (this.#rooms.hooks === null) return false;
+    for (const [, rooms] of this.#positions(span)) if (rooms.some(this.#rooms.awaitsLeader)) return true;
     return false;
   }
 

@@ -22,7 +22,14 @@ export interface RoomUpload {
 /** `more`: send the next piece. `gap`: start again, because the session has ended or the room has moved. */
 export type RoomUploadResult = RoomEditResult | "more" | "gap";
 
-/** The pieces that have arrived. */
+/** A piece of an outcome that is too large for a command. The leader sends it with the empty key, and no session. */
+export interface OutcomePiece {
+  /** The id of the outcome; 0 deletes all that are kept. */
+  readonly outcomePiece: number;
+  readonly bytes: Uint8Array;
+}
+
+/** The pieces that have arrived. Outcomes have session 0, and their id as checksum. */
 export type OpenUpload = readonly [session: number, key: string, checksum: number, pieces: readonly Uint8Array[]];
 
 const checkNatural = checkInt(0, Number.MAX_SAFE_INTEGER);
@@ -45,6 +52,15 @@ export function checkRoomUpload(upload: RoomUpload): RoomUpload {
   ];
   if (record === null || offset + record[0].length > total) throw new TypeError("expected a piece of the state");
   return { uploadRoom: replaceRoom, record, overwrites, offset, total, checksum };
+}
+
+export function isOutcomePiece(command: unknown): command is OutcomePiece {
+  return typeof command === "object" && command !== null && "outcomePiece" in command;
+}
+
+export function checkOutcomePiece(command: unknown): OutcomePiece {
+  const { outcomePiece, bytes } = command as OutcomePiece;
+  return { outcomePiece: checkNatural(outcomePiece), bytes: checkBytes(Infinity)(bytes) };
 }
 
 /** Collects the pieces of imports. They are replicated state, and go when their session ends. */
@@ -76,6 +92,21 @@ export class RoomUploads {
     const others = this.open.filter((each) => each !== earlier);
     this.open = isLast ? others : [...others, [session, key, checksum, [...pieces, piece]]];
     return result;
+  }
+
+  addOutcomePiece({ outcomePiece: id, bytes }: OutcomePiece): void {
+    if (id === 0) return this.sessionEnded(0);
+    const earlier = this.#findOutcome(id);
+    this.open = [...this.open.filter((each) => each !== earlier), [0, "", id, [...(earlier?.[3] ?? []), bytes]]];
+  }
+
+  /** Returns the pieces that have arrived. A piece may be missing or repeated, so the caller must check the whole. */
+  joinOutcome(id: number): Uint8Array {
+    return concatenate(this.#findOutcome(id)?.[3] ?? []);
+  }
+
+  #findOutcome(id: number): OpenUpload | undefined {
+    return this.open.find(([session, , checksum]) => session === 0 && checksum === id);
   }
 
   sessionEnded(session: number): void {

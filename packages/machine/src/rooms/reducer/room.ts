@@ -34,7 +34,7 @@ interface Needs {
 
 /** These limits decide results, so they must be the same in all releases. */
 const EFFECT_BYTES_MAX = 32 << 10;
-const CALL_EFFECTS_MAX = 1_000;
+export const CALL_EFFECTS_MAX = 1_000;
 const KEY_LENGTH_MAX = 512;
 const MACHINE_NAME = /^[^@\uD800-\uDFFF]+$/u;
 const QUEUE_NAME = /^[^/\uD800-\uDFFF]+$/u;
@@ -113,6 +113,11 @@ export class CallRoom implements Room {
       throw new TypeError("room.addJob: the only option is dueDateMs, a whole number of milliseconds since 1970.");
     this.#add("addJob", QUEUE, queue, jobCodec.encode([json, dueDateMs]));
   };
+
+  /** Adds an effect that another `CallRoom` has checked and encoded. */
+  forward(machine: string, key: string, bytes: Uint8Array): void {
+    this.#add("send", machine, key, bytes);
+  }
 
   #add(method: string, machine: string, key: string, bytes: Uint8Array): void {
     if (this.#needs.effects !== true) throw this.#lacksField(method, "effects");

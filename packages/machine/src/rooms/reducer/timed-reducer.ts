@@ -83,13 +83,14 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   > &
     Pick<ReducerTimer<State>, "fire">;
   /** The guard for the functions that return a state. Others cannot lose a change. */
-  readonly #stepGuard: Guard;
+  readonly #guardSteps: () => Guard;
 
   constructor(
     definition: AnyReducerDefinition<State, Command, Result, Query, Answer>,
     log: Pick<MachineContext, "logVersion"> & LogServices,
-    stepGuard: Guard = isSloppy(definition) ? "all" : "small",
+    guardSteps?: () => Guard,
   ) {
+    const stepGuard = isSloppy(definition) ? "all" : "small";
     this.#definition = definition;
     this.#log = log;
     this.#room = new CallRoom(definition, log);
@@ -99,7 +100,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
       fire: passingRoom(definition, "fire", log),
       query: passingRoom(definition, "query", log),
     };
-    this.#stepGuard = stepGuard;
+    this.#guardSteps = guardSteps ?? (() => stepGuard);
   }
 
   get #rules(): StateRules {
@@ -151,7 +152,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     if (dueMs <= at.logTimeMs + POSTPONED_MS && dueMs > at.logTimeMs) this.#refuseIfPostponed(state, at);
     const rules = this.#rules;
     if (rules === SEALED_STATES) requireSynchronous("checkCommand", command);
-    const loan = rules.lend(state, this.#stepGuard);
+    const loan = rules.lend(state, this.#guardSteps());
     const returned = this.#functions.apply(loan.state, command, copyAt(at), this.#room.begin(key, true));
     try {
       loan.check("apply", returned);
@@ -165,6 +166,14 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
       ignoreRejectionsIn(returned);
       throw error;
     }
+  }
+
+  /** Applies a command that stands for the timer. Like `fire`, it is postponed if its effects find no space. */
+  applyFiring(state: State, command: Command, at: At, key: string): readonly [TimedState<State>, Result] {
+    const [next, result] = this.#functions.apply(state, command, copyAt(at), this.#room.begin(key, true));
+    const fired = this.#withEffects(this.#withDueTime(next, at.version));
+    const fits = fired.effects === undefined || !this.#log.outbox!.isFull(fired.effects, true);
+    return [fits ? fired : { state, dueMs: at.logTimeMs + POSTPONED_MS }, result];
   }
 
   /** A client must not buy after the end of a sale. Deliveries go on, because the timer may be waiting for them. */
@@ -292,7 +301,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   }
 
   #step(name: string, state: State, { version }: At, call: (lent: State) => State): TimedState<State> {
-    const loan = this.#rules.lend(state, this.#stepGuard);
+    const loan = this.#rules.lend(state, this.#guardSteps());
     const next = call(loan.state);
     try {
       return this.#withDueTime(loan.keep(loan.check(name, next)), version);
@@ -305,7 +314,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   #withDueTime(state: State, version: number): TimedState<State> {
     const { name, timer } = this.#definition;
     if (state === undefined || timer === undefined) return { state, dueMs: Infinity };
-    const loan = this.#rules.lend(state, "bytes");
+    const loan = this.#rules.lend(state, this.#guardSteps() === "none" ? "none" : "bytes");
     if (timer.dueDateMs !== undefined) {
       const dateMs = loan.check("dueDateMs", ignoreRejection(timer.dueDateMs(loan.state, { version }))) ?? Infinity;
       if (dateMs !== Infinity && !Number.isFinite(dateMs))

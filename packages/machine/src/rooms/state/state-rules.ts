@@ -22,7 +22,7 @@ import { decodeSealed, encodeSealed } from "./state-codec.ts";
 const DECOY_WEIGHT_MAX = 256;
 
 /** How much of a state is copied to notice changes: `small` means all of a small state, else `bytes`. */
-export type Guard = Copied | "small";
+export type Guard = Copied | "small" | "none";
 
 /** A state that a function of a reducer may look at. */
 export interface Loan<State> {
@@ -79,7 +79,7 @@ class SealedLoan<State> implements Loan<State> {
 
   constructor(original: State, guard: Guard) {
     const sealed = sealedForm(original);
-    if (isObject(sealed)) {
+    if (isObject(sealed) && guard !== "none") {
       if (guard === "all" || (guard === "small" && weightOf(sealed) <= DECOY_WEIGHT_MAX))
         this.#decoy = new Decoy(sealed, "all");
       else if (hasBytes(sealed)) this.#decoy = new Decoy(sealed, "bytes");

@@ -72,8 +72,11 @@ class DateMachine implements StateMachine<DateShape>, LogDate {
   }
 
   get nowMs(): number | null {
-    if (this.#offsetMs === null) return null;
-    return Math.max(this.#floorMs, Math.floor(this.#log.position?.logTimeMs ?? 0) + this.#offsetMs);
+    return this.dateAt(this.#log.position?.logTimeMs ?? 0);
+  }
+
+  dateAt(logTimeMs: number): number | null {
+    return this.#offsetMs === null ? null : Math.max(this.#floorMs, Math.floor(logTimeMs) + this.#offsetMs);
   }
 
   logTimeOf(dateMs: number): number {

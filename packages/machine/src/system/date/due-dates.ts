@@ -8,6 +8,8 @@ export const DATE_BASE_MS = 5_555e12;
 export interface LogDate {
   /** Milliseconds since 1970 at the present step; null until a leader has set the date. */
   readonly nowMs: number | null;
+  /** The same for a later step, unless the date is set again. Only leaders ask. */
+  dateAt?(logTimeMs: number): number | null;
   /** Returns the log time at which the date reaches `dateMs`, unless it is set again. */
   logTimeOf(dateMs: number): number;
   /** From now on, the date is at least `dateMs`. */

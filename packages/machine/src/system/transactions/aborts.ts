@@ -12,7 +12,7 @@ export const KEY_RESERVED: QuorateError = new QuorateError(
   `Cannot read yet: ${RESERVED_WORDS}.`,
 );
 
-const PASSING_CAUSES: ReadonlySet<AbortCause> = new Set(["blocked", "moved", "changed", "late", "silent"]);
+const PASSING_CAUSES: ReadonlySet<AbortCause> = new Set(["blocked", "moved", "changed", "stale", "late", "silent"]);
 const utf8Encoder = new TextEncoder();
 
 /** Whether another attempt may succeed. */
@@ -33,7 +33,8 @@ export interface LocalAbort extends Abort {
 /** An abort is a refusal, so that `settle` reports its request as not applied. */
 export function abortSettlement({ cause, part, reason, thrown }: LocalAbort, logTimeMs: number): Settlement {
   const bytes = utf8Encoder.encode(`${cause} ${part} ${reason}`);
-  return { error: "REFUSED", bytes, revision: 0, logTimeMs, ...(thrown === undefined ? {} : { reason: thrown }) };
+  const error = cause === "stale" ? "TOO_STALE" : "REFUSED";
+  return { error, bytes, revision: 0, logTimeMs, ...(thrown === undefined ? {} : { reason: thrown }) };
 }
 
 /** Returns the abort if `error` stems from `abortSettlement`; otherwise null. */

@@ -92,6 +92,8 @@ export type AbortCause =
   | "moved"
   /** A read no longer holds. */
   | "changed"
+  /** The leader must run the methods of deployed rooms again. No driver sees this. */
+  | "stale"
   /** A participant has asked for the outcome before `decide`. */
   | "late"
   /** A participant did not answer. */
@@ -308,12 +310,15 @@ const parts = listField(
 const claim = [9, { claimant: claimantField, spans: listField(machineSpanField, PARTS_MAX) }] as const;
 const unclaim = [10, { id: checkId }] as const;
 
-const [RESERVE, RESOLVE] = [1, 6];
+const [RESERVE, DECIDE, RESOLVE] = [1, 2, 6];
 
 export const rangesCommands: Codec<RangesCommand> = messageCodec(
   unionField<RangesCommand>({
     reserve: [RESERVE, { attempt: attemptField, claimant, parts }],
-    decide: [2, { attempt: attemptField, claimant, parts, votes, results, abort: nullableField(abortField), writes }],
+    decide: [
+      DECIDE,
+      { attempt: attemptField, claimant, parts, votes, results, abort: nullableField(abortField), writes },
+    ],
     "reserve-slice": [3, { attempt: attemptField, claimant, slice: machineSpanField, endsSessions: checkBoolean }],
     import: [
       4,
@@ -357,6 +362,12 @@ export const rangesCommands: Codec<RangesCommand> = messageCodec(
 export function peekParticipantStep(command: Uint8Array): "reserve" | "resolve" | null {
   // The head of a short array and a small integer take one byte each.
   return command[1] === RESERVE ? "reserve" : command[1] === RESOLVE ? "resolve" : null;
+}
+
+/** Rules out most encoded commands that are neither `reserve` nor `decide`. Below 24, a length or number takes one byte. */
+export function mayHaveParts(command: Uint8Array): boolean {
+  const [head = 0, kind = 0] = command;
+  return head >= 0x80 + 24 || kind >= 24 || kind === RESERVE || kind === DECIDE;
 }
 
 export const rangesResults: Codec<RangesResult> = messageCodec(

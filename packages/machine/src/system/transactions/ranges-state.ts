@@ -124,6 +124,8 @@ export class RangesState implements OwnedRanges {
     if (this.intents.size === 0 && this.claims.size === 0) return "admitted";
     const accesses = accessesOf(machine, spans);
     if (accesses.length === 0) return "admitted";
+    // A timer goes before the transaction that has claimed its room.
+    if (session === 0) return this.blocks(accesses) ? "blocked" : "admitted";
     return this.claims.admitCall(session, accesses, this.blocks(accesses), logTimeMs) ? "admitted" : "blocked";
   }
 

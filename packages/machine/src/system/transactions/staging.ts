@@ -2,7 +2,7 @@ import { encodeWithin, reasonOf, type RequestId, sameBytes } from "@quorate/base
 import type { ActiveMachine, ActiveMachines } from "../active-machines.ts";
 import { decodeCommand, keyOf, keyOfEncoded } from "../command-decoding.ts";
 import { CallFailure, type MachineCall, type MachineCalls, skippedCall } from "../../contract/machine-calls.ts";
-import { findRefusal, findUnreadiness } from "../../contract/refuse.ts";
+import { findRefusal, findUnreadiness, STALE } from "../../contract/refuse.ts";
 import type { At, Shape } from "../../contract/state-machine.ts";
 import { machineNameOf, machineVersionOf } from "../../contract/versions.ts";
 import { earlierAbort, type LocalAbort } from "./aborts.ts";
@@ -136,6 +136,7 @@ export class Staging {
       const { keys, revision } = active.shardable!.measure(part.span, part.keys + 1, Infinity);
       if (keys !== part.keys || revision > part.revision) throw this.#aborted("changed");
       if (part.revision < this.#state.readsFrom) throw this.#aborted("changed");
+      if (active.shardable!.awaitsLeader?.(part.span) === true) throw this.#aborted("blocked");
     }
   }
 
@@ -172,6 +173,7 @@ export class Staging {
 
   #explain(thrown: unknown): LocalAbort {
     const { calls } = this.#host;
+    if (thrown === STALE) return { cause: "stale", part: this.part, reason: "" };
     calls.refuseResourceFailure(thrown);
     const [reason, lack] = [findRefusal(thrown), findUnreadiness(thrown)];
     if (lack !== null) return { cause: "NOT_ACTIVE", part: this.part, reason: lack };

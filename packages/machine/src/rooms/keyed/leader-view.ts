@@ -1,0 +1,47 @@
+import { DATE_BASE_MS, isDate } from "../../system/date/due-dates.ts";
+import type { KeyStates } from "./key-states.ts";
+import type { RoomUploads } from "./room-uploads.ts";
+
+/** A room as the log has it. */
+export interface AppliedRoom {
+  /** The encoded state; null if the room is not stored. */
+  readonly bytes: Uint8Array | null;
+  /** Whether its timer waits for space for its effects. */
+  readonly isPostponed: boolean;
+}
+
+/** What a leader reads of the rooms whose code it runs. Nothing here changes them. */
+export class LeaderView {
+  readonly uploads: Pick<RoomUploads, "joinOutcome">;
+  readonly #states: KeyStates<unknown>;
+  readonly #reservedTest: () => ((key: string) => boolean) | undefined;
+
+  constructor(states: object, uploads: RoomUploads, reservedTest: () => ((key: string) => boolean) | undefined) {
+    this.#states = states as KeyStates<unknown>;
+    this.uploads = uploads;
+    this.#reservedTest = reservedTest;
+  }
+
+  /** Returns undefined if the room is on its way from the disk. */
+  read(key: string): AppliedRoom | undefined {
+    const states = this.#states;
+    let room: AppliedRoom | undefined;
+    states.rows.attempt(() => {
+      const stored = states.get(key);
+      const bytes = stored === undefined ? null : states.cells.copyBytes(stored);
+      room = { bytes, isPostponed: stored !== undefined && !isDate(stored.dueMs) };
+      states.rows.noteProgress();
+    });
+    return room;
+  }
+
+  /** Visits the timers, earliest first, while `visit` returns true. Returns false if some are on their way from the disk. */
+  visitTimers(visit: (key: string, dateMs: number, isReserved: boolean) => boolean): boolean {
+    const { dates } = this.#states;
+    const isReserved = this.#reservedTest();
+    return dates.rows.attempt(() => {
+      for (const [dueMs, key] of dates.list())
+        if (!visit(key, dueMs - DATE_BASE_MS, isReserved?.(key) === true)) return;
+    });
+  }
+}
