@@ -10,7 +10,7 @@ export type Untyped = any;
 export interface QueryContext<State> {
   readonly state: Readonly<State>;
   readonly id: string;
-  /** The date in milliseconds since 1970. It is the same on all replicas, and never goes back. */
+  /** The date in milliseconds since 1970. It stands still during a call, and never goes back. */
   readonly dateMs: number;
 }
 
@@ -19,7 +19,7 @@ export interface RoomContext<State> {
   /** Change it in place, or replace it. A `Date` or typed array in it can only be replaced. */
   state: State;
   readonly id: string;
-  /** The date in milliseconds since 1970. It is the same on all replicas, and never goes back. */
+  /** The date in milliseconds since 1970. It stands still during a call, and never goes back. */
   readonly dateMs: number;
   /** Replaces the date at which `timer` runs; null cancels it. */
   setTimer(dateMs: number | null): void;

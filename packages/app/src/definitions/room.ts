@@ -12,10 +12,6 @@ import type {
 } from "./room-types.ts";
 import { isSchema, type Schema } from "./schema.ts";
 
-/** In a bundle, a call of this function replaces the body of each async function. */
-export const ASYNC_GUARD = "$quorateAsync";
-const GUARDED_BODY = /(?:\{\$quorateAsync\(\);\s*\}|=> \(?\$quorateAsync\(\)\s*\)?)$/u;
-
 const FIELDS = ["name", "state", "input", "methods", "queries", "timer", "migrations"];
 const RESERVED = ["id", "read", "watch", "then"];
 const KEY_LENGTH_MAX = 512;
@@ -24,7 +20,7 @@ type Nothing = Record<never, never>;
 
 /**
  * Describes a kind of room: an object with an id, a state and methods, which run on the nodes, one at a time. Export it
- * from the file that you deploy. All functions must be synchronous, and depend only on their arguments.
+ * from the file that you deploy. All functions must be synchronous.
  *
  * @example
  * ```ts
@@ -81,7 +77,7 @@ function checkFunctions({ input, methods, queries, timer, migrations }: AnyRoom,
   const timers = timer === undefined ? [] : [["timer", timer] as const];
   for (const [name, run] of [...called, ...Object.entries(migrations), ...timers]) {
     if (typeof run !== "function") fail(`"${name}" must be a function`);
-    if (run.constructor.name.startsWith("Async") || GUARDED_BODY.test(String(run)))
+    if (run.constructor.name.startsWith("Async"))
       fail(`"${name}" is async, but a room cannot wait. Add a job for such work`);
   }
   for (const [name, run] of called) {

@@ -4,4 +4,5 @@ export { queue } from "../definitions/queue.ts";
 export { room } from "../definitions/room.ts";
 export { typed } from "../definitions/schema.ts";
 export { table } from "../definitions/table.ts";
+export { noteConstants } from "./constants.ts";
 export { loadApp } from "./load-app.ts";

@@ -20,7 +20,6 @@ export function snapshotOf(value: unknown): unknown {
     box.value = value;
     return current(box).value;
   } catch (error) {
-    // A lack of stack would need all replicas to agree on a skip. A cycle is the same mistake on each of them.
     if (hasCycle(value)) throw new TypeError("a state, result or argument cannot contain itself");
     throw error;
   }

@@ -6,7 +6,10 @@ import { addCalls, keyOfRoom, splitRoomKey } from "../definitions/room.ts";
 import type { AnyRoom, RoomContext, RoomFunction } from "../definitions/room-types.ts";
 import { validate } from "../definitions/schema.ts";
 import type { TableDefinition } from "../definitions/table.ts";
+import { ambient } from "./ambient.ts";
+import { Constants } from "./constants.ts";
 import { type AppCode, JOB_ROOMS, type Manifest, type RoomHost, type StoredRoom } from "./contract.ts";
+import { contentOf, copyValue, isLeaf, isSameList, objectsIn } from "./copy-value.ts";
 import { draftOf, snapshotOf } from "./drafts.ts";
 import { RoomStates } from "./room-states.ts";
 
@@ -28,6 +31,7 @@ export function loadApp(module: object): AppCode {
   };
   const [rooms, tables, queues] = [byName("room"), byName("table"), byName("queue")];
   if (rooms.size + tables.size + queues.size === 0) throw badApp("exports no room, table or queue");
+  ambient().snapshotOf = snapshotOf;
   return new App([...rooms.values()], [...tables.values()], queues);
 }
 
@@ -39,13 +43,15 @@ class App implements AppCode {
   readonly manifest: Manifest;
   readonly #rooms: ReadonlyMap<string, RoomStates>;
   readonly #queues: ReadonlyMap<string, QueueDefinition<unknown>>;
+  readonly #constants: Constants;
 
   constructor(
     rooms: readonly AnyRoom[],
     tables: readonly TableDefinition<unknown, unknown, unknown>[],
     queues: ReadonlyMap<string, QueueDefinition<unknown>>,
   ) {
-    this.#rooms = new Map(rooms.map((each) => [each.name, new RoomStates(each)]));
+    this.#rooms = new Map(rooms.map((each) => [each.name, new RoomStates(each, () => this.#constants)]));
+    this.#constants = new Constants();
     this.#queues = queues;
     this.manifest = {
       rooms: [...this.#rooms.values()].map((each) => each.describe()),
@@ -71,9 +77,17 @@ class App implements AppCode {
     const timerBeforeMs = stored?.timerMs ?? null;
     const changes = { timerMs: method === null ? null : timerBeforeMs, isDeleted: false };
     const context = this.#createContext(definition, id, draftOf(before), changes, host);
-    const result = snapshotOf(run(context, checked));
+    // The node protects those of a stored state.
+    const requireSameLeaves = before === stored?.state ? null : watchLeaves(before);
+    let [result, state]: unknown[] = [];
+    try {
+      result = snapshotOf(run(context, checked));
+      state = changes.isDeleted ? undefined : snapshotOf(context.state);
+    } finally {
+      this.#constants.restore(context.state, () => ([result, state] = copyValue([result, state])));
+    }
+    requireSameLeaves?.();
     if (changes.isDeleted) return [undefined, result];
-    const state = snapshotOf(context.state);
     if (state === undefined) throw new TypeError("c.state cannot be undefined. To delete the room, call c.delete()");
     const isSame = Object.is(state, before) && changes.timerMs === timerBeforeMs;
     return [isSame ? stored : states.write(state, changes.timerMs), result];
@@ -169,6 +183,17 @@ class Context implements RoomContext<unknown> {
   get dateMs(): number {
     return this.#host.dateMs;
   }
+}
+
+/** Returns a function that throws if a `Date` or typed array in `state` was changed, which no draft would notice. */
+function watchLeaves(state: unknown): () => void {
+  const leaves = [...objectsIn(state, true)].filter(isLeaf).map((leaf) => [leaf, contentOf(leaf)] as const);
+  return () => {
+    if (leaves.some(([leaf, content]) => !isSameList(contentOf(leaf), content)))
+      throw new TypeError(
+        "a Date or typed array in the state cannot be changed in place. Replace it by a changed copy",
+      );
+  };
 }
 
 function findFunction(room: AnyRoom, kind: "methods" | "queries", name: string): RoomFunction {

@@ -1,6 +1,9 @@
 import { isPlainObject } from "../definitions/checks.ts";
 import type { AnyRoom } from "../definitions/room-types.ts";
+import { repeatably } from "./ambient.ts";
+import type { Constants } from "./constants.ts";
 import type { RoomManifest, ShownFields, StoredRoom } from "./contract.ts";
+import { copyValue } from "./copy-value.ts";
 import { freezeConstant } from "./drafts.ts";
 
 declare function structuredClone<T>(value: T): T;
@@ -11,12 +14,14 @@ export class RoomStates {
   readonly #migrations: readonly string[];
   readonly #migration: string;
   readonly #fields: string;
+  readonly #constants: () => Constants;
 
-  constructor(definition: AnyRoom) {
+  constructor(definition: AnyRoom, constants: () => Constants) {
+    this.#constants = constants;
     this.definition = definition;
     this.#migrations = Object.keys(definition.migrations);
     this.#migration = this.#migrations.at(-1) ?? "";
-    // Otherwise `c.state = initial` would let a method change a constant, on those replicas that have not restarted.
+    // Otherwise `c.state = initial` would let a method change the state of all later rooms.
     const initial = this.#define();
     freezeConstant(initial);
     this.#fields = isPlainObject(initial) ? Object.keys(initial).join() : "";
@@ -53,7 +58,7 @@ export class RoomStates {
 
   #define(): unknown {
     const { state } = this.definition;
-    return typeof state === "function" ? (state as () => unknown)() : state;
+    return typeof state === "function" ? repeatably(state as () => unknown) : state;
   }
 
   #create(): unknown {
@@ -67,12 +72,18 @@ export class RoomStates {
       throw new TypeError(`the room has passed the migration "${migration}", which room "${name}" lacks`);
     const firstNew = shown && this.#migrations[this.#migrations.indexOf(shown.afterMigration) + 1];
     return this.#migrations.slice(passed).reduce((old, each) => {
-      const next = migrations[each]!(
-        each === firstNew ? { ...structuredClone(shown!.fields), ...(old as object) } : old,
-      );
-      if (next === undefined) throw new TypeError(`the migration "${each}" of room "${name}" must return the state`);
-      return next;
-    }, structuredClone(state));
+      const given = each === firstNew ? { ...copyValue(shown!.fields), ...(old as object) } : old;
+      let returned: unknown = given;
+      try {
+        returned = repeatably(() => migrations[each]!(given));
+        if (returned === undefined)
+          throw new TypeError(`the migration "${each}" of room "${name}" must return the state`);
+        // The next migration would convert a shared object twice.
+        return copyValue(returned);
+      } finally {
+        this.#constants().restore(returned, () => undefined);
+      }
+    }, copyValue(state));
   }
 }
 
