@@ -3,15 +3,21 @@ import {
   type At,
   corruptImage,
   type Image,
+  Later,
+  type LeaderView,
   type MachineContext,
   type MachineDefinition,
   notReady,
+  OUTCOMES_SINCE,
   recordImage,
   recordRestore,
   refuse,
   type StateMachine,
 } from "@quorate/machine";
-import type { AppCode } from "../runtime/contract.ts";
+import { splitRoomKey } from "../definitions/room.ts";
+import { inProcessRunners } from "../runner/in-process.ts";
+import type { StartRunner } from "../runner/messages.ts";
+import type { AppCode, Manifest, StoredRoom } from "../runtime/contract.ts";
 import {
   APP_MACHINE,
   CODE_MACHINE,
@@ -27,8 +33,31 @@ import {
 export type LoadCode = (code: string) => AppCode;
 
 /** The context that a log gives to its machines can also find the others. */
-interface Log extends MachineContext {
+export interface AppLog extends MachineContext {
   find?(name: string): { readonly machine: unknown } | undefined;
+  readonly date?: { readonly nowMs: number | null } | null;
+}
+
+/** A read of one room that needs its code. */
+export interface RoomRead {
+  readonly deploy: Deploy;
+  readonly stored: StoredRoom | null;
+  readonly key: string;
+  /** Names the function for operators. */
+  readonly name: string;
+  readonly dateMs: number | null;
+  /** See `ReadTask`. */
+  readonly request: Uint8Array;
+}
+
+/** What a node does for the applications in its logs. The first two are called within a step, and must only set a flag. */
+export interface AppNode {
+  /** The deploy of a group has changed, or its state was restored. */
+  onChange(): void;
+  onTimer(group: number, dateMs: number): void;
+  read(group: number, read: RoomRead): Promise<unknown>;
+  /** Resolves with the reason why a bundle does not load; with an empty text if it does. */
+  tryToLoad(code: string): Promise<string>;
 }
 
 interface Loaded {
@@ -44,16 +73,21 @@ const RECENT_MAX = 2;
 const nothing = tupleCodec(checkNull);
 
 export interface CodeMachineDefinition extends MachineDefinition<CodeShape> {
-  /**
-   * Returns a definition that shares no loaded code with this one.
-   *
-   * @param onChange - called within a step or a restore that changes the deploy of a group. It must only set a flag.
-   */
-  forNode(onChange: () => void): CodeMachineDefinition;
+  readonly startRunner: StartRunner;
+  /** Returns a definition that shares no loaded code with this one. */
+  forNode(node: AppNode): CodeMachineDefinition;
 }
 
-/** Keeps the code of the application in the log of a group. */
-export function codeMachine(load: LoadCode, onChange: () => void = () => undefined): CodeMachineDefinition {
+/**
+ * Keeps the code of the application in the log of a group.
+ *
+ * @param load - for the steps of old logs, and for tools without a node.
+ */
+export function codeMachine(
+  load: LoadCode,
+  startRunner: StartRunner = inProcessRunners(load),
+  node: AppNode | null = null,
+): CodeMachineDefinition {
   let recent: readonly Loaded[] = [];
   const services: Services = {
     load(code) {
@@ -62,7 +96,7 @@ export function codeMachine(load: LoadCode, onChange: () => void = () => undefin
       recent = [{ code, app: load(code), isSpoiled: false }, ...recent].slice(0, RECENT_MAX);
       return recent[0]!;
     },
-    onChange,
+    node,
   };
   return {
     name: CODE_MACHINE,
@@ -70,7 +104,9 @@ export function codeMachine(load: LoadCode, onChange: () => void = () => undefin
     // A deploy may be the cure for a full memory.
     ignoresFullMemory: true,
     codecs: { ...codeCodecs, watch: nothing, event: nothing },
-    forNode: (listener) => codeMachine(load, listener),
+    logVersionFor: ({ needsRunner }) => (needsRunner === true ? OUTCOMES_SINCE : 1),
+    startRunner,
+    forNode: (given) => codeMachine(load, startRunner, given),
     create: (log) => new CodeMachine(log, services, { id: 0, code: "", about: "" }),
     restore(log) {
       const records: Deploy[] = [];
@@ -78,7 +114,7 @@ export function codeMachine(load: LoadCode, onChange: () => void = () => undefin
         (bytes) => records.push(codeCodecs.answer.decode(bytes)),
         () => {
           if (records.length !== 1) throw corruptImage("it must have one deploy");
-          onChange();
+          node?.onChange();
           return new CodeMachine(log, services, records[0]!);
         },
       );
@@ -88,12 +124,20 @@ export function codeMachine(load: LoadCode, onChange: () => void = () => undefin
 
 interface Services {
   load(code: string): Loaded;
-  onChange(): void;
+  readonly node: AppNode | null;
 }
 
 /** Returns the code of a log. Rooms never use that of another group, which may be at another deploy. */
-export function codeOf(log: Log): CodeMachine {
-  return (log.find?.(CODE_MACHINE)?.machine as CodeMachine | undefined) ?? notDeployed();
+export function codeOf(log: AppLog): CodeMachine {
+  return findCode(log) ?? notDeployed();
+}
+
+export function findCode(log: AppLog): CodeMachine | undefined {
+  return log.find?.(CODE_MACHINE)?.machine as CodeMachine | undefined;
+}
+
+export function roomsOf(log: AppLog): LeaderView | undefined {
+  return (log.find?.(APP_MACHINE)?.machine as { readonly leaderView: LeaderView } | undefined)?.leaderView;
 }
 
 function notDeployed(): never {
@@ -101,12 +145,14 @@ function notDeployed(): never {
 }
 
 export class CodeMachine implements StateMachine<CodeShape> {
-  readonly #log: Log;
+  readonly #log: AppLog;
   readonly #services: Services;
   #deploy: Deploy;
   #loaded: Loaded | null = null;
+  /** By the name of a room: its form after a write by this deploy. */
+  #forms: ReadonlyMap<string, Pick<StoredRoom, "migration" | "fields">> | null = null;
 
-  constructor(log: Log, services: Services, deploy: Deploy) {
+  constructor(log: AppLog, services: Services, deploy: Deploy) {
     this.#log = log;
     this.#services = services;
     this.#deploy = deploy;
@@ -114,6 +160,14 @@ export class CodeMachine implements StateMachine<CodeShape> {
 
   get id(): number {
     return this.#deploy.id;
+  }
+
+  get deploy(): Deploy {
+    return this.#deploy;
+  }
+
+  get node(): AppNode | null {
+    return this.#services.node;
   }
 
   /** Runs no code, because a failure to load may depend on the process (deploy rule 3). */
@@ -124,19 +178,33 @@ export class CodeMachine implements StateMachine<CodeShape> {
     if (kind === "deploy" && id !== this.id) refuse(`deploy ${this.id} has come between. Check it, and deploy again`);
     // A counter would repeat an id after a restore or a failover, but these raise the revision.
     this.#deploy = { id: kind === "install" ? id : Math.max(revision, id + 1), code, about };
-    this.#loaded = null;
+    this.#loaded = this.#forms = null;
     (this.#log.find?.(APP_MACHINE)?.machine as { noteNewCode(): void } | undefined)?.noteNewCode();
-    this.#services.onChange();
+    this.node?.onChange();
     return this.id;
   }
 
   query(query: CodeQuery): Deploy {
-    try {
-      if (query.kind === "load") this.#services.load(query.code);
-    } catch (error) {
-      throw new QuorateError("BAD_COMMAND", "not-applied", `${DOES_NOT_LOAD}: ${reasonOf(error)}`);
-    }
-    return query.kind === "whole" ? this.#deploy : { ...this.#deploy, code: "" };
+    const answer = query.kind === "whole" ? this.#deploy : { ...this.#deploy, code: "" };
+    if (query.kind !== "load") return answer;
+    const loaded = this.node!.tryToLoad(query.code).then((failure) => {
+      if (failure === "") return answer;
+      throw new QuorateError("BAD_COMMAND", "not-applied", `${DOES_NOT_LOAD}: ${failure}`);
+    });
+    return laterOf(loaded) as never;
+  }
+
+  /** Whether a room needs no code to be shown, because no migration or field is new to it. */
+  fits(stored: StoredRoom | null, key: string): boolean {
+    const form = (this.#forms ??= formsOf(this.#deploy)).get(splitRoomKey(key)[0]);
+    return form !== undefined && stored?.migration === form.migration && stored.fields === form.fields;
+  }
+
+  /** Lets the runner of the node answer. */
+  read(stored: StoredRoom | null, key: string, name: string, request: Uint8Array): Later<unknown> {
+    const { group = MAIN_GROUP, date } = this.#log;
+    const dateMs = date?.nowMs ?? null;
+    return laterOf(this.node!.read(group, { deploy: this.#deploy, stored, key, name, dateMs, request }));
   }
 
   run<T>(work: (app: AppCode) => T): T {
@@ -160,5 +228,32 @@ export class CodeMachine implements StateMachine<CodeShape> {
     } catch (cause) {
       throw resourceFailure(`deploy ${this.id} does not load in this process: ${reasonOf(cause)}`, cause);
     }
+  }
+}
+
+function laterOf<T>(promise: Promise<T>): Later<T> {
+  const later = new Later<T>();
+  promise.then(
+    (value) => later.onEnd(() => value),
+    (error: unknown) =>
+      later.onEnd(() => {
+        throw error;
+      }),
+  );
+  return later;
+}
+
+function formsOf({ about }: Deploy): ReadonlyMap<string, Pick<StoredRoom, "migration" | "fields">> {
+  try {
+    const { rooms } = (JSON.parse(about) as { readonly manifest: Manifest }).manifest;
+    return new Map(
+      rooms.map(({ name, migrations, types }) => [
+        name,
+        { migration: migrations.at(-1)?.name ?? "", fields: Object.keys(types).join() },
+      ]),
+    );
+  } catch {
+    // Another tool has made the deploy. Then the runner shows each room.
+    return new Map();
   }
 }

@@ -1,10 +1,12 @@
 /** The messages of `quorate.code`. */
 import {
+  checkBoolean,
   checkInt,
   checkText,
   type Codec,
   messageCodec,
   objectField,
+  optionalField,
   REASONS,
   tupleCodec,
   unionField,
@@ -15,6 +17,9 @@ export const APP_MACHINE = "quorate.app";
 /** Each group keeps the bundle in its snapshots. */
 export const CODE_BYTES_MAX: number = 1 << 20;
 
+/** A bundle that has this comment has no guards, so no step may run it (deploy rule 25). */
+export const RUNNER_MARK = "//# needs a runner\n";
+
 /** In the error of the query `load`. */
 export const DOES_NOT_LOAD: string = REASONS["code-does-not-load"].words;
 
@@ -22,21 +27,26 @@ export const DOES_NOT_LOAD: string = REASONS["code-does-not-load"].words;
 export interface Deploy {
   readonly id: number;
   readonly code: string;
-  /** JSON for operators and for the checks of the next deploy. No replica reads it. */
+  /** JSON for operators, for the checks of the next deploy, and for reads. No step uses it. */
   readonly about: string;
+}
+
+interface SentDeploy extends Deploy {
+  /** Set for a bundle with `RUNNER_MARK`. Earlier releases refuse the field. */
+  readonly needsRunner?: boolean | undefined;
 }
 
 export type CodeCommand =
   /** For the main group: gives the code a new id, if `id` is still the one in force. */
-  | ({ readonly kind: "deploy" } & Deploy)
+  | ({ readonly kind: "deploy" } & SentDeploy)
   /** Copies a deploy from another group, unless this one has a later one. */
-  | ({ readonly kind: "install" } & Deploy);
+  | ({ readonly kind: "install" } & SentDeploy);
 
 export type CodeQuery =
   /** Leaves out the code. */
   | { readonly kind: "about" }
   | { readonly kind: "whole" }
-  /** Runs the top level of `code` on the replica that is asked, and fails if that does. The answer is that of `about`. */
+  /** Loads `code` in a runner of the node that is asked, and fails if that does. The answer is that of `about`. */
   | { readonly kind: "load"; readonly code: string };
 
 export interface CodeShape {
@@ -52,9 +62,10 @@ export interface CodeShape {
 const id = checkInt(0, Number.MAX_SAFE_INTEGER);
 const text = checkText(CODE_BYTES_MAX);
 const fields = { id, code: text, about: text };
+const sent = { ...fields, needsRunner: optionalField(checkBoolean) };
 
 export const codeCodecs: { readonly [K in "command" | "result" | "query" | "answer"]: Codec<CodeShape[K]> } = {
-  command: messageCodec(unionField<CodeCommand>({ deploy: [1, fields], install: [2, fields] })),
+  command: messageCodec(unionField<CodeCommand>({ deploy: [1, sent], install: [2, sent] })),
   result: tupleCodec(id),
   query: messageCodec(unionField<CodeQuery>({ about: [1, {}], whole: [2, {}], load: [3, { code: text }] })),
   answer: messageCodec(objectField<Deploy>(fields)),
