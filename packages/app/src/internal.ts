@@ -1,7 +1,7 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export { type AppChanges, compareApps, EMPTY_MANIFEST } from "./compare.ts";
 export { type DeferredQueue, queue, type QueueAddOptions, type QueueDefinition } from "./definitions/queue.ts";
-export { addCalls, ASYNC_GUARD, keyOfRoom, nameRoom, room, splitRoomKey } from "./definitions/room.ts";
+export { addCalls, keyOfRoom, nameRoom, room, splitRoomKey } from "./definitions/room.ts";
 export type {
   AnyRoom,
   Deferred,
@@ -12,14 +12,17 @@ export type {
 } from "./definitions/room-types.ts";
 export { type Schema, typed, validate } from "./definitions/schema.ts";
 export { table, type TableDefinition } from "./definitions/table.ts";
+export { appMachine, type AppMachineDefinition, TIMER_RETRY_MS } from "./machines/app-machine.ts";
+export { type AppAnswer, type AppCall, type AppQuery, checkCall } from "./machines/app-messages.ts";
 export {
-  type AppAnswer,
-  type AppCall,
-  appMachine,
-  type AppMachineDefinition,
-  type AppQuery,
-} from "./machines/app-machine.ts";
-export { codeMachine, type CodeMachineDefinition, type LoadCode } from "./machines/code-machine.ts";
+  type AppNode,
+  codeMachine,
+  type CodeMachineDefinition,
+  findCode,
+  type LoadCode,
+  type RoomRead,
+  roomsOf,
+} from "./machines/code-machine.ts";
 export {
   APP_MACHINE,
   CODE_BYTES_MAX,
@@ -29,6 +32,35 @@ export {
   type CodeQuery,
   type Deploy,
   DOES_NOT_LOAD,
+  RUNNER_MARK,
 } from "./machines/code-messages.ts";
 export { type AppCode, JOB_ROOMS, type Manifest, type StoredRoom } from "./runtime/contract.ts";
 export { loadApp } from "./runtime/load-app.ts";
+export { ambient } from "./runtime/ambient.ts";
+export {
+  baseOf,
+  commandOf,
+  encodeFailure,
+  encodeFiring,
+  isDue,
+  NO_BYTES,
+  outcomeCodec,
+  type Setting,
+  type StampedRoom,
+  withTimerAt,
+} from "./outcomes/outcome.ts";
+export { inProcessRunners } from "./runner/in-process.ts";
+export type {
+  CallAnswer,
+  FromRunner,
+  Place,
+  ReadAnswer,
+  RunnerEnd,
+  RunnerLimits,
+  StartRunner,
+  Step,
+} from "./runner/messages.ts";
+export { valueOfRead } from "./runner/read-answer.ts";
+export { requireDate } from "./runner/room-calls.ts";
+export { runTasks } from "./runner/run-tasks.ts";
+export { type Loss, Runner } from "./runner/runner.ts";

@@ -1,0 +1,96 @@
+/** What a node and its runner exchange, as tuples. Both are of one release, so nothing here is a promise. */
+import type { Clock } from "@quorate/base";
+import type { Ending } from "../outcomes/outcome.ts";
+
+/** The encoded state of a room, which is empty if it is absent. Null keeps the state that the slot has. */
+export type SentState = Uint8Array | null;
+
+/** `call` is a command of `quorate.app`; or a key, for a room that only needs its timer. */
+export type Step = readonly [slot: number, state: SentState, call: Uint8Array | string, skipsTimer: boolean];
+
+/** The calls of one command. Their changes are kept only if none of them fails. */
+export type CallTask = readonly [
+  kind: "call",
+  deploy: number,
+  dateMs: number | null,
+  resultBytesMax: number,
+  timerRetryMs: number,
+  steps: readonly Step[],
+];
+
+/** `request` is the CBOR of an `AppQuery`, or of `{ shown }` for `AppCode.present`. Slot 0 keeps no state. */
+export type ReadTask = readonly [
+  kind: "read",
+  slot: number,
+  state: SentState,
+  base: number,
+  key: string,
+  dateMs: number | null,
+  request: Uint8Array,
+];
+
+export type ToRunner =
+  | readonly [kind: "load", code: string, firstStamp: number]
+  /** The slots of `forgotten` are emptied after the tasks. */
+  | readonly [kind: "run", tasks: readonly (CallTask | ReadTask)[], forgotten: readonly number[]];
+
+export type CallAnswer = readonly [
+  /** The timers that were due. `failure` is empty unless one has thrown. */
+  firings: readonly (readonly [step: number, outcome: Uint8Array, failure: string])[],
+  /** They end with the first call that has failed. */
+  outcomes: readonly Uint8Array[],
+  hasChanged: boolean,
+  /** For each step, what its slot has afterwards. */
+  slots: readonly (readonly [base: number, weight: number])[],
+];
+
+/** `value` is CBOR, or a reason. */
+export type ReadAnswer = readonly [ending: Ending, value: Uint8Array | string];
+
+export type FromRunner =
+  | readonly [kind: "loaded", manifest: string]
+  | readonly [kind: "unloadable", reason: string]
+  | readonly [kind: "answers", answers: readonly (CallAnswer | ReadAnswer)[]]
+  /** What the code has written to `console`. The key is empty while it loads. */
+  | readonly [kind: "log", key: string, text: string];
+
+/** Where in its work a runner is. */
+export interface Place {
+  /** Counts the tasks of the runner from 0; −1 while it loads. */
+  readonly task: number;
+  /** The index of a call; −1 − index for the timer of its room. */
+  readonly step: number;
+}
+
+export interface RunnerEnd {
+  /** Completes "the call was stopped, because". */
+  readonly why: string;
+  /** Null if nobody knows which call was running. */
+  readonly place: Place | null;
+  /** Whether the call alone is to blame. Earlier calls may have filled the memory, and anybody may kill a process. */
+  readonly isCertain: boolean;
+}
+
+export interface RunnerLimits {
+  /** The CPU time of one call. */
+  readonly callMs: number;
+  /** The CPU time for loading the bundle. */
+  readonly loadMs: number;
+  readonly bytesMax: number;
+  /** Whether it takes the time to find the line at which it stops a call. */
+  readonly findsLine: boolean;
+}
+
+export interface RunnerListener {
+  received(frame: Uint8Array): void;
+  /** Called once, unless the process was closed before. */
+  ended(end: RunnerEnd): void;
+}
+
+export interface RunnerProcess {
+  send(frame: Uint8Array): void;
+  close(): void;
+}
+
+/** The listener is called in later turns. */
+export type StartRunner = (limits: RunnerLimits, listener: RunnerListener, clock: Clock) => RunnerProcess;

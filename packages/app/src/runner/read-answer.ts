@@ -1,0 +1,13 @@
+import { decodeCbor, QuorateError } from "@quorate/base";
+import { refuse } from "@quorate/machine";
+import type { ReadAnswer } from "./messages.ts";
+
+/** Returns the value of a read, or throws as its code would have in this process. */
+export function valueOfRead([ending, value]: ReadAnswer): unknown {
+  if (typeof value !== "string") return decodeCbor(value);
+  if (ending === "refusal") refuse(value);
+  if (ending === "fault") throw new Error(value);
+  throw ending === "not-ready"
+    ? new QuorateError("NOT_ACTIVE", "not-applied", value)
+    : new QuorateError("TOO_LARGE", "not-applied", "The answer is too large. Ask for less at once.");
+}

@@ -1,0 +1,179 @@
+/** Runs one method or timer, and describes what it has done. */
+import { encodeCbor, isObject, isSealed, reasonOf, REASONS, SizeExceeded } from "@quorate/base";
+import {
+  CALL_EFFECTS_MAX,
+  CallRoom,
+  findRefusal,
+  findUnreadiness,
+  notReady,
+  routeOf,
+  SEALED_STATES,
+} from "@quorate/machine";
+import { APP_MACHINE } from "../machines/code-messages.ts";
+import type { AppCall } from "../machines/app-messages.ts";
+import {
+  baseOf,
+  describeChange,
+  encodeFailure,
+  encodeFiring,
+  type Ending,
+  isDue,
+  type Outcome,
+  outcomeCodec,
+  type Setting,
+  type StampedRoom,
+  withTimerAt,
+} from "../outcomes/outcome.ts";
+import type { QueueAddOptions } from "../definitions/queue.ts";
+import type { AppCode, RoomHost } from "../runtime/contract.ts";
+import { copyValue } from "../runtime/copy-value.ts";
+
+/** A timer that is still due fires again in the same outcome, until it reaches one of these. */
+const FIRINGS_MAX = 100;
+const FIRING_MS_MAX = 10;
+const NO_EFFECTS: Outcome["effects"] = [];
+
+interface Limits extends Setting {
+  readonly resultBytesMax: number;
+  readonly timerRetryMs: number;
+}
+
+export class RoomCalls {
+  readonly #app: AppCode;
+  readonly #nowMs: () => number;
+  /** It checks and encodes effects as it does for a reducer. */
+  readonly #sender = new CallRoom({ name: APP_MACHINE, effects: true }, { outbox: {} as never });
+  #stamp: number;
+
+  constructor(app: AppCode, firstStamp: number, nowMs: () => number) {
+    this.#app = app;
+    this.#stamp = firstStamp;
+    this.#nowMs = nowMs;
+  }
+
+  /** `next` is undefined if the call has failed. */
+  call(
+    key: string,
+    room: StampedRoom | null,
+    [method, input, sentBy]: AppCall,
+    limits: Limits,
+  ): { readonly next: StampedRoom | null | undefined; readonly outcome: Uint8Array } {
+    const base = baseOf(room);
+    try {
+      if (sentBy > limits.deploy) notReady(REASONS["deploy-behind"].words);
+      const [next, result, effects] = this.#run(key, room, method, input, limits);
+      const value = withPrototypes(result, (each) => encodeCbor(each, limits.resultBytesMax));
+      const { change, growth } = describeChange(room, next);
+      const outcome = outcomeCodec.encode({
+        kind: "outcome",
+        isFiring: false,
+        growth,
+        base,
+        deploy: limits.deploy,
+        dateMs: limits.dateMs ?? 0,
+        ending: "result",
+        value,
+        change,
+        effects,
+      });
+      return { next, outcome };
+    } catch (error) {
+      return { next: undefined, outcome: encodeFailure(base, limits, ...endingOf(error)) };
+    }
+  }
+
+  /** `failure` is empty unless the timer has thrown, and was moved. */
+  fire(
+    key: string,
+    room: StampedRoom,
+    limits: Limits,
+  ): { readonly next: StampedRoom | null; readonly outcome: Uint8Array; readonly failure: string } {
+    const endMs = this.#nowMs() + FIRING_MS_MAX;
+    let [next, effects, failure]: [StampedRoom | null, Outcome["effects"], string] = [room, NO_EFFECTS, ""];
+    for (let count = 0; isDue(next, limits.dateMs) && count < FIRINGS_MAX; count++) {
+      try {
+        const [fired, , more] = this.#run(key, next, null, undefined, limits);
+        if (fired === next) throw new TypeError("the timer has changed nothing, and has set the same date again");
+        if (effects.length + more.length > CALL_EFFECTS_MAX) break;
+        [next, effects] = [fired, [...effects, ...more]];
+      } catch (error) {
+        // The earlier firings are kept. The next attempt meets the error first.
+        if (count > 0) break;
+        [next, failure] = [withTimerAt(room, limits.dateMs! + limits.timerRetryMs, ++this.#stamp), reasonOf(error)];
+      }
+      if (this.#nowMs() >= endMs) break;
+    }
+    return { next, outcome: encodeFiring(room, next, limits, effects), failure };
+  }
+
+  #run(
+    key: string,
+    room: StampedRoom | null,
+    method: string | null,
+    input: unknown,
+    setting: Setting,
+  ): readonly [next: StampedRoom | null, result: unknown, effects: Outcome["effects"]] {
+    const loan = SEALED_STATES.lend(room, "bytes");
+    const host = new Host(key, setting, this.#sender.begin(key, true));
+    const [returned, result] = loan.check(method ?? "timer", this.#app.call(loan.state, method, input, host));
+    const effects = this.#sender.end()?.map(({ channel, bytes }) => {
+      const [, , machine, target] = routeOf(channel);
+      return [machine, target, bytes] as const;
+    });
+    if (returned === loan.state || returned === undefined || returned === null)
+      return [returned === loan.state ? room : null, result, effects ?? NO_EFFECTS];
+    const { state, migration, fields, timerMs } = returned;
+    const next = withPrototypes<StampedRoom | null>(
+      { state, migration, fields, timerMs, stamp: ++this.#stamp },
+      (each) => loan.keep(each as StampedRoom),
+    );
+    return [next, result, effects ?? NO_EFFECTS];
+  }
+}
+
+class Host implements RoomHost {
+  readonly key: string;
+  readonly #setting: Setting;
+  readonly #sender: CallRoom;
+
+  constructor(key: string, setting: Setting, sender: CallRoom) {
+    this.key = key;
+    this.#setting = setting;
+    this.#sender = sender;
+  }
+
+  get dateMs(): number {
+    return requireDate(this.#setting.dateMs);
+  }
+
+  send(key: string, method: string, input: unknown): void {
+    withPrototypes(input, (each) => this.#sender.send<AppCall>(APP_MACHINE, key, [method, each, this.#setting.deploy]));
+  }
+
+  addJob(queue: string, data: unknown, options?: QueueAddOptions): void {
+    this.#sender.addJob(queue, data, options);
+  }
+}
+
+export function requireDate(dateMs: number | null): number {
+  return dateMs ?? notReady(`${REASONS["date-unknown"].words}: the clocks of a majority of the nodes must agree`);
+}
+
+export function endingOf(error: unknown): readonly [ending: Ending, reason: string] {
+  const [refusal, lack] = [findRefusal(error), findUnreadiness(error)];
+  if (refusal !== null) return ["refusal", refusal];
+  if (lack !== null) return ["not-ready", lack];
+  // The code can throw anything, also an object on which `instanceof` throws.
+  const isTooLarge = isObject(error) && Object.prototype.isPrototypeOf.call(SizeExceeded.prototype, error);
+  return isTooLarge ? ["too-large", ""] : ["fault", reasonOf(error)];
+}
+
+/** Calls `encode`. Objects without a prototype, as from `Object.groupBy`, are rare, so only a failure looks for them. */
+export function withPrototypes<T>(value: unknown, encode: (value: unknown) => T): T {
+  try {
+    return encode(value);
+  } catch (error) {
+    if (!(error instanceof TypeError) || !error.message.includes("prototype")) throw error;
+    return encode(copyValue(value, isSealed));
+  }
+}

@@ -1,0 +1,151 @@
+/** The work of a runner, from frames to frames. It has no I/O, so the simulator runs it too. */
+import { decodeCbor, decodeTuple, encodeCbor, encodeTuple, reasonOf, weightOf } from "@quorate/base";
+import { decodeSealed, SEALED_STATES } from "@quorate/machine";
+import type { AppCall, AppQuery } from "../machines/app-messages.ts";
+import { baseOf, isDue, type StampedRoom } from "../outcomes/outcome.ts";
+import type { AppCode, ShownFields } from "../runtime/contract.ts";
+import type { CallAnswer, CallTask, FromRunner, Place, ReadAnswer, ReadTask, SentState, ToRunner } from "./messages.ts";
+import { endingOf, RoomCalls, requireDate, withPrototypes } from "./room-calls.ts";
+
+/** Answers wait at most this long for the rest of their batch. */
+const FLUSH_MS = 10;
+/** The most that can be read in pieces. */
+const ANSWER_BYTES_MAX = 256 << 20;
+
+/** What a runner needs from its process. */
+export interface RunnerHost {
+  load(code: string): AppCode;
+  write(frame: Uint8Array): void;
+  nowMs(): number;
+  /** Runs code of the application, which may be stopped for good. */
+  enter<T>(place: Place, key: string, dateMs: number | null, work: () => T): T;
+}
+
+/** Returns the function that takes the frames of the node. */
+export function runTasks(host: RunnerHost): (frame: Uint8Array) => void {
+  let runner: TaskRunner | null = null;
+  const write = (message: FromRunner): void => host.write(encodeTuple(message));
+  return (frame) => {
+    const message = decodeTuple(frame) as ToRunner;
+    if (message[0] === "run") return runner!.run(message[1], message[2], write);
+    try {
+      const app = host.enter({ task: -1, step: 0 }, "", null, () => host.load(message[1]));
+      runner = new TaskRunner(host, app, message[2]);
+      write(["loaded", JSON.stringify(app.manifest)]);
+    } catch (error) {
+      write(["unloadable", reasonOf(error)]);
+    }
+  };
+}
+
+class TaskRunner {
+  readonly #host: RunnerHost;
+  readonly #app: AppCode;
+  readonly #calls: RoomCalls;
+  /** By slot: the newest state of a room, unless it is absent (deploy rule 17). */
+  readonly #rooms = new Map<number, StampedRoom>();
+  #task = -1;
+
+  constructor(host: RunnerHost, app: AppCode, firstStamp: number) {
+    this.#host = host;
+    this.#app = app;
+    this.#calls = new RoomCalls(app, firstStamp, () => host.nowMs());
+  }
+
+  run(
+    tasks: readonly (CallTask | ReadTask)[],
+    forgotten: readonly number[],
+    write: (message: FromRunner) => void,
+  ): void {
+    const answers: (CallAnswer | ReadAnswer)[] = [];
+    let flushMs = this.#host.nowMs() + FLUSH_MS;
+    for (const task of tasks) {
+      this.#task++;
+      answers.push(task[0] === "call" ? this.#call(task) : this.#read(task));
+      if (this.#host.nowMs() < flushMs) continue;
+      write(["answers", answers.splice(0)]);
+      flushMs = this.#host.nowMs() + FLUSH_MS;
+    }
+    if (answers.length > 0) write(["answers", answers]);
+    for (const slot of forgotten) this.#rooms.delete(slot);
+  }
+
+  #call([, deploy, dateMs, resultBytesMax, timerRetryMs, steps]: CallTask): CallAnswer {
+    const setting = { deploy, dateMs, resultBytesMax, timerRetryMs };
+    const commands = steps.map(([, , call]) =>
+      typeof call === "string" ? ([call, null] as const) : (decodeCbor(call) as readonly [string, AppCall]),
+    );
+    const firings: CallAnswer[0][number][] = [];
+    for (let step = 0; step < steps.length; step++) {
+      const [slot, state, , skipsTimer] = steps[step]!;
+      const [room, key] = [this.#load(slot, state), commands[step]![0]];
+      if (skipsTimer || !isDue(room, dateMs) || firings.some(([other]) => steps[other]![0] === slot)) continue;
+      const place = { task: this.#task, step: -1 - step };
+      const { next, outcome, failure } = this.#host.enter(place, key, dateMs, () =>
+        this.#calls.fire(key, room, setting),
+      );
+      this.#store(slot, next);
+      firings.push([step, outcome, failure]);
+    }
+    const outcomes: Uint8Array[] = [];
+    let undo: (readonly [slot: number, room: StampedRoom | null])[] = [];
+    for (let step = 0; step < steps.length; step++) {
+      const [slot, [key, call]] = [steps[step]![0], commands[step]!];
+      if (call === null) continue;
+      const room = this.#load(slot, null);
+      const place = { task: this.#task, step };
+      const { next, outcome } = this.#host.enter(place, key, dateMs, () => this.#calls.call(key, room, call, setting));
+      outcomes.push(outcome);
+      if (next === undefined) {
+        for (const earlier of undo.toReversed()) this.#store(...earlier);
+        undo = [];
+        break;
+      }
+      if (next !== room) undo.push([slot, room]);
+      this.#store(slot, next);
+    }
+    const slots = steps.map(([slot]) => {
+      const room = this.#load(slot, null);
+      return room === null ? ([0, 0] as const) : ([baseOf(room), weightOf(room)] as const);
+    });
+    return [firings, outcomes, undo.length > 0, slots];
+  }
+
+  #read([, slot, state, base, key, dateMs, bytes]: ReadTask): ReadAnswer {
+    const room = slot === 0 ? decodeRoom(state!) : this.#load(slot, state);
+    if (slot !== 0 && baseOf(room) !== base) throw new Error("a read has found another state than that of the log");
+    const request = decodeCbor(bytes) as AppQuery | { readonly shown: ShownFields | undefined };
+    const host = {
+      key,
+      get dateMs() {
+        return requireDate(dateMs);
+      },
+    };
+    return this.#host.enter({ task: this.#task, step: 0 }, key, dateMs, () => {
+      try {
+        const loan = SEALED_STATES.lend(room, "small");
+        const value =
+          request !== null && "shown" in request
+            ? this.#app.present(loan.state, key, request.shown)
+            : this.#app.query(loan.state, request?.[0] ?? null, request?.[1], host);
+        return ["result", withPrototypes(loan.check("query", value), (each) => encodeCbor(each, ANSWER_BYTES_MAX))];
+      } catch (error) {
+        return endingOf(error);
+      }
+    });
+  }
+
+  #load(slot: number, state: SentState): StampedRoom | null {
+    if (state !== null) this.#store(slot, decodeRoom(state));
+    return this.#rooms.get(slot) ?? null;
+  }
+
+  #store(slot: number, room: StampedRoom | null): void {
+    if (room === null) this.#rooms.delete(slot);
+    else this.#rooms.set(slot, room);
+  }
+}
+
+function decodeRoom(bytes: Uint8Array): StampedRoom | null {
+  return bytes.length === 0 ? null : (decodeSealed(bytes) as StampedRoom);
+}
