@@ -19,6 +19,9 @@ With a \`connectionsPerAddressMax\` of 0, a node takes no clients, so \`serve\` 
 
 See [how much a node needs](../operating/cluster.md#plan-memory-and-disk), and
 [what happens when it is full](../operating/failures.md#full-memory).`,
+  runners: `## Deployed code
+
+See [what happens to a call that exceeds them](../guide/deploys.md#if-a-deploy-has-a-bug).`,
 };
 
 /** Returns `docs/reference/limits.md`. */

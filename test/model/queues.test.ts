@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { APP_MACHINE, appMachine, codeMachine, loadApp } from "@quorate/app";
+import { APP_MACHINE, appMachine, codeMachine, inProcessRunners, loadApp } from "@quorate/app";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import { operation } from "@quorate/kv";
 import { deleteJob, ENDINGS_KEYSPACE, JobKeys, listJobs, listQueues, QUEUES_PREFIX, retryJob } from "@quorate/sdk";
@@ -34,7 +34,7 @@ class QueuesModel {
     const operator = this.#run.connect();
     const { clock } = operator.process;
     const [bundle, options] = [
-      { file: "app.ts", code: "the application", app },
+      { file: "app.ts", code: "the application", manifest: app.manifest, startRunner: inProcessRunners(() => app) },
       { force: false, timeoutMs: 10_000 },
     ];
     await applyDeploy(operator, clock, bundle, await planDeploy(operator, clock, bundle, options), options);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { APP_MACHINE, appMachine, codeMachine } from "@quorate/app";
+import { APP_MACHINE, appMachine, codeMachine, inProcessRunners } from "@quorate/app";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
@@ -127,7 +127,12 @@ class DeployedModel extends RoomsModel {
     const options = { force: false, timeoutMs: 20_000 };
     return (this.#deploys = this.#deploys.then(async () => {
       const code = String(++this.#begun);
-      const bundle = { file: "app.ts", code, app: loadRelease(code) };
+      const bundle = {
+        file: "app.ts",
+        code,
+        manifest: loadRelease(code).manifest,
+        startRunner: inProcessRunners(loadRelease),
+      };
       const plan = await planDeploy(this.witness, clock, bundle, options);
       assert.deepEqual((await applyDeploy(this.witness, clock, bundle, plan, options)).behind, []);
       this.#inForce = this.#begun;

@@ -20,7 +20,7 @@ export interface Limit {
 }
 
 export type LimitRows = Readonly<Record<string, Limit>>;
-export type LimitPart = "log" | "wal" | "snapshot" | "ranges" | "clients" | "memory";
+export type LimitPart = "log" | "wal" | "snapshot" | "ranges" | "clients" | "memory" | "runners";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -156,5 +156,11 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
   memory: {
     memoryBytesMax: { default: 0, unit: "bytes", min: 1_000_000, isZeroOff: true,
       meaning: "The memory for the heap and buffers, or with 0 the size of the heap; below about 32 MB, a node only serves reads." },
+  },
+  runners: {
+    methodMsMax: { default: 5_000, unit: "ms", min: 100,
+      meaning: "The CPU time after which a method, query or timer of a deployed room is stopped." },
+    runnerBytesMax: { default: 512 * MIB, unit: "bytes", min: 128 * MIB,
+      meaning: "The memory of a process that runs deployed code; the call that exceeds it is stopped." },
   },
 };

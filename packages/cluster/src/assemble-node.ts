@@ -2,12 +2,14 @@ import type { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import type { ReplicaReport } from "@quorate/client";
 import { createHost, type Host, initialMembers, random48Bits, type Replica, type ReplicaOptions } from "@quorate/log";
+import type { MachineFault } from "@quorate/machine";
 import { type ClientPort, createClientPort, dialInProcess, type ServedReplica } from "@quorate/net";
 import { startStep } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { connectFrom, type Quorate } from "@quorate/sdk";
 import { NodeDates } from "./dates/node-dates.ts";
 import { NodeDeploys } from "./deploys/node-deploys.ts";
+import { NodeRuns } from "./deploys/node-runs.ts";
 import { NodeEffects } from "./effects/node-effects.ts";
 import { GroupMachines } from "./groups/group-machines.ts";
 import { groupTopics } from "./groups/group-topics.ts";
@@ -56,6 +58,7 @@ export class AssembledNode {
   readonly transactions: NodeTransactions;
   readonly dates: NodeDates;
   readonly effects: NodeEffects;
+  readonly runs: NodeRuns;
   readonly standby: NodeStandby;
   readonly etcd: NodeEtcd;
   readonly clients: ClientPort;
@@ -107,15 +110,27 @@ export class AssembledNode {
     this.effects = new NodeEffects(context, standbyCheck);
     this.dates = new NodeDates(context);
     const deploys = new NodeDeploys(context);
+    const onFault = (group: number, fault: MachineFault): void => {
+      hooks.onMachineFault?.(group, fault);
+      this.#machineErrors.add(group, fault);
+    };
+    const runs = (this.runs = new NodeRuns({
+      ...context,
+      limits: options.runnerLimits ?? {},
+      onFault,
+      handOver: (replicas) => handOverAll(clock, options.id, replicas, options.hostLimits.protocol.electionTimeoutMs),
+    }));
     this.machines = new GroupMachines({
       ...options,
       onEffects: (group) => this.effects.wake(group),
-      onDeploy: () => deploys.wake(),
-      onUnfinished: (group) => this.transactions.noteUnfinished(group),
-      onFault: (group, fault) => {
-        hooks.onMachineFault?.(group, fault);
-        this.#machineErrors.add(group, fault);
+      appNode: {
+        onChange: () => [deploys, runs].forEach((part) => part.wake()),
+        onTimer: (group, dateMs) => runs.onTimer(group, dateMs),
+        read: (group, read) => runs.read(group, read),
+        tryToLoad: (code) => runs.tryToLoad(code),
       },
+      onUnfinished: (group) => this.transactions.noteUnfinished(group),
+      onFault,
     });
     this.#historyTrimmer = new HistoryTrimmer(context);
     this.keyedGroups = this.#createKeyedGroups();
@@ -124,13 +139,15 @@ export class AssembledNode {
     this.standby = this.#createStandby();
     this.etcd = new NodeEtcd(context, options);
     // A request passes the parts in this order. Transactions come first, because the `decide` that they submit must be
-    // sampled for its load, and wait for the date, like any other command. Dates come last, so that nothing delays a
-    // command once the date is set. The parts after them take no requests for replicas.
+    // sampled for its load, and wait for the date, like any other command. Methods run once the date is set, and a
+    // `resolve` shares the slot of their outcomes. The parts after that take no requests for replicas.
     this.#parts = [
       this.transactions,
       this.ranges,
       this.effects,
       this.dates,
+      runs,
+      this.transactions.heldResolves,
       this.placement,
       this.standby,
       standbyCheck,

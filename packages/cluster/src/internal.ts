@@ -48,3 +48,5 @@ export {
   readDeploys,
 } from "./admin/deploy.ts";
 export { type About, aboutOf, callCode, queryCode } from "./deploys/code-calls.ts";
+export { LocalRunner } from "./admin/local-runner.ts";
+export type { RunnerLimits } from "./deploys/runner-pool.ts";

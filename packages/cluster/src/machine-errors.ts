@@ -1,3 +1,4 @@
+import { APP_MACHINE } from "@quorate/app";
 import { type Clock, describeThrown, QuorateError } from "@quorate/base";
 import type { MachineFault } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
@@ -28,7 +29,10 @@ export class MachineErrors {
     this.count += 1;
     const where = group === MAIN_GROUP ? "" : ` of group ${group}`;
     const forKey = room === undefined ? "" : ` for key ${JSON.stringify(room)}`;
-    const what = `machine "${machine}"${where} threw in ${during} at revision ${revision}${forKey}`;
+    const what =
+      machine === APP_MACHINE && room !== undefined
+        ? `room ${JSON.stringify(room)} threw in ${during}${during === "advance" ? " (its timer)" : ""}`
+        : `machine "${machine}"${where} threw in ${during} at revision ${revision}${forKey}`;
     this.lastError = `${what}: ${describeThrown(error)}`;
     const nowMs = this.#clock.nowMs();
     const key = `${machine} ${during}`;

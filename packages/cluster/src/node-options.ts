@@ -4,6 +4,7 @@ import type { Disk, HostOptions, Replica, ReplicaOptions, Transport } from "@quo
 import type { MachineCall, MachineFault } from "@quorate/machine";
 import type { ClientPortOptions, PeerTransport, ServedReplica } from "@quorate/net";
 import type { RangeLimits, startStep } from "@quorate/placement";
+import type { RunnerLimits } from "./deploys/runner-pool.ts";
 import type { GroupMachinesOptions } from "./groups/group-machines.ts";
 import type { Warn } from "./runtime/warnings.ts";
 import type { ConnectArbiter } from "./standby/arbiter.ts";
@@ -57,6 +58,7 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   >;
   readonly portLimits: NonNullable<ClientPortOptions["limits"]>;
   readonly rangeLimits?: Partial<RangeLimits>;
+  readonly runnerLimits?: Partial<RunnerLimits>;
   /** Returns for how many milliseconds the process has been busy. Without it, no group splits by load. */
   readonly busyMs?: () => number;
   readonly hooks: NodeHooks;

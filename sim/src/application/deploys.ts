@@ -1,4 +1,4 @@
-import { type AppCode, appMachine, codeMachine, loadApp } from "@quorate/app";
+import { type AppCode, appMachine, codeMachine, inProcessRunners, loadApp } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import type { MachineDefinition, Shape } from "@quorate/machine";
@@ -41,7 +41,13 @@ export class Deploys {
     const { world } = this.#run;
     const operator = cluster.connect();
     const { clock } = operator.process;
-    const bundle = { file: "app", code: String(release), app: this.#apps[release]! };
+    const app = this.#apps[release]!;
+    const bundle = {
+      file: "app",
+      code: String(release),
+      manifest: app.manifest,
+      startRunner: inProcessRunners(() => app),
+    };
     const options = { force: true, timeoutMs: TRY_MS };
     for (const endMs = world.nowMs + DEPLOY_MS_MAX; ; await world.sleep(100)) {
       try {

@@ -1,4 +1,4 @@
-import { appMachine, codeMachine, loadApp } from "@quorate/app";
+import { appMachine, codeMachine, inProcessRunners, loadApp } from "@quorate/app";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import { loadCode } from "../../../packages/server/src/app/load-code.ts";
 import { startCluster } from "../virtual-cluster.ts";
@@ -16,8 +16,8 @@ export async function startApp(t, module, options = {}, machines = []) {
   });
   const q = cluster.connect();
   const deploy = async (next, { force = false, timeoutMs = 10_000 } = {}) => {
-    const app = next.app ?? loadApp(next);
-    const bundle = { file: "app.ts", code: next.code ?? String(apps.push(app) - 1), app };
+    const code = next.code ?? String(apps.push(loadApp(next)) - 1);
+    const bundle = { file: "app.ts", code, manifest: load(code).manifest, startRunner: inProcessRunners(load) };
     const { clock } = q.process;
     const plan = await planDeploy(q, clock, bundle, { force, timeoutMs });
     return { plan, ...(await applyDeploy(q, clock, bundle, plan, { force, timeoutMs })) };

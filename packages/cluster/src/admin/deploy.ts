@@ -1,12 +1,13 @@
 /** Checks an application against the cluster, and brings it into force. */
 import {
   type AppChanges,
-  type AppCode,
   CODE_BYTES_MAX,
   compareApps,
   type Deploy,
   DOES_NOT_LOAD,
   EMPTY_MANIFEST,
+  type Manifest,
+  type StartRunner,
 } from "@quorate/app";
 import { type Clock, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
@@ -21,8 +22,9 @@ export interface Bundle {
   /** Names the source for operators. */
   readonly file: string;
   readonly code: string;
-  /** What loading `code` in this process has given. */
-  readonly app: AppCode;
+  readonly manifest: Manifest;
+  /** Starts a runner beside this process. */
+  readonly startRunner: StartRunner;
 }
 
 export interface DeployOptions {
@@ -71,7 +73,7 @@ export async function planDeploy(
   }
   const current = await readSettled(quorate, clock, timeoutMs);
   const old = aboutOf(current)?.manifest ?? EMPTY_MANIFEST;
-  const changes = compareApps(old, bundle.app.manifest);
+  const changes = compareApps(old, bundle.manifest);
   const plan = { ...changes, after: current.id, isSame: current.code === bundle.code, checkedRooms: 0, notes: [] };
   if (plan.isSame) return plan;
   if (changes.refusals.length > 0) throw refusal(changes.refusals.join(". Also, "));
@@ -80,7 +82,7 @@ export async function planDeploy(
       `it removes what clients, timers or waiting calls may need: ${changes.removed.join(", ")}. If they do not, add --force`,
     );
   const notes = await loadOnNodes(quorate, bundle, options);
-  const tried = await tryMigrations(quorate, { old, app: bundle.app, migrating: changes.migrating }, options);
+  const tried = await tryMigrations(quorate, clock, { old, bundle, migrating: changes.migrating }, options);
   return { ...plan, checkedRooms: tried.checkedRooms, notes: [...notes, ...tried.notes] };
 }
 
@@ -88,7 +90,7 @@ export async function planDeploy(
 export async function applyDeploy(
   quorate: Quorate,
   clock: Clock,
-  { file, code, app }: Bundle,
+  { file, code, manifest }: Bundle,
   plan: DeployPlan,
   { timeoutMs, onProgress }: DeployOptions,
 ): Promise<{ readonly id: number; readonly behind: readonly GroupDeploy[] }> {
@@ -97,7 +99,7 @@ export async function applyDeploy(
     by: quorate.owner,
     dateMs: clock.wallMs(),
     bytes: byteLength(code),
-    manifest: app.manifest,
+    manifest,
   };
   const command = { kind: "deploy", id: plan.after, code, about: JSON.stringify(about) } as const;
   const id = plan.isSame ? plan.after : await callCode(quorate, MAIN_GROUP, command, { timeoutMs });

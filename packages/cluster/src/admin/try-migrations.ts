@@ -1,16 +1,27 @@
-/** Migrates copies of the stored rooms in the process that deploys (deploy rule 8). */
-import { APP_MACHINE, type AppCode, type Manifest, nameRoom, type StoredRoom } from "@quorate/app";
-import { encodeCbor, QuorateError, reasonOf, sameBytes } from "@quorate/base";
+/** Migrates copies of the stored rooms beside the process that deploys (deploy rule 8). */
+import { APP_MACHINE, type Manifest, nameRoom, type StoredRoom } from "@quorate/app";
+import { type Clock, encodeCbor, QuorateError, reasonOf, sameBytes } from "@quorate/base";
 import { decodeSealed } from "@quorate/machine";
 import { isTransient, type Quorate, UntypedRooms } from "@quorate/sdk";
+import { type LocalBundle, LocalRunner } from "./local-runner.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
 interface Change {
   readonly old: Manifest;
-  readonly app: AppCode;
+  readonly bundle: LocalBundle & { readonly manifest: Manifest };
   /** The rooms whose migrations are new or edited. */
   readonly migrating: readonly string[];
+}
+
+interface Options {
+  readonly timeoutMs: number;
+  readonly onProgress?: (stage: string, done: number) => void;
+}
+
+interface Tried {
+  readonly checkedRooms: number;
+  readonly notes: readonly string[];
 }
 
 /** Rooms are only sampled if their migrations have not changed. The functions that these call may have. */
@@ -19,18 +30,25 @@ const SAMPLED_ROOMS = 100;
 const UNUSED_ID = "\0unused";
 
 /** @throws QuorateError `BAD_OPTION` if a room cannot be migrated. */
-export async function tryMigrations(
+export async function tryMigrations(quorate: Quorate, clock: Clock, change: Change, options: Options): Promise<Tried> {
+  const runner = new LocalRunner(change.bundle, clock);
+  try {
+    return await tryAll(quorate, runner, change, options);
+  } finally {
+    runner.close();
+  }
+}
+
+async function tryAll(
   { client }: Quorate,
-  { old, app, migrating }: Change,
-  {
-    timeoutMs,
-    onProgress,
-  }: { readonly timeoutMs: number; readonly onProgress?: (stage: string, done: number) => void },
-): Promise<{ readonly checkedRooms: number; readonly notes: readonly string[] }> {
+  runner: LocalRunner,
+  { old, bundle, migrating }: Change,
+  { timeoutMs, onProgress }: Options,
+): Promise<Tried> {
   const all = new UntypedRooms(client, APP_MACHINE);
   const notes: string[] = [];
   let checkedRooms = 0;
-  for (const { name, migrations } of app.manifest.rooms) {
+  for (const { name, migrations } of bundle.manifest.rooms) {
     const isSample = !migrating.includes(name);
     if (isSample && migrations.length === 0) continue;
     const before = old.rooms.find((room) => room.name === name);
@@ -41,14 +59,14 @@ export async function tryMigrations(
     try {
       for await (const [key, [bytes]] of all.records(`${name}/`, { timeoutMs })) {
         const stored = decodeSealed(bytes) as StoredRoom;
-        const migrated = migrate(app, key, stored);
+        const migrated = await migrate(runner, key, bytes);
         const lacking = oldFields.filter((field) => !stored.fields.split(",").includes(field));
         if (lacking.length > 0) {
           initial ??= ((await all.rooms.at(`${name}/${UNUSED_ID}`).read(null, { timeoutMs })) as { value: Fields })
             .value;
           const fields = Object.fromEntries(lacking.map((field) => [field, initial![field]]));
           const afterMigration = before!.migrations.at(-1)?.name ?? "";
-          requireSame(key, lacking, migrated, migrate(app, key, stored, { afterMigration, fields }));
+          requireSame(key, lacking, migrated, await migrate(runner, key, bytes, { afterMigration, fields }));
         }
         onProgress?.("stored rooms checked", ++checkedRooms);
         if (--left === 0) break;
@@ -62,11 +80,9 @@ export async function tryMigrations(
   return { checkedRooms, notes };
 }
 
-function migrate(app: AppCode, key: string, stored: StoredRoom, shown?: Parameters<AppCode["present"]>[2]): unknown {
+async function migrate(runner: LocalRunner, ...[key, ...rest]: Parameters<LocalRunner["present"]>): Promise<unknown> {
   try {
-    const state = app.present(stored, key, shown);
-    encodeCbor(state);
-    return state;
+    return await runner.present(key, ...rest);
   } catch (error) {
     throw refusal(`${nameRoom(key)} cannot be migrated: ${reasonOf(error)}`);
   }

@@ -1,5 +1,14 @@
 /** Calls to `quorate.code` in one group, for nodes and for the command that deploys. */
-import { CODE_MACHINE, codeCodecs, type CodeCommand, type CodeQuery, type Deploy, type Manifest } from "@quorate/app";
+import {
+  CODE_MACHINE,
+  codeCodecs,
+  type CodeCommand,
+  type CodeQuery,
+  type Deploy,
+  type Manifest,
+  RUNNER_MARK,
+} from "@quorate/app";
+import { QuorateError } from "@quorate/base";
 import { routerOf } from "@quorate/client";
 import type { CallOptions, ReadOptions } from "@quorate/machine";
 import type { Connection } from "../runtime/group-calls.ts";
@@ -36,6 +45,13 @@ export async function callCode(
   command: CodeCommand,
   options: CallOptions,
 ): Promise<number> {
-  const reply = await routerOf(client).callerOf(group).call(CODE_MACHINE, codeCodecs.command.encode(command), options);
-  return codeCodecs.result.decode(reply.bytes);
+  const needsRunner = command.code.includes(RUNNER_MARK) || undefined;
+  const bytes = codeCodecs.command.encode({ ...command, needsRunner });
+  try {
+    return codeCodecs.result.decode((await routerOf(client).callerOf(group).call(CODE_MACHINE, bytes, options)).bytes);
+  } catch (error) {
+    if (needsRunner !== true || !(error instanceof QuorateError) || error.code !== "BAD_COMMAND") throw error;
+    const message = `Group ${group} takes this deploy once all nodes run this release of Quorate. See: quorate upgrade status`;
+    throw new QuorateError("NOT_ACTIVE", error.outcome, message, { group }, error.request, error);
+  }
 }

@@ -1,4 +1,4 @@
-import { CODE_MACHINE, type CodeMachineDefinition } from "@quorate/app";
+import { type AppNode, CODE_MACHINE, type CodeMachineDefinition } from "@quorate/app";
 import type { RequestId } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { KEYSPACE_MACHINE, keyspaceMachine, kvMachine } from "@quorate/kv";
@@ -41,7 +41,7 @@ export interface GroupMachinesOptions {
   /** See `EffectsOptions.onWork`. */
   readonly onEffects?: (group: number) => void;
   /** See `CodeMachineDefinition.forNode`. */
-  readonly onDeploy?: () => void;
+  readonly appNode?: AppNode;
 }
 
 /** Creates the state machines of each group. */
@@ -70,7 +70,9 @@ export class GroupMachines {
       ...(needs.some(({ effects }) => effects) ? [] : [EFFECTS_MACHINE]),
     ];
     const given = options.machines.map((machine) =>
-      machine.name === CODE_MACHINE ? (machine as CodeMachineDefinition).forNode(() => options.onDeploy?.()) : machine,
+      machine.name === CODE_MACHINE && options.appNode !== undefined
+        ? (machine as CodeMachineDefinition).forNode(options.appNode)
+        : machine,
     );
     this.definitions = [...ownMachines, ...given] as MachineDefinition<Shape>[];
     this.keyedNames = this.definitions

@@ -2,6 +2,9 @@
 export type WarningKind =
   | "option-ignored"
   | "effect-failed"
+  | "room-log"
+  | "method-slow"
+  | "runner-lost"
   | "history-shortened"
   | "history-not-shortened"
   | "replay-unchecked"

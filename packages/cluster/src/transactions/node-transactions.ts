@@ -25,7 +25,7 @@ import { AttemptCalls } from "./attempt-calls.ts";
 import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
 import { CleanUp, type CleanUpContext } from "./clean-up.ts";
 import { type Commit, Driver } from "./driver.ts";
-import { holdingResolves } from "./held-resolves.ts";
+import { type HoldingReplica, holdingResolves } from "./held-resolves.ts";
 import { Lines } from "./lines.ts";
 import { limitWeakClaim, Turns } from "./turns.ts";
 import { Releases } from "./releases.ts";
@@ -58,6 +58,15 @@ export class NodeTransactions implements NodePart {
   /** The intents and outcomes that this node has finished for a driver. */
   recovered = 0;
   readonly calls: AttemptCalls;
+  /** Must be the last part that may delay a command. */
+  readonly heldResolves: NodePart = {
+    serve: (replica, served) => {
+      if (replica.group === MAIN_GROUP) return served;
+      this.#holding.set(replica, holdingResolves(this.#context.clock, served));
+      return this.#holding.get(replica)!;
+    },
+  };
+  readonly #holding = new WeakMap<Replica, HoldingReplica>();
   readonly #context: NodeTransactionsContext;
   /** By keyed group, while its replica runs. */
   readonly #cleanUps = new Map<number, CleanUp>();
@@ -118,7 +127,7 @@ export class NodeTransactions implements NodePart {
     });
     cleanUp.duty.start();
     const turns = new Turns(this.#context, this.calls, replica);
-    return holdingResolves(this.#context.clock, {
+    return {
       ...served,
       snapshot: refusingUnpaused(replica, (...part) => served.snapshot(...part)),
       submit: (request, releasedTo, machine, command, done) => {
@@ -137,13 +146,13 @@ export class NodeTransactions implements NodePart {
         );
       },
       read: (level, minRevision, machine, query, done) => {
-        if (machine === COMMIT_ADDRESS) return turns.answer(query, done);
+        if (machine === COMMIT_ADDRESS) return turns.answer(query, this.#holding.get(replica)?.noteRead(done) ?? done);
         if (level === "linearizable" || level === "lease") return served.read(level, minRevision, machine, query, done);
         confirmWrongGroup(replica, (answered) => served.read(level, minRevision, machine, query, answered), done);
       },
       watch: (minRevision, machine, request, wake, done) =>
         confirmWrongGroup(replica, (opened) => served.watch(minRevision, machine, request, wake, opened), done),
-    });
+    };
   }
 
   contextFor(coordinator: number): AttemptContext {

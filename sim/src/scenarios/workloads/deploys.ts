@@ -1,4 +1,4 @@
-import { APP_MACHINE, appMachine, codeMachine, type Deploy } from "@quorate/app";
+import { APP_MACHINE, appMachine, codeMachine, type Deploy, inProcessRunners } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { applyDeploy, callCode, planDeploy, queryCode, readDeploys } from "@quorate/cluster";
 import type { CallOptions } from "@quorate/machine";
@@ -157,7 +157,12 @@ class Deploys implements Workload {
     // The flaw of a load shows only on the nodes, as with another version of Node.
     const app = loadRelease(JSON.stringify(release.flaw === "load" ? { mark: release.mark } : release));
     const [bundle, options] = [
-      { file: "app.ts", code: JSON.stringify(release), app },
+      {
+        file: "app.ts",
+        code: JSON.stringify(release),
+        manifest: app.manifest,
+        startRunner: inProcessRunners(() => app),
+      },
       { force: false, timeoutMs },
     ];
     return this.#operate(async (operator) => {

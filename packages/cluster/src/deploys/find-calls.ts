@@ -1,0 +1,86 @@
+/** Finds the calls of deployed rooms in a command: its own, the parts of a transaction, or an effect. */
+import { APP_MACHINE, checkCall } from "@quorate/app";
+import { decodeCbor, isResourceFailure } from "@quorate/base";
+import {
+  EFFECTS_MACHINE,
+  effectsCommands,
+  isOutcomePiece,
+  KEY_LENGTH_MAX,
+  machineNameOf,
+  mayHaveParts,
+  RANGES_MACHINE,
+  rangesCommands,
+  routeOf,
+} from "@quorate/machine";
+
+export interface Call {
+  readonly key: string;
+  readonly method: string;
+  /** Its command for `quorate.app`; null for a timer. */
+  readonly bytes: Uint8Array | null;
+}
+
+export interface Calls {
+  readonly calls: readonly Call[];
+  readonly isDelivery?: true;
+  /** Set for a transaction that another group has aborted. The log may not reach these calls. */
+  readonly mayBeNeedless?: boolean;
+  /** Returns the command in which the first calls are replaced by these. */
+  rebuild(replacements: readonly Uint8Array[]): Uint8Array;
+}
+
+const FORGED = new Error("only the leader makes outcomes");
+const onlyOne = ([replacement]: readonly Uint8Array[]): Uint8Array => replacement!;
+
+/** Returns null if the command has none, and `forged` if it has what only the leader may make (deploy rule 16). */
+export function findCalls(address: string, command: Uint8Array): Calls | "forged" | null {
+  try {
+    const machine = machineNameOf(address);
+    if (machine === RANGES_MACHINE) return mayHaveParts(command) ? findInTransaction(command) : null;
+    if (machine === EFFECTS_MACHINE) return findInEffect(command);
+    const call = machine === APP_MACHINE ? callOf(command) : null;
+    return call && { calls: [call], rebuild: onlyOne };
+  } catch (error) {
+    // The log decodes it in the same way, and tells the sender what is wrong.
+    return error === FORGED || isResourceFailure(error) ? "forged" : null;
+  }
+}
+
+function findInTransaction(command: Uint8Array): Calls | null {
+  const step = rangesCommands.decode(command);
+  if (step.kind !== "reserve" && step.kind !== "decide") return null;
+  const found = step.parts.flatMap((part, place) => {
+    const call = part.kind === "command" && machineNameOf(part.address) === APP_MACHINE ? callOf(part.command) : null;
+    return call === null ? [] : { call, place };
+  });
+  if (found.length === 0) return null;
+  return {
+    calls: found.map(({ call }) => call),
+    mayBeNeedless: step.kind === "decide" && step.abort !== null,
+    rebuild(replacements) {
+      const parts = [...step.parts];
+      for (const [index, replacement] of replacements.entries()) {
+        const { place } = found[index]!;
+        parts[place] = { ...parts[place]!, command: replacement } as (typeof parts)[number];
+      }
+      return rangesCommands.encode({ ...step, parts });
+    },
+  };
+}
+
+function findInEffect(command: Uint8Array): Calls | null {
+  const effect = effectsCommands.decode(command);
+  if (effect.kind !== "deliver" || machineNameOf(routeOf(effect.channel)[2]) !== APP_MACHINE) return null;
+  const call = callOf(effect.bytes);
+  const rebuild = ([bytes]: readonly Uint8Array[]): Uint8Array => effectsCommands.encode({ ...effect, bytes: bytes! });
+  return call && { calls: [call], isDelivery: true, rebuild };
+}
+
+/** Returns null for the command of an operator, and throws for a malformed one. */
+function callOf(bytes: Uint8Array): Call | null {
+  const [key, command, ...rest] = decodeCbor(bytes) as readonly unknown[];
+  if (key === "" ? isOutcomePiece(command) : command instanceof Uint8Array) throw FORGED;
+  if (key === "") return null;
+  if (typeof key !== "string" || key.length > KEY_LENGTH_MAX || rest.length > 0) throw new TypeError("not a call");
+  return { key, method: checkCall(command)[0], bytes };
+}

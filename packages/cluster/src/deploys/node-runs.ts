@@ -1,0 +1,229 @@
+import {
+  APP_MACHINE,
+  type AppNode,
+  baseOf,
+  CODE_MACHINE,
+  type CodeMachineDefinition,
+  type Loss,
+  nameRoom,
+  NO_BYTES,
+  type ReadAnswer,
+  type RoomRead,
+  type Runner,
+  valueOfRead,
+} from "@quorate/app";
+import { decodeCbor, encodeCbor, QuorateError, weightOf } from "@quorate/base";
+import type { StatusFields } from "@quorate/client";
+import { type GroupReplica, random48Bits, type Replica } from "@quorate/log";
+import { encodeSealed, type MachineFault, TIMER_DUE } from "@quorate/machine";
+import type { ServedReplica } from "@quorate/net";
+import { MAIN_GROUP } from "@quorate/ranges";
+import type { NodeContext, NodePart } from "../runtime/node-context.ts";
+import { type Attempts, CodeHealth } from "./code-health.ts";
+import { findCalls } from "./find-calls.ts";
+import { GroupRuns, type GroupRunsContext } from "./group-runs.ts";
+import { Guesses } from "./guesses.ts";
+import { RUNNER_LIMITS, type RunnerLimits, RunnerPool } from "./runner-pool.ts";
+
+/** A decoded state takes several times its weight, and a runner also needs memory for its work. */
+const GUESS_SHARE = 1 / 16;
+/** A runner keeps a heavier state for the next read. */
+const KEPT_WEIGHT_MIN = 2_048;
+/** A strong read waits this long for a timer that is due, and asks again so often. */
+const TIMER_WAIT = { totalMs: 1_000, pollMs: 10 };
+const HAND_OVER_PAUSE_MS = 60_000;
+
+export interface NodeRunsContext extends NodeContext {
+  readonly limits: Partial<RunnerLimits>;
+  readonly onFault: (group: number, fault: MachineFault) => void;
+  /** Hands over the leadership of these groups. */
+  readonly handOver: (replicas: readonly Replica[]) => Promise<void>;
+}
+
+/** Runs the deployed code of a node in its runners: calls and timers where it leads, and reads everywhere. */
+export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
+  readonly health: CodeHealth;
+  readonly #context: NodeRunsContext;
+  /** Null if the node does not allow deploys. */
+  readonly #shared: GroupRunsContext | null = null;
+  readonly #groups = new Map<number, GroupRuns>();
+  /** The groups whose jobs may begin at the end of this turn; null if nothing is planned for it. */
+  #scheduled: Set<GroupRuns> | null = null;
+  #handedOverMs = -Infinity;
+
+  constructor(context: NodeRunsContext) {
+    const health = (this.health = new CodeHealth(context));
+    this.#context = context;
+    const code = context.machines.find(({ name }) => name === CODE_MACHINE) as CodeMachineDefinition | undefined;
+    if (code === undefined) return;
+    const limits = { ...RUNNER_LIMITS, ...context.limits };
+    const onLog = (key: string, text: string): void =>
+      context.warn("room-log", `${key === "" ? "the application" : nameRoom(key)}: ${text}`);
+    let nonce = random48Bits(context.seed, "runs");
+    this.#shared = {
+      ...context,
+      health,
+      pool: new RunnerPool({
+        ...context,
+        limits,
+        start: code.startRunner,
+        onLog,
+        onLost: (why) => health.noteLoss(why),
+      }),
+      guesses: new Guesses(GUESS_SHARE * limits.runnerBytesMax),
+      nextNonce: () => ++nonce,
+      schedule: (runs) => this.#schedule().add(runs),
+      explainLack: (runner, why) => this.#explainLack(runner, why),
+      onTimerFailed: (group, key, reason) => this.#reportFault(group, "advance", key, new Error(reason)),
+    };
+  }
+
+  serve(replica: Replica, served: ServedReplica): ServedReplica {
+    if (this.#shared === null) return served;
+    const { group } = replica;
+    const runs = new GroupRuns(this.#shared, replica as GroupReplica, served);
+    this.#groups.set(group, runs);
+    replica.followLeader(() => {
+      if (replica.state().error === null) return;
+      void runs.timers.duty.stop();
+      if (this.#groups.get(group) === runs) this.#groups.delete(group);
+    });
+    return {
+      ...served,
+      submit: (request, releasedTo, machine, command, done) => {
+        const found = findCalls(machine, command);
+        if (found === "forged") {
+          const error = new QuorateError("BAD_COMMAND", "not-applied", "a room takes calls, not their outcomes");
+          return this.#context.clock.endOfTurn(() => done(error, undefined as never));
+        }
+        if (found === null || request.session === 0) return served.submit(request, releasedTo, machine, command, done);
+        runs.submit({ request, releasedTo, machine, command, ...found }, done);
+      },
+      read: (...read) =>
+        read[2] === APP_MACHINE ? this.#readAfterTimer(served, read, Infinity) : served.read(...read),
+    };
+  }
+
+  status(): StatusFields {
+    return this.#shared === null ? {} : this.health.status();
+  }
+
+  async close(): Promise<void> {
+    this.#shared?.pool.close();
+  }
+
+  /** Must be called when a deploy or a snapshot has come. It may be called within a step. */
+  wake(): void {
+    for (const { timers } of this.#groups.values()) timers.wake();
+  }
+
+  onTimer(group: number, dateMs: number): void {
+    this.#groups.get(group)?.timers.noteTimer(dateMs);
+  }
+
+  tryToLoad(code: string): Promise<string> {
+    return this.#shared!.pool.tryToLoad(code);
+  }
+
+  async read(group: number, read: RoomRead): Promise<unknown> {
+    const { key, name } = read;
+    const attempts = { isSlow: this.health.isSlow(key, name), deaths: 0 };
+    for (;;) {
+      const runner = this.#shared!.pool.get(read.deploy, attempts.isSlow);
+      if (runner.isEnded) throw this.#explainLack(runner, runner.failure);
+      const result = await this.#ask(runner, group, read, attempts);
+      if (!("kind" in result)) {
+        if (result[0] === "fault") this.#reportFault(group, "query", key, new Error(String(result[1])));
+        return valueOfRead(result);
+      }
+      if (result.kind === "unavailable") throw this.#explainLack(runner, result.why);
+      if (result.kind === "bystander" || this.health.mayRetry(attempts, result, key, name)) continue;
+      const message = `"${name}" of ${nameRoom(key)} was stopped, because ${result.why}`;
+      this.#reportFault(group, "query", key, new Error(message));
+      throw new QuorateError("MACHINE_FAULT", "not-applied", message);
+    }
+  }
+
+  #ask(runner: Runner, group: number, read: RoomRead, { isSlow }: Attempts): Promise<ReadAnswer | Loss> {
+    const { stored, key, name, dateMs, request } = read;
+    const [slot, isKept] = isSlow ? [0, false] : this.#keep(runner, group, read);
+    const state = isKept ? null : stored === null ? NO_BYTES : new Uint8Array(encodeSealed(stored));
+    const message = ["read", slot, state, slot === 0 ? 0 : baseOf(stored), key, dateMs, request] as const;
+    this.#schedule();
+    return new Promise((resolve) => {
+      const answered = (answer: unknown, tookMs: number): void => {
+        if (isSlow) this.health.noteTime(key, name, tookMs);
+        resolve(answer as ReadAnswer);
+      };
+      runner.add({ message, answered, lost: resolve }, this.#context.clock.nowMs());
+    });
+  }
+
+  /** Returns the slot in which the runner keeps a large state, and whether it has the state already. */
+  #keep(runner: Runner, group: number, { stored, key }: RoomRead): readonly [slot: number, isKept: boolean] {
+    const [{ guesses }, runs] = [this.#shared!, this.#groups.get(group)];
+    if (runs === undefined || weightOf(stored) < KEPT_WEIGHT_MIN || (runs.guesses.get(key)?.open ?? 0) > 0)
+      return [0, false];
+    const guess = guesses.use(runs.guesses, key);
+    const isKept = guess.runner === runner && guess.base === baseOf(stored);
+    if (guess.runner !== runner) guesses.drop(guess);
+    guess.runner = runner;
+    guesses.update(guess, baseOf(stored), weightOf(stored));
+    guesses.release(guess);
+    return [guess.slot, isKept];
+  }
+
+  /** A timer may be postponed or stopped, so the read goes ahead after a while. */
+  #readAfterTimer(served: ServedReplica, read: Parameters<ServedReplica["read"]>, endMs: number): void {
+    const [level, minRevision, machine, query, done] = read;
+    served.read(level, minRevision, machine, query, (error, reply) => {
+      if (error !== TIMER_DUE) return done(error, reply);
+      const { clock } = this.#context;
+      const untilMs = Math.min(endMs, clock.nowMs() + TIMER_WAIT.totalMs);
+      if (clock.nowMs() < untilMs)
+        return void clock.after(TIMER_WAIT.pollMs, () => this.#readAfterTimer(served, read, untilMs));
+      served.read(
+        level,
+        minRevision,
+        machine,
+        encodeCbor({ ...(decodeCbor(query) as object), ignoresTimer: true }),
+        done,
+      );
+    });
+  }
+
+  /** All groups of a turn share a batch. */
+  #schedule(): Set<GroupRuns> {
+    if (this.#scheduled !== null) return this.#scheduled;
+    const groups = (this.#scheduled = new Set<GroupRuns>());
+    const { clock, bugs } = this.#context;
+    clock.endOfTurn(() => {
+      this.#scheduled = null;
+      for (const runs of groups) bugs.guard("runs", () => runs.dispatch());
+      this.#shared!.pool.flush();
+    });
+    return groups;
+  }
+
+  /** A bundle that does not load is no result, because it may load on another node (deploy rule 24). */
+  #explainLack({ failure }: Runner, why: string): QuorateError {
+    const { node, clock, signal, bugs, replicas, handOver } = this.#context;
+    if (failure !== "" && !signal.aborted) {
+      this.health.noteUnloadable(failure);
+      if (clock.nowMs() >= this.#handedOverMs + HAND_OVER_PAUSE_MS) {
+        this.#handedOverMs = clock.nowMs();
+        bugs.guard("runs", () => handOver(replicas().filter(({ group }) => group !== MAIN_GROUP)));
+      }
+    }
+    return new QuorateError("OVERLOADED", "not-applied", `node ${node} cannot run the application now: ${why}`);
+  }
+
+  #reportFault(group: number, during: MachineFault["during"], key: string, error: Error): void {
+    const revision =
+      this.#context
+        .replicas()
+        .find((each) => each.group === group)
+        ?.state().revision ?? 0;
+    this.#context.onFault(group, { machine: APP_MACHINE, during, revision, request: null, error, key });
+  }
+}

@@ -1,0 +1,104 @@
+import { APP_MACHINE, commandOf, NO_BYTES, outcomeCodec } from "@quorate/app";
+import { crc32c, encodeCbor, QuorateError, type RequestId } from "@quorate/base";
+import type { Done } from "@quorate/log";
+import type { OutcomePiece, Reply } from "@quorate/machine";
+import type { ServedReplica } from "@quorate/net";
+import type { Bugs } from "../runtime/bugs.ts";
+
+/** What a command has besides its piece. An outcome of this size is no larger than what would stand for it. */
+const OVERHEAD_BYTES = 64;
+
+/** A command, of which `rebuild` replaces the calls. */
+export interface Envelope {
+  readonly request: RequestId;
+  readonly releasedTo: number;
+  readonly machine: string;
+  rebuild(replacements: readonly Uint8Array[]): Uint8Array;
+}
+
+export type KeyedOutcome = readonly [key: string, outcome: Uint8Array];
+
+export interface OutcomeSenderContext {
+  readonly served: ServedReplica;
+  readonly bugs: Bugs;
+  readonly commandBytesMax: () => number;
+  /** Returns a number that no other request without a session has. */
+  readonly nextNonce: () => number;
+}
+
+/** Submits outcomes to the log of a group. Those that do not fit into a command go ahead in pieces (deploy rule 15). */
+export class OutcomeSender {
+  readonly #context: OutcomeSenderContext;
+  /** The log keeps the pieces of one command at a time. */
+  #lastUpload: Promise<unknown> = Promise.resolve();
+
+  constructor(context: OutcomeSenderContext) {
+    this.#context = context;
+  }
+
+  send(envelope: Envelope, outcomes: readonly KeyedOutcome[], done: Done<Reply>): void {
+    const { served, bugs, commandBytesMax } = this.#context;
+    const command = envelope.rebuild(outcomes.map(([key, outcome]) => commandOf(key, outcome)));
+    if (command.length <= commandBytesMax())
+      return served.submit(envelope.request, envelope.releasedTo, envelope.machine, command, done);
+    this.#lastUpload = this.#lastUpload
+      .then(() => this.#sendInPieces(envelope, outcomes))
+      .then(
+        (reply) => done(null, reply),
+        (error: unknown) => done(bugs.triage("runs", error), undefined as never),
+      );
+  }
+
+  /** The outcome of a timer needs no session, because it applies to one state only. */
+  sendFiring(firing: KeyedOutcome, done: Done<Reply>): void {
+    this.send(this.#withoutSession(), [firing], done);
+  }
+
+  async #sendInPieces(envelope: Envelope, outcomes: readonly KeyedOutcome[]): Promise<Reply> {
+    // An earlier leader may have left some.
+    await this.#sendPiece({ outcomePiece: 0, bytes: NO_BYTES });
+    const commands: Uint8Array[] = [];
+    for (const [key, outcome] of outcomes)
+      commands.push(commandOf(key, outcome.length <= OVERHEAD_BYTES ? outcome : await this.#upload(outcome)));
+    const reply = this.#submit(envelope, commands);
+    const cleared = this.#sendPiece({ outcomePiece: 0, bytes: NO_BYTES });
+    await Promise.allSettled([reply, cleared]);
+    return reply;
+  }
+
+  /** Returns what stands for the outcome. */
+  async #upload(outcome: Uint8Array): Promise<Uint8Array> {
+    const [id, size] = [this.#context.nextNonce(), this.#context.commandBytesMax() - OVERHEAD_BYTES];
+    for (let offset = 0; offset < outcome.length; offset += size)
+      await this.#sendPiece({ outcomePiece: id, bytes: outcome.subarray(offset, offset + size) });
+    const { isFiring, growth } = outcomeCodec.decode(outcome);
+    return outcomeCodec.encode({ kind: "uploaded", isFiring, growth, id, checksum: crc32c(outcome) >>> 0 });
+  }
+
+  /** Its error must not pass for that of the request, which is not submitted then. */
+  #sendPiece(piece: OutcomePiece): Promise<Reply> {
+    return this.#submit(this.#withoutSession(), [encodeCbor(["", piece])]).catch((error: QuorateError) => {
+      throw unsettled(error, "not-applied");
+    });
+  }
+
+  #submit(envelope: Envelope, commands: readonly Uint8Array[]): Promise<Reply> {
+    const { request, releasedTo, machine } = envelope;
+    return new Promise((resolve, reject) =>
+      this.#context.served.submit(request, releasedTo, machine, envelope.rebuild(commands), (error, reply) =>
+        error === null ? resolve(reply) : reject(error),
+      ),
+    );
+  }
+
+  #withoutSession(): Envelope {
+    const request = { session: 0, number: this.#context.nextNonce() };
+    return { request, releasedTo: 0, machine: APP_MACHINE, rebuild: ([command]) => command! };
+  }
+}
+
+/** Returns a copy of an error that no client takes for the stored result of its request. */
+export function unsettled({ code, message, detail }: QuorateError, outcome: "unknown" | "not-applied"): QuorateError {
+  const { leader } = detail;
+  return new QuorateError(code, outcome, message, leader === undefined ? {} : { leader });
+}

@@ -1,0 +1,124 @@
+import { type Deploy, Runner, type StartRunner } from "@quorate/app";
+import { defaultLimits } from "@quorate/base";
+import { random48Bits } from "@quorate/log";
+import { type Duty, IDLE } from "../runtime/duty.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
+
+/** Limits of the processes that run deployed code. */
+export interface RunnerLimits {
+  /** A method, query or timer is stopped after this much CPU time. The default is 5,000. */
+  readonly methodMsMax: number;
+  /** It is also stopped if its process needs more memory than this. The default is 512 MiB. */
+  readonly runnerBytesMax: number;
+}
+
+export const RUNNER_LIMITS: RunnerLimits = defaultLimits("runners");
+
+/** A call that needs more CPU time runs again in the second runner (deploy rule 21). */
+export const FAST_MS_MAX = 250;
+const LOAD_MS_MIN = 5_000;
+/** A bundle that has not loaded is tried again after this time. */
+const RETRY_MS = 2_000;
+/** An idle runner ends after the first time if it has the code that was used last, and otherwise after the second. */
+const IDLE_MS = { latest: 600_000, other: 20_000 };
+
+export interface RunnerPoolContext extends NodeContext {
+  readonly limits: RunnerLimits;
+  readonly start: StartRunner;
+  readonly onLog: (key: string, text: string) => void;
+  readonly onLost: (why: string) => void;
+}
+
+interface Bundle {
+  readonly code: string;
+  fast: Runner | null;
+  slow: Runner | null;
+}
+
+/** Starts and ends the runners of a node. Each bundle gets its own, so that no two share their globals. */
+export class RunnerPool {
+  readonly #context: RunnerPoolContext;
+  readonly #duty: Duty;
+  #bundles: Bundle[] = [];
+  /** Comparing two long texts for each call would be slow. */
+  #byDeploy = new WeakMap<Deploy, Bundle>();
+  #started = 0;
+
+  constructor(context: RunnerPoolContext) {
+    this.#context = context;
+    this.#duty = context.duty("runners", { round: () => this.#closeIdle(), wakeMs: IDLE_MS.other });
+  }
+
+  /** Returns a runner that has ended only if its bundle does not load, or the node stops. */
+  get(deploy: Deploy, isSlow: boolean): Runner {
+    let bundle = this.#byDeploy.get(deploy);
+    if (bundle === undefined) this.#byDeploy.set(deploy, (bundle = this.#find(deploy.code)));
+    return this.#runnerOf(bundle, isSlow ? "slow" : "fast");
+  }
+
+  /** See `AppNode.tryToLoad`. */
+  async tryToLoad(code: string): Promise<string> {
+    const loaded = await this.#runnerOf(this.#find(code), "fast").loaded;
+    return typeof loaded === "string" ? loaded : "";
+  }
+
+  flush(): void {
+    for (const { fast, slow } of this.#bundles) {
+      fast?.flush();
+      slow?.flush();
+    }
+  }
+
+  close(): void {
+    for (const { fast, slow } of this.#bundles) for (const runner of [fast, slow]) runner?.close();
+  }
+
+  #find(code: string): Bundle {
+    if (!this.#bundles.some((bundle) => bundle.code === code)) this.#bundles.push({ code, fast: null, slow: null });
+    return this.#bundles.find((bundle) => bundle.code === code)!;
+  }
+
+  #runnerOf(bundle: Bundle, lane: "fast" | "slow"): Runner {
+    const { clock, seed, signal, limits, start, onLog, onLost } = this.#context;
+    const last = bundle[lane];
+    if (last !== null && !last.isEnded) return last;
+    if (last !== null && (signal.aborted || (last.failure !== "" && clock.nowMs() < last.usedMs + RETRY_MS)))
+      return last;
+    const { methodMsMax, runnerBytesMax: bytesMax } = limits;
+    const runner = (bundle[lane] = new Runner({
+      code: bundle.code,
+      start,
+      clock,
+      limits: {
+        callMs: lane === "slow" ? methodMsMax : Math.min(FAST_MS_MAX, methodMsMax),
+        loadMs: Math.max(LOAD_MS_MIN, methodMsMax),
+        bytesMax,
+        findsLine: lane === "slow",
+      },
+      firstStamp: random48Bits(seed, `stamps ${++this.#started}`),
+      waitMsMax: lane === "slow" ? 2 * methodMsMax : undefined,
+      onLog,
+      onLost,
+    }));
+    if (signal.aborted) runner.close();
+    this.#duty.start();
+    return runner;
+  }
+
+  #closeIdle(): number {
+    const nowMs = this.#context.clock.nowMs();
+    const latestMs = Math.max(...this.#bundles.map(({ fast }) => fast?.usedMs ?? -Infinity));
+    for (const bundle of this.#bundles) {
+      for (const lane of ["fast", "slow"] as const) {
+        const runner = bundle[lane];
+        const idleMsMax = lane === "fast" && runner?.usedMs === latestMs ? IDLE_MS.latest : IDLE_MS.other;
+        if (runner === null || !runner.isIdle || nowMs - runner.usedMs < idleMsMax) continue;
+        runner.close();
+        bundle[lane] = null;
+      }
+    }
+    this.#bundles = this.#bundles.filter(({ fast, slow }) => fast !== null || slow !== null);
+    this.#byDeploy = new WeakMap();
+    return this.#bundles.length === 0 ? IDLE : IDLE_MS.other;
+  }
+}
