@@ -5,7 +5,7 @@
  *   holds everywhere, and test runners that know no ES modules work.
  * - One ES module for browsers, with everything in it.
  * - The live page of a node, as one HTML file.
- * - The module that becomes a part of each deployed application.
+ * - The module that becomes a part of each deployed application, and the program that runs one.
  * - The type declarations that `tsc -b` made, for every module that an entry needs. Imports between
  *   packages become relative paths.
  *
@@ -29,6 +29,7 @@ import { buildAppRuntime } from "./app-runtime.ts";
 import { buildBrowserModule } from "./browser-module.ts";
 import { linkChunks } from "./link-chunks.ts";
 import { buildPage } from "./page.ts";
+import { buildRunner } from "./runner.ts";
 import { copyOf, declarationsOf, specifierOf } from "./paths.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -154,6 +155,8 @@ await buildForNode();
 await buildBrowserModule();
 await buildPage();
 write(join(dist, "app-runtime.js"), await buildAppRuntime());
+for (const name of ["main", "watchdog"] as const)
+  write(join(dist, `runner/${name}.js`), await buildRunner(name, Object.keys(product.dependencies ?? {})));
 for (const [name, source] of entries) {
   const entry = join(dist, `${name}.d.ts`);
   write(entry, `export * from "${specifierOf(entry, copyDeclarations(declarationsOf(source)))}";\n`);

@@ -190,7 +190,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/ranges",
       "@quorate/sdk",
     ],
-    libraries: { pino: "observe/", acorn: "app/", "acorn-walk": "app/", esbuild: "app/" },
+    libraries: { pino: "observe/", esbuild: "app/" },
     nodePlaces: [""],
   },
   cli: {

@@ -13,7 +13,7 @@ export type AppGrants = Readonly<Record<"write" | "writeKeyspace" | "writeRoom" 
 
 /** Returns what a client or worker of an application needs: its rooms, tables and queues, schedules and idempotency keys. */
 export async function grantsOfApp(file: string): Promise<AppGrants> {
-  const { rooms, tables, queues } = (await bundleApp(file)).app.manifest;
+  const { rooms, tables, queues } = (await bundleApp(file)).manifest;
   const queueKeys = queues.map((name) => `${QUEUES_PREFIX}${name}/`);
   return {
     write: [...queueKeys, RUNS_PREFIX + SCHEDULE_LOCKS],

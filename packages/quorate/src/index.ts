@@ -30,4 +30,4 @@ export {
   REVISION_JUMP,
 } from "@quorate/server";
 export type { MemoryUse } from "@quorate/server";
-export type { MemoryLimits, RangeLimits } from "@quorate/server";
+export type { MemoryLimits, RangeLimits, RunnerLimits } from "@quorate/server";

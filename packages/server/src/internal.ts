@@ -19,6 +19,7 @@ export type { RestoreSnapshotOptions, SaveFoldersOptions, SaveSnapshotOptions } 
 export { REVISION_JUMP } from "./snapshot/restored-revision.ts";
 export type { MemoryUse } from "./memory-meter.ts";
 export type { MemoryLimits } from "./node-limits.ts";
+export type { RunnerLimits } from "@quorate/cluster";
 export type { RangeLimits } from "@quorate/placement";
 export { parseRoomGrant } from "./security/room-permissions.ts";
 export { type BuiltBundle, bundleApp } from "./app/bundle-app.ts";

@@ -3,6 +3,7 @@ import { constants, PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import { measureMemory } from "node:vm";
 import { resourceLimits } from "node:worker_threads";
+import { measureRunners } from "./app/start-runner.ts";
 
 const MEBI = 1024 * 1024;
 /** After a requested garbage collection, the next one waits this many times as long as it took. */
@@ -11,6 +12,8 @@ const URGENT_PAUSE_FACTOR = 1;
 const COLLECTION_PAUSE_MS_MIN = 1_000;
 /** V8 frees the dead buffers within this time after a full collection, even if cores are scarce. */
 const SWEEP_MS = 300;
+/** The memory of the runners is measured this often. */
+const RUNNERS_MS = 2_000;
 /** By default, a semi-space is this many times smaller than the old generation, up to a limit. Node 24 has V8 13. */
 const SEMI_SPACE =
   Number.parseInt(process.versions.v8) >= 13
@@ -37,7 +40,7 @@ export interface MemoryUse {
 export interface MemoryMeter {
   /** The process aborts if the old generation outgrows this size. */
   readonly heapBytesMax: number;
-  /** The memory of the container, or else of the machine. */
+  /** The memory of the container, or else of the machine, less what the runners of deployed code have. */
   readonly machineBytes: number;
   /** `live` is what survived the last full garbage collection; `present` includes garbage. */
   read(): { readonly live: MemorySample; readonly present: MemorySample };
@@ -75,9 +78,21 @@ export function createMemoryMeter(): MemoryMeter {
     nextUrgentMs = endMs + Math.max(SWEEP_MS, tookMs * URGENT_PAUSE_FACTOR);
   };
   const machineBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
+  let runners = { bytes: 0, lastBytes: 0, untilMs: 0 };
   return {
     heapBytesMax: findHeapBytesMax(machineBytes),
-    machineBytes,
+    get machineBytes() {
+      // A runner that grows is stopped soon, so it must not make the node refuse writes meanwhile.
+      if (performance.now() >= runners.untilMs) {
+        const bytes = measureRunners();
+        runners = {
+          bytes: Math.min(bytes, runners.lastBytes),
+          lastBytes: bytes,
+          untilMs: performance.now() + RUNNERS_MS,
+        };
+      }
+      return Math.max(machineBytes / 2, machineBytes - runners.bytes);
+    },
     read() {
       const present = takeSample();
       // V8 frees memory for a while after the collection has ended.

@@ -1,4 +1,5 @@
 import { defaultLimits, LIMIT_TABLE, QuorateError, usableLimits } from "@quorate/base";
+import type { RunnerLimits } from "@quorate/cluster";
 import { checkBatchFits, type LogLimits, type SnapshotLimits, type WalLimits } from "@quorate/log";
 import type { PerClientLimits } from "@quorate/net";
 import type { RangeLimits } from "@quorate/placement";
@@ -18,7 +19,13 @@ export interface MemoryLimits {
  * All numeric limits of a node: those of its replicas, its write-ahead log, its snapshots and its
  * clients.
  */
-export type NodeLimits = LogLimits & WalLimits & SnapshotLimits & PerClientLimits & MemoryLimits & Partial<RangeLimits>;
+export type NodeLimits = LogLimits &
+  WalLimits &
+  SnapshotLimits &
+  PerClientLimits &
+  MemoryLimits &
+  Partial<RangeLimits> &
+  Partial<RunnerLimits>;
 
 /** By default, the cache of the log takes at most this share of `memoryBytesMax`. */
 const LOG_CACHE_SHARE = 1 / 32;
@@ -26,7 +33,15 @@ const LOG_CACHE_SHARE = 1 / 32;
 const ROWS = Object.fromEntries(Object.values(LIMIT_TABLE).flatMap((rows) => Object.entries(rows)));
 
 /** The default limits of a node. */
-export const NODE_LIMITS: NodeLimits = defaultLimits("log", "wal", "snapshot", "ranges", "clients", "memory");
+export const NODE_LIMITS: NodeLimits = defaultLimits(
+  "log",
+  "wal",
+  "snapshot",
+  "ranges",
+  "clients",
+  "memory",
+  "runners",
+);
 
 /**
  * Returns the limits that count: the defaults, overridden by `overrides`.

@@ -264,6 +264,7 @@ export class NodeParts {
       upgradesAutomatically: upgrades !== "manual",
       hostLimits,
       rangeLimits: limits,
+      runnerLimits: limits,
       busyMs: () => performance.eventLoopUtilization().active,
       portLimits: connectionLimits(this.#options, this.#settings),
       hooks: this.#createHooks(),

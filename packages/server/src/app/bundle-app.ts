@@ -1,43 +1,24 @@
 /** Turns the file of an application into the one text that the logs keep (deploy rule 2). */
 import { readFile } from "node:fs/promises";
-import { isBuiltin, SourceMap, type SourceMapPayload } from "node:module";
-import { basename, dirname, join, resolve } from "node:path";
+import { isBuiltin, type SourceMapPayload } from "node:module";
+import { basename, dirname, extname, join, resolve } from "node:path";
+import { compileFunction } from "node:vm";
+import { CODE_BYTES_MAX, RUNNER_MARK } from "@quorate/app";
 import { QuorateError, reasonOf } from "@quorate/base";
-import type { Bundle } from "@quorate/cluster";
-import type { BuildFailure, BuildResult, Message, Plugin } from "esbuild";
+import { type Bundle, LocalRunner } from "@quorate/cluster";
+import { createNodeClock } from "@quorate/log/node/clock";
+import type { BuildFailure, BuildResult, Loader, Message, Plugin } from "esbuild";
 import { packageFile } from "../package-file.ts";
 import { findEsbuild } from "./find-esbuild.ts";
-import { LINES_MARK, loadCode, type SourceLines } from "./load-code.ts";
+import { describePlaces } from "./source-places.ts";
+import { startRunner } from "./start-runner.ts";
 
 const ENTRY = "quorate:entry";
-const GLOBALS = "quorate:globals";
 /** The script that precedes each bundle defines `$quorate`. */
 const RUNTIME_SOURCE = "export const { loadApp, queue, refuse, room, table, typed } = $quorate;";
-
-/** Replaces what would differ between replicas. `Math` and `Date` keep their other members. */
-const GLOBALS_SOURCE = `
-const fail = (name, instead) => { throw new TypeError("a room cannot use " + name + ": " + instead); };
-const never = (name, instead) => () => fail(name, instead);
-const DATE = "use c.dateMs", TIMER = "use c.setTimer", RANDOM = "pass the value as an argument", IO = "add a job for such work";
-const now = never("Date.now()", DATE), random = never("Math.random()", RANDOM);
-const date = /* @__PURE__ */ new Proxy(globalThis.Date, {
-  apply: never("Date()", DATE),
-  construct: (target, all, kind) => all.length === 0 ? fail("new Date()", DATE) : all.length > 1 ? fail("local time", "use Date.UTC") : Reflect.construct(target, all, kind === date ? target : kind),
-  get: (target, name) => name === "now" ? now : target[name],
-});
-const promise = /* @__PURE__ */ new Proxy(globalThis.Promise, {
-  construct: never("promises", IO),
-  get: (target, name) => typeof name === "string" && typeof target[name] === "function" ? never("promises", IO) : target[name],
-});
-const performance = { now: never("performance.now()", DATE) };
-const crypto = { randomUUID: never("crypto.randomUUID()", RANDOM), getRandomValues: never("crypto.getRandomValues()", RANDOM) };
-const fetch = never("fetch", IO), setTimeout = never("setTimeout", TIMER), setInterval = never("setInterval", TIMER);
-const setImmediate = never("setImmediate", TIMER), queueMicrotask = never("queueMicrotask", TIMER);
-const env = /* @__PURE__ */ new Proxy({}, { get: never("process.env", "the nodes may differ, so use a constant") });
-const intl = /* @__PURE__ */ new Proxy({}, { get: never("Intl", "the nodes may have different data for it") });
-export { date as Date, intl as Intl, random as "Math.random", promise as Promise, env as "process.env" };
-export { performance, crypto, fetch, setTimeout, setInterval, setImmediate, queueMicrotask };
-`;
+const LOADERS: Readonly<Record<string, Loader>> = { ts: "ts", mts: "ts", cts: "ts", tsx: "tsx", jsx: "jsx" };
+/** It also finds local variables, and words in comments. The code that it goes into skips those. */
+const VARIABLE = /\b(?:const|let|var)\s+([A-Za-z_$][\w$]*)\s*[:=]/gu;
 
 export interface BuiltBundle extends Bundle {
   /** The absolute paths of the application's own files. */
@@ -51,36 +32,41 @@ export interface BuiltBundle extends Bundle {
  */
 export async function bundleApp(file: string): Promise<BuiltBundle> {
   const [folder, name] = [dirname(resolve(file)), basename(file)];
-  const { outputFiles, metafile } = await build(folder, name);
-  const [map, output] = [".map", ".js"].map((ending) => outputFiles.find(({ path }) => path.endsWith(ending))!.text);
-  const sources = Object.keys(metafile.inputs).filter(isOwnSource);
-  const runtime = await readFile(packageFile("dist/app-runtime.js"), "utf8");
-  const lines = mapLines(output!, JSON.parse(map!) as SourceMapPayload, runtime.split("\n").length);
-  // Nodes and clients load this file too, and need no parser.
-  const { addGuards } = await import("./add-guards.ts");
-  const code = `${runtime}${addGuards(output!)}${LINES_MARK}${JSON.stringify(lines)}`;
-  try {
-    return { file: name, code, app: loadCode(code), sources: sources.map((source) => resolve(folder, source)) };
-  } catch (cause) {
-    throw new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      `${file} does not load: ${reasonOf(cause)}`,
-      { file },
-      null,
-      cause,
-    );
-  }
+  let built = await bundle(folder, name, false);
+  // Short names make errors harder to read.
+  if (Buffer.byteLength(built.code) > CODE_BYTES_MAX) built = await bundle(folder, name, true);
+  const runner = new LocalRunner({ code: built.code, startRunner }, createNodeClock());
+  const manifest = await runner.load().finally(() => runner.close());
+  if (typeof manifest !== "string") return { ...built, file: name, manifest, startRunner };
+  throw new QuorateError("BAD_OPTION", "not-applied", `${file} does not load: ${manifest}`, { file });
 }
 
-async function build(folder: string, name: string): Promise<BuildResult<{ write: false; metafile: true }>> {
+async function bundle(
+  folder: string,
+  name: string,
+  shortensNames: boolean,
+): Promise<Pick<BuiltBundle, "code" | "sources">> {
+  const { outputFiles, metafile } = await build(folder, name, shortensNames);
+  const [map, output] = [".map", ".js"].map((ending) => outputFiles.find(({ path }) => path.endsWith(ending))!.text);
+  const start = (await readFile(packageFile("dist/app-runtime.js"), "utf8")) + RUNNER_MARK;
+  const places = describePlaces(output!, JSON.parse(map!) as SourceMapPayload, start.split("\n").length, isOwnSource);
+  const sources = Object.keys(metafile.inputs).filter(isOwnSource);
+  return { code: start + output! + places, sources: sources.map((source) => resolve(folder, source)) };
+}
+
+async function build(
+  folder: string,
+  name: string,
+  minifyIdentifiers: boolean,
+): Promise<BuildResult<{ write: false; metafile: true }>> {
   const esbuild = findEsbuild(join(folder, name));
   try {
     return await esbuild.build({
       absWorkingDir: folder,
       entryPoints: [ENTRY],
-      inject: [GLOBALS],
-      plugins: [virtualFiles(folder, name)],
+      plugins: [virtualFiles(folder, name), notingConstants],
+      minifyWhitespace: true,
+      minifyIdentifiers,
       outfile: "bundle.js",
       bundle: true,
       format: "iife",
@@ -120,7 +106,7 @@ function virtualFiles(folder: string, name: string): Plugin {
   return {
     name: "quorate",
     setup(bundler) {
-      bundler.onResolve({ filter: /^quorate(?::entry|:globals)?$/ }, ({ path }) => ({
+      bundler.onResolve({ filter: /^quorate(?::entry)?$/ }, ({ path }) => ({
         path: path.split(":")[1] ?? "runtime",
         namespace: "quorate",
       }));
@@ -131,17 +117,42 @@ function virtualFiles(folder: string, name: string): Plugin {
         return {
           errors: [
             {
-              text: `An application runs inside the log, and cannot import "${path}". Move that code to a file for clients`,
+              text: `An application has no I/O, and cannot import "${path}". Move that code to a file for clients`,
             },
           ],
         };
       });
       bundler.onLoad({ filter: /./, namespace: "quorate" }, ({ path }) => ({
-        contents: path === "runtime" ? RUNTIME_SOURCE : path === "entry" ? entry : GLOBALS_SOURCE,
+        contents: path === "runtime" ? RUNTIME_SOURCE : entry,
         resolveDir: folder,
       }));
     },
   };
+}
+
+/** Appends a call of `noteConstants` to each file of the application, so that its lines stay where they are. */
+const notingConstants: Plugin = {
+  name: "constants",
+  setup(bundler) {
+    bundler.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: "file" }, async ({ path }) => {
+      if (/[\\/]node_modules[\\/]/u.test(path)) return null;
+      const text = await readFile(path, "utf8");
+      const names = new Set(Array.from(text.matchAll(VARIABLE), ([, name]) => name!).filter(isVariableName));
+      const values = [...names].map((name) => `typeof ${name} === "object" && ${name}`);
+      const contents = `${text}\n;$quorate.noteConstants([${values.join()}]);`;
+      return names.size === 0 ? null : { contents, loader: LOADERS[extname(path).slice(1)] ?? "js" };
+    });
+  },
+};
+
+/** A comment such as "let this: …" must not break the build, and a local `process` must not note the global one. */
+function isVariableName(name: string): boolean {
+  try {
+    compileFunction(`"use strict"; let ${name};`);
+    return name !== "await" && !(name in globalThis);
+  } catch {
+    return false;
+  }
 }
 
 function describeMistake({ text, location }: Message): string {
@@ -156,15 +167,4 @@ function describeMistake({ text, location }: Message): string {
 
 function isOwnSource(path: string): boolean {
   return !path.startsWith("quorate:") && !path.includes("node_modules/");
-}
-
-function mapLines(code: string, payload: SourceMapPayload, firstLine: number): SourceLines {
-  const map = new SourceMap(payload);
-  const files: Record<string, Record<number, number>> = {};
-  for (const [index, text] of code.split("\n").entries()) {
-    const entry = map.findEntry(index, text.length - text.trimStart().length);
-    if ("originalSource" in entry && entry.generatedLine === index && isOwnSource(entry.originalSource))
-      (files[entry.originalSource] ??= {})[firstLine + index] = entry.originalLine + 1;
-  }
-  return files;
 }

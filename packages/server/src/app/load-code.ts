@@ -1,55 +1,64 @@
-/** Runs bundles in this process. There is no sandbox: the guards are against mistakes. */
+/** Runs bundles in this process. There is no sandbox. */
 import { compileFunction } from "node:vm";
-import { type AppCode, ASYNC_GUARD } from "@quorate/app";
+import type { AppCode } from "@quorate/app";
 import { resourceFailure } from "@quorate/base";
 import { findRefusal, findUnreadiness } from "@quorate/machine";
+import { BUNDLE_NAME, framesOf, nameFirstPlace } from "./source-places.ts";
 
-/** Each loop of a bundle calls this function once per iteration, and each function once per call. */
-export const LOOP_GUARD = "$quorateLoop";
-/** Gets each object whose member may depend on the time zone or language of the node, and the name of that member. */
-export const LOCAL_GUARD = "$quorateLocal";
-/** The last line of a bundle begins with this, and goes on with its `SourceLines` as JSON. */
-export const LINES_MARK = "//# lines=";
-/**
- * A node that hangs could take no corrected deploy, and a time limit of `vm` costs more than a call. An endless loop
- * that keeps what it creates must end before the memory does.
- */
+/** A step of an old log must fail at the same count as it did. */
 const ITERATIONS_MAX = 1_000_000;
-const FILE_NAME = "quorate-bundle";
-const FRAME = new RegExp(`${FILE_NAME}:(\\d+):`, "gu");
 
-/** For each file of the application: its lines, by the line of the bundle. Libraries are left out. */
-export type SourceLines = Readonly<Record<string, Readonly<Record<number, number>>>>;
+/** Bundles that were made for steps call `count` and `checkLocal`. */
+export interface Guards {
+  /** Called for each iteration of a loop, and each call of a function. */
+  count(): void;
+  /** Gets each object whose member may depend on the time zone or language of the node, and returns it. */
+  checkLocal(target: unknown, member: string): unknown;
+  /** Runs the top level, or one call. */
+  around<T>(run: () => T): T;
+}
 
-/** Errors of the code get their file and line. An endless loop ends like a lack of stack (deploy rule 5). */
-export function loadCode(code: string): AppCode {
-  let left = ITERATIONS_MAX;
-  let tooLong: Error | null = null;
-  const countIteration = (): void => {
-    if (--left >= 0) return;
-    tooLong ??= resourceFailure(`a call ran more than ${ITERATIONS_MAX} loop iterations and functions`);
-    throw tooLong;
-  };
+/** Errors of the code get their file and line. */
+export function loadCode(code: string, guards: Guards = guardsOfSteps()): AppCode {
   const guard = <T>(run: () => T): T => {
-    left = ITERATIONS_MAX;
-    tooLong = null;
     try {
-      const result = run();
-      // The code may have caught the error.
-      if (left < 0) countIteration();
-      return result;
+      return guards.around(run);
     } catch (error) {
-      throw addSourceLine(code, tooLong ?? error);
+      throw addSourceLine(code, error);
     }
   };
-  const start = compileFunction(code, [LOOP_GUARD, ASYNC_GUARD, LOCAL_GUARD], { filename: FILE_NAME });
-  const app = guard(() => start(countIteration, refuseAsync, refuseLocal) as AppCode);
+  const start = compileFunction(code, ["$quorateLoop", "$quorateAsync", "$quorateLocal"], { filename: BUNDLE_NAME });
+  const app = guard(() => start(guards.count, refuseAsync, guards.checkLocal) as AppCode);
   return {
     manifest: app.manifest,
     call: (stored, method, input, host) => guard(() => app.call(stored, method, input, host)),
     query: (stored, name, input, host) => guard(() => app.query(stored, name, input, host)),
     present: (stored, key, shown) => guard(() => app.present(stored, key, shown)),
   };
+}
+
+/** In a step, an endless loop ends like a lack of stack (deploy rule 5). */
+function guardsOfSteps(): Guards {
+  let left = ITERATIONS_MAX;
+  let tooLong: Error | null = null;
+  const count = (): void => {
+    if (--left >= 0) return;
+    tooLong ??= resourceFailure(`a call ran more than ${ITERATIONS_MAX} loop iterations and functions`);
+    throw tooLong;
+  };
+  const around = <T>(run: () => T): T => {
+    left = ITERATIONS_MAX;
+    tooLong = null;
+    try {
+      const result = run();
+      // The code may have caught the error.
+      if (left < 0) count();
+      return result;
+    } catch (error) {
+      throw tooLong ?? error;
+    }
+  };
+  return { count, around, checkLocal: refuseLocal };
 }
 
 function refuseAsync(): never {
@@ -66,14 +75,8 @@ function refuseLocal(target: unknown, member: string): unknown {
 /** Only messages change, which replicas do not compare. */
 function addSourceLine(code: string, error: unknown): unknown {
   if (!(error instanceof Error) || findRefusal(error) !== null || findUnreadiness(error) !== null) return error;
-  const files = Object.entries(JSON.parse(code.slice(code.lastIndexOf(LINES_MARK) + LINES_MARK.length)) as SourceLines);
-  for (const [, line] of String(error.stack).matchAll(FRAME)) {
-    const [file, lines] = files.find(([, each]) => Object.hasOwn(each, line!)) ?? [];
-    if (lines === undefined) continue;
-    const place = ` (${file}:${lines[Number(line)]})`;
-    // The code may throw one object again and again, or a frozen one.
-    if (!String(error.message).endsWith(place)) Reflect.set(error, "message", error.message + place);
-    break;
-  }
+  const place = nameFirstPlace(code, framesOf(String(error.stack)));
+  // The code may throw one object again and again, or a frozen one.
+  if (!String(error.message).endsWith(place)) Reflect.set(error, "message", error.message + place);
   return error;
 }

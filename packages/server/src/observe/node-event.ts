@@ -84,6 +84,12 @@ export type NodeEvent =
   | { readonly kind: "replay-unchecked"; readonly what: string }
   /** The wall clock of a node differs from the majority, or no majority agrees. */
   | { readonly kind: "clock-wrong"; readonly what: string }
+  /** A deployed room has written to `console`. */
+  | { readonly kind: "room-log"; readonly what: string }
+  /** A function of a deployed room needs so much time or memory that its calls run one at a time. */
+  | { readonly kind: "method-slow"; readonly what: string }
+  /** A process that runs deployed code was stopped, has died, or cannot load it. */
+  | { readonly kind: "runner-lost"; readonly what: string }
   /** The date of a group is ahead of the clocks, and stands still. */
   | { readonly kind: "date-stopped"; readonly what: string }
   /** The arbiter does not store whether the standby is in sync, so this site cannot continue alone. */
