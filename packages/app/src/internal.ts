@@ -52,6 +52,7 @@ export {
 export { inProcessRunners } from "./runner/in-process.ts";
 export type {
   CallAnswer,
+  Firing,
   FromRunner,
   Place,
   ReadAnswer,

@@ -104,7 +104,7 @@ export function codeMachine(
     // A deploy may be the cure for a full memory.
     ignoresFullMemory: true,
     codecs: { ...codeCodecs, watch: nothing, event: nothing },
-    logVersionFor: ({ needsRunner }) => (needsRunner === true ? OUTCOMES_SINCE : 1),
+    logVersionFor: ({ needsRunner }) => (needsRunner === undefined ? 1 : OUTCOMES_SINCE),
     startRunner,
     forNode: (given) => codeMachine(load, startRunner, given),
     create: (log) => new CodeMachine(log, services, { id: 0, code: "", about: "" }),

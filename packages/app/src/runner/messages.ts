@@ -34,9 +34,11 @@ export type ToRunner =
   /** The slots of `forgotten` are emptied after the tasks. */
   | readonly [kind: "run", tasks: readonly (CallTask | ReadTask)[], forgotten: readonly number[]];
 
+/** A timer that was due. `failure` is empty unless it has thrown. */
+export type Firing = readonly [step: number, outcome: Uint8Array, failure: string, isStillDue: boolean];
+
 export type CallAnswer = readonly [
-  /** The timers that were due. `failure` is empty unless one has thrown. */
-  firings: readonly (readonly [step: number, outcome: Uint8Array, failure: string])[],
+  firings: readonly Firing[],
   /** They end with the first call that has failed. */
   outcomes: readonly Uint8Array[],
   hasChanged: boolean,

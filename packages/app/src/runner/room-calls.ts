@@ -12,7 +12,9 @@ import {
 import { APP_MACHINE } from "../machines/code-messages.ts";
 import type { AppCall } from "../machines/app-messages.ts";
 import {
+  applyChange,
   baseOf,
+  type Change,
   describeChange,
   encodeFailure,
   encodeFiring,
@@ -76,19 +78,24 @@ export class RoomCalls {
         change,
         effects,
       });
-      return { next, outcome };
+      return { next: asInLog(room, next, change), outcome };
     } catch (error) {
       return { next: undefined, outcome: encodeFailure(base, limits, ...endingOf(error)) };
     }
   }
 
-  /** `failure` is empty unless the timer has thrown, and was moved. */
+  /**
+   * `failure` is empty unless the timer has thrown, and was moved.
+   *
+   * @param precedesCall - if so, it catches up however long that takes. The call must not find a sale open.
+   */
   fire(
     key: string,
     room: StampedRoom,
     limits: Limits,
+    precedesCall: boolean,
   ): { readonly next: StampedRoom | null; readonly outcome: Uint8Array; readonly failure: string } {
-    const endMs = this.#nowMs() + FIRING_MS_MAX;
+    const endMs = precedesCall ? Infinity : this.#nowMs() + FIRING_MS_MAX;
     let [next, effects, failure]: [StampedRoom | null, Outcome["effects"], string] = [room, NO_EFFECTS, ""];
     for (let count = 0; isDue(next, limits.dateMs) && count < FIRINGS_MAX; count++) {
       try {
@@ -103,7 +110,8 @@ export class RoomCalls {
       }
       if (this.#nowMs() >= endMs) break;
     }
-    return { next, outcome: encodeFiring(room, next, limits, effects), failure };
+    const outcome = encodeFiring(room, next, limits, effects);
+    return { next: asInLog(room, next, (outcomeCodec.decode(outcome) as Outcome).change), outcome, failure };
   }
 
   #run(
@@ -129,6 +137,11 @@ export class RoomCalls {
     );
     return [next, result, effects ?? NO_EFFECTS];
   }
+}
+
+/** A patch copies an old object that the new state has in a second place. A query must not tell the guess from the log. */
+function asInLog(room: StampedRoom | null, next: StampedRoom | null, change: Change | null): StampedRoom | null {
+  return change === null || change[0].length === 0 ? next : applyChange(room, change)!;
 }
 
 class Host implements RoomHost {

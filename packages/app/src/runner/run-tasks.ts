@@ -4,7 +4,17 @@ import { decodeSealed, SEALED_STATES } from "@quorate/machine";
 import type { AppCall, AppQuery } from "../machines/app-messages.ts";
 import { baseOf, isDue, type StampedRoom } from "../outcomes/outcome.ts";
 import type { AppCode, ShownFields } from "../runtime/contract.ts";
-import type { CallAnswer, CallTask, FromRunner, Place, ReadAnswer, ReadTask, SentState, ToRunner } from "./messages.ts";
+import type {
+  CallAnswer,
+  CallTask,
+  Firing,
+  FromRunner,
+  Place,
+  ReadAnswer,
+  ReadTask,
+  SentState,
+  ToRunner,
+} from "./messages.ts";
 import { endingOf, RoomCalls, requireDate, withPrototypes } from "./room-calls.ts";
 
 /** Answers wait at most this long for the rest of their batch. */
@@ -75,17 +85,17 @@ class TaskRunner {
     const commands = steps.map(([, , call]) =>
       typeof call === "string" ? ([call, null] as const) : (decodeCbor(call) as readonly [string, AppCall]),
     );
-    const firings: CallAnswer[0][number][] = [];
+    const firings: Firing[] = [];
     for (let step = 0; step < steps.length; step++) {
       const [slot, state, , skipsTimer] = steps[step]!;
       const [room, key] = [this.#load(slot, state), commands[step]![0]];
       if (skipsTimer || !isDue(room, dateMs) || firings.some(([other]) => steps[other]![0] === slot)) continue;
       const place = { task: this.#task, step: -1 - step };
       const { next, outcome, failure } = this.#host.enter(place, key, dateMs, () =>
-        this.#calls.fire(key, room, setting),
+        this.#calls.fire(key, room, setting, commands[step]![1] !== null),
       );
       this.#store(slot, next);
-      firings.push([step, outcome, failure]);
+      firings.push([step, outcome, failure, isDue(next, dateMs)]);
     }
     const outcomes: Uint8Array[] = [];
     let undo: (readonly [slot: number, room: StampedRoom | null])[] = [];

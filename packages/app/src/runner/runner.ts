@@ -13,6 +13,9 @@ import type {
   ToRunner,
 } from "./messages.ts";
 
+/** A batch ends with the task that brings it to this size. */
+const BATCH_BYTES = 2 << 20;
+
 /** Why a task has no answer. */
 export type Loss =
   /** Another task has ended the runner. */
@@ -23,6 +26,7 @@ export type Loss =
   | { readonly kind: "unavailable"; readonly why: string };
 
 export interface Task {
+  /** It is read once, when the task is sent. */
   readonly message: CallTask | ReadTask;
   /** @param tookMs - since its batch was sent. */
   answered(answer: CallAnswer | ReadAnswer, tookMs: number): void;
@@ -50,6 +54,8 @@ export class Runner {
   failure = "";
   isEnded = false;
   usedMs: number;
+  /** What `add` was told since the queue was last empty. */
+  queuedBytes = 0;
   readonly #options: RunnerOptions;
   readonly #process: RunnerProcess;
   #onLoaded: ((result: Manifest | string) => void) | null = null;
@@ -76,7 +82,8 @@ export class Runner {
   }
 
   /** Must not be called once it has ended. `flush` sends the task. */
-  add(task: Task, nowMs: number): void {
+  add(task: Task, nowMs: number, bytes: number = 0): void {
+    this.queuedBytes += bytes;
     this.#queued.push([task, nowMs]);
   }
 
@@ -92,11 +99,16 @@ export class Runner {
     const nowMs = (this.usedMs = clock.nowMs());
     const inTime = this.#queued.findIndex(([, sinceMs]) => nowMs - sinceMs <= (waitMsMax ?? Infinity));
     const late = this.#queued.splice(0, inTime < 0 ? Infinity : inTime);
-    const tasks = this.#queued.splice(0, waitMsMax === undefined ? Infinity : 1).map(([task]) => task);
+    const messages: Task["message"][] = [];
+    const countMax = Math.min(this.#queued.length, waitMsMax === undefined ? Infinity : 1);
+    for (let bytes = 0; messages.length < countMax && bytes < BATCH_BYTES; bytes += sizeOf(messages.at(-1)!))
+      messages.push(this.#queued[messages.length]![0].message);
+    const tasks = this.#queued.splice(0, messages.length).map(([task]) => task);
+    if (this.#queued.length === 0) this.queuedBytes = 0;
     this.#firstNumber += this.#sent.length;
     [this.#sent, this.#answered, this.#sentMs] = [tasks, 0, nowMs];
     const forgotten = this.#queued.length === 0 ? this.#forgotten.splice(0) : [];
-    this.#send(["run", tasks.map(({ message }) => message), forgotten]);
+    this.#send(["run", messages, forgotten]);
     for (const [task] of late) task.lost({ kind: "unavailable", why: "too many slow calls are waiting" });
   }
 
@@ -149,4 +161,9 @@ export class Runner {
     this.#process.close();
     return tasks;
   }
+}
+
+function sizeOf(message: Task["message"]): number {
+  if (message[0] === "read") return (message[2]?.length ?? 0) + message[6].length;
+  return message[5].reduce((sum, [, state, call]) => sum + (state?.length ?? 0) + call.length, 0);
 }

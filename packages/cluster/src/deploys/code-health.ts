@@ -9,6 +9,8 @@ const SLOW_MS = 60_000;
 const FAILED_TIMER_MS = 150_000;
 /** A function that is slow in so many rooms counts as slow in all. */
 const SLOW_ROOMS_MIN = 3;
+/** Work in portions may take long. But a timer that never advances must not fill the log in silence. */
+const ENDLESS_MS = 30_000;
 const TIMERS_MAX = 10_000;
 const WARNING_PAUSE_MS = 10_000;
 
@@ -31,6 +33,8 @@ export class CodeHealth {
   /** By the name of the room and of the function. */
   readonly #slow = new Map<string, SlowFunction>();
   readonly #failedTimers = new Map<string, { readonly reason: string; readonly atMs: number }>();
+  /** The timers that were still due after their last firing. */
+  readonly #dueTimers = new Map<string, { readonly sinceMs: number; readonly atMs: number }>();
   #lastLoss = { why: "", atMs: -Infinity };
   #unloadable = { why: "", atMs: -Infinity };
   readonly #warnedMs = new Map<string, number>();
@@ -71,11 +75,22 @@ export class CodeHealth {
   }
 
   /** @param failure - empty if the timer has run. */
-  noteTimer(key: string, failure: string): void {
+  noteTimer(key: string, failure: string, isStillDue: boolean): void {
+    const atMs = this.#context.clock.nowMs();
+    const sinceMs = this.#dueTimers.get(key)?.sinceMs ?? atMs;
+    this.#dueTimers.delete(key);
+    if (isStillDue) this.#dueTimers.set(key, { sinceMs, atMs });
     if (failure === "") return void (this.#failedTimers.size > 0 && this.#failedTimers.delete(key));
     this.#failedTimers.delete(key);
-    this.#failedTimers.set(key, { reason: failure, atMs: this.#context.clock.nowMs() });
+    this.#failedTimers.set(key, { reason: failure, atMs });
     if (this.#failedTimers.size > TIMERS_MAX) this.#failedTimers.delete(this.#failedTimers.keys().next().value!);
+  }
+
+  /** Returns why a timer must pause, if it has stayed due through all its firings of a long time. */
+  findEndlessness(key: string): string | undefined {
+    this.#forgetOld(this.#dueTimers, ({ atMs }) => atMs, ENDLESS_MS / 4);
+    const { sinceMs = 0, atMs = 0 } = this.#dueTimers.get(key) ?? {};
+    return atMs - sinceMs < ENDLESS_MS ? undefined : `it has fired for ${ENDLESS_MS / 1_000} s, and is still due`;
   }
 
   get counts(): Readonly<Record<"failingTimers" | "slowMethods" | "lostRunners", number>> {

@@ -2,10 +2,12 @@ import {
   type CallAnswer,
   encodeFailure,
   encodeFiring,
+  type Firing,
   isDue,
   type Loss,
   nameRoom,
   NO_BYTES,
+  outcomeCodec,
   type Runner,
   type StampedRoom,
   type Step,
@@ -27,6 +29,8 @@ import type { RunnerPool } from "./runner-pool.ts";
 
 /** After so many runs, the client gets the request back, and sends it again after a pause. */
 const RUNS_MAX = 12;
+/** While states of this size wait for a runner, no more are read, and the jobs look again after a pause. */
+const QUEUED = { bytesMax: 8 << 20, pauseMs: 5 };
 
 export interface GroupRunsContext extends NodeContext {
   readonly pool: RunnerPool;
@@ -67,6 +71,7 @@ interface Job extends Attempts {
 export class GroupRuns {
   readonly timers: DueTimers;
   readonly guesses: Map<string, Guess> = new Map();
+  readonly readStates: Map<string, Guess> = new Map();
   readonly #context: GroupRunsContext;
   readonly #group: number;
   readonly #served: ServedReplica;
@@ -77,6 +82,7 @@ export class GroupRuns {
   #isSorted = true;
   #lastSerial = 0;
   #bytes = 0;
+  #looksAgain = false;
 
   constructor(context: GroupRunsContext, replica: GroupReplica, served: ServedReplica) {
     this.#context = context;
@@ -85,7 +91,8 @@ export class GroupRuns {
     const inspector = (this.#inspector = replica.inspect(() => context.schedule(this)));
     this.#sender = new OutcomeSender({ ...context, served, commandBytesMax: () => inspector.commandBytesMax });
     const isBusy = (key: string): boolean => (this.guesses.get(key)?.users ?? 0) > 0;
-    const fire = (key: string, done: Done<Reply>): void => this.#addTimer(key, ++this.#lastSerial, [done]);
+    const fire = (key: string, done: Done<Reply>): void =>
+      this.#addTimer(key, ++this.#lastSerial, [done], context.health.findEndlessness(key));
     this.timers = new DueTimers({ ...context, isBusy, fire }, replica);
     replica.followLeader(() => {
       for (const guess of this.guesses.values()) context.guesses.drop(guess);
@@ -172,6 +179,7 @@ export class GroupRuns {
     for (const guess of job.guesses) {
       if (!lacksState(guess)) continue;
       if (guess.open > 0) return false;
+      if (runner.queuedBytes > QUEUED.bytesMax) return this.#lookAgain();
       (applied ??= new Map()).set(guess, read(guess.key));
     }
     if (applied !== null && [...applied.values()].includes(undefined)) return false;
@@ -196,8 +204,22 @@ export class GroupRuns {
       answered: (answer: unknown, tookMs: number) => this.#submitOutcomes(job, answer as CallAnswer, tookMs),
       lost: (loss: Loss) => this.#handleLoss(job, loss, runner, leadership),
     };
-    runner.add(task, clock.nowMs());
+    runner.add(
+      task,
+      clock.nowMs(),
+      applied === null ? 0 : steps.reduce((sum, step) => sum + (step[1]?.length ?? 0), 0),
+    );
     return true;
+  }
+
+  #lookAgain(): false {
+    if (this.#looksAgain) return false;
+    this.#looksAgain = true;
+    this.#context.clock.after(QUEUED.pauseMs, () => {
+      this.#looksAgain = false;
+      this.#context.schedule(this);
+    });
+    return false;
   }
 
   #submitOutcomes(job: Job, [firings, outcomes, hasChanged, slots]: CallAnswer, tookMs: number): void {
@@ -205,9 +227,13 @@ export class GroupRuns {
     const { submission, calls } = job;
     for (let step = 0; step < slots.length; step++) guesses.update(job.guesses[step]!, ...slots[step]!);
     if (job.isSlow) health.noteTime(calls[0]!.key, calls[0]!.method, tookMs);
-    if (submission === null) return this.#submitTimer(job, firings[0]?.[1], firings[0]?.[2] ?? "");
-    for (const [step, outcome, failure] of firings)
-      this.#submitFiring(job.guesses[step]!, outcome, failure, (error) => (job.obstacle = error));
+    if (submission === null) return this.#submitTimer(job, firings[0]);
+    // A full disk takes what frees space, so it must also take the timer that has to go first.
+    const freesSpace = firings.length > 0 && outcomes.every((outcome) => outcomeCodec.decode(outcome).growth < 0);
+    for (const [step, outcome, ...rest] of firings) {
+      const sent = freesSpace ? outcomeCodec.encode({ ...outcomeCodec.decode(outcome), growth: -1 }) : outcome;
+      this.#submitFiring(job.guesses[step]!, [step, sent, ...rest], (error) => (job.obstacle = error));
+    }
     const keyed = outcomes.map((outcome, step): KeyedOutcome => [calls[step]!.key, outcome]);
     this.#sender.send(submission, keyed, (error, reply) => this.#settle(job, hasChanged, error, reply));
   }
@@ -231,7 +257,7 @@ export class GroupRuns {
   }
 
   #runAgain(job: Job): void {
-    if (++job.runs < RUNS_MAX) return this.#enqueue(job);
+    if (++job.runs < RUNS_MAX && job.obstacle?.code !== "DISK_FULL") return this.#enqueue(job);
     const message = `${nameRoom(job.calls[0]!.key)} has changed each time that its method ran. Try again`;
     this.#end(
       job,
@@ -239,24 +265,28 @@ export class GroupRuns {
     );
   }
 
-  /** @param outcome - undefined if the timer is no longer due. */
-  #submitTimer(job: Job, outcome: Uint8Array | undefined, failure: string): void {
+  /** @param firing - undefined if the timer is no longer due. */
+  #submitTimer(job: Job, firing: Firing | undefined): void {
     const end = (error: QuorateError | null): void => {
       // Thousands of timers would push out the states of busy rooms.
       this.#close(job.guesses, true);
       this.#end(job, error);
     };
-    if (outcome === undefined) end(null);
-    else this.#submitFiring(job.guesses[0]!, outcome, failure, end);
+    if (firing === undefined) end(null);
+    else this.#submitFiring(job.guesses[0]!, firing, end);
   }
 
-  #submitFiring(guess: Guess, outcome: Uint8Array, failure: string, done: (error: QuorateError | null) => void): void {
+  #submitFiring(
+    guess: Guess,
+    [, outcome, failure, isStillDue]: Firing,
+    done: (error: QuorateError | null) => void,
+  ): void {
     const { guesses, health, onTimerFailed } = this.#context;
     guesses.use(this.guesses, guess.key).open++;
     this.#sender.sendFiring([guess.key, outcome], (error) => {
       this.#close([guess], error !== null);
       guesses.release(guess);
-      if (error === null) health.noteTimer(guess.key, failure);
+      if (error === null) health.noteTimer(guess.key, failure, isStillDue);
       if (error === null && failure !== "") onTimerFailed(this.#group, guess.key, failure);
       done(error?.code === "TOO_STALE" ? null : error);
     });
@@ -265,9 +295,9 @@ export class GroupRuns {
   #moveTimer(job: Job, state: Uint8Array, { deploy, dateMs }: Leadership): void {
     this.#context.guesses.drop(job.guesses[0]!);
     const room = state.length === 0 ? null : (decodeSealed(state) as StampedRoom);
-    if (!isDue(room, dateMs)) return this.#submitTimer(job, undefined, "");
+    if (!isDue(room, dateMs)) return this.#submitTimer(job, undefined);
     const moved = withTimerAt(room, dateMs! + TIMER_RETRY_MS.value, this.#context.nextNonce());
-    this.#submitTimer(job, encodeFiring(room, moved, { deploy: deploy.id, dateMs }, []), job.failure!);
+    this.#submitTimer(job, [0, encodeFiring(room, moved, { deploy: deploy.id, dateMs }, []), job.failure!, false]);
   }
 
   #handleLoss(job: Job, loss: Loss, runner: Runner, { deploy, dateMs }: Leadership): void {

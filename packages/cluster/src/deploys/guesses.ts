@@ -8,8 +8,8 @@ const WEIGHT_MAX = new Knob("app.guessWeightMax", Infinity);
 /** What this node knows of the state that a runner has of a room (deploy rule 17). */
 export interface Guess {
   readonly key: string;
-  /** Names the room in the runner. No other room ever gets it. */
-  readonly slot: number;
+  /** Names the room in the runner. It changes with each drop, because the runner empties a slot only after its batch. */
+  slot: number;
   /** The runner that has a state in the slot; null if none has one that may be right. */
   runner: Runner | null;
   /** See `baseOf`. It is up to date while `open` is 0. */
@@ -72,6 +72,7 @@ export class Guesses {
 
   drop(guess: Guess): void {
     guess.runner?.forget(guess.slot);
+    guess.slot = ++this.#lastSlot;
     guess.runner = null;
     if (guess.users === 0) this.#remove(guess);
   }

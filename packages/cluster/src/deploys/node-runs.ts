@@ -147,30 +147,39 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
   #ask(runner: Runner, group: number, read: RoomRead, { isSlow }: Attempts): Promise<ReadAnswer | Loss> {
     const { stored, key, name, dateMs, request } = read;
     const [slot, isKept] = isSlow ? [0, false] : this.#keep(runner, group, read);
-    const state = isKept ? null : stored === null ? NO_BYTES : new Uint8Array(encodeSealed(stored));
-    const message = ["read", slot, state, slot === 0 ? 0 : baseOf(stored), key, dateMs, request] as const;
+    const encodeState = (): Uint8Array => (stored === null ? NO_BYTES : new Uint8Array(encodeSealed(stored)));
     this.#schedule();
     return new Promise((resolve) => {
       const answered = (answer: unknown, tookMs: number): void => {
         if (isSlow) this.health.noteTime(key, name, tookMs);
         resolve(answer as ReadAnswer);
       };
-      runner.add({ message, answered, lost: resolve }, this.#context.clock.nowMs());
+      const task = {
+        // Until then, all waiting reads share the state of the replica.
+        get message() {
+          const [state, base] = [isKept ? null : encodeState(), slot === 0 ? 0 : baseOf(stored)];
+          return ["read", slot, state, base, key, dateMs, request] as const;
+        },
+        answered,
+        lost: resolve,
+      };
+      runner.add(task, this.#context.clock.nowMs());
     });
   }
 
   /** Returns the slot in which the runner keeps a large state, and whether it has the state already. */
   #keep(runner: Runner, group: number, { stored, key }: RoomRead): readonly [slot: number, isKept: boolean] {
     const [{ guesses }, runs] = [this.#shared!, this.#groups.get(group)];
-    if (runs === undefined || weightOf(stored) < KEPT_WEIGHT_MIN || (runs.guesses.get(key)?.open ?? 0) > 0)
-      return [0, false];
-    const guess = guesses.use(runs.guesses, key);
+    if (runs === undefined || weightOf(stored) < KEPT_WEIGHT_MIN) return [0, false];
+    // While the guess is ahead of the log, reads share a second slot.
+    const guess = guesses.use((runs.guesses.get(key)?.open ?? 0) > 0 ? runs.readStates : runs.guesses, key);
     const isKept = guess.runner === runner && guess.base === baseOf(stored);
     if (guess.runner !== runner) guesses.drop(guess);
     guess.runner = runner;
     guesses.update(guess, baseOf(stored), weightOf(stored));
+    const { slot } = guess;
     guesses.release(guess);
-    return [guess.slot, isKept];
+    return [slot, isKept];
   }
 
   /** A timer may be postponed or stopped, so the read goes ahead after a while. */
@@ -200,7 +209,7 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
     clock.endOfTurn(() => {
       this.#scheduled = null;
       for (const runs of groups) bugs.guard("runs", () => runs.dispatch());
-      this.#shared!.pool.flush();
+      bugs.guard("runs", () => this.#shared!.pool.flush());
     });
     return groups;
   }

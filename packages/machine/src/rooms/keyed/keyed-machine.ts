@@ -462,7 +462,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     let next = record === null ? undefined : roomOfRecord(record, this.#reducer, at);
     if (next !== undefined && this.#takesOutcomes) next = { ...next, state: this.#hooks!.toRecord(next.state) };
     if (stored !== undefined && !overwrites) {
-      return record !== null && sameBytes(this.#encodeRecord(this.#peek(stored)), record[0]) ? "done" : "exists";
+      const state = this.#peek(stored);
+      const bytes = this.#takesOutcomes ? this.#encodeRecord(state) : encodeCopy(this.#reducer, state);
+      return record !== null && sameBytes(bytes, record[0]) ? "done" : "exists";
     }
     this.#set(key, stored, this.#read(stored), next);
     return "done";

@@ -55,7 +55,9 @@ export function checkRoomUpload(upload: RoomUpload): RoomUpload {
 }
 
 export function isOutcomePiece(command: unknown): command is OutcomePiece {
-  return typeof command === "object" && command !== null && "outcomePiece" in command;
+  if (typeof command !== "object" || command === null || !("outcomePiece" in command)) return false;
+  // Earlier releases take a command with further fields for another kind.
+  return Object.keys(command).length === 2 && "bytes" in command;
 }
 
 export function checkOutcomePiece(command: unknown): OutcomePiece {
