@@ -1,27 +1,19 @@
 import { APP_MACHINE, JOB_ROOMS } from "@quorate/app";
-import {
-  ENDINGS_KEYSPACE,
-  ONCE_KEYSPACE,
-  QUEUES_PREFIX,
-  RUNS_PREFIX,
-  SCHEDULE_LOCKS,
-  TABLE_KEYSPACES,
-} from "@quorate/sdk";
+import { ENDINGS_KEYSPACE, QUEUES_PREFIX, TABLE_KEYSPACES } from "@quorate/sdk";
 import { bundleApp, type Grants } from "@quorate/server";
 
 export type AppGrants = Readonly<Record<"write" | "writeKeyspace" | "writeRoom" | "lock", readonly string[]>>;
 
-/** Returns what a client or worker of an application needs: its rooms, tables and queues, schedules and idempotency keys. */
+/** Returns the rights to the rooms, tables and queues of an application. */
 export async function grantsOfApp(file: string): Promise<AppGrants> {
   const { rooms, tables, queues } = (await bundleApp(file)).manifest;
   const queueKeys = queues.map((name) => `${QUEUES_PREFIX}${name}/`);
   return {
-    write: [...queueKeys, RUNS_PREFIX + SCHEDULE_LOCKS],
-    lock: [...queueKeys, SCHEDULE_LOCKS],
+    write: queueKeys,
+    lock: queueKeys,
     writeKeyspace: [
       ...tables.map(({ name }) => `${TABLE_KEYSPACES}${name}/`),
       ...queues.map((name) => `${ENDINGS_KEYSPACE}/${name}/`),
-      `${ONCE_KEYSPACE}/`,
     ],
     // `NAME/` would also cover a keyed machine that has the name of a room.
     writeRoom: [

@@ -1,8 +1,10 @@
 import { QuorateError } from "@quorate/base";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { addScope, APP_NAME, SHARED_SCOPE } from "@quorate/sdk";
 import { allowsRequests, type Grants, hashOf, newToken, parseRoomGrant } from "@quorate/server";
 import { changeTokens, readTokens } from "@quorate/server/tokens-file";
 import type { AppGrants } from "./app-grants.ts";
+import { appNameOf, chooseScope, withScope, withTraces } from "./app-scopes.ts";
 import { parsePath } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 
@@ -24,6 +26,8 @@ interface AddOptions extends FileOptions {
   readonly admin: boolean;
   readonly deploy: boolean;
   readonly app?: string;
+  readonly appName?: string;
+  readonly appScope?: "own" | "shared";
 }
 
 interface ExtendOptions extends FileOptions {
@@ -53,6 +57,17 @@ export function addToken(program: Command): void {
     .option("--machine <name>", "allow using this state machine of your own", collect, [])
     .option("--metrics", "allow reading the metrics of the nodes (/metrics)", false)
     .option("--app <file>", "allow using the rooms, tables and queues of this application, and schedules", parsePath)
+    .option(
+      "--app-name <name>",
+      "with --app: tokens with the same name have the same idempotency keys and schedules",
+      parseAppName,
+    )
+    .addOption(
+      new Option(
+        "--app-scope <scope>",
+        "with --app: shared uses the idempotency keys and schedules of clients of 0.3.0",
+      ).choices(["own", "shared"]),
+    )
     .option("--admin", "allow everything but a deploy", false)
     .option("--deploy", "allow quorate deploy, and so running any code on the nodes", false)
     .addHelpText("after", ADD_HELP)
@@ -91,8 +106,16 @@ function collectRooms(value: string, earlierValues: readonly string[]): readonly
   return collect(value, earlierValues);
 }
 
+function parseAppName(value: string): string {
+  if (APP_NAME.test(value)) return value;
+  throw new InvalidArgumentError("not 1 to 48 letters, digits, - and _");
+}
+
 async function add(name: string, options: AddOptions): Promise<void> {
   const { tokens: file, json, read, readKeyspace, readRoom, machine, metrics, admin, deploy, app } = options;
+  const { appName, appScope } = options;
+  if (app === undefined && (appName ?? appScope) !== undefined)
+    throw tokensError("--app-name and --app-scope need --app");
   const ofApp = app === undefined ? undefined : await (await import("./app-grants.ts")).grantsOfApp(app);
   const withApp = (kind: keyof AppGrants): readonly string[] => [...options[kind], ...(ofApp?.[kind] ?? [])];
   const [write, writeKeyspace, writeRoom, lock] = [
@@ -120,10 +143,17 @@ async function add(name: string, options: AddOptions): Promise<void> {
       `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --read-room, --write-room, --lock, --machine, --app, --metrics, --admin or --deploy`,
     );
   }
-  const token = newToken();
-  await changeTokens(file, (tokens) => {
-    if (!tokens.some((each) => each.name === name)) return [...tokens, { name, sha256: hashOf(token), ...grants }];
-    throw tokensError(`${file} has a token "${name}" already: remove it first, or choose another name`);
+  let token = "";
+  await changeTokens(file, ({ tokens, removed }) => {
+    if (tokens.some((each) => each.name === name))
+      throw tokensError(`${file} has a token "${name}" already: remove it first, or choose another name`);
+    const usual = chooseScope({ name, ...grants }, { tokens, removed });
+    // With --admin, a client of 0.3.0 can use the shared keys, so newer ones must, too.
+    const isShared = appScope === undefined ? usual.isShared || admin : appScope === "shared";
+    const scope = { name: appName ?? usual.name, isShared };
+    token = app === undefined ? newToken() : addScope(newToken(), scope);
+    const added = { name, sha256: hashOf(token), ...(app === undefined ? grants : withScope(grants, scope)) };
+    return withTraces([...tokens, added], removed);
   });
   if (json) printJson({ name, token });
   else print(token);
@@ -133,14 +163,15 @@ async function extend(name: string, { tokens: file, json, app }: ExtendOptions):
   const { grantsOfApp, missingGrants } = await import("./app-grants.ts");
   const wanted = await grantsOfApp(app);
   let added: Partial<AppGrants> = {};
-  await changeTokens(file, (tokens) => {
+  await changeTokens(file, ({ tokens, removed }) => {
     const token = tokens.find((each) => each.name === name);
     if (token === undefined) throw tokensError(`${file} has no token "${name}"`);
-    added = missingGrants(token, wanted);
+    // The text of a token fixes its scope.
+    added = missingGrants(token, appNameOf(token) === "" ? withScope(wanted, SHARED_SCOPE) : wanted);
     const extended = { ...token };
     for (const kind of Object.keys(added) as (keyof AppGrants)[])
       extended[kind] = [...(token[kind] ?? []), ...added[kind]!];
-    return tokens.with(tokens.indexOf(token), extended);
+    return { tokens: tokens.with(tokens.indexOf(token), extended), removed };
   });
   if (json) printJson({ name, added });
   else if (Object.keys(added).length === 0) print(`${name} allows all of ${app} already`);
@@ -158,9 +189,10 @@ function list({ tokens: file, json }: FileOptions): void {
 }
 
 async function remove(name: string, { tokens: file, json }: FileOptions): Promise<void> {
-  await changeTokens(file, (tokens) => {
-    if (tokens.some((token) => token.name === name)) return tokens.filter((token) => token.name !== name);
-    throw tokensError(`${file} has no token "${name}"`);
+  await changeTokens(file, ({ tokens, removed }) => {
+    const token = tokens.find((each) => each.name === name);
+    if (token === undefined) throw tokensError(`${file} has no token "${name}"`);
+    return withTraces(tokens.toSpliced(tokens.indexOf(token), 1), [...removed, token]);
   });
   if (json) printJson({ removed: name });
   else print(`removed ${name}`);

@@ -4,6 +4,7 @@ import { keyspaceClient, kv, tenantsClient } from "@quorate/kv";
 import { lock } from "@quorate/lock";
 import { actorClient } from "./actors/actor-client.ts";
 import { appMethods } from "./app/app-connection.ts";
+import { scopeOfToken } from "./app/app-scope.ts";
 import { CONNECT_ARGUMENTS } from "./arguments.ts";
 import type { ConnectOptions } from "./connect-options.ts";
 import type { Quorate } from "./connection.ts";
@@ -73,6 +74,7 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
     ...appMethods(
       () => quorate,
       (run, callOptions) => transact(transactions, run, callOptions),
+      scopeOfToken(connectOptions.token),
     ),
     kv: store,
     lock: lock(client, clock, { owner }),

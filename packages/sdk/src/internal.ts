@@ -8,7 +8,6 @@ export { keyspaceRoutes } from "./keyspace-router.ts";
 export { joinNodeIds, parseNodeIds } from "./node-ids.ts";
 export { isTransient, pauseAfter } from "./recipes/holding.ts";
 export { checkPeriod, PERIOD_MS_MIN, RUNS_PREFIX } from "./recipes/period.ts";
-export { SCHEDULE_LOCKS } from "./recipes/schedule.ts";
 export {
   LIVE_PATH,
   type LiveClaim,
@@ -30,7 +29,16 @@ export { type Quorums, registers, type Registers } from "./registers/registers.t
 export type { LiveMove, LiveRange, LiveRanges } from "./live-data.ts";
 export type { Atomic } from "./transactions/atomic.ts";
 export type { Transaction } from "./app/transaction.ts";
-export { ONCE_KEYSPACE } from "./app/once.ts";
+export {
+  addScope,
+  APP_NAME,
+  type AppScope,
+  ONCE_KEYSPACE,
+  onceKeyspacesOf,
+  SCHEDULE_LOCKS,
+  scheduleLocksOf,
+  SHARED_SCOPE,
+} from "./app/app-scope.ts";
 export { ENDINGS_KEYSPACE } from "./app/queues.ts";
 export type { QueueJob } from "./app/queue-types.ts";
 export type { TableHandle } from "./app/table-types.ts";

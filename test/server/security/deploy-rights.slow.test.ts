@@ -5,8 +5,7 @@ import { after, before, test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { callCode, queryCode } from "@quorate/cluster";
 import { formatOwnerUri } from "@quorate/net/node";
-import { SCHEDULE_LOCKS } from "@quorate/sdk";
-import { connect, createNode, freePorts, fromReducer, keyed, oncePer } from "quorate";
+import { connect, createNode, freePorts, fromReducer, keyed } from "quorate";
 import { WebSocket } from "ws";
 import { connect as connectAsPage } from "../../../packages/sdk/src/browser.ts";
 import { accounts, payments, receipts } from "../../../template/app.ts";
@@ -98,7 +97,6 @@ test("a token with --app allows all that the application's clients do, and nothi
   const completeAndStop = ({ complete }) =>
     complete((tx) => tx.room(accounts).at("eve").deposit(1)).then(() => stop.abort());
   await q.queue(receipts).work(completeAndStop, { signal: stop.signal, onFailed: assert.ifError });
-  assert.equal(await oncePer(q, `${SCHEDULE_LOCKS}daily`, 60_000, () => undefined), true);
   await assert.rejects(q.kv.put("other", ""), { code: "DENIED" });
   await assert.rejects(q.keyspace("other").put("key", ""), { code: "DENIED" });
 });

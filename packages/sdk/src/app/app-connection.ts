@@ -8,7 +8,8 @@ import { partsOf } from "../connection-parts.ts";
 import { schedule } from "../recipes/schedule.ts";
 import { misuse } from "../transactions/arguments.ts";
 import type { Transact, TransactionRun } from "../transactions/transact.ts";
-import { ONCE_KEYSPACE, runOnce } from "./once.ts";
+import { type AppScope, onceKeyspacesOf, scheduleLocksOf } from "./app-scope.ts";
+import { runOnce } from "./once.ts";
 import { deferredQueue, queueClient } from "./queues.ts";
 import { type AllRooms, connectRooms, deferredRoom, explainRoomError, roomsClient } from "./rooms.ts";
 import { type AnyTable, TABLE_KEYSPACES } from "./table-layout.ts";
@@ -26,6 +27,7 @@ const TRANSACT_ARGUMENTS = {
 export function appMethods(
   connection: () => Quorate,
   transact: Transact,
+  scope: AppScope,
 ): Pick<Quorate, "room" | "table" | "queue" | "schedule" | "transact"> {
   let allRooms: AllRooms | undefined;
   const rooms = (): AllRooms => (allRooms ??= connectRooms(connection().client));
@@ -54,14 +56,15 @@ export function appMethods(
     async schedule(name, options, run, ...more: readonly unknown[]) {
       if (more.length > 0)
         throw misuse("schedule takes its options before its function, as in { cron, timeZone, signal }.");
-      return schedule(connection(), name, options, run);
+      return schedule(connection(), scheduleLocksOf(scope), name, options, run);
     },
     async transact(run, options = {}) {
       argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
       const { idempotencyKey: key } = options;
       const runAll = (each: TransactionRun): ReturnType<typeof run> => {
         if (key === undefined) return run(transactionOf(each));
-        return runOnce(each.in(connection().keyspace(ONCE_KEYSPACE)), key, () => run(transactionOf(each)));
+        const places = onceKeyspacesOf(scope).map((name) => each.in(connection().keyspace(name)));
+        return runOnce(places, key, () => run(transactionOf(each)));
       };
       return transact(runAll, callOptionsOf(options)).catch(explainRoomError);
     },

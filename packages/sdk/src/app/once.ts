@@ -3,16 +3,20 @@ import { decodeCbor, encodeCbor, reasonOf } from "@quorate/base";
 import type { KeyspaceInTransaction } from "@quorate/kv";
 import { misuse } from "../transactions/arguments.ts";
 
-/** Has the result of each transaction with an `idempotencyKey`, under that key. */
-export const ONCE_KEYSPACE = "quorate.once";
 export const ONCE_TTL_MS = 86_400_000;
 
-/** Calls `run`, and stores its result in the same transaction. If a result is stored already, returns that one. */
-export async function runOnce<T>(results: KeyspaceInTransaction, key: string, run: () => T | Promise<T>): Promise<T> {
-  const stored = await results.get(key);
+/** Calls `run`, and stores its result in the same transaction. If any of `places` has a result already, returns that one. */
+export async function runOnce<T>(
+  places: readonly KeyspaceInTransaction[],
+  key: string,
+  run: () => T | Promise<T>,
+): Promise<T> {
+  const entries = await Promise.all(places.map((place) => place.get(key)));
+  const stored = entries.find((entry) => entry !== null) ?? null;
   if (stored !== null) return decodeCbor(new Uint8Array(stored.value)) as T;
   const result = await run();
-  results.put(key, encodeResult(result), { ttlMs: ONCE_TTL_MS });
+  const bytes = encodeResult(result);
+  for (const place of places) place.put(key, bytes, { ttlMs: ONCE_TTL_MS });
   return result;
 }
 

@@ -7,8 +7,6 @@ import { isTransient, sleep } from "./holding.ts";
 import { oncePer } from "./once-per.ts";
 import { toolsOf } from "./tools.ts";
 
-/** The locks of all schedules have this prefix, so that one right covers them. */
-export const SCHEDULE_LOCKS = "quorate/schedules/";
 /** A run may have failed or died elsewhere, and a machine that has slept must notice the time. */
 const CHECK_MS = 60_000;
 const RETRY_MS = 1_000;
@@ -27,9 +25,10 @@ const ARGUMENTS = {
   run: callback,
 };
 
-/** Implements `Quorate.schedule`. */
+/** Implements `Quorate.schedule`. `locks` is the prefix of its lock. */
 export async function schedule(
   quorate: Quorate,
+  locks: string,
   name: string,
   options: ScheduleOptions,
   run: (signal: AbortSignal) => unknown,
@@ -45,7 +44,7 @@ export async function schedule(
     };
     try {
       const beforeMs = await readClusterDate(quorate, { signal });
-      await runIfDue(quorate, name, { cron, timeZone }, begin, signal);
+      await runIfDue(quorate, locks, name, { cron, timeZone }, begin, signal);
       hasBegun = false;
       pauseMs = Math.min(CHECK_MS, nextTime(beforeMs) + LATE_MS - (await readClusterDate(quorate, { signal })));
     } catch (error) {
@@ -61,6 +60,7 @@ export async function schedule(
 /** After `stop`, waits for a run that has begun, but only briefly for its record and the release of its lock. */
 async function runIfDue(
   quorate: Quorate,
+  locks: string,
   name: string,
   calendar: Calendar,
   run: (signal: AbortSignal) => Promise<void>,
@@ -69,7 +69,7 @@ async function runIfDue(
   let noteEnd: (running: Promise<void>) => void;
   const ended = new Promise<void>((resolve) => (noteEnd = resolve));
   const job = (lost: AbortSignal): Promise<void> => (noteEnd(run(lost)), ended);
-  const once = oncePer(quorate, SCHEDULE_LOCKS + name, calendar, job, { signal: stop });
+  const once = oncePer(quorate, locks + name, calendar, job, { signal: stop });
   await Promise.race([once, ended.catch(() => undefined)]);
   await waitBriefly<unknown>(toolsOf(quorate).clock, stop, once, async () => {
     await ended;

@@ -2,7 +2,7 @@ import { REASONS } from "@quorate/base";
 import { APP_MACHINE } from "@quorate/app";
 import { ALL_KEYS, type KeyRights } from "@quorate/etcd";
 import type { Access, CertificateOwner, Rights } from "@quorate/net";
-import { TABLE_KEYSPACES } from "@quorate/sdk";
+import { ONCE_KEYSPACE, SCHEDULE_LOCKS, TABLE_KEYSPACES } from "@quorate/sdk";
 import { ALL_RIGHTS, isDeployFrame, withoutDeploys } from "./deploy-rights.ts";
 import { framePermissions } from "./frame-permissions.ts";
 import { coversInKeyspace, keyspacePrefixes, narrowListing } from "./keyspace-permissions.ts";
@@ -12,6 +12,7 @@ import { SessionQuota } from "./session-quota.ts";
 import { type Grants, hashOf, allowsRequests, type StoredToken } from "./tokens.ts";
 
 const EXTEND = "quorate token extend NAME --app FILE";
+const SHARE = "for a client of release 0.3.0: quorate token add NAME --app FILE --app-scope shared";
 const OPERATOR_RIGHTS = withoutDeploys(ALL_RIGHTS, "a certificate allows no deploy: use a token with --deploy");
 
 /**
@@ -150,7 +151,8 @@ function covers(prefix: string, names: NameSet): boolean {
   return names.kind !== "range" || names.end.startsWith(prefix);
 }
 
-function ifTable(key: string): string {
+function ifOfApp(key: string): string {
+  if (key.startsWith(`${ONCE_KEYSPACE}/`)) return `, or ${SHARE}`;
   return key.startsWith(TABLE_KEYSPACES) ? `, or ${EXTEND}` : "";
 }
 
@@ -173,17 +175,19 @@ function describe(permission: Permission): string {
     case "metrics":
       return "the metrics";
     case "tenant":
-      return `any key of ${JSON.stringify(permission.prefix)} in the keyspaces (--read-keyspace or --write-keyspace${ifTable(permission.prefix)})`;
+      return `any key of ${JSON.stringify(permission.prefix)} in the keyspaces (--read-keyspace or --write-keyspace${ifOfApp(permission.prefix)})`;
     case "read-keyspace":
     case "write-keyspace": {
       const role = permission.role === "read-keyspace" ? "read" : "write";
-      return `${describe({ role, names: permission.names })} (--${permission.role}${ifTable(permission.names.from)})`;
+      return `${describe({ role, names: permission.names })} (--${permission.role}${ifOfApp(permission.names.from)})`;
     }
     case "lock":
     case "read":
     case "write": {
       const verb = { lock: "the lock", read: "reading", write: "writing" }[permission.role];
       const { kind, from } = permission.names;
+      if (permission.role === "lock" && from.startsWith(SCHEDULE_LOCKS))
+        return `${verb} ${JSON.stringify(from)} (--lock, or ${SHARE})`;
       if (kind === "one") return `${verb} ${JSON.stringify(from)}`;
       return `${verb} all names from ${JSON.stringify(from)}: request only names with a prefix that the token allows`;
     }

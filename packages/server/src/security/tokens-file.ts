@@ -37,6 +37,17 @@ const TOKEN_FIELDS = {
   deploy: optional(flag),
 };
 
+const TRACE_FIELDS = { name: text, writeKeyspace: TOKEN_FIELDS.writeKeyspace, writeRoom: rooms };
+
+/** What tells the application of a token. */
+export type TokenTrace = Pick<StoredToken, "name" | "writeKeyspace" | "writeRoom">;
+
+export interface Tokens {
+  readonly tokens: readonly StoredToken[];
+  /** Allows nothing. Only `quorate token add` reads it. Absent from the file if empty, because older releases warn of it. */
+  readonly removed: readonly TokenTrace[];
+}
+
 /**
  * Reads a tokens file.
  *
@@ -46,7 +57,7 @@ export function readTokens(file: string): readonly StoredToken[] {
   return readFile(file, false).tokens;
 }
 
-function readFile(file: string, keepsUnknown: boolean): { readonly tokens: readonly StoredToken[] } {
+function readFile(file: string, keepsUnknown: boolean): Tokens {
   if (!existsSync(file)) {
     const message = `the tokens file ${file} cannot be found. Make it with: quorate token add NAME --tokens ${shellWord(file)}`;
     throw new QuorateError("BAD_OPTION", "not-applied", message, { file });
@@ -60,18 +71,17 @@ function readFile(file: string, keepsUnknown: boolean): { readonly tokens: reado
     namesByHash.set(each.sha256, each.name);
     return each;
   });
-  const schema = fields({ tokens: listOf(distinctToken), version: nullish(unknown()) }, { keepsUnknown });
+  const removed = nullish(listOf(fields(TRACE_FIELDS)), []);
+  const schema = fields({ tokens: listOf(distinctToken), removed, version: nullish(unknown()) }, { keepsUnknown });
   return readJson({ file, text: readTextFile(file), isRewritten: true }, schema);
 }
 
 /** Replaces a tokens file by what `change` makes of its tokens. A missing file has none. Unknown fields stay. */
-export function changeTokens(
-  file: string,
-  change: (tokens: readonly StoredToken[]) => readonly StoredToken[],
-): Promise<void> {
+export function changeTokens(file: string, change: (content: Tokens) => Tokens): Promise<void> {
   const changedText = (): string => {
-    const content = existsSync(file) ? readFile(file, true) : { tokens: [] };
-    return `${JSON.stringify({ ...content, tokens: change(content.tokens) }, null, 2)}\n`;
+    const content = existsSync(file) ? readFile(file, true) : { tokens: [], removed: [] };
+    const { tokens, removed } = change(content);
+    return `${JSON.stringify({ ...content, tokens, removed: removed.length > 0 ? removed : undefined }, null, 2)}\n`;
   };
   return replaceFile(file, (handle) => handle.writeFile(changedText()), { mode: 0o600, isShared: true });
 }
