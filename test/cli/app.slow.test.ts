@@ -84,7 +84,13 @@ test("the commands for rooms take the name of a deployed room", async () => {
     key: "ann",
     state: { balance: 5 },
   });
-  assert.match((await run("room", "call", "accounts", "ann", '{"add":-1}')).stderr, /no debts/u);
+  assert.match((await run("room", "call", "accounts", "ann", '{"add":-1}')).stderr, /no debts.*room accounts "ann"/u);
+  assert.match((await run("room", "get", "accounts", "ann", "--query", '"none"')).stderr, /room accounts "ann"/u);
+  const verified = await print("verify", "--json");
+  assert.deepEqual(
+    JSON.parse(verified).data.filter(({ kind }) => kind === "rooms"),
+    [{ kind: "rooms", name: "accounts", count: 1 }],
+  );
   const file = join(folder.path, "rooms");
   await print("room", "export", "accounts", file);
   await print("room", "delete", "accounts", "ann");

@@ -1,5 +1,5 @@
 /** Lets the commands for rooms take the name of a deployed room in place of a machine. */
-import { APP_MACHINE, type AppAnswer } from "@quorate/app";
+import { APP_MACHINE, type AppAnswer, nameRoom } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { aboutOf, queryCode } from "@quorate/cluster";
 import { type CallOptions, refusedError } from "@quorate/machine";
@@ -45,7 +45,7 @@ export async function findRooms(quorate: Quorate, name: string, options: CallOpt
     async ask(id, query) {
       const answer = (await rooms.at(`${name}/${id}`).read(parseCall(query), options)) as AppAnswer;
       if ("value" in answer) return answer.value;
-      throw refusedError(answer.refusal, "The query", "not-applied", {});
+      throw refusedError(answer.refusal, `The query of ${nameRoom(`${name}/${id}`)}`, "not-applied", {});
     },
   };
 }

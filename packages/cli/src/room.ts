@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { APP_MACHINE } from "@quorate/app";
 import { encodeCbor, QuorateError, reasonOf } from "@quorate/base";
 import { readInput, shellWord } from "@quorate/io";
-import { withId } from "@quorate/sdk";
+import { inUsersWords, withId } from "@quorate/sdk";
 import { findKeyedMachines } from "./key-versions.ts";
 import { findRooms, listDeployedRooms, type NamedRooms } from "./named-rooms.ts";
 import { type CommonOptions, parsePath, timeoutOf, wholeNumber, withCluster } from "./options.ts";
@@ -55,8 +55,19 @@ export function addRoom(program: Command, withCommon: (command: Command) => Comm
     .action(importFrom);
 }
 
-function withRooms<T>(machine: string, options: CommonOptions, work: (rooms: NamedRooms) => Promise<T>): Promise<T> {
-  return withCluster(options, async (quorate) => work(await findRooms(quorate, machine, timeoutOf(options))));
+/** @param id - the room that errors name; empty for all. */
+function withRooms<T>(
+  machine: string,
+  id: string,
+  options: CommonOptions,
+  work: (rooms: NamedRooms) => Promise<T>,
+): Promise<T> {
+  return withCluster(options, async (quorate) => {
+    const rooms = await findRooms(quorate, machine, timeoutOf(options));
+    return work(rooms).catch((error: unknown) => {
+      throw rooms.start === "" ? error : inUsersWords(error, rooms.start + id);
+    });
+  });
 }
 
 async function list(machine: string | undefined, prefix: string | undefined, options: ListOptions): Promise<void> {
@@ -70,7 +81,7 @@ async function list(machine: string | undefined, prefix: string | undefined, opt
     for (const name of names) print(options.json ? JSON.stringify({ machine: name }) : name);
     return;
   }
-  await withRooms(machine, options, async ({ all: { rooms }, start }) => {
+  await withRooms(machine, "", options, async ({ all: { rooms }, start }) => {
     const part = { ...timeoutOf(options), prefix: start + (prefix ?? ""), after: start + options.after };
     let count = 0;
     for await (const item of options.states ? rooms.entries(part) : rooms.keys(part)) {
@@ -86,10 +97,10 @@ async function list(machine: string | undefined, prefix: string | undefined, opt
 async function get(machine: string, key: string, options: CommonOptions & { readonly query?: string }): Promise<void> {
   if (options.query !== undefined) {
     const query = parseArgument("query", options.query);
-    const answer = await withRooms(machine, options, (rooms) => rooms.ask(key, query));
+    const answer = await withRooms(machine, key, options, (rooms) => rooms.ask(key, query));
     return printValue(key, "answer", answer, options);
   }
-  const room = await withRooms(machine, options, ({ all, start }) => all.get(start + key, timeoutOf(options)));
+  const room = await withRooms(machine, key, options, ({ all, start }) => all.get(start + key, timeoutOf(options)));
   if (room !== null) return printValue(key, "state", room.state, options);
   process.exitCode = 1;
   if (options.json) printJson({ key });
@@ -98,14 +109,14 @@ async function get(machine: string, key: string, options: CommonOptions & { read
 
 async function call(machine: string, key: string, text: string, options: CommonOptions): Promise<void> {
   const command = parseArgument("command", text === "-" ? await readInput("-") : text);
-  const result = await withRooms(machine, options, (rooms) => rooms.call(key, command));
+  const result = await withRooms(machine, key, options, (rooms) => rooms.call(key, command));
   printValue(key, "result", result, options);
 }
 
 async function watch(machine: string, prefix: string | undefined, options: WatchOptions): Promise<void> {
   const { json, exact, cursor } = options;
   if (exact && prefix === undefined) throw new QuorateError("BAD_OPTION", "not-applied", "--exact needs a key");
-  await withRooms(machine, options, async ({ all: { rooms }, start }) => {
+  await withRooms(machine, "", options, async ({ all: { rooms }, start }) => {
     const stop = new AbortController();
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => stop.abort());
     const events = rooms.watchAll({
@@ -143,7 +154,7 @@ async function watch(machine: string, prefix: string | undefined, options: Watch
 }
 
 async function remove(machine: string, key: string, options: CommonOptions): Promise<void> {
-  const result = await withRooms(machine, options, ({ all, start }) =>
+  const result = await withRooms(machine, key, options, ({ all, start }) =>
     all.edit({ replaceRoom: start + key, record: null, overwrites: true }, timeoutOf(options)),
   );
   const deleted = result === "done";
@@ -156,7 +167,7 @@ async function exportTo(
   file: string,
   options: CommonOptions & { readonly prefix: string },
 ): Promise<void> {
-  const exported = await withRooms(machine, options, ({ all, start }) =>
+  const exported = await withRooms(machine, "", options, ({ all, start }) =>
     exportRooms(all, start + options.prefix, parsePath(file), timeoutOf(options)),
   );
   if (file === "-") printMessage(`exported ${exported} rooms`);
@@ -169,7 +180,7 @@ async function importFrom(
   options: CommonOptions & { readonly overwrite: boolean },
 ): Promise<void> {
   const edits = await readRooms(parsePath(file), options.overwrite);
-  const result = await withRooms(machine, options, ({ all, start }) => {
+  const result = await withRooms(machine, "", options, ({ all, start }) => {
     const other = edits.find(({ replaceRoom }) => !replaceRoom.startsWith(start));
     if (other === undefined) return importRooms(all, edits, timeoutOf(options));
     const message = `the key "${other.replaceRoom}" does not begin with "${start}", as in an export of this room. Nothing was imported`;

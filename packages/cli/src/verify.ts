@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { APP_MACHINE, splitRoomKey } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { type CatalogState, catalogMachine } from "@quorate/catalog";
 import { retryWithin, routerOf } from "@quorate/client";
@@ -8,7 +9,8 @@ import { createNodeClock } from "@quorate/log/node";
 import { EFFECTS_MACHINE } from "@quorate/machine";
 import { showNote } from "@quorate/placement";
 import { KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
-import { type Quorate, UntypedRooms } from "@quorate/sdk";
+import { inUsersWords, type Quorate, UntypedRooms } from "@quorate/sdk";
+import { listDeployedRooms } from "./named-rooms.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 
@@ -92,13 +94,28 @@ async function* readAll(quorate: Quorate, catalog: CatalogState, limit: Limit): 
   }
   const keyed = new Set(catalog.nodes.flatMap((node) => node.keyed));
   for (const name of [...inForce].filter((each) => !isBuiltInMachine(each)).sort()) {
-    if (!keyed.has(name)) yield { kind: "machine", name, count: null };
+    if (name === APP_MACHINE) yield* await countDeployedRooms(quorate, limit);
+    else if (!keyed.has(name)) yield { kind: "machine", name, count: null };
     else yield { kind: "rooms", name, count: await countOf(new UntypedRooms(quorate.client, name).records("", limit)) };
   }
   if (!inForce.has(EFFECTS_MACHINE)) return;
   let count = 0;
   for (const { group } of groups) count += await countOf(listEffects(quorate, group, false, limit));
   yield { kind: "effects", name: "", count };
+}
+
+/** Also counts the stored rooms of a name that a deploy has dropped. */
+async function countDeployedRooms(quorate: Quorate, limit: Limit): Promise<readonly Finding[]> {
+  const counts = new Map((await listDeployedRooms(quorate, limit)).map((name) => [name, 0]));
+  try {
+    for await (const [key] of new UntypedRooms(quorate.client, APP_MACHINE).records("", limit)) {
+      const [name] = splitRoomKey(key);
+      counts.set(name, (counts.get(name) ?? 0) + 1);
+    }
+  } catch (error) {
+    throw inUsersWords(error, null);
+  }
+  return [...counts.keys()].sort().map((name) => ({ kind: "rooms", name, count: counts.get(name)! }));
 }
 
 async function* listLocks({ lock }: Quorate, limit: Limit): AsyncGenerator<unknown> {

@@ -42,6 +42,7 @@ export {
 export { ENDINGS_KEYSPACE } from "./app/queues.ts";
 export type { QueueJob } from "./app/queue-types.ts";
 export type { TableHandle } from "./app/table-types.ts";
+export { inUsersWords } from "./app/room-errors.ts";
 export { withId } from "./app/rooms.ts";
 export { TABLE_KEYSPACES } from "./app/table-layout.ts";
 export { deleteJob, type ListedJob, listJobs, listQueues, type QueueCounts, retryJob } from "./recipes/queue-admin.ts";

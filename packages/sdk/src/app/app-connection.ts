@@ -11,7 +11,8 @@ import type { Transact, TransactionRun } from "../transactions/transact.ts";
 import { type AppScope, onceKeyspacesOf, scheduleLocksOf } from "./app-scope.ts";
 import { runOnce } from "./once.ts";
 import { deferredQueue, queueClient } from "./queues.ts";
-import { type AllRooms, connectRooms, deferredRoom, explainRoomError, roomsClient } from "./rooms.ts";
+import { explainRoomError } from "./room-errors.ts";
+import { type AllRooms, connectRooms, deferredRoom, roomsClient } from "./rooms.ts";
 import { type AnyTable, TABLE_KEYSPACES } from "./table-layout.ts";
 import { deferredTable, tableClient } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
@@ -66,7 +67,7 @@ export function appMethods(
         const places = onceKeyspacesOf(scope).map((name) => each.in(connection().keyspace(name)));
         return runOnce(places, key, () => run(transactionOf(each)));
       };
-      return transact(runAll, callOptionsOf(options)).catch(explainRoomError);
+      return transact(runAll, callOptionsOf(options)).catch((error: unknown) => explainRoomError(error, null));
     },
   };
 }

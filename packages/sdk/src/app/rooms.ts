@@ -10,7 +10,7 @@ import {
   keyOfRoom,
   nameRoom,
 } from "@quorate/app";
-import { argument, QuorateError } from "@quorate/base";
+import { argument } from "@quorate/base";
 import type { Client } from "@quorate/client";
 import {
   CALL_OPTIONS,
@@ -22,6 +22,7 @@ import {
 } from "@quorate/machine";
 import { type KeyedClient, keyedClient, type KeysOptions, type RoomInTransaction } from "../keyed-client.ts";
 import type { RoomEvent, RoomsWatch, WatchAllOptions } from "../rooms-watch.ts";
+import { explainRoomError, inUsersWords, withRoomErrors } from "./room-errors.ts";
 
 type Awaitable<Calls> = {
   [Name in keyof Calls]: Calls[Name] extends (...input: infer Input) => infer Result
@@ -80,10 +81,11 @@ export function roomsClient(all: AllRooms, room: AnyRoom): Rooms<unknown, unknow
       return roomHandle(all, room, id, options);
     },
     async *keys(options) {
-      for await (const key of all.keys(listOptions("keys", options))) yield key.slice(start.length);
+      for await (const key of withRoomErrors(all.keys(listOptions("keys", options)), start))
+        yield key.slice(start.length);
     },
     async *entries(options) {
-      for await (const [key, state] of all.entries(listOptions("entries", options)))
+      for await (const [key, state] of withRoomErrors(all.entries(listOptions("entries", options)), start))
         yield [key.slice(start.length), state];
     },
     watchAll(options = {}) {
@@ -94,7 +96,7 @@ export function roomsClient(all: AllRooms, room: AnyRoom): Rooms<unknown, unknow
           return watch.cursor;
         },
         async *[Symbol.asyncIterator]() {
-          for await (const event of watch) yield withId(start, event);
+          for await (const event of withRoomErrors(watch, start)) yield withId(start, event);
         },
       };
     },
@@ -115,13 +117,12 @@ function roomHandle(
 ): RoomHandle<unknown, unknown, unknown> {
   const client = all.at(keyOfRoom(room.name, id));
   const callOptions: CallOptions | undefined = options && callOptionsOf(options);
+  const explain = (error: unknown): never => explainRoomError(error, client.key);
   const ask = (query: AppQuery): Promise<unknown> =>
-    client.read(query, options).then((answer) => valueOf(client.key, answer), explainRoomError);
-  const handle = { id, read: () => ask(null), watch: () => client.watch(callOptions) };
+    client.read(query, options).then((answer) => valueOf(client.key, answer), explain);
+  const handle = { id, read: () => ask(null), watch: () => withRoomErrors(client.watch(callOptions), client.key) };
   addCalls(handle, room.queries, (name, input) => ask([name, input]));
-  return addCalls(handle, room.methods, (name, input) =>
-    client.call([name, input, 0], callOptions).catch(explainRoomError),
-  );
+  return addCalls(handle, room.methods, (name, input) => client.call([name, input, 0], callOptions).catch(explain));
 }
 
 export function deferredRoom(
@@ -129,19 +130,22 @@ export function deferredRoom(
   key: string,
   view: RoomInTransaction<AppCall, AppQuery, AppAnswer>,
 ): DeferredRoom<unknown, unknown, unknown> {
-  const ask = (query: AppQuery): Promise<unknown> => view.read(query).then((answer) => valueOf(key, answer));
+  const ask = (query: AppQuery): Promise<unknown> =>
+    view.read(query).then(
+      (answer) => valueOf(key, answer),
+      (error: unknown) => Promise.reject(inUsersWords(error, key)),
+    );
   const handle = addCalls({ read: () => ask(null) }, room.queries, (name, input) => ask([name, input]));
-  return addCalls(handle, room.methods, (name, input) => view.call([name, input, 0]));
+  return addCalls(handle, room.methods, (name, input) => {
+    try {
+      view.call([name, input, 0]);
+    } catch (error) {
+      throw inUsersWords(error, key);
+    }
+  });
 }
 
 function valueOf(key: string, answer: AppAnswer): unknown {
   if ("value" in answer) return answer.value;
   throw refusedError(answer.refusal, `The query of ${nameRoom(key)}`, "not-applied", {});
-}
-
-/** Users do not know the machine that a node without the flag lacks. */
-export function explainRoomError(error: unknown): never {
-  if (!(error instanceof QuorateError) || error.reason !== "no-application") throw error;
-  const message = "The cluster has no application. Start all nodes with --allow-deploy, and run: quorate deploy FILE";
-  throw new QuorateError(error.code, error.outcome, message, error.detail, error.request, error);
 }

@@ -1,7 +1,9 @@
+import { APP_MACHINE } from "@quorate/app";
 import { type Code, QuorateError } from "@quorate/base";
 import { KEYSPACE_MACHINE, parseRoutingKey } from "@quorate/kv";
 import { type Abort, type MachineSpan, refusedError } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey } from "@quorate/ranges";
+import { nameTarget } from "../app/room-errors.ts";
 
 const KEYS_NAMED_MAX = 5;
 const WORDS: Readonly<Record<string, string>> = {
@@ -25,13 +27,20 @@ export function isConflict({ cause }: Abort): boolean {
 }
 
 /** Returns the error for an abort that another try would meet again. */
-export function abortError(abort: Abort): QuorateError {
-  const { cause, part, reason } = abort;
-  if (cause === "refused") return refusedError(reason, `Part ${part} of the transaction`, "not-applied", { part });
+export function abortError(abort: TryAbort): QuorateError {
+  const {
+    cause,
+    part,
+    reason,
+    suspects: [failed],
+  } = abort;
+  const room = failed?.machine === APP_MACHINE ? ` (${describeSpan(failed)})` : "";
+  if (cause === "refused")
+    return refusedError(reason, `Part ${part} of the transaction${room}`, "not-applied", { part });
   return new QuorateError(
     cause === "unmet" ? "REFUSED" : (cause as Code),
     "not-applied",
-    `The transaction has aborted at part ${part}, and nothing was applied: ${describe(abort)}`,
+    `The transaction has aborted at part ${part}${room}, and nothing was applied: ${describe(abort)}`,
     { part, reason },
   );
 }
@@ -67,6 +76,7 @@ function describe({ cause, reason }: Abort): string {
 }
 
 function describeSpan({ machine, span }: MachineSpan): string {
+  if (machine === APP_MACHINE) return nameTarget(roomOfRoutingKey(span.from));
   const parsed = machine === KEYSPACE_MACHINE ? parseRoutingKey(span.from) : null;
   if (parsed === null) return `room ${JSON.stringify(roomOfRoutingKey(span.from))} of machine "${machine}"`;
   const [key, tenant, name] = [parsed.key, parsed.tenant, parsed.name].map((text) => JSON.stringify(text));

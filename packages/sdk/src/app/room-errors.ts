@@ -1,0 +1,59 @@
+/** Users know rooms by name. They know neither the machine that has them all, nor sessions and request numbers. */
+import { APP_MACHINE, JOB_ROOMS, nameRoom, splitRoomKey } from "@quorate/app";
+import { QuorateError } from "@quorate/base";
+import { COMMIT_ADDRESS } from "@quorate/machine";
+
+const NO_APPLICATION =
+  "The cluster has no application. Start all nodes with --allow-deploy, and run: quorate deploy FILE";
+
+// Nodes of all releases write these words, and logs store some of them, so only the client can replace them.
+const REQUEST = String.raw`\d+ of session \d+(?: of group \d+)?`;
+const REQUEST_NUMBERS = new RegExp(String.raw` \(request ${REQUEST}\)|(?<=: )Request ${REQUEST}: `, "gu");
+const SETTLED_REQUEST = new RegExp(`^Request ${REQUEST}(?=: )`, "u");
+const SESSION = /session \d+(?= has ended, or this client)/gu;
+const COMMIT_CALL = `The call to "${COMMIT_ADDRESS}"`;
+const MACHINE = new RegExp(
+  String.raw`(?:(?:the )?(?:state )?[mM]achine |(?<=The (?:call to|read from|watch of) |groups of ))"${APP_MACHINE}"`,
+  "gu",
+);
+
+/** Like `nameRoom`. A key without an id stands for all rooms of a name, and a room that adds a job for its queue. */
+export function nameTarget(key: string): string {
+  const [name, id] = splitRoomKey(key);
+  if (name === JOB_ROOMS) return `queue ${splitRoomKey(id)[0]}`;
+  return id === "" ? `the rooms ${name}` : nameRoom(key);
+}
+
+/** @param key - the room of the call; null for a transaction. */
+export function explainRoomError(error: unknown, key: string | null): never {
+  if (!(error instanceof QuorateError) || error.reason !== "no-application") throw inUsersWords(error, key);
+  throw new QuorateError(error.code, error.outcome, NO_APPLICATION, error.detail, error.request, error);
+}
+
+/** For lists and watches. */
+export async function* withRoomErrors<T>(items: AsyncIterable<T>, key: string): AsyncGenerator<T> {
+  try {
+    yield* items;
+  } catch (error) {
+    throw inUsersWords(error, key);
+  }
+}
+
+/** Returns an error that differs only in its message. */
+export function inUsersWords(error: unknown, key: string | null): unknown {
+  if (!(error instanceof QuorateError) || error.constructor !== QuorateError) return error;
+  const { code, outcome, detail, request, reason, cause } = error;
+  // A refusal begins with the user's own words.
+  const own = code === "REFUSED" && error.message.startsWith(`${detail["reason"]}`) ? `${detail["reason"]}` : "";
+  const rest = error.message
+    .slice(own.length)
+    .replace(REQUEST_NUMBERS, "")
+    .replace(SETTLED_REQUEST, () => (key === null ? "The transaction" : `The call to ${nameTarget(key)}`))
+    .replace(SESSION, "the session")
+    .replace(COMMIT_CALL, "The transaction")
+    .replace(MACHINE, () => (key === null ? "the application" : nameTarget(key)));
+  const message = reason === "no-application" ? NO_APPLICATION : own + rest;
+  if (message === error.message) return error;
+  // The constructor reads the reason from the words.
+  return Object.assign(new QuorateError(code, outcome, message, detail, request, cause), { reason });
+}
