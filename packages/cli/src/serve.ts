@@ -190,6 +190,8 @@ async function serve(options: ServeOptions): Promise<void> {
     cluster: options.cluster,
     node: options.id,
     level: options.logLevel,
+    // `quorate up` and test clusters show only errors, but a developer waits for this output.
+    showsRoomLog: isStoppedByParent,
     isReadable: process.stderr.isTTY,
   });
   const logEvent = (event: NodeEvent): void => {

@@ -10,6 +10,8 @@ export interface EventLogOptions {
   readonly node: number;
   /** The lowest level that is written. */
   readonly level: LogLevel;
+  /** Whether the `console` output of rooms is written at any `level`. */
+  readonly showsRoomLog?: boolean;
   /** Whether to write readable lines for a terminal, instead of JSON. */
   readonly isReadable: boolean;
 }
@@ -26,16 +28,17 @@ export async function createEventLog(options: EventLogOptions): Promise<(event: 
   const writeLine = options.isReadable ? writeReadable(options, output) : await writeJson(options, output);
   return (event) => {
     const { level, text } = describeEvent(event);
-    if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(options.level)) return;
+    const isWanted = event.kind === "room-log" && options.showsRoomLog === true;
+    if (!isWanted && LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(options.level)) return;
     const { kind, ...fields } = event;
     writeLine(level, text, { event: kind, ...("error" in fields ? errorFields(fields.error) : fields) });
   };
 }
 
-async function writeJson({ cluster, node, level: lowest }: EventLogOptions, output: LogOutput): Promise<WriteLine> {
+async function writeJson({ cluster, node }: EventLogOptions, output: LogOutput): Promise<WriteLine> {
   const { default: pino } = await import("pino");
   const settings = { base: { cluster, node }, timestamp: pino.stdTimeFunctions.isoTime };
-  const logger = pino({ ...settings, level: lowest, formatters: { level: levelField } }, output);
+  const logger = pino({ ...settings, level: LOG_LEVELS[0], formatters: { level: levelField } }, output);
   return (level, text, fields) => logger[level](fields, text);
 }
 
@@ -51,10 +54,12 @@ function errorFields({
 }
 
 function writeReadable({ node }: EventLogOptions, output: LogOutput): WriteLine {
-  return (level, text, { stack }) => {
+  return (level, text, { event, stack }) => {
     const time = new Date().toTimeString().slice(0, 8);
     const levelPrefix = level === "warn" || level === "error" ? `${level}: ` : "";
     const stackLines = typeof stack === "string" ? `\n${escapeControlsInLines(stack)}` : "";
-    output.write(`${time} node ${node} ${levelPrefix}${escapeControls(text)}${stackLines}\n`);
+    // `console.log` spreads an object over lines. The indent keeps them from passing for lines of the node.
+    const lines = event === "room-log" ? text.split("\n") : [text];
+    output.write(`${time} node ${node} ${levelPrefix}${lines.map(escapeControls).join("\n  ")}${stackLines}\n`);
   };
 }
