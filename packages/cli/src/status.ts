@@ -39,6 +39,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...missingCopiesIn(answers),
         ...unresolvedPeersIn(answers),
         ...clocksAndEffectsIn(answers),
+        ...appProblemsIn(answers),
       ])
         printMessage(line);
     }
@@ -137,6 +138,14 @@ function clocksAndEffectsIn(answers: readonly NodeAnswer[]): readonly string[] {
     .flatMap(({ longExchanges = "" }) => String(longExchanges).split("\n").filter(Boolean))
     .map((line) => `effects: ${line}. To end it, see: quorate effect drop --help`);
   return [...new Set(clocks), ...(sum("effectsFailed") === 0 ? [] : [effects]), ...exchanges];
+}
+
+function appProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers.flatMap(({ node, failingTimers, slowMethods, lostRunners, appProblems = "" }) => {
+    const counts = `failing timers: ${failingTimers}, slow methods: ${slowMethods}, runners lost since its start: ${lostRunners}`;
+    const lines = appProblems === "" ? [] : String(appProblems).split("\n");
+    return (lines.length === 0 && !lostRunners ? [] : [...lines, counts]).map((line) => `node ${node}: ${line}`);
+  });
 }
 
 function unresolvedPeersIn(answers: readonly NodeAnswer[]): readonly string[] {

@@ -12,6 +12,13 @@ const LIMIT = { timeoutMs: 2_000 };
 /** Each list shows this many items. The commands list all. */
 const ITEMS_MAX = 5;
 const QUEUES_MAX = 20;
+const HEALTH = [
+  ["failingTimers", "Failing timers"],
+  ["slowMethods", "Slow methods"],
+  ["lostRunners", "Runners lost since the nodes started"],
+] as const;
+
+type Count = (typeof HEALTH)[number][0] | "effectsPending";
 
 interface Actions {
   /** Shows the error of `work`. */
@@ -39,13 +46,15 @@ export class AppPanel {
 
   async #read({ nodes }: ObservedCluster): Promise<void> {
     const reports = [...nodes.values()].flatMap(({ report }) => report ?? []);
-    const pending = reports.reduce((sum, { effectsPending = 0 }) => sum + effectsPending, 0);
+    const sum = (field: Count): number => reports.reduce((all, report) => all + (report[field] ?? 0), 0);
+    const counts = HEALTH.filter(([field]) => sum(field) > 0).map(([field, label]) => `${label}: ${sum(field)}.`);
+    setText(byId("app-health"), counts.join(" "));
     const manifest = reports.some(({ deploy = 0 }) => deploy > 0) ? this.#showDeploy() : Promise.resolve(null);
     const results = await Promise.allSettled([
       manifest.then((found) => this.#showRooms(found?.rooms ?? [])),
       manifest.then((found) => this.#showTables(found?.tables ?? [])),
       manifest.then((found) => this.#showQueues(found?.queues ?? [])),
-      this.#showEffects(pending),
+      this.#showEffects(sum("effectsPending")),
     ]);
     // The top of the page reports outages.
     const failure = results.find((each) => each.status === "rejected" && !isTransient(each.reason));

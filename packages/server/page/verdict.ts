@@ -102,6 +102,8 @@ function findProblems(id: number, report: Readonly<Record<string, string | numbe
   if (report["groupProblem"])
     problems.push(`Node ${id}: some keyed state machines do not work: ${report["groupProblem"]}`);
   if (report["deployProblem"]) problems.push(`Node ${id}: ${report["deployProblem"]}`);
+  if (report["appProblems"])
+    for (const line of String(report["appProblems"]).split("\n")) problems.push(`Node ${id}: ${line}.`);
   if (report["halt"]) problems.push(`Node ${id} refuses requests: ${report["halt"]}`);
   if (report["groupsLackingCopies"])
     problems.push(`Node ${id}: too few copies exist of ${report["groupsLackingCopies"]} of the groups that it leads.`);

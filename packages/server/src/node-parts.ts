@@ -401,6 +401,7 @@ export class NodeParts {
       ranges: this.#node.ranges.counts,
       transactions: this.#node.transactions,
       effects: this.#node.effects.backlog,
+      app: this.#node.runs.health.counts,
       bugs: this.#node.bugs.count,
       clockProblems: this.#node.dates.problemCount,
       wantedVoters: this.#node.keyedGroups.catalog?.sites?.replicas,

@@ -37,6 +37,11 @@ test("while groups lack copies, the verdict does not promise that a node may fai
   });
 });
 
+test("each problem of the deployed code gets a line", () => {
+  const { mood, problems } = judgeNodes(3, [{}, { appProblems: "a timer fails\na method is slow" }, {}]);
+  assert.deepEqual([mood, problems], ["warn", ["Node 2: a timer fails.", "Node 2: a method is slow."]]);
+});
+
 test("without keyed state machines, the verdict promises what the main group survives", () => {
   assert.deepEqual(judgeNodes(5, [{}, {}, {}, {}, {}]), {
     mood: "good",

@@ -118,6 +118,14 @@ export interface ReplicaReport {
   readonly deploy?: number;
   /** Why a group that this node leads has another one. */
   readonly deployProblem?: string;
+  /** The rooms whose timer has failed here in the last minutes. This field and the next two exist only with `allowDeploy`. */
+  readonly failingTimers?: number;
+  /** The methods, queries and timers whose calls run one at a time here, because they were slow in the last minute. */
+  readonly slowMethods?: number;
+  /** How many processes that run deployed code were stopped or have died since the node started. */
+  readonly lostRunners?: number;
+  /** What is wrong with the deployed code on this node, one line for each problem. Missing if there is none. */
+  readonly appProblems?: string;
   /** How many bugs of Quorate the process has survived, and the last of them. Both are missing if there was none. */
   readonly bugs?: number;
   readonly bug?: string;

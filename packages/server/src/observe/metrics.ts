@@ -25,6 +25,7 @@ export interface MetricSources {
   readonly ranges: RangeCounts;
   readonly transactions: Pick<NodeTransactions, "outcomes" | "recovered">;
   readonly effects: { readonly pending: number; readonly failed: number };
+  readonly app: { readonly failingTimers: number; readonly slowMethods: number; readonly lostRunners: number };
   readonly bugs: number;
   readonly clockProblems: number;
   /** The state of each replica of a keyed group. */
@@ -149,6 +150,24 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "Pending effects whose delivery has failed at least once.",
     read: ({ effects }) => singleSample(effects.failed),
+  },
+  {
+    name: "quorate_timers_failing",
+    type: "gauge",
+    help: "Deployed rooms whose timer has failed on this node in the last 150 s, and has not succeeded here since.",
+    read: ({ app }) => singleSample(app.failingTimers),
+  },
+  {
+    name: "quorate_methods_slow",
+    type: "gauge",
+    help: "Deployed methods, queries and timers that were slow on this node in the last minute, and so run one call at a time.",
+    read: ({ app }) => singleSample(app.slowMethods),
+  },
+  {
+    name: "quorate_runners_lost_total",
+    type: "counter",
+    help: "Processes for deployed code that have died, or were stopped because a call took too much time or memory.",
+    read: ({ app }) => singleSample(app.lostRunners),
   },
   {
     name: "quorate_clock_problems",
