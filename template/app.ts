@@ -1,4 +1,5 @@
 // The application. Its rooms run on the nodes; main.ts and the test call them.
+// Methods are synchronous and have no I/O. Their console.log shows under `npm run dev`.
 import { queue, refuse, room, table, typed } from "quorate";
 
 export type Payment = { number: number; from: string; to: string; cents: number };

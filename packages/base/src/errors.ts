@@ -205,7 +205,7 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
     "Read the reason in the message, or in detail.reason.",
   ],
   MACHINE_FAULT: [
-    "Your code threw an error on the nodes, or the state machine did not understand the command. The state is as before.",
+    "Your code threw an error on the nodes, or took too much time or memory, or the state machine did not understand the command. The state is as before.",
     "Read what it threw, in the message or in the log of a node. Correct the call or the code.",
   ],
   NO_QUORUM: [
