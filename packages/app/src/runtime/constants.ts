@@ -32,7 +32,7 @@ export class Constants {
   /**
    * Undoes the changes that a function has made to constants.
    *
-   * @param state - as the function has left it.
+   * @param state - as the function has left it, or the answer of a query.
    * @param keep - called first if `state` has one of them.
    */
   restore(state: unknown, keep: () => void): void {

@@ -105,7 +105,13 @@ class App implements AppCode {
         return host.dateMs;
       },
     };
-    return run(context, checkInput(states.definition, query, input));
+    let answer: unknown;
+    try {
+      answer = run(context, checkInput(states.definition, query, input));
+    } finally {
+      this.#constants.restore(answer, () => (answer = copyValue(answer)));
+    }
+    return answer;
   }
 
   /** Operators can still see the rooms of a kind that a deploy has removed. */

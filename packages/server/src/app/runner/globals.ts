@@ -42,7 +42,8 @@ export function replaceGlobals(world: World): void {
   const plain = (value: unknown): unknown => (shared.snapshotOf === undefined ? value : shared.snapshotOf(value));
   const print = (...values: unknown[]): void => world.log(format(...values.map(plain)));
   Math.random = chance("Math.random()", Math.random);
-  for (const name of ["log", "info", "debug", "warn", "error"] as const) console[name] = print;
+  for (const name of ["log", "info", "debug", "warn", "error", "trace"] as const) console[name] = print;
+  console.dir = console.table = (value: unknown): void => print("%O", value);
   const replacements = {
     ...Object.fromEntries(Object.entries(FORBIDDEN).map(([name, instead]) => [name, forbid(name, instead)])),
     Date: dateOf(chance("the clock", () => world.dateMs())),
