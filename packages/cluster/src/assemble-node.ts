@@ -120,18 +120,7 @@ export class AssembledNode {
       onFault,
       handOver: (replicas) => handOverAll(clock, options.id, replicas, options.hostLimits.protocol.electionTimeoutMs),
     }));
-    this.machines = new GroupMachines({
-      ...options,
-      onEffects: (group) => this.effects.wake(group),
-      appNode: {
-        onChange: () => [deploys, runs].forEach((part) => part.wake()),
-        onTimer: (group, dateMs) => runs.onTimer(group, dateMs),
-        read: (group, read) => runs.read(group, read),
-        tryToLoad: (code) => runs.tryToLoad(code),
-      },
-      onUnfinished: (group) => this.transactions.noteUnfinished(group),
-      onFault,
-    });
+    this.machines = this.#createMachines(deploys, onFault);
     this.#historyTrimmer = new HistoryTrimmer(context);
     this.keyedGroups = this.#createKeyedGroups();
     this.placement = this.#createPlacement();
@@ -304,6 +293,22 @@ export class AssembledNode {
       answerNodeRequest: answerTopics(topics, this.bugs),
       clock,
       limits: portLimits,
+    });
+  }
+
+  #createMachines(deploys: NodeDeploys, onFault: (group: number, fault: MachineFault) => void): GroupMachines {
+    const { runs } = this;
+    return new GroupMachines({
+      ...this.#options,
+      onEffects: (group) => this.effects.wake(group),
+      appNode: {
+        onChange: () => [deploys, runs].forEach((part) => part.wake()),
+        onTimer: (group, dateMs) => runs.onTimer(group, dateMs),
+        read: (group, read) => runs.read(group, read),
+        tryToLoad: (code) => runs.tryToLoad(code),
+      },
+      onUnfinished: (group) => this.transactions.noteUnfinished(group),
+      onFault,
     });
   }
 
