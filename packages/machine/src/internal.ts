@@ -162,6 +162,6 @@ export {
   UnreadableRows,
 } from "./contract/rows/stored-rows.ts";
 export { splitImage } from "./compose/split-image.ts";
-export { Later, type Soon, type Take, whenKnown } from "./contract/later.ts";
+export { Later, type Soon, type Take } from "./contract/later.ts";
 export { SEALED_STATES } from "./rooms/state/state-rules.ts";
 export type { AppliedRoom, LeaderView } from "./rooms/keyed/leader-view.ts";

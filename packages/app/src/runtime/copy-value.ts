@@ -20,7 +20,7 @@ export function isLeaf(value: object): boolean {
   return value instanceof Date || (ArrayBuffer.isView(value) && !(value instanceof DataView));
 }
 
-export function copyLeaf<T extends object>(leaf: T): T {
+function copyLeaf<T extends object>(leaf: T): T {
   if (leaf instanceof Date) return new Date(leaf.getTime()) as T;
   // The `slice` of a Buffer does not copy.
   return (leaf instanceof Uint8Array ? new Uint8Array(leaf) : (leaf as unknown as Int8Array).slice()) as T;
