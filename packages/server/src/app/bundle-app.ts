@@ -18,7 +18,9 @@ const ENTRY = "quorate:entry";
 const RUNTIME_SOURCE = "export const { loadApp, queue, refuse, room, table, typed } = $quorate;";
 const LOADERS: Readonly<Record<string, Loader>> = { ts: "ts", mts: "ts", cts: "ts", tsx: "tsx", jsx: "jsx" };
 /** It also finds local variables, and words in comments. The code that it goes into skips those. */
-const VARIABLE = /\b(?:const|let|var)\s+([A-Za-z_$][\w$]*)\s*[:=]/gu;
+const VARIABLE = /(?:\b(?:const|let|var)\s+|,\s*(?=[\w$]+\s*=))([A-Za-z_$][\w$]*)\s*[:=]/gu;
+const IMPORT = /^\s*import\b([^;"'(]*)["']/gmu;
+const JSON_IMPORT = /\bimport\s+([\w$]+)\s+from\s*["'][^"']*\.json["']/gu;
 
 export interface BuiltBundle extends Bundle {
   /** The absolute paths of the application's own files. */
@@ -137,7 +139,11 @@ const notingConstants: Plugin = {
     bundler.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: "file" }, async ({ path }) => {
       if (/[\\/]node_modules[\\/]/u.test(path)) return null;
       const text = await readFile(path, "utf8");
-      const names = new Set(Array.from(text.matchAll(VARIABLE), ([, name]) => name!).filter(isVariableName));
+      const find = (pattern: RegExp): string[] => Array.from(text.matchAll(pattern), ([, found]) => found!);
+      // An imported name may be a type, whose import would fail once it is used as a value.
+      const imported = new Set(find(IMPORT).flatMap((clause) => clause.split(/[^\w$]+/u)));
+      const declared = find(VARIABLE).filter((name) => !imported.has(name));
+      const names = new Set([...declared, ...find(JSON_IMPORT)].filter(isVariableName));
       const values = [...names].map((name) => `typeof ${name} === "object" && ${name}`);
       const contents = `${text}\n;$quorate.noteConstants([${values.join()}]);`;
       return names.size === 0 ? null : { contents, loader: LOADERS[extname(path).slice(1)] ?? "js" };
