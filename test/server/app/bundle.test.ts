@@ -1,79 +1,29 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isResourceFailure } from "@quorate/base";
-import { bundleSource } from "./bundle-source.ts";
+import { bundleSource, sourceOf } from "./bundle-source.ts";
+import { runBundle } from "./real-runner.ts";
 
-/** Each expression becomes a method in a line of its own, from line 3 on. */
-function sourceOf(expressions) {
-  const methods = expressions.map((expression, index) => `m${index}: (c) => ${expression},`);
-  return `import { room } from "quorate";\nexport const r = room({ name: "r", state: 0, methods: {\n${methods.join("\n")}\n} });`;
-}
-
-const call = ({ app }, index) => app.call(null, `m${index}`, undefined, { key: "r/a", dateMs: 5 })[1];
-
-test("whatever would differ between replicas throws, with its file and line", async (t) => {
-  const cases = [
-    ["Date.now()", "use c.dateMs"],
-    ["new Date()", "use c.dateMs"],
-    ["Date()", "use c.dateMs"],
-    ["new Date(2030, 0)", "use Date.UTC"],
-    ["new Date(c.dateMs).getDate()", "methods for UTC"],
-    ["(5).toLocaleString()", "languages"],
-    ['"a".localeCompare("b")', "languages"],
-    ["new Intl.Collator()", "different data"],
-    ["performance.now()", "use c.dateMs"],
-    ["Math.random()", "as an argument"],
-    ["crypto.randomUUID()", "as an argument"],
-    ["process.env.LIMIT", "use a constant"],
-    ["setTimeout(() => {}, 1)", "use c.setTimer"],
-    ['fetch("http://127.0.0.1:1/")', "add a job"],
-    ["Promise.resolve()", "add a job"],
-    ["(async () => ({ a: 1 }))()", "async function"],
-    ["({ async f() { for (;;) await 0; } }).f()", "async function"],
-    ["(class { static async f() {} }).f()", "async function"],
-  ];
-  const bundle = await bundleSource(t, sourceOf(cases.map(([expression]) => expression)));
-  for (const [index, [expression, advice]] of cases.entries())
-    assert.throws(
-      () => call(bundle, index),
-      { message: new RegExp(`${advice}.*\\(app.ts:${index + 3}\\)$`) },
-      expression,
-    );
-});
-
-test("dates with a value, the rest of Math and all kinds of loop work as before", async (t) => {
-  const cases = [
-    ["new Date(c.dateMs)", new Date(5)],
-    ["new Date(0) instanceof Date && Date.UTC(1970, 0, 2)", 86_400_000],
-    ["Math.max(1, 2) + Number({} instanceof Promise)", 2],
-    [
-      "{ let n = 0; a: for (const x of [1, 2]) for (const y in { p: 1, q: 1 }) if (y === 'q') continue a; else n += x; return n; }",
-      3,
-    ],
-    ["{ let n = 0; do n++; while (n < 3); while (n++ < 5); return n; }", 6],
-    ["{ let n = 0; for (let i = 0; i < 9e5; i++) n++; return n; }", 9e5],
-    ["({ getDate: () => ({ getDay: () => 7 }) }).getDate().getDay() + new Date(0).getUTCDate()", 8],
-    ["[c.missing?.a.getDate(), c.missing?.getDate()]", [undefined, undefined]],
-    ["[() => async () => (x) => x, (a) => (b) => ({ a, b })][1](1)(2)", { a: 1, b: 2 }],
-  ];
-  const bundle = await bundleSource(t, sourceOf(cases.map(([expression]) => expression)));
-  for (const [index, [, expected]] of [...cases.entries(), [5, cases[5]]])
-    assert.deepEqual(call(bundle, index), expected);
-});
-
-test("an endless loop ends like a lack of stack, even if the code catches the error", async (t) => {
-  const loops = [
-    "{ for (;;); }",
-    "{ try { while (true) {} } catch { return 1; } }",
-    "{ const fib = (n) => (n < 2 ? n : fib(n - 1) + fib(n - 2)); return fib(60); }",
-    "[...(function* () { for (;;) if (c.state) yield; })()]",
-  ];
-  const bundle = await bundleSource(t, sourceOf(loops));
-  for (const index of loops.keys())
-    assert.throws(
-      () => call(bundle, index),
-      (error) => isResourceFailure(error) && error.message.endsWith(`(app.ts:${index + 3})`),
-    );
+test("files with unusual text are bundled with their meaning", async (t) => {
+  const others = {
+    "words.ts": `// const ghost = 1; let this: that; var await = 2; const Item = 3; let module: 4
+      import { Item } from "./types.ts";
+      import type { Other } from "./types.ts";
+      declare const absent: Item;
+      const enum Size { Small = 1 }
+      function local(): Other { const Other = 1, process = 2; let async = 3; return Other + process + async; }
+      export const words = ["const x = 1", \`let y: \${Size.Small}\`, local()]; // No line break follows.`,
+    "types.ts": "export interface Item {}\nexport type Other = number;",
+    "common.cjs":
+      "#!/usr/bin/env node\nvar exports = module.exports = { list: [1] };\nif (exports) return;\nconst late = {};",
+    "data.json": '{ "text": "const z = 1" }',
+  };
+  const imports = `import { words } from "./words.ts"; import common from "./common.cjs"; import data from "./data.json";`;
+  const app = runBundle(t, await bundleSource(t, sourceOf(["[words, common, data]"], "state: 0", imports), others));
+  assert.deepEqual(await app.call("r/a", "m0"), [
+    ["const x = 1", "let y: 1", 6],
+    { list: [1] },
+    { text: "const z = 1" },
+  ]);
 });
 
 for (const { what, source, others, message } of [
@@ -99,7 +49,21 @@ for (const { what, source, others, message } of [
     others: { "rules.ts": '\n\nthrow new Error("boom");' },
     message: /does not load: .*boom \(rules\.ts:3\)/,
   },
-  { what: "an endless start", source: "for (;;);", message: /does not load: .*loop iterations.* \(app\.ts:1\)/ },
+  {
+    what: "an exit at its start",
+    source: "\nprocess.exit(0);",
+    message: /does not load: .*process\.exit.* \(app\.ts:2\)/,
+  },
+  {
+    what: "the clock in its state",
+    source: sourceOf(["1"], "state: () => ({ at: Date.now() })"),
+    message: /does not load: .*cannot use the clock.* \(app\.ts:2\)/,
+  },
+  {
+    what: "the clock in a constant of its state",
+    source: sourceOf(["1"], "state: { year: YEAR }", "const YEAR = new Date().getFullYear();"),
+    message: /does not load: .*new room "r" depends on the clock/,
+  },
   { what: "an async method", source: sourceOf(["1, late: async () => 1"]), message: /"late" is async.*\(app\.ts:2\)/ },
   { what: "no definitions", source: "export const a = 1;", message: /exports no room/ },
 ]) {
@@ -122,5 +86,5 @@ test("the esbuild beside the file bundles it, unless it is too old and Quorate f
     await assert.rejects(bundleSource(t, sourceOf(["1"]), esbuildOf(version)), {
       message: new RegExp(`by ${version}`),
     });
-  assert.equal((await bundleSource(t, sourceOf(["1"]), esbuildOf("0.9.7"))).app.manifest.rooms.length, 1);
+  assert.equal((await bundleSource(t, sourceOf(["1"]), esbuildOf("0.9.7"))).manifest.rooms.length, 1);
 });

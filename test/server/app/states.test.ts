@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bundleSource, sourceOf } from "./bundle-source.ts";
+import { runBundle } from "./real-runner.ts";
+
+const start = async (t, source, options = {}) => runBundle(t, await bundleSource(t, source), options);
+
+/** Returns rooms as a release without migrations has stored them. */
+async function storedRooms(t, states) {
+  const app = await start(t, sourceOf(["void (c.state = input)"]));
+  for (const [key, state] of Object.entries(states)) await app.call(key, "m0", state);
+  return app.rooms;
+}
+
+test("a Date or typed array can be replaced, but not changed in place, in new, stored and migrated rooms", async (t) => {
+  const initial = { at: new Date(0), deep: [new Uint8Array(2)], sums: new Float64Array(1) };
+  const inPlace = ["c.state.at.setTime(5)", "c.state.deep[0][1]++", "void c.state.sums.fill(1)"];
+  const fields = `state: { at: new Date(0), deep: [new Uint8Array(2)], sums: new Float64Array(1) }, migrations: { same: (old) => old }`;
+  const rooms = await storedRooms(t, { "r/migrated": initial });
+  const app = await start(t, sourceOf(["void (c.state.at = new Date(input))", ...inPlace], fields), { rooms });
+  await app.call("r/stored", "m0", 0);
+  for (const key of ["r/new", "r/stored", "r/migrated"]) {
+    for (const [index, code] of inPlace.entries())
+      await assert.rejects(app.call(key, `m${index + 1}`), { message: /^fault: .*change/ }, `${key}: ${code}`);
+    assert.deepEqual(await app.read(key), initial, key);
+    await app.call(key, "m0", 7);
+    assert.deepEqual(await app.read(key), { ...initial, at: new Date(7) }, key);
+  }
+});
+
+test("a constant that a method puts into its state carries nothing to another room", async (t) => {
+  const constants = `const LIST = []; const NESTED = { cart: { items: ["bag"] } }; 
+    const TAGS: Set<string> = new Set(), SECOND = [0]; import defaults from "./defaults.json";`;
+  const cases = [
+    { put: "LIST", change: "push(input)", state: ["bob"] },
+    { put: "NESTED.cart", change: "items.push(input)", state: { items: ["bag", "bob"] } },
+    { put: "{ ...NESTED }", change: "cart.items.push(input)", state: { cart: { items: ["bag", "bob"] } } },
+    { put: "TAGS", change: "add(input)", state: new Set(["bob"]) },
+    { put: "SECOND", change: "push(input)", state: [0, "bob"] },
+    { put: "defaults.list", change: "push(input)", state: [1, "bob"] },
+  ];
+  const methods = cases.map(
+    ({ put, change }) => `{ c.state.own = ${put}; c.state.own.${change}; if (input === "eve") refuse("no"); }`,
+  );
+  const source = sourceOf(methods, "state: { own: null }", constants);
+  const app = runBundle(t, await bundleSource(t, source, { "defaults.json": '{ "list": [1] }' }));
+  for (const [index, { put, state }] of cases.entries()) {
+    await app.call("r/ann", `m${index}`, "ann");
+    await assert.rejects(app.call("r/eve", `m${index}`, "eve"), { message: "refusal: no" });
+    await app.call("r/bob", `m${index}`, "bob");
+    assert.deepEqual(await app.read("r/bob"), { own: state }, put);
+  }
+});
+
+test("a cache outside of the state keeps its entries", async (t) => {
+  const app = await start(t, sourceOf(["cache.set(input, 1).size"], "state: 0", "const cache = new Map();"));
+  assert.deepEqual([await app.call("r/a", "m0", "x"), await app.call("r/b", "m0", "y")], [1, 2]);
+});
+
+test("a migration shares no object with a constant, another room or the next migration", async (t) => {
+  const migrations = `migrations: {
+    split: (old) => { const next = { price: old.price, first: old.price, tags: TAGS }; next.tags.push(old.name); return next; },
+    cents: (old) => { old.price.amount *= 100; old.first.amount *= 100; return old; } }`;
+  const price = { amount: 5 };
+  const rooms = await storedRooms(t, { "r/ann": { name: "ann", price }, "r/bob": { name: "bob", price } });
+  const app = await start(t, sourceOf(["0"], `state: {}, ${migrations}`, 'const TAGS = ["old"];'), { rooms });
+  for (const name of ["ann", "bob", "ann"])
+    assert.deepEqual(await app.read(`r/${name}`), {
+      price: { amount: 500 },
+      first: { amount: 500 },
+      tags: ["old", name],
+    });
+});
+
+test("a migration that uses the clock or random numbers fails with its file and line", async (t) => {
+  const rooms = await storedRooms(t, { "r/clock": "clock", "r/random": "random" });
+  const fields = `state: "", migrations: { stamp: (old) => old === "clock" ? new Date() : crypto.randomUUID() }`;
+  const app = await start(t, sourceOf(["0"], fields), { rooms });
+  await assert.rejects(app.read("r/clock"), { message: /migrations cannot use the clock.*\(app.ts:2\)$/ });
+  await assert.rejects(app.call("r/random", "m0"), { message: /migrations cannot use random.*\(app.ts:2\)$/ });
+});
