@@ -2,17 +2,22 @@ import { appMachine, codeMachine, inProcessRunners, loadApp } from "@quorate/app
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import { loadCode } from "../../../packages/server/src/app/load-code.ts";
 import { startCluster } from "../virtual-cluster.ts";
+import { FakeRunners } from "./fake-runners.ts";
 
 /** Starts a cluster in virtual time that takes deploys: real bundles, or the exports of a module as they are. */
 export async function startApp(t, module, options = {}, machines = []) {
   const apps = [];
   const load = (code) => (/^\d+$/.test(code) ? apps[Number(code)] : loadCode(code));
   const faults = [];
+  const runners = new FakeRunners(load);
   const cluster = await startCluster(t, {
     groups: 2,
-    machines: [codeMachine(load), appMachine(), ...machines],
     hooks: { onMachineFault: (_, { error }) => faults.push(String(error)), onError() {} },
     ...options,
+    perNode: (process) => ({
+      machines: [codeMachine(load, runners.of(process.id)), appMachine(), ...machines],
+      ...options.perNode?.(process),
+    }),
   });
   const q = cluster.connect();
   const deploy = async (next, { force = false, timeoutMs = 10_000 } = {}) => {
@@ -23,7 +28,7 @@ export async function startApp(t, module, options = {}, machines = []) {
     return { plan, ...(await applyDeploy(q, clock, bundle, plan, { force, timeoutMs })) };
   };
   if (module !== null) await deploy(module);
-  return { cluster, world: cluster.world, q, deploy, faults };
+  return { cluster, world: cluster.world, q, deploy, faults, runners };
 }
 
 export async function collect(items) {

@@ -60,7 +60,7 @@ test("a deploy is refused if its migration fails on any stored room, or it remov
 test("a deploy fails if another has come since its checks", async (t) => {
   const { q, deploy } = await startApp(t, { counter: counter() });
   const [{ clock }, options] = [q.process, { force: false, timeoutMs: 5_000 }];
-  const stale = { file: "app.ts", code: "0", app: { manifest: { rooms: [], tables: [], queues: [] } } };
+  const stale = { file: "app.ts", code: "0", manifest: { rooms: [], tables: [], queues: [] } };
   await deploy({ counter: counter() });
   const plan = await planDeploy(q, clock, stale, { ...options, force: true });
   const { id } = await deploy({ counter: counter({ migrations: inCents }) });
@@ -91,16 +91,16 @@ test("a group that does not take a deploy is named, also in the status, and swit
 });
 
 test("the next deploy cures a method, a timer and a call between rooms that loop for ever", async (t) => {
-  const source = (condition) => `import { room } from "quorate";
-    const spin = () => { while (${condition}); };
-    export const counter = room({ name: "counter", state: { n: 0 }, timer(c) { spin(); c.state.n += 10; }, methods: {
-      add(c, by) { spin(); return (c.state.n += by); },
-      start(c) { c.setTimer(c.dateMs + 100); c.room(counter).at("other").add(5); },
-    } });`;
-  const [endless, cured] = [await bundleSource(t, source(true)), await bundleSource(t, source(false))];
-  const { q, world, deploy } = await startApp(t, endless, { nodes: 1, groups: 1 });
-  const rooms = q.room(counter({ methods: { add() {}, start() {} } }));
-  await assert.rejects(rooms.at("a").add(1), { code: "MACHINE_FAULT" });
+  const release = (spin) => {
+    const add = (c, by) => (spin(), (c.state.n += by));
+    const start = (c) => (c.setTimer(c.dateMs + 100), c.room(counter()).at("other").add(5));
+    return { counter: counter({ timer: (c) => void add(c, 10), methods: { add, start } }) };
+  };
+  const { q, world, deploy, runners } = await startApp(t, null, { nodes: 1, groups: 1 });
+  const [endless, cured] = [release(() => runners.hang()), release(() => {})];
+  await deploy(endless);
+  const rooms = q.room(cured.counter);
+  await assert.rejects(rooms.at("a").add(1), { code: "MACHINE_FAULT", message: /"add" .* was stopped/ });
   await rooms.at("a").start();
   await world.sleep(5_000);
   assert.deepEqual(await collect(rooms.entries()), [["a", { n: 0 }]]);
@@ -127,18 +127,20 @@ test("the heap does not grow with the number of deploys", async (t) => {
     setFlagsFromString("--stress-flush-code");
     t.after(() => setFlagsFromString("--no-stress-flush-code"));
   }
-  const { q, deploy } = await startApp(t, null, {
-    nodes: 1,
-    limits: { checkpointEntries: 5, commandBytesMax: 1 << 18, unitBytesMax: 1 << 19, segmentBytes: 1 << 20 },
-  });
   const source = `import { room } from "quorate";
     export const counter = room({ name: "counter", state: { n: 0 }, methods: { add: (c) => (c.state.n = "MARK".length) } });`;
   const bundle = await bundleSource(t, source);
+  const { q, world, deploy } = await startApp(t, null, {
+    nodes: 1,
+    limits: { checkpointEntries: 5, commandBytesMax: 1 << 18, unitBytesMax: 1 << 19, segmentBytes: 1 << 20 },
+  });
   const heapAfter = async (from, to) => {
     for (let release = from; release < to; release++) {
-      await deploy({ app: bundle.app, code: bundle.code.replace("MARK", "x".repeat(200_000 + release)) });
+      await deploy({ code: bundle.code.replace("MARK", "x".repeat(200_000 + release)) });
       assert.equal(await q.room(counter()).at("a").add(), 200_000 + release);
     }
+    // The runners of earlier deploys end when they have been idle for a while.
+    await world.sleep(60_000);
     // The first collection drops the code, and the second its source.
     await collectGarbage();
     await collectGarbage();
