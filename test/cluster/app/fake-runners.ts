@@ -26,6 +26,10 @@ export class FakeRunners {
     };
   }
 
+  countOf(node) {
+    return [...this.#running.values()].filter((id) => id === node).length;
+  }
+
   /** Ends the runners of a node. Its later ones load no bundle. */
   breakNode(node) {
     this.#brokenNode = node;

@@ -146,6 +146,27 @@ test("a leader on which the bundle does not load says so, and another node takes
   assert.match(leader.assembled.status().appProblems, /does not load: .*no such function here/);
 });
 
+test("a burst of deploys leaves few runners", async (t) => {
+  const { q, cluster, deploy, runners } = await startApp(t, { notes }, { nodes: 1, groups: 1 });
+  for (let round = 0; round < 8; round++) await deploy({ notes }).then(() => q.room(notes).at("a").add("x"));
+  const count = runners.countOf(cluster.nodes[0].id);
+  assert.ok(count >= 1 && count <= 3, `${count} runners`);
+});
+
+test("a timer that is due many times catches up before a call", async (t) => {
+  const clocks = room({
+    name: "clocks",
+    state: { ticks: 0, left: 0 },
+    methods: { start: (c, left) => ((c.state.left = left), c.setTimer(c.dateMs + 500)), ticks: (c) => c.state.ticks },
+    timer: (c) => void (++c.state.ticks < c.state.left && c.setTimer(c.dateMs)),
+  });
+  const { q, world, runners } = await startApp(t, { clocks }, { nodes: 1, groups: 1 });
+  await q.room(clocks).at("a").start(90);
+  const resume = runners.pause();
+  await world.sleep(1_000);
+  assert.equal((await Promise.all([q.room(clocks).at("a").ticks(), world.sleep(10).then(resume)]))[0], 90);
+});
+
 test("while the memory is full, a room can shrink but not grow, and its timer fires", async (t) => {
   let isFull = false;
   const { q, world } = await startApp(t, { notes }, { groups: 1, isMemoryFull: () => isFull });

@@ -30,20 +30,27 @@ test("a Date or typed array can be replaced, but not changed in place, in new, s
 
 test("a constant that a method puts into its state carries nothing to another room", async (t) => {
   const constants = `const LIST = []; const NESTED = { cart: { items: ["bag"] } }; 
-    const TAGS: Set<string> = new Set(), SECOND = [0]; import defaults from "./defaults.json";`;
+    const TAGS: Set<string> = new Set(), SECOND = [0], THIRD: number[] = [3];
+    import defaults, { named } from "./defaults.json"; import unnamed from "./unnamed.ts";
+    const { inner: [PART] } = { inner: [[4]] };`;
   const cases = [
     { put: "LIST", change: "push(input)", state: ["bob"] },
     { put: "NESTED.cart", change: "items.push(input)", state: { items: ["bag", "bob"] } },
     { put: "{ ...NESTED }", change: "cart.items.push(input)", state: { cart: { items: ["bag", "bob"] } } },
     { put: "TAGS", change: "add(input)", state: new Set(["bob"]) },
     { put: "SECOND", change: "push(input)", state: [0, "bob"] },
+    { put: "THIRD", change: "push(input)", state: [3, "bob"] },
+    { put: "PART", change: "push(input)", state: [4, "bob"] },
+    { put: "named", change: "push(input)", state: [2, "bob"] },
+    { put: "unnamed", change: "push(input)", state: [5, "bob"] },
     { put: "defaults.list", change: "push(input)", state: [1, "bob"] },
   ];
   const methods = cases.map(
     ({ put, change }) => `{ c.state.own = ${put}; c.state.own.${change}; if (input === "eve") refuse("no"); }`,
   );
   const source = sourceOf(methods, "state: { own: null }", constants);
-  const app = runBundle(t, await bundleSource(t, source, { "defaults.json": '{ "list": [1] }' }));
+  const files = { "defaults.json": '{ "list": [1], "named": [2] }', "unnamed.ts": "export default [5];" };
+  const app = runBundle(t, await bundleSource(t, source, files));
   for (const [index, { put, state }] of cases.entries()) {
     await app.call("r/ann", `m${index}`, "ann");
     await assert.rejects(app.call("r/eve", `m${index}`, "eve"), { message: "refusal: no" });

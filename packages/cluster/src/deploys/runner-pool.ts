@@ -21,6 +21,8 @@ const LOAD_MS_MIN = 5_000;
 const RETRY_MS = 2_000;
 /** An idle runner ends after the first time if it has the code that was used last, and otherwise after the second. */
 const IDLE_MS = { latest: 600_000, other: 20_000 };
+/** A new bundle ends the idle runners of all others but these, so that a burst of deploys cannot fill the memory. */
+const EARLIER_BUNDLES_MAX = 2;
 
 export interface RunnerPoolContext extends NodeContext {
   readonly limits: RunnerLimits;
@@ -74,8 +76,13 @@ export class RunnerPool {
   }
 
   #find(code: string): Bundle {
-    if (!this.#bundles.some((bundle) => bundle.code === code)) this.#bundles.push({ code, fast: null, slow: null });
-    return this.#bundles.find((bundle) => bundle.code === code)!;
+    const known = this.#bundles.find((bundle) => bundle.code === code);
+    if (known !== undefined) return known;
+    const usedMs = ({ fast }: Bundle): number => fast?.usedMs ?? -1;
+    const earlier = this.#bundles.toSorted((one, other) => usedMs(other) - usedMs(one)).slice(EARLIER_BUNDLES_MAX);
+    for (const { fast, slow } of earlier) for (const runner of [fast, slow]) if (runner?.isIdle) runner.close();
+    this.#bundles.push({ code, fast: null, slow: null });
+    return this.#bundles.at(-1)!;
   }
 
   #runnerOf(bundle: Bundle, lane: "fast" | "slow"): Runner {

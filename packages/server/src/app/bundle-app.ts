@@ -18,9 +18,11 @@ const ENTRY = "quorate:entry";
 const RUNTIME_SOURCE = "export const { loadApp, queue, refuse, room, table, typed } = $quorate;";
 const LOADERS: Readonly<Record<string, Loader>> = { ts: "ts", mts: "ts", cts: "ts", tsx: "tsx", jsx: "jsx" };
 /** It also finds local variables, and words in comments. The code that it goes into skips those. */
-const VARIABLE = /(?:\b(?:const|let|var)\s+|,\s*(?=[\w$]+\s*=))([A-Za-z_$][\w$]*)\s*[:=]/gu;
+const VARIABLE = /(?:\b(?:const|let|var)\s+|,\s*(?=[\w$]+\s*(?::[^=;(){}\n]+)?=))([A-Za-z_$][\w$]*)\s*[:=]/gu;
+const PATTERN = /\b(?:const|let|var)\s*([{[][^;()]*?[}\]])\s*[:=]/gu;
 const IMPORT = /^\s*import\b([^;"'(]*)["']/gmu;
-const JSON_IMPORT = /\bimport\s+([\w$]+)\s+from\s*["'][^"']*\.json["']/gu;
+const JSON_IMPORT = /^\s*import\b(?!\s+type\b)([^;"'(*]*)\bfrom\s*["'][^"']*\.json["']/gmu;
+const DEFAULT_DATA = /^export default\s*[{[]/mu;
 
 export interface BuiltBundle extends Bundle {
   /** The absolute paths of the application's own files. */
@@ -139,14 +141,17 @@ const notingConstants: Plugin = {
     bundler.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: "file" }, async ({ path }) => {
       if (/[\\/]node_modules[\\/]/u.test(path)) return null;
       const text = await readFile(path, "utf8");
-      const find = (pattern: RegExp): string[] => Array.from(text.matchAll(pattern), ([, found]) => found!);
+      const find = (pattern: RegExp): string[] =>
+        [...text.matchAll(pattern)].flatMap(([, found]) => found!.match(/[\w$]+/gu) ?? []);
       // An imported name may be a type, whose import would fail once it is used as a value.
-      const imported = new Set(find(IMPORT).flatMap((clause) => clause.split(/[^\w$]+/u)));
-      const declared = find(VARIABLE).filter((name) => !imported.has(name));
+      const imported = new Set(find(IMPORT));
+      const declared = [...find(VARIABLE), ...find(PATTERN)].filter((name) => !imported.has(name));
       const names = new Set([...declared, ...find(JSON_IMPORT)].filter(isVariableName));
       const values = [...names].map((name) => `typeof ${name} === "object" && ${name}`);
-      const contents = `${text}\n;$quorate.noteConstants([${values.join()}]);`;
-      return names.size === 0 ? null : { contents, loader: LOADERS[extname(path).slice(1)] ?? "js" };
+      const ownImport = DEFAULT_DATA.test(text) ? `import * as $own from ${JSON.stringify(path)};` : "";
+      if (ownImport !== "") values.push("$own.default");
+      const contents = `${text}\n;${ownImport}$quorate.noteConstants([${values.join()}]);`;
+      return values.length === 0 ? null : { contents, loader: LOADERS[extname(path).slice(1)] ?? "js" };
     });
   },
 };
