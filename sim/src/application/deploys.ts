@@ -1,13 +1,24 @@
-import { type AppCode, appMachine, codeMachine, inProcessRunners, loadApp } from "@quorate/app";
+import { type AppCode, appMachine, codeMachine, type LoadCode, loadApp } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { ScenarioRun } from "../scenarios/scenario.ts";
+import { withRoomGlobals } from "../world/room-globals.ts";
+import { simulatedRunners } from "../world/runners.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 
 const TRY_MS = 2_000;
 /** A deploy must be in force this long after its first try. */
 const DEPLOY_MS_MAX = 120_000;
+
+/** Throws as a runner would, for instance if `state` uses the clock. */
+export function loadModule(module: object): AppCode {
+  return withRoomGlobals(
+    0,
+    () => 0,
+    () => loadApp(module),
+  );
+}
 
 /** Deploys the releases of an application in one run. Its modules run as they are: a release's number is its code. */
 export class Deploys {
@@ -18,10 +29,11 @@ export class Deploys {
   readonly #apps: readonly AppCode[];
 
   constructor(run: ScenarioRun, modules: readonly object[]) {
-    const apps = modules.map(loadApp);
+    const apps = modules.map(loadModule);
+    const load: LoadCode = (code) => apps[Number(code)]!;
     this.#run = run;
     this.#apps = apps;
-    this.machines = [codeMachine((code) => apps[Number(code)]!), appMachine()] as MachineDefinition<Shape>[];
+    this.machines = [codeMachine(load, simulatedRunners(load)), appMachine()] as MachineDefinition<Shape>[];
   }
 
   /** Deploys the later releases in their order, each in its own share of `ms`. Faults may strike meanwhile. */
@@ -46,7 +58,7 @@ export class Deploys {
       file: "app",
       code: String(release),
       manifest: app.manifest,
-      startRunner: inProcessRunners(() => app),
+      startRunner: simulatedRunners(() => app),
     };
     const options = { force: true, timeoutMs: TRY_MS };
     for (const endMs = world.nowMs + DEPLOY_MS_MAX; ; await world.sleep(100)) {

@@ -1,5 +1,5 @@
-import { loadApp } from "@quorate/app";
 import { argument, QuorateError } from "@quorate/base";
+import { loadModule } from "./deploys.ts";
 import { APPLICATION_FAULTS, type ApplicationFailure, type AnyOptions, type ApplicationResult } from "./options.ts";
 import { runApplication, type RunOutcome } from "./run.ts";
 import { type FailedRun, shrinkApplication } from "./shrink.ts";
@@ -39,7 +39,7 @@ export async function simulateApplication(options: AnyOptions): Promise<Applicat
   if (options.deploys !== undefined && options.app === undefined)
     throw new QuorateError("BAD_OPTION", "not-applied", "simulate: deploys needs app, the first release.");
   // A mistake in a release is the caller's, and no finding of a run.
-  for (const module of options.app === undefined ? [] : [options.app, ...(options.deploys ?? [])]) loadApp(module);
+  for (const module of options.app === undefined ? [] : [options.app, ...(options.deploys ?? [])]) loadModule(module);
   const { machines: first = [], next = first } = options;
   const dropped = first.find(({ name }) => !next.some((machine) => machine.name === name));
   if (dropped !== undefined) {

@@ -37,6 +37,7 @@ export const Purpose = {
   idleGroup: 34,
   outdatedRequest: 35,
   nodeZone: 37,
+  runner: 38,
 } as const;
 
 /** One of the values of {@link Purpose}. */

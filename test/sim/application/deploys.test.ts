@@ -40,6 +40,26 @@ test("an application holds through a good migration under faults", async () => {
   assert.equal((await run((old) => ({ sum: 100 * old.sum }))).failure, null);
 });
 
+test("methods get the date, clones of drafts, and random numbers that the seed repeats; migrations get none", async () => {
+  const draws = [];
+  const draw = (c) => {
+    assert.deepEqual([Date.now(), new Date().getTime()], [c.dateMs, c.dateMs]);
+    c.state.all.push(Math.random(), crypto.randomUUID(), crypto.getRandomValues(new Uint32Array(1))[0]);
+    return structuredClone(c.state.all);
+  };
+  const dice = room({ name: "dice", state: { all: [] }, methods: { draw } });
+  const begin = async (q) => {
+    await q.room(dice).at("a").draw();
+    draws.push(await q.room(dice).at("a").draw());
+  };
+  const options = { app: { dice }, begin, clients: [], faults: ["kill"], seconds: 0, settleSeconds: 0 };
+  assert.equal((await simulate({ ...options, seeds: 2 })).failure, null);
+  const [first, repeated, other] = draws;
+  assert.deepEqual(repeated, first);
+  assert.equal(new Set([...first, ...other]).size, 12);
+  assert.match((await run(() => ({ sum: Math.random() }))).failure.witness, /migrations cannot use Math\.random/u);
+});
+
 test("a migration that loses money, or throws on a stored room, fails the run", async () => {
   assert.match(
     (await run((old) => ({ sum: Math.max(0, old.sum) }))).failure.text,

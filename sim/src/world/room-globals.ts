@@ -1,0 +1,50 @@
+/** The globals that deployed code sees in a runner (deploy rule 22), with seeded random numbers. */
+import { ambient, requireDate } from "@quorate/app";
+
+type Target = Record<string, unknown>;
+
+const globals = globalThis as unknown as Target & Record<"crypto" | "performance", Target>;
+const RealDate = Date;
+const clone = globals["structuredClone"] as (value: unknown) => unknown;
+
+/** Runs `work` with these globals. `random` returns numbers from 0 to less than 1. */
+export function withRoomGlobals<T>(dateMs: number | null, random: () => number, work: () => T): T {
+  const now = chance("the clock", () => requireDate(dateMs));
+  const draw = chance("random numbers", random);
+  const date: DateConstructor = new Proxy(RealDate, {
+    apply: () => String(new RealDate(now())),
+    construct: (_, input, kind) =>
+      Reflect.construct(RealDate, input.length === 0 ? [now()] : input, kind === date ? RealDate : kind) as Date,
+    get: (_, name) => (name === "now" ? now : (Reflect.get(RealDate, name) as unknown)),
+  });
+  const getRandomValues = (array: ArrayBufferView): ArrayBufferView => {
+    const bytes = new Uint8Array(array.buffer, array.byteOffset, array.byteLength);
+    bytes.set(bytes.map(() => 256 * draw()));
+    return array;
+  };
+  const digit = (mark: string): string => Math.floor(mark === "x" ? 16 * draw() : 8 + 4 * draw()).toString(16);
+  const replacements: readonly (readonly [target: Target, name: string, value: unknown])[] = [
+    [globals, "Date", date],
+    [globals, "structuredClone", (value: unknown) => clone(ambient().snapshotOf?.(value) ?? value)],
+    [Math as unknown as Target, "random", chance("Math.random()", random)],
+    [globals.performance, "now", now],
+    [globals.crypto, "getRandomValues", getRandomValues],
+    [globals.crypto, "randomUUID", () => "xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx".replace(/[xy]/gu, digit)],
+  ];
+  const before = replacements.map(([target, name]) => target[name]);
+  for (const [target, name, value] of replacements) target[name] = value;
+  try {
+    return work();
+  } finally {
+    for (const [index, [target, name]] of replacements.entries()) target[name] = before[index];
+  }
+}
+
+function chance(name: string, draw: () => number): () => number {
+  return () => {
+    if (!ambient().isRepeatable) return draw();
+    throw new TypeError(
+      `"state" and migrations cannot use ${name}, because each read of a room may run them again. Set the value in a method`,
+    );
+  };
+}
