@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
-import { APP_MACHINE, appMachine, codeMachine, inProcessRunners } from "@quorate/app";
+import { APP_MACHINE, appMachine, codeMachine } from "@quorate/app";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import { routingKeyOfRoom } from "@quorate/ranges";
+import { type Mishap, runnerFaultsOf, simulatedRunners } from "../../sim/src/world/runners.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { definitionsOf, formatOf, loadRelease, MACHINES, RESULT_BYTES_MAX, splitAddress } from "./rooms/code.ts";
@@ -89,6 +90,8 @@ testModel("keyed machines do what their calls, timers, effects and sessions say,
 // ── deployed rooms ──
 
 const DEPLOYED_ROOMS = ["cart:a", "cart:a/1", "cart:b", "carts:a", "carts:b"];
+/** A call may fail if its runner dies again and again. */
+const KILL_PAUSE_MS = 300;
 /** Clients keep the first release. */
 const DEFINITIONS = definitionsOf(1);
 
@@ -131,12 +134,29 @@ class DeployedModel extends RoomsModel {
         file: "app.ts",
         code,
         manifest: loadRelease(code).manifest,
-        startRunner: inProcessRunners(loadRelease),
+        startRunner: simulatedRunners(loadRelease),
       };
       const plan = await planDeploy(this.witness, clock, bundle, options);
       assert.deepEqual((await applyDeploy(this.witness, clock, bundle, plan, options)).behind, []);
       this.#inForce = this.#begun;
     }));
+  }
+
+  /** It fails, and so do the calls before it in its transaction. */
+  callHanging(caller: Caller, index: number, action, before) {
+    if (before === undefined) return this.call(caller, index, action);
+    return this.transact(caller, index, [...before, [index, action]]);
+  }
+
+  /** No caller may notice it. */
+  harmRunners(_caller: Caller, how: Mishap | "idle"): void {
+    for (const { process } of this.run.cluster.nodes) {
+      if (!process?.isAlive) continue;
+      const faults = runnerFaultsOf(process.clock);
+      if (process.clock.nowMs() < faults.killedMs + KILL_PAUSE_MS) continue;
+      faults.mishap = how === "idle" ? null : how;
+      if (how === "idle") for (const runner of faults.living) runner.kill();
+    }
   }
 
   async callWrongly({ client }: Caller, index: number): Promise<void> {
@@ -170,7 +190,11 @@ testModel("deployed rooms do what their calls, timers and effects say, once and 
     await model.deploy();
     return model;
   },
-  cluster: { ...SMALL_RESULTS, machines: [codeMachine(loadRelease), appMachine()] },
+  cluster: {
+    ...SMALL_RESULTS,
+    machines: [codeMachine(loadRelease, simulatedRunners(loadRelease)), appMachine()],
+    runnerLimits: { methodMsMax: 100 },
+  },
   targets: [...DEPLOYED_ROOMS, "archive:cart:a"].map((room) => ({
     machine: APP_MACHINE,
     key: routingKeyOfRoom(room.replace(":", "/")),

@@ -5,6 +5,7 @@
 import { loadApp, queue, room, typed } from "@quorate/app";
 import { fromReducer, keyed, refuse } from "@quorate/machine";
 import * as v from "valibot";
+import { hang } from "../../../sim/src/world/runners.ts";
 
 export interface Action {
   /** Unique in a run. */
@@ -19,7 +20,7 @@ export interface Action {
   /** Until the next action, the state is too large for one message. */
   readonly isLarge?: boolean;
   /** It fails after it has done everything else. */
-  readonly fails?: "refuse" | "throw" | "unencodable";
+  readonly fails?: "refuse" | "throw" | "unencodable" | "hang";
   readonly refusedUntilMs?: number;
   /** It causes its effects, but leaves the state as it is. */
   readonly isSilent?: boolean;
@@ -36,6 +37,8 @@ export interface Entry {
   /** Only applications: that of the code, and the one whose format the state had. */
   readonly release?: number;
   readonly format?: number;
+  /** Only applications: a random number. */
+  readonly drawn?: number;
 }
 
 export const RESULT_BYTES_MAX = 16_384;
@@ -53,10 +56,11 @@ function causeEffects({ tag, sends = [], job, fails, refusedUntilMs = 0 }: Actio
   if (job !== undefined) addJob(tag, job === null ? undefined : { dueDateMs: Math.ceil(dateMs + job) });
   if (fails === "refuse" || dateMs < refusedUntilMs) refuse(ON_PURPOSE);
   if (fails === "throw") throw new Error(ON_PURPOSE);
+  if (fails === "hang") hang(ON_PURPOSE);
 }
 
 const resultOf = ({ fails }: Action, id: string, journal: readonly Entry[]) =>
-  fails === "unencodable" ? Symbol(ON_PURPOSE) : { id, count: journal.length };
+  fails === "unencodable" ? Symbol(ON_PURPOSE) : { id, count: journal.length, drawn: journal.at(-1)!.drawn };
 
 // ── as reducers ──
 
@@ -126,7 +130,7 @@ export function definitionsOf(release: number) {
       const send = (target, id, sent) => c.room(all[target]).at(id).act(sent);
       const addJob = (data, options) => c.queue(all.notes).add(data, options);
       if (action.isSilent) return causeEffects(action, c.dateMs, send, addJob);
-      append(c, { tag: action.tag, dateMs: c.dateMs, release, format: formatOf(c.state) });
+      append(c, { tag: action.tag, dateMs: Date.now(), release, format: formatOf(c.state), drawn: Math.random() });
       c.state.padding = action.isLarge ? PADDING : "";
       if (action.deletes) {
         c.delete();

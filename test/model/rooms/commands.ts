@@ -78,9 +78,13 @@ export const KEYED_COMMANDS = {
   locate: [1, room],
 } as const;
 
+const hanging = actionOf(1, { fails: fc.constant("hang") });
+
 export const DEPLOYED_COMMANDS = {
   ...COMMON,
   deploy: [2],
+  callHanging: [1, room, hanging, oneIn(3, calls)],
+  harmRunners: [3, fc.constantFrom("killed", "full", "slow", "idle")],
   callWrongly: [1, room],
   setAlarm: [1, fc.constantFrom(0, 60), flag],
 } as const;

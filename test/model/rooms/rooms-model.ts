@@ -74,12 +74,13 @@ export class RoomsModel {
     const noteWrite = this.#beginWrite(client);
     const result = await this.#unlessFailing([call!], () => this.#kind.one(client, room).act(action));
     if (call!.outcome === "failed") return result;
-    const { id, count } = result;
+    const { id, count, drawn: number } = result;
     assert.equal(id, splitAddress(room)[1]);
     this.#judges.push((past) => {
       const steps = past.stepsOf(room);
-      const before = steps[steps.findIndex((step) => step.action === action) - 1];
-      assert.equal(count, journalAfter(before).length + 1, `the result of ${action.tag}`);
+      const place = steps.findIndex((step) => step.action === action);
+      assert.equal(count, journalAfter(steps[place - 1]).length + 1, `the result of ${action.tag}`);
+      assert.equal(number, steps[place]!.entry.drawn, `the random number of ${action.tag}`);
     });
     noteWrite(call!);
     return "applied";
