@@ -78,6 +78,10 @@ export class Session implements SessionLease {
     return this.#lastNumber - this.#releasedTo < this.#windowMax;
   }
 
+  get hasOpenRequests(): boolean {
+    return this.#lastNumber > this.#releasedTo;
+  }
+
   remainingMs(): number {
     if (this.isOver) return 0;
     const remainingMs = this.#localLease.remainingMs();

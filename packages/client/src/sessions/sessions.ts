@@ -20,7 +20,7 @@ export interface SessionsOptions {
   readonly ttlMs: number;
   /**
    * If true, the client renews the session regularly, and closes it when the client is closed. If
-   * false, the client renews it only when it sends a call, and lets it expire. So clients that send
+   * false, the client renews it only when it sends or awaits a call, and lets it expire. So clients that send
    * no calls cause no writes to the log.
    */
   readonly endsWithClient: boolean;
@@ -171,10 +171,10 @@ export class Sessions {
   advance(nowMs: number): number {
     if (this.#waiting.size > 0 && this.#current === null) this.#open();
     if (this.#current === null) return this.#nextOpenMs > nowMs ? this.#nextOpenMs : Infinity;
-    if (!this.#options.endsWithClient) return Infinity;
     const dueInMs = this.#current.renewalDueInMs(this.#renewalSent, this.#options.hasStandby?.());
     if (dueInMs > 0) return nowMs + dueInMs;
-    this.#renew(this.#current);
+    // A call that outlasts its session would get no result, however often it was sent.
+    if (this.#options.endsWithClient || this.#current.hasOpenRequests) this.#renew(this.#current);
     return Infinity;
   }
 
