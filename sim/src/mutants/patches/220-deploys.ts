@@ -20,6 +20,9 @@ export function bug(
 }
 
 const CODE = "app/src/machines/code-machine.ts";
+const CALLS = "app/src/runner/room-calls.ts";
+const APPLY = "app/src/machines/apply-outcome.ts";
+const BASE_CHECK = "base !== null && base !== baseOf(stored)";
 
 export const deployBugs: readonly Mutant[] = [
   bug("220", "deploys", ["U3"], "A main group that a restore has left behind gets no later deploy.", [
@@ -32,20 +35,26 @@ export const deployBugs: readonly Mutant[] = [
     'if (kind === "install" && id <= this.id) return this.id;',
     'if (kind === "install" && id === this.id) return this.id;',
   ]),
-  bug("222", "deploys", ["X3", "D5"], "The node keeps running the code that it has loaded last, in all its groups.", [
-    CODE,
-    "const found = recent.find((each) => each.code === code && !each.isSpoiled);",
-    "const found = recent.find((each) => !each.isSpoiled);",
-  ]),
+  bug(
+    "222",
+    "deploys",
+    ["X3", "U2", "U4", "K1"],
+    "The node keeps running the code that it has loaded first, in all its groups.",
+    [
+      "cluster/src/deploys/runner-pool.ts",
+      "(bundle = this.#find(deploy.code))",
+      "(bundle = this.#bundles[0] ?? this.#find(deploy.code))",
+    ],
+  ),
   bug("223", "deploys", ["U4"], "A deploy is not loaded on the nodes before it is stored.", [
     CODE,
-    'if (query.kind === "load") this.#services.load(query.code);',
-    "",
+    'if (failure === "") return answer;',
+    "if (failure.length >= 0) return answer;",
   ]),
   bug("224", "deploys", ["X3"], "A call from another room does not wait for the deploy of its sender.", [
-    "app/src/machines/app-machine.ts",
-    "[method, input, this.#deploy]",
-    "[method, input, 0]",
+    CALLS,
+    "[method, each, this.#setting.deploy]",
+    "[method, each, 0]",
   ]),
   bug("225", "deploys", ["U2", "X3"], "Rooms move to a group with an earlier deploy.", [
     "machine/src/rooms/keyed/room-shards.ts",
@@ -58,9 +67,9 @@ export const deployBugs: readonly Mutant[] = [
     "this.#migrations.slice(Math.max(0, passed - 1))",
   ]),
   bug("227", "deploys", ["U6"], "A timer that has thrown stays off.", [
-    "app/src/machines/app-machine.ts",
-    "timerRetryMs: TIMER_RETRY_MS.value,",
-    "timerRetryMs: TIMER_RETRY_MS.value / 0,",
+    CALLS,
+    "limits.dateMs! + limits.timerRetryMs",
+    "limits.dateMs! + 1e6 * limits.timerRetryMs",
   ]),
   bug("228", "tables", ["U7"], "A write does not keep up an index that is being built.", [
     "sdk/src/app/tenant-records.ts",
@@ -76,5 +85,40 @@ export const deployBugs: readonly Mutant[] = [
     "sdk/src/app/once.ts",
     "if (stored !== null) return",
     "if (stored !== null && stored.value.length === 0) return",
+  ]),
+  bug("231", "deploys", ["U9", "X3"], "An outcome applies to any state of its room.", [
+    APPLY,
+    BASE_CHECK,
+    `change === null && ${BASE_CHECK}`,
+  ]),
+  bug("232", "deploys", ["U9"], "A refusal may rest on a state that the log never has.", [
+    APPLY,
+    BASE_CHECK,
+    `ending !== "refusal" && ${BASE_CHECK}`,
+  ]),
+  bug("233", "deploys", ["U10"], "The outcome of old code applies after a deploy.", [
+    APPLY,
+    "deploy !== inForce.deploy",
+    "deploy > inForce.deploy",
+  ]),
+  bug("234", "deploys", ["K10", "X1"], "The session stores a stale outcome as the result of its request.", [
+    "machine/src/compose/compose.ts",
+    ' && settlement.error !== "TOO_STALE"',
+    "",
+  ]),
+  bug("235", "deploys", ["U10"], "A node passes on an outcome that a client has made.", [
+    "cluster/src/deploys/find-calls.ts",
+    "error === FORGED || isResourceFailure(error)",
+    "isResourceFailure(error)",
+  ]),
+  bug("236", "deploys", ["U11"], "A call goes before the timer that is due in its room.", [
+    "app/src/runner/run-tasks.ts",
+    "if (skipsTimer || ",
+    "if (skipsTimer || commands[step]![1] !== null || ",
+  ]),
+  bug("237", "deploys", ["U9"], "A read that a runner answers gets the revision of the time of its answer.", [
+    "log/src/replica/requests/reads.ts",
+    "{ bytes: take(), revision, logTimeMs }",
+    "{ bytes: take(), revision: Math.max(revision, this.#context.composite().revision), logTimeMs }",
   ]),
 ];
