@@ -169,6 +169,10 @@ export const INVARIANTS = {
   U6: "The timer of a deployed room runs, also if an earlier deploy has thrown in it.",
   U7: "An index that is built agrees with the records, and with the writes of the transaction that reads it.",
   U8: "A transaction with an idempotency key commits once, and its job is completed once, also after a restore.",
+  U9: "All results, refusals and reads of a deployed room belong to one chain of its states.",
+  U10: "The log applies only outcomes that a leader has made, under the deploy in force, and at no later date than its own.",
+  U11: "No call with a date after the timer of its room precedes the firing.",
+  U12: "A call that hangs fails, and other rooms are served meanwhile.",
 } as const;
 
 /** The id of one of the {@link INVARIANTS}. */

@@ -92,8 +92,9 @@ export class SessionChecker extends Checker {
     if (settlement.error !== "" || settlement.revision === 0) return;
     const id = requestKeyOf(request);
     if (request.session === 0) {
-      // This request opens a session, and may be applied twice. If a copy of it arrives after that
-      // session has ended, the copy opens another session, which no client uses.
+      // A request that opens a session may be applied twice. If a copy of it arrives after that
+      // session has ended, the copy opens another session, which no client uses. The leader's dates,
+      // firings and pieces of outcomes have no session either.
       this.#requestsByRevision.set(settlement.revision, id);
       return;
     }
@@ -128,7 +129,7 @@ export class SessionChecker extends Checker {
     const { request, settlement, isNew } = settled;
     const id = requestKeyOf(request);
     if (request.session === 0) {
-      // The leader also sets the date without a session.
+      // The leader also sends dates, firings and pieces of outcomes without a session.
       if (!isNew || settlement.error !== "" || command.machine !== SESSION_MACHINE) return;
       const { session, ttlMs } = sessionResults.decodeOpened(settlement.bytes);
       return this.sessions.add(session, ttlMs, logTimeMs, this.ghost.trueMs);

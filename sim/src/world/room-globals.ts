@@ -4,7 +4,7 @@ import { ambient, requireDate } from "@quorate/app";
 type Target = Record<string, unknown>;
 
 const globals = globalThis as unknown as Target & Record<"crypto" | "performance", Target>;
-const RealDate = Date;
+const RealDate = globals["Date"] as DateConstructor;
 const clone = globals["structuredClone"] as (value: unknown) => unknown;
 
 /** Runs `work` with these globals. `random` returns numbers from 0 to less than 1. */

@@ -6,6 +6,7 @@ import { limitsOfPart } from "../../facts/low-limits.ts";
 import { STEPS_BY_PROTOCOL, type Step } from "../../facts/steps.ts";
 import type { DenseChecker } from "../../invariants/dense.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
+import { KILLED_AGAIN } from "../../world/runners.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import { runDensePhase } from "../dense.ts";
@@ -81,7 +82,7 @@ export class Mix {
       rangeLimits: { ...RANGE_LIMITS, ...limitsOfPart("ranges", run.config.lowLimits) },
       hooks: {
         onMachineFault(group, { machine, during, error }) {
-          if (!String(error).includes(ON_PURPOSE))
+          if (![ON_PURPOSE, KILLED_AGAIN].some((excuse) => String(error).includes(excuse)))
             run.fail("X3", `${machine} in group ${group} fails during ${during}: ${String(error)}`);
         },
       },

@@ -1,17 +1,31 @@
-import { APP_MACHINE, appMachine, codeMachine, type Deploy, inProcessRunners } from "@quorate/app";
+import { APP_MACHINE, appMachine, codeMachine, commandOf, type Deploy, encodeFailure } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
+import { routerOf } from "@quorate/client";
 import { applyDeploy, callCode, planDeploy, queryCode, readDeploys } from "@quorate/cluster";
 import type { CallOptions } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
+import { simulatedRunners, UNLOADABLE } from "../../world/runners.ts";
 import { usesTokens } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
+import { Chains } from "./chains.ts";
 import { attemptDated } from "./dated-call.ts";
-import { loadRelease, markedRoom, migrationsUpTo, type Release } from "./deployed-app.ts";
+import {
+  type Answer,
+  loadForSteps,
+  loadRelease,
+  markedRoom,
+  migrationsUpTo,
+  ON_PURPOSE,
+  type Release,
+  stuckRoom,
+} from "./deployed-app.ts";
 import { Orders } from "./orders.ts";
+import { OutcomeChecker } from "./outcome-checker.ts";
+import { RunnerStrikes } from "./runner-strikes.ts";
 import {
   attempt,
   type Copy,
@@ -20,6 +34,7 @@ import {
   type MoveTarget,
   PATIENT,
   roomTarget,
+  sample,
   type Target,
   type Workload,
   type WorkloadKind,
@@ -27,6 +42,11 @@ import {
 
 /** Clients only name the room and its methods. */
 const marks = markedRoom({ mark: 0 });
+const stuck = stuckRoom({ mark: 0 });
+/** A healthy call takes less, also between sites. */
+const METHOD_MS_MAX = 2_500;
+/** By then, a call that hangs is in the second runner. */
+const HUNG_MS = 300;
 /** Longer than the pause of a timer that has thrown. */
 const TIMERS_MS = 80_000;
 const HELD_MS = 500;
@@ -35,11 +55,19 @@ const IDLE_ROOM = "idle";
 
 /** An operator deploys one release after the other, while clients call its rooms and place orders. */
 export const deploys: WorkloadKind = {
-  machines: [codeMachine(loadRelease), appMachine()],
+  machines: [codeMachine(loadForSteps, simulatedRunners(loadRelease)), appMachine()],
+  options: { runnerLimits: { methodMsMax: METHOD_MS_MAX } },
   loadMs: 1_200,
-  steps: [...STEPS_BY_PROTOCOL.deploys, "install", "effects deliver", "decide", "kv call"],
+  steps: [...STEPS_BY_PROTOCOL.deploys, "install", "effects deliver", "reserve", "decide", "kv call"],
   always: ["workload"],
-  events: ["deploy under faults", "deploy refused", "order repeated", "order completed again"],
+  events: [
+    "deploy under faults",
+    "deploy refused",
+    "order repeated",
+    "order completed again",
+    "outcome in pieces",
+    "hanging call stopped",
+  ],
   create: (run, cluster, connect) => new Deploys(run, cluster, connect),
 };
 
@@ -50,6 +78,8 @@ class Deploys implements Workload {
   readonly #cluster: VirtualCluster;
   readonly #connectOperator: () => VirtualClient;
   readonly #orders: Orders;
+  readonly #runners: RunnerStrikes;
+  readonly #chains = new Chains();
   readonly #ids: readonly string[];
   /** By room: the highest mark that a client has got from it. */
   readonly #seen = new Map<string, number>();
@@ -62,7 +92,9 @@ class Deploys implements Workload {
     this.#cluster = cluster;
     this.#connectOperator = () => connect(usesTokens(run.config) ? { token: "admin" } : {});
     this.#orders = new Orders(run, cluster, connect);
-    this.strikes = this.#orders.strikes;
+    this.#runners = new RunnerStrikes(cluster);
+    this.strikes = { ...this.#orders.strikes, ...this.#runners.strikes };
+    cluster.observe(new OutcomeChecker(run));
     this.#ids = drawNames(run.random("marked rooms"), 4);
     this.targets = [...this.#ids.map((id) => roomTarget(APP_MACHINE, `marks/${id}`)), ...this.#orders.targets];
   }
@@ -74,15 +106,18 @@ class Deploys implements Workload {
     await this.#deploy({ mark: ++this.#mark, ...(hasFlaw ? { flaw: "timer" } : {}) }, PATIENT.timeoutMs!);
     await client.room(marks).at(IDLE_ROOM, PATIENT).touch({ peer: this.#ids[0]!, timerMs: 0 });
     this.#first = await this.#operate((operator) => queryCode(operator, MAIN_GROUP, { kind: "whole" }, PATIENT));
+    if (isRetryQuick) await client.room(stuck).at("timer", PATIENT).arm();
+    await this.#serveBesideHang(client);
     this.#orders.start();
   }
 
-  /** Only the group of one room gets a deploy. The room then sends to the others, and moves. */
+  /** Only the group of one room gets a deploy. An outcome of the old code follows. The room then sends to the others, and moves. */
   async stageMoves(client: VirtualClient, move: MoveTarget): Promise<void> {
     const { world } = this.#run;
     if (this.#run.random("staged deploy").below(2) === 0) return;
     const [id] = this.#ids as [string];
     const { group } = await client.client.groups.locate(APP_MACHINE, `marks/${id}`, PATIENT);
+    const submitHeld = await this.#holdOutcome(id);
     const release = this.#cluster.stepTraps.intercept(
       (command) => command.step === "install" && command.group !== group,
       Infinity,
@@ -90,7 +125,8 @@ class Deploys implements Workload {
     );
     const mark = ++this.#mark;
     this.#run.spawn((this.#deploying = this.#deploy({ mark }, PATIENT.timeoutMs!).finally(release)));
-    while ((await this.#see(id, () => client.room(marks).at(id, PATIENT).mark())) < mark) await world.sleep(10);
+    while ((await this.#see(id, () => client.room(marks).at(id, PATIENT).mark())).mark < mark) await world.sleep(10);
+    submitHeld();
     await Promise.all(this.#ids.map((peer) => client.room(marks).at(id, PATIENT).touch({ peer, timerMs: null })));
     await move(this.targets[0]!);
     await this.#see(id, () => client.room(marks).at(id, PATIENT).mark());
@@ -98,22 +134,59 @@ class Deploys implements Workload {
   }
 
   async work(endMs: number): Promise<void> {
+    await Promise.all([this.#deployUntil(endMs), this.#operate((client) => this.#sendLarge(client, endMs))]);
+  }
+
+  async #deployUntil(endMs: number): Promise<void> {
     const { world } = this.#run;
     const random = this.#run.random(`deploys until ${endMs}`);
     for (await world.sleep(random.below(400)); world.nowMs < endMs; await world.sleep(random.below(400))) {
-      const { outcome } = await attempt(() => this.#deploy({ mark: ++this.#mark }, 1_000));
-      if (outcome === "ok") this.#run.hit("deploy under faults");
+      const deploy = (): Promise<void> =>
+        this.#deploy({ mark: ++this.#mark }, 1_000).then(
+          () => this.#run.hit("deploy under faults"),
+          (error: unknown) => {
+            if (!String(error).includes(UNLOADABLE)) throw error;
+          },
+        );
+      await attempt(deploy);
+    }
+  }
+
+  /** It has a client of its own, because large results may end a session. */
+  async #sendLarge(client: VirtualClient, endMs: number): Promise<void> {
+    const { world } = this.#run;
+    const random = this.#run.random(`large outcomes until ${endMs}`);
+    for (await world.sleep(random.below(1_000)); world.nowMs < endMs; await world.sleep(random.below(1_000))) {
+      const [id, peer] = sample(random, this.#ids, 2) as [string, string];
+      const touch = () => client.room(marks).at(id, { timeoutMs: 1_000 }).touch({ peer, timerMs: null, isLarge: true });
+      const { outcome } = await attemptDated(this.#cluster, () => this.#see(id, touch));
+      if (outcome === "ok") this.#run.hit("outcome in pieces");
     }
   }
 
   async step(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
     if (random.below(3) === 0) return this.#orders.place(client, random, options);
-    const id = random.pick(this.#ids);
+    const [id, other, last] = sample(random, this.#ids, 3) as [string, string, string];
     const marked = client.room(marks).at(id, options);
-    const input = { peer: random.pick(this.#ids), timerMs: random.pick([null, null, 0, 200]) };
-    const { outcome } = await attemptDated(this.#cluster, () =>
-      this.#see(id, random.below(3) === 0 ? marked.mark : () => marked.touch(input)),
-    );
+    const input = { peer: random.pick(this.#ids), timerMs: random.pick([null, null, 0, 5, 200]) };
+    const touch = (): Promise<Answer> => marked.touch(input);
+    const look = random.pick([() => marked.look(), () => marked.decline().then(() => marked.look(), answerIn)]);
+    const isDeclined = random.below(2) === 0;
+    // After an abort, the runner has a state that the log has not.
+    const transact = async (): Promise<Answer> => {
+      const body: Parameters<VirtualClient["transact"]>[0] = async (tx) => {
+        const rooms = tx.room(marks);
+        const { count } = await rooms.at(id).mark();
+        rooms.at(id).touch({ ...input, after: count });
+        rooms.at(other).touch(input);
+        if (isDeclined) rooms.at(last).decline();
+      };
+      const rival = isDeclined ? null : attemptDated(this.#cluster, () => this.#see(id, touch));
+      await Promise.all([rival, client.transact(body, options).catch(answerIn)]);
+      return look();
+    };
+    const ask = random.pick([() => marked.mark(), touch, touch, look, transact]);
+    const { outcome } = await attemptDated(this.#cluster, () => this.#see(id, ask));
     return outcome === "ok";
   }
 
@@ -127,6 +200,7 @@ class Deploys implements Workload {
     });
     await this.#requireRefusal(run.random("refusal").pick(["migration", "load"] as const));
     await this.#installLate(client);
+    await this.#forgeOutcome(client);
     await this.#checkRooms(client, this.#mark);
     await this.#orders.verify(client);
   }
@@ -145,6 +219,50 @@ class Deploys implements Workload {
     }
   }
 
+  /** In most runs, the call still hangs in the dense phase. */
+  async #serveBesideHang(client: VirtualClient): Promise<void> {
+    const run = this.#run;
+    let isHanging = true;
+    const spin = (operator: VirtualClient): Promise<void> => operator.room(stuck).at("call", PATIENT).spin();
+    const ended = this.#operate((operator) => spin(operator).then(() => "a result", String)).finally(
+      () => (isHanging = false),
+    );
+    run.spawn(ended);
+    await run.world.sleep(HUNG_MS);
+    await Promise.all(this.#ids.map((id) => this.#see(id, () => client.room(marks).at(id, PATIENT).look())));
+    if (!isHanging) run.fail("U12", `other rooms were not served before a call that hangs ended with ${await ended}`);
+    if (run.random("hang").below(8) > 0) return;
+    if (!(await ended).includes(ON_PURPOSE)) run.fail("U12", `a call that hangs ends with ${await ended}`);
+    run.hit("hanging call stopped");
+  }
+
+  /** Runs a method, and keeps its outcome from the log. Returns the function that submits it. */
+  #holdOutcome(id: string): Promise<() => void> {
+    return new Promise((resolve) => {
+      this.#cluster.stepTraps.intercept(
+        ({ step, session }) => step === "call" && session !== 0,
+        1,
+        ({ clock, submit, done }) => resolve(() => void clock.after(0, () => submit(done))),
+      );
+      this.#run.spawn(this.#operate((operator) => attempt(() => operator.room(marks).at(id, PATIENT).look())));
+    });
+  }
+
+  async #forgeOutcome(client: VirtualClient): Promise<void> {
+    const key = `marks/${IDLE_ROOM}`;
+    const { group } = await client.client.groups.locate(APP_MACHINE, key, PATIENT);
+    const error: unknown = await this.#operate(async (operator) => {
+      const { id } = await queryCode(operator, group, { kind: "about" }, PATIENT);
+      const forged = commandOf(key, encodeFailure(null, { deploy: id, dateMs: null }, "refusal", "forged"));
+      return routerOf(operator.client)
+        .callerOf(group)
+        .call(APP_MACHINE, forged, PATIENT)
+        .catch((thrown: unknown) => thrown);
+    });
+    if (!(error instanceof QuorateError) || error.code !== "BAD_COMMAND")
+      this.#run.fail("U10", `the outcome that a client has made ends with: ${String(error)}`);
+  }
+
   /** Sends what a deposed leader may still have under way: its copy of an earlier deploy. */
   async #installLate(client: VirtualClient): Promise<void> {
     const { group } = await client.client.groups.locate(APP_MACHINE, `marks/${IDLE_ROOM}`, PATIENT);
@@ -161,7 +279,7 @@ class Deploys implements Workload {
         file: "app.ts",
         code: JSON.stringify(release),
         manifest: app.manifest,
-        startRunner: inProcessRunners(() => app),
+        startRunner: simulatedRunners(() => app),
       },
       { force: false, timeoutMs },
     ];
@@ -174,12 +292,14 @@ class Deploys implements Workload {
     });
   }
 
-  async #see(id: string, ask: () => Promise<number>): Promise<number> {
+  async #see(id: string, ask: () => Promise<Answer>): Promise<Answer> {
     const before = this.#seen.get(id) ?? 0;
-    const mark = await ask();
+    const answer = await ask();
+    const { mark } = answer;
+    this.#chains.add(id, answer);
     if (mark < before) this.#run.fail("U2", `room ${id} has returned from code ${before} to code ${mark}`);
     this.#seen.set(id, Math.max(mark, this.#seen.get(id) ?? 0));
-    return mark;
+    return answer;
   }
 
   #requireOneDeploy(client: VirtualClient): Promise<void> {
@@ -202,7 +322,12 @@ class Deploys implements Workload {
     const run = this.#run;
     const rooms = [...this.#ids, IDLE_ROOM].map((id) => client.room(marks).at(id, PATIENT));
     for (const marked of rooms) {
-      const [found, { passed }] = [await marked.mark(), await marked.read()];
+      const [{ mark: found }, state] = [await marked.mark(), await marked.read()];
+      const { passed } = state;
+      const broken = this.#chains.findBreak(marked.id, state);
+      if (broken !== "") run.fail("U9", broken);
+      if (state.overtakers > 0 && !this.#runners.haveKilledAgain)
+        run.fail("U11", `${state.overtakers} calls have overtaken the timer of room ${marked.id}`);
       if (found !== mark)
         run.fail("U4", `room ${marked.id} runs code ${found}, but ${mark} was the last to be accepted`);
       if (passed.join() !== [passed[0], ...migrationsUpTo(mark, passed[0])].join())
@@ -211,8 +336,17 @@ class Deploys implements Workload {
     for (const endMs = run.world.nowMs + TIMERS_MS; ; await run.world.sleep(2_000)) {
       const states = await Promise.all(rooms.map((marked) => marked.read()));
       const lacking = states.reduce((sum, { sent, heard }) => sum + sent - heard, 0);
-      if (lacking === 0 && !states.some(({ isArmed }) => isArmed)) return;
+      const armed = [...states, await client.room(stuck).at("timer", PATIENT).read()].filter(({ isArmed }) => isArmed);
+      if (lacking === 0 && armed.length === 0) return;
       if (run.world.nowMs > endMs) run.fail(lacking === 0 ? "U6" : "Q3", `the rooms stay at ${JSON.stringify(states)}`);
     }
   }
+}
+
+/** Returns what a room has said in a refusal. Throws any other error. */
+function answerIn(error: unknown): Answer {
+  const [said] =
+    (error instanceof QuorateError && error.code === "REFUSED" && /\{"mark".*\}/u.exec(error.message)) || [];
+  if (said === undefined) throw error;
+  return JSON.parse(said) as Answer;
 }

@@ -3,6 +3,7 @@ import type { CallOptions, Composite } from "@quorate/machine";
 import { KEYSPACE_MACHINE, routingKeyOfRoom, tenantPrefix } from "@quorate/ranges";
 import type { InvariantId } from "../../facts/catalogue.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
+import { KILLED_AGAIN } from "../../world/runners.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
@@ -96,7 +97,7 @@ export async function attempt<T>(call: () => Promise<T>): Promise<Tried<T>> {
     return { outcome: "ok", value: await call() };
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    if (MISTAKES.has(error.code) && !isClientDenied(error)) throw error;
+    if (MISTAKES.has(error.code) && !isClientDenied(error) && !error.message.includes(KILLED_AGAIN)) throw error;
     return { outcome: error.outcome === "not-applied" ? "not-applied" : "unknown" };
   }
 }
