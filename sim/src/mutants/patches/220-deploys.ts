@@ -38,7 +38,7 @@ export const deployBugs: readonly Mutant[] = [
   bug(
     "222",
     "deploys",
-    ["X3", "U2", "U4", "K1"],
+    ["X3", "U2", "U3", "U4"],
     "The node keeps running the code that it has loaded first, in all its groups.",
     [
       "cluster/src/deploys/runner-pool.ts",

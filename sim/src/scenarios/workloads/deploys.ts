@@ -50,6 +50,7 @@ const HUNG_MS = 300;
 /** Longer than the pause of a timer that has thrown. */
 const TIMERS_MS = 80_000;
 const HELD_MS = 500;
+const SWITCH_MS_MAX = 20_000;
 /** Only the first release calls this room, because a later call would start its timer again. */
 const IDLE_ROOM = "idle";
 
@@ -125,7 +126,11 @@ class Deploys implements Workload {
     );
     const mark = ++this.#mark;
     this.#run.spawn((this.#deploying = this.#deploy({ mark }, PATIENT.timeoutMs!).finally(release)));
-    while ((await this.#see(id, () => client.room(marks).at(id, PATIENT).mark())).mark < mark) await world.sleep(10);
+    const endMs = world.nowMs + SWITCH_MS_MAX;
+    while ((await this.#see(id, () => client.room(marks).at(id, PATIENT).mark())).mark < mark) {
+      if (world.nowMs > endMs) this.#run.fail("U3", `room ${id} does not get code ${mark}, although no fault strikes`);
+      await world.sleep(10);
+    }
     submitHeld();
     await Promise.all(this.#ids.map((peer) => client.room(marks).at(id, PATIENT).touch({ peer, timerMs: null })));
     await move(this.targets[0]!);
