@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ModelCluster, type ModelGroup, type ModelNode } from "./model-cluster.ts";
+import { diskOf, ModelCluster, type ModelGroup, type ModelNode } from "./model-cluster.ts";
 
 const MINUTE = 60_000;
 const GROUPS = Array.from({ length: 9 }, () => ({ bytes: 50e6, commandsPerSecond: 50 }));
@@ -62,6 +62,19 @@ test("if the replacement of a disk is interrupted after group 1 has lost a vote,
   main.members = { ...main.members, voters, nonVoters: [cluster.memberOf(third)] };
   cluster.settle();
   assert.deepEqual(main.members.voters, [...voters, cluster.memberOf(third)]);
+});
+
+test("a new disk that votes in group 1 gets the replicas of the lost one without waiting for a minute", () => {
+  const cluster = new ModelCluster({ zones: ["", "", ""], groups: GROUPS.slice(0, 2), firstGroup: 1 });
+  const [main, keyed] = cluster.groups as [ModelGroup, ModelGroup];
+  const third = cluster.nodes[2]!;
+  cluster.settle();
+  cluster.wipe(third);
+  cluster.replaceDisk(third);
+  main.members = { ...main.members, voters: cluster.nodes.map((node) => cluster.memberOf(node)) };
+  main.copied.set(diskOf(third), main.bytes);
+  cluster.control(MINUTE - 10_000);
+  assert.deepEqual(keyed.members.voters, main.members.voters);
 });
 
 test("if a node is removed while another one is dead, the dead one loses its vote in group 1, too", () => {

@@ -48,8 +48,8 @@ function canShrink(
  * replica. The lost disk then leaves the group before the new one has caught up. This is safe: the
  * group does not need more of the remaining votes than before.
  */
-function findNewDisk({ available }: PlanDraft, group: GroupState, { member }: MemberState): ViewedNode | null {
+function findNewDisk({ availableAtOnce }: PlanDraft, group: GroupState, { member }: MemberState): ViewedNode | null {
   if (group.group === MAIN_GROUP) return null;
-  const node = available.find((other) => other.node === member.node && other.incarnation !== member.incarnation);
+  const node = availableAtOnce.find((other) => other.node === member.node && other.incarnation !== member.incarnation);
   return node !== undefined && canRun(node, group) ? node : null;
 }
