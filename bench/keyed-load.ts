@@ -1,6 +1,6 @@
 import { connect, startTestCluster, type TestCluster } from "quorate";
 import { Load, pause } from "../packages/cli/src/load.ts";
-import { cpuMicros } from "./cpu-time.ts";
+import { familyCpuMicros } from "./cpu-time.ts";
 import { KEYED_VALUES_FILE, keyedValues } from "./keyed-values.ts";
 import { fileSystemOf, syncsPerSecond } from "./sync-rate.ts";
 
@@ -79,5 +79,5 @@ export async function runKeyedLoad(load: KeyedLoad): Promise<Record<string, stri
  */
 export function cpuOf(cluster: TestCluster): number {
   const { user, system } = process.cpuUsage();
-  return cluster.nodes.reduce((sum, node) => sum + (cpuMicros(cluster.pid(node)) ?? NaN), user + system);
+  return cluster.nodes.reduce((sum, node) => sum + (familyCpuMicros(cluster.pid(node)) ?? NaN), user + system);
 }

@@ -41,7 +41,7 @@ export interface Shardable<S extends Shape> {
   commit(changes: Uint8Array, at: At): void;
   /** Whether a timer or the end of a session is due in `span`, reserved or not. */
   isOverdue(span: Span, logTimeMs: number): boolean;
-  /** Whether a timer is due in `span` that no step can fire. Only deployed rooms have this. */
+  /** Whether a timer is due in `span` that no step can fire. Deployed rooms have this. It is not for other machines. */
   awaitsLeader?(span: Span): boolean;
   /** Stops at the first possible bound at which it has found `keysMax` keys or `bytesMax` bytes. */
   measure(span: Span, keysMax: number, bytesMax: number): Measured;
