@@ -55,8 +55,6 @@ export interface UploadedOutcome extends Pick<Outcome, "isFiring" | "growth"> {
 }
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
-/** A lighter room is sent whole. */
-const PATCHED_ROOM_WEIGHT_MIN = 512;
 
 const [natural, anyBytes, anyText] = [checkInt(0, Number.MAX_SAFE_INTEGER), checkBytes(Infinity), checkText(Infinity)];
 const head = { isFiring: checkBoolean, growth: checkInt(-1, 1) };
@@ -112,7 +110,7 @@ export function describeChange(old: StampedRoom | null, next: StampedRoom | null
   if (next === old) return { change: null, growth: 0 };
   if (next === null) return { change: [[], NO_BYTES], growth: -1 };
   const growth = old === null ? 1 : Math.sign(weightOf(next.state) - weightOf(old.state));
-  const patch = weightOf(old) < PATCHED_ROOM_WEIGHT_MIN ? null : diff(old, next);
+  const patch = old === null ? null : diff(old, next);
   return { change: [patch?.steps ?? [], new Uint8Array(encodeSealed(patch?.values ?? next))], growth };
 }
 

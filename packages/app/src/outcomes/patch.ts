@@ -15,7 +15,7 @@ export interface Patch {
 
 const [NEW, CHANGED, KEPT, EDITED, ADDED, END] = [0, 1, 2, 3, 4, 5];
 /** A lighter container is cheaper to send than to compare. */
-const PATCHED_WEIGHT_MIN = 256;
+const PATCHED_WEIGHT_MIN = 64;
 
 type Kind = "list" | "set" | "object" | "map";
 
