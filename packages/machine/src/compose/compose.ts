@@ -30,7 +30,7 @@ import {
   MachineCalls,
   skippedCall,
 } from "../contract/machine-calls.ts";
-import { RESERVED_WORDS } from "../system/transactions/aborts.ts";
+import { KEY_RESERVED, RESERVED_WORDS } from "../system/transactions/aborts.ts";
 import { RANGES_MACHINE, type RangesCommand } from "../system/transactions/commands.ts";
 import type { RangesState } from "../system/transactions/ranges-state.ts";
 import { RangesStep } from "../system/transactions/ranges-steps.ts";
@@ -655,6 +655,7 @@ class ComposedMachine implements Composite {
       result = ignoreRejection(active.machine.apply(decoded.command, this.#currentAt(session, active)));
     } catch (error) {
       if (error === STALE) return this.#refusedSettlement("TOO_STALE");
+      if (error === KEY_RESERVED) return this.#refusedSettlement("OVERLOADED", RESERVED_WORDS);
       if (this.#activeMachines.logVersion >= REFUSES_SINCE) {
         const [reason, lack] = [findRefusal(error), findUnreadiness(error)];
         if (reason !== null) return this.#refusedSettlement("REFUSED", reason);

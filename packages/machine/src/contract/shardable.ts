@@ -28,6 +28,8 @@ export interface Measured {
 export interface Draft<S extends Shape> {
   /** Checks all limits, and aborts the transaction by `refuse`. Later commands see the changes. */
   apply(command: S["command"]): S["result"];
+  /** Called after the last command. Returns the keys that the machine has used beyond `spansOfCommand`. */
+  finish?(): readonly Access[];
 }
 
 /** The methods of a machine that only `quorate.ranges` calls. */
@@ -41,8 +43,8 @@ export interface Shardable<S extends Shape> {
   commit(changes: Uint8Array, at: At): void;
   /** Whether a timer or the end of a session is due in `span`, reserved or not. */
   isOverdue(span: Span, logTimeMs: number): boolean;
-  /** Whether a timer is due in `span` that no step can fire. Deployed rooms have this. It is not for other machines. */
-  awaitsLeader?(span: Span): boolean;
+  /** Whether a transaction that has read `span` must wait. It is only for deployed rooms and keyspaces. */
+  blocksReader?(span: Span): boolean;
   /** Stops at the first possible bound at which it has found `keysMax` keys or `bytesMax` bytes. */
   measure(span: Span, keysMax: number, bytesMax: number): Measured;
   /** Estimates the size of all keys, in constant time. */
@@ -68,7 +70,10 @@ export interface OwnedRanges {
   readonly hasReserved: boolean;
   /** A reserved key must not change: `dueMs`, `dueMsFor`, `advance` and `sessionEnded` skip it. */
   isReserved(machine: string, key: string): boolean;
+  owns(machine: string, span: Span): boolean;
   requireOwned(machine: string, span: Span): void;
+  /** For `apply`: throws if the command must wait for owned keys that `spansOfCommand` could not name. Undo it then. */
+  requireAdmitted(machine: string, accesses: readonly Access[], at: At): void;
   /** Returns the positions with which the log began. Throws `BAD_COMMAND` if keys of the machine have moved. */
   unmovedPositions(machine: string): readonly (readonly [from: number, end: number])[];
   /** For queries: throws unless all of `span` can be read now. */

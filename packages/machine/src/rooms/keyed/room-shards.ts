@@ -220,7 +220,7 @@ export class RoomShards<State> implements Shardable<Shape> {
     return false;
   }
 
-  awaitsLeader(span: Span): boolean {
+  blocksReader(span: Span): boolean {
     if (this.#rooms.hooks === null) return false;
     for (const [, rooms] of this.#positions(span)) if (rooms.some(this.#rooms.awaitsLeader)) return true;
     return false;

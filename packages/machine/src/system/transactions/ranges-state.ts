@@ -7,6 +7,7 @@ import { Ownership } from "./ownership.ts";
 import type { Closing, KeptOutcome, KeptSlice, OpenIntent, OwnedPositions } from "./queries.ts";
 import { CommitReceipts } from "./receipts.ts";
 import type { Access, OwnedRanges } from "../../contract/shardable.ts";
+import type { At } from "../../contract/shape.ts";
 import { type MachineAccess, SpanIndex } from "./span-index.ts";
 
 export interface MachineChanges {
@@ -127,6 +128,15 @@ export class RangesState implements OwnedRanges {
     // A timer goes before the transaction that has claimed its room.
     if (session === 0) return this.blocks(accesses) ? "blocked" : "admitted";
     return this.claims.admitCall(session, accesses, this.blocks(accesses), logTimeMs) ? "admitted" : "blocked";
+  }
+
+  requireAdmitted(machine: string, accesses: readonly Access[], { session, logTimeMs }: At): void {
+    if (this.intents.size + this.claims.size === 0) return;
+    if (this.admit(machine, accesses, session, logTimeMs) !== "admitted") throw KEY_RESERVED;
+  }
+
+  owns(machine: string, span: Span): boolean {
+    return this.ownership.owns(machine, span);
   }
 
   requireOwned(machine: string, span: Span): void {

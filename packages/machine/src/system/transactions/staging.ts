@@ -62,6 +62,7 @@ export class Staging {
   readonly #state: RangesState;
   readonly #request: RequestId;
   #decoded: readonly DecodedPart[] = [];
+  #claimant: Claimant | null = null;
   #resultBytesLeft: number;
 
   constructor(host: StepHost, state: RangesState, request: RequestId) {
@@ -75,6 +76,7 @@ export class Staging {
   admit(parts: readonly Part[], claimant: Claimant | null): void {
     this.#decoded = parts.map((part) => this.#decode(part));
     this.part = parts[0]?.index ?? 0;
+    this.#claimant = claimant;
     const cause = findObstacle(this.#host, this.#state, this.accesses, claimant);
     if (cause !== null) throw this.#aborted(cause, cause === "blocked" ? nameBlocker(this.#state, this.accesses) : "");
   }
@@ -136,7 +138,7 @@ export class Staging {
       const { keys, revision } = active.shardable!.measure(part.span, part.keys + 1, Infinity);
       if (keys !== part.keys || revision > part.revision) throw this.#aborted("changed");
       if (part.revision < this.#state.readsFrom) throw this.#aborted("changed");
-      if (active.shardable!.awaitsLeader?.(part.span) === true) throw this.#aborted("blocked");
+      if (active.shardable!.blocksReader?.(part.span) === true) throw this.#aborted("blocked");
     }
   }
 
@@ -144,6 +146,7 @@ export class Staging {
     try {
       const bytes = active.shardable!.stage(this.#host.at(active), (draft) => {
         for (const part of parts) this.#apply(draft, part);
+        this.#admitFurther(accessesOf(active.definition.name, draft.finish?.() ?? []));
       });
       this.changes.push({ machine: active.definition.name, bytes });
       return null;
@@ -151,6 +154,14 @@ export class Staging {
       if (error instanceof SkippedPart || error instanceof CallFailure) throw error;
       return error instanceof Aborted ? error.abort : this.#explain(error);
     }
+  }
+
+  /** The abort names no holder, because the client does not know these keys, and so cannot wait for them. */
+  #admitFurther(accesses: readonly MachineAccess[]): void {
+    if (accesses.length === 0) return;
+    for (const access of accesses) this.accesses.push(access);
+    const cause = findObstacle(this.#host, this.#state, accesses, this.#claimant);
+    if (cause !== null) throw this.#aborted(cause);
   }
 
   #apply(draft: Draft<Shape>, { part, active, command }: DecodedPart): void {
