@@ -10,6 +10,7 @@ const PROTOCOLS = [
   { prefix: "rule", topic: "storage", page: "protocol-storage.md", anchor: "rule-by-rule" },
   { prefix: "standby rule", topic: "standby", page: "protocol-standby.md", anchor: "falling-back" },
   { prefix: "deploy rule", topic: "applications", page: "protocol-applications.md", anchor: "deploy-rules" },
+  { prefix: "table rule", topic: "tables", page: "protocol-tables.md", anchor: "table-rules" },
   { prefix: "actor rule", topic: "actors", page: "protocol-actors.md", anchor: "actor-rules" },
 ] as const;
 

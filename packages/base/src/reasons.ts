@@ -16,7 +16,11 @@ export type Reason =
   | "needs-pause"
   | "code-does-not-load"
   | "older-node"
-  | "not-understood";
+  | "not-understood"
+  | "record-exists"
+  | "record-missing"
+  | "not-unique"
+  | "bad-record";
 
 interface ReasonEntry {
   readonly code: string;
@@ -79,6 +83,26 @@ export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
     words: "does not understand the",
     otherWords: ["not an empty text", "not all nodes"],
     meaning: "The machine cannot decode the request, or not all nodes run a release that can.",
+  },
+  "record-exists": {
+    code: "REFUSED",
+    words: "a record with this key exists already",
+    meaning: "`insert` has found a record with its key.",
+  },
+  "record-missing": {
+    code: "REFUSED",
+    words: "there is no record with this key",
+    meaning: "`update` has found no record with its key.",
+  },
+  "not-unique": {
+    code: "REFUSED",
+    words: "the value of a unique index is taken",
+    meaning: "Another record of the tenant has the same values in a unique index.",
+  },
+  "bad-record": {
+    code: "REFUSED",
+    words: "what is stored cannot be read",
+    meaning: "A raw write has left something else than a record in a table, or a migration has failed.",
   },
 };
 

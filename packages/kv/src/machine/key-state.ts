@@ -30,7 +30,7 @@ export interface KeyState {
   before: KeyState | null;
 }
 
-const NO_VALUE: Uint8Array = new Uint8Array(0);
+export const NO_VALUE: Uint8Array = new Uint8Array(0);
 
 /**
  * Returns the state that records the delete of `key` at `revision`. Only the history has such

@@ -73,7 +73,8 @@ export class KvMachine implements StateMachine<KvShape> {
     this.#watches = watches;
   }
 
-  apply(command: Command, at: At): Result {
+  /** @param beforeCommit - may change more keys. If it throws, nothing changes. */
+  apply(command: Command, at: At, beforeCommit?: (at: At) => void): Result {
     if (command.kind === "compact") {
       this.#history.compact(command.revision, at.logTimeMs);
       return { kind: "compact", compactedTo: this.#history.compactedTo };
@@ -82,7 +83,10 @@ export class KvMachine implements StateMachine<KvShape> {
     try {
       const result = applyOperation(this.#step, command, 0);
       if (result.kind === "refused") this.#step.rollBack();
-      else this.commit("command");
+      else {
+        beforeCommit?.(at);
+        this.commit("command");
+      }
       return result;
     } catch (error) {
       this.#step.rollBack();

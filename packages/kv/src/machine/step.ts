@@ -87,6 +87,11 @@ export class Step {
     this.#clear();
   }
 
+  /** The latest state of each key that the step has changed so far. */
+  get changes(): readonly KeyState[] {
+    return this.#changedStates;
+  }
+
   /** Sets the value of a key. Returns why this was refused, or null on success. */
   put(key: string, value: Uint8Array, lifetime: Lifetime): Refused | null {
     const { revision } = this;

@@ -1,5 +1,13 @@
 import type { ClientFrame } from "@quorate/client";
-import { type KeyspaceShape, NAMES_TOPIC, namesCodecs, parseRoutingKey, prefixSpan, tenantSpanOf } from "@quorate/kv";
+import {
+  asKvCommand,
+  type KeyspaceShape,
+  NAMES_TOPIC,
+  namesCodecs,
+  parseRoutingKey,
+  prefixSpan,
+  tenantSpanOf,
+} from "@quorate/kv";
 import { kvCommandPermissions, kvQueryPermissions, kvWatchPermissions } from "./kv-permissions.ts";
 import { ADMIN, type NameSet, type Permission } from "./permission.ts";
 import type { Grants } from "./tokens.ts";
@@ -9,7 +17,7 @@ const POSITION_LENGTH = 5;
 
 /** Returns the permissions that a command to the keyspaces requires, alone or as a part of a transaction. */
 export function keyspaceCommandPermissions(command: KeyspaceShape["command"]): readonly Permission[] {
-  return inKeyspaces(kvCommandPermissions(command));
+  return inKeyspaces(kvCommandPermissions(asKvCommand(command)));
 }
 
 export function keyspaceQueryPermissions(query: KeyspaceShape["query"]): readonly Permission[] {

@@ -29,7 +29,10 @@ import { Store } from "../../machine/store.ts";
 import { applyOperation } from "../../machine/transaction.ts";
 import { Watches } from "../../machine/watch.ts";
 import { KEYSPACE_MACHINE, tenantSpanOf } from "../routing.ts";
+import { TABLES_SINCE } from "../tables/record-command.ts";
+import { TableKeeper } from "../tables/table-keeper.ts";
 import {
+  asKvCommand,
   keyspaceCodecs,
   type KeyspaceShape,
   type PageAnswer,
@@ -73,7 +76,7 @@ export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDef
   return {
     name: KEYSPACE_MACHINE,
     version: 1,
-    logVersionFor: ({ kind }) => (kind === "compact" ? COMPACTS_SINCE : 1),
+    logVersionFor: ({ kind }) => (kind === "compact" ? COMPACTS_SINCE : kind === "record" ? TABLES_SINCE : 1),
     codecs: keyspaceCodecs,
     limits,
     create: (context) => new KeyspaceMachine(new Store(new DueTable()), new History(limits), limits, context),
@@ -103,6 +106,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   readonly #step: Step;
   readonly #watches: Watches;
   readonly #kv: KvMachine;
+  readonly #tables: TableKeeper;
   readonly #watchers = new Set<KeyspaceWatcher>();
   /** Watchers report their progress when the history is compacted beyond this revision. */
   #progressDueAt = 0;
@@ -115,22 +119,32 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     this.#step = new Step(store, history, limits, context, 1);
     this.#watches = new Watches(history, limits.progressIntervalRevisions);
     this.#kv = new KvMachine(store, history, limits, context, this.#step, this.#watches);
-    this.rows = describeRows({ store, limits, shardable: this, reservedKeys: () => this.#reservedKeys() });
+    const tables = (this.#tables = new TableKeeper(this.#step));
+    this.rows = describeRows({ store, limits, tables, shardable: this, reservedKeys: () => this.#reservedKeys() });
     history.limitsHeldBytes = () => store.rows!.isApart;
   }
 
-  apply(command: Command, at: At): Result {
-    const result = this.#kv.apply(command, at);
+  apply(command: KeyspaceShape["command"], at: At): Result {
+    const result = this.#kv.apply(
+      command.kind === "record" ? this.#tables.plan(command) : command,
+      at,
+      this.#keepIndexes,
+    );
     this.#keepCursorsFresh();
     return result;
   }
 
-  needsMemory(command: Command): boolean {
-    return this.#kv.needsMemory(command);
+  readonly #keepIndexes = (at: At): void => {
+    const accesses = this.#tables.keepIndexes();
+    if (accesses.length > 0) this.#context.ranges?.requireAdmitted(KEYSPACE_MACHINE, accesses, at);
+  };
+
+  needsMemory(command: KeyspaceShape["command"]): boolean {
+    return (command.kind === "record" && command.action === "update") || this.#kv.needsMemory(asKvCommand(command));
   }
 
-  freesSpace(command: Command): boolean {
-    return this.#kv.freesSpace(command);
+  freesSpace(command: KeyspaceShape["command"]): boolean {
+    return this.#kv.freesSpace(asKvCommand(command));
   }
 
   history(): StateHistory<Command> {
@@ -152,13 +166,13 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     this.#kv.entriesLost(at);
   }
 
-  dueMsFor(command: Command): number {
-    return this.#kv.dueMsFor(command);
+  dueMsFor(command: KeyspaceShape["command"]): number {
+    return this.#kv.dueMsFor(asKvCommand(command));
   }
 
-  advanceFor(command: Command, at: At): void {
+  advanceFor(command: KeyspaceShape["command"], at: At): void {
     const isReserved = this.#reservedKeys();
-    const keys = listOverdueKeys(this.#store, command, at.logTimeMs);
+    const keys = listOverdueKeys(this.#store, asKvCommand(command), at.logTimeMs);
     this.#kv.expire(isReserved === undefined ? keys : keys.filter((key) => !isReserved(key)), at);
   }
 
@@ -190,9 +204,11 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
       run({
         apply: (command) => {
           if (command.kind === "compact") return refuse("a transaction cannot compact the history");
+          if (command.kind === "record") return refuse("a transaction writes a record by its key");
           const result = applyOperation(step, command, 0);
           return result.kind === "refused" ? refuse(toReason(result)) : result;
         },
+        finish: () => this.#tables.keepIndexes(),
       });
       return encodeStates(step.stage(), at.logTimeMs);
     } finally {
@@ -221,6 +237,10 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   isOverdue(span: Span, logTimeMs: number): boolean {
     const { expiry } = this.#store;
     return expiry.dueMs() <= logTimeMs && expiry.readDue(logTimeMs, 1, (key) => !hasKey(span, key)).length > 0;
+  }
+
+  blocksReader(span: Span): boolean {
+    return this.#tables.stopsOldWriter(span);
   }
 
   measure(span: Span, keysMax: number, bytesMax: number): Measured {

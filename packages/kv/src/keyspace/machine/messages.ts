@@ -1,5 +1,15 @@
 /** The messages of the keyspace machine: those of the key-value store with routing keys, pages, tenants and moves. */
-import { checkInt, checkList, checkText, type Codec, type Conversion, messageCodec, unionField } from "@quorate/base";
+import {
+  checkBytes,
+  checkInt,
+  checkList,
+  checkText,
+  type Codec,
+  type Conversion,
+  messageCodec,
+  nameField,
+  unionField,
+} from "@quorate/base";
 import { kvCodecs, kvFields } from "../../machine/codecs.ts";
 import {
   type Answer,
@@ -14,6 +24,7 @@ import {
   type TransactionOperation,
   type WatchRequest,
 } from "../../machine/command.ts";
+import { type RecordCommand, toOperation } from "../tables/record-command.ts";
 
 /** Reads the keys from `from` up to `end`, as far as the group serves them. So a scan goes on while keys move. */
 export interface PageQuery {
@@ -61,7 +72,7 @@ export interface MovedEvent {
 }
 
 export interface KeyspaceShape {
-  command: Command;
+  command: Command | RecordCommand;
   result: Result;
   query: Exclude<Query, { readonly kind: "status" }> | PageQuery | TenantsQuery;
   answer: Answer | PageAnswer | TenantsAnswer;
@@ -96,6 +107,19 @@ function checkedCodec<All, Supported extends All>(
   return messageCodec<Supported>({ encode, decode: (item) => check(decode(item)) });
 }
 
+const ownCommands = unionField<RecordCommand>({
+  record: [
+    OWN_KIND,
+    {
+      key: text,
+      action: nameField({ put: 0, insert: 1, update: 2, delete: 3 }),
+      value: checkBytes(Number.MAX_SAFE_INTEGER),
+      keyField: text,
+      migration: text,
+      unique: checkList(checkList(text, 4), 1_000),
+    },
+  ],
+});
 const ownQueries = unionField<PageQuery | TenantsQuery>({
   page: [OWN_KIND, { from: text, end: text, limit: count, flags: checkInt(0, 511) }],
   tenants: [OWN_KIND + 1, { from: text }],
@@ -110,7 +134,7 @@ const moved = unionField<MovedEvent>({
 
 /** Decoding also refuses what needs a single log, or a session. */
 export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<KeyspaceShape[K]> } = {
-  command: checkedCodec(kvFields.command, checkCommand),
+  command: checkedCodec(extended(kvFields.command, ["record"], ownCommands), checkCommand),
   result: kvCodecs.result,
   query: checkedCodec(extended(kvFields.query, ["page", "tenants"], ownQueries), checkQuery),
   answer: messageCodec(extended(kvFields.answer, ["page", "tenants"], ownAnswers)),
@@ -118,15 +142,20 @@ export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<Keyspa
   event: messageCodec(extended(kvFields.event, ["moved"], moved)),
 };
 
-function checkCommand(command: Command): KeyspaceShape["command"] {
+function checkCommand(command: KeyspaceShape["command"]): KeyspaceShape["command"] {
   if (command.kind === "compact") return command;
-  if (command.kind !== "transaction") checkOperation(command);
+  if (command.kind !== "transaction") checkOperation(command.kind === "record" ? toOperation(command) : command);
   else {
     command.when.forEach(checkCondition);
     command.operations.forEach(checkOperation);
     command.otherwise.forEach(checkOperation);
   }
   return command;
+}
+
+/** Returns a command of the key-value store that names the same keys. */
+export function asKvCommand(command: KeyspaceShape["command"]): Command {
+  return command.kind === "record" ? toOperation(command) : command;
 }
 
 function checkQuery(query: Query | PageQuery | TenantsQuery): KeyspaceShape["query"] {

@@ -3,13 +3,15 @@ import { type Command, FLAG_COUNT_ONLY, FLAG_KEYS_ONLY, type KeyRange } from "..
 import type { KvLimits } from "../../machine/limits.ts";
 import { type Bounds, boundsAfter, isDescending, toBounds } from "../../machine/range.ts";
 import type { Store } from "../../machine/store.ts";
-import { keyspaceCodecs, type KeyspaceShape } from "./messages.ts";
+import type { TableKeeper } from "../tables/table-keeper.ts";
+import { asKvCommand, keyspaceCodecs, type KeyspaceShape } from "./messages.ts";
 import { decodeStates } from "./state-lists.ts";
 
 /** What {@link describeRows} needs from the keyspace machine. */
 export interface KeyspaceParts {
   readonly store: Store;
   readonly limits: KvLimits;
+  readonly tables: TableKeeper;
   readonly shardable: Pick<Shardable<KeyspaceShape>, "measure">;
   reservedKeys(): ((key: string) => boolean) | undefined;
 }
@@ -18,7 +20,7 @@ export interface KeyspaceParts {
 type Read = string | { readonly bounds: Bounds; readonly descending: boolean; readonly keysMax: number };
 
 /** Tells the log which rows the steps of a keyspace read. */
-export function describeRows({ store, limits, shardable, reservedKeys }: KeyspaceParts): RowMachine {
+export function describeRows({ store, limits, tables, shardable, reservedKeys }: KeyspaceParts): RowMachine {
   const [rows, expiry] = [store.rows!, store.expiry as DueTable];
   const prefetch = (read: Read): void => {
     if (rows.isWhole) return;
@@ -29,11 +31,18 @@ export function describeRows({ store, limits, shardable, reservedKeys }: Keyspac
     });
   };
   const readsOf = (command: Uint8Array): readonly Read[] =>
-    rows.isWhole ? [] : listReads(keyspaceCodecs.command.decode(command), limits, rows.meanRowBytes);
+    rows.isWhole ? [] : listReads(asKvCommand(keyspaceCodecs.command.decode(command)), limits, rows.meanRowBytes);
+  const prefetchCommand = (bytes: Uint8Array): void => {
+    if (rows.isWhole) return;
+    const command = keyspaceCodecs.command.decode(bytes);
+    listReads(asKvCommand(command), limits, rows.meanRowBytes).forEach(prefetch);
+    // The entries depend on the old record, so a later attempt finds them.
+    if (command.kind === "record") rows.prefetch(() => tables.listReads(command).forEach(prefetch));
+  };
   return {
     tables: { keys: rows, expiry: expiry.rows },
     prefetchDue: (logTimeMs) => expiry.prefetch(logTimeMs, limits.expiriesMax, prefetch, reservedKeys()),
-    prefetchCommand: (command) => readsOf(command).forEach(prefetch),
+    prefetchCommand,
     prefetchSpan: (bounds, keysMax) => prefetch({ bounds, descending: false, keysMax }),
     prefetchChanges: (changes) => decodeStates(changes).states.forEach(({ key }) => prefetch(key)),
     prefetchImport: (bounds) => prefetch({ bounds, descending: false, keysMax: 1 }),

@@ -1,10 +1,10 @@
 import type { Access } from "@quorate/machine";
 import { type Span, spanOfKey } from "@quorate/ranges";
-import type { Command, KeyRange } from "../../machine/command.ts";
+import type { KeyRange } from "../../machine/command.ts";
 import { spanOfRange } from "../routing.ts";
 import type { KeyspaceShape } from "./messages.ts";
 
-export function spansOfCommand(command: Command): readonly Access[] {
+export function spansOfCommand(command: KeyspaceShape["command"]): readonly Access[] {
   switch (command.kind) {
     case "transaction":
       return [

@@ -1,0 +1,66 @@
+import { QuorateError } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
+import { covers } from "@quorate/ranges";
+import type { KeyspaceRouter } from "../client/router.ts";
+import { keyspaceCodecs } from "../machine/messages.ts";
+import { KEYSPACE_MACHINE } from "../routing.ts";
+import { NO_VALUE } from "../../machine/key-state.ts";
+import { LAYOUT_KEY } from "./layout.ts";
+import type { RecordCommand } from "./record-command.ts";
+
+/** After a group has not understood the command, it is not tried for this long. */
+const UPGRADE_PAUSE_MS = 5_000;
+
+/** Sends the commands that write one record. Each `prefix` is that of the routing keys of a tenant. */
+export class RecordSender {
+  readonly #router: Pick<KeyspaceRouter, "ask" | "nowMs">;
+  #pausedUntilMs = -Infinity;
+
+  constructor(router: Pick<KeyspaceRouter, "ask" | "nowMs">) {
+    this.#router = router;
+  }
+
+  /** Returns false if nothing was changed, and the write needs a transaction. */
+  async write(prefix: string, command: RecordCommand, options: CallOptions): Promise<boolean> {
+    if (this.#pausedUntilMs > -Infinity && this.#router.nowMs() < this.#pausedUntilMs) return false;
+    const tenant = { from: prefix, end: `${prefix.slice(0, -1)}0` };
+    try {
+      const bytes = keyspaceCodecs.command.encode(command);
+      const reply = await this.#router.ask(command.key, options, async (caller, range, remaining) =>
+        covers(range, tenant) ? caller.call(KEYSPACE_MACHINE, bytes, remaining) : null,
+      );
+      return reply !== null && keyspaceCodecs.result.decode(reply.bytes).kind !== "refused";
+    } catch (error) {
+      if (isUnknownCommand(error)) this.#pausedUntilMs = this.#router.nowMs() + UPGRADE_PAUSE_MS;
+      else if (!hasCode(error, "REFUSED", "TOO_LARGE", "DENIED")) throw error;
+      return false;
+    }
+  }
+
+  /** Returns whether the replicas of a tenant keep its indexes. It asks by a command that they must refuse. */
+  async areIndexesKept(prefix: string, options: CallOptions): Promise<boolean> {
+    const nothing = { action: "update", value: NO_VALUE, keyField: "", migration: "", unique: [] } as const;
+    const bytes = keyspaceCodecs.command.encode({ kind: "record", key: prefix + LAYOUT_KEY, ...nothing });
+    try {
+      await this.#router.ask(prefix + LAYOUT_KEY, options, (caller, _, left) =>
+        caller.call(KEYSPACE_MACHINE, bytes, left),
+      );
+    } catch (error) {
+      if (isUnknownCommand(error)) return false;
+      if (!(error instanceof QuorateError)) throw error;
+      if (error.code !== "REFUSED") throw new QuorateError(error.code, "not-applied", error.message, error.detail);
+    }
+    return true;
+  }
+}
+
+/** A node with tokens takes a command that it cannot decode for that of an administrator. */
+function isUnknownCommand(error: unknown): boolean {
+  return (
+    hasCode(error, "BAD_COMMAND") || (hasCode(error, "DENIED") && (error as QuorateError).reason === "needs-admin")
+  );
+}
+
+function hasCode(error: unknown, ...codes: readonly QuorateError["code"][]): boolean {
+  return error instanceof QuorateError && error.outcome === "not-applied" && codes.includes(error.code);
+}
