@@ -10,7 +10,8 @@ export type {
   RoomContext,
   RoomDefinition,
 } from "./definitions/room-types.ts";
-export { type Schema, typed, validate } from "./definitions/schema.ts";
+export { isPlainObject } from "./definitions/checks.ts";
+export { checksNothing, type Schema, typed, validate } from "./definitions/schema.ts";
 export { table, type TableDefinition } from "./definitions/table.ts";
 export { appMachine, type AppMachineDefinition, TIMER_RETRY_MS } from "./machines/app-machine.ts";
 export { type AppAnswer, type AppCall, type AppQuery, checkCall } from "./machines/app-messages.ts";

@@ -32,7 +32,16 @@ export {
 } from "@quorate/app";
 export type { Queue, QueueJob } from "./app/queue-types.ts";
 export type { DeferredRoom, RoomHandle, Rooms } from "./app/rooms.ts";
-export type { Table, TableHandle, TablePage, TablePageOptions } from "./app/table-types.ts";
+export type {
+  LiveTableQuery,
+  Table,
+  TableBounds,
+  TableHandle,
+  TablePage,
+  TablePageOptions,
+  TableQuery,
+  TableWhere,
+} from "./app/tables/types.ts";
 export type { Transaction, TransactOptions } from "./app/transaction.ts";
 export {
   type MachineClient,

@@ -1,6 +1,6 @@
 import { argument, type Clock } from "@quorate/base";
 import { type ClientLimits, createClient, type Dial, keyedInteger, routerOf } from "@quorate/client";
-import { keyspaceClient, kv, tenantsClient } from "@quorate/kv";
+import { keyspaceClient, kv, RecordSender, tenantsClient } from "@quorate/kv";
 import { lock } from "@quorate/lock";
 import { actorClient } from "./actors/actor-client.ts";
 import { appMethods } from "./app/app-connection.ts";
@@ -75,6 +75,7 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
       () => quorate,
       (run, callOptions) => transact(transactions, run, callOptions),
       scopeOfToken(connectOptions.token),
+      new RecordSender(keyspaces),
     ),
     kv: store,
     lock: lock(client, clock, { owner }),

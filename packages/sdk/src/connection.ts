@@ -8,7 +8,7 @@ import type { CallOptions, KeyedMachineDefinition, MachineDefinition, Shape } fr
 import type { ActorClient, ActorClientOptions } from "./actors/actor-client.ts";
 import type { Queue } from "./app/queue-types.ts";
 import type { Rooms } from "./app/rooms.ts";
-import type { Table } from "./app/table-types.ts";
+import type { Table } from "./app/tables/types.ts";
 import type { Transaction, TransactOptions } from "./app/transaction.ts";
 import type { KeyedClientOf } from "./keyed-client.ts";
 import type { MachineClientOf } from "./machine-client.ts";
@@ -38,7 +38,9 @@ export interface Quorate extends AsyncClosable {
    * @example
    * const { records, next } = await q.table(invoices).at("acme").find("status", "open");
    */
-  table<Row, Key, Indexed>(table: TableDefinition<Row, Key, Indexed>): Table<Row, Key, Indexed>;
+  table<Row, Key, Indexed, Named = unknown>(
+    table: TableDefinition<Row, Key, Indexed, Named>,
+  ): Table<Row, Key, Indexed, Named>;
   /**
    * Returns the jobs that `queue` describes.
    *

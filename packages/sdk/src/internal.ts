@@ -41,10 +41,11 @@ export {
 } from "./app/app-scope.ts";
 export { ENDINGS_KEYSPACE } from "./app/queues.ts";
 export type { QueueJob } from "./app/queue-types.ts";
-export type { TableHandle } from "./app/table-types.ts";
+export type { TableHandle } from "./app/tables/types.ts";
 export { inUsersWords } from "./app/room-errors.ts";
 export { withId } from "./app/rooms.ts";
-export { TABLE_KEYSPACES } from "./app/table-layout.ts";
+export { TABLE_KEYSPACES } from "@quorate/kv";
+export { checkStoredTenant, type StoredTenant, readStoredTenant } from "./app/tables/stored-tenant.ts";
 export { deleteJob, type ListedJob, listJobs, listQueues, type QueueCounts, retryJob } from "./recipes/queue-admin.ts";
 export { UntypedRooms } from "./untyped-rooms.ts";
 export { DATE_TOPIC, dateCodec } from "./recipes/cluster-date.ts";

@@ -13,6 +13,8 @@ interface Issue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
+const VENDOR = "quorate";
+
 /**
  * Returns a schema that only states a type, and checks nothing.
  *
@@ -24,7 +26,13 @@ interface Issue {
  * ```
  */
 export function typed<T>(): Schema<T> {
-  return { "~standard": { validate: (value) => ({ value: value as T }) } };
+  const standard = { vendor: VENDOR, validate: (value: unknown) => ({ value: value as T }) };
+  return { "~standard": standard };
+}
+
+/** Whether `typed` has made it, perhaps in another copy of this package. */
+export function checksNothing(schema: Schema<unknown, unknown>): boolean {
+  return (schema["~standard"] as { readonly vendor?: unknown }).vendor === VENDOR;
 }
 
 export function isSchema(value: unknown): boolean {

@@ -1,22 +1,36 @@
-import { checkDefinition } from "./checks.ts";
+import { checkDefinition, isPlainObject } from "./checks.ts";
+import type { Untyped } from "./room-types.ts";
 import { isSchema, type Schema } from "./schema.ts";
+
+const FIELDS_MAX = 4;
+/** Each record begins with the name of its last migration. */
+const MIGRATION = /^(?!\d+$)[ -~]{1,100}$/u;
 
 type Scalar = string | number | boolean | null | undefined;
 type FieldOf<Row, Value> = { [Field in keyof Row]-?: Row[Field] extends Value ? Field : never }[keyof Row] & string;
 /** A field; or a field, and the field by which its records are ordered. */
 type Index<Row> = FieldOf<Row, Scalar> | readonly [FieldOf<Row, Scalar>, FieldOf<Row, Scalar>];
-type FirstField<I> = I extends readonly [infer Field, unknown] ? Field : I;
+type FirstField<I> = I extends readonly [infer Field, ...unknown[]] ? Field : I;
+type UpToFour<Field> = readonly [Field, Field?, Field?, Field?];
+type NamedIndex<Row> =
+  UpToFour<FieldOf<Row, Scalar | Date>> | { readonly unique: UpToFour<FieldOf<Row, Scalar | Date>> };
+type FieldsByName<Named> = {
+  readonly [Name in keyof Named]: Named[Name] extends { readonly unique: infer Fields } ? Fields : Named[Name];
+};
 
-/** What {@link table} returns. `Indexed` are the fields by which records can be found. */
-export interface TableDefinition<Row, Key, Indexed> {
+/** What {@link table} returns. `Indexed` are the first fields of its indexes, and `Named` has all fields, by name. */
+export interface TableDefinition<Row, Key, Indexed, Named = unknown> {
   readonly kind: "table";
   readonly name: string;
   readonly record: Schema<unknown, Row>;
   readonly key: string;
-  /** The one or two fields of each index. */
+  /** The fields of each index. */
   readonly indexes: readonly (readonly string[])[];
+  /** In the order of `indexes`. Missing if they have no names. */
+  readonly named?: readonly { readonly name: string; readonly isUnique: boolean }[];
+  readonly migrations?: Readonly<Record<string, (old: unknown) => unknown>>;
   /** Only the compiler sees this. */
-  readonly "~types"?: { readonly key: Key; readonly indexed: Indexed };
+  readonly "~types"?: { readonly key: Key; readonly indexed: Indexed; readonly named?: Named };
 }
 
 /**
@@ -26,11 +40,11 @@ export interface TableDefinition<Row, Key, Indexed> {
  * ```ts
  * import { table, typed } from "quorate";
  *
- * export const invoices = table({
- *   name: "invoices",
- *   record: typed<{ number: number; status: "open" | "paid"; dueMs: number }>(),
- *   key: "number",
- *   indexes: [["status", "dueMs"]],
+ * export const tasks = table({
+ *   name: "tasks",
+ *   record: typed<{ id: number; slug: string; status: "open" | "done"; due?: Date }>(),
+ *   key: "id",
+ *   indexes: { byDue: ["status", "due"], bySlug: { unique: ["slug"] } },
  * });
  * ```
  */
@@ -38,24 +52,68 @@ export function table<
   Row,
   Key extends FieldOf<Row, string | number>,
   const Indexes extends Index<Row> = never,
+  const Named extends Readonly<Record<string, NamedIndex<Row>>> = Record<never, never>,
 >(definition: {
   readonly name: string;
   readonly record: Schema<unknown, Row>;
   readonly key: Key;
-  readonly indexes?: readonly Indexes[];
-}): TableDefinition<Row, Row[Key], FirstField<Indexes>> {
-  const fail = checkDefinition("table", definition, ["name", "record", "key", "indexes"]);
-  const { name, record, key, indexes: given = [] } = definition;
+  /** One to four fields by the name of each index. A list of fields or pairs gives indexes that only `find` can use. */
+  readonly indexes?: Named | readonly Indexes[];
+  /** Convert stored records, in the order in which they are written. Add new ones at the end. */
+  readonly migrations?: Record<string, (old: Untyped) => unknown>;
+}): TableDefinition<Row, Row[Key], FirstField<Indexes | FieldsByName<Named>[keyof Named]>, FieldsByName<Named>> {
+  const fail = checkDefinition("table", definition, ["name", "record", "key", "indexes", "migrations"]);
+  const { name, record, key, indexes = [], migrations } = definition;
   if (!isSchema(record)) fail('"record" must be a Standard Schema, or typed<Record>()');
   if (typeof key !== "string") fail('"key" must be the name of a field');
-  if (!Array.isArray(given) || !given.every(isIndex)) fail('"indexes" must list fields, or pairs of fields');
-  const indexes = (given as readonly (string | string[])[]).map((index) => [index].flat());
-  const twice = indexes.find(([field], place) => indexes.findIndex(([other]) => other === field) < place);
-  if (twice !== undefined) fail(`two indexes begin with ${JSON.stringify(twice[0])}, so "find" could not choose one`);
-  return { kind: "table", name, record, key, indexes };
+  const described = isPlainObject(indexes) ? readNamed(indexes, fail) : { indexes: readList(indexes, fail) };
+  if (migrations !== undefined) checkMigrations(migrations, fail);
+  return { kind: "table", name, record, key, ...described, ...(migrations && { migrations }) };
 }
 
-function isIndex(index: unknown): boolean {
-  if (!Array.isArray(index)) return typeof index === "string";
-  return index.length === 2 && index.every((field) => typeof field === "string");
+type Fail = (why: string) => never;
+
+function readList(given: unknown, fail: Fail): readonly (readonly string[])[] {
+  const names = 'as in { byDue: ["board", "status", "due"] }';
+  if (!Array.isArray(given) || !given.every((index) => typeof index === "string" || isFieldList(index, 2, 2)))
+    return fail(`"indexes" must list fields, or pairs of fields, or give each index a name, ${names}`);
+  const indexes = (given as readonly (string | string[])[]).map((index) => [index].flat());
+  const twice = indexes.find(([field], place) => indexes.findIndex(([other]) => other === field) < place);
+  if (twice !== undefined)
+    fail(`two indexes begin with ${JSON.stringify(twice[0])}, so "find" could not choose one. Name them, ${names}`);
+  return indexes;
+}
+
+function readNamed(
+  given: Readonly<Record<string, unknown>>,
+  fail: Fail,
+): Pick<TableDefinition<unknown, unknown, unknown>, "indexes" | "named"> {
+  const named = Object.entries(given).map(([name, index]) => {
+    const isUnique = isPlainObject(index) && Object.keys(index).join() === "unique";
+    const fields = isUnique ? index["unique"] : index;
+    if (!isFieldList(fields, 1, FIELDS_MAX) || new Set(fields).size < fields.length)
+      return fail(
+        `the index "${name}" must be a list of 1 to ${FIELDS_MAX} different fields, or { unique: such a list }`,
+      );
+    return { name, isUnique, fields: [...fields] };
+  });
+  const indexes = named.map(({ fields }) => fields);
+  const texts = indexes.map((fields) => JSON.stringify(fields));
+  const twice = named.find((_, place) => texts.indexOf(texts[place]!) < place);
+  if (twice !== undefined) fail(`the index "${twice.name}" has the same fields as an earlier one`);
+  return { indexes, named: named.map(({ name, isUnique }) => ({ name, isUnique })) };
+}
+
+function isFieldList(fields: unknown, countMin: number, countMax: number): fields is readonly string[] {
+  if (!Array.isArray(fields) || fields.length < countMin || fields.length > countMax) return false;
+  return fields.every((field) => typeof field === "string");
+}
+
+function checkMigrations(migrations: unknown, fail: Fail): void {
+  if (!isPlainObject(migrations)) return fail('"migrations" must be an object');
+  for (const [name, run] of Object.entries(migrations)) {
+    if (typeof run !== "function") fail(`the migration "${name}" must be a function`);
+    // An object does not keep the order of keys that are numbers.
+    if (!MIGRATION.test(name)) fail(`the migration "${name}" needs a name of 1 to 100 ASCII characters, and no number`);
+  }
 }

@@ -1,8 +1,8 @@
 /** The methods of a connection for the definitions of an application. */
 import { keyOfRoom, type QueueDefinition, type RoomDefinition, type TableDefinition } from "@quorate/app";
 import { argument } from "@quorate/base";
-import type { Tenants } from "@quorate/kv";
-import { CALL_OPTIONS, callOptionsOf } from "@quorate/machine";
+import { type RecordSender, TABLE_KEYSPACES, type Tenants } from "@quorate/kv";
+import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { partsOf } from "../connection-parts.ts";
 import { schedule } from "../recipes/schedule.ts";
@@ -13,8 +13,9 @@ import { runOnce } from "./once.ts";
 import { deferredQueue, queueClient } from "./queues.ts";
 import { explainRoomError } from "./room-errors.ts";
 import { type AllRooms, connectRooms, deferredRoom, roomsClient } from "./rooms.ts";
-import { type AnyTable, TABLE_KEYSPACES } from "./table-layout.ts";
-import { deferredTable, tableClient } from "./tables.ts";
+import { deferredTable, tableClient } from "./tables/clients.ts";
+import type { AnyTable } from "./tables/tenant.ts";
+import { withPreparation } from "./tables/tenant-upkeep.ts";
 import type { Transaction } from "./transaction.ts";
 
 type Definition =
@@ -29,12 +30,13 @@ export function appMethods(
   connection: () => Quorate,
   transact: Transact,
   scope: AppScope,
+  sender: RecordSender,
 ): Pick<Quorate, "room" | "table" | "queue" | "schedule" | "transact"> {
   let allRooms: AllRooms | undefined;
   const rooms = (): AllRooms => (allRooms ??= connectRooms(connection().client));
   const tenantsOf = (table: AnyTable): Tenants =>
     connection().tenants(TABLE_KEYSPACES + requireKind("table", table).name);
-  const transactionOf = (run: TransactionRun): Transaction => ({
+  const transactionOf = (run: TransactionRun, options: CallOptions): Transaction => ({
     in: run.in,
     room(room) {
       requireKind("room", room);
@@ -43,7 +45,9 @@ export function appMethods(
     },
     table(table) {
       const tenants = tenantsOf(table);
-      return { at: (tenant) => deferredTable(table, tenants.at(tenant), run) as never };
+      return {
+        at: (name) => deferredTable({ table, keyspace: tenants.at(name), sender, transact, options }, run) as never,
+      };
     },
     queue: (queue) =>
       deferredQueue(requireKind("queue", queue), partsOf(connection()).newId, (key, command) =>
@@ -52,7 +56,7 @@ export function appMethods(
   });
   return {
     room: (room) => roomsClient(rooms(), requireKind("room", room)) as never,
-    table: (table) => tableClient(table, tenantsOf(table), transact) as never,
+    table: (table) => tableClient({ table, sender, transact }, tenantsOf(table)) as never,
     queue: (queue) => queueClient(connection(), requireKind("queue", queue)),
     async schedule(name, options, run, ...more: readonly unknown[]) {
       if (more.length > 0)
@@ -62,12 +66,13 @@ export function appMethods(
     async transact(run, options = {}) {
       argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
       const { idempotencyKey: key } = options;
+      const limits = callOptionsOf(options);
       const runAll = (each: TransactionRun): ReturnType<typeof run> => {
-        if (key === undefined) return run(transactionOf(each));
+        if (key === undefined) return run(transactionOf(each, limits));
         const places = onceKeyspacesOf(scope).map((name) => each.in(connection().keyspace(name)));
-        return runOnce(places, key, () => run(transactionOf(each)));
+        return runOnce(places, key, () => run(transactionOf(each, limits)));
       };
-      return transact(runAll, callOptionsOf(options)).catch((error: unknown) => explainRoomError(error, null));
+      return withPreparation(() => transact(runAll, limits)).catch((error: unknown) => explainRoomError(error, null));
     },
   };
 }

@@ -1,7 +1,7 @@
 import type { DeferredQueue, QueueDefinition, RoomDefinition, TableDefinition } from "@quorate/app";
 import type { CallOptions, Transactional } from "@quorate/machine";
 import type { DeferredRoom } from "./rooms.ts";
-import type { TableHandle } from "./table-types.ts";
+import type { TableHandle } from "./tables/types.ts";
 
 /** The argument of the function of `transact`. Its reads are checked at the commit, and its writes wait for it. */
 export interface Transaction {
@@ -12,10 +12,10 @@ export interface Transaction {
   ): {
     at(id: string): DeferredRoom<State, Calls, Reads>;
   };
-  table<Row, Key, Indexed>(
-    table: TableDefinition<Row, Key, Indexed>,
+  table<Row, Key, Indexed, Named = unknown>(
+    table: TableDefinition<Row, Key, Indexed, Named>,
   ): {
-    at(tenant: string): TableHandle<Row, Key, Indexed, void>;
+    at(tenant: string): TableHandle<Row, Key, Indexed, void, Named>;
   };
   /** The queue must be deployed. */
   queue<Data>(queue: QueueDefinition<Data>): DeferredQueue<Data>;

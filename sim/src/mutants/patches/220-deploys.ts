@@ -72,7 +72,7 @@ export const deployBugs: readonly Mutant[] = [
     "limits.dateMs! + 1e6 * limits.timerRetryMs",
   ]),
   bug("228", "tables", ["U7"], "A write does not keep up an index that is being built.", [
-    "sdk/src/app/tenant-records.ts",
+    "sdk/src/app/tables/tenant-records.ts",
     "indexes.filter(isKeptUp)",
     'indexes.filter((each) => isKeptUp(each) && each.state === "built")',
   ]),

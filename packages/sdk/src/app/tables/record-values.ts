@@ -1,0 +1,243 @@
+/** Converts between the records of a program and stored ones, by the schema and the migrations of its definition. */
+import { checksNothing, isPlainObject, validate } from "@quorate/app";
+import { decodeCbor, encodeCbor, REASONS, reasonOf, sameBytes } from "@quorate/base";
+import {
+  decodeRecord,
+  encodeField,
+  encodeRecord,
+  entryKeyOf,
+  fieldOf,
+  keyOfRecord,
+  recordKeyOf,
+  type Row,
+  withChanges,
+} from "@quorate/kv";
+import { demandsOf, tableError, type Tenant, withPlace } from "./tenant.ts";
+
+/** A record that has passed its schema. */
+export interface Checked {
+  readonly recordKey: string;
+  readonly bytes: Uint8Array;
+  /** A copy of what the caller gave, if the schema has converted or dropped a part of it. */
+  readonly given: Row | null;
+}
+
+export function keyOf(tenant: Tenant, key: unknown): string {
+  return withPlace(tenant, "", () => recordKeyOf(tenant.table.key, key));
+}
+
+export function checkRecord(tenant: Tenant, record: unknown): Checked {
+  const row = checkBySchema(tenant, "", record);
+  const recordKey = keyOf(tenant, row[tenant.table.key]);
+  const bytes = encodeChecked(tenant, recordKey, row);
+  return { recordKey, bytes, given: isAltered(record, row) ? tryToCopy(record as Row) : null };
+}
+
+/** Checks what can be checked without the record, and returns the CBOR of the changes. */
+export function checkChanges(tenant: Tenant, recordKey: string, changes: unknown): Uint8Array {
+  const { table } = tenant;
+  if (!isPlainObject(changes)) throw tableError(tenant, recordKey, "update needs an object with the fields to change");
+  if (Object.hasOwn(changes, table.key) && changes[table.key] !== keyOfRecord(recordKey))
+    throw tableError(tenant, recordKey, "update cannot change the key. Delete the record, and insert another");
+  if (checksNothing(table.record))
+    for (const index of demandsOf(table).indexes)
+      for (const field of index.fields)
+        withPlace(tenant, recordKey, () => encodeField(index, field, fieldOf(changes, field)));
+  return encodeOrFail(tenant, recordKey, () => encodeCbor(changes));
+}
+
+/** The schema checks the whole record, but converts only what the caller has changed. */
+export function applyChanges(tenant: Tenant, recordKey: string, old: Row, encodedChanges: Uint8Array): Uint8Array {
+  const changes = decodeCbor(encodedChanges) as Record<string, unknown>;
+  const checked = checkBySchema(tenant, recordKey, withChanges(old, changes));
+  for (const [field, given] of Object.entries(changes)) {
+    const value = fieldOf(checked, field);
+    if (value === undefined && given !== undefined && !Object.hasOwn(checked, field))
+      throw tableError(tenant, recordKey, `the schema has no field ${JSON.stringify(field)}`);
+    const isContainer = isPlainObject(given) || Array.isArray(given);
+    if (field !== tenant.table.key)
+      changes[field] = isContainer ? keepStored(fieldOf(old, field), given, value, () => undefined) : value;
+  }
+  return encodeChecked(tenant, recordKey, withChanges(old, changes));
+}
+
+/**
+ * Returns what replaces `old`. What the caller passes back unchanged is neither dropped nor converted again.
+ *
+ * @param wasRead - whether this transaction has read the record. Otherwise, an equal value may also be new input.
+ */
+export function replaceRecord(
+  tenant: Tenant,
+  { recordKey, bytes, given }: Checked,
+  old: Row,
+  wasRead: boolean,
+): Uint8Array {
+  const onConverted = (field: string): void => {
+    if (wasRead) return;
+    const what = `${JSON.stringify(field)} has its stored value, which the schema would convert a second time`;
+    throw tableError(tenant, recordKey, `${what}. Use update, or read the record in the same transaction`);
+  };
+  return encodeChecked(tenant, recordKey, keepStored(old, given, decodeRecord(bytes)!.row, onConverted) as Row);
+}
+
+/** Returns a stored record as it is, and as the definition sees it: migrated, and with the defaults of its schema. */
+export function readRecord(
+  tenant: Tenant,
+  recordKey: string,
+  bytes: Uint8Array,
+): { readonly stored: Row; readonly shown: Row; readonly isMigrated: boolean } {
+  const { table } = tenant;
+  const record = decodeRecord(bytes);
+  if (record === null) throw badRecord(tenant, recordKey, "it is no record. Replace it by put, or delete it");
+  const { row: stored, migration } = record;
+  const isMigrated = migration === demandsOf(table).migration;
+  const key = keyOfRecord(recordKey);
+  if (stored[table.key] !== key)
+    throw tableError(
+      tenant,
+      recordKey,
+      `its field ${JSON.stringify(table.key)} is not its key, as the definition says`,
+    );
+  const row = isMigrated ? stored : migrate(tenant, recordKey, decodeRecord(bytes)!.row, migration);
+  if (row[table.key] !== key) throw badRecord(tenant, recordKey, "a migration has changed its key");
+  return { stored, shown: checksNothing(table.record) ? row : addDefaults(tenant, row), isMigrated };
+}
+
+/** Throws unless the definition has this migration, or it is empty. */
+export function requireKnown(tenant: Tenant, recordKey: string, migration: string): void {
+  if (migration === "" || demandsOf(tenant.table).migrations.includes(migration)) return;
+  const what = `it has passed the migration "${migration}", which this client's definition lacks. Update the client`;
+  throw tableError(tenant, recordKey, what, "NOT_ACTIVE");
+}
+
+export function encodeChecked(tenant: Tenant, recordKey: string, row: Row): Uint8Array {
+  const { indexes, migration } = demandsOf(tenant.table);
+  for (const index of indexes)
+    withPlace(tenant, recordKey, () => entryKeyOf({ ...index, id: 1, state: "built" }, recordKey, row));
+  return encodeOrFail(tenant, recordKey, () => encodeRecord({ row, migration }));
+}
+
+function encodeOrFail(tenant: Tenant, recordKey: string, encode: () => Uint8Array): Uint8Array {
+  try {
+    return encode();
+  } catch (error) {
+    throw tableError(tenant, recordKey, `the record is invalid: ${reasonOf(error).replace(/\.$/u, "")}`);
+  }
+}
+
+function checkBySchema(tenant: Tenant, recordKey: string, record: unknown): Row {
+  const fail = (why: string): never => {
+    const key = (record as Row | null | undefined)?.[tenant.table.key];
+    const place = recordKey || (typeof key === "string" || Number.isFinite(key) ? keyOf(tenant, key) : "");
+    throw tableError(tenant, place, `the record is invalid: ${why}`);
+  };
+  const row = validate(tenant.table.record, record, fail);
+  return typeof row === "object" && row !== null ? (row as Row) : fail("it must be an object");
+}
+
+function migrate(tenant: Tenant, recordKey: string, stored: Row, passed: string): Row {
+  requireKnown(tenant, recordKey, passed);
+  const { migrations } = demandsOf(tenant.table);
+  return migrations.slice(migrations.indexOf(passed) + 1).reduce((old, name) => {
+    try {
+      const row = tenant.table.migrations![name]!(old);
+      if (!isPlainObject(row)) throw new TypeError("it must return the record");
+      // The next migration would convert a shared object twice.
+      return decodeCbor(encodeCbor(row)) as Row;
+    } catch (error) {
+      throw badRecord(tenant, recordKey, `the migration "${name}" has failed: ${reasonOf(error)}`);
+    }
+  }, stored);
+}
+
+function badRecord(tenant: Tenant, recordKey: string, why: string): Error {
+  return tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED");
+}
+
+/** A schema has no list of its defaults, so this looks at what it adds. It need not accept what it has converted. */
+function addDefaults({ table }: Tenant, row: Row): Row {
+  let result: ReturnType<(typeof table.record)["~standard"]["validate"]>;
+  try {
+    result = table.record["~standard"].validate(row);
+  } catch {
+    return row;
+  }
+  return "then" in result || result.issues !== undefined ? row : (withAdded(row, result.value) as Row);
+}
+
+function withAdded(stored: unknown, checked: unknown): unknown {
+  if (areListsAlike(stored, checked)) return stored.map((item, at) => withAdded(item, (checked as unknown[])[at]));
+  if (!isPlainObject(stored) || !isPlainObject(checked)) return stored === undefined ? checked : stored;
+  const all = { ...stored };
+  for (const [field, value] of Object.entries(checked))
+    if (value !== undefined) all[field] = withAdded(fieldOf(stored, field), value);
+  return all;
+}
+
+/** Returns `checked`, with the stored value wherever `given` has it. */
+function keepStored(
+  stored: unknown,
+  given: unknown,
+  checked: unknown,
+  onConverted: (field: string) => void,
+  field: string = "",
+): unknown {
+  if (!isAltered(given, checked)) return checked;
+  if (isPlainObject(stored) && isPlainObject(given) && isPlainObject(checked)) {
+    const kept = { ...checked };
+    for (const name of Object.keys(given).filter((each) => Object.hasOwn(stored, each))) {
+      if (Object.hasOwn(checked, name))
+        kept[name] = keepStored(stored[name], given[name], checked[name], onConverted, name);
+      else if (isSame(stored[name], given[name])) kept[name] = stored[name];
+    }
+    return kept;
+  }
+  if (Array.isArray(stored) && areListsAlike(given, checked)) {
+    // An item may have moved. A changed one usually stands where it stood.
+    const places = new Map(stored.map((item, at) => [fingerprintOf(item), at]));
+    const from = given.map((item) => places.get(fingerprintOf(item)));
+    const taken = new Set(from);
+    const oldOf = (at: number): unknown => stored[from[at] ?? (taken.has(at) ? -1 : at)];
+    return (checked as unknown[]).map((item, at) => keepStored(oldOf(at), given[at], item, onConverted, field));
+  }
+  if (stored === undefined || !isSame(stored, given)) return checked;
+  onConverted(field);
+  return stored;
+}
+
+/** Whether a schema has converted or dropped a part of its input. What it has added does not count. */
+function isAltered(given: unknown, checked: unknown): boolean {
+  if (given === undefined || Object.is(given, checked)) return false;
+  if (areListsAlike(given, checked)) return given.some((item, at) => isAltered(item, (checked as unknown[])[at]));
+  if (!isPlainObject(given) || !isPlainObject(checked)) return !isSame(given, checked);
+  return Object.keys(given).some((field) => isAltered(given[field], fieldOf(checked, field)));
+}
+
+function areListsAlike(one: unknown, other: unknown): one is readonly unknown[] {
+  return Array.isArray(one) && Array.isArray(other) && one.length === other.length;
+}
+
+function isSame(one: unknown, other: unknown): boolean {
+  if (typeof one !== "object" || typeof other !== "object") return Object.is(one, other);
+  const [first, second] = [tryToEncode(one), tryToEncode(other)];
+  return first !== null && second !== null && sameBytes(first, second);
+}
+
+function fingerprintOf(value: unknown): string {
+  return encodeCbor(value).join();
+}
+
+function tryToCopy(row: Row): Row | null {
+  const bytes = tryToEncode(row);
+  return bytes && (decodeCbor(bytes) as Row);
+}
+
+/** The input of a schema may be anything. What cannot be stored does not come from a stored record. */
+function tryToEncode(value: unknown): Uint8Array | null {
+  try {
+    return encodeCbor(value);
+  } catch (error) {
+    if (error instanceof TypeError) return null;
+    throw error;
+  }
+}

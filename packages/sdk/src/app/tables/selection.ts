@@ -1,0 +1,129 @@
+/** Turns the arguments of a query into a span of keys. Each argument is obeyed or refused. */
+import { isPlainObject } from "@quorate/app";
+import { argument } from "@quorate/base";
+import { encodeField, type IndexShape, MISSING, RECORDS, splitFields } from "@quorate/kv";
+import { keyOf } from "./record-values.ts";
+import { demandsOf, tableError, type Tenant, withPlace } from "./tenant.ts";
+import type { TablePageOptions } from "./types.ts";
+
+/** Entries of an index, or records. The texts follow the start that all its keys share. */
+export interface Selection {
+  /** Null selects by key. */
+  readonly index: IndexShape | null;
+  /** One for each field that the query fixes. */
+  readonly fixed: readonly string[];
+  /** These follow `fixed`, as cursors do. */
+  readonly from: string;
+  readonly end: string;
+}
+
+const BOUNDS = ["gt", "gte", "lt", "lte"];
+/** Sorts after the first letter of each value. */
+const AFTER = "~";
+const WHOLE = { from: "", end: AFTER };
+const PAGE_RULES = { after: argument.text(), limit: argument.wholeNumber(1, 1_000), descending: argument.flag };
+const PAGE_OPTIONS = argument.options(PAGE_RULES);
+const WATCH_OPTIONS = argument.options({ ...PAGE_RULES, signal: argument.abortSignal });
+
+export function selectAll(tenant: Tenant, bounds: unknown = {}): Selection {
+  const encode = (key: unknown): string => keyOf(tenant, key).slice(RECORDS.length);
+  return { index: null, fixed: [], ...spanOfBounds(tenant, tenant.table.key, bounds, encode) };
+}
+
+export function selectByName(tenant: Tenant, name: unknown, where: unknown = {}): Selection {
+  const names = tenant.table.named?.map((each) => each.name) ?? [];
+  const index = demandsOf(tenant.table).indexes[names.indexOf(name as string)];
+  if (index === undefined)
+    throw tableError(
+      tenant,
+      "",
+      `no index has the name "${String(name)}". Its names are: ${names.join(", ") || "none"}`,
+    );
+  if (!isPlainObject(where))
+    throw tableError(tenant, "", "query needs an object with values for the fields of its index");
+  const given = index.fields.slice(0, Object.keys(where).length);
+  const bounded = given.findIndex((field) => isPlainObject(where[field]));
+  if (!Object.keys(where).every((field) => given.includes(field)) || (bounded >= 0 && bounded < given.length - 1)) {
+    const rule = `give values for the first of ${index.fields.join(", ")}, and bounds only for the next`;
+    throw tableError(
+      tenant,
+      "",
+      `the index "${String(name)}" cannot select by ${Object.keys(where).join(", ")}: ${rule}`,
+    );
+  }
+  const fixed = given
+    .slice(0, bounded < 0 ? undefined : bounded)
+    .map((field) => encodeValue(tenant, index, field, where[field]));
+  if (bounded < 0) return { index, fixed, ...WHOLE };
+  const field = given[bounded]!;
+  return {
+    index,
+    fixed,
+    ...spanOfBounds(tenant, field, where[field], (each) => encodeValue(tenant, index, field, each)),
+  };
+}
+
+export function selectByField(tenant: Tenant, field: unknown, value: unknown): Selection {
+  const index = demandsOf(tenant.table).indexes.find(({ fields }) => fields[0] === field);
+  if (index === undefined) throw tableError(tenant, "", `no index begins with ${JSON.stringify(field)}`);
+  if (value === null && index.kind === "plain")
+    throw tableError(tenant, "", `only an index with a name has the records that lack ${JSON.stringify(field)}`);
+  return { index, fixed: [encodeValue(tenant, index, field as string, value)], ...WHOLE };
+}
+
+/** Returns the selection in which a number is a text, or a text a number; null unless its last value is such a one. */
+export function withOtherType(selection: Selection, value: unknown): Selection | null {
+  const other = toOtherType(value);
+  if (other === null) return null;
+  return { ...selection, fixed: [...selection.fixed.slice(0, -1), encodeField(selection.index!, "", other)] };
+}
+
+/** Returns 1 for "1", and "1" for 1; null for a value without such a twin. */
+export function toOtherType(value: unknown): string | number | null {
+  if (typeof value === "number") return String(value);
+  return typeof value === "string" && value !== "NaN" && String(Number(value)) === value ? Number(value) : null;
+}
+
+export function checkPageOptions(
+  tenant: Tenant,
+  { index, fixed }: Selection,
+  method: string,
+  options: TablePageOptions,
+): void {
+  argument.checkArguments(`table.${method}`, { options: method === "watch" ? WATCH_OPTIONS : PAGE_OPTIONS }, [options]);
+  const { after = "" } = options;
+  if (after !== "" && splitFields(after)?.length !== (index?.fields.length ?? 0) - fixed.length + 1)
+    throw tableError(tenant, "", '"after" must be the "next" of an earlier page of the same query, unchanged');
+}
+
+function encodeValue(tenant: Tenant, index: IndexShape, field: string, value: unknown): string {
+  if (value === undefined)
+    throw tableError(
+      tenant,
+      "",
+      `the value of ${JSON.stringify(field)} is undefined. Null finds the records that lack it`,
+    );
+  return withPlace(tenant, "", () => encodeField(index, field, value));
+}
+
+function spanOfBounds(
+  tenant: Tenant,
+  field: string,
+  bounds: unknown,
+  encode: (value: unknown) => string,
+): Pick<Selection, "from" | "end"> {
+  const fail = (why: string): never => {
+    throw tableError(tenant, "", `the bounds of ${JSON.stringify(field)} ${why}`);
+  };
+  if (!isPlainObject(bounds) || !Object.keys(bounds).every((name) => BOUNDS.includes(name)))
+    return fail(`must be an object with ${BOUNDS.join(", ")}`);
+  const [gt, gte, lt, lte] = BOUNDS.map((name) => (bounds[name] === undefined ? "" : encode(bounds[name])));
+  if ((gt && gte) || (lt && lte)) fail("may have one of gt and gte, and one of lt and lte");
+  const types = new Set([gt, gte, lt, lte].flatMap((text) => text![0] ?? []));
+  const [type] = types;
+  if (types.size > 1 || type === MISSING) fail("must have one type, and must not be null");
+  if (type === undefined) return WHOLE;
+  const from = gt ? gt + AFTER : gte || type;
+  const end = lte ? lte + AFTER : lt || String.fromCharCode(type.charCodeAt(0) + 1);
+  return { from, end: end > from ? end : from };
+}

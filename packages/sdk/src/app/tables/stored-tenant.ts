@@ -1,0 +1,177 @@
+/** What operators need of a tenant whose definition they lack. */
+import { type TableDefinition, typed } from "@quorate/app";
+import {
+  BadField,
+  decodeLayout,
+  decodeRecord,
+  describeDuplicate,
+  encodeLayout,
+  entriesOf,
+  entryKeyOf,
+  isKeptUp,
+  type Layout,
+  LAYOUT_KEY,
+  namePlace,
+  oldEntryKeyOf,
+  RECORDS,
+  type Row,
+  type StoredIndex,
+  TABLE_KEYSPACES,
+} from "@quorate/kv";
+import type { CallOptions } from "@quorate/machine";
+import type { Quorate } from "../../connection.ts";
+import { readerOf, readLayout, type Place, type Reader } from "./tenant.ts";
+import { rowOf } from "./tenant-records.ts";
+import { findDuplicates } from "./tenant-upkeep.ts";
+
+const PAGE_KEYS = 200;
+
+/** An entry that may be missing, or be there without a reason. */
+type Suspect = readonly [index: StoredIndex, entry: string, recordKey: string];
+
+/** What a tenant says about itself. */
+export interface StoredTenant {
+  /** The field that is the key; null if the tenant is empty, or only clients of 0.3.0 have written to it. */
+  readonly key: string | null;
+  readonly indexes: readonly StoredIndex[];
+  /** Returns a definition that fits the tenant, and checks no record. The name of an index is `fields.join()`. */
+  definition(key: string): TableDefinition<Row, string | number, string, Record<string, unknown>>;
+}
+
+export async function readStoredTenant(
+  q: Quorate,
+  table: string,
+  name: string,
+  options: CallOptions,
+): Promise<StoredTenant> {
+  const tenant = tenantOf(q, table, name, options);
+  const layout = await readLayout(tenant, readerOf(tenant));
+  const definition = (key: string): never => definitionOf(table, key, layout) as never;
+  return { key: layout?.head?.key ?? null, indexes: layout?.indexes.filter(isKeptUp) ?? [], definition };
+}
+
+function tenantOf(q: Quorate, table: string, name: string, options: CallOptions): Place {
+  const keyspace = q.tenants(TABLE_KEYSPACES + table).at(name);
+  return { table: definitionOf(table, "", null), keyspace, transact: q.transact, options };
+}
+
+function definitionOf(name: string, key: string, layout: Layout | null): TableDefinition<unknown, unknown, unknown> {
+  const built = layout?.indexes.filter(({ state }) => state === "built") ?? [];
+  const named = built.map(({ fields, kind }) => ({ name: fields.join(), isUnique: kind === "unique" }));
+  const { migration = "" } = layout?.head ?? {};
+  const refuseToRun = (): never => {
+    throw new TypeError("only the application has it. Call buildIndexes() there");
+  };
+  return {
+    kind: "table",
+    name,
+    record: typed(),
+    key,
+    indexes: built.map(({ fields }) => fields),
+    named,
+    migrations: migration === "" ? {} : { [migration]: refuseToRun },
+  };
+}
+
+/**
+ * Compares the indexes of a tenant with its records, beside other writers. Yields a sentence for each difference.
+ *
+ * @param mends - whether it corrects the entries, and removes a list of indexes that cannot be read. Records stay.
+ */
+export async function* checkStoredTenant(
+  q: Quorate,
+  table: string,
+  name: string,
+  mends: boolean,
+  options: CallOptions,
+): AsyncGenerator<string, void, undefined> {
+  const tenant = tenantOf(q, table, name, options);
+  const { keyspace } = tenant;
+  const say = (recordKey: string, what: string): string => `${namePlace(table, name, recordKey)}: ${what}`;
+  const stored = await keyspace.get(LAYOUT_KEY, options);
+  const layout = stored && decodeLayout(stored.value);
+  if (stored !== null && layout === null) {
+    if (mends) await forgetIndexes(tenant);
+    yield say("", `its list of indexes cannot be read${mends ? ", and was removed. Clients build them again" : ""}`);
+  }
+  const indexes = layout?.indexes.filter((index) => isKeptUp(index) && index.state !== "building") ?? [];
+  const reader = readerOf(tenant);
+  const confirm = async function* (suspects: readonly Suspect[]): AsyncGenerator<string> {
+    const faults = await Promise.all(suspects.map((suspect) => findFault(reader, suspect)));
+    for (const suspect of suspects.filter((_, place) => faults[place] !== null)) {
+      const fault = await confirmFault(tenant, suspect, mends);
+      const what = `the index of ${suspect[0].fields.join(", ")} ${fault}${mends ? ", which was mended" : ""}`;
+      if (fault !== null) yield say(suspect[2], what);
+    }
+  };
+  for await (const entries of readPages(reader, RECORDS)) {
+    const suspects: Suspect[] = [];
+    for (const { key, value } of entries) {
+      const row = decodeRecord(value)?.row ?? null;
+      if (row === null) yield say(key, "the value is no record. Replace it by put, or delete it");
+      for (const index of indexes) {
+        try {
+          const entry = entryKeyOf(index, key, row);
+          if (entry !== null) suspects.push([index, entry, key]);
+        } catch (error) {
+          if (!(error instanceof BadField)) throw error;
+          // The index may have been dropped meanwhile.
+          if (await isStillKept(tenant, reader, index)) yield say(key, error.message);
+        }
+      }
+    }
+    const found = await Promise.all(suspects.map(([, entry]) => reader.get(entry)));
+    yield* confirm(suspects.filter(([, , recordKey], place) => found[place]?.text !== recordKey));
+  }
+  for (const index of indexes) {
+    for await (const entries of readPages(reader, entriesOf(index)))
+      yield* confirm(entries.map(({ key, text }) => [index, key, text.startsWith(RECORDS) ? text : RECORDS]));
+    if (index.kind !== "unique") continue;
+    for await (const [one, other] of findDuplicates(tenant, index)) yield say(one, describeDuplicate(index, other));
+  }
+}
+
+async function* readPages(
+  reader: Reader,
+  prefix: string,
+): AsyncGenerator<Awaited<ReturnType<Reader["range"]>>["entries"]> {
+  for (let after: string | undefined; after !== "";) {
+    const { entries, next } = await reader.range({ prefix }, { after: after ?? "", limit: PAGE_KEYS });
+    yield entries;
+    after = next;
+  }
+}
+
+async function findFault(
+  reader: Reader,
+  [index, entry, recordKey]: Suspect,
+): Promise<"lacks it" | "has a wrong entry" | null> {
+  const [found, record] = await Promise.all([reader.get(entry), reader.get(recordKey)]);
+  const isDue = oldEntryKeyOf(index, recordKey, rowOf(record?.value ?? null)) === entry;
+  if (isDue) return found?.text === recordKey ? null : "lacks it";
+  return found === null || (found.text !== recordKey && recordKey !== RECORDS) ? null : "has a wrong entry";
+}
+
+/** Writers may have been between the reads, so a transaction looks again. */
+function confirmFault(tenant: Place, suspect: Suspect, mends: boolean): ReturnType<typeof findFault> {
+  const [index, entry, recordKey] = suspect;
+  return tenant.transact(async (tx) => {
+    const store = tx.in(tenant.keyspace);
+    const fault = (await isStillKept(tenant, store, index)) ? await findFault(store, suspect) : null;
+    if (mends && fault === "lacks it") store.put(entry, recordKey);
+    if (mends && fault === "has a wrong entry") store.delete(entry);
+    return fault;
+  }, tenant.options);
+}
+
+async function isStillKept(tenant: Place, reader: Reader, index: StoredIndex): Promise<boolean> {
+  const present = (await readLayout(tenant, reader))?.indexes.find(({ id }) => id === index.id);
+  return JSON.stringify(present) === JSON.stringify(index);
+}
+
+/** No client writes while the layout cannot be read. */
+async function forgetIndexes({ keyspace, options }: Place): Promise<void> {
+  for (const prefix of ["built/", "index/"])
+    for (let more = true; more;) ({ more } = await keyspace.deleteRange({ prefix }, { ...options, limit: 1_000 }));
+  await keyspace.put(LAYOUT_KEY, encodeLayout({ head: null, indexes: [] }), options);
+}

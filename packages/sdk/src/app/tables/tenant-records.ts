@@ -1,0 +1,294 @@
+import { REASONS } from "@quorate/base";
+import {
+  decodeRecord,
+  describeDuplicate,
+  encodeLayout,
+  entryKeyOf,
+  isKeptUp,
+  keyOfRecord,
+  type KeyspaceInTransaction,
+  type KvEntry,
+  type Layout,
+  LAYOUT_KEY,
+  NUMBER_KEY,
+  oldEntryKeyOf,
+  RECORDS,
+  type Row,
+  showKey,
+  type StoredIndex,
+  uniquePartOf,
+} from "@quorate/kv";
+import { tenantPrefix } from "@quorate/ranges";
+import { applyChanges, type Checked, keyOf, readRecord, replaceRecord, requireKnown } from "./record-values.ts";
+import { toOtherType } from "./selection.ts";
+import {
+  demandsOf,
+  findIndex,
+  readLayout,
+  type Reader,
+  tableError,
+  type Tenant,
+  Unprepared,
+  withPlace,
+} from "./tenant.ts";
+
+type Bytes = Uint8Array | null;
+/** Returns the next bytes of a record. Null is an absent one. */
+type Change = (before: Bytes) => Bytes;
+
+/** What the commit does to the entry of a record in an index. */
+interface Move {
+  readonly index: StoredIndex;
+  readonly recordKey: string;
+  readonly from: string | null;
+  readonly to: string | null;
+}
+
+/**
+ * The records of one tenant, during one run of a transaction or one read. Writes wait here until `flush`, and all reads
+ * see them.
+ */
+export class TenantRecords {
+  readonly tenant: Tenant;
+  reader: Reader;
+  /** Each key is read once, because each read is a part of the transaction. */
+  readonly #stored = new Map<string, Promise<KvEntry | null>>();
+  #storedLayout: Promise<Layout | null> | null = null;
+  /** By record key. */
+  readonly #changes = new Map<string, readonly Change[]>();
+  /** The keys of the records that the caller has got. */
+  readonly #shown = new Set<string>();
+  #lastNumber: Promise<number> | null = null;
+
+  constructor(tenant: Tenant, reader: Reader) {
+    this.tenant = tenant;
+    this.reader = reader;
+  }
+
+  async get(key: unknown): Promise<Row | null> {
+    const recordKey = keyOf(this.tenant, key);
+    const bytes = await this.bytesOf(recordKey);
+    if (bytes !== null) return this.show(recordKey, bytes).shown;
+    await this.#explainAbsence(recordKey);
+    return null;
+  }
+
+  show(recordKey: string, bytes: Uint8Array): ReturnType<typeof readRecord> {
+    this.#shown.add(recordKey);
+    return readRecord(this.tenant, recordKey, bytes);
+  }
+
+  /** Returns a record after the writes that were made before this call. */
+  async bytesOf(recordKey: string): Promise<Bytes> {
+    const changes = this.#changes.get(recordKey) ?? [];
+    return changes.reduce((bytes, change) => change(bytes), await this.storedBytesOf(recordKey));
+  }
+
+  async storedBytesOf(key: string): Promise<Bytes> {
+    if (!this.#stored.has(key)) this.#stored.set(key, this.reader.get(key));
+    return (await this.#stored.get(key))?.value ?? null;
+  }
+
+  noteStored(entries: readonly KvEntry[]): void {
+    for (const entry of entries) if (!this.#stored.has(entry.key)) this.#stored.set(entry.key, Promise.resolve(entry));
+  }
+
+  get writtenKeys(): readonly string[] {
+    return [...this.#changes.keys()];
+  }
+
+  put(checked: Checked): void {
+    const { recordKey, bytes, given } = checked;
+    const wasRead = this.#shown.has(recordKey);
+    this.change(recordKey, (before) => {
+      // A record that cannot be read must be replaceable.
+      const old = given === null || before === null ? null : tryToShow(this.tenant, recordKey, before);
+      return old === null ? bytes : replaceRecord(this.tenant, checked, old, wasRead);
+    });
+  }
+
+  insert({ recordKey, bytes }: Checked): void {
+    this.change(recordKey, (before) => {
+      if (before === null) return bytes;
+      throw tableError(this.tenant, recordKey, REASONS["record-exists"].words, "REFUSED");
+    });
+  }
+
+  update(recordKey: string, changes: Uint8Array): void {
+    const { tenant } = this;
+    this.change(recordKey, (before) => {
+      if (before === null) throw tableError(tenant, recordKey, REASONS["record-missing"].words, "REFUSED");
+      return applyChanges(tenant, recordKey, readRecord(tenant, recordKey, before).shown, changes);
+    });
+  }
+
+  /** `change` runs at most once, because a schema may draw random numbers. */
+  change(recordKey: string, change: Change): void {
+    let after: Bytes | undefined;
+    const once: Change = (before) => (after === undefined ? (after = change(before)) : after);
+    this.#changes.set(recordKey, [...(this.#changes.get(recordKey) ?? []), once]);
+  }
+
+  nextNumber(): Promise<number> {
+    const last = this.#lastNumber ?? this.#readCounter();
+    return (this.#lastNumber = last.then((number) => this.#findFreeNumber(number + 1)));
+  }
+
+  /** Returns the layout as it is stored; null if the tenant has no records. Throws if the definition does not fit it. */
+  layout(): Promise<Layout | null> {
+    return (this.#storedLayout ??= readLayout(this.tenant, this.reader).then((layout) => {
+      const { key = this.tenant.table.key, migration = "" } = layout?.head ?? {};
+      requireKnown(this.tenant, "", migration);
+      if (key === this.tenant.table.key) return layout;
+      const what = `its key is the field ${JSON.stringify(key)}, but this client's definition has another`;
+      throw tableError(this.tenant, "", `${what}. To change the key, copy the records into a new table`);
+    }));
+  }
+
+  /** Returns the layout that a write of this definition leaves: the same object if it is the stored one. */
+  async layoutForWrite(): Promise<Layout> {
+    const { tenant } = this;
+    const { indexes, migration } = demandsOf(tenant.table);
+    const layout = await this.layout();
+    if (layout?.head?.migration === migration) return layout;
+    const [first] = layout?.head ? [null] : (await this.reader.range({ prefix: RECORDS }, { limit: 1 })).entries;
+    // Nothing else says by which key an older client has stored its records.
+    if (first && decodeRecord(first.value) !== null) requireKeyField(tenant, first);
+    const isEmpty = first === undefined;
+    const head = { key: tenant.table.key, migration, isMigrated: isEmpty || migration === "" };
+    const built = indexes.map((index, place): StoredIndex => ({ ...index, id: place + 1, state: "built" }));
+    return { head, indexes: layout?.indexes ?? (isEmpty ? built : []) };
+  }
+
+  /** Writes a layout. Clients of 0.3.0 would ignore some of it, so the nodes must then be able to watch over them. */
+  async writeLayout(store: KeyspaceInTransaction, layout: Layout): Promise<void> {
+    const { keyspace, sender, options } = this.tenant;
+    const old = await this.layout();
+    if (needsNodes(layout) && (old === null || !needsNodes(old))) {
+      const what = "indexes with names and migrations need a newer release on all nodes. Run: quorate upgrade status";
+      if (!(await sender.areIndexesKept(tenantPrefix(keyspace.name, keyspace.tenant), options)))
+        throw tableError(this.tenant, "", what, "NOT_ACTIVE");
+    }
+    store.put(LAYOUT_KEY, encodeLayout(layout));
+  }
+
+  /**
+   * Writes the records and their entries, also in indexes that the definition lacks. The nodes would add the entries,
+   * but only while the tenant lies in one group.
+   *
+   * @param given - a layout that the caller writes.
+   */
+  async flush(store: KeyspaceInTransaction, given?: Layout): Promise<void> {
+    this.reader = store;
+    const numbers = this.#lastNumber === null ? 0 : (await this.#lastNumber) - (await this.#readCounter());
+    const keys = this.writtenKeys;
+    const records = keys.map(async (key) => {
+      const before = await this.storedBytesOf(key);
+      const after = await this.bytesOf(key).catch(async (error: unknown) => {
+        if (before === null) await this.#explainAbsence(key);
+        throw error;
+      });
+      if (before === null && after === null && this.#changes.get(key)!.length === 1) await this.#explainAbsence(key);
+      return { key, before, after };
+    });
+    const [stored, ...all] = await Promise.all([keys.length === 0 ? null : this.layout(), ...records]);
+    const written = all.filter(({ before, after }) => before !== null || after !== null);
+    if (written.length > 0) {
+      const layout = given ?? (await this.layoutForWrite());
+      if (given === undefined && written.some(({ after }) => after !== null)) this.#requireEnforced(layout);
+      const moves = written.flatMap(({ key, before, after }) => this.#listMoves(layout, key, before, after));
+      await this.#requireUnique(moves);
+      if (given === undefined && layout !== stored) await this.writeLayout(store, layout);
+      for (const { from } of moves) if (from !== null) store.delete(from);
+      for (const { to, recordKey } of moves) if (to !== null) store.put(to, recordKey);
+      for (const { key, after } of written) {
+        if (after === null) store.delete(key);
+        else store.put(key, after);
+      }
+    }
+    if (numbers > 0) store.increment(NUMBER_KEY, numbers);
+  }
+
+  #listMoves({ indexes }: Layout, recordKey: string, before: Bytes, after: Bytes): readonly Move[] {
+    const [oldRow, row] = [rowOf(before), rowOf(after)];
+    return indexes.filter(isKeptUp).flatMap((index) => {
+      const from = oldEntryKeyOf(index, recordKey, oldRow);
+      const to = withPlace(this.tenant, recordKey, () => entryKeyOf(index, recordKey, row));
+      return from === to ? [] : { index, recordKey, from, to };
+    });
+  }
+
+  #requireEnforced(layout: Layout): void {
+    for (const index of demandsOf(this.tenant.table).indexes)
+      if (index.kind === "unique" && (findIndex(layout, index)?.state ?? "building") === "building")
+        throw new Unprepared(this.tenant, index, false);
+  }
+
+  async #requireUnique(moves: readonly Move[]): Promise<void> {
+    const leaving = new Set(moves.map(({ from }) => from));
+    const owners = new Map<string, string>();
+    const check = async ({ index, recordKey, to }: Move): Promise<void> => {
+      const prefix = to === null ? null : uniquePartOf(index, to, recordKey);
+      if (prefix === null) return;
+      let other = owners.get(prefix);
+      owners.set(prefix, recordKey);
+      const { entries } = await this.reader.range({ prefix }, { limit: leaving.size + 2 });
+      other ??= entries.find(({ key }) => key !== to && !leaving.has(key))?.text;
+      if (other !== undefined) throw tableError(this.tenant, recordKey, describeDuplicate(index, other), "REFUSED");
+    };
+    await Promise.all(moves.map(check));
+  }
+
+  /** Throws if a record is absent only because the key has the wrong type, or is the wrong field. */
+  async #explainAbsence(recordKey: string): Promise<void> {
+    const other = toOtherType(keyOfRecord(recordKey));
+    const otherKey = other === null ? "" : keyOf(this.tenant, other);
+    const [twin] = await Promise.all([otherKey === "" ? null : this.storedBytesOf(otherKey), this.layout()]);
+    if (twin !== null && !this.#changes.has(otherKey))
+      throw tableError(
+        this.tenant,
+        recordKey,
+        `the record has the key ${showKey(otherKey)}, which is a ${typeof other}`,
+      );
+  }
+
+  async #readCounter(): Promise<number> {
+    await this.storedBytesOf(NUMBER_KEY);
+    return Number((await this.#stored.get(NUMBER_KEY))?.text ?? 0);
+  }
+
+  /** After an import, it goes on behind the highest key. Counting up to there could take any number of reads. */
+  async #findFreeNumber(number: number): Promise<number> {
+    const [from, end] = [keyOf(this.tenant, number), keyOf(this.tenant, Number.MAX_SAFE_INTEGER)];
+    if ((await this.bytesOf(from)) === null) return number;
+    const { entries } = await this.reader.range({ from, end }, { limit: 1, descending: true, keysOnly: true });
+    const taken = [...entries.map(({ key }) => key), ...this.writtenKeys.filter((key) => key >= from && key < end)];
+    return Math.floor(Math.max(number, ...taken.map((key) => Number(keyOfRecord(key)) || 0))) + 1;
+  }
+}
+
+export function rowOf(bytes: Bytes): Row | null {
+  return bytes && (decodeRecord(bytes)?.row ?? null);
+}
+
+function tryToShow(tenant: Tenant, recordKey: string, bytes: Uint8Array): Row | null {
+  try {
+    return readRecord(tenant, recordKey, bytes).shown;
+  } catch (error) {
+    if ((error as { readonly reason?: unknown }).reason === "bad-record") return null;
+    throw error;
+  }
+}
+
+function requireKeyField(tenant: Tenant, { key, value }: KvEntry): void {
+  if (rowOf(value)![tenant.table.key] !== keyOfRecord(key))
+    throw tableError(
+      tenant,
+      key,
+      `its field ${JSON.stringify(tenant.table.key)} is not its key, as the definition says`,
+    );
+}
+
+function needsNodes({ head, indexes }: Layout): boolean {
+  return Boolean(head?.migration) || indexes.some(({ kind }) => kind !== "plain");
+}

@@ -1,0 +1,128 @@
+/** One tenant as a definition sees it, and the errors about it. */
+import type { TableDefinition } from "@quorate/app";
+import { type Code, QuorateError, REASONS } from "@quorate/base";
+import {
+  BadField,
+  decodeLayout,
+  type IndexShape,
+  isKeptUp,
+  keyOfRecord,
+  type Keyspace,
+  type KeyspaceInTransaction,
+  type Layout,
+  LAYOUT_KEY,
+  namePlace,
+  type RecordSender,
+  type StoredIndex,
+} from "@quorate/kv";
+import type { CallOptions } from "@quorate/machine";
+import type { Transact, TransactionRun } from "../../transactions/transact.ts";
+
+export type AnyTable = TableDefinition<unknown, unknown, unknown>;
+export type Reader = Pick<KeyspaceInTransaction, "get" | "range" | "count">;
+
+/** Enough to read a tenant, and to name it. */
+export interface Place {
+  readonly table: AnyTable;
+  readonly keyspace: Keyspace;
+  readonly transact: <T>(run: (tx: Pick<TransactionRun, "in">) => Promise<T>, options: CallOptions) => Promise<T>;
+  readonly options: CallOptions;
+}
+
+export interface Tenant extends Place {
+  readonly transact: Transact;
+  readonly sender: RecordSender;
+}
+
+/** What a definition asks of its tenants. */
+export interface Demands {
+  readonly indexes: readonly IndexShape[];
+  readonly unique: readonly (readonly string[])[];
+  readonly migrations: readonly string[];
+  /** The last of them, or an empty text. */
+  readonly migration: string;
+}
+
+const demands = new WeakMap<AnyTable, Demands>();
+
+export function demandsOf(table: AnyTable): Demands {
+  if (!demands.has(table)) {
+    const indexes = table.indexes.map((fields, place): IndexShape => {
+      const named = table.named?.[place];
+      return { fields, kind: named === undefined ? "plain" : named.isUnique ? "unique" : "named" };
+    });
+    const unique = indexes.filter(({ kind }) => kind === "unique").map(({ fields }) => fields);
+    const migrations = Object.keys(table.migrations ?? {});
+    demands.set(table, { indexes, unique, migrations, migration: migrations.at(-1) ?? "" });
+  }
+  return demands.get(table)!;
+}
+
+export function haveSameFields(one: Pick<IndexShape, "fields">, other: Pick<IndexShape, "fields">): boolean {
+  return JSON.stringify(one.fields) === JSON.stringify(other.fields);
+}
+
+export function findIndex({ indexes }: Layout, wanted: IndexShape): StoredIndex | undefined {
+  return indexes.find((index) => isKeptUp(index) && index.kind === wanted.kind && haveSameFields(index, wanted));
+}
+
+export function readerOf({ keyspace, options }: Place): Reader {
+  return {
+    get: (key) => keyspace.get(key, options),
+    range: (range, pageOptions) => keyspace.range(range, { ...options, ...pageOptions }),
+    count: (range) => keyspace.count(range, options),
+  };
+}
+
+/** Returns null for a tenant without records. It reads a range, because a read of the key marks an old client (table rule 4). */
+export async function readLayout(tenant: Place, reader: Reader): Promise<Layout | null> {
+  const entry = (await reader.range({ prefix: LAYOUT_KEY })).entries.find(({ key }) => key === LAYOUT_KEY);
+  const layout = entry === undefined ? null : decodeLayout(entry.value);
+  if (entry === undefined || layout !== null) return layout;
+  const what = `${REASONS["bad-record"].words}: its list of indexes was overwritten. Run: quorate table repair`;
+  throw tableError(tenant, "", what, "REFUSED");
+}
+
+/** @param recordKey - empty unless it is about one record. */
+export function tableError(
+  { table, keyspace: { tenant } }: Place,
+  recordKey: string,
+  what: string,
+  code: Code = "BAD_OPTION",
+): QuorateError {
+  const detail = { table: table.name, tenant, ...(recordKey === "" ? {} : { key: keyOfRecord(recordKey) }) };
+  return new QuorateError(code, "not-applied", `${namePlace(table.name, tenant, recordKey)}: ${what}.`, detail);
+}
+
+/** Runs `encode`, and gives a `BadField` its place. */
+export function withPlace<T>(tenant: Tenant, recordKey: string, encode: () => T): T {
+  try {
+    return encode();
+  } catch (error) {
+    throw error instanceof BadField ? tableError(tenant, recordKey, error.message) : error;
+  }
+}
+
+/** Says that a tenant needs work that is too long for the present transaction. */
+export class Unprepared extends QuorateError {
+  readonly tenant: Tenant;
+  /** Null if the records must be migrated. */
+  readonly index: IndexShape | null;
+  /** Whether the index must also be free of duplicates. */
+  readonly isForQuery: boolean;
+
+  constructor(tenant: Tenant, index: IndexShape | null, isForQuery: boolean) {
+    const what =
+      index === null ? "its records are not migrated" : `the index of "${index.fields.join(", ")}" is not built`;
+    const { message, detail } = tableError(
+      tenant,
+      "",
+      `${what} yet. Let this error end the function of the transaction`,
+    );
+    super("NOT_ACTIVE", "not-applied", message, { ...detail, unbuilt: index?.fields[0] ?? "" });
+    Object.defineProperty(this, "tenant", { enumerable: false });
+    this.tenant = tenant;
+    this.index = index;
+    this.isForQuery = isForQuery;
+  }
+}
