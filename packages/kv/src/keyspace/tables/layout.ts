@@ -2,7 +2,7 @@
  * The keys and values in which a tenant of a table is stored. Replicas and clients of all releases compute them, so they
  * must never change. docs/internals/protocol-tables.md describes them.
  */
-import { concatenate, decodeCbor, encodeCbor, isResourceFailure } from "@quorate/base";
+import { concatenate, decodeCbor, encodeCbor, isDatePrototype, isResourceFailure } from "@quorate/base";
 
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -157,9 +157,7 @@ export function recordKeyOf(field: string, key: unknown): string {
 /** Returns the key for which `recordKeyOf` gives this one; any other text as it is. */
 export function keyOfRecord(recordKey: string): string | number {
   const [, text, digits] = /^record\/(?:s([^\0]*)\0|n([\da-f]{16}))$/u.exec(recordKey) ?? [];
-  // oxlint-disable-next-line no-control-regex
-  if (digits === undefined)
-    return text?.replace(/\u0001[^]/gu, (pair) => (pair[1] === "\u0001" ? "\0" : "\u0001")) ?? recordKey;
+  if (digits === undefined) return text === undefined ? recordKey : unescapeText(text);
   const bits = BigInt(`0x${digits}`);
   double.setBigUint64(0, bits >> 63n === 1n ? bits ^ (1n << 63n) : ~bits);
   return double.getFloat64(0);
@@ -214,8 +212,8 @@ export function encodeField({ kind }: Pick<IndexShape, "kind">, field: string, v
   if (typeof value === "string") return encodeText(field, "in an index", value);
   if (typeof value === "number" && !Number.isNaN(value)) return `n${encodeNumber(value)}`;
   if (typeof value === "boolean") return value ? "b1" : "b0";
-  const isDate = value instanceof Date && !Number.isNaN(value.getTime());
-  if (isDate && kind !== "plain") return `d${encodeNumber(value.getTime())}`;
+  const isDate = isDatePrototype(Object.getPrototypeOf(value)) && !Number.isNaN(Number(value));
+  if (isDate && kind !== "plain") return `d${encodeNumber(Number(value))}`;
   if (kind !== "plain") throw new BadField(field, "in an index", "a string, a number, a boolean or a valid Date");
   const hint = isDate ? ". Only an index with a name takes a Date" : "";
   throw new BadField(field, "in an index", `a string, a number or a boolean${hint}`);
@@ -233,6 +231,11 @@ function encodeText(field: string, role: "the key" | "in an index", text: string
   const escaped = text.replaceAll("\u0001", "\u0001\u0002").replaceAll("\0", "\u0001\u0001");
   if (isLonger(escaped, TEXT_BYTES_MAX)) throw new BadField(field, role, `at most ${TEXT_BYTES_MAX} bytes long`);
   return `s${escaped}\0`;
+}
+
+function unescapeText(escaped: string): string {
+  // oxlint-disable-next-line no-control-regex
+  return escaped.replace(/\u0001[^]/gu, (pair) => (pair[1] === "\u0001" ? "\0" : "\u0001"));
 }
 
 function isLonger(text: string, bytesMax: number): boolean {

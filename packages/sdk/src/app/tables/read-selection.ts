@@ -64,9 +64,10 @@ async function findSource(records: TenantRecords, selection: Selection): Promise
 }
 
 export async function countRecords(records: TenantRecords, selection: Selection): Promise<number> {
-  const written = records.writtenKeys.map((key) =>
-    Promise.all([records.storedBytesOf(key), records.bytesOf(key), key]),
-  );
+  const written = records.writtenKeys.map(async (key) => {
+    const [before, after] = await Promise.all([records.storedBytesOf(key), records.bytesOf(key)]);
+    return [before, after, key] as const;
+  });
   const [source, ...changes] = await Promise.all([findSource(records, selection), ...written]);
   if (source === null) return 0;
   const countOf = (key: string, bytes: Uint8Array | null): number => Number(source.placeOf(key, bytes) !== null);
