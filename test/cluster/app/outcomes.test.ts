@@ -146,6 +146,20 @@ test("a leader on which the bundle does not load says so, and another node takes
   assert.match(leader.assembled.status().appProblems, /does not load: .*no such function here/);
 });
 
+test("a slow call ends although later calls fill its session with results meanwhile", async (t) => {
+  const { q, world, runners } = await startApp(t, { notes }, { nodes: 1, groups: 1 });
+  const keys = q.keyspace("keys");
+  await Promise.all([keys.put("large", "x".repeat(50_000)), q.room(notes).at("a").add("1")]);
+  const resume = runners.pause();
+  const slow = q.room(notes).at("a").add("2");
+  const others = Array.from({ length: 100 }, () => keys.compareAndSet("large", "", ""));
+  await world.sleep(1_000);
+  resume();
+  runners.pause();
+  assert.equal(await slow, "12");
+  await Promise.all(others);
+});
+
 test("a burst of deploys leaves few runners", async (t) => {
   const { q, cluster, deploy, runners } = await startApp(t, { notes }, { nodes: 1, groups: 1 });
   for (let round = 0; round < 8; round++) await deploy({ notes }).then(() => q.room(notes).at("a").add("x"));

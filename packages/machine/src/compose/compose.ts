@@ -598,7 +598,7 @@ class ComposedMachine implements Composite {
     const active = this.#activeMachines.find(machine) ?? this.#activeMachines.find(machineNameOf(machine));
     if (active === undefined) return this.#refusedSettlement("UNKNOWN_MACHINE");
     if (machineVersionOf(machine) > active.version) return this.#refuseVersion(active, machine);
-    if (this.#table.isOverloaded(session)) {
+    if (this.#table.isOverloaded(session, this.#activeMachines.logVersion >= OUTCOMES_SINCE ? request.number : 0)) {
       const endedSessions = this.#table.endLargest();
       if (endedSessions.length > 0) this.revision++;
       this.#notifyOfEndedSessions(endedSessions);

@@ -25,7 +25,7 @@ export const SESSION_MACHINE = "session";
  * - 5: In keyed groups, the images of rooms and keyspaces leave their rows out, which may be on disk. Audits
  *   compare sums of them. Replaced values count against the limit of the history of keyspaces.
  * - 6: No step runs deployed code. The leader runs it, and the log stores the outcome. Keyspaces keep the
- *   indexes of tables.
+ *   indexes of tables. A session whose results are at their limit still takes its oldest open request.
  */
 export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 6 };
 /** The first version of "session" in which the log calls `StateMachine.advanceFor`. */

@@ -137,10 +137,14 @@ export class SessionTable {
   /**
    * Returns whether commands of this session must be refused because too many results are
    * unreleased. `SessionLimits` describes the limits.
+   *
+   * @param number - that of the request. The oldest open one is spared, because the client can release nothing
+   *   before it has this result. A slow method would otherwise be refused after each of its runs.
    */
-  isOverloaded({ requests }: Session): boolean {
+  isOverloaded({ requests }: Session, number: number = 0): boolean {
     const { resultsMax, unreleasedBytesMax, unreleasedBytesTotalMax: totalMax } = this.limits;
-    if (requests.count >= resultsMax || requests.bytesKept >= unreleasedBytesMax) return true;
+    const isFull = requests.count >= resultsMax || requests.bytesKept >= unreleasedBytesMax;
+    if (isFull && number !== requests.releasedTo + 1) return true;
     if (this.resultBytesTotal < totalMax) return false;
     return this.resultBytesTotal >= 2 * totalMax || requests.bytesKept * this.#sessions.size > totalMax;
   }
