@@ -1,4 +1,4 @@
-import { encodeCbor, sameBytes } from "@quorate/base";
+import { encodeCbor, QuorateError, sameBytes } from "@quorate/base";
 import { KEEP_ALL, LOSE_ALL } from "@quorate/log";
 import { awaitRecovery } from "../recovery.ts";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
@@ -39,8 +39,14 @@ export const oldLogs: Scenario = {
       node.supervisor.start();
     }
     const client = cluster.connect({ sessionTtlMs: 300_000 });
+    // A fault may end the session, and with it a grant whose reply was on its way.
+    const acquire = (): Promise<{ readonly token: number }> =>
+      insist(run, () => client.lock.acquire(LOCK, PATIENT)).catch((error: unknown) => {
+        if (error instanceof QuorateError && error.code === "SESSION_ENDED") return acquire();
+        throw error;
+      });
     const takeLock = async (): Promise<void> => {
-      const { token } = await insist(run, () => client.lock.acquire(LOCK, PATIENT));
+      const { token } = await acquire();
       const earlyMs = acknowledged.heldUntilMs - run.world.nowMs;
       if (earlyMs > 0 || token <= acknowledged.token)
         run.fail("V15", `the lock of token ${acknowledged.token} got token ${token}, ${-earlyMs} ms after its expiry`);
