@@ -71,6 +71,8 @@ export interface OwnedRanges {
   /** A reserved key must not change: `dueMs`, `dueMsFor`, `advance` and `sessionEnded` skip it. */
   isReserved(machine: string, key: string): boolean;
   owns(machine: string, span: Span): boolean;
+  /** Whether a move has reserved a part of `span`. */
+  isLeaving(machine: string, span: Span): boolean;
   requireOwned(machine: string, span: Span): void;
   /** For `apply`: throws if the command must wait for owned keys that `spansOfCommand` could not name. Undo it then. */
   requireAdmitted(machine: string, accesses: readonly Access[], at: At): void;

@@ -18,6 +18,8 @@ export interface Claim extends Claimant {
 export class Claims {
   /** In the order of their expiry, because each change moves a claim to the end. */
   readonly #index = new SpanIndex<Claim>();
+  /** The claim that the call of the last `admitCall` had. */
+  #ofLastCall: Claim | undefined;
 
   get size(): number {
     return this.#index.size;
@@ -65,8 +67,13 @@ export class Claims {
    * next call of its session to the same key. So clients of all releases get their turn.
    */
   admitCall(session: number, accesses: readonly MachineAccess[], isReserved: boolean, logTimeMs: number): boolean {
-    const id = `${CALL_MARK}${session}/${accesses[0]!.span.from}`;
-    const own = this.#index.get(id);
+    this.#ofLastCall = this.#index.get(idOfCall(session, accesses));
+    return this.admitAgain(session, accesses, isReserved, logTimeMs);
+  }
+
+  /** Like `admitCall`, for the call that it has just admitted, with further keys. The call keeps its place. */
+  admitAgain(session: number, accesses: readonly MachineAccess[], isReserved: boolean, logTimeMs: number): boolean {
+    const [id, own] = [idOfCall(session, accesses), this.#ofLastCall];
     const rivals = this.#rivals(accesses).filter((rival) => !rival.id.startsWith(CALL_MARK));
     if (!isReserved && rivals.every((rival) => own !== undefined && isOlder(own, rival))) {
       this.delete(id);
@@ -94,6 +101,10 @@ export class Claims {
       this.#index.conflicts(machine, span, writes).map(({ holder }) => holder),
     );
   }
+}
+
+function idOfCall(session: number, accesses: readonly MachineAccess[]): string {
+  return `${CALL_MARK}${session}/${accesses[0]!.span.from}`;
 }
 
 export function isOlder(one: Claimant, other: Claimant): boolean {

@@ -55,6 +55,8 @@ export class RangesState implements OwnedRanges {
   imageRevision = 0;
   /** Not replicated: the `waitsUpTo` of the running `Composite.query`. */
   readWaitsUpTo = 0;
+  /** The spans of the present command. */
+  #admitted: readonly Access[] = [];
 
   constructor(initial: OwnedPositions) {
     this.ownership = new Ownership(initial);
@@ -120,6 +122,7 @@ export class RangesState implements OwnedRanges {
     session: number,
     logTimeMs: number,
   ): "admitted" | "moved" | "blocked" {
+    this.#admitted = spans;
     if (this.isClosed) return "blocked";
     for (const { span } of spans) if (span.from < span.end && !this.ownership.owns(machine, span)) return "moved";
     if (this.intents.size === 0 && this.claims.size === 0) return "admitted";
@@ -130,9 +133,17 @@ export class RangesState implements OwnedRanges {
     return this.claims.admitCall(session, accesses, this.blocks(accesses), logTimeMs) ? "admitted" : "blocked";
   }
 
-  requireAdmitted(machine: string, accesses: readonly Access[], { session, logTimeMs }: At): void {
+  /** The call competes with all its keys at once. With a second claim, it could wait for a rival that waits for it. */
+  requireAdmitted(machine: string, further: readonly Access[], { session, logTimeMs }: At): void {
     if (this.intents.size + this.claims.size === 0) return;
-    if (this.admit(machine, accesses, session, logTimeMs) !== "admitted") throw KEY_RESERVED;
+    const accesses = accessesOf(machine, [...this.#admitted, ...further]);
+    const isReserved = this.blocks(accesses);
+    if (session === 0 ? isReserved : !this.claims.admitAgain(session, accesses, isReserved, logTimeMs))
+      throw KEY_RESERVED;
+  }
+
+  isLeaving(machine: string, span: Span): boolean {
+    return this.intents.conflicts(machine, span, true).some(({ holder }) => holder.slice !== null);
   }
 
   owns(machine: string, span: Span): boolean {
