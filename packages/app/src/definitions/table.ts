@@ -3,6 +3,7 @@ import type { Untyped } from "./room-types.ts";
 import { isSchema, type Schema } from "./schema.ts";
 
 const FIELDS_MAX = 4;
+const NAMED_MAX = 32;
 /** Each record begins with the name of its last migration. */
 const MIGRATION = /^(?!\d+$)[ -~]{1,100}$/u;
 
@@ -97,6 +98,7 @@ function readNamed(
       );
     return { name, isUnique, fields: [...fields] };
   });
+  if (named.length > NAMED_MAX) fail(`it may have ${NAMED_MAX} indexes`);
   const indexes = named.map(({ fields }) => fields);
   const texts = indexes.map((fields) => JSON.stringify(fields));
   const twice = named.find((_, place) => texts.indexOf(texts[place]!) < place);

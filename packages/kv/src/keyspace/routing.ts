@@ -23,6 +23,11 @@ export function tenantSpanOf(routingKey: string): Span | null {
   return parsed === null ? null : prefixSpan(tenantPrefix(parsed.name, parsed.tenant));
 }
 
+/** Like `prefixSpan`, but only for the prefix of a tenant, which ends with a slash. */
+export function spanOfTenant(prefix: string): Span {
+  return { from: prefix, end: `${prefix.slice(0, -1)}0` };
+}
+
 /**
  * Returns the keys that begin with `prefix`. Commands are UTF-8, so unlike in `spanOfPrefix`, the end is
  * the lowest well-formed text above these keys. It is empty if there is none.

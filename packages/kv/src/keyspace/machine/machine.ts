@@ -130,13 +130,16 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
       at,
       this.#keepIndexes,
     );
+    // Otherwise, `settle` would call the write applied.
+    if (command.kind === "record" && result.kind === "refused") refuse(toReason(result));
     this.#keepCursorsFresh();
     return result;
   }
 
   readonly #keepIndexes = (at: At): void => {
-    const accesses = this.#tables.keepIndexes();
+    const { accesses, refusal } = this.#tables.keepIndexes();
     if (accesses.length > 0) this.#context.ranges?.requireAdmitted(KEYSPACE_MACHINE, accesses, at);
+    if (refusal !== null) refuse(refusal);
   };
 
   needsMemory(command: KeyspaceShape["command"]): boolean {
@@ -200,6 +203,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   stage(at: At, run: (draft: Draft<KeyspaceShape>) => void): Uint8Array {
     const step = this.#step;
     step.begin(at);
+    let refusal = null as string | null;
     try {
       run({
         apply: (command) => {
@@ -208,8 +212,9 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
           const result = applyOperation(step, command, 0);
           return result.kind === "refused" ? refuse(toReason(result)) : result;
         },
-        finish: () => this.#tables.keepIndexes(),
+        finish: () => ({ refusal } = this.#tables.keepIndexes()).accesses,
       });
+      if (refusal !== null) refuse(refusal);
       return encodeStates(step.stage(), at.logTimeMs);
     } finally {
       step.rollBack();

@@ -37,7 +37,14 @@ export function describeRows({ store, limits, tables, shardable, reservedKeys }:
     const command = keyspaceCodecs.command.decode(bytes);
     listReads(asKvCommand(command), limits, rows.meanRowBytes).forEach(prefetch);
     // The entries depend on the old record, so a later attempt finds them.
-    if (command.kind === "record") rows.prefetch(() => tables.listReads(command).forEach(prefetch));
+    if (command.kind === "record")
+      rows.prefetch(() =>
+        tables
+          .listReads(command)
+          .forEach((read) =>
+            prefetch(typeof read === "string" ? read : { bounds: read, descending: false, keysMax: 2 }),
+          ),
+      );
   };
   return {
     tables: { keys: rows, expiry: expiry.rows },

@@ -11,6 +11,8 @@ export const RECORDS = "record/";
 /** Has the `Layout`. The first write of a tenant creates it. */
 export const LAYOUT_KEY = "indexes";
 export const NUMBER_KEY = "number";
+/** With the name of a migration, it has the last record that this has converted. */
+export const MIGRATED = "built/migration ";
 /** Stands for a field that is missing or null. It sorts before all values. */
 export const MISSING = "a";
 
@@ -56,6 +58,7 @@ export class BadField extends Error {
   }
 }
 
+const FIELDS_MAX = 4;
 const TEXT_BYTES_MAX = 300;
 /** A key may have 1,024 bytes. Three texts always fit. */
 const ENTRY_BYTES_MAX = 1_000;
@@ -93,7 +96,12 @@ export function decodeLayout(bytes: Uint8Array): Layout | null {
 }
 
 function isFieldList(fields: unknown): boolean {
-  return Array.isArray(fields) && fields.length > 0 && fields.every((field) => typeof field === "string");
+  return (
+    Array.isArray(fields) &&
+    fields.length > 0 &&
+    fields.length <= FIELDS_MAX &&
+    fields.every((field) => typeof field === "string")
+  );
 }
 
 /** Clients of 0.3.0 count the head as an index. */
@@ -228,7 +236,10 @@ function encodeNumber(value: number): string {
 }
 
 function encodeText(field: string, role: "the key" | "in an index", text: string): string {
-  const escaped = text.replaceAll("\u0001", "\u0001\u0002").replaceAll("\0", "\u0001\u0001");
+  const escaped = text
+    .slice(0, TEXT_BYTES_MAX + 1)
+    .replaceAll("\u0001", "\u0001\u0002")
+    .replaceAll("\0", "\u0001\u0001");
   if (isLonger(escaped, TEXT_BYTES_MAX)) throw new BadField(field, role, `at most ${TEXT_BYTES_MAX} bytes long`);
   return `s${escaped}\0`;
 }

@@ -3,7 +3,7 @@ import type { CallOptions } from "@quorate/machine";
 import { covers } from "@quorate/ranges";
 import type { KeyspaceRouter } from "../client/router.ts";
 import { keyspaceCodecs } from "../machine/messages.ts";
-import { KEYSPACE_MACHINE } from "../routing.ts";
+import { KEYSPACE_MACHINE, spanOfTenant } from "../routing.ts";
 import { NO_VALUE } from "../../machine/key-state.ts";
 import { LAYOUT_KEY } from "./layout.ts";
 import type { RecordCommand } from "./record-command.ts";
@@ -23,13 +23,12 @@ export class RecordSender {
   /** Returns false if nothing was changed, and the write needs a transaction. */
   async write(prefix: string, command: RecordCommand, options: CallOptions): Promise<boolean> {
     if (this.#pausedUntilMs > -Infinity && this.#router.nowMs() < this.#pausedUntilMs) return false;
-    const tenant = { from: prefix, end: `${prefix.slice(0, -1)}0` };
     try {
       const bytes = keyspaceCodecs.command.encode(command);
       const reply = await this.#router.ask(command.key, options, async (caller, range, remaining) =>
-        covers(range, tenant) ? caller.call(KEYSPACE_MACHINE, bytes, remaining) : null,
+        covers(range, spanOfTenant(prefix)) ? caller.call(KEYSPACE_MACHINE, bytes, remaining) : null,
       );
-      return reply !== null && keyspaceCodecs.result.decode(reply.bytes).kind !== "refused";
+      return reply !== null;
     } catch (error) {
       if (isUnknownCommand(error)) this.#pausedUntilMs = this.#router.nowMs() + UPGRADE_PAUSE_MS;
       else if (!hasCode(error, "REFUSED", "TOO_LARGE", "DENIED")) throw error;

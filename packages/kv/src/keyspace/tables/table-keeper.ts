@@ -1,11 +1,11 @@
-import { type Access, type MachineContext, refuse } from "@quorate/machine";
+import { type Access, findRefusal, type MachineContext, refuse } from "@quorate/machine";
 import { type Span, spanOfKey } from "@quorate/ranges";
 import type { Delete, Put } from "../../machine/command.ts";
 import { type KeyState, nullIfDeleted } from "../../machine/key-state.ts";
 import type { Step } from "../../machine/step.ts";
 import type { Store } from "../../machine/store.ts";
 import { toReason } from "../machine/refusal-reason.ts";
-import { KEYSPACE_MACHINE, prefixSpan } from "../routing.ts";
+import { KEYSPACE_MACHINE, prefixSpan, spanOfTenant } from "../routing.ts";
 import {
   BadField,
   decodeLayout,
@@ -13,10 +13,10 @@ import {
   encodeRecord,
   entryKeyOf,
   fieldOf,
-  type Head,
   isKeptUp,
   type Layout,
   LAYOUT_KEY,
+  MIGRATED,
   oldEntryKeyOf,
   recordKeyOf,
   RECORDS,
@@ -32,10 +32,20 @@ import { describeDuplicate, namePlace } from "./words.ts";
 /** The length of the position at the start of a routing key, with its slash. */
 const POSITION_LENGTH = 5;
 const FOREVER = { session: 0, expiresAtMs: 0 };
-const NO_ACCESSES: readonly Access[] = [];
+/** This bounds the time of a step. With more, the clients keep the entries. */
+const INDEXES_MAX = 64;
+const NOTHING: Upkeep = { accesses: [], refusal: null };
 const utf8 = new TextEncoder();
 
-/** A tenant that lies wholly in this group. */
+/** What the entries of a step have needed. */
+export interface Upkeep {
+  /** The further keys that it has used. */
+  readonly accesses: readonly Access[];
+  /** It counts only once those keys are admitted, because an intent may be about to change them. */
+  readonly refusal: string | null;
+}
+
+/** A tenant that lies wholly in this group, with the indexes that are kept up. */
 interface Tenant extends Layout {
   /** Of its routing keys. */
   readonly prefix: string;
@@ -79,51 +89,66 @@ export class TableKeeper {
     if (action === "delete" && this.#store.get(key) === null) return refuse("the record is absent");
     if (action !== "update") return toOperation(command);
     const row = this.#updatedRow(command) ?? refuse("the record is absent, or has another form");
-    return toOperation({ ...command, value: encodeRecord({ row, migration }) });
+    try {
+      return toOperation({ ...command, value: encodeRecord({ row, migration }) });
+    } catch (error) {
+      // Some bytes decode to a value that has no encoding, such as an invalid date.
+      if (error instanceof TypeError) refuse("the record cannot be encoded");
+      throw error;
+    }
   }
 
-  /** Changes the entries of the records that the present step has changed. Returns the further keys that it has used. */
-  keepIndexes(): readonly Access[] {
+  /** Changes the entries of the records that the present step has changed. */
+  keepIndexes(): Upkeep {
     const { changes } = this.#step;
-    if (!changes.some(isOfTable) || !this.#isInForce) return NO_ACCESSES;
+    if (!changes.some(isOfTable) || !this.#isInForce) return NOTHING;
     const [accesses, claimed, tenants]: [Access[], Claimed[], Set<Tenant>] = [[], [], new Set()];
-    for (const state of changes.filter(isOfTable)) {
-      const tenant = this.#tenantOfRecord(state.key);
-      if (tenant === null) continue;
-      tenants.add(tenant);
-      try {
+    try {
+      for (const state of changes.filter(isOfTable)) {
+        const tenant = this.#tenantOfRecord(state.key);
+        if (tenant === null) continue;
+        if (!tenants.has(tenant)) accesses.push({ span: spanOfKey(tenant.prefix + LAYOUT_KEY), writes: false });
+        tenants.add(tenant);
         this.#keepEntries(tenant, state, accesses, claimed);
-      } catch (error) {
-        if (!(error instanceof BadField)) throw error;
-        refuseRecord(tenant, state.key.slice(tenant.prefix.length), error.message);
       }
+      for (const { span } of claimed) accesses.push({ span, writes: false });
+      // Only now, because two records may swap their values.
+      for (const each of claimed) this.#requireUnique(each);
+    } catch (error) {
+      const refusal = findRefusal(error);
+      if (refusal === null) throw error;
+      return { accesses, refusal };
     }
-    // Only now, because two records may swap their values.
-    for (const each of claimed) this.#requireUnique(each);
-    for (const { span } of claimed) accesses.push({ span, writes: false });
-    for (const { prefix } of tenants) accesses.push({ span: spanOfKey(prefix + LAYOUT_KEY), writes: false });
-    return accesses;
+    return { accesses, refusal: null };
   }
 
   /** Whether `span` is how a client of 0.3.0 reads a layout that neither it nor this group can keep up (table rule 4). */
   stopsOldWriter({ from, end }: Span): boolean {
     if (!from.endsWith(LAYOUT_KEY) || end !== `${from}\0` || !this.#isInForce) return false;
     const prefix = prefixOf(from);
-    const tenant = from === prefix + LAYOUT_KEY && !this.#owns(prefix) ? this.#layoutOf(prefix) : null;
-    if (tenant === null) return false;
-    return Boolean(tenant.head?.migration) || tenant.indexes.some((index) => index.kind !== "plain" && isKeptUp(index));
+    const tenant = from === prefix + LAYOUT_KEY ? this.#layoutOf(prefix) : null;
+    if (tenant === null || (!tenant.head?.migration && tenant.indexes.every(({ kind }) => kind === "plain")))
+      return false;
+    // Another group may have a slice already that this one has not dropped yet.
+    return !this.#keeps(tenant) || this.#context.ranges?.isLeaving(KEYSPACE_MACHINE, spanOfTenant(prefix)) === true;
   }
 
   /** Returns the keys that the command will use besides its record. It may be called outside of a step. */
-  listReads(command: RecordCommand): readonly string[] {
+  listReads(command: RecordCommand): readonly (string | Span)[] {
     const tenant = this.#tenantOfRecord(command.key);
     if (tenant === null) return [];
     const next = command.action === "update" ? this.#updatedRow(command) : (decodeRecord(command.value)?.row ?? null);
     const rows = [rowOf(this.#store.get(command.key)), next];
-    const recordKey = command.key.slice(tenant.prefix.length);
-    return tenant.indexes.filter(isKeptUp).flatMap((index) => {
+    const { prefix } = tenant;
+    const recordKey = command.key.slice(prefix.length);
+    return tenant.indexes.flatMap((index) => {
       const [old, entry] = rows.map((row) => oldEntryKeyOf(index, recordKey, row));
-      return old === entry ? [] : [old, entry].flatMap((key) => (key ? tenant.prefix + key : []));
+      if (old === entry) return [];
+      const part = entry && uniquePartOf(index, entry, recordKey);
+      return [
+        ...[old, entry].flatMap((key) => (key ? prefix + key : [])),
+        ...(part ? [prefixSpan(prefix + part)] : []),
+      ];
     });
   }
 
@@ -140,11 +165,11 @@ export class TableKeeper {
   #keepEntries(tenant: Tenant, state: KeyState, accesses: Access[], claimed: Claimed[]): void {
     const { prefix } = tenant;
     const recordKey = state.key.slice(prefix.length);
-    const row = state.version === 0 ? null : checkRecord(tenant, recordKey, state);
+    const row = state.version === 0 ? null : this.#checkRecord(tenant, recordKey, state);
     const oldRow = tenant.indexes.length === 0 ? null : rowOf(nullIfDeleted(state.before));
     for (const index of tenant.indexes) {
-      if (!isKeptUp(index)) continue;
-      const [oldEntry, entry] = [oldEntryKeyOf(index, recordKey, oldRow), entryKeyOf(index, recordKey, row)];
+      const oldEntry = oldEntryKeyOf(index, recordKey, oldRow);
+      const entry = orRefuse(tenant, recordKey, () => entryKeyOf(index, recordKey, row));
       if (oldEntry === entry) continue;
       if (oldEntry !== null) this.#setEntry([prefix, oldEntry].join(""), null, accesses);
       if (entry === null) continue;
@@ -155,12 +180,28 @@ export class TableKeeper {
     }
   }
 
+  #checkRecord(tenant: Tenant, recordKey: string, { value, expiresAtMs }: KeyState): Row {
+    const fail = (why: string): never => refuseRecord(tenant, recordKey, why);
+    const { row, migration } = decodeRecord(value) ?? fail("the value is no record. Use: quorate table put");
+    if (expiresAtMs !== 0) fail("a record cannot expire, because its entries would stay");
+    const { head, prefix } = tenant;
+    if (head === null) return row;
+    if (orRefuse(tenant, recordKey, () => recordKeyOf(head.key, fieldOf(row, head.key))) !== recordKey)
+      fail(`the key of this tenant is the field ${JSON.stringify(head.key)}, which differs`);
+    // A conversion that has not begun will find the record. So an export of such a tenant can be imported.
+    if (
+      migration !== head.migration &&
+      (head.isMigrated || this.#store.get(prefix + MIGRATED + head.migration) !== null)
+    )
+      fail(`the writer lacks the migration ${JSON.stringify(head.migration)}, or has another`);
+    return row;
+  }
+
   /** The transaction of a client may have done it already. */
   #setEntry(key: string, recordKey: string | null, accesses: Access[]): void {
     if ((this.#store.get(key) === null) === (recordKey === null)) return;
     accesses.push({ span: spanOfKey(key), writes: true });
-    if (recordKey === null) return this.#step.deleteUnchecked(key);
-    const refusal = this.#step.put(key, encodeKey(recordKey), FOREVER);
+    const refusal = recordKey === null ? this.#step.delete(key) : this.#step.put(key, encodeKey(recordKey), FOREVER);
     if (refusal !== null) refuse(toReason(refusal));
   }
 
@@ -173,14 +214,16 @@ export class TableKeeper {
   /** Returns null unless `key` is that of a record whose tenant has a layout, and lies wholly in this group. */
   #tenantOfRecord(key: string): Tenant | null {
     const prefix = prefixOf(key);
-    return prefix !== "" && key.startsWith(RECORDS, prefix.length) && this.#owns(prefix)
-      ? this.#layoutOf(prefix)
-      : null;
+    const tenant = key.startsWith(RECORDS, prefix.length) && this.#owns(prefix) ? this.#layoutOf(prefix) : null;
+    return tenant !== null && tenant.indexes.length <= INDEXES_MAX ? tenant : null;
+  }
+
+  #keeps({ prefix }: Tenant): boolean {
+    return this.#tenantOfRecord(prefix + RECORDS) !== null;
   }
 
   #owns(prefix: string): boolean {
-    // "0" follows "/".
-    return this.#context.ranges?.owns(KEYSPACE_MACHINE, { from: prefix, end: `${prefix.slice(0, -1)}0` }) ?? true;
+    return prefix !== "" && (this.#context.ranges?.owns(KEYSPACE_MACHINE, spanOfTenant(prefix)) ?? true);
   }
 
   #layoutOf(prefix: string): Tenant | null {
@@ -189,7 +232,10 @@ export class TableKeeper {
     let tenant = this.#layouts.get(bytes);
     if (tenant?.prefix !== prefix) {
       const layout = decodeLayout(bytes);
-      this.#layouts.set(bytes, (tenant = layout && { ...layout, prefix }));
+      this.#layouts.set(
+        bytes,
+        (tenant = layout && { head: layout.head, indexes: layout.indexes.filter(isKeptUp), prefix }),
+      );
     }
     return tenant;
   }
@@ -212,16 +258,13 @@ function rowOf(state: KeyState | null): Row | null {
   return state && (decodeRecord(state.value)?.row ?? null);
 }
 
-function checkRecord(tenant: Tenant, recordKey: string, { value, expiresAtMs }: KeyState): Row {
-  const record = decodeRecord(value);
-  if (record === null) return refuseRecord(tenant, recordKey, "the value is no record. Use: quorate table put");
-  if (expiresAtMs !== 0) refuseRecord(tenant, recordKey, "a record cannot expire, because its entries would stay");
-  const head: Head | null = tenant.head;
-  if (head !== null && recordKeyOf(head.key, fieldOf(record.row, head.key)) !== recordKey)
-    refuseRecord(tenant, recordKey, `the key of this tenant is the field ${JSON.stringify(head.key)}, which differs`);
-  if (head !== null && record.migration !== head.migration)
-    refuseRecord(tenant, recordKey, `the writer lacks the migration ${JSON.stringify(head.migration)}, or has another`);
-  return record.row;
+function orRefuse<T>(tenant: Tenant, recordKey: string, encode: () => T): T {
+  try {
+    return encode();
+  } catch (error) {
+    if (error instanceof BadField) refuseRecord(tenant, recordKey, error.message);
+    throw error;
+  }
 }
 
 function refuseRecord({ prefix }: Tenant, recordKey: string, why: string): never {

@@ -1,7 +1,7 @@
 /** The clients of tables. A table is stored in the tenants of a keyspace, so it needs no deploy. */
 import { checksNothing } from "@quorate/app";
 import { argument, QuorateError } from "@quorate/base";
-import { NO_VALUE, type RecordCommand, type Row, type Tenants } from "@quorate/kv";
+import { isKeptUp, NO_VALUE, type RecordCommand, type Row, type Tenants } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions } from "@quorate/machine";
 import { tenantPrefix } from "@quorate/ranges";
 import type { TransactionRun } from "../../transactions/transact.ts";
@@ -63,15 +63,22 @@ export function tableClient(
       const { table } = base;
       const given = { fields: [index].flat() };
       const kept = demandsOf(table).indexes.find((each) => haveSameFields(each, given));
-      if (kept?.kind === "plain" || (kept === undefined && table.named?.some(({ name }) => name === index))) {
-        const message = `table "${table.name}": remove the index from the definition before you drop it, by its fields.`;
-        throw new QuorateError("BAD_OPTION", "not-applied", message, { table: table.name });
-      }
-      // An index that has got a name, or has become unique, leaves its predecessor.
+      const fail = (what: string): never => {
+        throw new QuorateError("BAD_OPTION", "not-applied", `table "${table.name}": ${what}.`, { table: table.name });
+      };
+      if (kept?.kind === "plain") fail("remove the index from the definition before you drop it");
+      const named = new Set<string>();
+      let isKnown = false;
       await forEachTenant(options, async (tenant) => {
-        if (kept !== undefined) await buildAll(tenant);
-        await dropIndexes(tenant, (each) => haveSameFields(each, given) && each.kind !== kept?.kind);
+        // An index that has got a name, or has become unique, leaves its predecessor.
+        const stored = await dropIndexes(tenant, (each) => haveSameFields(each, given) && each.kind !== kept?.kind);
+        isKnown ||= stored.some((each) => haveSameFields(each, given));
+        for (const each of stored) if (each.kind !== "plain" && isKeptUp(each)) named.add(JSON.stringify(each.fields));
       });
+      if (!isKnown && named.size > 0)
+        fail(
+          `no index has the fields ${JSON.stringify(given.fields)}. Those with names have: ${[...named].join(", ")}`,
+        );
     },
   };
 }
@@ -135,7 +142,7 @@ function readDirectly<T>(
         await findBuilt(records, selection),
         await findBuilt(new TenantRecords(tenant, reader), selection),
       ];
-      if (used?.id === present?.id) return result;
+      if (JSON.stringify(used) === JSON.stringify(present)) return result;
     }
   });
 }

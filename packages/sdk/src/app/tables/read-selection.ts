@@ -27,15 +27,13 @@ interface Source {
 }
 
 /**
- * Returns the stored index that serves a selection; null if it needs none, or the tenant has no records.
+ * Returns the stored index that serves a selection; null if it needs none.
  *
  * @throws Unprepared
  */
 export async function findBuilt(records: TenantRecords, { index, fixed }: Selection): Promise<StoredIndex | null> {
   if (index === null) return null;
-  const stored = await records.layout();
-  if (stored === null && records.writtenKeys.length === 0) return null;
-  const layout = stored ?? (await records.layoutForWrite());
+  const layout = (await records.layout()) ?? (await records.layoutForWrite());
   const { migration = "", isMigrated = true } = layout.head ?? {};
   // Entries show what is stored.
   if (!isMigrated || migration !== demandsOf(records.tenant.table).migration)
@@ -51,9 +49,8 @@ export async function findBuilt(records: TenantRecords, { index, fixed }: Select
   return serving;
 }
 
-async function findSource(records: TenantRecords, selection: Selection): Promise<Source | null> {
+async function findSource(records: TenantRecords, selection: Selection): Promise<Source> {
   const index = await findBuilt(records, selection);
-  if (index === null && selection.index !== null) return null;
   const prefix = index === null ? RECORDS : entriesOf(index) + selection.fixed.join("");
   const [from, end] = [prefix + selection.from, prefix + selection.end];
   const placeOf = (recordKey: string, bytes: Uint8Array | null): string | null => {
@@ -69,7 +66,6 @@ export async function countRecords(records: TenantRecords, selection: Selection)
     return [before, after, key] as const;
   });
   const [source, ...changes] = await Promise.all([findSource(records, selection), ...written]);
-  if (source === null) return 0;
   const countOf = (key: string, bytes: Uint8Array | null): number => Number(source.placeOf(key, bytes) !== null);
   const { count } = await records.reader.count(source.range);
   return changes.reduce((sum, [before, after, key]) => sum + countOf(key, after) - countOf(key, before), count);
@@ -83,8 +79,6 @@ export async function readPage(
   const { limit = LIMIT_DEFAULT, descending = false } = options;
   const writes = records.writtenKeys.map(async (key) => [key, await records.bytesOf(key)] as const);
   const [source, ...pairs] = await Promise.all([findSource(records, selection), ...writes]);
-  if (source === null)
-    return { page: { records: [], next: "" }, stored: [], isTorn: false, concerns: (key) => key === LAYOUT_KEY };
   const { prefix, range, placeOf } = source;
   const written = new Map(pairs);
   const after = options.after === undefined || options.after === "" ? "" : prefix + options.after;

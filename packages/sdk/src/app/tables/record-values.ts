@@ -18,8 +18,8 @@ import { demandsOf, tableError, type Tenant, withPlace } from "./tenant.ts";
 export interface Checked {
   readonly recordKey: string;
   readonly bytes: Uint8Array;
-  /** A copy of what the caller gave, if the schema has converted or dropped a part of it. */
-  readonly given: Row | null;
+  /** What the caller gave, if the schema has converted or dropped a part of it. */
+  readonly given: unknown;
 }
 
 export function keyOf(tenant: Tenant, key: unknown): string {
@@ -30,7 +30,7 @@ export function checkRecord(tenant: Tenant, record: unknown): Checked {
   const row = checkBySchema(tenant, "", record);
   const recordKey = keyOf(tenant, row[tenant.table.key]);
   const bytes = encodeChecked(tenant, recordKey, row);
-  return { recordKey, bytes, given: isAltered(record, row) ? tryToCopy(record as Row) : null };
+  return { recordKey, bytes, given: isAltered(record, row) ? tryToCopy(record) : null };
 }
 
 /** Checks what can be checked without the record, and returns the CBOR of the changes. */
@@ -46,10 +46,17 @@ export function checkChanges(tenant: Tenant, recordKey: string, changes: unknown
   return encodeOrFail(tenant, recordKey, () => encodeCbor(changes));
 }
 
-/** The schema checks the whole record, but converts only what the caller has changed. */
+/** The schema checks the whole record, but converts only what the caller has changed, and what it derives from that. */
 export function applyChanges(tenant: Tenant, recordKey: string, old: Row, encodedChanges: Uint8Array): Uint8Array {
   const changes = decodeCbor(encodedChanges) as Record<string, unknown>;
+  const before = tryToCheck(tenant, old);
   const checked = checkBySchema(tenant, recordKey, withChanges(old, changes));
+  const isDerived = (field: string): boolean =>
+    !Object.hasOwn(changes, field) &&
+    !isSame(before![field], checked[field]) &&
+    // Otherwise it comes from the clock or from random numbers.
+    isSame(before![field], tryToCheck(tenant, old)?.[field]);
+  const derived = before === null ? [] : Object.keys({ ...before, ...checked }).filter(isDerived);
   for (const [field, given] of Object.entries(changes)) {
     const value = fieldOf(checked, field);
     if (value === undefined && given !== undefined && !Object.hasOwn(checked, field))
@@ -57,6 +64,15 @@ export function applyChanges(tenant: Tenant, recordKey: string, old: Row, encode
     const isContainer = isPlainObject(given) || Array.isArray(given);
     if (field !== tenant.table.key)
       changes[field] = isContainer ? keepStored(fieldOf(old, field), given, value, () => undefined) : value;
+  }
+  for (const field of derived) {
+    if (!isSame(before![field], fieldOf(old, field)))
+      throw tableError(
+        tenant,
+        recordKey,
+        `the schema derives ${JSON.stringify(field)} from a value that it has converted. Use put`,
+      );
+    changes[field] = checked[field];
   }
   return encodeChecked(tenant, recordKey, withChanges(old, changes));
 }
@@ -154,15 +170,19 @@ function badRecord(tenant: Tenant, recordKey: string, why: string): Error {
   return tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED");
 }
 
-/** A schema has no list of its defaults, so this looks at what it adds. It need not accept what it has converted. */
-function addDefaults({ table }: Tenant, row: Row): Row {
-  let result: ReturnType<(typeof table.record)["~standard"]["validate"]>;
+/** A schema has no list of its defaults, so this looks at what it adds. */
+function addDefaults(tenant: Tenant, row: Row): Row {
+  return withAdded(row, tryToCheck(tenant, row)) as Row;
+}
+
+/** Returns null if the schema does not accept a stored record, as it need not if it has converted it. */
+function tryToCheck({ table }: Tenant, row: Row): Row | null {
   try {
-    result = table.record["~standard"].validate(row);
+    const result = table.record["~standard"].validate(row);
+    return "then" in result || result.issues !== undefined ? null : (result.value as Row);
   } catch {
-    return row;
+    return null;
   }
-  return "then" in result || result.issues !== undefined ? row : (withAdded(row, result.value) as Row);
 }
 
 function withAdded(stored: unknown, checked: unknown): unknown {
@@ -223,13 +243,13 @@ function isSame(one: unknown, other: unknown): boolean {
   return first !== null && second !== null && sameBytes(first, second);
 }
 
-function fingerprintOf(value: unknown): string {
-  return encodeCbor(value).join();
+function fingerprintOf(value: unknown): string | undefined {
+  return tryToEncode(value)?.join();
 }
 
-function tryToCopy(row: Row): Row | null {
-  const bytes = tryToEncode(row);
-  return bytes && (decodeCbor(bytes) as Row);
+function tryToCopy(value: unknown): unknown {
+  const bytes = tryToEncode(value);
+  return bytes === null ? value : decodeCbor(bytes);
 }
 
 /** The input of a schema may be anything. What cannot be stored does not come from a stored record. */

@@ -24,6 +24,7 @@ import { toOtherType } from "./selection.ts";
 import {
   demandsOf,
   findIndex,
+  readerOf,
   readLayout,
   type Reader,
   tableError,
@@ -155,9 +156,12 @@ export class TenantRecords {
     // Nothing else says by which key an older client has stored its records.
     if (first && decodeRecord(first.value) !== null) requireKeyField(tenant, first);
     const isEmpty = first === undefined;
-    const head = { key: tenant.table.key, migration, isMigrated: isEmpty || migration === "" };
+    const head = { key: tenant.table.key, migration, isMigrated: (isEmpty && layout === null) || migration === "" };
     const built = indexes.map((index, place): StoredIndex => ({ ...index, id: place + 1, state: "built" }));
-    return { head, indexes: layout?.indexes ?? (isEmpty ? built : []) };
+    if (layout === null) return { head, indexes: isEmpty ? built : [] };
+    // Between converted records and others, no index would be right, and a unique one would find false duplicates.
+    const retire = (index: StoredIndex): StoredIndex => (isKeptUp(index) ? { ...index, state: "dropping" } : index);
+    return { head, indexes: migration === "" ? layout.indexes : layout.indexes.map(retire) };
   }
 
   /** Writes a layout. Clients of 0.3.0 would ignore some of it, so the nodes must then be able to watch over them. */
@@ -243,7 +247,8 @@ export class TenantRecords {
   async #explainAbsence(recordKey: string): Promise<void> {
     const other = toOtherType(keyOfRecord(recordKey));
     const otherKey = other === null ? "" : keyOf(this.tenant, other);
-    const [twin] = await Promise.all([otherKey === "" ? null : this.storedBytesOf(otherKey), this.layout()]);
+    // The result does not depend on the twin, so it is no part of the transaction, whose parts are limited.
+    const [twin] = await Promise.all([otherKey === "" ? null : readerOf(this.tenant).get(otherKey), this.layout()]);
     if (twin !== null && !this.#changes.has(otherKey))
       throw tableError(
         this.tenant,

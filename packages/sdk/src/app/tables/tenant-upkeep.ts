@@ -10,6 +10,7 @@ import {
   type KeyspaceInTransaction,
   type KvEntry,
   type Layout,
+  MIGRATED,
   nextIdOf,
   oldEntryKeyOf,
   RECORDS,
@@ -21,6 +22,7 @@ import {
   demandsOf,
   findIndex,
   type Place,
+  readerOf,
   readLayout,
   tableError,
   type Tenant,
@@ -52,7 +54,8 @@ export async function withPreparation<T>(work: () => Promise<T>): Promise<T> {
 }
 
 async function prepare({ tenant, index, isForQuery }: Unprepared): Promise<void> {
-  if (index === null) return migrateRecords(tenant);
+  await migrateRecords(tenant);
+  if (index === null) return;
   await fillIndex(tenant, index);
   if (isForQuery) await checkUniqueness(tenant, index);
 }
@@ -94,14 +97,14 @@ async function readNext(
 }
 
 /** From the first step on, writers without the migration are refused, so each record that a step has passed stays right. */
-function migrateRecords(tenant: Tenant): Promise<void> {
-  const progressKey = `built/migration ${demandsOf(tenant.table).migration}`;
-  return runSteps(tenant, async (records, store, limit) => {
-    const stored = await records.layout();
-    if (stored === null) return true;
-    const layout = await records.layoutForWrite();
-    if (layout !== stored) return records.writeLayout(store, layout).then(() => false);
+async function migrateRecords(tenant: Tenant): Promise<void> {
+  const { migration } = demandsOf(tenant.table);
+  if (migration === "") return;
+  const progressKey = MIGRATED + migration;
+  await runSteps(tenant, async (records, store, limit) => {
+    const [stored, layout] = [await records.layout(), await records.layoutForWrite()];
     if (layout.head!.isMigrated) return true;
+    if (layout !== stored) return records.writeLayout(store, layout).then(() => false);
     const { entries, next } = await readNext(records, progressKey, limit);
     for (const { key, value } of entries) {
       const { shown, isMigrated } = readRecord(tenant, key, value);
@@ -110,11 +113,12 @@ function migrateRecords(tenant: Tenant): Promise<void> {
     await records.flush(store, layout);
     if (next !== "") store.put(progressKey, next);
     else {
-      store.deleteRange({ prefix: "built/migration " });
+      store.deleteRange({ prefix: MIGRATED });
       await records.writeLayout(store, { ...layout, head: { ...layout.head!, isMigrated: true } });
     }
     return next === "";
   });
+  await dropIndexes(tenant, () => false);
 }
 
 /** Writers keep up the index from its first step on, so each record that a later step has passed stays right. */
@@ -124,10 +128,14 @@ function fillIndex(tenant: Tenant, wanted: IndexShape): Promise<void> {
     const index = findIndex(layout, wanted);
     const stored = await records.layout();
     if (stored === null && layout.indexes.length > 0) return true;
-    if (index === undefined || layout !== stored) {
-      const added = index === undefined ? [{ ...wanted, id: nextIdOf(layout), state: "building" } as const] : [];
-      return records.writeLayout(store, { ...layout, indexes: [...layout.indexes, ...added] }).then(() => false);
+    if (index === undefined) {
+      const added = { ...wanted, id: nextIdOf(layout), state: "building" } as const;
+      // A raw delete of the layout leaves the entries of its ids.
+      if (!(await deleteFirst(store, entriesOf(added)))) return false;
+      store.delete(progressKeyOf(added));
+      return records.writeLayout(store, { ...layout, indexes: [...layout.indexes, added] }).then(() => false);
     }
+    if (layout !== stored) return records.writeLayout(store, layout).then(() => false);
     if (index.state !== "building") return true;
     const { entries, next } = await readNext(records, progressKeyOf(index), limit);
     const keys = entries.map((entry) => storeDefaults(records, index, entry));
@@ -142,10 +150,10 @@ function fillIndex(tenant: Tenant, wanted: IndexShape): Promise<void> {
 /** An index shows what is stored, so a record gets the default of an indexed field now. Returns its entry. */
 function storeDefaults(records: TenantRecords, index: StoredIndex, { key, value }: KvEntry): string | null {
   const { tenant } = records;
-  const { stored, shown, isMigrated } = readRecord(tenant, key, value);
+  const { stored, shown } = readRecord(tenant, key, value);
   const lacksDefault = (field: string): boolean =>
     fieldOf(stored, field) === undefined && fieldOf(shown, field) !== undefined;
-  const isRewritten = !isMigrated || index.fields.some(lacksDefault);
+  const isRewritten = index.fields.some(lacksDefault);
   if (isRewritten) records.change(key, () => encodeChecked(tenant, key, shown));
   try {
     return withPlace(tenant, key, () => entryKeyOf(index, key, isRewritten ? shown : stored));
@@ -158,13 +166,8 @@ function storeDefaults(records: TenantRecords, index: StoredIndex, { key, value 
 /** A filled index lets no new duplicate in, so the scan needs no transaction. */
 async function checkUniqueness(tenant: Tenant, wanted: IndexShape): Promise<void> {
   if (wanted.kind !== "unique") return;
-  let checked: StoredIndex | undefined;
-  await runSteps(tenant, async (records) => {
-    const layout = await records.layout();
-    checked = layout === null ? undefined : findIndex(layout, wanted);
-    return true;
-  });
-  const index = checked;
+  const found = await readLayout(tenant, readerOf(tenant));
+  const index = found === null ? undefined : findIndex(found, wanted);
   if (index?.state !== "filled") return;
   for await (const [one, other] of findDuplicates(tenant, index))
     throw tableError(tenant, one, `${describeDuplicate(index, other)}. Change or delete one of them`, "REFUSED");
@@ -190,7 +193,11 @@ export async function* findDuplicates(tenant: Place, index: StoredIndex): AsyncG
   }
 }
 
-export async function dropIndexes(tenant: Tenant, isDropped: (index: StoredIndex) => boolean): Promise<void> {
+/** Returns the indexes that the tenant has or had. */
+export async function dropIndexes(
+  tenant: Tenant,
+  isDropped: (index: StoredIndex) => boolean,
+): Promise<readonly StoredIndex[]> {
   const change = async (state: StoredIndex["state"], select: (index: StoredIndex) => boolean) => {
     let all: readonly StoredIndex[] = [];
     await runSteps(tenant, async (records, store) => {
@@ -214,6 +221,7 @@ export async function dropIndexes(tenant: Tenant, isDropped: (index: StoredIndex
     });
     await change("dropped", isDropping);
   }
+  return indexes;
 }
 
 /** It needs no definition that fits, because that may be the reason to begin anew. */
