@@ -4,7 +4,7 @@ import { aboutOf, listEffects, nameEnds, queryCode } from "@quorate/cluster";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { isTransient, listJobs, listQueues, retryJob, TABLE_KEYSPACES, UntypedRooms } from "@quorate/sdk";
 import type { Quorate } from "@quorate/sdk/browser";
-import { byId, element, row, setChildren, setText } from "./dom.ts";
+import { button, byId, element, row, setChildren, setText } from "./dom.ts";
 import type { ObservedCluster } from "./observed.ts";
 
 const PAUSE_MS = 1_500;
@@ -24,6 +24,8 @@ interface Actions {
   /** Shows the error of `work`. */
   readonly attempt: (work: () => Promise<unknown>) => Promise<void>;
   readonly openRoom: (machine: string, key: string) => void;
+  readonly offerTables: (names: readonly string[]) => void;
+  readonly openTenant: (table: string, tenant: string) => void;
 }
 
 /** Shows the deploy in force with its rooms and tables, the queues, and the effects that wait. */
@@ -83,13 +85,17 @@ export class AppPanel {
   }
 
   async #showTables(tables: Manifest["tables"]): Promise<void> {
+    this.#actions.offerTables(tables.map(({ name }) => name));
     const content = await Promise.all(
       tables.map(async ({ name, indexes }) => {
         const tenants = await take(this.#quorate.tenants(TABLE_KEYSPACES + name).list(LIMIT), ITEMS_MAX + 1);
         return [name, indexes.join("; ") || "none", tenants] as const;
       }),
     );
-    fill("app-tables", content, ([name, indexes, tenants]) => row(name, indexes, listOf(tenants, String)));
+    fill("app-tables", content, ([name, indexes, tenants]) => {
+      const link = (tenant: string): Node => button(tenant, () => this.#actions.openTenant(name, tenant));
+      return row(name, indexes, listOf(tenants, link));
+    });
   }
 
   async #showQueues(deployed: readonly string[]): Promise<void> {
@@ -150,10 +156,4 @@ function listOf(names: readonly string[], show: (name: string) => Node | string)
   const shown = [...names.slice(0, ITEMS_MAX).map(show), ...(names.length > ITEMS_MAX ? ["…"] : [])];
   const separated = shown.flatMap((item, index) => (index === 0 ? [item] : [", ", item]));
   return names.length === 0 ? element("span", { class: "empty" }, "none yet") : element("span", {}, ...separated);
-}
-
-function button(text: string, onClick: () => void): Node {
-  const made = element("button", { class: "room" }, text);
-  made.addEventListener("click", onClick);
-  return made;
 }

@@ -42,3 +42,10 @@ export function row(...cells: readonly (Node | string)[]): HTMLTableRowElement {
     ...cells.map((cell) => element("td", typeof cell === "string" ? { title: cell } : {}, cell)),
   );
 }
+
+/** Returns a button that looks like a link. */
+export function button(text: string, onClick: () => void): Node {
+  const made = element("button", { class: "room" }, text);
+  made.addEventListener("click", onClick);
+  return made;
+}

@@ -8,6 +8,7 @@ import { ObservedCluster, readNode } from "./observed.ts";
 import { Plot } from "./plot.ts";
 import { RangesPanel } from "./ranges-panel.ts";
 import { Rates } from "./rates.ts";
+import { RecordsPanel } from "./records-panel.ts";
 import { RoomsPanel } from "./rooms-panel.ts";
 import { SiteReader } from "./site-reader.ts";
 import { SitesPanel } from "./sites-panel.ts";
@@ -158,7 +159,13 @@ const sitesPanel = new SitesPanel((action, target) => attempt(() => controlSite(
 const groupsPanel = new GroupsPanel();
 const rangesPanel = new RangesPanel();
 const roomsPanel = new RoomsPanel(quorate, attempt);
-const appPanel = new AppPanel(quorate, { attempt, openRoom: (machine, key) => roomsPanel.reveal(machine, key) });
+const recordsPanel = new RecordsPanel(quorate);
+const appPanel = new AppPanel(quorate, {
+  attempt,
+  openRoom: (machine, key) => roomsPanel.reveal(machine, key),
+  offerTables: (names) => recordsPanel.offer(names),
+  openTenant: (table, tenant) => recordsPanel.reveal(table, tenant),
+});
 const rates = new Rates(
   new Plot("rate-plot", "", ["--accent"]),
   new Plot("latency-plot", " ms", ["--accent", "--soft"]),
@@ -173,6 +180,7 @@ for (let update = 0; ; update++) {
     siteReader.refresh();
     roomsPanel.refresh();
     appPanel.refresh(cluster);
+    recordsPanel.refresh();
     showVerdict(cluster);
     sitesPanel.show(cluster, siteReader.status);
     nodesPanel.show(cluster);

@@ -4,12 +4,12 @@ import { highest, type Ranking } from "@quorate/machine";
 import { isTransient, UntypedRooms } from "@quorate/sdk";
 import type { Quorate } from "@quorate/sdk/browser";
 import { byId, element, row, setChildren, setText } from "./dom.ts";
+import { showWhole } from "./show-value.ts";
 
 const PAUSE_MS = 1_500;
 const LIMIT = { timeoutMs: 2_000 };
 /** A busy room is drawn at most once in this time. */
 const DRAW_MS = 250;
-const STATE_LENGTH_MAX = 20_000;
 
 type Ranks = Ranking["largest"];
 
@@ -121,7 +121,7 @@ export class RoomsPanel {
     void this.#attempt(async () => {
       try {
         for await (const state of rooms.at(key).watch({ signal })) {
-          if (!signal.aborted) setText(byId("room-state"), showState(state));
+          if (!signal.aborted) setText(byId("room-state"), showWhole(state, "quorate room get"));
           await new Promise((resolve) => setTimeout(resolve, DRAW_MS));
         }
       } catch (error) {
@@ -143,19 +143,4 @@ async function rank(rooms: UntypedRooms, group: number, last: GroupRanks | undef
     found,
     foundBefore: answer.next === "" ? found : (last?.foundBefore ?? []),
   };
-}
-
-function showState(state: unknown): string {
-  const text = JSON.stringify(state, replaceSpecial, 2);
-  return text.length > STATE_LENGTH_MAX ? `${text.slice(0, STATE_LENGTH_MAX)}\n… (cut; see quorate room get)` : text;
-}
-
-/** JSON would drop these values, or fail. */
-function replaceSpecial(_name: string, value: unknown): unknown {
-  if (value instanceof Map) return { Map: [...value] };
-  if (value instanceof Set) return { Set: [...value] };
-  if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`;
-  if (typeof value === "bigint") return `${value}n`;
-  if (value === undefined) return "undefined";
-  return typeof value === "number" && !Number.isFinite(value) ? String(value) : value;
 }
