@@ -7,7 +7,9 @@ import { findBrokenLinks, pagesIn } from "./pages.ts";
 
 const OTHER_PAGES = [
   ...["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "packages/log/FORMAT.md", "test/paxos/scenarios/README.md"],
-  ...["deploy", "examples/bank", "examples/rooms", "examples/tickets"].map((folder) => `${folder}/README.md`),
+  ...["deploy", "examples/bank", "examples/rooms", "examples/tasks", "examples/tickets"].map(
+    (folder) => `${folder}/README.md`,
+  ),
 ];
 
 test("every link between the pages leads to a file and a heading that exist", () => {
