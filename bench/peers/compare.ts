@@ -44,6 +44,7 @@ const CASES: Readonly<Record<string, Case>> = {
   transfer: { operation: "transfer", callers: "best", connections: 8, peers: ["Postgres"] },
   "transfer-1": { operation: "transfer", callers: 1, connections: 1, peers: ["Postgres"] },
   insert: { operation: "insert", callers: "best", connections: 8, tenants: 64, peers: ["Postgres"] },
+  update: { operation: "update", callers: "best", connections: 8, tenants: 64, peers: ["Postgres"] },
 };
 /** Loads that are compared with another load of Quorate. */
 const BASELINES: Readonly<Record<string, string>> = { "call-1-group": "put-256", "call-64-groups": "call-1-group" };

@@ -19,31 +19,30 @@ const {
   checkout,
 } = JSON.parse(process.argv[2] ?? "");
 const value = new Uint8Array(valueBytes).fill(120);
+const text = "x".repeat(valueBytes);
+const draw = (/** @type {number} */ count) => Math.floor(Math.random() * count);
 
 /** @typedef {(caller: number, key: string) => Promise<unknown>} Call */
 
-/** @param {string} folder @returns {Promise<Call>} */
-async function connectQuorate(folder) {
-  /** @type {import("quorate").Quorate} */
-  const q = createRequire(join(folder, "package.json"))("quorate").connect(endpoints);
+/** @param {string} folder @param {number} connection @returns {Promise<Call>} */
+async function connectQuorate(folder, connection) {
+  /** @type {typeof import("quorate")} */
+  const quorate = createRequire(join(folder, "package.json"))("quorate");
+  const q = quorate.connect(endpoints);
+  if (operation === "insert" || operation === "update") return prepareOrders(quorate, q, connection);
   const { kv, lock, keyed } = q;
   if (operation === "put") return (_, key) => kv.put(key, value);
   if (operation === "get") return (_, key) => kv.get(key);
   if (operation === "lock") return (caller) => lock.withLock(`lock-${caller}`, () => undefined);
   const rooms = keyed((await import(pathToFileURL(join(folder, "bench/values-machine.mjs")).href)).keyedValues);
-  const text = "x".repeat(valueBytes);
   if (operation === "call") return (_, key) => rooms.at(key).call(text);
-  const { accounts, orders } = await import("./shop-app.mjs");
-  if (operation === "change") return (_, key) => q.room(accounts).at(key).add(1);
-  const draw = (/** @type {number} */ count) => Math.floor(Math.random() * count);
-  if (operation === "insert")
-    return () => {
-      const record = { id: nextKey, customer: draw(keys), status: draw(4), note: text };
-      return q
-        .table(orders)
-        .at(`${draw(tenants)}`)
-        .put(record);
-    };
+  const { accounts } = await import("./shop-app.mjs");
+  if (operation === "change")
+    return () =>
+      q
+        .room(accounts)
+        .at(`key-${draw(keys)}`)
+        .add(1);
   // Until a range moves, all keyed machines have a key in the same group.
   const groups = new Map();
   for (let index = 0; index < keys; index++)
@@ -54,6 +53,38 @@ async function connectQuorate(folder) {
     return q.transact((tx) => {
       tx.room(accounts).at(from).add(-1);
       tx.room(accounts).at(to).add(1);
+    });
+  };
+}
+
+/**
+ * Release 0.3.0 has no `insert`, `update` or named indexes, so it gets what its users would write.
+ *
+ * @param {typeof import("quorate")} quorate @param {import("quorate").Quorate} q @param {number} connection
+ * @returns {Promise<Call>}
+ */
+async function prepareOrders({ table, typed }, q, connection) {
+  /** @typedef {{ id: number, customer: number, status: number, note: string }} Order */
+  const record = /** @type {ReturnType<typeof import("quorate").typed<Order>>} */ (typed());
+  const orders = table({ name: "orders", record, key: "id", indexes: ["customer", "status"] });
+  const client = q.table(orders);
+  const isOld = !Object.hasOwn(client.at("0"), "update");
+  const insert = (/** @type {number} */ tenant, /** @type {number} */ id) =>
+    client.at(`${tenant}`)[isOld ? "put" : "insert"]({ id, customer: draw(keys), status: draw(4), note: text });
+  if (operation === "insert") return () => insert(draw(tenants), nextKey);
+  const fill = async (/** @type {unknown} */ _, /** @type {number} */ tenant) => {
+    for (let id = tenant; id < keys; id += tenants) await insert(tenant, id);
+  };
+  if (connection === 0) await Promise.all(Array.from({ length: tenants }, fill));
+  return () => {
+    const [id, customer] = [draw(keys), draw(keys)];
+    const tenant = `${id % tenants}`;
+    if (!isOld) return client.at(tenant).update(id, { customer });
+    return q.transact(async (tx) => {
+      const records = tx.table(orders).at(tenant);
+      const order = await records.get(id);
+      if (order === null) throw new Error(`the order ${id} is missing`);
+      records.put({ ...order, customer });
     });
   };
 }
@@ -87,7 +118,9 @@ async function connectBare() {
 }
 
 const calls = await Promise.all(
-  Array.from({ length: connections }, () => (checkout === undefined ? connectBare() : connectQuorate(checkout))),
+  Array.from({ length: connections }, (_, index) =>
+    checkout === undefined ? connectBare() : connectQuorate(checkout, index),
+  ),
 );
 let nextKey = 0;
 for (const { callers, seconds } of steps) {

@@ -20,6 +20,10 @@ const SCRIPTS = {
   insert: `\\set tenant random(1, ${tenants})
     \\set customer random(1, ${keys})
     insert into orders (tenant, customer, status, note) values (:tenant, :customer, :customer % 4, repeat('x', ${valueBytes}));`,
+  update: `\\set id random(1, ${keys})
+    \\set tenant :id % ${tenants}
+    \\set customer random(1, ${keys})
+    update orders set customer = :customer where tenant = :tenant and id = :id;`,
 };
 
 for (const { callers, seconds } of steps) {

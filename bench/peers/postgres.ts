@@ -28,7 +28,8 @@ export function findPostgres(): System | string {
   };
 }
 
-async function startServers(programs: string, folder: string, { keys, valueBytes }: Load): Promise<Nodes> {
+async function startServers(programs: string, folder: string, load: Load): Promise<Nodes> {
+  const { operation, keys, tenants = 1, valueBytes } = load;
   const options = { ...chooseOwner(folder), cwd: folder };
   const run = (name: string, ...args: string[]): string =>
     execFileSync(join(programs, name), args, { ...options, encoding: "utf8" }).trim();
@@ -52,6 +53,9 @@ async function startServers(programs: string, folder: string, { keys, valueBytes
       create table orders (tenant int, id bigserial, customer int, status int, note text, primary key (tenant, id));
       create index on orders (tenant, customer);
       create index on orders (tenant, status)`);
+    if (operation === "update")
+      sql(`insert into orders select id % ${tenants}, id, id, id % 4, repeat('x', ${valueBytes})
+        from generate_series(1, ${keys}) id; analyze orders`);
     for (const port of ports.slice(1)) {
       run("pg_basebackup", ...primary, "--checkpoint=fast", "--write-recovery-conf", `--pgdata=${port}`);
       serve(port);

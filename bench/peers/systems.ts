@@ -10,15 +10,16 @@ import { loadCheckout } from "../checkout.ts";
 import { familyCpuMicros } from "../cpu-time.ts";
 
 /** The operations of shop-app.mjs. */
-const SHOP_OPERATIONS = ["change", "transfer", "insert"] as const;
+const SHOP_OPERATIONS = ["change", "transfer"] as const;
 
 export interface Load {
-  readonly operation: "put" | "get" | "lock" | "call" | "watch" | (typeof SHOP_OPERATIONS)[number];
+  readonly operation:
+    "put" | "get" | "lock" | "call" | "watch" | "insert" | "update" | (typeof SHOP_OPERATIONS)[number];
   readonly connections: number;
   /** The number of keyed groups, for `call`. */
   readonly groups?: number;
   readonly keys: number;
-  /** The number of tenants, for `insert`. */
+  /** The number of tenants, for `insert` and `update`. */
   readonly tenants?: number;
   readonly valueBytes: number;
   /** Each caller makes one call after the other. */
