@@ -13,5 +13,6 @@ test("a payment happens once, or not at all", async () => {
   await assert.rejects(pay(q, "request 2", "ann", "ben", 9_000), /not enough money/);
 
   assert.deepEqual(await q.room(accounts).at("ben").read(), { balance: 12_500 });
-  assert.deepEqual((await q.table(payments).at("shop").find("from", "ann")).records, [payment]);
+  const fromAnn = q.table(payments).at("shop").query("byPayer", { from: "ann" });
+  assert.deepEqual((await fromAnn.page()).records, [payment]);
 });

@@ -4,7 +4,12 @@ import { queue, refuse, room, table, typed } from "quorate";
 
 export type Payment = { number: number; from: string; to: string; cents: number };
 
-export const payments = table({ name: "payments", record: typed<Payment>(), key: "number", indexes: ["from"] });
+export const payments = table({
+  name: "payments",
+  record: typed<Payment>(),
+  key: "number",
+  indexes: { byPayer: ["from"] },
+});
 
 export const receipts = queue({ name: "receipts", job: typed<Payment>() });
 

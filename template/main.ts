@@ -8,7 +8,7 @@ async function main(): Promise<void> {
   await using q = connect(process.env.QUORATE_ENDPOINTS ?? LOCAL_ENDPOINTS);
   const { number } = await pay(q, randomUUID(), "ann", "ben", 250);
   console.log("Ann has", await q.room(accounts).at("ann").read());
-  console.log("Her payments:", await q.table(payments).at("shop").count("from", "ann"));
+  console.log("Her payments:", await q.table(payments).at("shop").query("byPayer", { from: "ann" }).count());
 
   // A worker usually runs for ever, in any number of processes.
   const done = new AbortController();

@@ -7,7 +7,7 @@ export function pay(q: Quorate, requestId: string, from: string, to: string, cen
     async (tx) => {
       const records = tx.table(payments).at("shop");
       const payment = { number: await records.nextNumber(), from, to, cents };
-      records.put(payment);
+      records.insert(payment);
       tx.room(accounts).at(from).withdraw(cents);
       tx.room(accounts).at(to).deposit(cents);
       tx.queue(receipts).add(payment);
