@@ -134,6 +134,7 @@ test("the keyboard reaches the content of each slot, and a screen reader gets it
   const announced = page.locator("[aria-live], output, [role=status]");
   assert.deepEqual(await announced.evaluateAll((all) => all.map(({ id, className }) => id || className)), [
     "verdict",
+    "records-status",
     "notice",
   ]);
   await page.keyboard.press("Tab");
