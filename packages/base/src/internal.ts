@@ -97,6 +97,7 @@ export {
   flawOfProperty,
   VALUE_DEPTH_MAX,
 } from "./value/flaws.ts";
+export { findJsonLoss } from "./value/json-loss.ts";
 export { isObject, keyOfPart, partsOf, withParts } from "./value/parts.ts";
 export { checkState, type KnownContainers, prepareState, prepareValue } from "./value/prepare.ts";
 export { hasBytes, isSealed, levelsOf, seal, VALUE_WEIGHT, weightOf } from "./value/sealed.ts";

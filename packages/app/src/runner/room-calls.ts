@@ -1,11 +1,12 @@
 /** Runs one method or timer, and describes what it has done. */
-import { encodeCbor, isObject, isSealed, reasonOf, REASONS, SizeExceeded } from "@quorate/base";
+import { encodeCbor, findJsonLoss, isObject, isSealed, reasonOf, REASONS, SizeExceeded } from "@quorate/base";
 import {
   CALL_EFFECTS_MAX,
   CallRoom,
   findRefusal,
   findUnreadiness,
   notReady,
+  refuse,
   routeOf,
   SEALED_STATES,
 } from "@quorate/machine";
@@ -164,6 +165,8 @@ class Host implements RoomHost {
   }
 
   addJob(queue: string, data: unknown, options?: QueueAddOptions): void {
+    const loss = findJsonLoss(data);
+    if (loss !== "") refuse(`the job for queue "${queue}" is invalid: ${loss}`);
     this.#sender.addJob(queue, data, options);
   }
 }

@@ -26,6 +26,7 @@ export const SESSION_MACHINE = "session";
  *   compare sums of them. Replaced values count against the limit of the history of keyspaces.
  * - 6: No step runs deployed code. The leader runs it, and the log stores the outcome. Keyspaces keep the
  *   indexes of tables. A session whose results are at their limit still takes its oldest open request.
+ *   `room.addJob` refuses what JSON would change.
  */
 export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 6 };
 /** The first version of "session" in which the log calls `StateMachine.advanceFor`. */

@@ -68,6 +68,12 @@ for (const [method, message, good, bad] of [
   });
 }
 
+test("a job that JSON would change is refused from log version 6 on, so that older entries replay as they were", () => {
+  const add = (logVersion) => roomOf(undefined, { ...SERVICES, logVersion }).addJob("q", { to: new Set() });
+  add(5);
+  assert.throws(() => add(6), /job\["to"\] is an instance of Set/);
+});
+
 test("one call may have 1,000 effects", () => {
   const room = roomOf();
   for (let count = 0; count < 1_000; count++) room.addJob("q", 1);

@@ -96,7 +96,7 @@ class OldReducerMachine implements StateMachine<Shape> {
   }
 
   apply(command: unknown, at: At): unknown {
-    const [state, result] = this.#apply(this.#state, command, at, new CallRoom(this.#reducer, {}));
+    const [state, result] = this.#apply(this.#state, command, at, new CallRoom(this.#reducer, { logVersion: 1 }));
     this.#state = state;
     return result;
   }
@@ -104,7 +104,7 @@ class OldReducerMachine implements StateMachine<Shape> {
   sessionEnded(session: number, at: At): void {
     const reducer = this.#reducer;
     if (reducer.sessionEnded !== undefined && at.version >= (reducer.sessionEndedSince ?? 1))
-      this.#state = this.#sessionEnded(this.#state, session, at, new CallRoom(reducer, {}));
+      this.#state = this.#sessionEnded(this.#state, session, at, new CallRoom(reducer, { logVersion: 1 }));
   }
 
   image(): Image {

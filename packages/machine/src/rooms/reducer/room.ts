@@ -5,14 +5,16 @@ import {
   checkTuple,
   type Codec,
   encodeCbor,
+  findJsonLoss,
   REASONS,
   tupleCodec,
 } from "@quorate/base";
+import { OUTCOMES_SINCE } from "../../session/command.ts";
 import type { Replay } from "../../system/active-machines.ts";
 import type { LogDate } from "../../system/date/due-dates.ts";
 import { channelOf, type Effect, type EffectOutbox, QUEUE } from "../../system/effects/messages.ts";
 import { notReady } from "../../contract/refuse.ts";
-import type { MachineDefinition, Shape } from "../../contract/state-machine.ts";
+import type { MachineContext, MachineDefinition, Shape } from "../../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX } from "../../contract/versions.ts";
 import type { Room, RoomJobOptions, RoomTarget } from "./definition.ts";
 
@@ -22,6 +24,8 @@ export interface LogServices {
   readonly outbox?: EffectOutbox | null;
   readonly replay?: Replay;
 }
+
+type Log = LogServices & Pick<MachineContext, "logVersion">;
 
 /** The fields of a reducer that say what it needs. */
 interface Needs {
@@ -58,12 +62,12 @@ function usesDates({ dates, timer }: Needs): boolean {
 /** The `room` argument of one reducer in one log. All calls share it, so that a reducer which ignores it pays nothing. */
 export class CallRoom implements Room {
   readonly #needs: Needs;
-  readonly #log: LogServices;
+  readonly #log: Log;
   #key = "";
   #maySend = false;
   #effects: Effect[] | null = null;
 
-  constructor(needs: Needs, log: LogServices) {
+  constructor(needs: Needs, log: Log) {
     this.#needs = needs;
     this.#log = log;
   }
@@ -106,6 +110,8 @@ export class CallRoom implements Room {
   readonly addJob = (queue: string, data: unknown, options: RoomJobOptions = {}): void => {
     if (typeof queue !== "string" || queue.length > QUEUE_NAME_LENGTH_MAX || !QUEUE_NAME.test(queue))
       throw new TypeError(`room.addJob: the queue must have 1 to ${QUEUE_NAME_LENGTH_MAX} characters, and no slash.`);
+    const loss = data !== undefined && (this.#log.logVersion ?? Infinity) >= OUTCOMES_SINCE ? findJsonLoss(data) : "";
+    if (loss !== "") throw new TypeError(`room.addJob: ${loss}.`);
     const json = JSON.stringify(data) as string | undefined;
     if (json === undefined) throw new TypeError("room.addJob: the data must be a value that JSON can represent.");
     const { dueDateMs = null, ...others } = options;
