@@ -54,6 +54,37 @@ class QueuesModel {
     });
   }
 
+  addWithKey(caller: Caller, drawn, key: string): Promise<void> {
+    return this.#adding(caller, [drawn], true, ([{ job, options }]) =>
+      this.#cancelling(job.name, key, job, () =>
+        this.#workers.queueOf(caller, job.name).add(job.data, { ...options, key }),
+      ),
+    );
+  }
+
+  async cancel(caller: Caller, name: string, key: string): Promise<void> {
+    const left = () =>
+      this.#jobs.filter((job) => job.name === name && job.key === key && job.cancelledMs === undefined);
+    const [before, known] = [left(), this.#jobs.length];
+    const cancel = () => this.#workers.queueOf(caller, name).cancel(key);
+    const isCancelled = await caller.shield(() => this.#cancelling(name, key, null, cancel));
+    assert.ok(
+      !isCancelled || before.length > 0 || this.#jobs.length > known,
+      "a job is cancelled that nobody has added",
+    );
+  }
+
+  /** @param added - the job that takes the key. */
+  async #cancelling<T>(name: string, key: string, added: Job | null, call: () => Promise<T>): Promise<T> {
+    if (added !== null) added.key = key;
+    const others = () => this.#jobs.filter((job) => job.name === name && job.key === key && job !== added);
+    const earlier = others().filter(({ readyMs }) => readyMs < Infinity);
+    const result = await call();
+    for (const job of others()) job.mayBeCancelled = true;
+    for (const job of earlier) job.cancelledMs ??= this.#run.world.nowMs;
+    return result;
+  }
+
   async addWhileRepliesLag(caller: Caller, drawn, forMs: number): Promise<void> {
     if (this.#run.hasFaults) this.#workers.delayReplies(forMs);
     await this.add(caller, drawn, false);
@@ -84,6 +115,14 @@ class QueuesModel {
   async addBadly(caller: Caller, name: string): Promise<void> {
     const [queue, data] = [caller.client.queue(definitions[name]), { number: -1, content: null }];
     await assert.rejects(queue.add({ number: "1" }), { code: "BAD_OPTION" });
+    const lossy = { number: -1, content: [new Set()] };
+    await assert.rejects(queue.add(lossy), /JSON cannot keep/u);
+    await assert.rejects(
+      caller.client.transact((tx) => tx.queue(definitions[name]).add(lossy)),
+      /JSON cannot keep/u,
+    );
+    await assert.rejects(queue.add(data, { key: "" }), { code: "BAD_OPTION" });
+    await assert.rejects(queue.cancel(7), { code: "BAD_OPTION" });
     await assert.rejects(queue.add(data, { dueDateMs: -1 }), { code: "BAD_OPTION" });
     await assert.rejects(queue.add(data, { signal: AbortSignal.abort() }), { code: "ABORTED", outcome: "not-applied" });
     await assert.rejects(queue.retryFailed({ signal: AbortSignal.abort() }), { code: "ABORTED" });
@@ -172,9 +211,12 @@ class QueuesModel {
   }
 
   async #isBusy({ client: { kv } }: Caller, name: string): Promise<boolean> {
-    const { counter, jobsPrefix } = new JobKeys(name);
-    if (Number((await kv.get(counter))?.text ?? 0) < this.#countAdded(name)) return true;
-    return (await kv.range({ prefix: jobsPrefix }, { limit: 1 })).entries.length > 0;
+    const keys = new JobKeys(name);
+    if (Number((await kv.get(keys.counter))?.text ?? 0) < this.#countAdded(name)) return true;
+    // The claim on a cancelled job outlasts the job.
+    for (const prefix of [keys.jobsPrefix, keys.takenKey("")])
+      if ((await kv.range({ prefix }, { limit: 1 })).entries.length > 0) return true;
+    return false;
   }
 
   #countAdded(name: string): number {
@@ -186,6 +228,7 @@ class QueuesModel {
     const what = `job ${job.data.number} is on the failed list with "${error}"`;
     assert.deepEqual({ id, data: JSON.parse(data) }, { id: job.id ?? id, data: job.data });
     assert.ok(counts[job.data.number] === 0 && !job.isDeleted, `${what}, but it is completed or deleted`);
+    assert.equal(job.cancelledMs, undefined, `${what}, but it is cancelled`);
     if (this.#run.hasFaults) return;
     const { number, failure } = job.attempts.at(-1)!;
     assert.equal(number, ATTEMPTS_MAX[job.name], what);
@@ -196,10 +239,11 @@ class QueuesModel {
     const { client } = caller;
     const counts = await this.#readCounts(caller);
     for (const [number, job] of this.#jobs.entries()) {
-      const mayLack = !job.isCompleted && (job.isDeleted || this.#mayEndUncounted.has(job));
+      const mayBeGone = job.isDeleted || job.mayBeCancelled;
+      const mayLack = !job.isCompleted && (mayBeGone || this.#mayEndUncounted.has(job));
       const allowed = job.isAdded ? (mayLack ? [0, 1] : [1]) : [0];
       assert.ok(allowed.includes(counts[number]!), `job ${number} has taken effect ${counts[number]} times`);
-      assert.ok(!job.isAdded || job.isDeleted || job.attempts.length > 0, `job ${number} is lost`);
+      assert.ok(!job.isAdded || mayBeGone || job.attempts.length > 0, `job ${number} is lost`);
     }
     const listed = await collect(listQueues(client.kv, {}));
     for (const name of QUEUES.filter((each) => this.#countAdded(each) > 0))
@@ -213,7 +257,7 @@ class QueuesModel {
       [],
     );
     // Only the worker that removes a job lets its ending expire.
-    if (this.#run.hasFaults || this.#jobs.some(({ isDeleted }) => isDeleted)) return;
+    if (this.#run.hasFaults || this.#jobs.some((job) => job.isDeleted || job.mayBeCancelled)) return;
     for await (const { key, expiresAtMs } of client.tenants(ENDINGS_KEYSPACE).at("mail").scan({ prefix: "" }))
       assert.ok(expiresAtMs > 3_600_000, `the ending ${key} expires at ${expiresAtMs}`);
   }

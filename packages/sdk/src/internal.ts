@@ -49,6 +49,8 @@ export { checkStoredTenant, type StoredTenant, readStoredTenant } from "./app/ta
 export { deleteJob, type ListedJob, listJobs, listQueues, type QueueCounts, retryJob } from "./recipes/queue-admin.ts";
 export { UntypedRooms } from "./untyped-rooms.ts";
 export { DATE_TOPIC, dateCodec } from "./recipes/cluster-date.ts";
-export { dueMark } from "./recipes/due-jobs.ts";
+export { NAME_RULE } from "./recipes/name-rule.ts";
+export { hasMissedTime } from "./recipes/calendar.ts";
+export { dueDateOf, dueMark } from "./recipes/due-jobs.ts";
 export { JobKeys, jobName, QUEUES_PREFIX } from "./recipes/job-keys.ts";
 export { type Job, jobQueue } from "./recipes/index.ts";

@@ -15,6 +15,11 @@ export interface Job {
   readyMs: number;
   id?: number;
   isDeleted?: boolean;
+  key?: string;
+  /** Whether another call with its key has ended since its `add` began. */
+  mayBeCancelled?: boolean;
+  /** The end of the first call with its key that began after its `add` had ended. */
+  cancelledMs?: number;
   /** Whether `complete` has resolved while its attempt was valid. */
   isCompleted?: boolean;
 }
@@ -62,6 +67,8 @@ export function assertMayStart({ job, worker, number, startMs }: Attempt, retrie
   const last = job.attempts.at(-1);
   assert.ok(job.isAdded && !job.isDeleted && job.name === worker.name, `${what}, but the job is not in this queue`);
   assert.ok(!job.isCompleted, `${what}, after its completion`);
+  // One attempt may have had its claim already.
+  assert.ok((last?.startMs ?? 0) <= (job.cancelledMs ?? Infinity), `${what}, long after its cancellation`);
   assert.ok(startMs >= job.earliestMs, `${what}, before ${job.earliestMs}`);
   assert.ok(number <= ATTEMPTS_MAX[job.name], what);
   if (last !== undefined && number <= last.number)
@@ -80,6 +87,7 @@ export function assertStartsOnTime({ job, worker, number, startMs }: Attempt, re
   assert.equal(number, ((last?.number ?? 0) % ATTEMPTS_MAX[job.name]) + 1, what);
   assert.notEqual(last?.failure, null, `${what}, after a success`);
   assert.ok(startMs < worker.stoppedMs + SOON_MS / 3, `${what}, in a worker that was stopped`);
+  assert.ok(startMs < (job.cancelledMs ?? Infinity) + SOON_MS / 10, `${what}, after its cancellation`);
   let readyMs = last === undefined ? job.readyMs : lastRetryMs(job, retries);
   if (number > 1) {
     readyMs = last!.endMs! + RETRY_MS * 2 ** (last!.number - 1);

@@ -50,8 +50,12 @@ const mostly = fc.constantFrom(true, true, true, false);
 /** A worker runs in its caller's process, or in one of its own. */
 const fate = fc.constantFrom("in its caller", "in its caller", "alone", "dies", "is cut off");
 
+const jobKey = fc.constantFrom("a", "a", "a/é");
+
 export const COMMANDS = {
   add: [5, newJob, fc.boolean()],
+  addWithKey: [4, newJob, jobKey],
+  cancel: [3, name, jobKey],
   addWhileRepliesLag: [2, slowJob, fc.constantFrom(400, 400, 1_500)],
   addInTransaction: [3, fc.array(newJob, { minLength: 1, maxLength: 2 }), mostly],
   addInRoom: [2, newJob, mostly],

@@ -137,6 +137,7 @@ export class Jobs {
   }
 
   #queueOf(client: VirtualClient) {
-    return this.#scene.run.cover("JobQueue", jobQueue(client, QUEUE));
+    // The model of queues draws keys.
+    return this.#scene.run.cover("JobQueue", jobQueue(client, QUEUE), ["cancel"]);
   }
 }

@@ -14,8 +14,16 @@ export interface QueueJob<Data> extends Job<Data> {
 }
 
 export interface Queue<Data> {
-  /** Resolves once a majority of the nodes has the job on disk. */
-  add(data: Data, options?: QueueAddOptions & CallOptions): Promise<void>;
+  /**
+   * Resolves once a majority of the nodes has the job on disk. With a `key` of 1 to 200 characters, the job replaces the
+   * one that has this key, as if by `cancel`, and in the same step.
+   */
+  add(data: Data, options?: QueueAddOptions & CallOptions & { readonly key?: string }): Promise<void>;
+  /**
+   * Deletes the job that was added with this `key`, whether it waits or has failed. Returns false if there is none, or
+   * if a worker runs it. That attempt goes on, and is the last.
+   */
+  cancel(key: string, options?: CallOptions): Promise<boolean>;
   /**
    * Runs jobs, oldest first, until `options.signal` aborts. Each job runs at least once, and again later if `handle`
    * throws. Its signal aborts when another worker may take the job.

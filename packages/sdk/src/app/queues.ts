@@ -1,6 +1,6 @@
 /** The clients of an application's queues. The jobs are those of `jobQueue`; this adds completions in transactions. */
 import { type AppCall, type DeferredQueue, JOB_ROOMS, type QueueDefinition, validate } from "@quorate/app";
-import { argument, QuorateError, warn } from "@quorate/base";
+import { argument, encodeCbor, findJsonLoss, QuorateError, warn } from "@quorate/base";
 import { type Keyspace, KvError } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { isTransient } from "../recipes/holding.ts";
@@ -23,6 +23,7 @@ export function queueClient<Data>(quorate: Quorate, queue: QueueDefinition<Data>
   const jobs = jobQueue<Data>(quorate, queue.name);
   return {
     add: async (data, options) => void (await jobs.add(checkJob(queue, data), options)),
+    cancel: (key, options) => jobs.cancel(key, options),
     work: async (handle, options) => {
       argument.checkArguments("queue.work", { handle: argument.callback }, [handle]);
       const endings = quorate.tenants(ENDINGS_KEYSPACE).at(queue.name);
@@ -40,13 +41,33 @@ export function deferredQueue<Data>(
 ): DeferredQueue<Data> {
   return {
     add(data, options = {}) {
+      if ((options as { readonly key?: unknown } | null)?.key !== undefined)
+        throw misuse(`queue "${queue.name}": a job in a transaction cannot have a key. Add it with q.queue.`);
       argument.checkArguments("queue.add", ADD_ARGUMENTS, [options]);
-      if (!(JSON.stringify(checkJob(queue, data))?.length <= JOB_LENGTH_MAX))
+      const job = checkJob(queue, data);
+      const loss = findJsonLoss(job);
+      if (loss !== "") throw misuse(`queue "${queue.name}": ${loss}.`);
+      if (JSON.stringify(job).length > JOB_LENGTH_MAX)
         throw misuse(`queue "${queue.name}": in a transaction, a job must be at most 32 KiB of JSON.`);
       const { dueDateMs } = options;
-      call(`${JOB_ROOMS}/${queue.name}/${newId()}`, ["add", [data, dueDateMs === undefined ? {} : { dueDateMs }], 0]);
+      call(`${JOB_ROOMS}/${queue.name}/${newId()}`, [
+        "add",
+        [toArgument(data), dueDateMs === undefined ? {} : { dueDateMs }],
+        0,
+      ]);
     },
   };
+}
+
+/** The deployed schema checks the job again, so it travels as it is. But no call carries a class with `toJSON`, such as `URL`. */
+function toArgument(data: unknown): unknown {
+  try {
+    encodeCbor(data);
+    return data;
+  } catch (error) {
+    if (!(error instanceof TypeError) || findJsonLoss(data) !== "") return data;
+    return JSON.parse(JSON.stringify(data));
+  }
 }
 
 function checkJob<Data>({ name, job }: QueueDefinition<Data>, data: unknown): Data {

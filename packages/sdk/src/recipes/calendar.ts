@@ -31,6 +31,19 @@ export function parseCalendar({ cron, timeZone }: Calendar, caller: string = "on
 }
 
 /**
+ * Returns whether a time of a job's newest calendar has come by `dateMs`, and no run has succeeded since. Returns null
+ * unless `record` is a `LastRun` with a calendar: any client may have written it.
+ */
+export function hasMissedTime(record: string, dateMs: number): boolean | null {
+  try {
+    const calendar = (JSON.parse(record) as LastRun).calendars?.at(-1);
+    return calendar === undefined ? null : parseCalendar(calendar)(calendar.sinceMs) <= dateMs;
+  } catch {
+    return null;
+  }
+}
+
+/**
  * Like `checkPeriod`. The job is due if a time of the calendar has come since its last run began. After an edit, only
  * the times since the first call with the new calendar count.
  */

@@ -19,6 +19,11 @@ export function dueMark(dateMs: number): string {
   return `${DUE_MARK}${dateMs}`;
 }
 
+/** The reverse of `dueMark`; null for any other value. */
+export function dueDateOf(mark: string): number | null {
+  return mark.startsWith(DUE_MARK) ? Number(mark.slice(DUE_MARK.length)) || 0 : null;
+}
+
 /** Deletes the marks of the jobs whose date has come. Each worker does so, and has a timer only if there are marks. */
 export class DueJobs {
   readonly #quorate: Quorate;
@@ -55,7 +60,7 @@ export class DueJobs {
   #readMarks(): { readonly entry: KvEntry; readonly dateMs: number }[] {
     return [...this.#queue.values()]
       .filter((entry) => entry.key.startsWith(this.#takenPrefix) && entry.text.startsWith(DUE_MARK))
-      .map((entry) => ({ entry, dateMs: Number(entry.text.slice(DUE_MARK.length)) || 0 }))
+      .map((entry) => ({ entry, dateMs: dueDateOf(entry.text)! }))
       .sort((one, other) => one.dateMs - other.dateMs);
   }
 

@@ -25,8 +25,8 @@ export class JobKeys {
   }
 
   /**
-   * The range of keys that each worker watches: all keys that `jobKey` and `takenKey` return. The
-   * key `counter` sorts between them, so it is also part of the range.
+   * The range of keys that each worker watches: all keys that `jobKey`, `labelKey`, `reportedKey` and `takenKey`
+   * return. The key `counter` sorts between them, so it is also part of the range.
    */
   get watchedRange(): { readonly from: string; readonly end: string } {
     return { from: this.jobsPrefix, end: `${this.#prefix}tries/` };
@@ -53,6 +53,21 @@ export class JobKeys {
   /** Returns the key that counts the attempts to process a job. */
   attemptsKey(name: string): string {
     return `${this.#prefix}tries/${name}`;
+  }
+
+  /** Exists if the worker of the last attempt has survived it. Workers of earlier releases ignore it. */
+  reportedKey(name: string): string {
+    return `${this.#prefix}reported/${name}`;
+  }
+
+  /** Holds the job's label: the `key` that `add` was given. */
+  labelKey(name: string): string {
+    return `${this.#prefix}label/${name}`;
+  }
+
+  /** Holds the name of the job that has this label. A worker of an earlier release leaves both keys behind. */
+  indexKey(label: string): string {
+    return `${this.#prefix}by-label/${label}`;
   }
 
   failedKey(name: string): string {

@@ -1,6 +1,6 @@
-import { argument, QuorateError, warn } from "@quorate/base";
+import { argument, findJsonLoss, QuorateError, warn } from "@quorate/base";
 import { CLIENT_LIMITS, shareTimeLimit } from "@quorate/client";
-import { type Operation, operation } from "@quorate/kv";
+import { compare, type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { dueMark } from "./due-jobs.ts";
@@ -10,6 +10,7 @@ import { JobKeys, jobName } from "./job-keys.ts";
 import { type JobRunner, JobWorker } from "./job-worker.ts";
 import { NAME_RULE } from "./name-rule.ts";
 import { retryRecord, scanPresent } from "./queue-admin.ts";
+import { hasRemovedJob, removeJob, removeLabel } from "./stored-job.ts";
 import { toolsOf } from "./tools.ts";
 
 /** Options of `JobQueue.add`. */
@@ -18,6 +19,11 @@ export interface AddJobOptions extends CallOptions {
   readonly delayMs?: number;
   /** In place of `delayMs`: no worker starts the job before this date, in milliseconds since 1970. */
   readonly dueDateMs?: number;
+  /**
+   * A name of 1 to 200 characters. The job replaces the one that has this key in its queue, as if by `cancel`, and in
+   * the same step.
+   */
+  readonly key?: string;
   /** Operations on keys, applied in the transaction that adds the job. The default is none. */
   readonly operations?: readonly Operation[];
 }
@@ -26,9 +32,14 @@ export interface AddJobOptions extends CallOptions {
 export interface JobQueue<T> {
   /**
    * Adds a job, and returns its number. When the promise resolves, a majority of the nodes has the
-   * job on disk.
+   * job on disk. A job that JSON would change, such as one with a `Set`, is refused.
    */
   add(data: T, options?: AddJobOptions): Promise<number>;
+  /**
+   * Deletes the job that was added with this `key`, whether it waits or has failed. Returns false if there is none, or
+   * if a worker runs it. That attempt goes on, and is the last.
+   */
+  cancel(key: string, options?: CallOptions): Promise<boolean>;
   /**
    * Processes jobs, oldest first, until `options.signal` aborts. Continues through elections,
    * outages and lost sessions.
@@ -61,19 +72,22 @@ export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
   argument.checkArguments("jobQueue", { name: NAME_RULE }, [name]);
   return argument.withCheckedArguments("jobQueue", new KvJobQueue<T>(quorate, name) as JobQueue<T>, {
     add: {
-      data: (value) => (JSON.stringify(value) === undefined ? "a value that JSON can represent" : ""),
+      data: argument.anything,
       options: argument.options({
         ...CALL_OPTIONS,
         delayMs: argument.wholeNumber(0),
         dueDateMs: argument.wholeNumber(0),
+        key: KEY_RULE,
         operations: argument.listOf(argument.fields({})),
       }),
     },
+    cancel: { key: KEY_RULE, options: argument.options(CALL_OPTIONS) },
     work: { handle: argument.callback, options: argument.anything },
     retryFailed: { options: (value) => (isOptions(value) ? RETRY_OPTIONS(value) : "") },
   });
 }
 
+const KEY_RULE = argument.text(1, 200);
 const WORK_OPTIONS = argument.options({
   concurrency: argument.wholeNumber(1, 10_000),
   visibilityTimeoutMs: argument.wholeNumber(1_000, 86_400_000),
@@ -100,21 +114,63 @@ class KvJobQueue<T> implements JobQueue<T> {
   }
 
   async add(data: T, options: AddJobOptions = {}): Promise<number> {
-    const { delayMs = 0, dueDateMs, operations = [] } = options;
+    const { delayMs = 0, dueDateMs, key, operations = [] } = options;
+    const loss = findJsonLoss(data);
+    if (loss !== "") throw new QuorateError("BAD_OPTION", "not-applied", `queue "${this.#name}": ${loss}.`);
+    // The caller may change the data while this call waits.
+    const json = JSON.stringify(data);
     if (delayMs > 0 && dueDateMs !== undefined)
       throw new QuorateError("BAD_OPTION", "not-applied", "jobQueue.add: pass delayMs or dueDateMs, not both.");
-    const { kv } = this.#quorate;
-    const remaining = shareTimeLimit(toolsOf(this.#quorate).clock, callOptionsOf(options), CLIENT_LIMITS.timeoutMs);
+    const remaining = this.#shareTimeLimit(options);
     const id = await this.#takeNumber(remaining());
     const delayOperations =
       delayMs === 0 ? [] : [operation.put(this.#keys.takenKey(jobName(id)), "delayed", { ttlMs: delayMs })];
     if (dueDateMs !== undefined)
       delayOperations.push(operation.put(this.#keys.takenKey(jobName(id)), dueMark(dueDateMs)));
-    await kv
-      .transaction()
-      .do(operation.put(this.#keys.jobKey(jobName(id)), JSON.stringify(data)), ...delayOperations, ...operations)
-      .commit(remaining());
+    const all = [operation.put(this.#keys.jobKey(jobName(id)), json), ...delayOperations, ...operations];
+    if (key === undefined)
+      await this.#quorate.kv
+        .transaction()
+        .do(...all)
+        .commit(remaining());
+    else {
+      const labels = [
+        operation.put(this.#keys.labelKey(jobName(id)), key),
+        operation.put(this.#keys.indexKey(key), jobName(id)),
+      ];
+      await this.#replace(key, [...all, ...labels], remaining);
+    }
     return id;
+  }
+
+  cancel(key: string, options: CallOptions = {}): Promise<boolean> {
+    return this.#replace(key, [], this.#shareTimeLimit(options));
+  }
+
+  /** Deletes the job that has a label, and applies `operations` in the same step. Returns what `cancel` does. */
+  async #replace(label: string, operations: readonly Operation[], remaining: () => CallOptions): Promise<boolean> {
+    const [{ kv }, keys] = [this.#quorate, this.#keys];
+    for (;;) {
+      const index = await kv.get(keys.indexKey(label), remaining());
+      if (index === null && operations.length === 0) return false;
+      const removal = (name: string): readonly Operation[] => [
+        // A claim has a session. It stays, so that its worker can finish the attempt.
+        operation.transaction([compare.session(keys.takenKey(name), "=", 0)], [operation.delete(keys.takenKey(name))]),
+        ...removeJob(keys, name),
+        ...removeLabel(keys, name, label),
+      ];
+      const { succeeded, results } = await kv
+        .transaction()
+        .when(compare.modRevision(keys.indexKey(label), "=", index?.modRevision ?? 0))
+        .do(...(index === null ? [] : removal(index.text)), ...operations)
+        .commit(remaining());
+      const [unclaimed, ...removed] = results;
+      if (succeeded) return unclaimed?.kind === "transaction" && unclaimed.succeeded && hasRemovedJob(removed);
+    }
+  }
+
+  #shareTimeLimit(options: CallOptions): () => CallOptions {
+    return shareTimeLimit(toolsOf(this.#quorate).clock, callOptionsOf(options), CLIENT_LIMITS.timeoutMs);
   }
 
   /**

@@ -13,8 +13,9 @@ import type { Quorate } from "../connection.ts";
 import { DueJobs } from "./due-jobs.ts";
 import { isTransient, pauseAfter, retryWhileDiskFull } from "./holding.ts";
 import type { Job, WorkOptions } from "./job.ts";
+import { gateOf, type JobGate, type Turn } from "./job-gate.ts";
 import type { JobKeys } from "./job-keys.ts";
-import { operationsIn, parseJob, storeFailure } from "./stored-job.ts";
+import { operationsIn, parseJob, removeLabel, storeFailure } from "./stored-job.ts";
 import { type RecipeTools, toolsOf } from "./tools.ts";
 
 /** What a worker does with its jobs. `identity` names one job for good; its number repeats after a restore. */
@@ -31,6 +32,7 @@ export interface JobRunner<T> {
 interface Claim {
   readonly entry: KvEntry;
   readonly name: string;
+  readonly label: string | undefined;
   readonly attempt: number;
   /** Revision in which the claim was created. Each claim on a job has a different one. */
   readonly revision: number;
@@ -54,6 +56,15 @@ const EXPIRED = Symbol("expired");
 /** Longest pause between two attempts, in milliseconds. */
 const RETRY_MS_MAX = 3_600_000;
 
+/**
+ * From this attempt on, or in its last, a job runs alone if its previous worker has died. An earlier start would make
+ * all the jobs of a worker run one by one after any single crash.
+ */
+const ALONE_SINCE_ATTEMPT = 3;
+
+/** Outlasts the longest pause, and removes the key if a worker of an earlier release ends the job. */
+const REPORTED_TTL_MS = 24 * RETRY_MS_MAX;
+
 /** If workers compete for the oldest job, each chooses at random among up to this many jobs. */
 const CANDIDATES_MAX = new Knob("queues.candidatesMax", 64);
 
@@ -73,6 +84,7 @@ export class JobWorker<T> {
   readonly #options: Required<WorkOptions>;
   readonly #lockLost: AbortSignal;
   readonly #held: HeldLock;
+  readonly #gate: JobGate;
   readonly #running = new Set<Promise<void>>();
   /** Jobs that this worker tried to take since the last change of the queue. */
   readonly #tried = new Set<string>();
@@ -96,6 +108,7 @@ export class JobWorker<T> {
     this.#options = options;
     this.#lockLost = lost;
     this.#held = held;
+    this.#gate = gateOf(quorate.client);
   }
 
   /**
@@ -140,7 +153,7 @@ export class JobWorker<T> {
         // There must be no `await` between `#chooseJob` and the assignment to `#wake`. Otherwise,
         // the worker could miss a change of the queue, and continue to wait.
         if (key === null) await new Promise<void>((resolve) => (this.#wake = resolve));
-        else await this.#claim(key, queue);
+        else if ((await this.#start(key, queue, stop, false)) === "suspect") await this.#start(key, queue, stop, true);
       }
     } finally {
       dueJobs.close();
@@ -159,12 +172,48 @@ export class JobWorker<T> {
     return free[Math.floor(this.#tools.random() * free.length)] ?? null;
   }
 
-  /** Takes a job and starts it, unless another worker has taken it. */
-  async #claim(key: string, queue: FollowedMap): Promise<void> {
+  /** Takes a job and starts it once the gate admits it, unless another worker is faster. */
+  async #start(key: string, queue: FollowedMap, stop: AbortSignal, isAlone: boolean): Promise<"suspect" | null> {
+    const takenKey = this.#keys.takenKey(this.#keys.nameOf(key));
+    const isWanted = (): boolean => !stop.aborted && !queue.ended.aborted && queue.has(key) && !queue.has(takenKey);
+    const turn: Turn = { isAlone, wake: () => this.#wake() };
+    let claim: Claim | "suspect" | null = null;
+    this.#gate.enter(turn);
+    try {
+      while (isWanted() && !this.#gate.admits(turn)) await new Promise<void>((resolve) => (this.#wake = resolve));
+      if (isWanted()) claim = await this.#claim(key, queue, isAlone);
+    } finally {
+      if (claim === null || claim === "suspect") this.#gate.leave(turn);
+    }
+    if (claim === null || claim === "suspect") return claim;
+    const runningJob = this.#process(claim);
+    this.#running.add(runningJob);
+    void runningJob.finally(() => {
+      this.#running.delete(runningJob);
+      this.#gate.leave(turn);
+      this.#wake();
+    });
+    return null;
+  }
+
+  /** Returns null if another worker was faster. A suspect may have killed its last worker, and is only taken `isAlone`. */
+  async #claim(key: string, queue: FollowedMap, isAlone: boolean): Promise<Claim | "suspect" | null> {
     const name = this.#keys.nameOf(key);
-    const entry = queue.get(key)!;
-    const takenKey = this.#keys.takenKey(name);
-    const { visibilityTimeoutMs: ttlMs } = this.#options;
+    const [entry, label] = [queue.get(key)!, queue.get(this.#keys.labelKey(name))?.text];
+    const [takenKey, attemptsKey, reportedKey] = [
+      this.#keys.takenKey(name),
+      this.#keys.attemptsKey(name),
+      this.#keys.reportedKey(name),
+    ];
+    const { visibilityTimeoutMs: ttlMs, attemptsMax } = this.#options;
+    const isCleared = isAlone || attemptsMax === 1 || queue.has(reportedKey);
+    // The version of this key is the number of attempts so far.
+    const isEarly = compare.version(attemptsKey, "<", Math.min(ALONE_SINCE_ATTEMPT, attemptsMax) - 1);
+    const take = [
+      operation.increment(attemptsKey),
+      operation.put(takenKey, "", { ephemeral: true, ttlMs }),
+      operation.delete(reportedKey),
+    ];
     this.#tried.add(key);
     const { clock } = await this.#quorate.client.session({ signal: this.#options.signal });
     const sent = clock.read();
@@ -177,7 +226,7 @@ export class JobWorker<T> {
         // could end before `#lockLost` aborts.
         compare.lockHeld(this.#held.names[0]!, this.#held.token),
       )
-      .do(operation.put(takenKey, "", { ephemeral: true, ttlMs }), operation.increment(this.#keys.attemptsKey(name)))
+      .do(operation.transaction(isCleared ? [] : [isEarly], take))
       .commit();
     const { succeeded, results, revision } = await this.#waitBriefly(claiming, Number(name));
     // If another worker was faster, choose among more jobs next time, so that the workers stop
@@ -185,21 +234,10 @@ export class JobWorker<T> {
     this.#candidateCount = succeeded
       ? Math.ceil(this.#candidateCount / 2)
       : Math.min(this.#candidateCount * 2, CANDIDATES_MAX.value);
-    if (!succeeded) return;
-    const attemptsResult = results[1]!;
-    const attempt = attemptsResult.kind === "increment" ? attemptsResult.value : 1;
-    const runningJob = this.#process({
-      entry,
-      name,
-      attempt,
-      revision,
-      localLease: new LocalLease(clock, sent, ttlMs),
-    });
-    this.#running.add(runningJob);
-    void runningJob.finally(() => {
-      this.#running.delete(runningJob);
-      this.#wake();
-    });
+    if (!succeeded) return null;
+    const [counted] = results[0]?.kind === "transaction" ? results[0].results : [];
+    if (counted?.kind !== "increment") return "suspect";
+    return { entry, name, label, attempt: counted.value, revision, localLease: new LocalLease(clock, sent, ttlMs) };
   }
 
   /** Processes a job, and records how it ended. Never rejects. */
@@ -210,7 +248,11 @@ export class JobWorker<T> {
     const limit = limitJob(this.#tools, localLease, this.#lockLost, job.id);
     // Do not start the job if the signal has already aborted, for example because the reply to the
     // claim came late. Another worker may have the job by now.
-    if (limit.signal.aborted) return limit.stop();
+    if (limit.signal.aborted) {
+      // The session may outlive the doubt about it, and would then keep the claim until its time limit.
+      this.#commit(claim, [operation.delete(this.#keys.takenKey(name))]).catch(() => undefined);
+      return limit.stop();
+    }
     try {
       if (parsed instanceof Error) throw parsed;
       if (attempt > this.#options.attemptsMax) throw new Error("its workers died or took too long");
@@ -242,14 +284,30 @@ export class JobWorker<T> {
 
   async #recordFailure(claim: Claim, error: Error, isFinal: boolean): Promise<void> {
     const ttlMs = Math.min(this.#options.retryMs * 2 ** (claim.attempt - 1), RETRY_MS_MAX);
+    const [keys, { name, attempt, localLease }] = [this.#keys, claim];
+    // The count of attempts is gone if the job was cancelled meanwhile.
+    const isCurrent = [compare.value(keys.attemptsKey(name), "=", String(attempt))];
+    const report = operation.put(keys.reportedKey(name), "", { ttlMs: REPORTED_TTL_MS });
     try {
       if (isFinal) {
         const hasFailed = (await this.#runner.giveUp?.(identityOf(claim))) ?? true;
-        await this.#finish(claim, hasFailed ? storeFailure(this.#keys, claim.entry, error) : []);
-      } else await this.#commit(claim, [operation.put(this.#keys.takenKey(claim.name), "failed", { ttlMs })]);
+        const failure = operation.transaction(isCurrent, storeFailure(keys, claim.entry, error));
+        if (await (hasFailed ? this.#remove(claim, [failure], []) : this.#finish(claim, []))) return;
+      } else {
+        const pause = operation.put(keys.takenKey(name), "failed", { ttlMs });
+        const retry = operation.transaction(isCurrent, [pause, report], [operation.delete(keys.takenKey(name))]);
+        if (await this.#commit(claim, [retry])) return;
+      }
+      // An attempt that was only too slow is no suspect. One that has stalled the process until its session ended is.
+      if (!(localLease.remainingMs() > 0) && this.#held.remainingMs() > 0)
+        await this.#quorate.kv
+          .transaction()
+          .when(...isCurrent)
+          .do(report)
+          .commit({ signal: this.#lockLost });
     } catch (thrown) {
       // The claim expires, and the job is then tried again.
-      if (!isTransient(thrown)) warn(toError(thrown));
+      if (!isTransient(thrown) && !this.#lockLost.aborted) warn(toError(thrown));
     }
   }
 
@@ -266,10 +324,16 @@ export class JobWorker<T> {
   /**
    * Removes a job, and applies `operations` in the same step. Returns false if the claim has ended.
    */
-  async #finish(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
+  #finish(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
+    return this.#remove(claim, removeLabel(this.#keys, claim.name, claim.label), operations);
+  }
+
+  /** Like `#finish`, but the job keeps its label. `before` still sees the job's keys. */
+  async #remove(claim: Claim, before: readonly Operation[], after: readonly Operation[]): Promise<boolean> {
     const { name } = claim;
     const removed = [this.#keys.jobKey(name), this.#keys.takenKey(name), this.#keys.attemptsKey(name)];
-    if (!(await this.#commit(claim, [...removed.map((key) => operation.delete(key)), ...operations]))) return false;
+    if (!(await this.#commit(claim, [...before, ...removed.map((key) => operation.delete(key)), ...after])))
+      return false;
     await this.#runner.forget?.(identityOf(claim));
     return true;
   }

@@ -3,7 +3,7 @@ import { compare, type Kv, type KvEntry, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import { DUE_MARK } from "./due-jobs.ts";
 import { JobKeys, jobName, QUEUES_PREFIX } from "./job-keys.ts";
-import { dataOfFailure, parseJob } from "./stored-job.ts";
+import { dataOfFailure, hasRemovedJob, parseJob, removeJob, removeLabel } from "./stored-job.ts";
 
 export interface QueueCounts {
   readonly name: string;
@@ -128,20 +128,14 @@ export async function deleteJob(
   options: CallOptions,
 ): Promise<"done" | "absent" | "running"> {
   const [keys, name] = [new JobKeys(queue), jobName(id)];
-  const all = [
-    keys.jobKey(name),
-    keys.failedKey(name),
-    keys.failedDataKey(name),
-    keys.takenKey(name),
-    keys.attemptsKey(name),
-  ];
+  const label = (await kv.get(keys.labelKey(name), options))?.text;
   const taken = await kv.get(keys.takenKey(name), options);
   if (stateOf(taken?.text) === "running") return "running";
   const { succeeded, results } = await kv
     .transaction()
     .when(compare.modRevision(keys.takenKey(name), "=", taken?.modRevision ?? 0))
-    .do(...all.map((key) => operation.delete(key)))
+    .do(...removeJob(keys, name), ...removeLabel(keys, name, label), operation.delete(keys.takenKey(name)))
     .commit(options);
   if (!succeeded) return deleteJob(kv, queue, id, options);
-  return results.slice(0, 2).some((result) => result.kind === "delete" && result.count > 0) ? "done" : "absent";
+  return hasRemovedJob(results) ? "done" : "absent";
 }

@@ -1,6 +1,6 @@
 /** Converts between jobs and the values of their keys. */
 import { describeThrown } from "@quorate/base";
-import { KV_LIMITS, type KvEntry, type Operation, operation } from "@quorate/kv";
+import { compare, KV_LIMITS, type KvEntry, type Operation, operation, type OperationResult } from "@quorate/kv";
 import type { FailedJob } from "./job.ts";
 import type { JobKeys } from "./job-keys.ts";
 
@@ -26,6 +26,33 @@ export function storeFailure(keys: JobKeys, entry: KvEntry, { message }: Error):
     return [operation.put(keys.failedKey(name), whole)];
   const dataKey = keys.failedDataKey(name);
   return [operation.put(keys.failedKey(name), JSON.stringify({ error, dataKey })), operation.put(dataKey, entry.value)];
+}
+
+/** Returns the operations that delete a job, waiting or failed, but not its claim. */
+export function removeJob(keys: JobKeys, name: string): readonly Operation[] {
+  const all = [
+    keys.jobKey(name),
+    keys.failedKey(name),
+    keys.failedDataKey(name),
+    keys.attemptsKey(name),
+    keys.reportedKey(name),
+  ];
+  return all.map((key) => operation.delete(key));
+}
+
+/** @param results - begin with those of `removeJob`. */
+export function hasRemovedJob(results: readonly OperationResult[]): boolean {
+  return results.slice(0, 2).some((result) => result.kind === "delete" && result.count > 0);
+}
+
+/** Returns the operations that take its label from a job, unless another job has it by now. */
+export function removeLabel(keys: JobKeys, name: string, label: string | undefined): readonly Operation[] {
+  if (label === undefined) return [];
+  const index = keys.indexKey(label);
+  return [
+    operation.delete(keys.labelKey(name)),
+    operation.transaction([compare.value(index, "=", name)], [operation.delete(index)]),
+  ];
 }
 
 /** Returns the job of a record in the failed list as JSON; undefined if the record has no job. */
