@@ -7,7 +7,7 @@ export { ETCD_VALUE_FACTOR } from "./etcd/etcd-store.ts";
 export * from "./etcd/messages.ts";
 export { arrange, countEntryBytes } from "./etcd/select.ts";
 export { kvCodecs } from "./machine/codecs.ts";
-export { FLAG_NO_DELETES, FLAG_NO_PUTS, FLAG_PREVIOUS } from "./machine/command.ts";
+export { FLAG_COUNT_ONLY, FLAG_KEYS_ONLY, FLAG_NO_DELETES, FLAG_NO_PUTS, FLAG_PREVIOUS } from "./machine/command.ts";
 export { NO_VALUE } from "./machine/key-state.ts";
 export { isInBounds, toBounds } from "./machine/range.ts";
 export { ETCD_SINCE, KV_VERSION, toPlainCommand } from "./store-machine.ts";

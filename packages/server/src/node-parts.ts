@@ -385,7 +385,7 @@ export class NodeParts {
     });
   }
 
-  #metricSources(): Omit<MetricSources, "state"> | null {
+  #metricSources(): Omit<MetricSources, "state" | "jobs"> | null {
     if (this.#node.host === null) return null;
     return {
       observation: this.#observation,

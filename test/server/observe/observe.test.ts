@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { connect, createNode, freePorts, type NodeEvent, type Quorate, type QuorateNode } from "quorate";
+import { connect, createNode, freePorts, jobQueue, type NodeEvent, type Quorate, type QuorateNode } from "quorate";
 
 /** Events of all nodes, each with the node that emitted it. */
 const events: (NodeEvent & { readonly on: number })[] = [];
@@ -82,6 +82,16 @@ test("all locks are counted, however many there are", async () => {
   const node = running.get(running.get(1)!.replica.state().leader)!;
   while ((await metric(node, "quorate_locks")) !== names.length);
   await Promise.all(held.map((each) => each.release()));
+});
+
+test("jobs are counted by queue", async () => {
+  await jobQueue(quorate, "mails").add("old", { dueDateMs: 0 });
+  await jobQueue(quorate, "mails").add("new");
+  const node = running.get(running.get(1)!.replica.state().leader)!;
+  const line = 'quorate_jobs_waiting{queue="mails"} 2';
+  while (!(await (await fetch(`${node.endpoint.replace("ws", "http")}/metrics`)).text()).includes(line));
+  assert.equal(await metric(node, 'quorate_jobs_late{queue="mails"}'), 1);
+  assert.equal(await metric(node, 'quorate_jobs_failed{queue="mails"}'), 0);
 });
 
 test("a node reports that it started, who leads and why, which peer it lost, and that it stopped", async () => {

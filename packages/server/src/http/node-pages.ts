@@ -32,7 +32,7 @@ export interface NodePagesContext {
   /** Returns the replicas of this node, of all groups. */
   readonly replicas: LiveViewOptions["replicas"];
   readonly ranges: LiveViewOptions["ranges"];
-  readonly metrics: () => Omit<MetricSources, "state"> | null;
+  readonly metrics: () => Omit<MetricSources, "state" | "jobs"> | null;
   readonly mayRead: PagesOptions["mayRead"];
 }
 

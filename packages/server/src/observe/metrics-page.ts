@@ -1,13 +1,13 @@
 import type { HttpPage } from "../http/pages.ts";
 import { MONITORING } from "../security/permission.ts";
 import { type Metric, METRICS, type MetricSources, type Sample } from "./metrics.ts";
-import { StateCounter } from "./state-counter.ts";
+import { countJobs, countState } from "./state-counter.ts";
 
 const CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 /** Returns the page with all metrics in the text format of Prometheus. */
-export function metricsPage(sources: () => Omit<MetricSources, "state"> | null): HttpPage {
-  const counter = new StateCounter();
+export function metricsPage(sources: () => Omit<MetricSources, "state" | "jobs"> | null): HttpPage {
+  const [counter, jobCounter] = [countState(), countJobs()];
   return {
     permissions: MONITORING,
     async reply() {
@@ -15,7 +15,10 @@ export function metricsPage(sources: () => Omit<MetricSources, "state"> | null):
       if (nodeSources === null) return { status: 200, type: CONTENT_TYPE, body: "\n" };
       const { replica } = nodeSources;
       const state = replica === null ? null : await counter.read(replica);
-      const body = METRICS.map((metric) => formatMetric(metric, metric.read({ ...nodeSources, state }))).join("\n");
+      const jobs = replica === null ? null : await jobCounter.read(replica);
+      const body = METRICS.map((metric) => formatMetric(metric, metric.read({ ...nodeSources, state, jobs }))).join(
+        "\n",
+      );
       return { status: 200, type: CONTENT_TYPE, body };
     },
   };

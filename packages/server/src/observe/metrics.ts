@@ -5,6 +5,7 @@ import { findGroupsLackingVoters, LAG_SLOTS_MAX } from "@quorate/placement";
 import type { GroupCounts, RangeCounts, NodeTransactions } from "@quorate/cluster";
 import type { MemoryGuard } from "../memory-guard.ts";
 import { BUCKET_BOUNDS_MS, type Histogram } from "./histogram.ts";
+import type { JobCounts } from "./job-counts.ts";
 import type { Observation } from "./observation.ts";
 import type { StateCounts } from "./state-counter.ts";
 
@@ -34,6 +35,7 @@ export interface MetricSources {
   readonly wantedVoters?: number | undefined;
   /** The numbers of sessions and locks; `null` while no replica serves. */
   readonly state: StateCounts | null;
+  readonly jobs: JobCounts | null;
 }
 
 /**
@@ -98,6 +100,10 @@ function fromStandby(read: (groups: readonly NonNullable<ReplicaState["standby"]
     singleSample(read([replica?.state(), ...keyedReplicas].flatMap((state) => state?.standby ?? [])));
 }
 
+function fromQueues(figure: "waiting" | "late" | "failed"): Metric["read"] {
+  return ({ jobs }) => samplesBy("queue", jobs?.queues.map((queue) => [queue.name, queue[figure]] as const) ?? []);
+}
+
 /** All metrics of a node. `docs/operating/monitoring.md` lists them. */
 export const METRICS: readonly Metric[] = [
   {
@@ -150,6 +156,34 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "Pending effects whose delivery has failed at least once.",
     read: ({ effects }) => singleSample(effects.failed),
+  },
+  {
+    name: "quorate_jobs_waiting",
+    type: "gauge",
+    help: "Jobs that are neither done nor failed, by queue. This includes those that run or are not due yet.",
+    read: fromQueues("waiting"),
+  },
+  {
+    name: "quorate_jobs_late",
+    type: "gauge",
+    help: "Jobs that are due and wait for a worker, and whose adding or due date is over a minute ago, by queue.",
+    read: fromQueues("late"),
+  },
+  {
+    name: "quorate_jobs_failed",
+    type: "gauge",
+    help: "Jobs on the failed list, by queue.",
+    read: fromQueues("failed"),
+  },
+  {
+    name: "quorate_schedules_missed",
+    type: "gauge",
+    help: "1 if a time of a schedule is over a minute ago and no run has succeeded since, otherwise 0. The label schedule is the name of its lock.",
+    read: ({ jobs }) =>
+      samplesBy(
+        "schedule",
+        [...(jobs?.schedules ?? [])].map(([name, hasMissed]) => [name, Number(hasMissed)] as const),
+      ),
   },
   {
     name: "quorate_timers_failing",

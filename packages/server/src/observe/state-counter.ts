@@ -1,6 +1,8 @@
+import { KV_NAME } from "@quorate/kv";
 import type { Replica } from "@quorate/log";
 import { LOCK_MACHINE, type LockQuery, lockMachine } from "@quorate/lock";
 import { SESSION_LIST_MAX, SESSION_MACHINE, sessionListQuery } from "@quorate/machine";
+import { JobCounter, type JobCounts } from "./job-counts.ts";
 
 /** Number of sessions and locks in the state of a replica. */
 export interface StateCounts {
@@ -18,19 +20,38 @@ const LOCKS_PER_READ = 100;
  */
 const REUSE_FACTOR = 100;
 
-/** Counts the sessions and locks of a replica. */
-export class StateCounter {
-  #lastCounts: Promise<StateCounts | null> | null = null;
+export function countState(): StateCounter<StateCounts> {
+  return new StateCounter(async (replica) => ({
+    sessions: await countSessions(replica),
+    locks: await countLocks(replica),
+  }));
+}
+
+export function countJobs(): StateCounter<JobCounts | null> {
+  const counter = new JobCounter();
+  return new StateCounter(async (replica) =>
+    replica.state().versions.has(KV_NAME) ? counter.count((...query) => ask(replica, ...query), Date.now()) : null,
+  );
+}
+
+/** Counts something in the state of a replica, and reuses the result. */
+export class StateCounter<Counts> {
+  readonly #countIn: (replica: Replica) => Promise<Counts>;
+  #lastCounts: Promise<Counts | null> | null = null;
   #reusedUntilMs = 0;
 
+  constructor(countIn: (replica: Replica) => Promise<Counts>) {
+    this.#countIn = countIn;
+  }
+
   /** Returns the counts; `null` if the replica has no state machines yet. */
-  read(replica: Replica): Promise<StateCounts | null> {
+  read(replica: Replica): Promise<Counts | null> {
     if (this.#lastCounts !== null && performance.now() < this.#reusedUntilMs) return this.#lastCounts;
     this.#lastCounts = this.#count(replica);
     return this.#lastCounts;
   }
 
-  async #count(replica: Replica): Promise<StateCounts | null> {
+  async #count(replica: Replica): Promise<Counts | null> {
     // Calls of `read` during this count get its result, too.
     this.#reusedUntilMs = Infinity;
     const beganMs = performance.now();
@@ -38,7 +59,7 @@ export class StateCounter {
     try {
       // A log that has just begun has no state machines yet.
       if (replica.state().versions.size === 0) return null;
-      const counts = { sessions: await countSessions(replica), locks: await countLocks(replica) };
+      const counts = await this.#countIn(replica);
       reuseFactor = REUSE_FACTOR;
       return counts;
     } finally {
