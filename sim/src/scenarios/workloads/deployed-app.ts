@@ -91,18 +91,7 @@ export function markedRoom({ mark, flaw }: Release): MarkedRoom {
   if (flaw === "migration") migrations.push(["flawed", fail]);
   const marks: MarkedRoom = room({
     name: "marks",
-    state: (): Marked => ({
-      mark,
-      passed: [mark],
-      sent: 0,
-      heard: 0,
-      isArmed: false,
-      dueMs: null,
-      overtakers: 0,
-      draws: [],
-      sum: 0,
-      misreads: 0,
-    }),
+    state: () => newState(mark),
     migrations: Object.fromEntries(migrations) as Record<string, (old: Marked) => Marked>,
     methods: {
       touch(c, { peer, timerMs, after, isLarge }: Touch): Answer {
@@ -138,6 +127,11 @@ export function markedRoom({ mark, flaw }: Release): MarkedRoom {
     },
   });
   return marks;
+}
+
+function newState(mark: number): Marked {
+  const counts = { sent: 0, heard: 0, overtakers: 0, sum: 0, misreads: 0 };
+  return { mark, passed: [mark], isArmed: false, dueMs: null, draws: [], ...counts };
 }
 
 /** Its method `spin` always hangs, and so does its timer in the first release. */
