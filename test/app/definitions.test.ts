@@ -68,6 +68,9 @@ test("a comparison lists what is added and removed, and whose migrations must be
   assert.deepEqual(compare(old, next), {
     added: ["method counter.reset", "migration counter.b"],
     removed: ["method counter.add", "timer of counter"],
+    altered: [],
+    needed: ["method counter.add", "timer of counter"],
+    hidden: [],
     refusals: [],
     migrating: ["counter"],
   });
@@ -75,4 +78,86 @@ test("a comparison lists what is added and removed, and whose migrations must be
   assert.deepEqual(compare(old, counter({ timer() {}, migrations: { a: (state) => ({ ...state }) } })).migrating, [
     "counter",
   ]);
+});
+
+const users = (more) => table({ name: "users", record: typed(), key: "id", indexes: { byMail: ["mail"] }, ...more });
+
+for (const { what, old = users(), next, plan, hidden = /^$/ } of [
+  { what: "changes nothing", next: users(), plan: [] },
+  {
+    what: "changes a key",
+    next: users({ key: "mail" }),
+    plan: ["~ key of table users: from id to mail"],
+    hidden: /key of table users changes from id to mail/,
+  },
+  {
+    what: "renames a table",
+    old: users({ indexes: [] }),
+    next: users({ name: "people", indexes: [] }),
+    plan: ["+ table people", "- table users"],
+    hidden: /table users is removed/,
+  },
+  { what: "drops an index", next: users({ indexes: {} }), plan: ["- index users (mail)"] },
+  {
+    what: "makes an index unique",
+    next: users({ indexes: { byMail: { unique: ["mail"] } } }),
+    plan: ["+ unique index users (mail)", "- index users (mail)"],
+  },
+  {
+    what: "takes the name from an index",
+    next: users({ indexes: ["mail"] }),
+    plan: ["~ name of index users (mail): from byMail to none"],
+  },
+  {
+    what: "adds a table's migration",
+    next: users({ migrations: { a: same } }),
+    plan: ["+ migration a of table users"],
+  },
+  {
+    what: "removes a table's migration",
+    old: users({ migrations: { a: same } }),
+    next: users(),
+    plan: ["- migration a of table users"],
+    hidden: /must begin with: a/,
+  },
+  {
+    what: "reorders a table's migrations",
+    old: users({ migrations: { a: same, b: same } }),
+    next: users({ migrations: { b: same, a: same } }),
+    plan: ["~ order of the migrations of table users: b, a"],
+    hidden: /must begin with: a, b/,
+  },
+  {
+    what: "renames a field of a room",
+    old: counter(),
+    next: counter({ state: { count: 0 } }),
+    plan: ["+ field counter.count", "- field counter.n"],
+    hidden: /field counter.n is removed or renamed/,
+  },
+  {
+    what: "renames a field of a room by a migration",
+    old: counter(),
+    next: counter({ state: { count: 0 }, migrations: { a: same } }),
+    plan: ["+ migration counter.a", "+ field counter.count", "- field counter.n"],
+  },
+]) {
+  test(`a deploy that ${what} says so, and ${hidden.test("") ? "hides nothing" : "hides data"}`, () => {
+    const changes = compare(old, next);
+    const marked = Object.entries({ "+": changes.added, "-": changes.removed, "~": changes.altered });
+    assert.deepEqual(
+      marked.flatMap(([mark, names]) => names.map((name) => `${mark} ${name}`)),
+      plan,
+    );
+    assert.match(changes.hidden.join(), hidden);
+  });
+}
+
+test("a manifest without the keys of its tables can be followed, and the plan names the key", () => {
+  const old = { rooms: [], queues: [], tables: [{ name: "users", indexes: ["mail"] }] };
+  const { added, removed, altered, hidden } = compareApps(
+    old,
+    loadApp({ next: users({ indexes: ["mail"] }) }).manifest,
+  );
+  assert.deepEqual([...added, ...removed, ...hidden], []);
+  assert.match(altered.join(), /^key of table users: .* not recorded to id$/);
 });

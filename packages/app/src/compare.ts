@@ -1,10 +1,14 @@
 /** Decides whether one application may follow another, and says what changes. */
-import type { Manifest, RoomManifest } from "./runtime/contract.ts";
+import type { Manifest, RoomManifest, TableManifest } from "./runtime/contract.ts";
 
 export interface AppChanges {
   readonly added: readonly string[];
-  /** What clients, effects or timers may still need. It takes `--force`. */
   readonly removed: readonly string[];
+  readonly altered: readonly string[];
+  /** The removals that clients, effects or timers may still need. They take `--force`. */
+  readonly needed: readonly string[];
+  /** Why stored data would be out of reach. That takes `--force`, too. */
+  readonly hidden: readonly string[];
   /** Why stored rooms would not fit the new code. */
   readonly refusals: readonly string[];
   /** The rooms whose migrations are new or edited, and those that are new: earlier deploys may have left some. */
@@ -16,13 +20,31 @@ export const EMPTY_MANIFEST: Manifest = { rooms: [], tables: [], queues: [] };
 export function compareApps(old: Manifest, next: Manifest): AppChanges {
   const oldRoom = ({ name }: RoomManifest): RoomManifest | undefined => old.rooms.find((each) => each.name === name);
   const migrationsOf = (room: RoomManifest | undefined): string => JSON.stringify(room?.migrations);
+  const tables = next.tables.flatMap((table) => {
+    const before = old.tables.find(({ name }) => name === table.name);
+    return before === undefined ? [] : [[before, table] as const];
+  });
+  const needed = listLacking(next, old);
+  const dropped = old.tables.filter(({ name }) => !next.tables.some((table) => table.name === name));
   return {
     added: [
       ...listLacking(old, next),
       ...next.rooms.flatMap((room) => without(migrationNames(room), migrationNames(oldRoom(room) ?? room))),
+      ...next.rooms.flatMap((room) => without(fieldNames(room), fieldNames(oldRoom(room) ?? room))),
       ...without(tableNames(next), tableNames(old)),
     ],
-    removed: listLacking(next, old),
+    removed: [
+      ...needed,
+      ...next.rooms.flatMap((room) => without(fieldNames(oldRoom(room) ?? room), fieldNames(room))),
+      ...without(tableNames(old), tableNames(next)),
+    ],
+    altered: tables.flatMap((pair) => listAltered(...pair)),
+    needed,
+    hidden: [
+      ...next.rooms.flatMap((room) => findHiddenFields(oldRoom(room) ?? room, room)),
+      ...dropped.map(({ name }) => `table ${name} is removed, but its records stay`),
+      ...tables.flatMap((pair) => findHiddenRecords(...pair)),
+    ],
     refusals: next.rooms.flatMap((room) => findRefusals(oldRoom(room) ?? room, room)),
     migrating: next.rooms.filter((room) => migrationsOf(room) !== migrationsOf(oldRoom(room))).map(({ name }) => name),
   };
@@ -49,8 +71,51 @@ function migrationNames({ name, migrations }: RoomManifest): readonly string[] {
   return migrations.map((migration) => `migration ${name}.${migration.name}`);
 }
 
+function fieldNames({ name, types }: RoomManifest): readonly string[] {
+  return without(Object.keys(types), [""]).map((field) => `field ${name}.${field}`);
+}
+
 function tableNames({ tables }: Manifest): readonly string[] {
-  return tables.flatMap(({ name, indexes }) => [`table ${name}`, ...indexes.map((each) => `index ${name} (${each})`)]);
+  return tables.flatMap(({ name, indexes, named, migrations = [] }) => [
+    `table ${name}`,
+    ...indexes.map((fields, place) => `${named?.[place]?.isUnique ? "unique " : ""}index ${name} (${fields})`),
+    ...migrations.map((migration) => `migration ${migration} of table ${name}`),
+  ]);
+}
+
+function listAltered(old: TableManifest, next: TableManifest): readonly string[] {
+  const { name, key, migrations = [] } = next;
+  const renamed = next.indexes.flatMap((fields, place) => {
+    const oldPlace = old.indexes.indexOf(fields);
+    const [from = "none", to = "none"] = [old.named?.[oldPlace]?.name, next.named?.[place]?.name];
+    return oldPlace < 0 || from === to ? [] : `name of index ${name} (${fields}): from ${from} to ${to}`;
+  });
+  const kept = old.migrations?.filter((each) => migrations.includes(each)) ?? [];
+  const isReordered = kept.some((each, place) => migrations[place] !== each);
+  const oldKey = old.key ?? "one that the deploy in force has not recorded";
+  return [
+    ...(key === undefined || key === old.key ? [] : [`key of table ${name}: from ${oldKey} to ${key}`]),
+    ...renamed,
+    ...(isReordered ? [`order of the migrations of table ${name}: ${migrations.join(", ")}`] : []),
+  ];
+}
+
+function findHiddenRecords({ name, key, migrations = [] }: TableManifest, next: TableManifest): readonly string[] {
+  const found: string[] = [];
+  if (key !== undefined && next.key !== undefined && key !== next.key)
+    found.push(`the key of table ${name} changes from ${key} to ${next.key}. Copy the records into a new table`);
+  if (migrations.some((each, place) => next.migrations?.[place] !== each))
+    found.push(
+      `table ${name} lacks or has moved a migration. Its migrations must begin with: ${migrations.join(", ")}`,
+    );
+  return found;
+}
+
+function findHiddenFields(old: RoomManifest, next: RoomManifest): readonly string[] {
+  if (next.migrations.length > old.migrations.length) return [];
+  return without(fieldNames(old), fieldNames(next)).map(
+    (field) => `the ${field} is removed or renamed. Add a migration that converts stored rooms`,
+  );
 }
 
 function findRefusals(old: RoomManifest, next: RoomManifest): readonly string[] {

@@ -24,7 +24,7 @@ export function addDeploy(program: Command, withCommon: (command: Command) => Co
   const group = program.command("deploy");
   withCommon(group.command("file <file>", { isDefault: true }))
     .description("bring the application in this file into force; the word file may be left out")
-    .option("--force", "allow removing rooms, methods, timers and queues", false)
+    .option("--force", "allow removing rooms, methods, timers and queues, and changes that hide stored data", false)
     .option("--dry-run", "only check the file, and show what would change", false)
     .addHelpText("after", HELP)
     .action(async (file: string, options: CommonOptions & DeployFlags) => {
@@ -54,8 +54,8 @@ export async function deploy(quorate: Quorate, bundle: BuiltBundle, flags: Deplo
       return !dryRun;
     },
   }).finally(() => progress?.end());
-  const { added, removed, isSame, checkedRooms } = checked!;
-  if (json) printJson({ deploy: id, changed: !isSame && !dryRun, added, removed, checkedRooms });
+  const { added, removed, altered, isSame, checkedRooms } = checked!;
+  if (json) printJson({ deploy: id, changed: !isSame && !dryRun, added, removed, altered, checkedRooms });
   else if (dryRun) print("nothing was deployed (--dry-run)");
   else print(`deploy ${id} is in force in all groups (${Math.round(performance.now() - beganMs)} ms)`);
 }
@@ -67,9 +67,14 @@ function explainDenial(error: unknown): never {
   throw new QuorateError(error.code, error.outcome, message, error.detail, error.request, error);
 }
 
-function describePlan({ file, code }: BuiltBundle, { isSame, added, removed, checkedRooms }: DeployPlan): string[] {
+function describePlan({ file, code }: BuiltBundle, plan: DeployPlan): string[] {
+  const { isSame, added, removed, altered, checkedRooms } = plan;
   if (isSame) return [`${file} is deployed already`];
-  const changes = [...added.map((what) => `  + ${what}`), ...removed.map((what) => `  - ${what}`)];
+  const changes = [
+    ...added.map((what) => `  + ${what}`),
+    ...removed.map((what) => `  - ${what}`),
+    ...altered.map((what) => `  ~ ${what}`),
+  ];
   return [
     `${file} (${showBytes(Buffer.byteLength(code))})`,
     ...(changes.length === 0 ? ["  only the code changes"] : changes),

@@ -53,8 +53,19 @@ export interface ShownFields {
 
 export interface Manifest {
   readonly rooms: readonly RoomManifest[];
-  readonly tables: readonly { readonly name: string; readonly indexes: readonly string[] }[];
+  readonly tables: readonly TableManifest[];
   readonly queues: readonly string[];
+}
+
+/** Only tools read it. Bundles of earlier releases lack the optional fields. */
+export interface TableManifest {
+  readonly name: string;
+  /** The fields of each index, joined by ", ". */
+  readonly indexes: readonly string[];
+  readonly key?: string;
+  /** In the order of `indexes`. Empty if they have no names. */
+  readonly named?: readonly { readonly name: string; readonly isUnique: boolean }[];
+  readonly migrations?: readonly string[];
 }
 
 export interface RoomManifest {

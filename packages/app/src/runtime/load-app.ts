@@ -55,7 +55,13 @@ class App implements AppCode {
     this.#queues = queues;
     this.manifest = {
       rooms: [...this.#rooms.values()].map((each) => each.describe()),
-      tables: tables.map(({ name, indexes }) => ({ name, indexes: indexes.map((fields) => fields.join(", ")) })),
+      tables: tables.map(({ name, indexes, key, named = [], migrations = {} }) => ({
+        name,
+        indexes: indexes.map((fields) => fields.join(", ")),
+        key,
+        named,
+        migrations: Object.keys(migrations),
+      })),
       queues: [...queues.keys()],
     };
   }

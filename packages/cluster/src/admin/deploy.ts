@@ -28,7 +28,7 @@ export interface Bundle {
 }
 
 export interface DeployOptions {
-  /** Allows removing what clients may still call. */
+  /** Allows removing what clients may still call, and hiding stored data. */
   readonly force: boolean;
   /** The limit for each request, and for the groups to switch. */
   readonly timeoutMs: number;
@@ -77,13 +77,19 @@ export async function planDeploy(
   const plan = { ...changes, after: current.id, isSame: current.code === bundle.code, checkedRooms: 0, notes: [] };
   if (plan.isSame) return plan;
   if (changes.refusals.length > 0) throw refusal(changes.refusals.join(". Also, "));
-  if (changes.removed.length > 0 && !options.force)
-    throw refusal(
-      `it removes what clients, timers or waiting calls may need: ${changes.removed.join(", ")}. If they do not, add --force`,
-    );
+  if (!options.force) requireHarmless(changes);
   const notes = await loadOnNodes(quorate, bundle, options);
   const tried = await tryMigrations(quorate, clock, { old, bundle, migrating: changes.migrating }, options);
   return { ...plan, checkedRooms: tried.checkedRooms, notes: [...notes, ...tried.notes] };
+}
+
+function requireHarmless({ needed, hidden }: AppChanges): void {
+  const reasons = [
+    needed.length > 0 &&
+      `it removes what clients, timers or waiting calls may need: ${needed.join(", ")}. If they do not, add --force`,
+    hidden.length > 0 && `it hides stored data: ${hidden.join(". Also, ")}. If you do not need that data, add --force`,
+  ].filter(Boolean);
+  if (reasons.length > 0) throw refusal(reasons.join(". Also, "));
 }
 
 /** Orders the deploy, and waits for the groups. Those that are `behind` switch when they are back. */
