@@ -1,4 +1,5 @@
 export { durationMs } from "./duration.ts";
 export { replaceFile, type ReplaceOptions } from "./replace-file.ts";
+export { type InputFile, withInputFile, withScratchFile } from "./scratch-file.ts";
 export { escapeControls, escapeControlsInLines, shellWord } from "./terminal-text.ts";
 export { inputError, type InputLine, inputName, readInput, readLines, readTextFile } from "./text-input.ts";

@@ -35,15 +35,20 @@ export function inputError(file: string, line: number, why: string, field: strin
  * UTF-16, with or without a byte order mark. A line ends only at `\n` or `\r\n`.
  *
  * @param lineBytesMax - limits the memory: a longer line is refused before its end has arrived.
+ * @param name - how messages call the file.
  * @throws QuorateError `BAD_OPTION`, with the file and the line.
  */
-export async function* readLines(file: string, lineBytesMax: number): AsyncGenerator<InputLine, void, undefined> {
-  const splitter = new LineSplitter(inputName(file), lineBytesMax);
+export async function* readLines(
+  file: string,
+  lineBytesMax: number,
+  name: string = inputName(file),
+): AsyncGenerator<InputLine, void, undefined> {
+  const splitter = new LineSplitter(name, lineBytesMax);
   try {
     for await (const chunk of file === "-" ? process.stdin : createReadStream(file))
       yield* splitter.push(chunk as Buffer);
   } catch (error) {
-    throw unreadable(inputName(file), error);
+    throw unreadable(name, error);
   }
   yield* splitter.end();
 }
@@ -68,7 +73,7 @@ export function readTextFile(file: string): string {
   }
 }
 
-function unreadable(file: string, error: unknown): QuorateError {
+export function unreadable(file: string, error: unknown): QuorateError {
   if (error instanceof QuorateError) return error;
   const message = `${file} cannot be read: ${(error as Error).message}`;
   return new QuorateError("BAD_OPTION", "not-applied", message, { file }, null, error);
@@ -118,6 +123,7 @@ class LineSplitter {
   #detect(bytes: Buffer): Encoding {
     const start = bytes.toString("hex", 0, 4);
     if (start.startsWith("1f8b")) throw this.#error("it is compressed with gzip. Unpack it first");
+    if (/^(?:504b0304|d0cf11e0)/.test(start)) throw this.#error("it is a workbook or an archive, and no text");
     if (/^(?:0000|fffe0000|..000000)/.test(start)) throw this.#error("it is UTF-32, or no text. Save it as UTF-8");
     if (/^(?:fffe|..00)/.test(start)) return "UTF-16LE";
     return /^(?:feff|00)/.test(start) ? "UTF-16BE" : "UTF-8";

@@ -14,4 +14,4 @@ export {
   text,
   wholeNumber,
 } from "./schemas.ts";
-export { Numeral } from "./values.ts";
+export { normalName, Numeral } from "./values.ts";

@@ -19,6 +19,8 @@ export interface JsonSource {
   readonly warn?: (message: string) => void;
   /** A field of the outermost object that has a user's own data. The schema gets its JSON text. */
   readonly verbatimField?: string;
+  /** Whether `userId` and `user_id` are two fields, as in a user's own data. */
+  readonly hasExactNames?: boolean;
 }
 
 const SYNTAX_FAULTS: Readonly<Record<string, string>> = {
@@ -96,7 +98,7 @@ function valueOf(node: Node, source: JsonSource): unknown {
   for (const property of children) {
     const [{ value: name }, value] = property.children as [{ readonly value: string }, Node];
     // `JSON.parse` would keep the last of the two, and ignore the other.
-    if (names.has(normalName(name)) && name !== "//") {
+    if (source.hasExactNames === true ? name in object : names.has(normalName(name)) && name !== "//") {
       throw errorAt(source, property.offset, "this field is there twice", JSON.stringify(name));
     }
     names.add(normalName(name));
