@@ -1,5 +1,5 @@
 /** Lets the commands for rooms take the name of a deployed room in place of a machine. */
-import { APP_MACHINE, type AppAnswer, nameRoom } from "@quorate/app";
+import { APP_MACHINE, type AppAnswer, EMPTY_MANIFEST, type Manifest, nameRoom } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { aboutOf, queryCode } from "@quorate/cluster";
 import { type CallOptions, refusedError } from "@quorate/machine";
@@ -16,12 +16,16 @@ export interface NamedRooms {
   ask(id: string, query: unknown): Promise<unknown>;
 }
 
-/** Returns no names if the cluster takes no deploys, or the token may use no room. */
 export async function listDeployedRooms(quorate: Quorate, options: CallOptions): Promise<readonly string[]> {
+  return (await readManifest(quorate, options)).rooms.map(({ name }) => name);
+}
+
+/** It is empty if the cluster takes no deploys, or the token may use no room. */
+export async function readManifest(quorate: Quorate, options: CallOptions): Promise<Manifest> {
   const deploy = await queryCode(quorate, MAIN_GROUP, { kind: "about" }, { ...options, level: "stale" }).catch(
     orNull("UNKNOWN_MACHINE", "DENIED"),
   );
-  return (deploy && aboutOf(deploy))?.manifest.rooms.map(({ name }) => name) ?? [];
+  return (deploy && aboutOf(deploy))?.manifest ?? EMPTY_MANIFEST;
 }
 
 /** A machine keeps its name if a deployed room has the same. */

@@ -91,6 +91,11 @@ const COMMANDS: readonly CommandEntry[] = [
     load: async () => (await import("./room.ts")).addRoom,
   },
   {
+    name: "table",
+    summary: "list, read, correct, export and import the records of tables",
+    load: async () => (await import("./table/table.ts")).addTable,
+  },
+  {
     name: "queue",
     summary: "show queues, and retry or delete their jobs",
     load: async () => (await import("./queue.ts")).addQueue,
@@ -137,7 +142,7 @@ const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "verify",
-    summary: "read all data of a running cluster; fails if a group does not answer",
+    summary: "read all data of a running cluster; fails if a group does not answer, or an index is wrong",
     load: async () => (await import("./verify.ts")).addVerify,
   },
   {

@@ -72,3 +72,19 @@ export class KeyProgress {
     this.#bar?.end();
   }
 }
+
+/** Shows progress on standard error, once a command has run for a second. */
+export class LateProgress {
+  readonly #progress = new Progress(process.stderr);
+  #dueMs = performance.now() + 1_000;
+
+  show(share: number, describe: () => string): void {
+    if (performance.now() < this.#dueMs) return;
+    this.#dueMs = performance.now() + REDRAW_MS;
+    this.#progress.show(share, describe());
+  }
+
+  end(): void {
+    this.#progress.end();
+  }
+}

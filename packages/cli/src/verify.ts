@@ -9,15 +9,16 @@ import { createNodeClock } from "@quorate/log/node";
 import { EFFECTS_MACHINE } from "@quorate/machine";
 import { showNote } from "@quorate/placement";
 import { KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
-import { inUsersWords, type Quorate, UntypedRooms } from "@quorate/sdk";
+import { checkStoredTenant, inUsersWords, type Quorate, TABLE_KEYSPACES, UntypedRooms } from "@quorate/sdk";
 import { listDeployedRooms } from "./named-rooms.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
-import { print, printJson, printTable } from "./output.ts";
+import { print, printJson, printMessage, printTable } from "./output.ts";
 
 const HELP = `
 Use it to test a restored backup. It reads the key-value store, the locks, each keyspace with its tenants, all
 rooms and actors, and the pending effects. A machine that is not keyed has no count: the main group answers only
-if it has loaded its state. The command writes no data, and takes as long as an export. --timeout limits each read.`;
+if it has loaded its state. It also compares the indexes of tables with their records, and fails with the differences.
+The command writes no data, and takes as long as an export. --timeout limits each read.`;
 
 const ALL = { prefix: "" };
 /** No log has this machine. A group says so only after its leader has confirmed the read. */
@@ -39,8 +40,14 @@ export function addVerify(program: Command, withCommon: (command: Command) => Co
   withCommon(program.command("verify"))
     .addHelpText("after", HELP)
     .action(async (options: CommonOptions) => {
-      const { groups, data } = await withCluster(options, (quorate) => verify(quorate, timeoutOf(options)));
-      if (options.json) return printJson({ groups, data });
+      const { groups, data, differences } = await withCluster(options, (quorate) =>
+        verify(quorate, timeoutOf(options)),
+      );
+      if (differences > 0) {
+        process.exitCode = 1;
+        printMessage(`differences in tables: ${differences}. To mend their indexes, run: quorate table repair TABLE`);
+      }
+      if (options.json) return printJson({ groups, data, ...(differences > 0 && { differences }) });
       printTable(
         ["data", "name", "count"],
         data.map(({ kind, name, count }) => [kind, name || "-", count ?? "-"]),
@@ -49,13 +56,25 @@ export function addVerify(program: Command, withCommon: (command: Command) => Co
     });
 }
 
-async function verify(quorate: Quorate, limit: Limit): Promise<{ groups: number; data: readonly Finding[] }> {
+async function verify(
+  quorate: Quorate,
+  limit: Limit,
+): Promise<{ groups: number; data: readonly Finding[]; differences: number }> {
   const catalog = await quorate.machine(catalogMachine).read(null, limit);
   const groups = Array.from({ length: 1 + catalog.groups.length }, (_, index) => MAIN_GROUP + index);
   await requireAnswers(quorate, groups, limit);
   const data: Finding[] = [];
   for await (const finding of readAll(quorate, catalog, limit)) data.push(finding);
-  return { groups: groups.length, data };
+  let differences = 0;
+  for (const { kind, name } of data) {
+    if (kind !== "keyspace" || !name.startsWith(TABLE_KEYSPACES)) continue;
+    for await (const tenant of quorate.tenants(name).list(limit))
+      for await (const text of checkStoredTenant(quorate, name.slice(TABLE_KEYSPACES.length), tenant, false, limit)) {
+        differences += 1;
+        printMessage(text);
+      }
+  }
+  return { groups: groups.length, data, differences };
 }
 
 /** A scan alone would miss a group that owns no range, and name only the first one that fails. */

@@ -45,7 +45,13 @@ export type { TableHandle } from "./app/tables/types.ts";
 export { inUsersWords } from "./app/room-errors.ts";
 export { withId } from "./app/rooms.ts";
 export { TABLE_KEYSPACES } from "@quorate/kv";
-export { checkStoredTenant, type StoredTenant, readStoredTenant } from "./app/tables/stored-tenant.ts";
+export {
+  checkStoredTenant,
+  readStoredTenant,
+  standInsFor,
+  type StoredTenant,
+  type UntypedTable,
+} from "./app/tables/stored-tenant.ts";
 export { deleteJob, type ListedJob, listJobs, listQueues, type QueueCounts, retryJob } from "./recipes/queue-admin.ts";
 export { UntypedRooms } from "./untyped-rooms.ts";
 export { DATE_TOPIC, dateCodec } from "./recipes/cluster-date.ts";

@@ -22,5 +22,5 @@ export type { MemoryLimits } from "./node-limits.ts";
 export type { RunnerLimits } from "@quorate/cluster";
 export type { RangeLimits } from "@quorate/placement";
 export { parseRoomGrant } from "./security/room-permissions.ts";
-export { type BuiltBundle, bundleApp } from "./app/bundle-app.ts";
+export { type BuiltBundle, bundleApp, importApp } from "./app/bundle-app.ts";
 export { deployBundle } from "./app/deploy-bundle.ts";

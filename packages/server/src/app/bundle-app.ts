@@ -3,10 +3,11 @@ import { readFile } from "node:fs/promises";
 import { isBuiltin, type SourceMapPayload } from "node:module";
 import { basename, dirname, extname, join, resolve } from "node:path";
 import { compileFunction } from "node:vm";
-import { CODE_BYTES_MAX, RUNNER_MARK } from "@quorate/app";
+import { CODE_BYTES_MAX, queue, room, RUNNER_MARK, table, typed } from "@quorate/app";
 import { QuorateError, reasonOf } from "@quorate/base";
 import { type Bundle, LocalRunner } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node/clock";
+import { refuse } from "@quorate/machine";
 import type { BuildFailure, BuildResult, Loader, Message, Plugin } from "esbuild";
 import { packageFile } from "../package-file.ts";
 import { findEsbuild } from "./find-esbuild.ts";
@@ -43,6 +44,19 @@ export async function bundleApp(file: string): Promise<BuiltBundle> {
   const manifest = await runner.load().finally(() => runner.close());
   if (typeof manifest !== "string") return { ...built, file: name, manifest, startRunner };
   throw new QuorateError("BAD_OPTION", "not-applied", `${file} does not load: ${manifest}`, { file });
+}
+
+/** Runs the file of an application in this process, and returns its exports. */
+export async function importApp(file: string): Promise<Readonly<Record<string, unknown>>> {
+  const { outputFiles } = await build(dirname(resolve(file)), basename(file), false);
+  const code = outputFiles.find(({ path }) => path.endsWith(".js"))!.text;
+  const runtime = { queue, refuse, room, table, typed, loadApp: (app: object) => app, noteConstants: () => undefined };
+  try {
+    return (compileFunction(code, ["$quorate"]) as (given: object) => Record<string, unknown>)(runtime);
+  } catch (cause) {
+    const message = `${file} does not load: ${reasonOf(cause)}`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message, { file }, null, cause);
+  }
 }
 
 async function bundle(

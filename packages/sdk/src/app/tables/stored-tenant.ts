@@ -9,6 +9,7 @@ import {
   entriesOf,
   entryKeyOf,
   isKeptUp,
+  keyOfRecord,
   type Layout,
   LAYOUT_KEY,
   namePlace,
@@ -20,7 +21,8 @@ import {
 } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../../connection.ts";
-import { readerOf, readLayout, type Place, type Reader } from "./tenant.ts";
+import { checkRecord } from "./record-values.ts";
+import { readerOf, readLayout, type Place, type Reader, type Tenant } from "./tenant.ts";
 import { rowOf } from "./tenant-records.ts";
 import { findDuplicates } from "./tenant-upkeep.ts";
 
@@ -33,10 +35,21 @@ type Suspect = readonly [index: StoredIndex, entry: string, recordKey: string];
 export interface StoredTenant {
   /** The field that is the key; null if the tenant is empty, or only clients of 0.3.0 have written to it. */
   readonly key: string | null;
+  /** Whether no client has written to it since it was deleted. */
+  readonly isNew: boolean;
+  /** False while a migration is under way. A query by an index would continue it. */
+  readonly isMigrated: boolean;
   readonly indexes: readonly StoredIndex[];
-  /** Returns a definition that fits the tenant, and checks no record. The name of an index is `fields.join()`. */
-  definition(key: string): TableDefinition<Row, string | number, string, Record<string, unknown>>;
+  /**
+   * Returns a definition with the built indexes, which checks no record. The name of an index is `fields.join()`. Plain
+   * ones come last and have no name, so that no query builds an index.
+   */
+  definition(key: string): UntypedTable;
+  /** Returns what `put` of this definition would store, or throws its error. Sends nothing. */
+  check(definition: UntypedTable, record: unknown): { readonly recordKey: string; readonly bytes: Uint8Array };
 }
+
+export type UntypedTable = TableDefinition<Row, string | number, string, Record<string, unknown>>;
 
 export async function readStoredTenant(
   q: Quorate,
@@ -46,8 +59,14 @@ export async function readStoredTenant(
 ): Promise<StoredTenant> {
   const tenant = tenantOf(q, table, name, options);
   const layout = await readLayout(tenant, readerOf(tenant));
-  const definition = (key: string): never => definitionOf(table, key, layout) as never;
-  return { key: layout?.head?.key ?? null, indexes: layout?.indexes.filter(isKeptUp) ?? [], definition };
+  return {
+    key: layout?.head?.key ?? null,
+    isNew: layout === null,
+    isMigrated: layout?.head?.isMigrated ?? true,
+    indexes: layout?.indexes.filter(isKeptUp) ?? [],
+    definition: (key) => definitionOf(table, key, layout),
+    check: (definition, record) => checkRecord({ ...tenant, table: definition } as Tenant, record),
+  };
 }
 
 function tenantOf(q: Quorate, table: string, name: string, options: CallOptions): Place {
@@ -55,22 +74,26 @@ function tenantOf(q: Quorate, table: string, name: string, options: CallOptions)
   return { table: definitionOf(table, "", null), keyspace, transact: q.transact, options };
 }
 
-function definitionOf(name: string, key: string, layout: Layout | null): TableDefinition<unknown, unknown, unknown> {
+function definitionOf(name: string, key: string, layout: Layout | null): UntypedTable {
   const built = layout?.indexes.filter(({ state }) => state === "built") ?? [];
-  const named = built.map(({ fields, kind }) => ({ name: fields.join(), isUnique: kind === "unique" }));
-  const { migration = "" } = layout?.head ?? {};
-  const refuseToRun = (): never => {
-    throw new TypeError("only the application has it. Call buildIndexes() there");
-  };
+  const named = built.filter(({ kind }) => kind !== "plain");
   return {
     kind: "table",
     name,
-    record: typed(),
+    record: typed<Row>(),
     key,
-    indexes: built.map(({ fields }) => fields),
-    named,
-    migrations: migration === "" ? {} : { [migration]: refuseToRun },
+    indexes: [...named, ...built.filter(({ kind }) => kind === "plain")].map(({ fields }) => fields),
+    named: named.map(({ fields, kind }) => ({ name: fields.join(), isUnique: kind === "unique" })),
+    migrations: standInsFor(layout?.head?.migration ? [layout.head.migration] : []),
   };
+}
+
+/** Returns migrations for a definition that knows only their names. They fail if a record needs them. */
+export function standInsFor(names: readonly string[]): NonNullable<UntypedTable["migrations"]> {
+  const refuseToRun = (): never => {
+    throw new TypeError("only the application has it. Add --app FILE, or call buildIndexes() there");
+  };
+  return Object.fromEntries(names.map((name) => [name, refuseToRun]));
 }
 
 /**
@@ -101,7 +124,7 @@ export async function* checkStoredTenant(
     for (const suspect of suspects.filter((_, place) => faults[place] !== null)) {
       const fault = await confirmFault(tenant, suspect, mends);
       const what = `the index of ${suspect[0].fields.join(", ")} ${fault}${mends ? ", which was mended" : ""}`;
-      if (fault !== null) yield say(suspect[2], what);
+      if (fault !== null) yield say(suspect[2] === RECORDS ? "" : suspect[2], what);
     }
   };
   for await (const entries of readPages(reader, RECORDS)) {
@@ -109,6 +132,8 @@ export async function* checkStoredTenant(
     for (const { key, value } of entries) {
       const row = decodeRecord(value)?.row ?? null;
       if (row === null) yield say(key, "the value is no record. Replace it by put, or delete it");
+      else if (layout?.head && row[layout.head.key] !== keyOfRecord(key))
+        yield say(key, `its field ${JSON.stringify(layout.head.key)} is not its key. Replace it by put, or delete it`);
       for (const index of indexes) {
         try {
           const entry = entryKeyOf(index, key, row);

@@ -1,0 +1,67 @@
+import { type ColumnType, type DecimalMark, parseBoolean, parseNumber } from "./cells.ts";
+import { parseDate } from "./record-json.ts";
+
+/** A `code` has digits that a number would lose. A `doubtful` cell is text, or a value in a form that is not read. */
+type Look = "text" | "number" | "boolean" | "date" | "code" | "doubtful";
+
+interface Seen {
+  count: number;
+  readonly line: number;
+  readonly cell: string;
+}
+
+const CODE = /^(?:0\d+|\+\d{7,}|\d{16,})$/u;
+const DOUBTFUL = [
+  // A long code that a spreadsheet has rounded; a telephone number or an address.
+  /^\d[.,]\d+E\+\d+$|^\d{1,3}(?:[ .]\d{3}){2,}$/u,
+  // Amounts with a currency, a unit, or the minus of accountants.
+  /^[-+(]?(?:\p{Sc}|[A-Z]{3} )? ?-?\d[\d.,' ]*(?:\p{Sc}|%| \p{L}{1,3})?[-)]?$/u,
+  // Dates in local forms, or without a zone.
+  /^\d{1,4}([-./])\d\d?\1\d{2,4}(?:[T ,].*)?$|^\d{4}([-./])\d\d?\2\d\d?(?:[T ,].*)?$/u,
+  /^(?:\d\d?\.?[- ]\p{L}{3,9}\.?|\p{L}{3,9}\.? \d\d?,)[- ]\d{2,4}(?:[ ,]+\d\d?:.*)?$/u,
+  // What programs write in place of a value.
+  /^(?:#[A-Z/0]+[!?]|#?N\/?A|NaN|null|none|-?inf(?:inity)?|-)$/iu,
+];
+
+/** Finds the type of a column from all its cells, because a later one may have a leading zero. */
+export class ColumnSurvey {
+  /** The decimal mark of the first number that can be read in only one way. */
+  mark: DecimalMark | null = null;
+  /** Whether a number has a comma. */
+  hasComma = false;
+  readonly #seen = new Map<Look, Seen>();
+
+  add(cell: string, line: number): void {
+    if (cell === "") return;
+    const look = this.#lookAt(cell);
+    if (!this.#seen.has(look)) this.#seen.set(look, { count: 0, line, cell });
+    this.#seen.get(look)!.count += 1;
+  }
+
+  /** Returns the type, or else the first cell that leaves it open, and the type that the others suggest. */
+  decide(): ColumnType | { readonly line: number; readonly cell: string; readonly likely: ColumnType | null } {
+    const all = [...this.#seen].sort(([, one], [, other]) => other.count - one.count);
+    const total = all.reduce((sum, [, { count }]) => sum + count, 0);
+    const countOf = (look: Look): number => this.#seen.get(look)?.count ?? 0;
+    const likely = all.map(([look]) => look).find((look) => look === "number" || look === "boolean" || look === "date");
+    if (countOf("code") > 0 || 2 * countOf("text") > total || (likely === undefined && countOf("text") > 0))
+      return "text";
+    const odd = [...this.#seen].find(([look]) => look !== likely);
+    return odd === undefined ? (likely ?? "text") : { ...odd[1], likely: likely ?? null };
+  }
+
+  #lookAt(cell: string): Look {
+    if (CODE.test(cell)) return "code";
+    const [withPoint, withComma] = [parseNumber(cell, "."), parseNumber(cell, ",")];
+    const isNumber = withPoint !== null || withComma !== null;
+    if (isNumber && !DOUBTFUL[0]!.test(cell)) {
+      if (withPoint === null || withComma === null) this.mark ??= withPoint === null ? "," : ".";
+      this.hasComma ||= cell.includes(",");
+      return "number";
+    }
+    if (parseBoolean(cell) !== null) return "boolean";
+    if (parseDate(cell) !== null) return "date";
+    const plain = cell.length > 40 ? "" : cell.normalize("NFKC");
+    return DOUBTFUL.some((form) => form.test(plain)) ? "doubtful" : "text";
+  }
+}
