@@ -205,6 +205,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/etcd",
       "@quorate/etcd/node",
       "@quorate/io",
+      "@quorate/io/csv",
       "@quorate/io/json",
       "@quorate/kv",
       "@quorate/lock",
