@@ -35,7 +35,7 @@ function toCsv(records) {
   return [columns.map((column) => showHeader(...column)), ...rows].map(csvLine).join("\n");
 }
 
-const piece = fc.constantFrom(..."='\"+-@;,|\t\n \u00A0\u3000a1é😀{#", "null", "sep=", ":text", "true");
+const piece = fc.constantFrom(...Array.from("='\"+-@;,|\t\n \u00A0\u3000a1é😀{#"), "null", "sep=", ":text", "true");
 const text = fc.string({ unit: piece, maxLength: 4 });
 const date = fc.date({ noInvalidDate: true });
 const anything = fc.letrec((tie) => ({
@@ -101,6 +101,8 @@ for (const { what, content, hints, message } of [
   { what: "a stray quote", content: 'id,a\n1,x\n2,"y"z\n', message: /line 3: a quote is out of place/ },
   { what: "a doubtful decimal mark", content: "id;a\n1;1,234", message: /line 2, column "a": .* 1234 or 1.234/ },
   { what: "two decimal marks", content: "id;a\n1;1,5\n2;1.5", message: /line 3, column "a"/ },
+  { what: "a date as a count of days", content: "id,dueDate\n1,47503", message: /line 2, .* is no date/ },
+  { what: "a rounded code", content: "id,ean\n1,4.00638E+12", message: /line 2, .*--column ean:text/ },
   { what: "a local date", content: "id,a\n1,01/02/2030", message: /line 2, column "a": .*--column a:text/ },
   { what: "a day that does not exist", content: "id,a:date\n1,2030-02-30", message: /line 2, .* must be a date/ },
   { what: "a word among numbers", content: "id,a\n1,1\n2,N/A\n3,3", message: /line 3, .* is no number/ },

@@ -102,6 +102,8 @@ test("an import keeps existing records, and says what it has written when it fai
     [1, { records: 250, added: 120, replaced: 0, unchanged: 129, kept: 1 }],
   );
   assert.equal(await print("table import users a - --overwrite", changed), "250 records: 1 replaced, 249 unchanged");
+  const { stderr } = await run("table import users a - --dry-run", '{"id":300,"mail":5,"male":true}');
+  assert.match(stderr, /"mail" is stored as text, but the file has number\n.*the field "male"/);
   await fails('table put users a {"id":"1"}', /stored keys are numbers/);
   await fails("table get users typo 1", /tenant "typo" has no records/);
 });

@@ -11,9 +11,13 @@ interface Seen {
 }
 
 const CODE = /^(?:0\d+|\+\d{7,}|\d{16,})$/u;
+/** A code of 12 or more digits that a spreadsheet has rounded; a telephone number or an address. */
+const DOUBTFUL_NUMBER = /^\d[.,]\d+E\+1[1-9]$|^\d{1,3}(?:[ .]\d{3}){2,}$/u;
+/** A spreadsheet saves a date without a format as its days since 1900. */
+const DAYS = /^[2-5]\d{4}(?:[.,]\d+)?$/u;
+const DATE_NAME = /(?:^|[ _-])(?:date|day|due|deadline|created|updated|start|end|at|on)$|^date/iu;
 const DOUBTFUL = [
-  // A long code that a spreadsheet has rounded; a telephone number or an address.
-  /^\d[.,]\d+E\+\d+$|^\d{1,3}(?:[ .]\d{3}){2,}$/u,
+  DOUBTFUL_NUMBER,
   // Amounts with a currency, a unit, or the minus of accountants.
   /^[-+(]?(?:\p{Sc}|[A-Z]{3} )? ?-?\d[\d.,' ]*(?:\p{Sc}|%| \p{L}{1,3})?[-)]?$/u,
   // Dates in local forms, or without a zone.
@@ -30,9 +34,15 @@ export class ColumnSurvey {
   /** Whether a number has a comma. */
   hasComma = false;
   readonly #seen = new Map<Look, Seen>();
+  #mayBeDays: boolean;
+
+  constructor(field: string) {
+    this.#mayBeDays = DATE_NAME.test(field.replaceAll(/(?<=[a-z])(?=[A-Z])/gu, " "));
+  }
 
   add(cell: string, line: number): void {
     if (cell === "") return;
+    this.#mayBeDays &&= DAYS.test(cell);
     const look = this.#lookAt(cell);
     if (!this.#seen.has(look)) this.#seen.set(look, { count: 0, line, cell });
     this.#seen.get(look)!.count += 1;
@@ -46,6 +56,7 @@ export class ColumnSurvey {
     const likely = all.map(([look]) => look).find((look) => look === "number" || look === "boolean" || look === "date");
     if (countOf("code") > 0 || 2 * countOf("text") > total || (likely === undefined && countOf("text") > 0))
       return "text";
+    if (this.#mayBeDays && likely === "number") return { ...all[0]![1], likely: "date" };
     const odd = [...this.#seen].find(([look]) => look !== likely);
     return odd === undefined ? (likely ?? "text") : { ...odd[1], likely: likely ?? null };
   }
@@ -54,7 +65,7 @@ export class ColumnSurvey {
     if (CODE.test(cell)) return "code";
     const [withPoint, withComma] = [parseNumber(cell, "."), parseNumber(cell, ",")];
     const isNumber = withPoint !== null || withComma !== null;
-    if (isNumber && !DOUBTFUL[0]!.test(cell)) {
+    if (isNumber && !DOUBTFUL_NUMBER.test(cell)) {
       if (withPoint === null || withComma === null) this.mark ??= withPoint === null ? "," : ".";
       this.hasComma ||= cell.includes(",");
       return "number";

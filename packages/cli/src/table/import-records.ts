@@ -1,6 +1,7 @@
 /** Checks a whole file, and then writes its records. */
 import { createHash } from "node:crypto";
 
+import { checksNothing } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { inputError, type InputFile } from "@quorate/io";
 import { decodeRecord, keyOfRecord, RECORDS, showKey } from "@quorate/kv";
@@ -29,6 +30,7 @@ export interface ImportFlags {
   readonly dryRun: boolean;
 }
 
+type Types = ReadonlyMap<string, ColumnType | null>;
 type Pass = (verb: string) => AsyncGenerator<CheckedRecord>;
 
 /** @throws QuorateError that says which lines were imported. */
@@ -40,20 +42,25 @@ export async function importRecords(
   const writer = new RecordWriter(tenant, flags.overwrite);
   const progress = new LateProgress();
   try {
-    const read = await openRecords(tenant, input, flags, progress);
+    const [stored, given] = [await sampleTypes(tenant), new Map<string, ColumnType | null>()];
+    const read = await openRecords(tenant.definition.key, stored, input, flags, progress);
     const pass: Pass = async function* (verb) {
       let count = 0;
       for await (const { record, line, endOffset } of read()) {
         progress.show(endOffset / input.bytes, () => `${count.toLocaleString("en")} records ${verb}`);
         count += 1;
         try {
-          yield writer.check(record, line, flags.migration);
+          const checked = writer.check(record, line, flags.migration);
+          addTypes(given, checked.record);
+          yield checked;
         } catch (error) {
           throw error instanceof QuorateError ? inputError(input.name, line, error.message) : error;
         }
       }
     };
     const records = await checkKeys(tenant, input.name, pass);
+    progress.end();
+    if (checksNothing(tenant.definition.record)) warnOfOtherTypes(stored, given);
     if (flags.dryRun) return { records, writer };
     for await (const checked of pass("imported")) await writer.add(checked);
     await writer.flush();
@@ -78,7 +85,8 @@ export async function requireKeyType({ keyspace, limit }: OpenTenant, types: Rea
 }
 
 async function openRecords(
-  { keyspace, definition, limit }: OpenTenant,
+  key: string,
+  stored: Types,
   input: InputFile,
   { format, column, decimal }: ImportFlags,
   progress: LateProgress,
@@ -87,12 +95,8 @@ async function openRecords(
     if (column.size > 0 || decimal !== undefined) throw badOption("--column and --decimal are only for CSV");
     return () => readJsonLines(input);
   }
-  const stored = new Map<string, ColumnType | null>();
-  const { entries } = await keyspace.range({ prefix: RECORDS }, { ...limit, limit: SAMPLE_RECORDS });
-  for (const record of entries.map(({ value }) => decodeRecord(value)))
-    if (record?.migration === lastMigrationOf(definition)) addTypes(stored, record.row);
   return surveyCsv(input, {
-    key: definition.key,
+    key,
     given: column,
     stored,
     mark: decimal,
@@ -146,4 +150,24 @@ function explain(error: QuorateError, file: string, { counts, pending }: RecordW
   ];
   const outcome = isDoubtful ? "unknown" : written > 0 ? "applied" : "not-applied";
   return new QuorateError(error.code, outcome, sentences.join(". "), { ...error.detail, ...counts }, null, error);
+}
+
+/** Returns the types of the fields of the first records. */
+async function sampleTypes({ keyspace, definition, limit }: OpenTenant): Promise<Types> {
+  const stored = new Map<string, ColumnType | null>();
+  const { entries } = await keyspace.range({ prefix: RECORDS }, { ...limit, limit: SAMPLE_RECORDS });
+  for (const record of entries.map(({ value }) => decodeRecord(value)))
+    if (record?.migration === lastMigrationOf(definition)) addTypes(stored, record.row);
+  return stored;
+}
+
+/** Without a schema, nothing else notices a text in place of a date, or a misspelt field. */
+function warnOfOtherTypes(stored: Types, given: Types): void {
+  if (stored.size === 0) return;
+  for (const [field, type] of given) {
+    const [name, old] = [JSON.stringify(field), stored.get(field)];
+    if (old === undefined) printMessage(`the file has the field ${name}, which the first stored records lack`);
+    else if (old !== null && old !== "json" && type !== null && type !== old)
+      printMessage(`the field ${name} is stored as ${old}, but the file has ${type === "json" ? "other types" : type}`);
+  }
 }

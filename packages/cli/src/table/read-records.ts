@@ -95,7 +95,7 @@ async function findColumns(
   for await (const row of readCsv(input, separator)) {
     if (header === undefined) {
       names = readHeader(input.name, (header = row), hints);
-      surveys = names.map(() => new ColumnSurvey());
+      surveys = names.map((name) => new ColumnSurvey(name?.[0] ?? ""));
       continue;
     }
     checkShape(input.name, header, row);
@@ -116,8 +116,8 @@ async function findColumns(
       const what =
         type.likely === null
           ? "may be text, or a number or date in a form that cannot be read"
-          : `is no ${type.likely}, as other cells are`;
-      const fix = `Correct it, or keep the column as text: --column ${shellWord(`${field}:text`)}`;
+          : `is no ${type.likely}, which this column seems to have`;
+      const fix = `Correct it (dates as 2030-01-20), or choose a type, as in --column ${shellWord(`${field}:text`)}`;
       throw inputError(input.name, type.line, `${shown(type.cell)} ${what}. ${fix}`, nameOf(field));
     }
     if (type !== known) guessed.push(`${field}:${type}`);
