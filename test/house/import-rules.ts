@@ -125,7 +125,7 @@ export const rooms: Readonly<Record<string, Room>> = {
   io: {
     folder: "packages/io",
     arrows: ["@quorate/base"],
-    libraries: { "jsonc-parser": "json/", valibot: "json/" },
+    libraries: { "csv-parse": "csv.ts", "jsonc-parser": "json/", valibot: "json/" },
     nodePlaces: [""],
   },
   sdk: {
