@@ -213,16 +213,35 @@ function keepStored(
     return kept;
   }
   if (Array.isArray(stored) && areListsAlike(given, checked)) {
-    // An item may have moved. A changed one usually stands where it stood.
-    const places = new Map(stored.map((item, at) => [fingerprintOf(item), at]));
-    const from = given.map((item) => places.get(fingerprintOf(item)));
-    const taken = new Set(from);
-    const oldOf = (at: number): unknown => stored[from[at] ?? (taken.has(at) ? -1 : at)];
-    return (checked as unknown[]).map((item, at) => keepStored(oldOf(at), given[at], item, onConverted, field));
+    const olds = findOldItems(stored, given);
+    return (checked as unknown[]).map((item, at) => keepStored(olds[at], given[at], item, onConverted, field));
   }
   if (stored === undefined || !isSame(stored, given)) return checked;
   onConverted(field);
   return stored;
+}
+
+/**
+ * Returns the stored item that each given one stems from: an equal one, else the one with which it shares most of the
+ * values that no other has, else the one in its place.
+ */
+function findOldItems(stored: readonly unknown[], given: readonly unknown[]): readonly unknown[] {
+  const places = new Map(stored.map((item, at) => [fingerprintOf(item), at]));
+  const equal = given.map((item) => places.get(fingerprintOf(item)));
+  const unchanged = new Set(equal);
+  const fieldsOf = (item: unknown): string[] => (isPlainObject(item) ? Object.entries(item).map(fingerprintOf) : []);
+  /** Undefined for a value that several items have. */
+  const owners = new Map<string, number | undefined>();
+  for (const [at, item] of stored.entries())
+    if (!unchanged.has(at)) for (const each of fieldsOf(item)) owners.set(each, owners.has(each) ? undefined : at);
+  const findSimilar = (item: unknown): number | undefined => {
+    const votes = fieldsOf(item).flatMap((each) => owners.get(each) ?? []);
+    const countOf = (at: number): number => votes.filter((each) => each === at).length;
+    return [...new Set(votes)].sort((one, other) => countOf(other) - countOf(one))[0];
+  };
+  const from = given.map((item, at) => equal[at] ?? findSimilar(item));
+  const taken = new Set(from);
+  return from.map((place, at) => stored[place ?? (taken.has(at) ? -1 : at)]);
 }
 
 /** Whether a schema has converted or dropped a part of its input. What it has added does not count. */
