@@ -92,7 +92,10 @@ export function checkPageOptions(
 ): void {
   argument.checkArguments(`table.${method}`, { options: method === "watch" ? WATCH_OPTIONS : PAGE_OPTIONS }, [options]);
   const { after = "" } = options;
-  if (after !== "" && splitFields(after)?.length !== (index?.fields.length ?? 0) - fixed.length + 1)
+  if (after === "") return;
+  const parts = splitFields(after);
+  // The last part is a key, and so a number or a string.
+  if (parts?.length !== (index?.fields.length ?? 0) - fixed.length + 1 || !/^[ns]/u.test(parts.at(-1)!))
     throw tableError(tenant, "", '"after" must be the "next" of an earlier page of the same query, unchanged');
 }
 
