@@ -179,24 +179,26 @@ function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> 
   };
   const count = (selection: Selection): Promise<number> =>
     access.read(selection, (records) => countRecords(records, selection));
-  /** Call it if nothing was found for `value`, which is the last fixed one. A text from a URL finds no number. */
-  const requireRightType = async (selection: Selection, value: unknown): Promise<void> => {
-    const other = withOtherType(selection, value);
-    if (other === null || (await page("find", other, { limit: 1 })).records.length === 0) return;
-    const field = JSON.stringify(selection.index!.fields[selection.fixed.length - 1]);
-    const what = `no record has ${JSON.stringify(value)} in ${field}, but some have the ${typeof toOtherType(value)}`;
-    throw tableError(tenant, "", `${what} ${JSON.stringify(toOtherType(value))}`);
+  /** Call it if nothing was found for these fixed values. A text from a URL finds no number. */
+  const requireRightType = async (selection: Selection, values: readonly unknown[]): Promise<void> => {
+    for (const [place, value] of values.entries()) {
+      const other = withOtherType(selection, place, value);
+      if (other === null || (await page("find", other, { limit: 1 })).records.length === 0) continue;
+      const field = JSON.stringify(selection.index!.fields[place]);
+      const what = `no record has ${JSON.stringify(value)} in ${field}, but some have the ${typeof toOtherType(value)}`;
+      throw tableError(tenant, "", `${what} ${JSON.stringify(toOtherType(value))}`);
+    }
   };
-  const queryOf = (selection: Selection, value?: unknown): LiveTableQuery<Row> => ({
+  const queryOf = (selection: Selection, values: readonly unknown[] = []): LiveTableQuery<Row> => ({
     async page(options) {
       const found = await page("page", selection, options);
-      if (found.records.length === 0 && !options?.after) await requireRightType(selection, value);
+      if (found.records.length === 0 && !options?.after) await requireRightType(selection, values);
       return found;
     },
-    count: async () => (await count(selection)) || requireRightType(selection, value).then(() => 0),
+    count: async () => (await count(selection)) || requireRightType(selection, values).then(() => 0),
     async *[Symbol.asyncIterator]() {
       for (let after: string | undefined; after !== "";) {
-        const { records, next } = await queryOf(selection, value).page({ after, limit: ITERATED_PAGE });
+        const { records, next } = await queryOf(selection, values).page({ after, limit: ITERATED_PAGE });
         yield* records;
         after = next;
       }
@@ -220,13 +222,13 @@ function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> 
     },
     query(name, where) {
       const selection = selectByName(tenant, name, where);
-      const field = selection.index!.fields[selection.fixed.length - 1];
-      return queryOf(selection, field === undefined ? undefined : (where as Row)[field]) as never;
+      const values = selection.fixed.map((_, place) => (where as Row)[selection.index!.fields[place]!]);
+      return queryOf(selection, values) as never;
     },
     all: (bounds) => queryOf(selectAll(tenant, bounds)) as never,
     list: (options) => page("list", selectAll(tenant), options),
-    find: async (field, value, options) => queryOf(selectByField(tenant, field, value), value).page(options),
-    count: async (field, value) => queryOf(selectByField(tenant, field, value), value).count(),
+    find: async (field, value, options) => queryOf(selectByField(tenant, field, value), [value]).page(options),
+    count: async (field, value) => queryOf(selectByField(tenant, field, value), [value]).count(),
     insert: (record) => write("insert", record),
     put: (record) => write("put", record),
     update(key, changes) {

@@ -71,11 +71,11 @@ export function selectByField(tenant: Tenant, field: unknown, value: unknown): S
   return { index, fixed: [encodeValue(tenant, index, field as string, value)], ...WHOLE };
 }
 
-/** Returns the selection in which a number is a text, or a text a number; null unless its last value is such a one. */
-export function withOtherType(selection: Selection, value: unknown): Selection | null {
+/** Returns the selection whose fixed `value` at `place` is a text for a number, or the reverse; null without such a twin. */
+export function withOtherType(selection: Selection, place: number, value: unknown): Selection | null {
   const other = toOtherType(value);
   if (other === null) return null;
-  return { ...selection, fixed: [...selection.fixed.slice(0, -1), encodeField(selection.index!, "", other)] };
+  return { ...selection, fixed: selection.fixed.with(place, encodeField(selection.index!, "", other)) };
 }
 
 /** Returns 1 for "1", and "1" for 1; null for a value without such a twin. */
