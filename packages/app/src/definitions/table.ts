@@ -15,9 +15,10 @@ type FirstField<I> = I extends readonly [infer Field, ...unknown[]] ? Field : I;
 type UpToFour<Field> = readonly [Field, Field?, Field?, Field?];
 type NamedIndex<Row> =
   UpToFour<FieldOf<Row, Scalar | Date>> | { readonly unique: UpToFour<FieldOf<Row, Scalar | Date>> };
-type FieldsByName<Named> = {
-  readonly [Name in keyof Named]: Named[Name] extends { readonly unique: infer Fields } ? Fields : Named[Name];
-};
+/** For a list of indexes, the compiler infers a `Named` with all names and fields. */
+type FieldsByName<Named> = string extends keyof Named
+  ? Record<never, never>
+  : { readonly [Name in keyof Named]: Named[Name] extends { readonly unique: infer Fields } ? Fields : Named[Name] };
 
 /** What {@link table} returns. `Indexed` are the first fields of its indexes, and `Named` has all fields, by name. */
 export interface TableDefinition<Row, Key, Indexed, Named = unknown> {
@@ -62,7 +63,12 @@ export function table<
   readonly indexes?: Named | readonly Indexes[];
   /** Convert stored records, in the order in which they are written. Add new ones at the end. */
   readonly migrations?: Record<string, (old: Untyped) => unknown>;
-}): TableDefinition<Row, Row[Key], FirstField<Indexes | FieldsByName<Named>[keyof Named]>, FieldsByName<Named>> {
+}): TableDefinition<
+  Row,
+  Row[Key],
+  FirstField<Indexes | FieldsByName<Named>[keyof FieldsByName<Named>]>,
+  FieldsByName<Named>
+> {
   const fail = checkDefinition("table", definition, ["name", "record", "key", "indexes", "migrations"]);
   const { name, record, key, indexes = [], migrations } = definition;
   if (!isSchema(record)) fail('"record" must be a Standard Schema, or typed<Record>()');
