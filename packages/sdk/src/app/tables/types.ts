@@ -30,7 +30,7 @@ export type TableWhere<Row, Fields> = Fields extends readonly [infer First exten
         readonly [Field in Rest[number] & string]?: never;
       })
     | ({
-        readonly [Field in First]: Exclude<Row[First], undefined> | (undefined extends Row[First] ? null : never);
+        readonly [Field in First]-?: Exclude<Row[First], undefined> | (undefined extends Row[First] ? null : never);
       } & TableWhere<Row, Rest>)
   : unknown;
 
@@ -72,7 +72,10 @@ export interface TableHandle<Row, Key, Indexed, Done = Promise<void>, Named = un
   /** Adds a record. Fails with the reason `record-exists` if its key is taken. */
   insert(record: Row): Done;
   /** Sets some fields, and removes those that are undefined. Fails with the reason `record-missing` without a record. */
-  update(key: Key, changes: { readonly [Field in keyof Row]?: Row[Field] }): Done;
+  update(
+    key: Key,
+    changes: { readonly [Field in keyof Row]?: Row[Field] | (undefined extends Row[Field] ? undefined : never) },
+  ): Done;
   /** Adds a record, or replaces the one with the same key. */
   put(record: Row): Done;
   delete(key: Key): Done;
