@@ -1,12 +1,28 @@
 import assert from "node:assert/strict";
-import { inspect } from "node:util";
+import { inspect, isDeepStrictEqual } from "node:util";
+import { encodeCbor } from "@quorate/base";
+import { recordKeyOf } from "@quorate/kv";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import { History } from "./harness/history.ts";
 import { interleave } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
-import { COMMANDS, FILLED_PLACES, IDS, PLACES, SIZE_INDEXES, SIZES, TABLES } from "./tables/commands.ts";
-import { apply, type Tenant } from "./tables/plain-tenant.ts";
+import {
+  COMMANDS,
+  FILLED_PLACES,
+  flip,
+  IDS,
+  MAIN_PLACE,
+  migrates,
+  NAMED_SINCE,
+  PLACES,
+  SIZE_INDEXES,
+  SIZES,
+  TABLES,
+  UNIQUE_SINCE,
+  WHOLE_PLACE,
+} from "./tables/commands.ts";
+import { commit, emptyTenant, read, type Tenant, viewOf } from "./tables/plain-tenant.ts";
 
 interface State {
   readonly tenants: Record<string, Tenant>;
@@ -21,17 +37,20 @@ interface Activity {
   readonly marks: Set<string>;
 }
 
+/** Longer than all faults that can meet one write. */
+const WATCH_LIMIT_MS = 20_000;
+
 const markOf = (place: string, id): string => `${place} ${JSON.stringify(id)}`;
 const show = (value): string => inspect(value, { depth: null, breakLength: Infinity, maxStringLength: 12 });
 
 class TablesModel {
   readonly #run: Run;
   readonly #history = new History<State>({
-    tenants: Object.fromEntries(PLACES.map((place) => [place, { records: new Map(), number: 0, isListed: false }])),
+    tenants: Object.fromEntries(PLACES.map((place) => [place, emptyTenant()])),
     stamps: new Map(),
   });
   readonly #activities: Activity[] = [];
-  /** Each record that a caller has tried to write, by its stamp. */
+  /** The fields that a caller has tried to write, by their stamp. */
   readonly #written = new Map<number, unknown>();
   #events = 0;
   #stamp = 0;
@@ -49,20 +68,40 @@ class TablesModel {
 
   /** An operation on one key, outside of a transaction. */
   call(caller: Caller, release: number, place: string, drawn) {
+    return this.#callAlone(release, place, drawn, (each) => perform(this.#handleOf(caller, release, place), each));
+  }
+
+  /** Writes to the keyspace of a table, past its client. */
+  writeRaw({ client }: Caller, drawn) {
+    const keyspace = client.tenants("table.items").at(WHOLE_PLACE.split("/")[1]!);
+    const put = (id, record, options = {}) => keyspace.put(recordKeyOf("id", id), encodeCbor(record), options);
+    const junk = {
+      "no record": [5],
+      "another key": [{ id: 0 }],
+      "bad field": [{ id: 2, color: [] }],
+      expires: [{ id: 2 }, { ttlMs: 60_000 }],
+    };
+    return this.#callAlone(0, WHOLE_PLACE, drawn, async ([name, parameter]) => {
+      if (name === "delete") await keyspace.delete(recordKeyOf("id", parameter));
+      else await (name === "put" ? put(parameter.id, parameter) : put(2, ...junk[parameter]));
+    });
+  }
+
+  #callAlone(release: number, place: string, drawn, send) {
     return this.#during(({ marks }) => {
-      const operation = this.#prepare(marks, place, drawn);
+      const operation = this.#prepare(marks, release, place, drawn);
       return this.#history.call(
-        `${place} ${show(operation)}`,
-        () => perform(this.#handleOf(caller, release, place), operation),
-        (state) => commit(state, release, [[place, operation]])[0],
+        `release ${release}: ${place} ${show(operation)}`,
+        () => outcomeOf(send(operation)),
+        ({ tenants }, real) => commit(tenants, release, [[place, operation]], real),
       );
     });
   }
 
   transact(caller: Caller, release: number, drawn, { key, throws }) {
-    return this.#during(({ marks }) => {
+    return this.#during(async ({ marks }) => {
       const stamp = ++this.#stamp;
-      const parts = drawn.map(([place, each, pauseMs]) => [place, this.#prepare(marks, place, each), pauseMs]);
+      const parts = drawn.map(([place, each, pauseMs]) => [place, this.#prepare(marks, release, place, each), pauseMs]);
       const run = async (tx) => {
         const answers = [];
         for (const [place, operation, pauseMs] of parts) {
@@ -75,52 +114,114 @@ class TablesModel {
         return { stamp, answers };
       };
       const effect = (state: State, real) => {
-        if (state.stamps.has(key)) return { ...real, stamp: state.stamps.get(key) };
+        if (state.stamps.has(key)) return { answers: real?.answers, stamp: state.stamps.get(key) };
+        const outcome = commit(state.tenants, release, parts, real, throws);
+        if ("error" in outcome) return outcome;
         if (key !== undefined && !throws) state.stamps.set(key, stamp);
-        const answers = commit(throws ? structuredClone(state) : state, release, parts);
-        // `buildIndexes` and `dropIndex` check when an index is there.
-        const isUnbuilt = (index) => real?.answers[index] === "NOT_ACTIVE" && parts[index]?.[1][1][0] === "size";
-        return { stamp, answers: answers.map((answer, index) => (isUnbuilt(index) ? "NOT_ACTIVE" : answer)) };
+        return { stamp, ...outcome };
       };
       const send = () =>
-        caller.client.transact(run, { idempotencyKey: key }).catch((error) => error.result ?? Promise.reject(error));
-      return this.#history.call(`transact ${show({ parts, key, throws })}`, send, effect);
+        caller.client.transact(run, { idempotencyKey: key }).catch((error) => error.result ?? refusalOf(error));
+      const outcome = await this.#history.call(`transact ${show({ release, parts, key, throws })}`, send, effect);
+      // Of several errors, any may come first.
+      return outcome.answers;
     });
   }
 
   /** Such a read is no snapshot. It must be exact for the records that nobody writes meanwhile. */
   readSeveral(caller: Caller, release: number, place: string, operation, pauseMs: number) {
     return this.#during((own) => {
-      const [name, ...parameters] = operation;
-      if (parameters[0][0] === "size") own.marks.add("indexes");
+      const [name, ...parameters] = this.#prepare(own.marks, release, place, operation);
       const isSteady = (id): boolean => !this.#meets(own, markOf(place, id));
-      const expect = (records, each = operation) => apply({ records } as Tenant, release, each);
-      const effect = ({ tenants }: State, real) => {
-        const steady = new Map([...tenants[place]!.records].filter(([id]) => isSteady(id)));
-        const exact = expect(steady);
-        if (typeof exact === "string" || real === undefined || IDS.every(isSteady)) return exact;
+      const expect = (records, real) => {
+        const steady = new Map([...records].filter(([id]) => isSteady(id)));
+        const exact = read(steady, release, operation);
+        if (typeof exact === "string" || IDS.every(isSteady)) return exact;
         // A record that changes its place in an index may be met twice.
         const unsteadyCount = IDS.filter((id) => !isSteady(id)).length;
-        if (name === "count") return Math.min(Math.max(real, exact), exact + 2 * unsteadyCount);
+        if (typeof exact === "number") return Math.min(Math.max(real, exact), exact + 2 * unsteadyCount);
         const unsteady = real.filter((record) => record !== null && !isSteady(record.id));
-        for (const record of unsteady) assert.deepEqual(record, this.#written.get(record.stamp));
+        for (const record of unsteady) this.#assertWritten(migrates(place, release) ? flip(record) : record);
         if (name === "getMany") return parameters[0].map((id, index) => (isSteady(id) ? exact : real)[index]);
-        return expect(new Map([...steady, ...unsteady.map((record) => [record, record])]));
+        return read(new Map([...steady, ...unsteady.map((record) => [record, record])]), release, operation);
       };
-      const read = () => perform(this.#handleOf(caller, release, place), operation, () => caller.sleep(pauseMs));
-      return this.#history.call(`${place} ${show(operation)}`, read, effect);
+      const effect = ({ tenants }: State, real) => {
+        const outcome = commit(tenants, release, [[place, operation]], real);
+        if ("error" in outcome || real?.answers === undefined) return outcome;
+        return { answers: [expect(viewOf(place, release, tenants[place]!.records), real.answers[0])] };
+      };
+      const send = () =>
+        outcomeOf(perform(this.#handleOf(caller, release, place), operation, () => caller.sleep(pauseMs)));
+      return this.#history.call(`release ${release}: ${place} ${show(operation)}`, send, effect);
     });
+  }
+
+  #assertWritten(record): void {
+    for (const [field, value] of Object.entries(this.#written.get(record.stamp)))
+      assert.deepEqual(record[field], value, show(record));
+  }
+
+  /** It takes several transactions. The last one finds no record. */
+  deleteTenant(caller: Caller, release: number, place: string): Promise<void> {
+    const [name, tenant] = place.split("/");
+    const work = ({ marks }: Activity) => {
+      for (const mark of [place, ...IDS.map((id) => markOf(place, id))]) marks.add(mark);
+      this.#history.begin(`begin to delete ${place}`, ({ tenants }) => void tenants[place]!.deletions++).end();
+      return this.#history.call(
+        `delete ${place}`,
+        () => this.#tableOf(caller, release, name).deleteTenant(tenant),
+        ({ tenants }) => void (tenants[place] = emptyTenant(tenants[place]!.deletions - 1)),
+      );
+    };
+    return caller.shield(() => this.#during(work));
+  }
+
+  /** After each write, the watch must come to show what a read shows. */
+  watchDuringWrites(caller: Caller, [method, ...parameters], paging, writes): Promise<void> {
+    return this.#during(async ({ marks }) => {
+      marks.add("indexes");
+      const query = this.#handleOf(caller, NAMED_SINCE, MAIN_PLACE)[method](...parameters);
+      const stop = new AbortController();
+      let shown;
+      const follow = async () => {
+        for await (const page of query.watch({ ...paging, signal: stop.signal })) shown = page.records;
+      };
+      const following = follow();
+      this.#run.spawn(following);
+      for (const write of writes) {
+        await this.call(this.#run.rival, 0, MAIN_PLACE, write);
+        const endMs = this.#run.world.nowMs + WATCH_LIMIT_MS;
+        for (let pauseMs = 10; !isDeepStrictEqual((await query.page(paging)).records, shown); pauseMs *= 2) {
+          assert.ok(this.#run.world.nowMs < endMs, `after ${show(write)}, the watch still shows ${show(shown)}`);
+          await caller.sleep(pauseMs);
+        }
+      }
+      stop.abort();
+      await following;
+    });
+  }
+
+  /** A rival wants a value of the unique index that only an intent has. */
+  async takeSlugTwice(caller: Caller, place: string, release: number): Promise<void> {
+    const slug = `slug ${++this.#stamp}`;
+    const { cluster, rival } = this.#run;
+    await this.call(caller, UNIQUE_SINCE, place, ["put", { id: 0 }]);
+    const parts = [place, "items/new", "parts/a"].map((each) => [each, ["put", { id: 0, slug }], 0]);
+    const disarm = cluster.stepTraps.delay("resolve", 1, 100);
+    await this.transact(caller, UNIQUE_SINCE, parts, {});
+    await this.call(rival, release, place, ["put", { id: 2, slug }]);
+    disarm();
   }
 
   tenants(caller: Caller, name: string) {
     return this.#during((own) => {
-      const read = async () => (await collect(this.#tableOf(caller, 0, name).tenants())).map(String).toSorted();
+      const list = async () => (await collect(this.#tableOf(caller, 0, name).tenants())).map(String).toSorted();
       const effect = ({ tenants }: State, real = []) =>
         PLACES.filter((place) => place.startsWith(name))
           .map((place) => [place, place.split("/")[1]])
-          .filter(([place, tenant]) => tenants[place].isListed || (this.#meets(own, place) && real.includes(tenant)))
+          .filter(([place, tenant]) => (this.#meets(own, place) ? real.includes(tenant) : tenants[place].isListed))
           .map(([, tenant]) => tenant);
-      return this.#history.call(`tenants of ${name}`, read, effect);
+      return this.#history.call(`tenants of ${name}`, list, effect);
     });
   }
 
@@ -131,28 +232,27 @@ class TablesModel {
   /** The clients of `release` still run, and build their index again. */
   async dropIndex(caller: Caller, release: number): Promise<void> {
     const drop = (by: number) => this.#tableOf(caller, by, "items").dropIndex(SIZE_INDEXES[release]);
-    await assert.rejects(drop(release), { code: "BAD_OPTION" });
+    if (release < NAMED_SINCE) await assert.rejects(drop(release), { code: "BAD_OPTION" });
     await this.#changeIndexes(caller, release, false, () => drop(0));
   }
 
   /** Clients that do not know the index change records which the build has passed, or has yet to reach. */
-  async buildDuringWrites(caller: Caller, release: number, writes): Promise<void> {
-    const place = PLACES[0]!;
+  async buildDuringWrites(caller: Caller, release: number, place: string, writes): Promise<void> {
     await this.#drop(caller, release);
     const building = this.readSeveral(caller, release, place, ["count", ["size", 0]], 0);
-    await Promise.all([building, this.#writeAll(caller, writes)]);
+    await Promise.all([building, this.#writeAll(caller, place, writes)]);
     for (const size of SIZES) await this.readSeveral(caller, release, place, ["count", ["size", size]], 0);
   }
 
   /** A record may change between the reads of its index entry and of itself. */
   readDuringWrites(caller: Caller, release: number, operation, writes): Promise<void> {
-    const acts = writes.map((write) => () => this.call(this.#run.rival, 0, PLACES[0]!, write));
-    return interleave(this.#run, caller, () => this.readSeveral(caller, release, PLACES[0]!, operation, 0), acts);
+    const acts = writes.map((write) => () => this.call(this.#run.rival, 0, MAIN_PLACE, write));
+    return interleave(this.#run, caller, () => this.readSeveral(caller, release, MAIN_PLACE, operation, 0), acts);
   }
 
   /** After some requests of a read, a rival drops its index, and may build it again. */
   async readDuringDrop(caller: Caller, release: number, operation, requests: number, rebuilds: boolean): Promise<void> {
-    const readAs = (reader: Caller) => this.readSeveral(reader, release, PLACES[0]!, operation, 0);
+    const readAs = (reader: Caller) => this.readSeveral(reader, release, MAIN_PLACE, operation, 0);
     const { rival } = this.#run;
     const drop = () => this.#drop(rival, release).then(() => rebuilds && readAs(rival));
     await readAs(caller);
@@ -168,18 +268,23 @@ class TablesModel {
     });
   }
 
-  async #writeAll(caller: Caller, writes): Promise<void> {
-    for (const write of writes) await this.call(caller, 0, PLACES[0]!, write);
+  async #writeAll(caller: Caller, place: string, writes): Promise<void> {
+    for (const write of writes) await this.call(caller, 0, place, write);
   }
 
   #changeIndexes(caller: Caller, release: number, isBuilt: boolean, change: () => Promise<void>): Promise<void> {
     return this.#during(async (own) => {
       own.marks.add("indexes");
       await change();
-      const counts = FILLED_PLACES.map((place) => [place, ["count", ["size", 0]], 0]);
-      const { answers } = await this.transact(caller, release, counts, {});
-      if (this.#meets(own, "indexes")) return;
-      for (const answer of answers) assert.equal(answer !== "NOT_ACTIVE", isBuilt, "whether the index can be used");
+      const count = (tx) => tx.table(TABLES.items[release]).at(WHOLE_PLACE.split("/")[1]).count("size", 0);
+      // An error that leaves the function would start the build.
+      const unbuilt = await caller.client.transact((tx) =>
+        count(tx).then(
+          () => "",
+          (error) => error.detail?.unbuilt ?? Promise.reject(error),
+        ),
+      );
+      if (!this.#meets(own, "indexes")) assert.equal(unbuilt, isBuilt ? "" : "size");
     });
   }
 
@@ -192,53 +297,58 @@ class TablesModel {
       () => collect(table.tenants(options)),
       () => table.buildIndexes(options),
       () => table.dropIndex("size", options),
-      () => perform(table.at(tenant, options), operation[0] === "getMany" ? ["getMany", [0]] : operation),
+      () => table.deleteTenant(tenant, options),
+      () => perform(table.at(tenant, options), this.#prepare(new Set(), 1, place, operation)),
     ];
     for (const call of calls) await assert.rejects(call, { code: "ABORTED" });
   }
 
   async end(): Promise<void> {
     const caller = this.#run.callers[0]!;
-    for (const place of PLACES) await this.readSeveral(caller, 0, place, ["list", {}, Infinity], 0);
-    for (const release of [1, 2])
-      for (const size of SIZES)
-        await this.readSeveral(caller, release, PLACES[0]!, ["find", ["size", size], {}, Infinity], 0);
+    for (const place of PLACES)
+      for (const selection of [["all", {}], ...["byColor", "bySize", "bySlug"].map((index) => ["query", index, {}])])
+        for (const name of ["iterate", "countAll"])
+          await this.readSeveral(caller, UNIQUE_SINCE, place, [name, selection], 0);
+    for (const size of SIZES) await this.readSeveral(caller, 1, MAIN_PLACE, ["find", ["size", size], {}, Infinity], 0);
     await this.tenants(caller, "items");
-    await this.#assertNothingLeft(caller);
     await this.#findWhileRecordsLeave(caller);
+    await this.#assertNothingLeft(caller);
     this.#history.check();
   }
 
   /** Before each request of a `find`, another record stops matching. Drawn writes seldom hit one that it has found. */
   async #findWhileRecordsLeave(caller: Caller): Promise<void> {
     const putsOf = (color: string) => IDS.slice(0, 4).map((id) => ["put", { id, color, size: 0 }]);
-    const parts = putsOf("red").map((put) => [PLACES[0], put, 0]);
+    const parts = putsOf("red").map((put) => [MAIN_PLACE, put, 0]);
     await this.transact(caller, 0, parts, {});
     await this.readDuringWrites(caller, 0, ["find", ["color", "red"], {}, Infinity], putsOf("re"));
   }
 
-  /** Without the indexes of `size`, a tenant has its records, an entry for each color, and two keys of its own. */
+  /** Without its indexes, a tenant has its records and two keys of its own. */
   async #assertNothingLeft(caller: Caller): Promise<void> {
-    for (const release of [1, 2]) await this.#tableOf(caller, 0, "items").dropIndex(SIZE_INDEXES[release]);
+    const bare = caller.client.table({ ...TABLES.items[0], indexes: [] });
+    for (const fields of [["color"], SIZE_INDEXES[1], SIZE_INDEXES[2], ["slug"]]) await bare.dropIndex(fields);
     for (const place of PLACES.filter((each) => each.startsWith("items"))) {
       const keyspace = caller.client.tenants("table.items").at(place.split("/")[1]!);
       const keys = (await collect(keyspace.scan({ prefix: "" }))).map(({ key }) => key);
-      const records = await perform(this.#handleOf(caller, 0, place), ["list", {}, Infinity]);
-      const others = keys.filter((key) => !/^(record\/|indexes$|number$)/u.test(key));
-      assert.equal(others.length, records.filter(({ color }) => (color ?? null) !== null).length, show(others));
+      assert.deepEqual(
+        keys.filter((key) => !/^(record\/|indexes$|number$)/u.test(key)),
+        [],
+      );
     }
   }
 
   /** Notes what an operation may change, and makes its record unlike any other. */
-  #prepare(marks: Set<string>, place: string, operation) {
-    const [name, parameter] = operation;
-    if (name === "put" || name === "nextNumber") marks.add(place);
-    if (name === "delete") marks.add(markOf(place, parameter));
-    if (name !== "put") return operation;
-    marks.add(markOf(place, parameter.id));
-    const record = { ...parameter, stamp: ++this.#stamp };
-    this.#written.set(record.stamp, { ...record, note: "none" });
-    return [name, record];
+  #prepare(marks: Set<string>, release: number, place: string, operation) {
+    const [name, first, second] = operation;
+    if (first?.[0] === "size" || first?.[1] === "bySize") marks.add("indexes");
+    if (["put", "insert", "nextNumber"].includes(name)) marks.add(place);
+    if (name === "delete") marks.add(markOf(place, first));
+    if (!["put", "insert", "update"].includes(name)) return operation;
+    marks.add(markOf(place, name === "update" ? first : first.id));
+    const fields = { ...(name === "update" ? second : first), stamp: ++this.#stamp };
+    this.#written.set(fields.stamp, migrates(place, release) ? flip(fields) : fields);
+    return name === "update" ? [name, first, fields] : [name, fields];
   }
 
   /** The activity of a caller that vanishes never ends. */
@@ -266,20 +376,24 @@ class TablesModel {
   }
 }
 
-/** Applies the parts of a transaction to the model, and returns their answers. */
-function commit({ tenants }: State, release: number, parts): unknown[] {
-  const answers = parts.map(([place, operation]) => apply(tenants[place]!, release, operation));
-  for (const tenant of Object.values(tenants)) tenant.isListed ||= tenant.records.size + tenant.number > 0;
-  return answers;
+function outcomeOf(call: Promise<unknown>) {
+  return call.then((answer) => ({ answers: [answer] }), refusalOf);
+}
+
+function refusalOf(error) {
+  if (error.code !== "REFUSED" && error.code !== "NOT_ACTIVE") throw error;
+  assert.equal(error.outcome, "not-applied");
+  return { error: error.reason ?? error.code };
 }
 
 /** Runs an operation on a real tenant. Afterwards, it spoils all records that it has passed or got, as a caller may. */
 async function perform(handle, [name, ...drawn], pause = async () => {}) {
   const parameters = structuredClone(drawn);
-  const readPages = async (read, paging, wanted: number) => {
+  const select = ([method, ...rest]) => handle[method](...rest);
+  const readPages = async (readPage, paging, wanted: number) => {
     const records = [];
     for (let after; after !== "" && records.length < wanted; after === "" || (await pause())) {
-      const page = await read({ ...paging, after });
+      const page = await readPage({ ...paging, after });
       assert.ok(page.records.length <= (paging.limit ?? 100), "a page is longer than its limit");
       assert.notEqual(page.next, after, "a page makes no progress");
       records.push(...page.records);
@@ -292,6 +406,9 @@ async function perform(handle, [name, ...drawn], pause = async () => {}) {
     count: (query) => handle.count(...query),
     list: (...rest) => readPages((options) => handle.list(options), ...rest),
     find: (query, ...rest) => readPages((options) => handle.find(...query, options), ...rest),
+    pages: (selection, ...rest) => readPages((options) => select(selection).page(options), ...rest),
+    iterate: (selection) => collect(select(selection)),
+    countAll: (selection) => select(selection).count(),
   };
   try {
     const real = await (special[name] ?? handle[name])(...parameters);
@@ -299,7 +416,7 @@ async function perform(handle, [name, ...drawn], pause = async () => {}) {
     for (const record of [real, parameters].flat()) if (record?.stamp) record.color = "spoilt";
     return answer;
   } catch (error) {
-    if (error.code === "BAD_OPTION" || error.detail?.unbuilt) return error.code;
+    if (error.code === "BAD_OPTION") return error.code;
     throw error;
   }
 }
@@ -313,7 +430,7 @@ async function collect(items) {
 testModel("tables and their indexes agree with maps, in transactions and outside", {
   runs: 6,
   stepsMax: 95,
-  // Three nodes cost thrice as much, and tables are code in the client.
+  // Three nodes cost thrice as much.
   nodes: [1, 1, 1, 1, 1, 1, 1, 3],
   commands: COMMANDS,
   start: (run) => new TablesModel(run).fill(),
@@ -322,7 +439,7 @@ testModel("tables and their indexes agree with maps, in transactions and outside
       keyTarget(key, "table.items", "a"),
     ),
     keyTarget("", "table.items", "ab"),
-    keyTarget("", "table.parts", "a"),
+    ...["", "record/s"].map((key) => keyTarget(key, "table.parts", "a")),
   ],
   limits: { "tables.buildRecords": [1, 1, 2, 2, 3, 3] },
 });

@@ -1,52 +1,98 @@
 /** The tables of the model, and what their callers do. */
-import { table } from "@quorate/app";
+import { table, typed } from "@quorate/app";
 import fc from "fast-check";
 import * as v from "valibot";
+import { FAULTS } from "../harness/program.ts";
 
-/** Clients of all releases run at once. Each has the index of `color`; the others come and go. */
-export const SIZE_INDEXES = [null, ["size", "color"], "size"] as const;
-const record = v.looseObject({ note: v.optional(v.string(), "none") });
+/** By release. Clients of all releases run at once. Each has the index of `color`; these come and go. */
+export const SIZE_INDEXES = [null, ["size", "color"], ["size", "due", "color"], ["size", "due", "color"]] as const;
+export const NAMED_SINCE = 2;
+export const UNIQUE_SINCE = 3;
+const named = { byColor: ["color"], bySize: SIZE_INDEXES[NAMED_SINCE] };
+const schema = v.looseObject({ stamp: v.number() });
+const RELEASES = [
+  { record: typed(), indexes: ["color"] },
+  { record: schema, indexes: ["color", SIZE_INDEXES[1]] },
+  { record: schema, indexes: named },
+  { record: typed(), indexes: { ...named, bySlug: { unique: ["slug"] } } },
+];
+
+/** The only migration. It changes an indexed field, and undoes itself. */
+export const flip = (record) => (typeof record.size === "number" ? { ...record, size: 0 - record.size } : record);
+export const migrates = (place: string, release: number): boolean => place.startsWith("parts") && release >= 2;
 const releasesOf = (name: string) =>
-  SIZE_INDEXES.map((index) => table({ name, record, key: "id", indexes: index ? ["color", index] : ["color"] }));
+  RELEASES.map((each, release) =>
+    table({ name, key: "id", ...each, ...(migrates(name, release) && { migrations: { flip } }) }),
+  );
 export const TABLES = { items: releasesOf("items"), parts: releasesOf("parts") };
 
-/** A place is a table and a tenant. These get their first records from the oldest release. */
-export const FILLED_PLACES = ["items/a", "items/ab"];
-export const PLACES = [...FILLED_PLACES, "items/new", "parts/a"];
+/** A place is a table and a tenant. Moves cut this one between groups. */
+export const MAIN_PLACE = "items/a";
+/** It is neither cut nor deleted, so the nodes check all raw writes. */
+export const WHOLE_PLACE = "items/ab";
+/** These get their first records from the oldest release. */
+export const FILLED_PLACES = [MAIN_PLACE, WHOLE_PLACE, "parts/a"];
+export const PLACES = [...FILLED_PLACES, "items/new"];
 /** In ascending order. Some are the start of others. */
-export const IDS = [-10, -1.5, 0, 2, 10, "", "a", "a\0", "a\u0001"];
+export const IDS = [-10, -1.5, 0, 2, 2.5, "", "a", "a\0", "a\u0001"];
 export const SIZES = [-1, 0, 2.5];
 
-const some = (fields) => fc.record(fields, { requiredKeys: [] });
-const named = (name: string, ...parameters: fc.Arbitrary<unknown>[]) => fc.tuple(fc.constant(name), ...parameters);
+const some = (fields) => fc.record(fields, { requiredKeys: [], noNullPrototype: true });
+const all = (fields) => fc.record(fields, { noNullPrototype: true });
+const call = (name: string, ...parameters: fc.Arbitrary<unknown>[]) => fc.tuple(fc.constant(name), ...parameters);
 
-const place = fc.constantFrom(...PLACES, ...Array(6).fill(PLACES[0]));
-const release = fc.nat(SIZE_INDEXES.length - 1);
+const place = fc.constantFrom(...PLACES, WHOLE_PLACE, "parts/a", ...Array(4).fill(MAIN_PLACE));
+const release = fc.constantFrom(0, 0, 1, 2, 2, 3, 3);
 const tableName = fc.constantFrom("items", "items", "items", "parts");
 const id = fc.constantFrom(...IDS);
-const anyId = fc.constantFrom(...IDS, -0, "2");
+const anyId = fc.constantFrom(...IDS, -0);
 const color = fc.constantFrom("red", "red", "red", "re", "", false, true);
 const size = fc.constantFrom(0, 0, ...SIZES);
+const due = fc.constantFrom(new Date(-5), new Date(0), new Date(2e12));
+const slug = fc.constantFrom("s", "s\0", "t", "u", 7);
+const orNull = (value: fc.Arbitrary<unknown>) => fc.oneof(value, value, fc.constant(null));
 const orNothing = (value: fc.Arbitrary<unknown>) => fc.oneof(value, value, value, fc.constantFrom(null, undefined));
 const extra = fc.constantFrom(1, new Map([[1, new Set(["a"])]]), new Date(5), 2n ** 70n, "long".repeat(60));
-const row = fc.record({ id, color: orNothing(color), size: orNothing(size), extra }, { noNullPrototype: true });
-const badRow = fc.constantFrom({ id: true }, { id: NaN }, { color: "red" }, { id: 2, note: 1 }, { id: 2, color: [] });
-const query = fc.oneof(fc.tuple(fc.constant("color"), color), fc.tuple(fc.constant("size"), size));
+const fields = { color: orNothing(color), size: orNothing(size), due: orNothing(due), slug: orNothing(slug), extra };
+const row = all({ id, ...fields });
+const badRow = fc.constantFrom({ id: true }, { id: NaN }, { color: "red" }, { id: 2, color: [] });
+
+const boundsOf = (value: fc.Arbitrary<unknown>) =>
+  fc
+    .tuple(fc.subarray(["gt", "gte"], { maxLength: 1 }), fc.subarray(["lt", "lte"], { maxLength: 1 }), value, value)
+    .map(([lower, upper, from, end]) =>
+      Object.fromEntries([...lower.map((name) => [name, from]), ...upper.map((name) => [name, end])]),
+    );
+const query = (index: string, ...wheres) => call("query", fc.constant(index), fc.oneof(...wheres.map(all)));
+const text = fc.constantFrom("", "a", "a\0", "re", "red");
+const withoutUnique = fc.oneof(
+  call("all", fc.oneof(boundsOf(size), boundsOf(text))),
+  query("byColor", { color: orNull(color) }, { color: boundsOf(text) }),
+  query("bySize", {}, { size: orNull(size) }, { size: boundsOf(size) }),
+  query("bySize", { size, due: orNull(due) }, { size, due: boundsOf(due) }, { size, due: orNull(due), color }),
+);
+const selection = fc.oneof(withoutUnique, withoutUnique, query("bySlug", {}, { slug: orNull(slug) }));
+const byField = fc.oneof(fc.tuple(fc.constant("color"), color), fc.tuple(fc.constant("size"), size));
 const commonSize = fc.constant(["size", 0]);
 const paging = some({ limit: fc.integer({ min: 1, max: 4 }), descending: fc.boolean() });
 /** The caller reads pages until it has this many records. */
 const wanted = fc.constantFrom(1, 3, Infinity, Infinity);
 
-const write = fc.oneof(named("put", row), named("put", row), named("put", row), named("delete", anyId));
-const single = fc.oneof(named("get", anyId), named("nextNumber"));
+const [put, update, remove] = [call("put", row), call("update", anyId, some(fields)), call("delete", anyId)];
+const write = fc.oneof(put, put, put, update, update, call("insert", row), remove);
+const single = fc.oneof(call("get", anyId), call("nextNumber"));
 const several = fc.oneof(
-  named("getMany", fc.array(anyId, { maxLength: 3 })),
-  named("list", paging, wanted),
-  named("find", query, paging, wanted),
-  named("find", query, paging, wanted),
-  named("count", query),
+  call("getMany", fc.array(anyId, { maxLength: 3 })),
+  call("list", paging, wanted),
+  call("find", byField, paging, wanted),
+  call("count", byField),
+  call("pages", selection, paging, wanted),
+  call("pages", selection, paging, wanted),
+  call("iterate", selection),
+  call("countAll", selection),
 );
-const refused = named("putBad", badRow);
+const refused = call("putBad", badRow);
+const junk = fc.constantFrom("no record", "another key", "bad field", "expires");
 const writes = fc.array(write, { minLength: 5, maxLength: 5 });
 const pauseMs = fc.constantFrom(0, 0, 0, 5, 40);
 /** Reads and writes are drawn apart, so most writes are blind, and most reads guard no write. */
@@ -63,25 +109,31 @@ const ending = fc.constantFrom(
 );
 
 export const COMMANDS = {
-  call: [8, release, place, fc.oneof(write, write, write, write, single, single, refused)],
-  readSeveral: [6, release, place, several, pauseMs],
+  call: [10, release, place, fc.oneof(write, write, write, write, write, single, single, refused)],
+  writeRaw: [2, fc.oneof(put, put, remove, call("putJunk", junk))],
+  readSeveral: [7, release, place, several, pauseMs],
   transact: [12, release, fc.array(part, { minLength: 1, maxLength: 5, size: "max" }), ending],
   tenants: [1, tableName],
+  deleteTenant: [1, release, fc.constantFrom(MAIN_PLACE, "parts/a", "items/new")],
   buildIndexes: [1, fc.constantFrom(1, 2)],
   dropIndex: [1, fc.constantFrom(1, 2)],
-  buildDuringWrites: [1, fc.constantFrom(1, 2), writes],
+  buildDuringWrites: [1, fc.constantFrom(1, 2), fc.constantFrom(MAIN_PLACE, WHOLE_PLACE), writes],
+  watchDuringWrites: [1, withoutUnique, paging, writes],
+  takeSlugTwice: [1, fc.constantFrom(MAIN_PLACE, WHOLE_PLACE), release],
   readDuringWrites: [
     1,
     release,
-    fc.oneof(several, named("find", fc.constant(["color", "red"]), paging, wanted)),
+    fc.oneof(several, call("find", fc.constant(["color", "red"]), paging, wanted)),
     writes,
   ],
   readDuringDrop: [
     1,
     fc.constantFrom(1, 2),
-    fc.oneof(named("count", commonSize), named("find", commonSize, paging, wanted)),
+    fc.oneof(call("count", commonSize), call("find", commonSize, paging, wanted)),
     fc.constantFrom(1, 1, 2, 3),
     fc.boolean(),
   ],
-  giveUp: [1, place, fc.oneof(write, single, several)],
+  giveUp: [1, place, fc.oneof(write, single, call("list", paging, wanted), call("count", byField))],
+  move: [3, ...FAULTS["move"]!.slice(1)],
+  trap: [1, ...FAULTS["trap"]!.slice(1)],
 } as const;

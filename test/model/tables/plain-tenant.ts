@@ -1,47 +1,171 @@
 /** A tenant of a table as a map, which every query filters and sorts. */
-import { SIZE_INDEXES } from "./commands.ts";
+import { flip, migrates, NAMED_SINCE, SIZE_INDEXES, UNIQUE_SINCE } from "./commands.ts";
+
+type Records = Map<unknown, Record<string, unknown>>;
 
 export interface Tenant {
-  readonly records: Map<unknown, Record<string, unknown>>;
+  /** As a release without the migration sees them. */
+  records: Records;
   number: number;
-  /** Whether a transaction has ever left something here. */
+  /** Whether a transaction has left something here. */
   isListed: boolean;
+  /** Whether a release with the unique index has written here. The index may exist earlier. */
+  isUnique: boolean;
+  /** Whether a release with the migration has written here. Older ones may be shut out earlier. */
+  isMigrated: boolean;
+  /** The calls of `deleteTenant` that have begun. Until their last step, any record may be gone. */
+  deletions: number;
 }
 
-/** Returns the answer of an operation, and applies it. */
-export function apply(tenant: Tenant, release: number, [name, ...parameters]): unknown {
-  return OPERATIONS[name]({ tenant, release }, ...parameters);
+/** What one transaction does to one tenant. */
+interface Draft {
+  readonly release: number;
+  readonly before: Records;
+  readonly records: Records;
+  number: number;
+  readonly written: Set<unknown>;
+  /** The transaction must fail with one of these. */
+  readonly errors: string[];
+}
+
+export function emptyTenant(deletions = 0): Tenant {
+  return { records: new Map(), number: 0, isListed: false, isUnique: false, isMigrated: false, deletions };
+}
+
+/** Converts between the records of the model and those that a release sees. */
+export function viewOf(place: string, release: number, records: Records): Records {
+  return new Map([...records].map(([id, record]) => [id, migrates(place, release) ? flip(record) : record]));
+}
+
+/**
+ * Applies the parts of a transaction, and returns `{ answers }`; or applies none, and returns `{ error }`.
+ *
+ * @param real - decides what the model leaves open.
+ * @param throws - whether the function throws after its last part.
+ */
+export function commit(tenants: Record<string, Tenant>, release: number, parts, real, throws = false) {
+  const drafts = new Map<string, Draft>();
+  for (const [place] of parts) drafts.set(place, draftOf(release, viewOf(place, release, tenants[place].records)));
+  for (const [place, draft] of drafts) draft.number = tenants[place].number;
+  const answers = parts.map(([place, [name, ...parameters]], index) => {
+    const answer = OPERATIONS[name](drafts.get(place), ...parameters);
+    return tenants[place].deletions > 0 ? real?.answers?.[index] : answer;
+  });
+  const [certain, possible] = [[], []];
+  for (const [place, draft] of drafts) {
+    const { isUnique, isMigrated, deletions } = tenants[place];
+    const isOutdated = migrates(place, Infinity) && !migrates(place, release);
+    if (deletions > 0) possible.push(real?.error);
+    const errors = deletions > 0 ? [] : certain;
+    errors.push(...draft.errors);
+    if (isOutdated) (isMigrated && changedIds(draft).length > 0 ? errors : possible).push("NOT_ACTIVE");
+    if (addsDuplicate(draft)) (isUnique || release >= UNIQUE_SINCE ? errors : possible).push("not-unique");
+  }
+  if (real?.error !== undefined && [...certain, ...possible].includes(real.error)) return { error: real.error };
+  // A refused write shows only at the commit, or at a read that depends on it.
+  if (throws) return { answers };
+  if (certain.length > 0) return { error: certain[0] };
+  for (const [place, draft] of drafts) {
+    const [tenant, changed] = [tenants[place], changedIds(draft)];
+    tenant.records = viewOf(place, release, draft.records);
+    tenant.number = draft.number;
+    tenant.isListed ||= tenant.records.size + tenant.number > 0;
+    tenant.isUnique ||= release >= UNIQUE_SINCE && changed.some((id) => draft.records.has(id));
+    tenant.isMigrated ||= migrates(place, release) && changed.length > 0;
+  }
+  return { answers };
+}
+
+export function read(records: Records, release: number, [name, ...parameters]): unknown {
+  return OPERATIONS[name](draftOf(release, records), ...parameters);
+}
+
+function draftOf(release: number, before: Records): Draft {
+  return { release, before, records: new Map(before), number: 0, written: new Set(), errors: [] };
+}
+
+function changedIds({ before, records, written }: Draft): unknown[] {
+  return [...written].filter((id) => before.has(id) || records.has(id));
+}
+
+function sharesSlug(records: Records, { id, slug = null }): boolean {
+  return slug !== null && [...records.values()].some((other) => other.id !== id && other.slug === slug);
+}
+
+/** Duplicates from before the index may stay. */
+function addsDuplicate({ before, records }: Draft): boolean {
+  return [...records.values()].some((each) => each.slug !== before.get(each.id)?.slug && sharesSlug(records, each));
 }
 
 const OPERATIONS = {
-  put: ({ tenant }, record) => void tenant.records.set(record.id, { ...record, note: "none" }),
+  put({ records, written }, record) {
+    records.set(record.id, record);
+    written.add(record.id);
+  },
+  insert(draft, record) {
+    if (draft.records.has(record.id)) draft.errors.push("record-exists");
+    OPERATIONS.put(draft, record);
+  },
+  update(draft, id, changes) {
+    if (!draft.records.has(id)) return void draft.errors.push("record-missing");
+    const record = { ...draft.records.get(id), ...changes };
+    for (const field of Object.keys(changes)) if (changes[field] === undefined) delete record[field];
+    OPERATIONS.put(draft, record);
+  },
+  delete({ records, written }, id) {
+    records.delete(id);
+    written.add(id);
+  },
   putBad: () => "BAD_OPTION",
-  delete: ({ tenant }, id) => void tenant.records.delete(id),
-  nextNumber: ({ tenant }) => ++tenant.number,
-  get: ({ tenant }, id) => tenant.records.get(id) ?? null,
-  getMany: ({ tenant }, ids) => ids.map((id) => tenant.records.get(id) ?? null),
-  list: ({ tenant }, paging, wanted) => sorted([...tenant.records.values()], ["id"], paging).slice(0, wanted),
-  find({ tenant, release }, [field, value], paging, wanted) {
-    const index = field === "color" ? "color" : SIZE_INDEXES[release];
-    if (index === null) return "BAD_OPTION";
-    const found = [...tenant.records.values()].filter((record) => record[field] === value);
-    return sorted(found, [index, "id"].flat(), paging).slice(0, wanted);
+  putJunk: ({ errors }) => void errors.push("REFUSED"),
+  nextNumber(draft) {
+    do draft.number += 1;
+    while (draft.records.has(draft.number));
+    return draft.number;
   },
-  count(context, query) {
-    const found = OPERATIONS.find(context, query, {}, Infinity);
-    return Array.isArray(found) ? found.length : found;
+  get: ({ records }, id) => records.get(id) ?? null,
+  getMany: ({ records }, ids) => ids.map((id) => records.get(id) ?? null),
+  list: (draft, paging, wanted) => OPERATIONS.pages(draft, ["all", {}], paging, wanted),
+  find(draft, [field, value], paging, wanted) {
+    const fields = field === "color" ? ["color"] : SIZE_INDEXES[draft.release];
+    return fields === null ? "BAD_OPTION" : select(draft, fields, { [field]: value }, paging, wanted);
   },
+  count: (draft, byField) => lengthOf(OPERATIONS.find(draft, byField, {}, Infinity)),
+  pages(draft, [method, ...parameters], paging, wanted) {
+    if (method === "all") return select(draft, [], { id: parameters[0] }, paging, wanted);
+    const [index, where] = parameters;
+    if (draft.release < (index === "bySlug" ? UNIQUE_SINCE : NAMED_SINCE)) return "BAD_OPTION";
+    if (index === "bySlug" && [...draft.before.values()].some((each) => sharesSlug(draft.before, each)))
+      draft.errors.push("not-unique");
+    const fields = { byColor: ["color"], bySize: SIZE_INDEXES[draft.release], bySlug: ["slug"] }[index];
+    return select(draft, fields, where, paging, wanted);
+  },
+  iterate: (draft, selection) => OPERATIONS.pages(draft, selection, {}, Infinity),
+  countAll: (draft, selection) => lengthOf(OPERATIONS.iterate(draft, selection)),
 };
 
-function sorted(records, fields, { descending }) {
-  const ascending = records.toSorted(
-    (one, other) => fields.map((field) => compare(one[field], other[field])).find((order) => order !== 0) ?? 0,
-  );
-  return descending ? ascending.toReversed() : ascending;
+const lengthOf = (found) => (Array.isArray(found) ? found.length : found);
+
+function select({ records }: Draft, fields, where, { descending }, wanted: number) {
+  const byFields = (one, other) =>
+    [...fields, "id"].map((field) => compare(one[field], other[field])).find((order) => order !== 0) ?? 0;
+  const found = [...records.values()]
+    .filter((record) => Object.entries(where).every(([field, condition]) => matches(record[field], condition)))
+    .toSorted(byFields);
+  return (descending ? found.toReversed() : found).slice(0, wanted);
 }
 
+function matches(value, condition): boolean {
+  if (condition?.constructor !== Object) return compare(value, condition) === 0;
+  return Object.entries(condition).every(([name, bound]) => {
+    const order = compare(value, bound);
+    return rankOf(value) === rankOf(bound) && { gt: order > 0, gte: order >= 0, lt: order < 0, lte: order <= 0 }[name];
+  });
+}
+
+/** A missing value comes first. */
+const rankOf = (value): number => [Boolean, Date, Number, String].indexOf(value?.constructor);
+
 function compare(one, other): number {
-  // A missing value comes first.
-  const rank = (value) => ["boolean", "number", "string"].indexOf(typeof value);
-  return rank(one) - rank(other) || Number(one > other) - Number(one < other);
+  return rankOf(one) - rankOf(other) || Number(one > other) - Number(one < other);
 }
