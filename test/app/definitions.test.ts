@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { compareApps, loadApp, queue, room, table, typed } from "@quorate/app";
 
 const record = typed();
+const tableWith = (fields) => table({ name: "t", record, key: "a", ...fields });
 const counter = (fields = {}) =>
   room({ name: "counter", state: { n: 0 }, methods: { add: (c) => ++c.state.n }, ...fields });
 
@@ -27,6 +28,36 @@ for (const { what, define, message } of [
     what: "two indexes of a field",
     define: () => table({ name: "t", record, key: "a", indexes: ["b", ["b", "c"]] }),
     message: /two indexes begin with "b"/,
+  },
+  {
+    what: "a named index of five fields",
+    define: () => tableWith({ indexes: { i: ["a", "b", "c", "d", "e"] } }),
+    message: /"i" must be a list of 1 to 4/,
+  },
+  {
+    what: "a field twice in an index",
+    define: () => tableWith({ indexes: { i: ["b", "b"] } }),
+    message: /different fields/,
+  },
+  {
+    what: "a misspelt unique index",
+    define: () => tableWith({ indexes: { i: { uniqe: ["b"] } } }),
+    message: /unique: such a list/,
+  },
+  {
+    what: "two names for one index",
+    define: () => tableWith({ indexes: { i: ["b"], j: { unique: ["b"] } } }),
+    message: /"j" has the same fields/,
+  },
+  {
+    what: "a numbered migration of a table",
+    define: () => tableWith({ migrations: { 2: (old) => old } }),
+    message: /no number/,
+  },
+  {
+    what: "a migration that is no function",
+    define: () => tableWith({ migrations: { m: {} } }),
+    message: /must be a function/,
   },
   { what: "two rooms of one name", define: () => loadApp({ a: counter(), b: counter() }), message: /two rooms/ },
   { what: "an empty application", define: () => loadApp({ answer: 42, nothing: null }), message: /exports no room/ },

@@ -2,11 +2,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as v from "valibot";
 import { table, typed } from "@quorate/app";
+import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect } from "./app-cluster.ts";
 
 const itemsWith = (...indexes) => table({ name: "items", record: typed(), key: "id", indexes });
 const items = itemsWith(["color", "price"]);
+const tasks = table({
+  name: "tasks",
+  record: typed(),
+  key: "id",
+  indexes: { byBoard: ["board", "status", "rank"], bySlug: { unique: ["slug"] } },
+});
 const idsOf = ({ records }) => records.map(({ id }) => id);
 const connect = async (t) => (await startCluster(t, { nodes: 1, groups: 2 })).connect();
 const putAll = (q, definition, records) =>
@@ -77,9 +84,150 @@ test("bad records and arguments are refused at once", async (t) => {
     [() => own.find("color", undefined), /is undefined/],
     [() => own.list({ limit: 0 }), /limit/],
     [() => own.getMany("12"), /an array/],
+    [() => own.update(1, { id: 2 }), /cannot change the key/],
+    [() => own.update(1, new Map()), /needs an object/],
+    [() => own.put({ id: 1, color: new Date(0) }), /Only an index with a name takes a Date/],
   ])
     await assert.rejects(call, { code: "BAD_OPTION", message });
   assert.deepEqual(await collect(q.table(items).tenants()), []);
+});
+
+test("a cursor or a bound is obeyed or refused", async (t) => {
+  const q = await connect(t);
+  const own = q.table(tasks).at("t");
+  await putAll(
+    q,
+    tasks,
+    [1, 2, 3, 4].map((id) => ({ id, board: 7, status: "open", rank: id })),
+  );
+  const ranks = (rank) => own.query("byBoard", { board: 7, status: "open", rank });
+  const { next } = await ranks({}).page({ limit: 1 });
+  for (const [call, message] of [
+    ...["junk", "a", "b1", "1", next, next.slice(0, -1)].map((after) => [() => own.list({ after }), /"after" must be/]),
+    [() => ranks({}).page({ after: "aa" }), /"after" must be/],
+    [() => ranks({ above: 1 }), /must be an object with gt/],
+    [() => ranks({ gt: 1, gte: 1 }), /one of gt and gte/],
+    [() => ranks({ gt: 1, lt: "9" }), /one type/],
+    [() => ranks({ lt: null }), /not be null/],
+    [() => ranks({ lt: new Date(NaN) }), /a valid Date/],
+    [() => ranks([1, 2]), /must be a string/],
+    [() => own.all(2), /must be an object with gt/],
+    [() => own.query("byBoard", { status: "open" }), /cannot select by status/],
+    [() => own.query("byBoard", { board: { gt: 1 }, status: "open" }), /bounds only for the next/],
+    [() => own.query("byRank"), /Its names are: byBoard, bySlug/],
+  ])
+    await assert.rejects(async () => call(), { code: "BAD_OPTION", message });
+  assert.deepEqual(idsOf(await ranks({ gte: 3 }).page({ after: next })), [3, 4]);
+  assert.deepEqual(idsOf(await ranks({ gte: 3 }).page({ after: next, descending: true })), []);
+});
+
+test("a text in place of a number is an error", async (t) => {
+  const own = (await connect(t)).table(tasks).at("t");
+  await own.insert({ id: 1, board: 7, status: "open" });
+  for (const call of [
+    () => own.get("1"),
+    () => own.getMany([1, "1"]),
+    () => own.update("1", { status: "done" }),
+    () => own.delete("1"),
+    () => own.find("board", "7"),
+    () => own.query("byBoard", { board: "7" }).count(),
+    () => own.query("byBoard", { board: "7", status: "open" }).page(),
+  ])
+    await assert.rejects(call, { code: "BAD_OPTION", message: /^table "tasks", tenant "t".* number/ }, String(call));
+  assert.deepEqual([await own.get("2"), await own.count("board", "8")], [null, 0]);
+});
+
+test("a client with another key is refused", async (t) => {
+  const q = await connect(t);
+  await q.table(items).at("t").put({ id: 1, sku: 2 });
+  const other = q.table(table({ name: "items", record: typed(), key: "sku", indexes: ["color"] })).at("t");
+  for (const call of [
+    () => other.get(1),
+    () => other.get(2),
+    () => other.list(),
+    () => other.count("color", "red"),
+    () => other.put({ id: 1, sku: 2 }),
+    () => other.update(1, { color: "red" }),
+    () => other.delete(1),
+  ])
+    await assert.rejects(call, { code: "BAD_OPTION", message: /key/ }, String(call));
+  assert.deepEqual((await q.table(items).at("t").list()).records, [{ id: 1, sku: 2 }]);
+});
+
+test("nextNumber goes on above imported keys", async (t) => {
+  const q = await connect(t);
+  await putAll(
+    q,
+    items,
+    [2, 3, 900, "x"].map((id) => ({ id })),
+  );
+  const own = q.table(items).at("t");
+  assert.deepEqual([await own.nextNumber(), await own.nextNumber(), await own.nextNumber()], [1, 901, 902]);
+  const afterOwnWrite = (tx) => (tx.table(items).at("t").put({ id: 903 }), tx.table(items).at("t").nextNumber());
+  assert.deepEqual([await q.transact(afterOwnWrite), await own.nextNumber()], [904, 905]);
+});
+
+test("bytes that a caller has read are its own", async (t) => {
+  const q = await connect(t);
+  await q.transact(async (tx) => {
+    const own = tx.table(items).at("t");
+    own.put({ id: 1, bytes: Uint8Array.of(1) });
+    (await own.get(1)).bytes.fill(9);
+  });
+  assert.deepEqual((await q.table(items).at("t").get(1)).bytes, Uint8Array.of(1));
+});
+
+test("a write waits for an intent that holds its entry", async (t) => {
+  const cluster = await startCluster(t, { nodes: 1, groups: 2 });
+  const q = cluster.connect();
+  // The lower group coordinates, so the intent is in the higher one.
+  for (const [tenant, from, to] of [
+    ["first", 3, 2],
+    ["t", 2, 3],
+  ]) {
+    await q.table(tasks).at(tenant).insert({ id: 0 });
+    const span = spanOfPrefix(tenantPrefix("table.tasks", tenant));
+    await cluster.nodes[0].moveSlice({ machine: KEYSPACE_MACHINE, span, from, to });
+  }
+  const own = q.table(tasks).at("t");
+  const withIntent = async (work) => {
+    cluster.stepTraps.delay("resolve", 1, 300);
+    await q.transact((tx) => (tx.table(tasks).at("first").put({ id: 0 }), work(tx.table(tasks).at("t"))));
+  };
+  await withIntent((held) => held.insert({ id: 1, slug: "a" }));
+  await assert.rejects(own.insert({ id: 2, slug: "a" }), { reason: "not-unique" });
+  await withIntent((held) => held.count("board", 7));
+  await own.insert({ id: 2, board: 7 });
+  assert.ok(cluster.world.nowMs >= cluster.stepTraps.endMs, "the entry came into a span that the intent had read");
+  assert.equal(await own.count("board", 7), 1);
+});
+
+test("until log version 6, indexes without names work, and names and migrations are refused", async (t) => {
+  let isOld = true;
+  const beforeOpen = (options) => {
+    if (isOld) options.machine.machines[0] = { name: "session", versionMin: 1, versionMax: 5 };
+    return options;
+  };
+  const cluster = await startCluster(t, { nodes: 1, groups: 1, perNode: () => ({ hooks: { beforeOpen } }) });
+  const q = cluster.connect();
+  const own = q.table(items).at("t");
+  for (const id of [1, 2, 3]) await own.insert({ id, color: "red" });
+  await own.update(1, { color: "blue" });
+  await own.delete(2);
+  assert.deepEqual([await own.count("color", "red"), await own.count("color", "blue")], [1, 1]);
+  const named = q.table(
+    table({ name: "items", record: typed(), key: "id", indexes: { byColor: { unique: ["color"] } } }),
+  );
+  const migrated = q.table(table({ name: "items", record: typed(), key: "id", migrations: { same: (old) => old } }));
+  for (const newer of [named, migrated])
+    for (const tenant of ["t", "empty"])
+      await assert.rejects(newer.at(tenant).insert({ id: 4 }), { code: "NOT_ACTIVE", message: /upgrade status/ });
+
+  isOld = false;
+  await cluster.nodes[0].restart();
+  const isRefused = (error) => error.code === "NOT_ACTIVE" || Promise.reject(error);
+  while (await named.at("t").insert({ id: 4, color: "green" }).catch(isRefused)) await cluster.world.sleep(100);
+  await assert.rejects(own.update(1, { color: "red" }), { reason: "not-unique" });
 });
 
 test("a write in a callback that nobody awaits fails the transaction", async (t) => {
