@@ -9,7 +9,7 @@ import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 test("the examples of the guide to applications compile, and print what they say", async () => {
   const [app, client] = examplesOf("guide/applications.md");
-  const [[tables], [jobs, keys, schedule], [migrated], [transactions], [effects]] = [
+  const [[tables, watch, numbers, prices], [jobs, keys, schedule], [migrated], [transactions], [effects]] = [
     "guide/tables.md",
     "guide/queues.md",
     "guide/deploys.md",
@@ -28,7 +28,8 @@ test("the examples of the guide to applications compile, and print what they say
   assert.equal(await run(jobs), "You owe 100\n{ owed: 101 }\n");
   assert.equal(await run(keys), "true\nfalse\n");
   assert.equal(await run(client), "300\nfalse\n");
-  assert.equal(await run(tables), "[ 2, 3, 1 ]\n");
+  assert.equal(await run(tables), "order\n2\n");
+  for (const silent of [watch, numbers, prices]) assert.equal(await run(silent), "");
   assert.equal(await run(transactions), "1\ntrue\n");
   assert.equal(await run(effects), "");
   while (!(await command("effect", "list")).stdout.includes("over the limit"));
@@ -37,7 +38,18 @@ test("the examples of the guide to applications compile, and print what they say
   await cluster.deploy(write("migrated.ts", migrated), { force: true });
   assert.equal((await command("room", "call", "accounts", "ann", '{"charge":300}')).stdout, "850\n");
 
-  for (const [name, text] of Object.entries({ client, tables, jobs, keys, schedule, transactions, effects }))
+  for (const [name, text] of Object.entries({
+    client,
+    tables,
+    watch,
+    numbers,
+    prices,
+    jobs,
+    keys,
+    schedule,
+    transactions,
+    effects,
+  }))
     write(`${name}.ts`, `declare const endpoints: string[];\n${text}`);
   write(
     "tsconfig.json",
