@@ -177,21 +177,27 @@ class TablesModel {
   }
 
   /** After each write, the watch must come to show what a read shows. */
-  watchDuringWrites(caller: Caller, [method, ...parameters], paging, writes): Promise<void> {
+  watchDuringWrites(caller: Caller, selection, paging, writes): Promise<void> {
     return this.#during(async ({ marks }) => {
       marks.add("indexes");
-      const query = this.#handleOf(caller, NAMED_SINCE, MAIN_PLACE)[method](...parameters);
+      const handle = this.#handleOf(caller, NAMED_SINCE, MAIN_PLACE);
+      const query = handle[selection[0]](...selection.slice(1));
       const stop = new AbortController();
       let shown;
       const follow = async () => {
-        for await (const page of query.watch({ ...paging, signal: stop.signal })) shown = page.records;
+        for await (const page of query.watch({ ...paging, signal: stop.signal })) shown = page;
+      };
+      // Low limits and the end of a range cut a page short.
+      const isCurrent = async () => {
+        const all = await perform(handle, ["pages", selection, paging, paging.limit ?? Infinity]);
+        return isDeepStrictEqual(shown?.records, shown?.next ? all.slice(0, shown.records.length) : all);
       };
       const following = follow();
       this.#run.spawn(following);
       for (const write of writes) {
         await this.call(this.#run.rival, 0, MAIN_PLACE, write);
         const endMs = this.#run.world.nowMs + WATCH_LIMIT_MS;
-        for (let pauseMs = 10; !isDeepStrictEqual((await query.page(paging)).records, shown); pauseMs *= 2) {
+        for (let pauseMs = 10; !(await isCurrent()); pauseMs *= 2) {
           assert.ok(this.#run.world.nowMs < endMs, `after ${show(write)}, the watch still shows ${show(shown)}`);
           await caller.sleep(pauseMs);
         }
@@ -206,7 +212,7 @@ class TablesModel {
     const slug = `slug ${++this.#stamp}`;
     const { cluster, rival } = this.#run;
     await this.call(caller, UNIQUE_SINCE, place, ["put", { id: 0 }]);
-    const parts = [place, "items/new", "parts/a"].map((each) => [each, ["put", { id: 0, slug }], 0]);
+    const parts = [WHOLE_PLACE, place].map((each) => [each, ["put", { id: 0, slug }], 0]);
     const disarm = cluster.stepTraps.delay("resolve", 1, 100);
     await this.transact(caller, UNIQUE_SINCE, parts, {});
     await this.call(rival, release, place, ["put", { id: 2, slug }]);
@@ -220,7 +226,8 @@ class TablesModel {
         PLACES.filter((place) => place.startsWith(name))
           .map((place) => [place, place.split("/")[1]])
           .filter(([place, tenant]) => (this.#meets(own, place) ? real.includes(tenant) : tenants[place].isListed))
-          .map(([, tenant]) => tenant);
+          .map(([, tenant]) => tenant)
+          .toSorted();
       return this.#history.call(`tenants of ${name}`, list, effect);
     });
   }
@@ -312,6 +319,7 @@ class TablesModel {
     for (const size of SIZES) await this.readSeveral(caller, 1, MAIN_PLACE, ["find", ["size", size], {}, Infinity], 0);
     await this.tenants(caller, "items");
     await this.#findWhileRecordsLeave(caller);
+    await this.#meetKnownRecords(caller);
     await this.#assertNothingLeft(caller);
     this.#history.check();
   }
@@ -322,6 +330,14 @@ class TablesModel {
     const parts = putsOf("red").map((put) => [MAIN_PLACE, put, 0]);
     await this.transact(caller, 0, parts, {});
     await this.readDuringWrites(caller, 0, ["find", ["color", "red"], {}, Infinity], putsOf("re"));
+  }
+
+  /** Drawn bounds are seldom the value of a record, and drawn updates seldom leave a watched record in its place. */
+  async #meetKnownRecords(caller: Caller): Promise<void> {
+    for (const bound of ["gt", "gte", "lt", "lte"])
+      await this.readSeveral(caller, 0, MAIN_PLACE, ["iterate", ["all", { [bound]: IDS[1] }]], 0);
+    const updates = [1, 2].map((extra) => ["update", IDS[0], { extra }]);
+    await this.watchDuringWrites(caller, ["query", "byColor", { color: "re" }], {}, updates);
   }
 
   /** Without its indexes, a tenant has its records and two keys of its own. */
@@ -438,7 +454,7 @@ testModel("tables and their indexes agree with maps, in transactions and outside
     ...["", "index/1/sred", "index/2/", "indexes", "record/", "record/s"].map((key) =>
       keyTarget(key, "table.items", "a"),
     ),
-    keyTarget("", "table.items", "ab"),
+    keyTarget("", "table.items", "new"),
     ...["", "record/s"].map((key) => keyTarget(key, "table.parts", "a")),
   ],
   limits: { "tables.buildRecords": [1, 1, 2, 2, 3, 3] },

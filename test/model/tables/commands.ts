@@ -28,8 +28,8 @@ export const TABLES = { items: releasesOf("items"), parts: releasesOf("parts") }
 
 /** A place is a table and a tenant. Moves cut this one between groups. */
 export const MAIN_PLACE = "items/a";
-/** It is neither cut nor deleted, so the nodes check all raw writes. */
-export const WHOLE_PLACE = "items/ab";
+/** Its keys sort before all that moves take, and it is never deleted. So the nodes check all raw writes. */
+export const WHOLE_PLACE = "items/whole";
 /** These get their first records from the oldest release. */
 export const FILLED_PLACES = [MAIN_PLACE, WHOLE_PLACE, "parts/a"];
 export const PLACES = [...FILLED_PLACES, "items/new"];
@@ -119,7 +119,7 @@ export const COMMANDS = {
   dropIndex: [1, fc.constantFrom(1, 2)],
   buildDuringWrites: [1, fc.constantFrom(1, 2), fc.constantFrom(MAIN_PLACE, WHOLE_PLACE), writes],
   watchDuringWrites: [1, withoutUnique, paging, writes],
-  takeSlugTwice: [1, fc.constantFrom(MAIN_PLACE, WHOLE_PLACE), release],
+  takeSlugTwice: [1, fc.constantFrom(MAIN_PLACE, "items/new"), release],
   readDuringWrites: [
     1,
     release,
