@@ -41,7 +41,7 @@ export {
 } from "./app/app-scope.ts";
 export { ENDINGS_KEYSPACE } from "./app/queues.ts";
 export type { QueueJob } from "./app/queue-types.ts";
-export type { TableHandle } from "./app/tables/types.ts";
+export type { LiveTableQuery, TablePage, TableQuery } from "./app/tables/types.ts";
 export { inUsersWords } from "./app/room-errors.ts";
 export { withId } from "./app/rooms.ts";
 export { TABLE_KEYSPACES } from "@quorate/kv";

@@ -71,11 +71,6 @@ export const deployBugs: readonly Mutant[] = [
     "limits.dateMs! + limits.timerRetryMs",
     "limits.dateMs! + 1e6 * limits.timerRetryMs",
   ]),
-  bug("228", "tables", ["U7"], "A write does not keep up an index that is being built.", [
-    "sdk/src/app/tables/tenant-records.ts",
-    "indexes.filter(isKeptUp)",
-    'indexes.filter((each) => isKeptUp(each) && each.state === "built")',
-  ]),
   bug("229", "deploys", ["U8"], "A job that has failed after its completion is put on the failed list.", [
     "sdk/src/app/queues.ts",
     "return swapped || found?.text !== COMPLETED;",

@@ -82,6 +82,7 @@ import { deployBugs } from "./220-deploys.ts";
 import { etcdBugs } from "./240-etcd.ts";
 import { rowBugs } from "./250-rows.ts";
 import { denseBugs } from "./260-dense.ts";
+import { tableBugs } from "./270-tables.ts";
 import { siteBugs } from "./140-sites.ts";
 import { standbyBugs } from "./150-standby.ts";
 
@@ -172,4 +173,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...etcdBugs,
   ...rowBugs,
   ...denseBugs,
+  ...tableBugs,
 ];
