@@ -226,7 +226,7 @@ class TablesModel {
         PLACES.filter((place) => place.startsWith(name))
           .map((place) => [place, place.split("/")[1]])
           .filter(([place, tenant]) => (this.#meets(own, place) ? real.includes(tenant) : tenants[place].isListed))
-          .map(([, tenant]) => tenant)
+          .map(([, tenant]) => String(tenant))
           .toSorted();
       return this.#history.call(`tenants of ${name}`, list, effect);
     });
