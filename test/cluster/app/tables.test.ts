@@ -130,11 +130,35 @@ test("a text in place of a number is an error", async (t) => {
     () => own.update("1", { status: "done" }),
     () => own.delete("1"),
     () => own.find("board", "7"),
+    () => own.all({ gte: "1" }).count(),
+    () => own.query("byBoard", { board: { lt: "8" } }).page(),
     () => own.query("byBoard", { board: "7" }).count(),
     () => own.query("byBoard", { board: "7", status: "open" }).page(),
   ])
     await assert.rejects(call, { code: "BAD_OPTION", message: /^table "tasks", tenant "t".* number/ }, String(call));
   assert.deepEqual([await own.get("2"), await own.count("board", "8")], [null, 0]);
+});
+
+test("a text or a number in place of a date is an error", async (t) => {
+  const own = (await connect(t)).table(tasks).at("t");
+  await own.insert({ id: 1, board: new Date("2030-01-02") });
+  for (const board of ["2030-01-02T00:00:00.000Z", { lt: "2031-01-01" }, { gte: Date.UTC(2030, 0) }])
+    await assert.rejects(own.query("byBoard", { board }).page(), {
+      code: "BAD_OPTION",
+      message: /"board" were a Date/,
+    });
+});
+
+test("a record that stops the build of a unique index can be corrected", async (t) => {
+  const q = await connect(t);
+  await q
+    .table({ ...tasks, indexes: [], named: [] })
+    .at("t")
+    .put({ id: 1, slug: ["a"] });
+  const own = q.table(tasks).at("t");
+  await assert.rejects(own.insert({ id: 2, slug: "a" }), { message: /key 1: .*Correct the record/ });
+  await own.update(1, { slug: "a" });
+  await assert.rejects(own.insert({ id: 2, slug: "a" }), { reason: "not-unique" });
 });
 
 test("a client with another key is refused", async (t) => {

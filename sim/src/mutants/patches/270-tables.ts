@@ -5,8 +5,8 @@ const KEEPER = "kv/src/keyspace/tables/table-keeper.ts";
 
 const nodesSkipBuild = bug("275", "tables", ["U7"], "A write does not keep up an index that is being built.", [
   KEEPER,
-  "if (!isKeptUp(index)) continue;",
-  "if (!isFilled(index)) continue;",
+  "layout.indexes.filter(isKeptUp)",
+  "layout.indexes.filter(isFilled)",
 ]);
 
 /** In the order of the table rules. */
@@ -18,8 +18,8 @@ export const tableBugs: readonly Mutant[] = [
   ]),
   bug("271", "tables", ["U7"], "A command changes entries that an intent holds.", [
     "machine/src/system/transactions/ranges-state.ts",
-    "if (this.intents.size + this.claims.size === 0) return;\n    if (this.admit(",
-    "if (this.claims.size === 0) return;\n    if (this.admit(",
+    "if (this.intents.size + this.claims.size === 0) return;\n    const accesses",
+    "if (this.claims.size === 0) return;\n    const accesses",
   ]),
   bug("272", "tables", ["U7"], "The replicas look for a duplicate only among the records with lower keys.", [
     KEEPER,
@@ -28,13 +28,13 @@ export const tableBugs: readonly Mutant[] = [
   ]),
   bug("273", "tables", ["U7"], "A client of 0.3.0 writes to a tenant that lies in several groups.", [
     KEEPER,
-    'index.kind !== "plain" && isKeptUp(index)',
-    'index.kind !== "plain" && !isKeptUp(index)',
+    "return !this.#keeps(tenant) ||",
+    "return !this.#keeps(tenant) &&",
   ]),
   bug("274", "tables", ["U7"], "A query uses the entries of records that are not migrated yet.", [
-    "sdk/src/app/tables/read-selection.ts",
-    "if (!isMigrated || migration !==",
-    "if (migration !==",
+    "sdk/src/app/tables/tenant-records.ts",
+    "isMigrated: (isEmpty && layout === null) ||",
+    "isMigrated: layout !== null || isEmpty ||",
   ]),
   // Where a tenant lies in one group, the client and the replicas would make up for each other.
   {

@@ -197,9 +197,9 @@ export function oldEntryKeyOf(index: StoredIndex, recordKey: string, row: Row | 
   }
 }
 
-/** Returns the start of `entry` that no other entry may have; null if the index is not unique, or a value is missing. */
+/** Returns the start of `entry` that no other entry may have; null unless the index is unique and filled, and no value is missing. */
 export function uniquePartOf(index: StoredIndex, entry: string, recordKey: string): string | null {
-  if (index.kind !== "unique") return null;
+  if (index.kind !== "unique" || index.state === "building") return null;
   const part = entry.slice(0, entry.length - recordKey.length + RECORDS.length);
   return splitFields(part.slice(entriesOf(index).length))?.includes(MISSING) === false ? part : null;
 }

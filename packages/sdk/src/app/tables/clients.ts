@@ -9,17 +9,17 @@ import { countRecords, findBuilt, readPage } from "./read-selection.ts";
 import { checkChanges, checkRecord, keyOf } from "./record-values.ts";
 import {
   checkPageOptions,
+  listTwins,
   selectAll,
   selectByField,
   selectByName,
   type Selection,
-  toOtherType,
-  withOtherType,
+  type Twin,
 } from "./selection.ts";
 import { demandsOf, haveSameFields, readerOf, tableError, type Tenant } from "./tenant.ts";
 import { TenantRecords } from "./tenant-records.ts";
 import { buildAll, deleteTenant, dropIndexes, withPreparation } from "./tenant-upkeep.ts";
-import type { LiveTableQuery, Table, TableHandle, TablePageOptions } from "./types.ts";
+import type { LiveTableQuery, Table, TableHandle } from "./types.ts";
 import { watchPage } from "./watch-page.ts";
 
 type Named = Readonly<Record<string, unknown>>;
@@ -36,6 +36,7 @@ interface Access<Done> {
 }
 
 const ITERATED_PAGE = 200;
+const STILL_DEFINED = "remove the index from the definition before you drop it";
 const OPTIONS = { options: argument.options(CALL_OPTIONS) };
 const DROP_ARGUMENTS = { index: argument.anyOf(argument.text(), argument.listOf(argument.text(), 1, 4)), ...OPTIONS };
 
@@ -66,15 +67,16 @@ export function tableClient(
       const fail = (what: string): never => {
         throw new QuorateError("BAD_OPTION", "not-applied", `table "${table.name}": ${what}.`, { table: table.name });
       };
-      if (kept?.kind === "plain") fail("remove the index from the definition before you drop it");
+      if (kept?.kind === "plain") fail(STILL_DEFINED);
       const named = new Set<string>();
       let isKnown = false;
       await forEachTenant(options, async (tenant) => {
         // An index that has got a name, or has become unique, leaves its predecessor.
         const stored = await dropIndexes(tenant, (each) => haveSameFields(each, given) && each.kind !== kept?.kind);
-        isKnown ||= stored.some((each) => haveSameFields(each, given));
+        isKnown ||= stored.some((each) => haveSameFields(each, given) && each.kind !== kept?.kind);
         for (const each of stored) if (each.kind !== "plain" && isKeptUp(each)) named.add(JSON.stringify(each.fields));
       });
+      if (!isKnown && kept !== undefined) fail(STILL_DEFINED);
       if (!isKnown && named.size > 0)
         fail(
           `no index has the fields ${JSON.stringify(given.fields)}. Those with names have: ${[...named].join(", ")}`,
@@ -172,33 +174,22 @@ function bufferOf(tenant: Tenant, run: TransactionRun): TenantRecords {
   return records;
 }
 
-function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> {
-  const page = async (method: string, selection: Selection, options: TablePageOptions = {}) => {
-    checkPageOptions(tenant, selection, method, options);
-    return (await access.read(selection, (records) => readPage(records, selection, options))).page;
-  };
-  const count = (selection: Selection): Promise<number> =>
-    access.read(selection, (records) => countRecords(records, selection));
-  /** Call it if nothing was found for these fixed values. A text from a URL finds no number. */
-  const requireRightType = async (selection: Selection, values: readonly unknown[]): Promise<void> => {
-    for (const [place, value] of values.entries()) {
-      const other = withOtherType(selection, place, value);
-      if (other === null || (await page("find", other, { limit: 1 })).records.length === 0) continue;
-      const field = JSON.stringify(selection.index!.fields[place]);
-      const what = `no record has ${JSON.stringify(value)} in ${field}, but some have the ${typeof toOtherType(value)}`;
-      throw tableError(tenant, "", `${what} ${JSON.stringify(toOtherType(value))}`);
-    }
-  };
-  const queryOf = (selection: Selection, values: readonly unknown[] = []): LiveTableQuery<Row> => ({
-    async page(options) {
-      const found = await page("page", selection, options);
-      if (found.records.length === 0 && !options?.after) await requireRightType(selection, values);
-      return found;
+function createQuery(tenant: Tenant, access: Access<unknown>, selection: Selection): LiveTableQuery<Row> {
+  const query: LiveTableQuery<Row> = {
+    async page(options = {}) {
+      checkPageOptions(tenant, selection, "page", options);
+      const { page } = await access.read(selection, (records) => readPage(records, selection, options));
+      if (page.records.length === 0 && page.next === "" && !options.after) await requireRightTypes(tenant, selection);
+      return page;
     },
-    count: async () => (await count(selection)) || requireRightType(selection, values).then(() => 0),
+    async count() {
+      const count = await access.read(selection, (records) => countRecords(records, selection));
+      if (count === 0) await requireRightTypes(tenant, selection);
+      return count;
+    },
     async *[Symbol.asyncIterator]() {
       for (let after: string | undefined; after !== "";) {
-        const { records, next } = await queryOf(selection, values).page({ after, limit: ITERATED_PAGE });
+        const { records, next } = await query.page({ after, limit: ITERATED_PAGE });
         yield* records;
         after = next;
       }
@@ -207,7 +198,26 @@ function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> 
       checkPageOptions(tenant, selection, "watch", options);
       return access.watch(selection, options) as never;
     },
-  });
+  };
+  return query;
+}
+
+/** Call it if nothing was found. The result does not depend on these reads, so they are no part of a transaction. */
+async function requireRightTypes(tenant: Tenant, selection: Selection): Promise<void> {
+  const records = new TenantRecords(tenant, readerOf(tenant));
+  const check = async ({ selection: twin, field, type }: Twin): Promise<void> => {
+    if ((await readPage(records, twin, { limit: 1 })).stored.length > 0)
+      throw tableError(
+        tenant,
+        "",
+        `nothing matches, but some records would if the value of ${JSON.stringify(field)} were a ${type}`,
+      );
+  };
+  await Promise.all(listTwins(tenant, selection).map(check));
+}
+
+function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> {
+  const queryOf = (selection: Selection): LiveTableQuery<Row> => createQuery(tenant, access, selection);
   const write = (action: "put" | "insert", record: Row): Done => {
     const checked = checkRecord(tenant, record);
     const needsOld = action === "put" && checked.given !== null;
@@ -220,15 +230,11 @@ function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> 
       if (!Array.isArray(keys)) throw tableError(tenant, "", "getMany needs an array of keys");
       return access.read(null, (records) => Promise.all(keys.map((key) => records.get(key))));
     },
-    query(name, where) {
-      const selection = selectByName(tenant, name, where);
-      const values = selection.fixed.map((_, place) => (where as Row)[selection.index!.fields[place]!]);
-      return queryOf(selection, values) as never;
-    },
+    query: (name, where) => queryOf(selectByName(tenant, name, where)) as never,
     all: (bounds) => queryOf(selectAll(tenant, bounds)) as never,
-    list: (options) => page("list", selectAll(tenant), options),
-    find: async (field, value, options) => queryOf(selectByField(tenant, field, value), [value]).page(options),
-    count: async (field, value) => queryOf(selectByField(tenant, field, value), [value]).count(),
+    list: (options) => queryOf(selectAll(tenant)).page(options),
+    find: async (field, value, options) => queryOf(selectByField(tenant, field, value)).page(options),
+    count: async (field, value) => queryOf(selectByField(tenant, field, value)).count(),
     insert: (record) => write("insert", record),
     put: (record) => write("put", record),
     update(key, changes) {

@@ -229,7 +229,8 @@ function findOldItems(stored: readonly unknown[], given: readonly unknown[]): re
   const places = new Map(stored.map((item, at) => [fingerprintOf(item), at]));
   const equal = given.map((item) => places.get(fingerprintOf(item)));
   const unchanged = new Set(equal);
-  const fieldsOf = (item: unknown): string[] => (isPlainObject(item) ? Object.entries(item).map(fingerprintOf) : []);
+  const fieldsOf = (item: unknown): string[] =>
+    isPlainObject(item) ? Object.entries(item).flatMap((field) => fingerprintOf(field) ?? []) : [];
   /** Undefined for a value that several items have. */
   const owners = new Map<string, number | undefined>();
   for (const [at, item] of stored.entries())

@@ -10,11 +10,19 @@ import type { TablePageOptions } from "./types.ts";
 export interface Selection {
   /** Null selects by key. */
   readonly index: IndexShape | null;
+  /** The values of the first fields, and perhaps the bounds of the next. */
+  readonly given: readonly unknown[];
   /** One for each field that the query fixes. */
   readonly fixed: readonly string[];
   /** These follow `fixed`, as cursors do. */
   readonly from: string;
   readonly end: string;
+}
+
+export interface Twin {
+  readonly selection: Selection;
+  readonly field: string;
+  readonly type: string;
 }
 
 const BOUNDS = ["gt", "gte", "lt", "lte"];
@@ -27,7 +35,16 @@ const WATCH_OPTIONS = argument.options({ ...PAGE_RULES, signal: argument.abortSi
 
 export function selectAll(tenant: Tenant, bounds: unknown = {}): Selection {
   const encode = (key: unknown): string => keyOf(tenant, key).slice(RECORDS.length);
-  return { index: null, fixed: [], ...spanOfBounds(tenant, tenant.table.key, bounds, encode) };
+  return { index: null, given: [bounds], fixed: [], ...spanOfBounds(tenant, tenant.table.key, bounds, encode) };
+}
+
+function select(tenant: Tenant, index: IndexShape, given: readonly unknown[]): Selection {
+  const encodeAt = (place: number) => (value: unknown) => encodeValue(tenant, index, index.fields[place]!, value);
+  const count = given.length - Number(isPlainObject(given.at(-1)));
+  const fixed = given.slice(0, count).map((value, place) => encodeAt(place)(value));
+  const span =
+    count === given.length ? WHOLE : spanOfBounds(tenant, index.fields[count]!, given[count], encodeAt(count));
+  return { index, given, fixed, ...span };
 }
 
 export function selectByName(tenant: Tenant, name: unknown, where: unknown = {}): Selection {
@@ -51,31 +68,51 @@ export function selectByName(tenant: Tenant, name: unknown, where: unknown = {})
       `the index "${String(name)}" cannot select by ${Object.keys(where).join(", ")}: ${rule}`,
     );
   }
-  const fixed = given
-    .slice(0, bounded < 0 ? undefined : bounded)
-    .map((field) => encodeValue(tenant, index, field, where[field]));
-  if (bounded < 0) return { index, fixed, ...WHOLE };
-  const field = given[bounded]!;
-  return {
+  return select(
+    tenant,
     index,
-    fixed,
-    ...spanOfBounds(tenant, field, where[field], (each) => encodeValue(tenant, index, field, each)),
-  };
+    given.map((field) => where[field]),
+  );
 }
 
 export function selectByField(tenant: Tenant, field: unknown, value: unknown): Selection {
   const index = demandsOf(tenant.table).indexes.find(({ fields }) => fields[0] === field);
+  if (field === undefined) throw tableError(tenant, "", "it needs a field and a value. For all records, use all()");
   if (index === undefined) throw tableError(tenant, "", `no index begins with ${JSON.stringify(field)}`);
   if (value === null && index.kind === "plain")
     throw tableError(tenant, "", `only an index with a name has the records that lack ${JSON.stringify(field)}`);
-  return { index, fixed: [encodeValue(tenant, index, field as string, value)], ...WHOLE };
+  return { index, given: [value], fixed: [encodeValue(tenant, index, field as string, value)], ...WHOLE };
 }
 
-/** Returns the selection whose fixed `value` at `place` is a text for a number, or the reverse; null without such a twin. */
-export function withOtherType(selection: Selection, place: number, value: unknown): Selection | null {
-  const other = toOtherType(value);
-  if (other === null) return null;
-  return { ...selection, fixed: selection.fixed.with(place, encodeField(selection.index!, "", other)) };
+/** Returns what the caller may have meant: the selections in which one value has another type, as after a URL or JSON. */
+export function listTwins(tenant: Tenant, { index, given }: Selection): readonly Twin[] {
+  return given.flatMap((value, place) => {
+    const parts = Object.entries(isPlainObject(value) ? value : { value }).filter(([, part]) => part !== undefined);
+    // As bounds, texts sort unlike numbers.
+    const toNumberOrText = (part: unknown): unknown =>
+      isPlainObject(value) && typeof part === "number" ? null : toOtherType(part);
+    const converters = index === null || index.kind === "plain" ? [toNumberOrText] : [toNumberOrText, toDate];
+    return converters.flatMap((convert): Twin | [] => {
+      const others = parts.map(([name, part]) => [name, convert(part)] as const);
+      if (others.length === 0 || others.some(([, other]) => other === null)) return [];
+      const [[, first]] = others as [readonly [string, unknown]];
+      const twin = isPlainObject(value) ? Object.fromEntries(others) : first;
+      const selection = index === null ? selectAll(tenant, twin) : select(tenant, index, given.with(place, twin));
+      return {
+        selection,
+        field: index?.fields[place] ?? tenant.table.key,
+        type: convert === toDate ? "Date" : typeof first,
+      };
+    });
+  });
+}
+
+/** Returns null unless the value looks like a date: as ISO 8601, or in milliseconds. */
+function toDate(value: unknown): unknown {
+  const looksLikeOne =
+    typeof value === "string" ? /^\d{4}-\d\d-\d\d(?:T.*Z)?$/u.test(value) : typeof value === "number" && value >= 1e11;
+  const date = looksLikeOne ? new Date(value as string) : null;
+  return Number.isNaN(date?.getTime()) ? null : date;
 }
 
 /** Returns 1 for "1", and "1" for 1; null for a value without such a twin. */

@@ -199,7 +199,8 @@ export class TenantRecords {
     const written = all.filter(({ before, after }) => before !== null || after !== null);
     if (written.length > 0) {
       const layout = given ?? (await this.layoutForWrite());
-      if (given === undefined && written.some(({ after }) => after !== null)) this.#requireEnforced(layout);
+      const puts = written.filter(({ after }) => after !== null);
+      if (given === undefined && puts.length > 0) this.#requireEnforced(layout, puts);
       const moves = written.flatMap(({ key, before, after }) => this.#listMoves(layout, key, before, after));
       await this.#requireUnique(moves);
       if (given === undefined && layout !== stored) await this.writeLayout(store, layout);
@@ -222,10 +223,15 @@ export class TenantRecords {
     });
   }
 
-  #requireEnforced(layout: Layout): void {
-    for (const index of demandsOf(this.tenant.table).indexes)
-      if (index.kind === "unique" && (findIndex(layout, index)?.state ?? "building") === "building")
-        throw new Unprepared(this.tenant, index, false);
+  /** A record whose value stops the build must stay correctable. The check at the end finds a duplicate that this lets in. */
+  #requireEnforced(layout: Layout, puts: readonly { readonly key: string; readonly before: Bytes }[]): void {
+    for (const wanted of demandsOf(this.tenant.table).indexes.filter(({ kind }) => kind === "unique")) {
+      const index = findIndex(layout, wanted);
+      if (index !== undefined && index.state !== "building") continue;
+      const stopsBuild = ({ key, before }: (typeof puts)[number]): boolean =>
+        before !== null && oldEntryKeyOf(index!, key, rowOf(before)) === null;
+      if (index === undefined || !puts.every(stopsBuild)) throw new Unprepared(this.tenant, wanted, false);
+    }
   }
 
   async #requireUnique(moves: readonly Move[]): Promise<void> {
