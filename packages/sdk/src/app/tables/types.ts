@@ -102,5 +102,5 @@ export interface Table<Row, Key, Indexed, Named = unknown> {
    * Deletes the index with these fields from all tenants. First remove it from the definition in all clients, or they
    * build it again.
    */
-  dropIndex(index: string | readonly string[], options?: CallOptions): Promise<void>;
+  dropIndex(index: string | readonly [string, string] | readonly string[], options?: CallOptions): Promise<void>;
 }
