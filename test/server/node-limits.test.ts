@@ -24,7 +24,7 @@ async function loneNode(t: TestContext): Promise<NodeOptions> {
 
 test("the table has a row for each field of the types of limits, and no other", () => {
   const surface = readFileSync(join(ROOT, "test/compat/surface.txt"), "utf8");
-  const fields = surface.match(/(?<=^type (?:Log|Wal|Snapshot|Range|PerClient|Memory)Limits\.)\w+/gmu)!;
+  const fields = surface.match(/(?<=^type (?:Log|Wal|Snapshot|Range|PerClient|Memory|Runner)Limits\.)\w+/gmu)!;
   assert.deepEqual(ROWS.map(([name]) => name).sort(), fields.sort());
 });
 

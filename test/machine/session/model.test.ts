@@ -142,7 +142,7 @@ class Model {
   ): string {
     switch (operation.kind) {
       case "note":
-        if (open.settled.size >= RESULTS_MAX) return "OVERLOADED";
+        if (open.settled.size >= RESULTS_MAX && operation.number !== open.releasedTo + 1) return "OVERLOADED";
         this.revision++;
         this.ghost.push([id, `${operation.number}`]);
         return `noted ${this.ghost.length} at ${this.revision}`;

@@ -26,7 +26,7 @@ export interface SessionLimits {
   readonly ttlMsMax: number;
   /**
    * If a session has this many unreleased results, its further commands are refused with
-   * `OVERLOADED`. Session commands, such as renewals, are still accepted.
+   * `OVERLOADED`. Session commands, such as renewals, are still accepted, and so is its oldest open request.
    */
   readonly resultsMax: number;
   /**
