@@ -37,10 +37,12 @@ export function testApplication(installed) {
     };
     let endpoints = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
     const quorate = (...args) => succeeds(bin, ...args, "--endpoints", endpoints.join(), "--timeout", "60s");
+    /** Returns the number of the line. */
     const edit = (old, next) => {
       const source = readFileSync(join(folder, "app.ts"), "utf8");
       assert.ok(source.includes(old), old);
       writeFileSync(join(folder, "app.ts"), source.replace(old, next));
+      return source.slice(0, source.indexOf(old)).split("\n").length;
     };
     const withdraw = () => quorate("room", "call", "accounts", "ann", '{"withdraw":100}');
     const dev = start("up", "--app", "app.ts", "--ports", ports.slice(0, 3).join());
@@ -49,8 +51,8 @@ export function testApplication(installed) {
       const printed = await succeeds("env", `QUORATE_ENDPOINTS=${endpoints.join()}`, "npm", "start");
       assert.match(printed, /balance: 9750.*Her payments: 1\nReceipt 1: 250 cents to ben/su);
 
-      edit("balance -= cents)", "balance -= cents +)");
-      await dev.errors.find("app.ts:17:");
+      const line = edit("balance -= cents)", "balance -= cents +)");
+      await dev.errors.find(`app.ts:${line}:`);
       assert.equal(await withdraw(), "9650\n");
       edit("cents +)", "cents + 1)");
       await dev.out.find("only the code changes");

@@ -196,7 +196,7 @@ describe("the release, installed alone into an empty folder", () => {
     // The simulator's own clients are made of its parts; users write a `ClientProgram`.
     // The others only infer the types of an application. application.ts checks that its declarations need none of them.
     const inferring =
-      /^(?:Awaitable|Deferred|FieldOf|FirstField|Functions|Index|Nothing|RoomFunction|Rules|Untyped|Validated),/u;
+      /^(?:Awaitable|Deferred|FieldOf|FieldsByName|FirstField|Functions|Index|NamedIndex|Nothing|RoomFunction|Rules|Untyped|UpToFour|Validated),/u;
     // How hosts and the built-in machines keep rows on disk is no promise yet.
     const rows = /^(?:LogRows|RowFiles|RowMachine|RowSums),/u;
     assert.deepEqual(
