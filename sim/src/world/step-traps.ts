@@ -63,9 +63,15 @@ export class StepTraps {
   }
 
   repeat(step: string | null, count: number, afterMs: number): () => void {
-    return this.#arm(step, count, ({ clock, submit, done }) => {
-      submit(done);
-      this.#later(clock, afterMs, () => submit(() => undefined));
+    return this.#arm(step, count, (arrival) => {
+      const { clock, submit, done } = arrival;
+      let isWithdrawn = false;
+      submit((error, reply) => {
+        // A driver hands this step to its own replica, once. No network can bring it back after a refusal.
+        isWithdrawn = arrival.step === "decide" && error?.outcome === "not-applied";
+        done(error, reply);
+      });
+      this.#later(clock, afterMs, () => (isWithdrawn ? undefined : submit(() => undefined)));
     });
   }
 
