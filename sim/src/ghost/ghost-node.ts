@@ -163,9 +163,13 @@ export class GhostNode {
     return this.#chosenDurableTo;
   }
 
-  /** A start does not read the blocks of rows. So a snapshot that was complete still counts after damage to one. */
+  /**
+   * Neither a start nor a checkpoint reads the blocks of earlier files. So a snapshot still counts after damage to one,
+   * also if the damage came first.
+   */
   startFromDamagedDisk(base: number): void {
-    if (base <= this.everDurable.snapshotTo) this.#chosenDurableTo = Math.max(this.#chosenDurableTo, base);
+    if (base <= this.everDurable.snapshotTo || this.brokenSnapshots.has(base))
+      this.#chosenDurableTo = Math.max(this.#chosenDurableTo, base);
   }
 
   /**
