@@ -120,7 +120,7 @@ export interface Kv {
    * `COMPACTED` if reading takes so long that the history no longer includes that revision.
    */
   scan(range: KvRange, options?: RangeOptions): AsyncIterable<KvEntry>;
-  /** Counts the keys of a range, all at one revision. */
+  /** Counts the keys of a range, all at one revision. Like `scan`, it may throw `COMPACTED`. */
   count(range: KvRange, options?: KvReadOptions): Promise<{ readonly revision: number; readonly count: number }>;
   /**
    * Sets a key to `value` if its current state equals `expected`. If `value` is null, deletes the

@@ -83,12 +83,14 @@ export class Orders {
     let all: Order[] = [];
     await eventually(this.#run, "U8", DRAIN_MS, async () => {
       await client.queue(orders).retryFailed(PATIENT);
-      const { count } = await client.kv.count({ prefix: `quorate/queues/${orders.name}/jobs/` }, PATIENT);
+      const jobs = { prefix: `quorate/queues/${orders.name}/jobs/` };
+      // While the workers run, a count of several pages may outlast a short history.
+      const [job] = (await client.kv.range(jobs, { ...PATIENT, limit: 1 })).entries;
       all = await this.#list(client);
       const open = all.find(({ completions }) => completions === 0);
-      return open === undefined && count === 0
+      return open === undefined && job === undefined
         ? ""
-        : `${count} jobs wait, and ${JSON.stringify(open)} is not completed`;
+        : `${job?.key ?? "no job"} waits, and ${JSON.stringify(open)} is not completed`;
     });
     const isWrong = ({ number, request, completions }: Order, index: number): boolean =>
       number !== index + 1 || completions !== 1 || all.findIndex((other) => other.request === request) !== index;
