@@ -240,7 +240,7 @@ class TablesModel {
   async dropIndex(caller: Caller, release: number): Promise<void> {
     const drop = (by: number) => this.#tableOf(caller, by, "items").dropIndex(SIZE_INDEXES[release]);
     if (release < NAMED_SINCE) await assert.rejects(drop(release), { code: "BAD_OPTION" });
-    await this.#changeIndexes(caller, release, false, () => drop(0));
+    await this.#changeIndexes(caller, release, false, () => drop(0).catch(allowUnknownIndex));
   }
 
   /** Clients that do not know the index change records which the build has passed, or has yet to reach. */
@@ -271,7 +271,7 @@ class TablesModel {
   #drop(caller: Caller, release: number): Promise<void> {
     return this.#during(({ marks }) => {
       marks.add("indexes");
-      return this.#tableOf(caller, 0, "items").dropIndex(SIZE_INDEXES[release]);
+      return this.#tableOf(caller, 0, "items").dropIndex(SIZE_INDEXES[release]).catch(allowUnknownIndex);
     });
   }
 
@@ -343,7 +343,8 @@ class TablesModel {
   /** Without its indexes, a tenant has its records and two keys of its own. */
   async #assertNothingLeft(caller: Caller): Promise<void> {
     const bare = caller.client.table({ ...TABLES.items[0], indexes: [] });
-    for (const fields of [["color"], SIZE_INDEXES[1], SIZE_INDEXES[2], ["slug"]]) await bare.dropIndex(fields);
+    for (const fields of [["color"], SIZE_INDEXES[1], SIZE_INDEXES[2], ["slug"]])
+      await bare.dropIndex(fields).catch(allowUnknownIndex);
     for (const place of PLACES.filter((each) => each.startsWith("items"))) {
       const keyspace = caller.client.tenants("table.items").at(place.split("/")[1]!);
       const keys = (await collect(keyspace.scan({ prefix: "" }))).map(({ key }) => key);
@@ -441,6 +442,11 @@ async function collect(items) {
   const all = [];
   for await (const item of items) all.push(item);
   return all;
+}
+
+/** An index that no client has built yet looks like a slip of the pen, and so is refused. */
+function allowUnknownIndex(error): void {
+  if (error.code !== "BAD_OPTION" || !error.message.includes("no index has the fields")) throw error;
 }
 
 testModel("tables and their indexes agree with maps, in transactions and outside", {

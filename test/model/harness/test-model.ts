@@ -19,6 +19,7 @@ export interface ModelTest extends Component, ProgramShape {
   readonly runs: number;
 }
 
+const SHRINK_MS = 60_000;
 const { MODEL_SEED = "1", MODEL_RUNS, MODEL_SECONDS = "0", MODEL_PATH, MODEL_SHRINK } = process.env;
 
 export function testModel(name: string, model: ModelTest): void {
@@ -33,13 +34,22 @@ export function testModel(name: string, model: ModelTest): void {
       work.moves += run.moveCount;
       return answers;
     };
-    const property = fc.asyncProperty(programsOf(model), async (program) => {
+    const judge = async (program: Program): Promise<void> => {
       const answers = await execute(program);
       if (program.callers > 1 || answers.every((answer) => answer === undefined)) return;
       // The same commands must have the same answers without limits and faults.
       const steps = program.steps.filter((step) => !(step.name in FAULTS));
       const plain = await execute({ ...program, nodes: 1, limits: {}, steps });
       assert.deepEqual({ answers }, { answers: plain });
+    };
+    // Outside of a soak, a failure must be reported before the time limit of its process.
+    let shrinksUntilMs = Infinity;
+    const property = fc.asyncProperty(programsOf(model), async (program) => {
+      if (performance.now() > shrinksUntilMs) return;
+      await judge(program).catch((error: unknown) => {
+        if (MODEL_SECONDS === "0") shrinksUntilMs = Math.min(shrinksUntilMs, performance.now() + SHRINK_MS);
+        throw error;
+      });
     });
 
     const endMs = performance.now() + 1000 * Number(MODEL_SECONDS);
