@@ -237,6 +237,7 @@ export function fakeReplica(fields: object = {}) {
     group: state.group,
     state: () => ({ ...state }),
     followLeader: (listener) => void listeners.push(listener),
+    inspect: () => ({ composite: null }),
     /** Changes the state. If `change` names a leader, the listeners hear of it. */
     set(change: object): void {
       Object.assign(state, change);

@@ -44,6 +44,7 @@ export {
   type Abort,
   type AbortCause,
   type Attempt,
+  APPLY_SINCE,
   ATTEMPTS_SINCE,
   type Claimant,
   COMMIT_ADDRESS,
@@ -63,6 +64,7 @@ export {
   rangesCommands,
   type RangesResult,
   rangesResults,
+  hasParts,
   mayHaveParts,
   peekParticipantStep,
   READ_KEYS_MAX,
@@ -165,3 +167,4 @@ export { splitImage } from "./compose/split-image.ts";
 export { Later, type Soon, type Take } from "./contract/later.ts";
 export { SEALED_STATES } from "./rooms/state/state-rules.ts";
 export type { AppliedRoom, LeaderView } from "./rooms/keyed/leader-view.ts";
+export type { Preparing } from "./contract/shardable.ts";

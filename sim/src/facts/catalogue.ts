@@ -134,6 +134,7 @@ export const INVARIANTS = {
   V3: "The reads and conditions of a transaction hold at its commit.",
   V4: "Ten seconds after healing, no intent, outcome, claim, upload, pause or ordered move is left.",
   V5: "A restored cluster has the newest surviving copy of each key and, if no entries were lost, whole transactions.",
+  V6: "The one command of a transaction in one group commits on no key that an intent holds.",
   V10: "A keyspace gives the same results as kv, also in an export and a followed map.",
   V11: "A room returns the values that it got, and a failed command changes nothing.",
   V12: "Each job of an operator has its documented effect, also the second time.",

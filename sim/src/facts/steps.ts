@@ -57,5 +57,5 @@ export function nameCommand(address: string, command: Uint8Array): string {
   if (machine !== RANGES_MACHINE) return CALLS.get(machine) ?? "call";
   const decoded = rangesCommands.decode(command);
   // A transaction within one group has no other steps.
-  return decoded.kind === "decide" && decoded.votes.length === 0 ? "call" : decoded.kind;
+  return decoded.kind === "apply" || (decoded.kind === "decide" && decoded.votes.length === 0) ? "call" : decoded.kind;
 }

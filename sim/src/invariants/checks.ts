@@ -14,6 +14,7 @@ import { consensusCheckers } from "./consensus.ts";
 import { KeyedChecker } from "./keyed.ts";
 import { LivenessChecker } from "./liveness.ts";
 import { LockChecker } from "./lock.ts";
+import { LoneTransactionChecker } from "./lone-transactions.ts";
 import { RefusalChecker } from "./refusals.ts";
 import { SessionChecker } from "./session.ts";
 import { StoreChecker } from "./store.ts";
@@ -57,6 +58,7 @@ export class Checks {
       ...consensusCheckers(ghost, report, coverage),
       this.sessions,
       this.refusals,
+      new LoneTransactionChecker(ghost, report, coverage),
       this.liveness,
       this.calm,
       new ClientViewChecker(ghost, report, coverage),

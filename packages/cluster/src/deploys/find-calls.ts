@@ -4,6 +4,7 @@ import { decodeCbor, isResourceFailure } from "@quorate/base";
 import {
   EFFECTS_MACHINE,
   effectsCommands,
+  hasParts,
   isOutcomePiece,
   KEY_LENGTH_MAX,
   machineNameOf,
@@ -48,19 +49,22 @@ export function findCalls(address: string, command: Uint8Array): Calls | "forged
 
 function findInTransaction(command: Uint8Array): Calls | null {
   const step = rangesCommands.decode(command);
-  if (step.kind !== "reserve" && step.kind !== "decide") return null;
-  const found = step.parts.flatMap((part, place) => {
+  if (!hasParts(step)) return null;
+  const [calls, places]: [Call[], number[]] = [[], []];
+  for (const [place, part] of step.parts.entries()) {
     const call = part.kind === "command" && machineNameOf(part.address) === APP_MACHINE ? callOf(part.command) : null;
-    return call === null ? [] : { call, place };
-  });
-  if (found.length === 0) return null;
+    if (call === null) continue;
+    calls.push(call);
+    places.push(place);
+  }
+  if (calls.length === 0) return null;
   return {
-    calls: found.map(({ call }) => call),
+    calls,
     mayBeNeedless: step.kind === "decide" && step.abort !== null,
     rebuild(replacements) {
       const parts = [...step.parts];
       for (const [index, replacement] of replacements.entries()) {
-        const { place } = found[index]!;
+        const place = places[index]!;
         parts[place] = { ...parts[place]!, command: replacement } as (typeof parts)[number];
       }
       return rangesCommands.encode({ ...step, parts });

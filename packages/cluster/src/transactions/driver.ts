@@ -28,13 +28,15 @@ const NEVER_APPLIES: ReadonlySet<Code> = new Set<Code>(["SESSION_ENDED", "RELEAS
 
 export type Commit = Extract<CommitRequest, { kind: "commit" }>;
 
+/** Submits a command to the coordinator once, under the client's request id (rule 32). */
+export type Submit = (command: RangesCommand, done: Done<Reply>) => void;
+
 export interface DriverContext {
   readonly bugs: Bugs;
   readonly calls: AttemptCalls;
   /** That of the coordinator. */
   readonly cleanUp: CleanUp;
-  /** Submits a command to the coordinator once, under the client's request id (rule 32). */
-  readonly submit: (command: RangesCommand, done: Done<Reply>) => void;
+  readonly submit: Submit;
   /** Gets "committed", or the cause of the abort. */
   readonly count: (outcome: string) => void;
 }
@@ -150,7 +152,7 @@ export class Driver {
     if (abort === null) return done(error, undefined as never);
     count(abort.cause);
     if (!mayPass(abort)) this.#unclaim();
-    done(null, { bytes: rangesResults.encode({ kind: "aborted", abort }), revision: 0, logTimeMs: 0 });
+    done(null, abortReply(abort));
   }
 
   #unclaim(): void {
@@ -159,6 +161,11 @@ export class Driver {
     for (const { group } of groups.slice(1))
       this.#context.bugs.guard(DUTY, () => this.#context.calls.tryCall(group, { kind: "unclaim", id: claimant.id }));
   }
+}
+
+/** The log stores an abort as a refusal, and the client gets it as a result. */
+export function abortReply(abort: Abort): Reply {
+  return { bytes: rangesResults.encode({ kind: "aborted", abort }), revision: 0, logTimeMs: 0 };
 }
 
 /** Returns a stored result if it is a commit; otherwise null. */

@@ -1,6 +1,6 @@
 import { type Clock, QuorateError, reasonOf } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
-import { type Done, random48Bits, type Replica } from "@quorate/log";
+import { type Done, type GroupReplica, random48Bits, type Replica } from "@quorate/log";
 import {
   ATTEMPTS_SINCE,
   CALL_MARK,
@@ -11,7 +11,6 @@ import {
   PATIENCE_MS_MIN,
   RANGES_ADDRESS,
   RANGES_MACHINE,
-  type RangesCommand,
   rangesCommands,
   type Reply,
 } from "@quorate/machine";
@@ -21,10 +20,11 @@ import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
+import { applyAlone, createApplyTest } from "./apply-alone.ts";
 import { AttemptCalls } from "./attempt-calls.ts";
 import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
 import { CleanUp, type CleanUpContext } from "./clean-up.ts";
-import { type Commit, Driver } from "./driver.ts";
+import { type Commit, Driver, type Submit } from "./driver.ts";
 import { type HoldingReplica, holdingResolves } from "./held-resolves.ts";
 import { Lines } from "./lines.ts";
 import { limitWeakClaim, Turns } from "./turns.ts";
@@ -49,7 +49,11 @@ export interface AttemptContext {
   readonly standby: { readonly check: StandbyCheck; readonly releases: Releases } | null;
 }
 
-type Submit = (command: RangesCommand, done: Done<Reply>) => void;
+interface LedGroup {
+  readonly cleanUp: CleanUp;
+  readonly turns: Turns;
+  readonly takesApply: () => boolean;
+}
 
 /** Runs the transactions that this node coordinates as a leader, and finishes those that others have left. */
 export class NodeTransactions implements NodePart {
@@ -127,6 +131,7 @@ export class NodeTransactions implements NodePart {
     });
     cleanUp.duty.start();
     const turns = new Turns(this.#context, this.calls, replica);
+    const led: LedGroup = { cleanUp, turns, takesApply: createApplyTest(replica as GroupReplica) };
     return {
       ...served,
       snapshot: refusingUnpaused(replica, (...part) => served.snapshot(...part)),
@@ -137,8 +142,7 @@ export class NodeTransactions implements NodePart {
           );
         if (machine !== COMMIT_ADDRESS) return served.submit(request, releasedTo, machine, command, done);
         this.#handle(
-          cleanUp,
-          turns,
+          led,
           command,
           (each, submitted) =>
             served.submit(request, releasedTo, RANGES_ADDRESS, rangesCommands.encode(each), submitted),
@@ -168,7 +172,7 @@ export class NodeTransactions implements NodePart {
     void this.calls.close();
   }
 
-  #handle(cleanUp: CleanUp, turns: Turns, bytes: Uint8Array, submit: Submit, done: Done<Reply>): void {
+  #handle({ cleanUp, turns, takesApply }: LedGroup, bytes: Uint8Array, submit: Submit, done: Done<Reply>): void {
     const { group } = cleanUp.replica;
     let request: CommitRequest;
     try {
@@ -183,6 +187,7 @@ export class NodeTransactions implements NodePart {
     }
     const limited = limitWeakClaim(request, this.#context.clock);
     if (limited.kind === "claim") return submit(limited, done);
+    if (limited.groups.length === 1 && takesApply()) return applyAlone(limited, submit, this.#count, done);
     if (limited.line === undefined) return this.#drive(cleanUp, limited, submit, done);
     this.#lines.enter(`${group} ${limited.line}`, (leave) =>
       this.#drive(cleanUp, limited, submit, (error, reply) => {
@@ -202,16 +207,17 @@ export class NodeTransactions implements NodePart {
       patienceMs: Math.max(PATIENCE_MS_MIN, request.patienceMs),
       ...(membership.members.standby !== undefined || this.#context.isStandbySet() ? { hasStandby: true } : {}),
     };
-    const count = (outcome: string): void => {
-      this.#context.clock.reached?.(`attempt-${outcome}`);
-      this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);
-    };
     // The others would hold their keys while the driver waits for a group that does not exist.
     const hasGroups = request.groups.at(-1)!.group < FIRST_KEYED_GROUP + this.#context.countGroups();
     const mayReserve = hasGroups && openBallot !== 0 && (versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
-    const context = { bugs: this.#context.bugs, calls: this.calls, cleanUp, submit, count };
+    const context = { bugs: this.#context.bugs, calls: this.calls, cleanUp, submit, count: this.#count };
     new Driver(context, attempt, request).run(mayReserve, done);
   }
+
+  readonly #count = (outcome: string): void => {
+    this.#context.clock.reached?.(`attempt-${outcome}`);
+    this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);
+  };
 
   #createId(): string {
     return `${this.#idPrefix}-${(++this.#attemptCount).toString(36)}`;

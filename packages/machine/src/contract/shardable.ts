@@ -61,6 +61,15 @@ export interface Shardable<S extends Shape> {
   readonly rows?: RowMachine;
 }
 
+/** What rooms and keyspaces offer besides `Shardable`. */
+export interface Preparing<S extends Shape> {
+  /**
+   * Like `stage`, but the changes stay objects. Returns the function that commits them, which is called in the same
+   * step or never. It must leave the state that `commit` would leave.
+   */
+  prepare(at: At, run: (draft: Draft<S>) => void): () => void;
+}
+
 /**
  * What a machine may know about the keys that its log owns. All keys are routing keys. The methods for
  * queries throw `WRONG_GROUP`, or an error that makes the read wait: do not catch them.

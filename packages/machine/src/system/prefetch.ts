@@ -5,7 +5,7 @@ import { machineNameOf } from "../contract/versions.ts";
 import type { ActiveMachines } from "./active-machines.ts";
 import { DATE_MACHINE, dateMachine } from "./date/date-machine.ts";
 import { EFFECTS_MACHINE, effectsCommands, routeOf } from "./effects/messages.ts";
-import { RANGES_MACHINE, type RangesCommand, rangesCommands } from "./transactions/commands.ts";
+import { hasParts, RANGES_MACHINE, type RangesCommand, rangesCommands } from "./transactions/commands.ts";
 
 /** Requests the rows that the clock step at `logTimeMs` and `commands` will read (rule 55). */
 export function prefetchBatch(machines: ActiveMachines, logTimeMs: number, commands: readonly BatchCommand[]): void {
@@ -25,7 +25,7 @@ export function prefetchBatch(machines: ActiveMachines, logTimeMs: number, comma
 export function weighCommand(machines: ActiveMachines, address: string, command: Uint8Array): number {
   if (machineNameOf(address) !== RANGES_MACHINE) return rowsOf(machines, address)?.weighCommand?.(command) ?? 0;
   const step = rangesCommands.decode(command);
-  if (step.kind !== "reserve" && step.kind !== "decide") return 0;
+  if (!hasParts(step)) return 0;
   let bytes = 0;
   for (const part of step.parts)
     if (part.kind === "command") bytes += rowsOf(machines, part.address)?.weighCommand?.(part.command) ?? 0;
@@ -41,6 +41,7 @@ function prefetchCommand(machines: ActiveMachines, name: string, command: Uint8A
 
 function prefetchStep(machines: ActiveMachines, step: RangesCommand): void {
   switch (step.kind) {
+    case "apply":
     case "reserve":
     case "decide":
       for (const part of step.parts) {

@@ -3,7 +3,9 @@ import type { PositionRange } from "@quorate/ranges";
 import type { ActiveMachines } from "./active-machines.ts";
 import { decodeCommand } from "./command-decoding.ts";
 import {
+  APPLY_SINCE,
   ATTEMPTS_SINCE,
+  hasParts,
   type Part,
   RANGES_MACHINE,
   type RangesCommand,
@@ -69,6 +71,7 @@ export function rangesMachine(owned: readonly PositionRange[]): MachineDefinitio
     version: ATTEMPTS_SINCE,
     versionMin: 1,
     versionFor: () => ATTEMPTS_SINCE,
+    logVersionFor: ({ kind }) => (kind === "apply" ? APPLY_SINCE : 1),
     codecs: {
       command: rangesCommands,
       result: rangesResults,
@@ -116,13 +119,13 @@ class RangesMachine implements StateMachine<RangesShape> {
   /** Whatever finishes an attempt must get through, or its keys would stay reserved. */
   needsMemory(command: RangesCommand, at: At): boolean {
     if (command.kind === "upload" || command.kind === "import") return true;
-    if (command.kind !== "reserve" && (command.kind !== "decide" || command.abort !== null)) return false;
+    if (!hasParts(command) || (command.kind === "decide" && command.abort !== null)) return false;
     return command.parts.some((part) => this.#tryPart("needsMemory", part, at));
   }
 
   /** The steps of a transaction that only frees space, those that finish any attempt, and those of a backup. */
   freesSpace(command: RangesCommand, at: At): boolean {
-    if (command.kind !== "reserve" && command.kind !== "decide") return FULL_DISK_KINDS.has(command.kind);
+    if (!hasParts(command)) return FULL_DISK_KINDS.has(command.kind);
     // An abort carries its parts. If it is refused, the driver frees the participants all the same.
     if (command.kind === "decide" && command.abort?.cause === "DISK_FULL") return false;
     return command.parts.every((part) => part.kind === "read" || this.#tryPart("freesSpace", part, at));

@@ -8,6 +8,7 @@ import {
   type MachineContext,
   type MachineDefinition,
   type Measured,
+  type Preparing,
   refuse,
   type RowMachine,
   type Shardable,
@@ -97,7 +98,7 @@ export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDef
   };
 }
 
-class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<KeyspaceShape> {
+class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<KeyspaceShape>, Preparing<KeyspaceShape> {
   readonly rows: RowMachine;
   readonly #store: Store;
   readonly #history: History;
@@ -201,6 +202,15 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   }
 
   stage(at: At, run: (draft: Draft<KeyspaceShape>) => void): Uint8Array {
+    return encodeStates(this.#draft(at, run), at.logTimeMs);
+  }
+
+  prepare(at: At, run: (draft: Draft<KeyspaceShape>) => void): () => void {
+    const [states, { logTimeMs }] = [this.#draft(at, run), at];
+    return () => this.#keep(states, logTimeMs);
+  }
+
+  #draft(at: At, run: (draft: Draft<KeyspaceShape>) => void): readonly KeyState[] {
     const step = this.#step;
     step.begin(at);
     let refusal = null as string | null;
@@ -215,7 +225,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
         finish: () => ({ refusal } = this.#tables.keepIndexes()).accesses,
       });
       if (refusal !== null) refuse(refusal);
-      return encodeStates(step.stage(), at.logTimeMs);
+      return step.stage();
     } finally {
       step.rollBack();
     }
@@ -229,6 +239,11 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
       modRevision: revision,
       before: store.get(staged.key) ?? this.#history.findDeletedState(staged.key),
     }));
+    this.#keep(states, logTimeMs);
+  }
+
+  #keep(states: readonly KeyState[], logTimeMs: number): void {
+    const store = this.#store;
     if (states.length === 0) return;
     for (const state of states) {
       if (state.version === 0) store.delete(state.key);

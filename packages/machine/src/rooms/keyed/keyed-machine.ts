@@ -247,9 +247,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       requireUpgrades: () => requireUpgrades(this.#upgrader(), this.#proofs),
       awaitsLeader: (stored) => this.#awaitsLeader(stored),
       reservedTest: () => this.#reservedTest(),
-      wake: (key) => {
-        this.#watches.get(key)?.wake();
-        this.#feed.noteChange(key, this.#states.get(key) === undefined);
+      wake: (key, isDeleted) => {
+        if (this.#watches.size > 0) this.#watches.get(key)?.wake();
+        if (isDeleted || this.#feed.isWatched) this.#feed.noteChange(key, isDeleted);
       },
       endWatches: (span) => {
         this.#feed.noteMove(span);

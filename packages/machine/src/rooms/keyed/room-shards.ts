@@ -25,7 +25,7 @@ import {
 import { DATE_BASE_MS, inLogTime } from "../../system/date/due-dates.ts";
 import { type Effect, effectLists } from "../../system/effects/messages.ts";
 import type { RowMachine } from "../../contract/rows/row-machine.ts";
-import type { Draft, Measured, Shardable } from "../../contract/shardable.ts";
+import type { Draft, Measured, Preparing, Shardable } from "../../contract/shardable.ts";
 import type { LogServices } from "../reducer/room.ts";
 import { decodeDueMs, encodeDueMs, type TimedState } from "../reducer/timed-reducer.ts";
 import type { At, Shape } from "../../contract/state-machine.ts";
@@ -86,7 +86,7 @@ export interface Rooms<State> {
   readonly awaitsLeader: (stored: StoredKey<State>) => boolean;
   reservedTest(): ((key: string) => boolean) | undefined;
   /** Wakes the watches of a key. */
-  wake(key: string): void;
+  wake(key: string, isDeleted: boolean): void;
   /** Ends the watches of the keys in a span that the log no longer owns. */
   endWatches(span: Span): void;
 }
@@ -102,8 +102,13 @@ interface RoomDraft<State> {
   readonly effects: Effect[];
 }
 
+interface ChangedRoom<State> extends Pick<RoomDraft<State>, "stored" | "wasDeleted"> {
+  readonly key: string;
+  readonly next: TimedState<State | undefined>;
+}
+
 /** Lets the rooms of one machine take part in transactions and moves. */
-export class RoomShards<State> implements Shardable<Shape> {
+export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
   readonly rows: RowMachine;
   readonly #rooms: Rooms<State>;
   readonly #states: KeyStates<State>;
@@ -155,20 +160,44 @@ export class RoomShards<State> implements Shardable<Shape> {
   }
 
   stage(at: At, run: (draft: Draft<Shape>) => void): Uint8Array {
-    const drafts = new Map<string, RoomDraft<State>>();
-    run({ apply: (command) => this.#applyToDraft(drafts, command as readonly [string, unknown], at) });
-    const changes = [];
-    for (const [key, { stored, first, next, wasDeleted }] of drafts) {
-      const { state, dueMs } = next!;
-      if (!wasDeleted && Object.is(state, first) && (stored === undefined || stored.dueMs === dueMs)) continue;
-      const isAbsent = state === undefined || (wasDeleted && Object.is(state, this.#rooms.stateOf(undefined)));
-      const view = isAbsent ? null : this.#states.cells.codec.encode(state);
-      changes.push([key, wasDeleted, at.version, encodeDueMs(dueMs), view && copyOf(plainBytes(view), 0, view.length)]);
-    }
-    const effects: Effect[] = [];
-    for (const draft of drafts.values()) for (const effect of draft.effects) effects.push(effect);
+    const { changed, effects } = this.#draft(at, run);
+    const changes = changed.map(({ key, wasDeleted, next: { state, dueMs } }) => {
+      const view = state === undefined ? null : this.#states.cells.codec.encode(state);
+      return [key, wasDeleted, at.version, encodeDueMs(dueMs), view && copyOf(plainBytes(view), 0, view.length)];
+    });
     if (effects.length > 0) changes.push(["", false, 0, null, effectLists.encode(effects)]);
     return encodeTuple(changes);
+  }
+
+  prepare(at: At, run: (draft: Draft<Shape>) => void): () => void {
+    const { version, revision } = at;
+    const { changed, effects } = this.#draft(at, run);
+    return () => {
+      for (const { key, stored, wasDeleted, next } of changed) {
+        const { state, dueMs } = next;
+        const { sessions = NO_SESSIONS, extras = NO_EXTRAS } = (wasDeleted ? undefined : stored) ?? {};
+        const content = state === undefined ? undefined : { state, dueMs, version, sessions, revision, extras };
+        this.#states.set(key, stored, content, false);
+        this.#rooms.wake(key, content === undefined);
+      }
+      if (effects.length > 0) this.#rooms.log.outbox!.add(effects, revision);
+    };
+  }
+
+  /** Returns the rooms that `run` has changed. The state of a room that is no longer stored is undefined. */
+  #draft(at: At, run: (draft: Draft<Shape>) => void): { changed: ChangedRoom<State>[]; effects: Effect[] } {
+    const drafts = new Map<string, RoomDraft<State>>();
+    run({ apply: (command) => this.#applyToDraft(drafts, command as readonly [string, unknown], at) });
+    const changed: ChangedRoom<State>[] = [];
+    const effects: Effect[] = [];
+    for (const [key, { stored, first, next, wasDeleted, effects: own }] of drafts) {
+      for (const effect of own) effects.push(effect);
+      const { state, dueMs } = next!;
+      if (!wasDeleted && Object.is(state, first) && (stored === undefined || stored.dueMs === dueMs)) continue;
+      const isAbsent = wasDeleted && Object.is(state, this.#rooms.stateOf(undefined));
+      changed.push({ key, stored, wasDeleted, next: isAbsent ? { state: undefined, dueMs } : next! });
+    }
+    return { changed, effects };
   }
 
   #applyToDraft(drafts: Map<string, RoomDraft<State>>, [key, command]: readonly [string, unknown], at: At): unknown {
@@ -210,7 +239,7 @@ export class RoomShards<State> implements Shardable<Shape> {
       const { sessions = NO_SESSIONS, extras = NO_EXTRAS } = (wasDeleted ? undefined : stored) ?? {};
       if (bytes === null) this.#states.set(key, stored, undefined, false);
       else this.#states.replace(key, stored, { dueMs, version, sessions, revision, extras }, bytes);
-      this.#rooms.wake(key);
+      this.#rooms.wake(key, bytes === null);
     }
   }
 

@@ -31,6 +31,8 @@ import {
 export const RANGES_MACHINE = "quorate.ranges";
 /** The first version with commands. */
 export const ATTEMPTS_SINCE = 2;
+/** The first log version with `apply`. */
+export const APPLY_SINCE = 6;
 export const RANGES_ADDRESS: string = `${RANGES_MACHINE}@${ATTEMPTS_SINCE}`;
 /** The address of a {@link CommitRequest}. No machine has it: the leader turns the call into commands. */
 export const COMMIT_ADDRESS = "quorate.commit";
@@ -150,8 +152,10 @@ export interface Verdict {
   readonly writes?: readonly GroupWrites[] | undefined;
 }
 
-/** The first four abort with the error `REFUSED` (see `readAbort`). */
+/** The first five abort with the error `REFUSED` (see `readAbort`). */
 export type RangesCommand =
+  /** A whole transaction in one group (rule 64). */
+  | { readonly kind: "apply"; readonly claimant: Claimant | null; readonly parts: readonly Part[] }
   | {
       readonly kind: "reserve";
       readonly attempt: Attempt;
@@ -221,6 +225,7 @@ export type RangesResult =
   | { readonly kind: "slice-reserved"; readonly version: number }
   | {
       readonly kind: "committed";
+      /** That of the attempt; empty for `apply`. */
       readonly id: string;
       readonly votes: readonly Vote[];
       readonly results: readonly PartResult[];
@@ -310,10 +315,11 @@ const parts = listField(
 const claim = [9, { claimant: claimantField, spans: listField(machineSpanField, PARTS_MAX) }] as const;
 const unclaim = [10, { id: checkId }] as const;
 
-const [RESERVE, DECIDE, RESOLVE] = [1, 2, 6];
+const [RESERVE, DECIDE, RESOLVE, APPLY] = [1, 2, 6, 15];
 
 export const rangesCommands: Codec<RangesCommand> = messageCodec(
   unionField<RangesCommand>({
+    apply: [APPLY, { claimant, parts }],
     reserve: [RESERVE, { attempt: attemptField, claimant, parts }],
     decide: [
       DECIDE,
@@ -364,10 +370,14 @@ export function peekParticipantStep(command: Uint8Array): "reserve" | "resolve" 
   return command[1] === RESERVE ? "reserve" : command[1] === RESOLVE ? "resolve" : null;
 }
 
-/** Rules out most encoded commands that are neither `reserve` nor `decide`. Below 24, a length or number takes one byte. */
+export function hasParts(command: RangesCommand): command is Extract<RangesCommand, { parts: unknown }> {
+  return command.kind === "apply" || command.kind === "reserve" || command.kind === "decide";
+}
+
+/** Rules out most encoded commands without parts. Below 24, a length or number takes one byte. */
 export function mayHaveParts(command: Uint8Array): boolean {
   const [head = 0, kind = 0] = command;
-  return head >= 0x80 + 24 || kind >= 24 || kind === RESERVE || kind === DECIDE;
+  return head >= 0x80 + 24 || kind >= 24 || kind === APPLY || kind === RESERVE || kind === DECIDE;
 }
 
 export const rangesResults: Codec<RangesResult> = messageCodec(

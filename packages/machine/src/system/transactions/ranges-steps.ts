@@ -34,7 +34,7 @@ export class RangesStep {
   readonly #state: RangesState;
   readonly #request: RequestId;
   readonly #staging: Staging;
-  /** The result of `decide`, which it must encode to know whether it may commit. */
+  /** The result of `apply` or `decide`, which it must encode to know whether it may commit. */
   #encodedCommit: Uint8Array | null = null;
 
   constructor(host: StepHost, state: RangesState, request: RequestId) {
@@ -64,6 +64,7 @@ export class RangesStep {
   }
 
   #run(command: RangesCommand): RangesResult {
+    if (command.kind === "apply") return this.#applyAlone(command);
     if (command.kind === "reserve") return this.#reserve(command);
     if (command.kind === "decide") return this.#decide(command);
     const { position } = this.#host;
@@ -124,6 +125,22 @@ export class RangesStep {
       case "repair":
         return this.#repair(command);
     }
+  }
+
+  /** Rule 64. */
+  #applyAlone({ claimant, parts }: Command<"apply">): RangesResult {
+    const staging = this.#staging;
+    const ownAbort = catchAbort(() => staging.runAlone(parts, claimant));
+    this.#beginChange();
+    const result: RangesResult = { kind: "committed", id: "", votes: [], results: staging.results };
+    const abort = ownAbort ?? this.#findOversize(result);
+    this.#updateClaim(claimant, staging.accesses, abort !== null && mayPass(abort));
+    if (abort !== null) throw new Aborted(abort);
+    for (const { machine, commit } of staging.prepared) {
+      this.#host.noteChange(machine);
+      commit();
+    }
+    return result;
   }
 
   #reserve({ attempt, claimant, parts }: Command<"reserve">): RangesResult {

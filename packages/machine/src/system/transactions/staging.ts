@@ -15,7 +15,7 @@ import {
   TRANSACTION_BYTES_MAX,
 } from "./commands.ts";
 import { accessesOf, type MachineChanges, type RangesState } from "./ranges-state.ts";
-import type { Draft } from "../../contract/shardable.ts";
+import type { Draft, Preparing, Shardable } from "../../contract/shardable.ts";
 import type { MachineAccess } from "./span-index.ts";
 
 /** What the commands of `quorate.ranges` need from the log that applies them. */
@@ -56,6 +56,8 @@ export class Staging {
   readonly accesses: MachineAccess[] = [];
   readonly results: PartResult[] = [];
   readonly changes: MachineChanges[] = [];
+  /** After `runAlone`, in place of `changes`. */
+  readonly prepared: { readonly machine: string; readonly commit: () => void }[] = [];
   /** The index of the part that runs, or ran last. */
   part = 0;
   readonly #host: StepHost;
@@ -64,12 +66,23 @@ export class Staging {
   #decoded: readonly DecodedPart[] = [];
   #claimant: Claimant | null = null;
   #resultBytesLeft: number;
+  #isAlone = false;
+  /** Whether nothing can be in the way of a key that lies at a position of this group. */
+  #positionsDecide = false;
 
   constructor(host: StepHost, state: RangesState, request: RequestId) {
     this.#host = host;
     this.#state = state;
     this.#request = request;
     this.#resultBytesLeft = Math.min(TRANSACTION_BYTES_MAX, host.machines.resultBytesMax);
+  }
+
+  /** `admit` and `run` for a transaction that this step commits or aborts as a whole. */
+  runAlone(parts: readonly Part[], claimant: Claimant | null): void {
+    this.#isAlone = true;
+    this.#positionsDecide = claimant === null && this.#state.isPlain;
+    this.admit(parts, claimant);
+    this.run();
   }
 
   /** Decodes the parts, and checks that their keys are free. Throws `Aborted` if not. */
@@ -88,15 +101,12 @@ export class Staging {
     this.#host.position.revision++;
     this.#checkReads();
     let abort: LocalAbort | null = null;
-    const commands = this.#decoded.filter(({ part }) => part.kind === "command");
-    for (const active of new Set(commands.map((each) => each.active)))
-      abort = earlierAbort(
-        abort,
-        this.#stage(
-          active,
-          commands.filter((each) => each.active === active),
-        ),
-      );
+    const staged: ActiveMachine[] = [];
+    for (const { part, active } of this.#decoded) {
+      if (part.kind !== "command" || staged.includes(active)) continue;
+      staged.push(active);
+      abort = earlierAbort(abort, this.#stage(active));
+    }
     if (abort !== null) throw new Aborted(abort);
   }
 
@@ -124,7 +134,8 @@ export class Staging {
     }
     if ("reason" in decoded)
       throw new Aborted({ cause: "BAD_COMMAND", part: part.index, reason: "", thrown: decoded.reason });
-    for (const access of accessesOf(name, sharding!.spansOfCommand(decoded.command))) this.accesses.push(access);
+    if (!this.#positionsDecide || decoded.position === null || !machines.owns(decoded.position))
+      for (const access of accessesOf(name, sharding!.spansOfCommand(decoded.command))) this.accesses.push(access);
     return { part, active, command: decoded.command };
   }
 
@@ -142,18 +153,27 @@ export class Staging {
     }
   }
 
-  #stage(active: ActiveMachine, parts: readonly DecodedPart[]): LocalAbort | null {
+  #stage(active: ActiveMachine): LocalAbort | null {
+    const machine = active.definition.name;
+    const run = (draft: Draft<Shape>): void => {
+      for (const part of this.#decoded) if (part.active === active) this.#apply(draft, part);
+      if (draft.finish !== undefined) this.#admitFurther(accessesOf(machine, draft.finish()));
+    };
     try {
-      const bytes = active.shardable!.stage(this.#host.at(active), (draft) => {
-        for (const part of parts) this.#apply(draft, part);
-        this.#admitFurther(accessesOf(active.definition.name, draft.finish?.() ?? []));
-      });
-      this.changes.push({ machine: active.definition.name, bytes });
+      if (this.#isAlone) this.prepared.push({ machine, commit: this.#prepare(active, run) });
+      else this.changes.push({ machine, bytes: active.shardable!.stage(this.#host.at(active), run) });
       return null;
     } catch (error) {
       if (error instanceof SkippedPart || error instanceof CallFailure) throw error;
       return error instanceof Aborted ? error.abort : this.#explain(error);
     }
+  }
+
+  #prepare(active: ActiveMachine, run: (draft: Draft<Shape>) => void): () => void {
+    const shardable: Shardable<Shape> & Partial<Preparing<Shape>> = active.shardable!;
+    if (shardable.prepare !== undefined) return shardable.prepare(this.#host.at(active), run);
+    const bytes = shardable.stage(this.#host.at(active), run);
+    return () => shardable.commit(bytes, this.#host.at(active));
   }
 
   /** The abort names no holder, because the client does not know these keys, and so cannot wait for them. */
