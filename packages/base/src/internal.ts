@@ -82,7 +82,7 @@ export { isResourceFailure, outOfResources, resourceFailure } from "./resource-f
 export { sameBytes } from "./same-bytes.ts";
 export { type DueKey, DueKeys } from "./sorted/due-keys.ts";
 export { compareKeys, createSortedMap, type SortedMap } from "./sorted/sorted-map.ts";
-export { ignoreRejection, refuseAsync, requireSynchronous } from "./synchronous.ts";
+export { ignoreRejection, isThenable, refuseAsync, requireSynchronous } from "./synchronous.ts";
 export { TextCache } from "./text-cache.ts";
 export { decodeTuple, encodeTuple, tupleCodec } from "./tuple-codec.ts";
 export { type LiteralHint, type Literals } from "./literal-hint.ts";

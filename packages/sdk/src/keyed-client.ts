@@ -1,5 +1,5 @@
 import { argument } from "@quorate/base";
-import { type Client, type KeyLocation, routerOf } from "@quorate/client";
+import { type Client, type KeyLocation, type RangeRouter, routerOf } from "@quorate/client";
 import {
   CALL_OPTIONS,
   type Caller,
@@ -10,7 +10,8 @@ import {
   KEY_LENGTH_MAX,
   type KeyedMachineDefinition,
   machineAddress,
-  type Participant,
+  type Span,
+  type TransactionScope,
   PARTICIPANT,
   type PlannedCommand,
   READ_OPTIONS,
@@ -143,25 +144,31 @@ export function keyedClient<State, Command, Result, Query, Answer>(
       typedClient(withLargeAnswers(router.callerOf(group), () => router)).read(page as Shape["query"], options);
     yield* listRooms({ router, machine: name, options, prefix, content, read }, [ALL_KEYS], after);
   }
+  const getRouter = (): RangeRouter => routerOf({ groups });
   const client: KeyedClient<State, Command, Result, Query, Answer> = {
     at(key) {
-      const caller = withLargeAnswers(groups.callerOf(name, key, { endsWithClient }), () => routerOf({ groups }));
-      const machine = typedClient(caller);
+      const caller = groups.callerOf(name, key, { endsWithClient });
+      // Most handles make one call, or are a part of a transaction.
+      let [forCalls, forReads]: (MachineClient<Shape> | undefined)[] = [];
+      const reader = (): Caller => withLargeAnswers(caller, getRouter);
       return {
         key,
         [PARTICIPANT]: {
           connection: groups,
-          plan: (command) => roomParticipant(definition, key, caller).plan(command),
-          view: (scope) => roomParticipant(definition, key, caller).view(scope),
+          plan: (command) => planCall(definition, key, command),
+          view: (scope) => viewRoom(definition, key, reader, scope),
         },
-        call: (command, options) => machine.call([key, command], options),
+        call: (command, options) => (forCalls ??= typedClient(caller)).call([key, command], options),
         async read(...request: [query?: Query, options?: ReadOptions]) {
           const [query = null, options = {}] = request;
-          const reply = await machine.read({ kind: "ask", key, query: query as Query }, options);
+          const reply = await (forReads ??= typedClient(reader())).read(
+            { kind: "ask", key, query: query as Query },
+            options,
+          );
           if (reply.kind !== "ask") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);
           return reply.answer;
         },
-        watch: (options = {}) => machine.watch(key, options),
+        watch: (options = {}) => (forCalls ??= typedClient(caller)).watch(key, options),
         location: (options) => groups.locate(name, key, options),
       };
     },
@@ -177,37 +184,46 @@ export function keyedClient<State, Command, Result, Query, Answer>(
   return client as KeyedClientOf<State, Command, Result, Query, Answer>;
 }
 
-function roomParticipant<State, Command, Result, Query, Answer>(
+function planCall<State, Command, Result, Query, Answer>(
   definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
   key: string,
-  caller: Caller,
-): Pick<Participant<Command, Result, RoomInTransaction<Command, Query, Answer>>, "plan" | "view"> {
+  command: Command,
+): PlannedCommand<Result> {
+  const { name, codecs } = definition;
+  const bytes = prepare(name, "command", () => codecs.command.encode([key, command]));
+  const address = prepare(name, "command", () => machineAddress(definition, [key, command]));
+  return { address, span: spanOfRoom(key), encode: () => bytes, decode: ([result]) => codecs.result.decode(result!) };
+}
+
+function spanOfRoom(key: string): Span {
+  return spanOfKey(routingKeyOfRoom(key));
+}
+
+function viewRoom<State, Command, Result, Query, Answer>(
+  definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+  key: string,
+  reader: () => Caller,
+  scope: TransactionScope,
+): RoomInTransaction<Command, Query, Answer> {
   const { name, codecs } = withAllQueries(definition);
-  const span = spanOfKey(routingKeyOfRoom(key));
-  const plan = (command: Command): PlannedCommand<Result> => {
-    const bytes = prepare(name, "command", () => codecs.command.encode([key, command]));
-    const address = prepare(name, "command", () => machineAddress(definition, [key, command]));
-    return { address, span, encode: () => bytes, decode: ([result]) => codecs.result.decode(result!) };
-  };
   const peek = async (query: Query, options: ReadOptions): Promise<{ value: Answer; checks: ReadCheck[] }> => {
     const encoded = prepare(name, "query", () => codecs.query.encode({ kind: "peek", key, query }));
-    const { bytes, revision } = await caller.read(name, encoded, options).catch((error: unknown) => {
-      throw isUnknownQuery(error) ? needsNewerNodes("transact", error) : error;
-    });
+    const { bytes, revision } = await reader()
+      .read(name, encoded, options)
+      .catch((error: unknown) => {
+        throw isUnknownQuery(error) ? needsNewerNodes("transact", error) : error;
+      });
     const reply = codecs.answer.decode(bytes);
     if (reply.kind !== "peek") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);
-    return { value: reply.answer, checks: [{ span, keys: reply.isStored ? 1 : 0, revision }] };
+    return { value: reply.answer, checks: [{ span: spanOfRoom(key), keys: reply.isStored ? 1 : 0, revision }] };
   };
   return {
-    plan,
-    view: (scope) => ({
-      read: (query: Query | null = null) =>
-        scope.read(name, span, (options) => peek(query as Query, options)) as Promise<never>,
-      call(command, options?: unknown) {
-        if (options !== undefined)
-          throw misuse("transact: call takes no options. Read first, or let the reducer refuse.");
-        scope.write(plan(command));
-      },
-    }),
+    read: (query: Query | null = null) =>
+      scope.read(name, spanOfRoom(key), (options) => peek(query as Query, options)) as Promise<never>,
+    call(command, options?: unknown) {
+      if (options !== undefined)
+        throw misuse("transact: call takes no options. Read first, or let the reducer refuse.");
+      scope.write(planCall(definition, key, command));
+    },
   };
 }

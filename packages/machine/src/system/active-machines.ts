@@ -68,7 +68,9 @@ export class ActiveMachines implements MachineContext {
    */
   readonly supported: readonly SupportedMachine[];
   /** Versions in force by name, in the order in which the machines joined the log. */
-  readonly versions: Map<string, number> = new Map<string, number>();
+  readonly versions: ReadonlyMap<string, number>;
+  /** That of "session", which each command needs several times. */
+  logVersion: number = SESSION_SUPPORT.versionMax;
   /** The machines, in the order in which they handle clock steps and ended sessions. */
   readonly all: ActiveMachine[] = [];
   /** The tables whose rows are apart from the images of their machines, in the order of `all`. */
@@ -90,12 +92,14 @@ export class ActiveMachines implements MachineContext {
   /** Whether a failover or a restore has lost the whole log, and there has been no machine to tell yet. */
   hasLostAll = false;
   readonly #definitions: ReadonlyMap<string, MachineDefinition<Shape>>;
+  readonly #versions = new Map<string, number>();
   readonly #byName = new Map<string, ActiveMachine>();
   #lockKeeper: LockKeeper | null = null;
   #positionOwner: PositionOwner | null = null;
 
   constructor(definitions: readonly MachineDefinition<Shape>[], table: SessionTable, group: number = 1) {
     this.group = group;
+    this.versions = this.#versions;
     this.table = table;
     this.#definitions = new Map(definitions.map((definition) => [definition.name, definition]));
     this.supported = [SESSION_SUPPORT, ...definitions.map(supportedBy)];
@@ -105,8 +109,9 @@ export class ActiveMachines implements MachineContext {
     return this.table.limits.resultBytesMax;
   }
 
-  get logVersion(): number {
-    return this.versions.get(SESSION_MACHINE) ?? SESSION_SUPPORT.versionMax;
+  #setVersion(name: string, version: number): void {
+    this.#versions.set(name, version);
+    if (name === SESSION_MACHINE) this.logVersion = version;
   }
 
   find(name: string): ActiveMachine | undefined {
@@ -161,7 +166,7 @@ export class ActiveMachines implements MachineContext {
     this.#requireSupport(name, version);
     const definition = this.#definitions.get(name);
     if (definition === undefined) {
-      this.versions.set(name, version);
+      this.#setVersion(name, version);
       this.#setRowsApart();
       return null;
     }
@@ -179,7 +184,7 @@ export class ActiveMachines implements MachineContext {
    */
   upgradeTo(name: string, version: number): ActiveMachine | undefined {
     this.#requireSupport(name, version);
-    this.versions.set(name, version);
+    this.#setVersion(name, version);
     const active = this.#byName.get(name);
     if (active !== undefined) active.version = version;
     this.#setRowsApart();
@@ -212,7 +217,7 @@ export class ActiveMachines implements MachineContext {
     const active = { definition, machine, version, shardable: definition.sharding?.shardable(machine) ?? null };
     this.all.push(active);
     this.#byName.set(definition.name, active);
-    this.versions.set(definition.name, version);
+    this.#setVersion(definition.name, version);
     if (definition.lockKeeper !== undefined) this.#lockKeeper = definition.lockKeeper(machine);
     if (definition.positionOwner !== undefined) this.#positionOwner = definition.positionOwner(machine);
     if (definition.name === DATE_MACHINE) this.date = machine as unknown as LogDate;

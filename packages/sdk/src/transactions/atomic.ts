@@ -141,7 +141,7 @@ async function commitPlan(
       true,
     );
   for (;;) {
-    const tried = await tryCommit(contest, parts);
+    const tried = await tryCommit(contest, parts, true);
     if (tried.abort === undefined) return { succeeded: true, results: tried.results.slice(conditions.length) };
     const { abort, span } = tried;
     if (mayPass(abort)) {
@@ -171,7 +171,7 @@ async function tryOtherwise(
   otherwise: readonly AddedPart[],
 ): Promise<Tried> {
   const negated: Step = { command: condition, isNegated: true };
-  const tried: Tried = await tryCommit(contest, [negated, ...otherwise]);
+  const tried: Tried = await tryCommit(contest, [negated, ...otherwise], true);
   if (tried.abort === undefined) return { results: tried.results.slice(1) };
   const { abort } = tried;
   if (!mayPass(abort) && abort.cause !== "unmet")

@@ -98,13 +98,19 @@ export class Claim {
     await this.#ask([access], false);
   }
 
+  /** Must be called when the function, which began at `startMs`, gives the event loop back for the first time. */
+  noteBlockingRun(startMs: number): void {
+    const runMs = this.#clock.nowMs() - startMs;
+    this.#longestStallMs = Math.max(this.#longestStallMs, runMs - RENEW_MS);
+    this.#longestRunMs = Math.max(this.#longestRunMs, runMs);
+  }
+
   /**
    * Renews the claim while the function runs, but only for twice as long as its longest run so far, so that a
    * function that hangs frees its keys. Returns the function that must be called at the end of the run.
    */
-  keepDuringRun(): () => void {
+  keepDuringRun(startMs: number): () => void {
     const clock = this.#clock;
-    const startMs = clock.nowMs();
     let tickMs = startMs;
     const measure = (): number => {
       const nowMs = clock.nowMs();
@@ -118,7 +124,7 @@ export class Claim {
         this.#tell(commitRequests.encode({ kind: "claim", claimant, spans: [] }));
       if (runMs < RUN_MS_MAX) cancel = clock.after(RENEW_MS, tick, true);
     };
-    let cancel = clock.after(RENEW_MS, tick, true);
+    let cancel = clock.after(Math.max(0, startMs + RENEW_MS - clock.nowMs()), tick, true);
     return () => {
       cancel();
       this.#longestRunMs = Math.max(this.#longestRunMs, measure());

@@ -1,4 +1,4 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, isThenable, QuorateError } from "@quorate/base";
 import { keyedFraction, limitWait, pause, type RangeRouter } from "@quorate/client";
 import {
   type Abort,
@@ -78,8 +78,17 @@ export class Contest {
         "The transaction was given up: its signal fired. Nothing was applied.",
       );
     if (signal?.aborted === true) return Promise.reject(aborted());
-    const endRun = this.claim.keepDuringRun();
-    return limitWait(this.clock, timeoutMs, signal, (async () => run())(), (code) =>
+    const startMs = this.clock.nowMs();
+    let isOpen = false;
+    const running = (async () => {
+      const returned = run();
+      isOpen = isThenable(returned);
+      return returned;
+    })();
+    this.claim.noteBlockingRun(startMs);
+    // A function that has returned needs no timers.
+    const endRun = isOpen ? this.claim.keepDuringRun(startMs) : (): void => undefined;
+    return limitWait(this.clock, isOpen ? timeoutMs : 0, signal, running, (code) =>
       code === "ABORTED" ? aborted() : this.#timeError("Its function had not returned. Nothing was applied."),
     ).finally(endRun);
   }

@@ -183,7 +183,8 @@ class Scope implements TransactionRun {
   /** Reads come first, so that a refusal counts only if they hold. */
   async commit(): Promise<TryAbort | null> {
     if (this.#writes.length === 0) return this.#checkReads();
-    const { abort } = await tryCommit(this.#contest, [...this.#reads, ...this.#writes.map((command) => ({ command }))]);
+    const steps = [...this.#reads, ...this.#writes.map((command) => ({ command }))];
+    const { abort } = await tryCommit(this.#contest, steps, false);
     if (abort === undefined) return null;
     return { ...abort, part: Math.max(0, abort.part - this.#reads.length) };
   }
@@ -197,7 +198,7 @@ class Scope implements TransactionRun {
 
   async #checkReads(): Promise<TryAbort | null> {
     if (this.#reads.length < 2) return null;
-    const checks = this.#divideReads().map((reads) => tryCommit(this.#contest, reads));
+    const checks = this.#divideReads().map((reads) => tryCommit(this.#contest, reads, false));
     const tried = await Promise.all(checks).catch(throwNotApplied);
     return tried.find(({ abort }) => abort !== undefined)?.abort ?? null;
   }

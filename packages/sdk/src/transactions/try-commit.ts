@@ -37,8 +37,12 @@ interface Piece {
   readonly span: Span;
 }
 
-/** Sends the steps as one transaction, once. */
-export async function tryCommit(contest: Contest, steps: readonly Step[]): Promise<Tried> {
+/**
+ * Sends the steps as one transaction, once.
+ *
+ * @param needsResults - if false, the list of results is empty.
+ */
+export async function tryCommit(contest: Contest, steps: readonly Step[], needsResults: boolean): Promise<Tried> {
   const { router } = contest;
   requireFewParts(steps.length);
   const pieces = await cut(contest, steps);
@@ -53,7 +57,7 @@ export async function tryCommit(contest: Contest, steps: readonly Step[]): Promi
   }
   const request = createRequest(contest, steps, pieces);
   const result = await contest.commit(request, encodeWithinLimit(request));
-  if (result === null) return tryCommit(contest, steps);
+  if (result === null) return tryCommit(contest, steps, needsResults);
   if (result.kind === "aborted") {
     const failed = pieces[result.abort.part]!;
     const { step, span, range } = failed;
@@ -67,8 +71,9 @@ export async function tryCommit(contest: Contest, steps: readonly Step[]): Promi
   }
   if (result.kind !== "committed") throw new TypeError(`sent a transaction, and got ${result.kind}`);
   // A read of level `session` then finds the intent or its changes.
-  for (const { group, revision } of [...result.votes, { group: request.groups[0]!.group, revision: result.revision }])
-    router.noteRevision(group, revision);
+  for (const { group, revision } of result.votes) router.noteRevision(group, revision);
+  router.noteRevision(request.groups[0]!.group, result.revision);
+  if (!needsResults) return { results: [] };
   const encoded = steps.map((): Uint8Array[] => []);
   for (const { index, bytes } of result.results.toSorted((one, other) => one.index - other.index))
     encoded[pieces[index]!.step]!.push(bytes);
@@ -96,11 +101,14 @@ async function cut({ router, remaining }: Contest, steps: readonly Step[]): Prom
   for (const [index, step] of steps.entries()) {
     const machine = machineOf(step);
     const { span } = "check" in step ? step.check : step.command;
+    const cached = router.find(machine, span.from);
     // An empty span has no owner, but its command still has a result.
     const ranges =
-      span.from < span.end
-        ? await router.owners(machine, span, remaining())
-        : [await router.locate(machine, span.from, remaining())];
+      cached !== null && span.end <= cached.end
+        ? [cached]
+        : span.from < span.end
+          ? await router.owners(machine, span, remaining())
+          : [await router.locate(machine, span.from, remaining())];
     for (const range of ranges) {
       if (range.group === MAIN_GROUP) {
         const message = `The rooms of machine "${machine}" stem from a release without groups, and cannot take part in transactions. Copy them to a new machine.`;

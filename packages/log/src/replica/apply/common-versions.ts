@@ -17,9 +17,10 @@ export function findNewerVersions(
   memberMachines: readonly (readonly SupportedMachine[])[],
 ): readonly MachineVersion[] {
   const newest = new Map<string, number>();
+  const { versions } = log;
   for (const machines of memberMachines) {
     for (const { name, versionMax } of machines) {
-      if (mayActivate(log, name) && versionMax > (newest.get(name) ?? log.versions.get(name) ?? 0))
+      if (versionMax > (versions.get(name) ?? 0) && versionMax > (newest.get(name) ?? 0) && mayActivate(log, name))
         newest.set(name, versionMax);
     }
   }

@@ -118,6 +118,8 @@ export class StateCells<State> {
   isWatched: (key: string) => boolean = () => false;
   readonly codec: StateCodec<State>;
   readonly #entries: Entries<State> = createSortedMap(compareKeys);
+  /** The busy ones among `#entries`, which are found faster here. */
+  readonly #busy = new Map<string, Decoded<State>>();
   readonly #busyKeys: BusyKeys;
   readonly #usage: KeyUsage;
   readonly #arena: ByteArena;
@@ -149,7 +151,7 @@ export class StateCells<State> {
   }
 
   get(key: string): StoredKey<State> | undefined {
-    const entry = this.#entries.get(key);
+    const entry = this.#busy.get(key)?.cell ?? this.#entries.get(key);
     return typeof entry === "number" ? loadKey(this.#arena, key, entry) : entry;
   }
 
@@ -260,7 +262,7 @@ export class StateCells<State> {
   delete(stored: StoredKey<State>): void {
     const cell = this.#current(stored);
     if (cell.handle !== NO_HANDLE) this.#arena.free(cell.handle);
-    if (cell.decoded instanceof Decoded) this.#busyKeys.remove(cell.decoded);
+    if (cell.decoded instanceof Decoded) this.#removeBusy(cell.decoded);
     cell.isListed = false;
     this.#entries.delete(cell.key);
     this.#noteSize(cell.key, 0);
@@ -271,7 +273,7 @@ export class StateCells<State> {
     if (cell.handle === NO_HANDLE) this.#store(cell, cell, this.codec.encode(cell.decoded!.state));
     else writeFacts(this.#arena, cell, cell);
     if (this.isWatched(cell.key)) return;
-    if (cell.decoded instanceof Decoded) this.#busyKeys.remove(cell.decoded);
+    if (cell.decoded instanceof Decoded) this.#removeBusy(cell.decoded);
     cell.decoded = null;
     writeUsedSecond(this.#arena, cell);
     this.#updateEntry(cell);
@@ -335,7 +337,7 @@ export class StateCells<State> {
     if (weight === null || weight > ENCODED_WEIGHT_MAX) {
       if (weight !== null) this.#noteSize(cell.key, Infinity);
       this.#dropBytes(cell);
-      if (decoded !== null) busyKeys.remove(decoded);
+      if (decoded !== null) this.#removeBusy(decoded);
       cell.decoded = { state };
     } else if (decoded === null) {
       this.#store(cell, next, this.codec.encode(state));
@@ -361,6 +363,12 @@ export class StateCells<State> {
     const decoded = new Decoded(cell, state, this.codec.weigh(state), this.#self, this.#busyKeys, this.#usage);
     cell.decoded = decoded;
     this.#busyKeys.add(decoded);
+    this.#busy.set(cell.key, decoded);
+  }
+
+  #removeBusy(decoded: Decoded<State>): void {
+    this.#busyKeys.remove(decoded);
+    this.#busy.delete(decoded.cell.key);
   }
 
   #store(cell: StoredKey<State>, facts: KeyFacts, bytes: Uint8Array): void {
