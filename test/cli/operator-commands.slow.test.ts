@@ -96,6 +96,7 @@ test("without a quorum, each change ends at its --timeout, and fails", async () 
     ...["set --mode protection", "switchover west"].map((rest) => `site ${rest}`),
     ...["split", "merge"].map((rest) => `range ${rest} --machine rooms`),
     "group add",
+    "group merge",
     "group recreate",
   ]) {
     const { code, stdout, stderr } = await run(line, "500ms");

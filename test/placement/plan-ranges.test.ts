@@ -36,7 +36,16 @@ function viewOf(
     return { group: owner + 2, leader: owner % 3, ranges, commandsPerSecond: 0, quietMs, isResting: false };
   });
   const cuts = cutKeys.map((key) => ({ machine: KEYSPACE_MACHINE, key }));
-  return { groups, nodes: [], mayAddGroup: true, groupsMin, cuts, mayMove: () => true };
+  return {
+    groups,
+    nodes: [],
+    mayAddGroup: true,
+    groupsMin,
+    groupsForNodes: 1,
+    groupsForNodesMs: 0,
+    cuts,
+    mayMove: () => true,
+  };
 }
 
 function ownersOf(all: readonly { owner: number; bytes: number }[]): IntervalMap<{ owner: number; bytes: number }> {

@@ -87,3 +87,10 @@ test("the example of the page on limits serves, --limit takes fractions and Infi
   node.kill();
   assert.match((await ended).stdout, /node 1 serves/u);
 });
+
+test("a group splits late at a quarter of the memory, unless an operator has chosen the size", () => {
+  const lateOf = (given) => nodeLimits(given).splitLateBytes;
+  assert.equal(lateOf({ memoryBytesMax: 2e9 }), 5e8);
+  assert.ok(lateOf({}) > 0 && lateOf({}) <= 2 ** 31);
+  assert.deepEqual([lateOf({ splitBytes: 1e6 }), lateOf({ splitBytes: 1e6, splitLateBytes: 2e6 })], [0, 2e6]);
+});

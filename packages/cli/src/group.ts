@@ -21,7 +21,7 @@ export const GROUP_ARGUMENT: readonly [name: string, description: string, parse:
 const LIST_HELP = `
 The size is that of the newest snapshot. A group with little data has none yet.`;
 
-/** Adds the commands `quorate group list`, `show`, `add` and `recreate`. */
+/** Adds the commands `quorate group list`, `show`, `add`, `merge` and `recreate`. */
 export function addGroup(program: Command, withCommon: (command: Command) => Command): void {
   const group = program.command("group");
   withCommon(group.command("list"))
@@ -69,6 +69,21 @@ export function addGroup(program: Command, withCommon: (command: Command) => Com
         for (const machine of added.fixed)
           printMessage(`the rooms of ${machine} stay until: quorate range allow-moves ${machine}`);
         return [added, `added ${options.count === 1 ? "group" : "groups"} ${added.groups.join(", ")}`];
+      }),
+    );
+  withCommon(group.command("merge").description("move all keys into fewer keyed groups, and drop all manual cuts"))
+    .option(
+      "--count <count>",
+      "number of groups that keep keys (default: one per three nodes, or more for much data)",
+      wholeNumber(1, GROUPS_MAX),
+    )
+    .action((options: CommonOptions & { readonly count?: number }) =>
+      operate(options, async (operator) => {
+        const merged = await operator.mergeGroups(options.count);
+        return [
+          merged,
+          `all keys are in ${merged.groups.length === 1 ? "group" : "groups"} ${merged.groups.join(", ")}`,
+        ];
       }),
     );
   addRecreate(withCommon(group.command("recreate")));

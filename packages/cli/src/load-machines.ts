@@ -31,7 +31,7 @@ export function allowDeployOption(description: string = "let quorate deploy run 
 
 /** Returns the option `--groups <count>`. */
 export function groupsOption(): Option {
-  const description = "number of keyed groups that a new cluster begins with (default: one per voter)";
+  const description = "number of keyed groups that a new cluster begins with (default: one per three nodes)";
   return new Option("--groups <count>", description).argParser(wholeNumber(1, GROUPS_MAX));
 }
 

@@ -100,6 +100,11 @@ function rangeProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
     ...answers.flatMap(({ node, rangeProblem = "" }) =>
       rangeProblem === "" ? [] : [`ranges on node ${node}: ${rangeProblem}`],
     ),
+    ...answers.flatMap(({ groupsInUse, groupsAdvised }) =>
+      groupsAdvised === undefined
+        ? []
+        : `${groupsInUse} keyed groups share the same nodes. Calls and transactions get faster with: quorate group merge --count ${groupsAdvised}`,
+    ),
   ];
 }
 

@@ -363,6 +363,7 @@ export class AssembledNode {
     return new NodeRanges({
       ...this.#context,
       limits: rangeLimits,
+      hasChosenGroups: (this.#options.groups ?? null) !== null,
       groups: this.keyedGroups,
       definitions: this.machines.definitions,
       transactions: this.transactions,

@@ -35,10 +35,18 @@ export {
   type View,
   type ViewedNode,
 } from "./view.ts";
-export { chooseCut, chooseMiddlePosition, chooseShare, countPositions, weightOf } from "./ranges/choose-cut.ts";
+export {
+  chooseCut,
+  chooseMachines,
+  chooseMiddlePosition,
+  chooseShare,
+  countPositions,
+  weightOf,
+} from "./ranges/choose-cut.ts";
+export { countGroupsFor, countGroupsForBytes, countGroupsForNodes } from "./ranges/group-count.ts";
 export { RANGE_LIMITS, type RangeLimits } from "./ranges/limits.ts";
 export { LoadHistory } from "./ranges/load-history.ts";
-export { planRanges, type RangePlanView, type RangeStep } from "./ranges/plan-ranges.ts";
+export { adviseMerge, planRanges, type RangePlanView, type RangeStep } from "./ranges/plan-ranges.ts";
 export { type ClosedGroup, planRepair } from "./ranges/plan-repair.ts";
 export {
   bytesOf,
@@ -46,6 +54,7 @@ export {
   type MoveProgress,
   RANGE_TOPICS,
   rangeCodecs,
+  type SplitRules,
   type RangeReport,
   type Segment,
   type SizedRange,

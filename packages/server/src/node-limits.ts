@@ -1,3 +1,5 @@
+import { totalmem } from "node:os";
+import { getHeapStatistics } from "node:v8";
 import { defaultLimits, LIMIT_TABLE, QuorateError, usableLimits } from "@quorate/base";
 import type { RunnerLimits } from "@quorate/cluster";
 import { checkBatchFits, type LogLimits, type SnapshotLimits, type WalLimits } from "@quorate/log";
@@ -29,6 +31,8 @@ export type NodeLimits = LogLimits &
 
 /** By default, the cache of the log takes at most this share of `memoryBytesMax`. */
 const LOG_CACHE_SHARE = 1 / 32;
+/** A restore and some repairs hold a whole group in memory. A larger group also takes too long to copy and to split. */
+const LATE_SPLIT = { memoryShare: 1 / 4, bytesMax: 2 ** 31 };
 
 const ROWS = Object.fromEntries(Object.values(LIMIT_TABLE).flatMap((rows) => Object.entries(rows)));
 
@@ -60,7 +64,14 @@ export function nodeLimits(overrides: Readonly<Record<string, number>>): NodeLim
   const given = usableLimits(ROWS, overrides);
   const { memoryBytesMax = 0 } = given;
   const cacheBytesMax = Math.min(NODE_LIMITS.cacheBytesMax, Math.ceil(memoryBytesMax * LOG_CACHE_SHARE) || Infinity);
-  const limits = { ...NODE_LIMITS, cacheBytesMax, ...given };
+  const splitLateBytes = given["splitBytes"] === undefined ? chooseLateSplit(memoryBytesMax) : 0;
+  const limits = { ...NODE_LIMITS, cacheBytesMax, splitLateBytes, ...given };
   checkBatchFits(limits, limits);
   return limits;
+}
+
+function chooseLateSplit(memoryBytesMax: number): number {
+  const sizes = [memoryBytesMax, process.constrainedMemory(), totalmem(), getHeapStatistics().heap_size_limit];
+  const memoryBytes = Math.min(...sizes.map((bytes) => bytes || Infinity));
+  return Math.min(LATE_SPLIT.bytesMax, Math.floor(memoryBytes * LATE_SPLIT.memoryShare));
 }

@@ -54,7 +54,7 @@ export interface NodeOptions {
   readonly allowDeploy?: boolean;
   /**
    * Number of groups that keyspaces and machines made by `keyed` begin with, 1 … 2,000. The default is
-   * one per voter. Once the groups exist, this option has no effect: they split and merge by themselves.
+   * one per three nodes. Once the groups exist, this option has no effect: they split and merge by themselves.
    */
   readonly groups?: number;
   /**

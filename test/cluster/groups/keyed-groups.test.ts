@@ -139,9 +139,9 @@ test("a command that fails is shown, and repeated until it succeeds", async () =
   await clock.until(() => groups.problem === "");
 });
 
-test("the leader creates one group for each voter, 64 under version 1, or as many as its option says", async () => {
+test("the leader creates one group for few voters, 64 under version 1, or as many as its option says", async () => {
   for (const [version, groupCount, expected] of [
-    [2, null, 2],
+    [2, null, 1],
     [1, null, 64],
     [2, 5, 5],
   ] as const) {

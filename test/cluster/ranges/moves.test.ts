@@ -12,13 +12,6 @@ import { collect, counter, COUNTERS, names, ORDERS, startRanges } from "./range-
 
 const FAST = { rangeRoundMs: 300, mergeAfterMs: 500, mergeCommandsPerSecond: 1_000 };
 
-test("the first lookup of a keyspace creates one group for each voter", async (t) => {
-  const { quorate, operator } = await startRanges(t, { machines: [], groups: undefined });
-  assert.equal((await operator.read()).catalog.groups.length, 0);
-  await quorate.keyspace("orders").put("a", "1");
-  assert.equal((await operator.read()).catalog.groups.length, 3);
-});
-
 test("added groups take only their share, and calls, watches and the map follow the rooms", async (t) => {
   const { cluster, quorate, operator, eventually } = await startRanges(t);
   const rooms = quorate.keyed(counter);
@@ -92,7 +85,7 @@ test("a growing keyspace spreads over five nodes, and returns to one range when 
   const { cluster, quorate, operator, rangesIn, eventually } = await startRanges(t, {
     nodes: 5,
     machines: [],
-    groups: undefined,
+    groups: 5,
     rangeLimits,
   });
   const orders = quorate.keyspace("orders");

@@ -1,8 +1,17 @@
 import { type Clock, QuorateError } from "@quorate/base";
 import { catalogMachine, type Cut, type MachineRange, mayMove, type MoveOrder, rangesOf } from "@quorate/catalog";
 import { pause, retryWithin, routerOf, shareTimeLimit } from "@quorate/client";
-import { type AskNode, bytesOf, chooseCut, chooseMiddlePosition, countPositions, weightOf } from "@quorate/placement";
-import { FIRST_KEYED_GROUP, hasKey, intersect, KEYSPACE_MACHINE, overlaps } from "@quorate/ranges";
+import {
+  type AskNode,
+  bytesOf,
+  chooseCut,
+  chooseMiddlePosition,
+  countGroupsForBytes,
+  countGroupsForNodes,
+  countPositions,
+  weightOf,
+} from "@quorate/placement";
+import { ALL_KEYS, FIRST_KEYED_GROUP, hasKey, intersect, KEYSPACE_MACHINE, overlaps } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { createAskNode } from "../groups/cluster-view.ts";
 import { changeRanges } from "../runtime/group-calls.ts";
@@ -16,6 +25,7 @@ import {
   readRangeView,
   survey,
 } from "../ranges/range-view.ts";
+import { lowestLateBytes, NodeSplitRules } from "../ranges/split-rules.ts";
 import { findStillborn, recreateGroups } from "../ranges/stillborn-groups.ts";
 import { clearLossReport } from "../ranges/repair-report.ts";
 
@@ -150,6 +160,31 @@ export class RangeOperator {
     return { groups, fixed, ...all };
   }
 
+  /**
+   * Empties the smallest groups into the others, and drops all cuts.
+   *
+   * @param count - how many keep keys; by default, as many as the nodes and the data call for.
+   */
+  async mergeGroups(count?: number): Promise<Moved & { readonly groups: readonly number[] }> {
+    const view = await this.#readSettled();
+    const rules = await new NodeSplitRules().read(view, this.#ask);
+    const forNodes = countGroupsForNodes(view.catalog);
+    const splitBytes = forNodes === 1 ? lowestLateBytes(rules) : Math.min(...rules.map((each) => each.splitBytes));
+    const forBytes = countGroupsForBytes(bytesOf({ ranges: view.groups.flatMap(({ ranges }) => ranges) }), splitBytes);
+    const { orders, groups, largestBytes } = planMerges(view, count ?? Math.max(forNodes, forBytes));
+    if (orders.length > 0 && groups.length < forNodes && rules.some(({ addsGroups }) => addsGroups))
+      throw refusal(`the cluster has nodes for ${forNodes} groups, so it would split them again`);
+    if (largestBytes > splitBytes)
+      throw refusal(`a group would get ${largestBytes} bytes, and be split again at ${splitBytes}. Raise --count`);
+    const fixed = orders.flatMap(({ spans }) => spans).find(({ machine }) => !mayMove(view.catalog, machine));
+    if (fixed !== undefined) throw noConsent(fixed.machine);
+    for (const machine of new Set(orders.length === 0 ? [] : rangesOf(view.catalog).cuts.map((cut) => cut.machine)))
+      await changeRanges(this.#quorate, { kind: "drop-cuts", within: { machine, ...ALL_KEYS } }, this.#limit);
+    const problems: string[] = [];
+    for (const order of orders) problems.push(...(await this.#move([order], null)).problems);
+    return { groups, orders, problems };
+  }
+
   /** Creates the groups anew that can never elect their first leader, waits for their leaders, and returns them. */
   async recreateGroups(acceptsLoss: boolean): Promise<readonly number[]> {
     const view = await this.read();
@@ -278,6 +313,26 @@ async function planHalves(view: RangeView, ask: AskNode, targets: readonly numbe
       orders.push({ from: group.group, to: targets[orders.length]!, ...half, why: "an operator has added a group" });
   }
   return orders;
+}
+
+/** `largestBytes` is the size of the largest group that gets keys. */
+function planMerges(
+  view: RangeView,
+  count: number,
+): { orders: readonly MoveOrder[]; groups: readonly number[]; largestBytes: number } {
+  let largestBytes = 0;
+  const used = view.groups
+    .filter(({ ranges }) => ranges.length > 0)
+    .map(({ group, ranges }) => ({ group, ranges, bytes: bytesOf({ ranges }) }))
+    .sort((one, other) => other.bytes - one.bytes);
+  const kept = used.slice(0, count);
+  const orders = used.slice(count).map(({ group, ranges, bytes }) => {
+    const target = kept.reduce((least, each) => (each.bytes < least.bytes ? each : least));
+    largestBytes = Math.max(largestBytes, (target.bytes += bytes));
+    const spans = ranges.map(({ machine, from, end }) => ({ machine, from, end }));
+    return { from: group, to: target.group, spans, bytes, why: "an operator has merged groups" };
+  });
+  return { orders, largestBytes, groups: kept.map(({ group }) => group).sort((one, other) => one - other) };
 }
 
 function findPieces(view: RangeView, within: MachineRange): readonly OwnedRange[] {

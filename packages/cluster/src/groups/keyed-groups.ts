@@ -12,6 +12,7 @@ import { groupMapAnswer } from "@quorate/client";
 import type { Disk, Host, Replica } from "@quorate/log";
 import { machineAddress } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
+import { countGroupsFor } from "@quorate/placement";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Duty } from "../runtime/duty.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
@@ -414,7 +415,8 @@ export class KeyedGroups {
     const entry = this.#ownEntry(this.#catalog.state, isLeader);
     if (entry === null) return null;
     const main = { isLeader, voters: membership.members.voters, machines: new Set(versions.keys()) };
-    const count = this.#context.groupCount ?? (this.#canGrow ? main.voters.length : FIXED_GROUPS_DEFAULT);
+    const usual = this.#canGrow ? countGroupsFor(main.voters.length, this.#catalog.state) : FIXED_GROUPS_DEFAULT;
+    const count = this.#context.groupCount ?? usual;
     return nextCatalogCommand(this.#catalog.state, entry, main, count, this.#areGroupsRequested && this.#canGrow);
   }
 

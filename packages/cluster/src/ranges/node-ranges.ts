@@ -4,7 +4,7 @@ import { NAMES_TOPIC, namesCodecs } from "@quorate/kv";
 import type { Host, Replica } from "@quorate/log";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
-import { RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type RangeLimits } from "@quorate/placement";
+import { countGroupsForNodes, RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type RangeLimits } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { LiveRanges } from "@quorate/sdk";
 import type { KeyedGroups } from "../groups/keyed-groups.ts";
@@ -25,6 +25,7 @@ const SIZE_CHECKS = 16;
 /** What {@link NodeRanges} needs from its node. */
 export interface NodeRangesContext extends NodeContext {
   readonly limits: Partial<RangeLimits>;
+  readonly hasChosenGroups: boolean;
   readonly groups: KeyedGroups;
   readonly definitions: readonly MachineDefinition<Shape>[];
   readonly transactions: NodeTransactions;
@@ -58,13 +59,12 @@ export class NodeRanges implements NodePart {
     this.#locator = new Locator(clock, groups, client);
     this.#reporter = new RangeReporter(clock, () => groups.replicas, definitions, {
       stepBytes: shared.limits.splitBytes / SIZE_CHECKS,
-      onStep: (group) => bugs.guard("size check", () => this.#checkSize(group, shared.limits.splitBytes)),
+      onStep: (group) => bugs.guard("size check", () => this.#checkSize(group, shared.limits)),
     });
     const prepareSlice = (request: MoveRequest): SliceMove => this.prepareSlice(request);
     this.#mover = new Mover({ ...shared, calls: transactions.calls, prepareSlice, catalog: () => groups.catalog });
     this.#controller = new RangeController({
       ...shared,
-
       catalogIfLeading: () => this.#catalogIfLeading(),
     });
   }
@@ -110,7 +110,9 @@ export class NodeRanges implements NodePart {
   /** Returns fields for the status of the node; none while all is well. */
   status(): Readonly<Record<string, string | number>> {
     const problem = this.#controller.duty.problem || (this.#mover.progress[0]?.problem ?? "");
+    const advice = this.#controller.mergeAdvice;
     return {
+      ...(advice === null ? {} : { groupsInUse: advice[0], groupsAdvised: advice[1] }),
       ...(this.counts.hasRepairReport ? { repairReport: 1 } : {}),
       ...(problem === "" ? {} : { rangeProblem: problem }),
     };
@@ -143,6 +145,10 @@ export class NodeRanges implements NodePart {
     },
     [RANGE_TOPICS.survey]: async (content) =>
       rangeCodecs.segments.encode(await this.#reporter.survey(decodeContent(rangeCodecs.survey, content))),
+    [RANGE_TOPICS.rules]: () => {
+      const { splitBytes, splitLateBytes = 0 } = { ...RANGE_LIMITS, ...this.#context.limits };
+      return rangeCodecs.rules.encode({ splitBytes, splitLateBytes, addsGroups: !this.#context.hasChosenGroups });
+    },
     [RANGE_TOPICS.oversized]: () => {
       this.#controller.duty.wake();
       return new Uint8Array(0);
@@ -150,12 +156,14 @@ export class NodeRanges implements NodePart {
   };
 
   /** A bulk import can write several times `splitBytes` between two rounds. If this request fails, the next round does its work. */
-  async #checkSize(group: number, splitBytes: number): Promise<void> {
+  async #checkSize(group: number, limits: RangeLimits): Promise<void> {
     const { groups, ask } = this.#context;
     const replica = groups.replicas.find((each) => each.group === group);
     const leader = this.#context.mainReplica()?.state().leader ?? 0;
     // The end of a move causes a round anyway.
     if (replica === undefined || leader === 0 || (groups.catalog?.ranges?.moves.length ?? 0) > 0) return;
+    const isLate = groups.catalog !== null && countGroupsForNodes(groups.catalog) === 1;
+    const splitBytes = Math.max(limits.splitBytes, isLate ? (limits.splitLateBytes ?? 0) : 0);
     const { sizes } = await queryLocally(replica, { kind: "status" });
     // From two thirds on, its tail may be split off.
     if (3 * sizes.reduce((sum, { bytes }) => sum + bytes, 0) > 2 * splitBytes)

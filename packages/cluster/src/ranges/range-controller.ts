@@ -1,8 +1,10 @@
 import { QuorateError, SPLIT_WORDS } from "@quorate/base";
 import { type CatalogState, mayMove, rangesOf, runnableMoves } from "@quorate/catalog";
 import {
+  adviseMerge,
   bytesOf,
   chooseShare,
+  countGroupsForNodes,
   LoadHistory,
   nameGroups,
   planRanges,
@@ -26,11 +28,14 @@ import {
   readRangeView,
 } from "./range-view.ts";
 import { repairGroups } from "./repair.ts";
+import { lowestLateBytes, NodeSplitRules } from "./split-rules.ts";
 import { findStillborn, recreateGroups } from "./stillborn-groups.ts";
 
 /** What {@link RangeController} needs from its node. */
 export interface RangeControllerContext extends NodeContext {
   readonly limits: RangeLimits;
+  /** Whether an operator has given this node a number of groups. */
+  readonly hasChosenGroups: boolean;
   /** Returns null unless this node leads the main group, and version 2 of the catalog is in force. */
   readonly catalogIfLeading: () => CatalogState | null;
 }
@@ -48,7 +53,10 @@ const ROUND_MS_PER_GROUP = 30;
 export class RangeController {
   /** Must be woken by each change of the catalog, and of the leader of the main group. */
   readonly duty: Duty;
+  /** See `adviseMerge`. */
+  mergeAdvice: ReturnType<typeof adviseMerge> = null;
   readonly #context: RangeControllerContext;
+  readonly #splitRules = new NodeSplitRules();
   #history: LoadHistory | null = null;
   /** The ranges that this controller has last written to the meta table. */
   #metaRows = "";
@@ -70,14 +78,16 @@ export class RangeController {
   async #round(): Promise<number> {
     const { catalogIfLeading, limits, ask } = this.#context;
     const catalog = catalogIfLeading();
-    if (catalog === null || catalog.groups.length === 0) [this.#history, this.#metaRows] = [null, ""];
+    if (catalog === null || catalog.groups.length === 0)
+      [this.#history, this.#metaRows, this.mergeAdvice] = [null, "", null];
     else await this.#control(await readRangeView(catalog, ask, false));
     return Math.max(SOON_MS, limits.rangeRoundMs, (catalog?.groups.length ?? 0) * ROUND_MS_PER_GROUP);
   }
 
   async #control(view: RangeView): Promise<void> {
-    const { clock, limits, client } = this.#context;
+    const { clock, client, hasChosenGroups } = this.#context;
     const { catalog } = view;
+    this.mergeAdvice = null;
     const ranges = rangesOf(catalog);
     if (ranges.repair !== null || view.groups.some(({ isClosed }) => isClosed)) {
       this.duty.wake();
@@ -85,28 +95,50 @@ export class RangeController {
       return client.use(repairGroups);
     }
     const nowMs = clock.nowMs();
-    const history = (this.#history ??= new LoadHistory(limits));
+    const history = (this.#history ??= new LoadHistory(this.#context.limits));
     for (const { id, from, problem } of ranges.ended)
       if (problem !== "" && !this.#ended.has(id)) history.rest(from, nowMs);
     this.#ended = new Set(ranges.ended.map(({ id }) => id));
     const groups = view.groups.map((group) => history.addGroup(group, nowMs));
     const nodes = view.reports.map((report) => history.addNode(report, nowMs));
+    const groupsForNodes = countGroupsForNodes(catalog);
+    const isSteady = view.reports.length === catalog.nodes.filter(({ state }) => state !== "removed").length;
+    const steadyMs = history.addGroupsForNodes(groupsForNodes, isSteady, nowMs);
+    const groupsForNodesMs = hasChosenGroups ? -1 : steadyMs;
     if (ranges.moves.length > 0) return this.#endStalledMoves(view, nowMs);
     this.#stalledMs.clear();
     // A new group would begin with versions that the others lack, and could not give ranges back.
     const mayAddGroup = isComplete(view) && !view.groups.some(({ isUpgrading }) => isUpgrading);
     if (!mayAddGroup && nowMs < this.#awaitsGroupUntilMs) this.duty.wake();
-    const step = planRanges(
-      { ...ranges, groups, nodes, mayAddGroup, mayMove: (name) => mayMove(catalog, name) },
-      limits,
-    );
+    const limits = {
+      ...this.#context.limits,
+      splitBytes: await this.#chooseSplitBytes(view, groupsForNodes, steadyMs),
+    };
+    const planned = {
+      ...{ ...ranges, groups, nodes, groupsForNodes, groupsForNodesMs, mayAddGroup },
+      mayMove: (name: string) => mayMove(catalog, name),
+    };
+    const step = planRanges(planned, limits);
+    const isBusy = groups.reduce((sum, group) => sum + group.commandsPerSecond, 0) >= limits.mergeCommandsPerSecond;
+    if (step === null && mayAddGroup && (isBusy || !hasChosenGroups)) this.mergeAdvice = adviseMerge(planned, limits);
     // A table that cannot be written must not prevent a merge, which may be the cure.
     try {
-      if (step !== null) await client.use((quorate) => this.#begin(quorate, view, step, history));
+      if (step !== null) await client.use((quorate) => this.#begin(quorate, view, step, history, limits));
     } finally {
       if (ranges.changedAt > 0) await this.#updateTables(view);
     }
     if (step === null) await this.#replaceStillborn(view);
+  }
+
+  /** A sixth node may only be there to replace one of five, and nothing would merge the parts of a large group again. */
+  async #chooseSplitBytes(view: RangeView, groupsForNodes: number, steadyMs: number): Promise<number> {
+    const { ask, limits } = this.#context;
+    const { splitBytes, splitLateBytes = 0, mergeAfterMs } = limits;
+    const isLate = groupsForNodes === 1 || (groupsForNodes === 2 && steadyMs < mergeAfterMs);
+    if (!isLate || splitLateBytes <= splitBytes) return splitBytes;
+    // No group splits below two thirds of the least size, not even at its tail.
+    if (view.groups.every((group) => 3 * bytesOf(group) <= 2 * splitBytes)) return splitLateBytes;
+    return Math.max(splitBytes, Math.min(splitLateBytes, lowestLateBytes(await this.#splitRules.read(view, ask))));
   }
 
   async #replaceStillborn(view: RangeView): Promise<void> {
@@ -118,15 +150,22 @@ export class RangeController {
     throw new QuorateError("NO_LEADER", "not-applied", message);
   }
 
-  async #begin(quorate: Quorate, view: RangeView, step: RangeStep, history: LoadHistory): Promise<void> {
+  async #begin(
+    quorate: Quorate,
+    view: RangeView,
+    step: RangeStep,
+    history: LoadHistory,
+    limits: RangeLimits,
+  ): Promise<void> {
     const plannedAt = rangesOf(view.catalog).changedAt;
     if (step.kind === "move")
       return void (await changeRanges(quorate, { kind: "order-move", order: step.order, cut: null, plannedAt }, LIMIT));
-    const { ask, clock, limits } = this.#context;
+    const { ask, clock } = this.#context;
     const { from, to } = step;
     const source = view.groups.find(({ group }) => group === from)!;
     // An import in key order can be faster than any move. Then only giving away its end stops the growth.
-    const tail = step.by === "load" ? null : await findTail(ask, source, this.#writtenMiddles);
+    const tail =
+      step.by === "load" || step.by === "positions" ? null : await findTail(ask, source, this.#writtenMiddles);
     const by = tail !== null && tail.spans.length > 0 ? "tail" : step.by;
     const share = by === "size" ? chooseShare(bytesOf(source), limits.splitBytes) : undefined;
     const part = by === "tail" ? tail! : await findLowerPart(view, ask, source, by, share);
@@ -135,7 +174,11 @@ export class RangeController {
       this.#awaitsGroupUntilMs = clock.nowMs() + limits.rangeRoundMs;
       return addEmptyGroups(quorate, ask, view, { count: 1, isKept: false }, LIMIT);
     }
-    const order = { from, to, ...part, why: `group ${from} is ${SPLIT_WORDS[by]}`, reason: by };
+    const why =
+      by === "positions"
+        ? { why: "the cluster has more nodes" }
+        : { why: `group ${from} is ${SPLIT_WORDS[by]}`, reason: by };
+    const order = { from, to, ...part, ...why };
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);
     if (by === "load") history.forgetNodes();
     if (by === "tail") history.noteTailSplit(from, clock.nowMs());

@@ -4,6 +4,7 @@ import {
   type AskNode,
   bytesOf,
   chooseCut,
+  chooseMachines,
   chooseMiddlePosition,
   type GroupRanges,
   RANGE_TOPICS,
@@ -121,38 +122,52 @@ export async function survey(ask: AskNode, leader: number, request: SurveyReques
 }
 
 /**
- * Returns the lower part of each machine of a group. Ascending writes stay at the source, so the move ends.
+ * Returns the lower part of the machines of a group. Ascending writes stay at the source, so the move ends.
  *
- * @param by - `share` is by size, but also divides the positions of machines with few keys.
+ * @param by - `share` is by size, but divides all machines, and those with few keys by their positions.
  */
 export async function findLowerPart(
   { catalog }: RangeView,
   ask: AskNode,
   { group, leader, ranges }: GroupRanges,
-  by: "size" | "load" | "share",
-  share: number = 1 / 2,
+  by: "size" | "load" | "share" | "positions",
+  groupShare: number = 1 / 2,
 ): Promise<Pick<MoveOrder, "spans" | "bytes">> {
-  const spans: MachineRange[] = [];
-  let bytes = 0;
-  for (const machine of new Set(ranges.map((range) => range.machine))) {
-    const own = ranges.filter((range) => range.machine === machine);
-    const keys = own.reduce((sum, range) => sum + range.keys, 0);
-    if (!mayMove(catalog, machine) || (keys === 0 && by !== "share")) continue;
+  const rangesOfMachine = (machine: string): readonly SizedRange[] =>
+    ranges.filter((range) => range.machine === machine);
+  const keysOf = (machine: string): number => rangesOfMachine(machine).reduce((sum, { keys }) => sum + keys, 0);
+  const dividesAll = by === "share" || by === "positions";
+  const machines = [...new Set(ranges.map((range) => range.machine))].filter(
+    (machine) => mayMove(catalog, machine) && (dividesAll || keysOf(machine) > 0),
+  );
+  const sizes = new Map(machines.map((machine) => [machine, bytesOf({ ranges: rangesOfMachine(machine) })]));
+  const findPart = async (machine: string, share: number): Promise<Span | null> => {
+    if (share === 1) return ALL_KEYS;
     const request = { machine, ...ALL_KEYS, group, by: by === "load" ? by : "size" } as const;
-    const isByPosition = by === "share" && keys < TYPICAL_KEYS_MIN;
+    const isByPosition = by === "positions" || (by === "share" && keysOf(machine) < TYPICAL_KEYS_MIN);
     const segments = isByPosition ? [] : await survey(ask, leader, request);
-    const cut = isByPosition ? chooseMiddlePosition(own) : chooseCut(segments, machine === KEYSPACE_MACHINE, share);
-    if (cut === null) continue;
-    const part = {
-      from: machine === KEYSPACE_MACHINE && by !== "share" ? findStart(segments, cut, share) : "",
-      end: cut,
-    };
-    spans.push(
-      ...own.filter((range) => overlaps(range, part)).map((range) => ({ machine, ...intersect(range, part) })),
-    );
-    bytes += Math.round(own.reduce((sum, range) => sum + range.bytes, 0) * share);
-  }
-  return { spans, bytes };
+    const isKeyspace = machine === KEYSPACE_MACHINE;
+    const cut = isByPosition ? chooseMiddlePosition(rangesOfMachine(machine)) : chooseCut(segments, isKeyspace, share);
+    if (cut === null) return null;
+    return { from: isKeyspace && !dividesAll ? findStart(segments, cut, share) : "", end: cut };
+  };
+  const collect = async (shares: Iterable<readonly [string, number]>): Promise<Pick<MoveOrder, "spans" | "bytes">> => {
+    const found = { spans: [] as MachineRange[], bytes: 0 };
+    for (const [machine, share] of shares) {
+      const part = await findPart(machine, share);
+      if (part === null) continue;
+      for (const range of rangesOfMachine(machine))
+        if (overlaps(range, part)) found.spans.push({ machine, ...intersect(range, part) });
+      found.bytes += Math.round(sizes.get(machine)! * share);
+    }
+    return found;
+  };
+  // The rooms of the chosen machine may have had to stay.
+  const hasFailed = Boolean(rangesOf(catalog).ended.findLast(({ from }) => from === group)?.problem);
+  const together =
+    by === "size" && machines.length > 1 && !hasFailed ? await collect(chooseMachines(sizes, groupShare)) : null;
+  // The largest machine may have only one room.
+  return together?.spans.length ? together : collect(machines.map((machine) => [machine, groupShare] as const));
 }
 
 /**

@@ -31,6 +31,28 @@ export function chooseShare(bytes: number, splitBytes: number): number {
   return 1 / Math.max(2, Math.ceil(bytes / (FILL_MAX * splitBytes)));
 }
 
+/**
+ * Returns the machines from which a group gives `share` of its bytes away, each with the share of its own bytes. What
+ * one machine has is often used together, so whole machines go if they are near enough, and otherwise only one is cut.
+ */
+export function chooseMachines(
+  bytesByMachine: ReadonlyMap<string, number>,
+  share: number,
+): ReadonlyMap<string, number> {
+  const sizes = [...bytesByMachine].filter(([, bytes]) => bytes > 0).sort(([, one], [, other]) => other - one);
+  const wanted = share * sizes.reduce((sum, [, bytes]) => sum + bytes, 0);
+  const whole = new Map<string, number>();
+  let taken = 0;
+  for (const [machine, bytes] of sizes) {
+    if (taken >= wanted / 2 || taken + bytes > wanted / FILL_MAX) continue;
+    whole.set(machine, 1);
+    taken += bytes;
+  }
+  if (taken >= wanted / 2) return whole;
+  const [machine, bytes] = sizes[0]!;
+  return new Map([[machine, Math.min(1 / 2, wanted / bytes)]]);
+}
+
 /** Returns the bound that divides the positions of ascending spans; null if they have fewer than two. */
 export function chooseMiddlePosition(spans: readonly Span[]): string | null {
   const ranges = spans.map(positionsOfSpan);

@@ -1,9 +1,14 @@
 import { defaultLimits } from "@quorate/base";
 
-/** When ranges split and merge. Only the values on the leader of the main group count, except `moveRestPercent`. */
+/** When ranges split and merge. Only the values on the leader of the main group count, except `moveRestPercent` and `splitLateBytes`. */
 export interface RangeLimits {
   /** A group with more bytes gives a part of them away. The default is 256 MiB. */
   readonly splitBytes: number;
+  /**
+   * Takes the place of a lower `splitBytes` while the nodes are too few for two groups to avoid each other. The lowest
+   * value of all nodes counts. Unless `splitBytes` is given, the default is a quarter of the memory, and at most 2 GiB.
+   */
+  readonly splitLateBytes?: number;
   /** The busiest group of a node that is busier than this for `splitAfterMs` is split. The default is 70. */
   readonly splitBusyPercent: number;
   /** A split by load needs a node that is less busy than this. The default is 35. */

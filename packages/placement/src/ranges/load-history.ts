@@ -19,6 +19,7 @@ export class LoadHistory {
   /** See `noteTailSplit`. */
   #filled: ReadonlySet<number> = new Set();
   readonly #restsUntilMs = new Map<number, number>();
+  #groupsForNodes = { count: 0, sinceMs: 0 };
 
   constructor(limits: RangeLimits) {
     this.#limits = limits;
@@ -41,6 +42,12 @@ export class LoadHistory {
   noteTailSplit(source: number, nowMs: number): void {
     this.#filled = new Set([source, ...[...this.#filled].filter((group) => this.#isResting(group, nowMs))]);
     for (const group of this.#filled) this.rest(group, nowMs);
+  }
+
+  /** Returns for how long the nodes have called for this number of groups. */
+  addGroupsForNodes(count: number, isSteady: boolean, nowMs: number): number {
+    if (count !== this.#groupsForNodes.count || !isSteady) this.#groupsForNodes = { count, sinceMs: nowMs };
+    return nowMs - this.#groupsForNodes.sinceMs;
   }
 
   addGroup(report: GroupRanges, nowMs: number): PlannedGroup {

@@ -1,6 +1,7 @@
 import type { Cut, MachineRange, MoveOrder } from "@quorate/catalog";
 import { GROUPS_MAX, intersect, KEYSPACE_MACHINE, tenantOf } from "@quorate/ranges";
 import { countPositions } from "./choose-cut.ts";
+import { countGroupsForBytes } from "./group-count.ts";
 import type { RangeLimits } from "./limits.ts";
 import { bytesOf, type SizedRange } from "./report.ts";
 
@@ -30,13 +31,20 @@ export interface RangePlanView {
   readonly mayAddGroup: boolean;
   /** See `RangeCatalog`. */
   readonly groupsMin: number;
+  /** See `countGroupsForNodes`. */
+  readonly groupsForNodes: number;
+  /** For how long that number has been the same, and all nodes have answered; -1 if new nodes get no groups. */
+  readonly groupsForNodesMs: number;
   readonly cuts: readonly Cut[];
   readonly mayMove: (machine: string) => boolean;
 }
 
+/** A split by `positions` makes use of new nodes. */
+type SplitBy = "size" | "load" | "tail" | "positions";
+
 export type RangeStep =
   /** Gives a part of `from` to `to`, or to a new group if that is null. A survey then finds the cut, if there is one. */
-  | { readonly kind: "split"; readonly from: number; readonly to: number | null; readonly by: "size" | "load" | "tail" }
+  | { readonly kind: "split"; readonly from: number; readonly to: number | null; readonly by: SplitBy }
   | { readonly kind: "move"; readonly order: MoveOrder };
 
 /** Returns the next change of the ranges; null if nothing has to move. */
@@ -44,10 +52,18 @@ export function planRanges(view: RangePlanView, limits: RangeLimits): RangeStep 
   return (
     splitBySize(view, limits) ??
     splitByLoad(view, limits) ??
+    splitForNodes(view, limits) ??
     joinTenant(view, limits) ??
     merge(view, limits) ??
     splitTail(view, limits)
   );
+}
+
+/** Returns how many groups are in use, and how few would be faster; null unless they share their nodes needlessly. */
+export function adviseMerge(view: RangePlanView, { splitBytes }: RangeLimits): readonly [number, number] | null {
+  const used = view.groups.filter(({ ranges }) => ranges.length > 0);
+  const enough = countGroupsForBytes(bytesOf({ ranges: used.flatMap(({ ranges }) => ranges) }), splitBytes);
+  return view.groupsForNodes === 1 && view.cuts.length === 0 && enough < used.length ? [used.length, enough] : null;
 }
 
 function splitBySize(view: RangePlanView, limits: RangeLimits): RangeStep | null {
@@ -73,6 +89,26 @@ function splitByLoad(view: RangePlanView, limits: RangeLimits): RangeStep | null
     return split(view, source, "load", onIdleNodes.length > 0 ? onIdleNodes : spare);
   }
   return null;
+}
+
+/** Waits, because new nodes may be about to replace the old ones. */
+function splitForNodes(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+  const used = findWithPositions(view);
+  if (!view.mayAddGroup || used.length >= view.groupsForNodes || view.groupsForNodesMs < limits.splitAfterMs)
+    return null;
+  const movable = ({ ranges }: PlannedGroup): number =>
+    countPositions(ranges.filter(({ machine }) => view.mayMove(machine)));
+  const source = least(
+    used.filter((group) => !group.isResting && movable(group) > 1),
+    (group) => -movable(group),
+  );
+  if (source === undefined) return null;
+  return split(
+    view,
+    source,
+    "positions",
+    findSpare(view, limits, source).filter((group) => !used.includes(group)),
+  );
 }
 
 /** Begins before the limit, so that the source needs no second split. Comes last, because it often finds no tail. */
@@ -106,7 +142,7 @@ function findSpare(view: RangePlanView, limits: RangeLimits, source: PlannedGrou
 function split(
   view: RangePlanView,
   source: PlannedGroup,
-  by: "size" | "load" | "tail",
+  by: SplitBy,
   spare: readonly PlannedGroup[],
 ): RangeStep | null {
   const ledBytes = ({ leader }: PlannedGroup): number =>
@@ -165,9 +201,13 @@ function findQuiet({ groups }: RangePlanView, { mergeAfterMs }: RangeLimits): re
   return groups.filter(({ quietMs, ranges }) => quietMs >= mergeAfterMs && ranges.length > 0);
 }
 
+function hasSurplus(view: RangePlanView): boolean {
+  return findWithPositions(view).length > Math.max(view.groupsMin + view.cuts.length, view.groupsForNodes);
+}
+
 /** A group that has only a part of a tenant gets no new rooms or tenants, so it does not count. */
-function hasSurplus({ groups, groupsMin, cuts }: RangePlanView): boolean {
-  return groups.filter(({ ranges }) => countPositions(ranges) > 0).length > groupsMin + cuts.length;
+function findWithPositions({ groups }: RangePlanView): readonly PlannedGroup[] {
+  return groups.filter(({ ranges }) => countPositions(ranges) > 0);
 }
 
 function mayJoin(

@@ -15,7 +15,12 @@ import { boundField, MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import type { Span } from "@quorate/ranges";
 
 /** The topics of the node requests about ranges. `rangeCodecs` encodes them. */
-export const RANGE_TOPICS = { report: "ranges", survey: "range-survey", oversized: "range-oversized" } as const;
+export const RANGE_TOPICS = {
+  report: "ranges",
+  survey: "range-survey",
+  oversized: "range-oversized",
+  rules: "range-rules",
+} as const;
 
 export interface SizedRange extends MachineRange {
   readonly keys: number;
@@ -62,12 +67,22 @@ export interface SurveyRequest extends MachineRange {
   readonly by: "size" | "load";
 }
 
+/** What a node was started with. See `RangeLimits`. */
+export interface SplitRules {
+  readonly splitBytes: number;
+  readonly splitLateBytes: number;
+  /** Whether new nodes get groups: no operator has chosen their number. */
+  readonly addsGroups: boolean;
+}
+
 /** Keys between two possible cuts. */
 export interface Segment extends Span {
   readonly weight: number;
 }
 
 const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
+/** A limit may be Infinity. */
+const size = { encode: (bytes: number) => Math.min(bytes, Number.MAX_VALUE), decode: checkNumber(0, Number.MAX_VALUE) };
 const span = { from: boundField, end: boundField };
 const range = { machine: checkText(MACHINE_NAME_LENGTH_MAX), ...span };
 const groupField = objectField<GroupRanges>({
@@ -87,6 +102,7 @@ export const rangeCodecs: {
   readonly report: Codec<RangeReport>;
   readonly survey: Codec<SurveyRequest>;
   readonly segments: Codec<readonly Segment[]>;
+  readonly rules: Codec<SplitRules>;
 } = {
   measures: tupleCodec(checkBoolean),
   report: messageCodec(
@@ -102,6 +118,7 @@ export const rangeCodecs: {
   ),
   survey: messageCodec(objectField<SurveyRequest>({ ...range, group: natural, by: nameField({ size: 1, load: 2 }) })),
   segments: messageCodec(listField(objectField<Segment>({ ...span, weight: natural }), Infinity)),
+  rules: messageCodec(objectField<SplitRules>({ splitBytes: size, splitLateBytes: size, addsGroups: checkBoolean })),
 };
 
 export function bytesOf({ ranges }: Pick<GroupRanges, "ranges">): number {

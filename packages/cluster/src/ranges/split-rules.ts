@@ -1,0 +1,30 @@
+import { QuorateError } from "@quorate/base";
+import { type AskNode, RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type SplitRules } from "@quorate/placement";
+import type { RangeView } from "./range-view.ts";
+
+/** An earlier release has planned its memory for the default size. */
+const OF_EARLIER_RELEASE: SplitRules = { splitBytes: RANGE_LIMITS.splitBytes, splitLateBytes: 0, addsGroups: false };
+
+/** What the nodes say about splits. Some repairs hold a whole group in memory, so the smallest node decides. */
+export class NodeSplitRules {
+  readonly #byNode = new Map<number, SplitRules>();
+
+  /** A silent node counts with its last answer. */
+  async read({ catalog, reports }: RangeView, ask: AskNode): Promise<readonly SplitRules[]> {
+    await Promise.all(reports.map(({ node }) => this.#learn(node, ask)));
+    return catalog.nodes.flatMap(({ node, state }) => (state === "removed" ? [] : (this.#byNode.get(node) ?? [])));
+  }
+
+  async #learn(node: number, ask: AskNode): Promise<void> {
+    try {
+      this.#byNode.set(node, rangeCodecs.rules.decode(await ask(node, RANGE_TOPICS.rules, new Uint8Array(0))));
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      if (error.code === "BAD_COMMAND") this.#byNode.set(node, OF_EARLIER_RELEASE);
+    }
+  }
+}
+
+export function lowestLateBytes(rules: readonly SplitRules[]): number {
+  return Math.min(...rules.map(({ splitBytes, splitLateBytes }) => Math.max(splitBytes, splitLateBytes)));
+}

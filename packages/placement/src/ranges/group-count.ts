@@ -1,0 +1,20 @@
+/** Groups follow nodes, not data: where all groups share their nodes, more of them only make calls dearer. */
+import type { CatalogState } from "@quorate/catalog";
+import { REPLICAS } from "../limits.ts";
+
+/** Returns how many groups have a set of nodes for themselves, and at least 1. */
+export function countGroupsFor(nodes: number, { sites }: Pick<CatalogState, "sites">): number {
+  return Math.max(1, Math.floor(nodes / (sites?.replicas ?? REPLICAS)));
+}
+
+/** The same for the nodes that stay, and may vote. */
+export function countGroupsForNodes(catalog: CatalogState): number {
+  const staying = catalog.nodes.filter(({ state }) => state === "up" || state === "drained");
+  const voting = staying.filter(({ site }) => catalog.standby === undefined || site === catalog.standby.primary);
+  return countGroupsFor(voting.length, catalog);
+}
+
+/** Returns how many groups hold `bytes` with room to grow. */
+export function countGroupsForBytes(bytes: number, splitBytes: number): number {
+  return Math.max(1, Math.ceil((2 * bytes) / splitBytes));
+}
