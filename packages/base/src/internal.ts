@@ -106,3 +106,4 @@ export { ignoreRejectionsIn } from "./value/stray-promises.ts";
 export { unifyNans } from "./value/unify-nans.ts";
 export { isFirstWarning, warn, warnOfIgnored } from "./warn.ts";
 export { xxh32 } from "./xxh32.ts";
+export { PrefixIndex } from "./prefix-index.ts";

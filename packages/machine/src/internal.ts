@@ -168,3 +168,4 @@ export { Later, type Soon, type Take } from "./contract/later.ts";
 export { SEALED_STATES } from "./rooms/state/state-rules.ts";
 export type { AppliedRoom, LeaderView } from "./rooms/keyed/leader-view.ts";
 export type { Preparing } from "./contract/shardable.ts";
+export type { Wake } from "./contract/wake.ts";

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Watcher } from "@quorate/machine";
 import type { KvShape } from "@quorate/kv";
+import fc from "fast-check";
 import { bytes, LogOfOne } from "../log-of-one.ts";
 
 type Event = KvShape["event"];
@@ -176,4 +177,20 @@ test("a failover that has lost entries wakes all watchers, and ends them with co
   log.machine.entriesLost!({ revision: 50 });
   assert.equal(wakes, 2);
   for (const watcher of watchers) assert.deepEqual(drain(watcher), [{ kind: "compacted", revision: 50 }]);
+});
+
+test("a change wakes exactly the watches whose range has its key", () => {
+  const text = fc.string({ unit: fc.constantFrom("a", "b", "c", "\uffff"), maxLength: 3 });
+  const range = fc.record({ kind: fc.constantFrom("key", "prefix", "span"), from: text, end: text });
+  const has = ({ kind, from, end }, key) =>
+    kind === "key" ? key === from : kind === "prefix" ? key.startsWith(from) : from <= key && (end === "" || key < end);
+  fc.assert(
+    fc.property(fc.array(range), text.filter(Boolean), (ranges, key) => {
+      const [log, woken] = [new LogOfOne(), new Set()];
+      for (const each of ranges) watch(log, { range: each, afterRevision: 1, flags: 0 }, () => woken.add(each));
+      log.apply({ kind: "put", key, value: bytes(""), flags: 0, ttlMs: 0 });
+      assert.deepEqual(woken, new Set(ranges.filter((each) => has(each, key))));
+    }),
+    { seed: 1, numRuns: 500 },
+  );
 });

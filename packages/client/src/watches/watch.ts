@@ -28,7 +28,9 @@ export interface WatchOwner {
    */
   noteRevision(revision: number): void;
   /** Counts an event without a revision, and returns its serial number among those of all watches. */
-  countUnknownRevision(): number;
+  countUnknownRevision(watch: Watch): number;
+  /** Called when no replica serves the watch any more. */
+  waits(watch: Watch): void;
   /** Called with {@link Watch.aheadSerial} when a replica stops serving a watch. */
   leftReplica(aheadSerial: number): void;
   ended(watch: Watch): void;
@@ -136,13 +138,13 @@ export class Watch implements ResponseHandler {
       // already read at level `session`. This read must not return a state that is older than the
       // first event.
       this.#owner.noteRevision(frame.revision);
-      this.aheadSerial = frame.revision === 0 ? this.#owner.countUnknownRevision() : 0;
+      this.aheadSerial = frame.revision === 0 ? this.#owner.countUnknownRevision(this) : 0;
       if (this.#options.newestOnly) this.#replaceEvent(frame);
       else if (this.#resolve === null) this.#events.push(frame);
       else this.#deliver(this.#resolve, frame);
       return;
     }
-    this.#link = null;
+    this.lost();
     if (frame.kind === "watch-ended") this.#owner.refused(link, frame.why);
     else if (frame.kind === "error") this.#refused(link, frame);
     else link.fail(`answered a watch with a ${frame.kind}`);
@@ -155,6 +157,7 @@ export class Watch implements ResponseHandler {
   /** Called when the connection ended. The client calls `resume` when a link is open again. */
   lost(): void {
     this.#link = null;
+    if (!this.#isOver) this.#owner.waits(this);
   }
 
   /**

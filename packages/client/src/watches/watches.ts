@@ -27,6 +27,9 @@ export class Watches implements WatchOwner {
   readonly group: number;
   readonly #options: WatchesOptions;
   readonly #openWatches = new Set<Watch>();
+  /** With these two, a call need not pass the watches that are idle. */
+  readonly #waiting = new Set<Watch>();
+  readonly #perhapsAhead = new Set<Watch>();
   /** How many events had no revision, and how many of these a linearizable read has covered. */
   #unknownCount = 0;
   #coveredCount = 0;
@@ -40,13 +43,15 @@ export class Watches implements WatchOwner {
 
   /** Whether any watch waits for a replica that serves it. */
   get isWaiting(): boolean {
-    for (const watch of this.#openWatches) if (watch.isWaiting) return true;
-    return false;
+    return this.#waiting.size > 0;
   }
 
   /** Whether the client may have got an event above the highest revision that it knows. */
   get isAhead(): boolean {
-    for (const watch of this.#openWatches) if (watch.aheadSerial > this.#coveredCount) return true;
+    for (const watch of this.#perhapsAhead) {
+      if (watch.aheadSerial > this.#coveredCount) return true;
+      this.#perhapsAhead.delete(watch);
+    }
     return this.#leftSerial > this.#coveredCount;
   }
 
@@ -75,7 +80,7 @@ export class Watches implements WatchOwner {
     watch.onEnd = limitCall(clock, timeoutMs, signal, (code, why) =>
       watch.end(new QuorateError(code, "not-applied", `The watch of "${machine}" ended: ${why}.`)),
     );
-    watch.resume();
+    this.#resume(watch);
     this.#options.wakeAt(0);
     return {
       next: () => watch.next(),
@@ -88,7 +93,13 @@ export class Watches implements WatchOwner {
 
   /** Tries to start the watches that no replica serves. */
   advance(): void {
-    for (const watch of [...this.#openWatches]) watch.resume();
+    if (this.#waiting.size > 0) for (const watch of [...this.#waiting]) this.#resume(watch);
+  }
+
+  #resume(watch: Watch): void {
+    watch.resume();
+    if (watch.isWaiting) this.#waiting.add(watch);
+    else this.#waiting.delete(watch);
   }
 
   /** Ends all watches. Without an error, their loops end normally. */
@@ -140,7 +151,12 @@ export class Watches implements WatchOwner {
     this.#options.noteRevision(revision);
   }
 
-  countUnknownRevision(): number {
+  waits(watch: Watch): void {
+    this.#waiting.add(watch);
+  }
+
+  countUnknownRevision(watch: Watch): number {
+    this.#perhapsAhead.add(watch);
     return ++this.#unknownCount;
   }
 
@@ -149,6 +165,6 @@ export class Watches implements WatchOwner {
   }
 
   ended(watch: Watch): void {
-    this.#openWatches.delete(watch);
+    for (const watches of [this.#openWatches, this.#waiting, this.#perhapsAhead]) watches.delete(watch);
   }
 }

@@ -40,6 +40,14 @@ export function boundsAfter({ from, end }: Bounds, after: string, descending: bo
   return { from: after >= from ? `${after}\0` : from, end };
 }
 
+/** Returns a text with which all keys within the bounds begin. */
+export function findCommonPrefix({ from, end }: Bounds): string {
+  let length = 0;
+  while (length < from.length && from[length] === end[length]) length++;
+  // etcd's clients ask for a prefix in this way.
+  return length === from.length - 1 && end === findPrefixEnd(from) ? from : from.slice(0, length);
+}
+
 export function isInBounds(bounds: Bounds, key: string): boolean {
   return key >= bounds.from && (bounds.end === "" || key < bounds.end);
 }

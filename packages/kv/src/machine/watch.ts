@@ -1,4 +1,5 @@
-import type { Watcher } from "@quorate/machine";
+import { PrefixIndex } from "@quorate/base";
+import type { Wake, Watcher } from "@quorate/machine";
 import {
   type Event,
   FLAG_KEYS_ONLY,
@@ -11,7 +12,7 @@ import {
 import type { Change } from "./changes.ts";
 import type { History } from "./history.ts";
 import { createDeletedState, type KeyState, toKeyTuple, countBytes } from "./key-state.ts";
-import { type Bounds, toBounds, isInBounds } from "./range.ts";
+import { type Bounds, findCommonPrefix, toBounds, isInBounds } from "./range.ts";
 
 /** An `Event` whose changes have the type `C`. */
 export type WatchEvent<C> =
@@ -28,7 +29,14 @@ export class Watches {
   readonly #history: History;
   readonly #progressIntervalRevisions: number;
   readonly #byKey: Map<string, Set<KvWatcher>> = new Map();
-  readonly #rangeWatchers: Set<KvWatcher> = new Set();
+  /** By the prefix that all keys of the range have. */
+  readonly #rangeWatchers = new PrefixIndex<KvWatcher>();
+  /** The watchers that have reported their progress since they were last asked to. */
+  #withoutNotice = new Set<KvWatcher>();
+  readonly #owner: WatcherOwner = {
+    reported: (watcher) => void this.#withoutNotice.add(watcher),
+    closed: (watcher) => this.#remove(watcher),
+  };
   #revisionsSinceProgress = 0;
 
   constructor(history: History, progressIntervalRevisions: number) {
@@ -45,9 +53,10 @@ export class Watches {
     wake: () => void,
     describe: (change: Change) => C,
   ): Watcher<WatchEvent<C>> & { reportProgress(): void } {
-    const watcher = new KvWatcher(this.#history, request, wake, describe, (closed) => this.#remove(closed));
+    const watcher = new KvWatcher(this.#history, request, wake, describe, this.#owner);
+    this.#withoutNotice.add(watcher);
     const { kind, from } = request.range;
-    if (kind !== "key") this.#rangeWatchers.add(watcher);
+    if (kind !== "key") this.#rangeWatchers.add(watcher.prefix, watcher);
     else {
       const watching = this.#byKey.get(from);
       if (watching === undefined) this.#byKey.set(from, new Set([watcher]));
@@ -61,31 +70,35 @@ export class Watches {
    * calls, also wakes all watchers, so that they report their progress.
    */
   wakeWatchersOf(states: readonly KeyState[]): void {
-    if (this.#byKey.size > 0 || this.#rangeWatchers.size > 0) {
+    if (this.#byKey.size > 0 || !this.#rangeWatchers.isEmpty) {
       for (const state of states) {
-        for (const watcher of this.#byKey.get(state.key) ?? []) watcher.handleChange(state);
-        for (const watcher of this.#rangeWatchers) watcher.handleChange(state);
+        const handle = (watcher: KvWatcher): void => watcher.handleChange(state);
+        this.#byKey.get(state.key)?.forEach(handle);
+        this.#rangeWatchers.forEachOf(state.key, handle);
       }
     }
     this.#revisionsSinceProgress += 1;
     if (this.#revisionsSinceProgress >= this.#progressIntervalRevisions) this.reportProgress();
   }
 
-  /** Wakes all watchers, so that they report their progress. */
+  /** Lets all watchers report their progress, without hurry. */
   reportProgress(): void {
     this.#revisionsSinceProgress = 0;
-    for (const watching of this.#byKey.values()) for (const watcher of watching) watcher.reportProgress();
-    for (const watcher of this.#rangeWatchers) watcher.reportProgress();
+    if (this.#withoutNotice.size === 0) return;
+    const watchers = this.#withoutNotice;
+    this.#withoutNotice = new Set();
+    for (const watcher of watchers) watcher.reportProgressLater();
   }
 
   /** Ends all watches with `compacted`. The history must be compacted up to its last revision. */
   endAll(): void {
     for (const watchers of [...this.#byKey.values(), this.#rangeWatchers])
-      for (const watcher of watchers) watcher.end();
+      watchers.forEach((watcher: KvWatcher) => watcher.end());
   }
 
   #remove(watcher: KvWatcher): void {
-    this.#rangeWatchers.delete(watcher);
+    this.#withoutNotice.delete(watcher);
+    this.#rangeWatchers.delete(watcher.prefix, watcher);
     const watching = this.#byKey.get(watcher.key);
     if (watching === undefined) return;
     watching.delete(watcher);
@@ -93,15 +106,21 @@ export class Watches {
   }
 }
 
+interface WatcherOwner {
+  reported(watcher: KvWatcher): void;
+  closed(watcher: KvWatcher): void;
+}
+
 class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
   /** Start of the range. For a watch of one key, that key. */
   readonly key: string;
+  readonly prefix: string;
   readonly #history: History;
   readonly #bounds: Bounds;
   readonly #flags: number;
-  readonly #wake: () => void;
+  readonly #wake: Wake;
   readonly #describe: (change: Change) => C;
-  readonly #onClosed: (watcher: KvWatcher) => void;
+  readonly #owner: WatcherOwner;
   /** First revision that may have unreported changes; 0 if there is none. */
   #pendingFrom: number;
   /**
@@ -122,16 +141,17 @@ class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
     request: WatchRequest,
     wake: () => void,
     describe: (change: Change) => C,
-    closed: (watcher: KvWatcher) => void,
+    owner: WatcherOwner,
   ) {
     const { range, afterRevision, flags } = request;
     this.key = range.from;
     this.#history = history;
     this.#bounds = toBounds(range);
+    this.prefix = range.kind === "prefix" ? range.from : findCommonPrefix(this.#bounds);
     this.#flags = flags;
     this.#wake = wake;
     this.#describe = describe;
-    this.#onClosed = closed;
+    this.#owner = owner;
     this.#reportedTo = afterRevision;
     this.#pendingFrom = afterRevision < history.lastRevision ? afterRevision + 1 : 0;
   }
@@ -149,6 +169,12 @@ class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
   reportProgress(): void {
     this.#mustReportProgress = true;
     this.#wakeOnce();
+  }
+
+  reportProgressLater(): void {
+    if (this.#wake.later === undefined) return this.reportProgress();
+    this.#mustReportProgress = true;
+    this.#wake.later();
   }
 
   end(): void {
@@ -170,6 +196,7 @@ class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
       this.#reportedTo = this.#history.lastRevision;
       events.push({ kind: "progress", revision: this.#reportedTo });
     }
+    if (this.#mustReportProgress) this.#owner.reported(this);
     this.#mustReportProgress = false;
     return events;
   }
@@ -177,7 +204,7 @@ class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#onClosed(this);
+    this.#owner.closed(this);
   }
 
   /**

@@ -13,6 +13,8 @@ export function findUpkeepMs(parts: ReplicaParts, { retention }: ReplicaContext,
   // These requests of clients are refused if they wait too long, so check them in every turn.
   if (reads.count > 0 || watches.hasPending || snapshotRequests.hasWaiting) return nowMs;
   return Math.min(
+    // A replica that cannot answer also notifies no watches.
+    parts.health.isTorn ? Infinity : watches.dueMs,
     digestExchange.dueMs,
     checkpoints.dueMs,
     fullDisk.dueMs,

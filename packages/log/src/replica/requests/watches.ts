@@ -1,10 +1,11 @@
 import type { QuorateError } from "@quorate/base";
-import { type Composite, Later, ROWS_MISSING, type Take, type Watcher } from "@quorate/machine";
+import { type Composite, Later, ROWS_MISSING, type Take, type Wake, type Watcher } from "@quorate/machine";
 import type { Done } from "../../disk/disk.ts";
 import { cannotCatchUp, closed, overloaded, tooStale } from "../../errors.ts";
 import type { LogLimits } from "../../limits.ts";
 import type { Reading } from "../../store/reading.ts";
 import type { CallbackQueue } from "../context/callback-queue.ts";
+import { PacedWakes } from "./paced-wakes.ts";
 import { queryError } from "./reads.ts";
 import type { GroupStore } from "../../store/group-store.ts";
 
@@ -101,6 +102,7 @@ export class Watches {
   readonly #store: GroupStore | null;
   readonly #liveWatches = new Set<LiveWatch>();
   readonly #urgentWatches = new Set<LiveWatch>();
+  readonly #unhurried = new PacedWakes<LiveWatch>();
   #pending: PendingWatch[] = [];
   #watchesWithNewEvents: LiveWatch[] = [];
   /** The chosen slot that this replica last requested from a peer, and when it first did so. */
@@ -123,6 +125,11 @@ export class Watches {
   /** Whether somebody waits for this replica to apply entries. */
   get isAwaited(): boolean {
     return this.#urgentWatches.size > 0 || this.hasPending;
+  }
+
+  /** When `endTurn` next notifies watches that can wait. */
+  get dueMs(): number {
+    return this.#unhurried.dueMs;
   }
 
   /** Whether a watcher waits for its revision. */
@@ -168,6 +175,7 @@ export class Watches {
       return this.closeAll();
     }
     if (this.#pending.length > 0) this.#openReady(composite, nowMs);
+    this.#unhurried.take(nowMs, this.#noteEvents);
     if (this.#watchesWithNewEvents.length === 0) return;
     const woken = this.#watchesWithNewEvents;
     this.#watchesWithNewEvents = [];
@@ -215,7 +223,14 @@ export class Watches {
   removeWatch(watch: LiveWatch): void {
     this.#liveWatches.delete(watch);
     this.#urgentWatches.delete(watch);
+    this.#unhurried.delete(watch);
   }
+
+  readonly #noteEvents = (watch: LiveWatch): void => {
+    if (watch.hasNewEvents || watch.machineWatcher === null) return;
+    watch.hasNewEvents = true;
+    this.#watchesWithNewEvents.push(watch);
+  };
 
   #openReady(composite: Composite, nowMs: number): void {
     const stillPending: PendingWatch[] = [];
@@ -229,12 +244,10 @@ export class Watches {
 
   #open(composite: Composite, pending: PendingWatch): void {
     const watch = new LiveWatch(this, pending.machine, pending.wake);
+    const wake: Wake = () => this.#noteEvents(watch);
+    wake.later = () => this.#unhurried.add(watch);
     try {
-      watch.machineWatcher = composite.watch(pending.machine, pending.request, () => {
-        if (watch.hasNewEvents || watch.machineWatcher === null) return;
-        watch.hasNewEvents = true;
-        this.#watchesWithNewEvents.push(watch);
-      });
+      watch.machineWatcher = composite.watch(pending.machine, pending.request, wake);
     } catch (thrown) {
       return this.#callbacks.refuse(pending.done, queryError(pending.machine, thrown));
     }

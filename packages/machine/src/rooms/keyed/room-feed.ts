@@ -6,6 +6,7 @@ import {
   encodeCbor,
   expectInt,
   Knob,
+  PrefixIndex,
   QuorateError,
   reasonOf,
 } from "@quorate/base";
@@ -79,7 +80,7 @@ interface FeedSource<State> {
 export class RoomFeed<State> {
   readonly ranking: RoomRanking = new RoomRanking();
   readonly #source: FeedSource<State>;
-  readonly #watchers = new Set<FeedWatcher<State>>();
+  readonly #watchers = new PrefixIndex<FeedWatcher<State>>();
   /** A deleted key, or a span that has moved away. */
   readonly #departures: (readonly [revision: number, what: string | Span])[] = [];
   /** No watch can resume from an earlier revision. */
@@ -90,26 +91,26 @@ export class RoomFeed<State> {
   }
 
   get isWatched(): boolean {
-    return this.#watchers.size > 0 || this.ranking.isSampling;
+    return !this.#watchers.isEmpty || this.ranking.isSampling;
   }
 
   /** Must be called for each deletion, and for each change while `isWatched`. */
   noteChange(key: string, isDeleted: boolean): void {
     this.ranking.noteChange(key, revisionOf(this.#source));
     if (isDeleted) this.#noteDeparture(key);
-    for (const watcher of this.#watchers) watcher.noteChange(key);
+    this.#watchers.forEachOf(key, (watcher) => watcher.noteChange(key));
   }
 
   /** If the rooms come back, their revisions are those of another log. */
   noteMove(span: Span): void {
     this.#noteDeparture(span);
-    for (const watcher of this.#watchers) watcher.reset(span);
+    this.#watchers.forEach((watcher) => watcher.reset(span));
   }
 
   /** Any room may have another state now, without a new revision. */
   noteUnknownChanges(): void {
     this.#knownFrom = revisionOf(this.#source);
-    for (const watcher of this.#watchers) watcher.reset(null);
+    this.#watchers.forEach((watcher) => watcher.reset(null));
   }
 
   watch(request: FeedRequest, wake: () => void): Watcher<FeedEvent> {
@@ -119,10 +120,10 @@ export class RoomFeed<State> {
     const watcher = new FeedWatcher(this.#source, request, wake);
     const knownFrom = Math.max(this.#knownFrom, context.restoredRevision ?? 0);
     watcher.resume(knownFrom, this.#departures);
-    this.#watchers.add(watcher);
+    this.#watchers.add(request.prefix, watcher);
     return {
       pull: (bytesMax) => allKnown(watcher.pull(bytesMax)) as readonly FeedEvent[],
-      close: () => void this.#watchers.delete(watcher),
+      close: () => this.#watchers.delete(request.prefix, watcher),
     };
   }
 
@@ -174,7 +175,7 @@ class FeedWatcher<State> {
   }
 
   noteChange(key: string): void {
-    if (!key.startsWith(this.#prefix) || this.#markOf(key) === undefined) return;
+    if (this.#markOf(key) === undefined) return;
     if (this.#changed.add(key).size > CHANGED_KEYS_MAX.value) return this.reset(null);
     this.#isComplete = false;
     this.#wake();
