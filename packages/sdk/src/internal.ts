@@ -57,6 +57,6 @@ export { UntypedRooms } from "./untyped-rooms.ts";
 export { DATE_TOPIC, dateCodec } from "./recipes/cluster-date.ts";
 export { NAME_RULE } from "./recipes/name-rule.ts";
 export { hasMissedTime } from "./recipes/calendar.ts";
-export { dueDateOf, dueMark } from "./recipes/due-jobs.ts";
+export { dueDateOf, dueMark } from "./recipes/job-index.ts";
 export { JobKeys, jobName, QUEUES_PREFIX } from "./recipes/job-keys.ts";
 export { type Job, jobQueue } from "./recipes/index.ts";

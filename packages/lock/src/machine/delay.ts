@@ -1,3 +1,4 @@
+import { createSortedMap, type SortedMap } from "@quorate/base";
 import type { Claim } from "./claim.ts";
 
 /**
@@ -9,8 +10,9 @@ import type { Claim } from "./claim.ts";
  */
 export class ClaimEndTimes {
   readonly #endsAt = new Map<number, number>();
-  #earliestMs = Infinity;
-  #isEarliestStale = false;
+  readonly #byEnd: SortedMap<readonly [endsAtMs: number, sequence: number], true> = createSortedMap(
+    (one, other) => one[0] - other[0] || one[1] - other[1],
+  );
 
   /**
    * Sets the end time of a claim.
@@ -20,29 +22,27 @@ export class ClaimEndTimes {
   set(sequence: number, endsAtMs: number): void {
     const before = this.#endsAt.get(sequence) ?? 0;
     if (before === endsAtMs) return;
-    if (before === this.#earliestMs) this.#isEarliestStale = true;
+    if (before !== 0) this.#byEnd.delete([before, sequence]);
     if (endsAtMs === 0) {
       this.#endsAt.delete(sequence);
     } else {
       this.#endsAt.set(sequence, endsAtMs);
-      if (endsAtMs < this.#earliestMs) this.#earliestMs = endsAtMs;
+      this.#byEnd.set([endsAtMs, sequence], true);
     }
   }
 
   /** Returns the earliest end time, as log time; Infinity if there is none. */
   dueMs(): number {
-    if (this.#isEarliestStale) {
-      this.#earliestMs = Infinity;
-      for (const endsAtMs of this.#endsAt.values()) this.#earliestMs = Math.min(this.#earliestMs, endsAtMs);
-      this.#isEarliestStale = false;
-    }
-    return this.#earliestMs;
+    return this.#endsAt.size === 0 ? Infinity : this.#byEnd.minKey()![0];
   }
 
   /** Returns the `sequence` of each claim whose end time has come, in log order. */
   findEnded(logTimeMs: number): readonly number[] {
     const sequences: number[] = [];
-    for (const [sequence, endsAtMs] of this.#endsAt) if (endsAtMs <= logTimeMs) sequences.push(sequence);
+    for (const [endsAtMs, sequence] of this.#byEnd.keys()) {
+      if (endsAtMs > logTimeMs) break;
+      sequences.push(sequence);
+    }
     return sequences.sort((a, b) => a - b);
   }
 }

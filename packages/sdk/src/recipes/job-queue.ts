@@ -3,9 +3,9 @@ import { CLIENT_LIMITS, shareTimeLimit } from "@quorate/client";
 import { compare, type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
-import { dueMark } from "./due-jobs.ts";
 import { whileHolding } from "./holding.ts";
 import type { AnyJobHandler, WorkOptions } from "./job.ts";
+import { dueMark } from "./job-index.ts";
 import { JobKeys, jobName } from "./job-keys.ts";
 import { type JobRunner, JobWorker } from "./job-worker.ts";
 import { NAME_RULE } from "./name-rule.ts";
@@ -57,7 +57,7 @@ export interface JobQueue<T> {
  * Returns the job queue with this name. Jobs are JSON values of at most 1 MiB.
  *
  * Every job is processed at least once, even if workers die, hang or lose the cluster. Each worker
- * keeps all waiting jobs in memory, so a queue should have at most about 10,000.
+ * keeps all waiting jobs in memory, so a queue should have at most about 100,000.
  *
  * @example
  * ```ts

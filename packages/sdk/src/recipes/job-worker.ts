@@ -14,6 +14,7 @@ import { DueJobs } from "./due-jobs.ts";
 import { isTransient, pauseAfter, retryWhileDiskFull } from "./holding.ts";
 import type { Job, WorkOptions } from "./job.ts";
 import { gateOf, type JobGate, type Turn } from "./job-gate.ts";
+import { JobIndex } from "./job-index.ts";
 import type { JobKeys } from "./job-keys.ts";
 import { operationsIn, parseJob, removeLabel, storeFailure } from "./stored-job.ts";
 import { type RecipeTools, toolsOf } from "./tools.ts";
@@ -137,19 +138,21 @@ export class JobWorker<T> {
   async #startJobs(stop: AbortSignal): Promise<void> {
     this.#tried.clear();
     let dueJobs: DueJobs | null = null;
+    const index = new JobIndex(this.#keys);
     const queue = await this.#quorate.kv.follow(this.#keys.watchedRange, {
       signal: stop,
-      onChange: () => {
+      onChange: (changes) => {
+        for (const change of changes) index.noteChange(change);
         this.#tried.clear();
         dueJobs?.noteChange();
         this.#wake();
       },
     });
-    dueJobs = new DueJobs(this.#quorate, this.#keys, queue);
+    dueJobs = new DueJobs(this.#quorate, index);
     onAbort(queue.ended, () => this.#wake());
     try {
       while (!queue.ended.aborted && !stop.aborted) {
-        const key = this.#running.size < this.#options.concurrency ? this.#chooseJob(queue) : null;
+        const key = this.#running.size < this.#options.concurrency ? this.#chooseJob(index) : null;
         // There must be no `await` between `#chooseJob` and the assignment to `#wake`. Otherwise,
         // the worker could miss a change of the queue, and continue to wait.
         if (key === null) await new Promise<void>((resolve) => (this.#wake = resolve));
@@ -162,12 +165,11 @@ export class JobWorker<T> {
   }
 
   /** Returns the key of a job to start; null if there is none. */
-  #chooseJob(queue: FollowedMap): string | null {
+  #chooseJob(index: JobIndex): string | null {
     const free: string[] = [];
-    for (const key of queue.keys()) {
+    for (const key of index.freeJobs()) {
       if (free.length === this.#candidateCount) break;
-      if (!key.startsWith(this.#keys.jobsPrefix) || this.#tried.has(key)) continue;
-      if (!queue.has(this.#keys.takenKey(this.#keys.nameOf(key)))) free.push(key);
+      if (!this.#tried.has(key)) free.push(key);
     }
     return free[Math.floor(this.#tools.random() * free.length)] ?? null;
   }

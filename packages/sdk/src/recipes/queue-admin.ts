@@ -1,7 +1,7 @@
 /** What an operator sees of queues, and does to their jobs. */
 import { compare, type Kv, type KvEntry, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
-import { DUE_MARK } from "./due-jobs.ts";
+import { dueDateOf } from "./job-index.ts";
 import { JobKeys, jobName, QUEUES_PREFIX } from "./job-keys.ts";
 import { dataOfFailure, hasRemovedJob, parseJob, removeJob, removeLabel } from "./stored-job.ts";
 
@@ -71,7 +71,7 @@ export async function* listJobs(
 
 function stateOf(mark: string | undefined): ListedJob["state"] {
   if (mark === undefined) return "waiting";
-  if (mark === "delayed" || mark.startsWith(DUE_MARK)) return "delayed";
+  if (mark === "delayed" || dueDateOf(mark) !== null) return "delayed";
   return mark === "failed" ? "retrying" : "running";
 }
 
