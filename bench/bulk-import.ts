@@ -27,11 +27,12 @@ export async function measureImport(folder: string, keys: number, valueBytes: nu
   const cpuMicrosPerKey: number[] = [];
   for (let part = 0; part < PARTS; part++)
     cpuMicrosPerKey.push(await write("large", (index) => keyOf(part * count + index)));
-  const all = cpuMicrosPerKey.reduce((sum, each) => sum + each);
+  const sumOf = (tenths: readonly number[]): number => tenths.reduce((sum, each) => sum + each);
+  const ratio = sumOf(cpuMicrosPerKey.slice(PARTS / 2)) / sumOf(cpuMicrosPerKey.slice(0, PARTS / 2));
   return {
     keys,
     valueBytes,
     cpuMicrosPerKey: cpuMicrosPerKey.join(" "),
-    allToFirstTenth: Number((all / cpuMicrosPerKey[0]!).toFixed(1)),
+    secondHalfToFirst: Number(ratio.toFixed(2)),
   };
 }

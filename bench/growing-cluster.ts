@@ -16,6 +16,7 @@ export interface GrowingClusterOptions {
   readonly groups: number;
   /** How long a node must be silent before the others make its replicas again. */
   readonly repairAfterSeconds: number;
+  readonly limits?: Readonly<Record<string, number>>;
 }
 
 const NODES_MAX = 10;
@@ -101,14 +102,15 @@ export class GrowingCluster {
 
   /** @param lastPeer - the node gets the addresses of the nodes 1 to `lastPeer`. */
   async #startNode(node: number, lastPeer: number, more: readonly string[]): Promise<void> {
-    const { groups, repairAfterSeconds } = this.#options;
+    const { groups, repairAfterSeconds, limits = {} } = this.#options;
+    const limitFlags = Object.entries(limits).map(([name, value]) => `--limit=${name}=${value}`);
     const started = new NodeProcess({
       cluster: "bench",
       node,
       folder: this.#folder,
       peers: new Map(Array.from({ length: lastPeer }, (_, index) => [index + 1, this.#addressOf(index + 1)])),
       machines: [KEYED_VALUES_FILE],
-      arguments: ["--groups", String(groups), "--repair-after", `${repairAfterSeconds}s`, ...more],
+      arguments: ["--groups", String(groups), "--repair-after", `${repairAfterSeconds}s`, ...limitFlags, ...more],
     });
     this.#processes.set(node, started);
     await started.untilServing();

@@ -22,6 +22,8 @@ const NO_LIMIT = { timeoutMs: 0 };
 export class KeyedWriter {
   /** Number of keys: the same number for each caller. */
   readonly keys: number;
+  /** The longest time that a write has taken. */
+  slowestMs = 0;
   readonly #valueBytes: number;
   readonly #clients: readonly Quorate[];
   readonly #machines: readonly KeyedClient<string, string, null, null, string>[];
@@ -114,7 +116,9 @@ export class KeyedWriter {
     const number = this.#sent[key]! + 1;
     this.#sent[key] = number;
     const value = `${number} `.padEnd(this.#valueBytes, "x");
+    const sentMs = performance.now();
     await this.#machineOf(key).at(`key-${key}`).call(value, NO_LIMIT);
+    this.slowestMs = Math.max(this.slowestMs, performance.now() - sentMs);
     this.#acknowledged[key] = number;
   }
 }

@@ -1,4 +1,7 @@
 // npm run bench -- peers [--rounds N] [--only LOAD,...] [--against CHECKOUT] [--plot FILE.svg] [--keys N] [--value-bytes N] [--folder PATH] [--json]
+// npm run bench -- counts [--only CALL,...] [--against CHECKOUT] [--callers N] [--rounds N] [--folder PATH] [--json]
+// npm run bench -- bystanders [--only KIND,...] [--keys N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- large-group [--mebibytes N] [--folder PATH] [--json]
 // npm run bench -- window [--value-bytes N] [--json]
 // npm run bench -- put|get|lock [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--one-node] [--folder PATH] [--json]
 // npm run bench -- call [--groups N] [--keys N] [--kill] [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--folder PATH] [--json]
@@ -22,8 +25,10 @@ import { parseArgs } from "node:util";
 
 import { measureApp } from "./app.ts";
 import { measureImport } from "./bulk-import.ts";
+import { measureBystanders } from "./bystanders.ts";
 import { THIS_CHECKOUT } from "./checkout.ts";
 import { runLoad } from "./cluster-load.ts";
+import { COUNTED, countWork } from "./counts.ts";
 import { measureDisk } from "./disk/acceptance.ts";
 import { measureDrains } from "./drain.ts";
 import { measureIdleGroups } from "./idle-groups.ts";
@@ -31,6 +36,7 @@ import { measureJoins } from "./join.ts";
 import { runKeyedLoad } from "./keyed-load.ts";
 import { measureKilledLeader } from "./killed-leader.ts";
 import { measureKills } from "./kills.ts";
+import { measureLargeGroup } from "./large-group.ts";
 import { pageCost } from "./page-cost.ts";
 import { comparePeers } from "./peers/compare.ts";
 import { measureRanges } from "./ranges.ts";
@@ -105,6 +111,13 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       against: values.against,
       plot: values.plot,
     }),
+  counts: () => {
+    const sizes = { callers: numberOr("callers", 256), waves: numberOr("rounds", 12) };
+    return countWork({ folder, operations: values.only?.split(",") ?? COUNTED, ...sizes }, values.against);
+  },
+  bystanders: () =>
+    measureBystanders(folder, values.only?.split(","), numberOr("keys", 100_000), numberOr("seconds", 1)),
+  "large-group": () => measureLargeGroup(folder, numberOr("mebibytes", 2_048) * MEBI),
   window: () => ({ valueBytes, lines: windowLines(valueBytes) }),
   put: () => runLoad({ name: "put", ...loadSizes(), oneNode }),
   get: () => runLoad({ name: "get", ...loadSizes(), oneNode }),
@@ -169,7 +182,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
     measureScale({
       folder,
       sizes: sizesOr("3,6,12"),
-      groupsPerNode: numberOr("groups", 2),
+      groupsPerNode: numberOr("groups", 1 / 3),
       callersPerNode: numberOr("callers", 512),
       cpuPercent: numberOr("cpu-percent", 8),
       warmUpSeconds: numberOr("warm-up", 4),

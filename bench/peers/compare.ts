@@ -42,12 +42,17 @@ const CASES: Readonly<Record<string, Case>> = {
   "call-64-groups": { operation: "call", callers: 256, connections: 8, groups: 64, peers: [] },
   change: { operation: "change", callers: "best", connections: 8, peers: ["Postgres"] },
   transfer: { operation: "transfer", callers: "best", connections: 8, peers: ["Postgres"] },
+  "transfer-2-groups": { operation: "transfer", callers: "best", connections: 8, groups: 2, peers: [] },
   "transfer-1": { operation: "transfer", callers: 1, connections: 1, peers: ["Postgres"] },
   insert: { operation: "insert", callers: "best", connections: 8, tenants: 64, peers: ["Postgres"] },
   update: { operation: "update", callers: "best", connections: 8, tenants: 64, peers: ["Postgres"] },
 };
 /** Loads that are compared with another load of Quorate. */
-const BASELINES: Readonly<Record<string, string>> = { "call-1-group": "put-256", "call-64-groups": "call-1-group" };
+const BASELINES: Readonly<Record<string, string>> = {
+  "call-1-group": "put-256",
+  "call-64-groups": "call-1-group",
+  "transfer-2-groups": "transfer",
+};
 
 /** Cold is seconds 5 to 10. V8 needs about 20 s to compile a node's code, so warm is 25 to 30. */
 const STEP_SECONDS = [5, 5, 15, 5];

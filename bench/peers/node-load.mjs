@@ -14,12 +14,14 @@ const {
   connections,
   steps,
   keys,
+  groups = 1,
   tenants = 1,
   valueBytes,
   checkout,
 } = JSON.parse(process.argv[2] ?? "");
 const value = new Uint8Array(valueBytes).fill(120);
 const text = "x".repeat(valueBytes);
+let lastId = 0;
 const draw = (/** @type {number} */ count) => Math.floor(Math.random() * count);
 
 /** @typedef {(caller: number, key: string) => Promise<unknown>} Call */
@@ -37,19 +39,14 @@ async function connectQuorate(folder, connection) {
   const rooms = keyed((await import(pathToFileURL(join(folder, "bench/values-machine.mjs")).href)).keyedValues);
   if (operation === "call") return (_, key) => rooms.at(key).call(text);
   const { accounts } = await import("./shop-app.mjs");
-  if (operation === "change")
-    return () =>
-      q
-        .room(accounts)
-        .at(`key-${draw(keys)}`)
-        .add(1);
-  // Until a range moves, all keyed machines have a key in the same group.
-  const groups = new Map();
+  if (operation === "change") return (_, key) => q.room(accounts).at(key).add(1);
+  // Until a range moves, all keyed machines have a key in the same group. In one group, any other account will do.
+  const places = new Map();
   for (let index = 0; index < keys; index++)
-    groups.set(`key-${index}`, (await rooms.at(`accounts/key-${index}`).location()).group);
+    places.set(`key-${index}`, groups === 1 ? index : (await rooms.at(`accounts/key-${index}`).location()).group);
   return (_, from) => {
     let to = from;
-    while (groups.get(to) === groups.get(from)) to = `key-${draw(keys)}`;
+    while (places.get(to) === places.get(from)) to = `key-${draw(keys)}`;
     return q.transact((tx) => {
       tx.room(accounts).at(from).add(-1);
       tx.room(accounts).at(to).add(1);
@@ -71,7 +68,7 @@ async function prepareOrders({ table, typed }, q, connection) {
   const isOld = !Object.hasOwn(client.at("0"), "update");
   const insert = (/** @type {number} */ tenant, /** @type {number} */ id) =>
     client.at(`${tenant}`)[isOld ? "put" : "insert"]({ id, customer: draw(keys), status: draw(4), note: text });
-  if (operation === "insert") return () => insert(draw(tenants), nextKey);
+  if (operation === "insert") return () => insert(draw(tenants), ++lastId);
   const fill = async (/** @type {unknown} */ _, /** @type {number} */ tenant) => {
     for (let id = tenant; id < keys; id += tenants) await insert(tenant, id);
   };
@@ -122,7 +119,6 @@ const calls = await Promise.all(
     checkout === undefined ? connectBare() : connectQuorate(checkout, index),
   ),
 );
-let nextKey = 0;
 for (const { callers, seconds } of steps) {
   const latencies = createHistogram();
   const startMs = performance.now();
@@ -130,7 +126,7 @@ for (const { callers, seconds } of steps) {
     const call = /** @type {Call} */ (calls[caller % connections]);
     for (let nowMs = startMs; nowMs < startMs + 1_000 * seconds;) {
       const sentMs = nowMs;
-      await call(caller, `key-${nextKey++ % keys}`);
+      await call(caller, `key-${draw(keys)}`);
       nowMs = performance.now();
       latencies.record(Math.ceil(1_000 * (nowMs - sentMs)) || 1);
     }

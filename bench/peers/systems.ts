@@ -16,7 +16,7 @@ export interface Load {
   readonly operation:
     "put" | "get" | "lock" | "call" | "watch" | "insert" | "update" | (typeof SHOP_OPERATIONS)[number];
   readonly connections: number;
-  /** The number of keyed groups, for `call`. */
+  /** The number of keyed groups. The default is that of three nodes, 1. With more, each transfer uses two. */
   readonly groups?: number;
   readonly keys: number;
   /** The number of tenants, for `insert` and `update`. */
@@ -69,9 +69,9 @@ export function quorateOf(checkout: string): System {
     checkout,
     async start(folder, { operation, groups }) {
       const machines = [join(checkout, "bench/values-machine.mjs")];
-      const keyed = groups === undefined ? {} : { groups, machines };
-      const shop = SHOP_OPERATIONS.some((each) => each === operation) ? { machines, app: here("shop-app.mjs") } : {};
-      const cluster = await startTestCluster({ folder, ...keyed, ...shop });
+      const keyed = groups === undefined ? {} : { machines };
+      const shop = SHOP_OPERATIONS.some((each) => each === operation) ? { app: here("shop-app.mjs") } : {};
+      const cluster = await startTestCluster({ folder, groups: groups ?? 1, ...keyed, ...shop });
       await using client = connect(cluster.endpoints);
       await client.kv.put("ready", "");
       const pids = cluster.nodes.map((node) => cluster.pid(node));

@@ -66,7 +66,7 @@ async function measureSize(options: ScaleOptions, nodes: number): Promise<Row> {
   // Time is slowed like the nodes. Otherwise pauses would cause elections, and heartbeats would eat the small share.
   const args = ["--election-timeout", `${Math.round((100 * ELECTION_TIMEOUT_MS) / cpuPercent)}ms`];
   const starts = Array.from({ length: Math.floor(Math.max(...sizes) / nodes) }, () =>
-    LocalSites.start({ folder, sites: `here=${nodes}`, groups: nodes * groupsPerNode, args }),
+    LocalSites.start({ folder, sites: `here=${nodes}`, groups: Math.ceil(nodes * groupsPerNode), args }),
   );
   try {
     return await measureClusters(options, await Promise.all(starts), nodes);

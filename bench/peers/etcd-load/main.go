@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"math/rand"
 	"os"
 	"sort"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
@@ -87,8 +87,6 @@ func connect(p plan, leader string) call {
 	panic("unknown operation " + p.Operation)
 }
 
-var nextKey int64
-
 func run(s step, calls []call, keys int) map[string]float64 {
 	var all []float64
 	var guard sync.Mutex
@@ -100,7 +98,7 @@ func run(s step, calls []call, keys int) map[string]float64 {
 			defer callers.Done()
 			var latencies []float64
 			for sent := start; sent.Sub(start).Seconds() < s.Seconds; sent = time.Now() {
-				key := fmt.Sprint("key-", atomic.AddInt64(&nextKey, 1)%int64(keys))
+				key := fmt.Sprint("key-", rand.Intn(keys))
 				must(0, calls[caller%len(calls)](caller, key))
 				latencies = append(latencies, 1000*time.Since(sent).Seconds())
 			}
