@@ -63,12 +63,11 @@ export class StepTraps {
   }
 
   repeat(step: string | null, count: number, afterMs: number): () => void {
-    return this.#arm(step, count, (arrival) => {
-      const { clock, submit, done } = arrival;
+    return this.#arm(step, count, ({ clock, submit, done }) => {
       let isWithdrawn = false;
       submit((error, reply) => {
-        // A driver hands this step to its own replica, once. No network can bring it back after a refusal.
-        isWithdrawn = arrival.step === "decide" && error?.outcome === "not-applied";
+        // Senders count their copies, and no connection doubles one. So what never reached the log cannot come back.
+        isWithdrawn = error?.outcome === "not-applied" && error.detail["revision"] === undefined;
         done(error, reply);
       });
       this.#later(clock, afterMs, () => (isWithdrawn ? undefined : submit(() => undefined)));

@@ -15,9 +15,11 @@ function countCopies(step, error) {
   return copies;
 }
 
-test("each step is repeated, but for a decide that its driver knows to be refused", () => {
-  assert.equal(countCopies("decide", { outcome: "not-applied" }), 1);
-  assert.equal(countCopies("decide", { outcome: "unknown" }), 2);
-  assert.equal(countCopies("decide", null), 2);
-  assert.equal(countCopies("reserve", { outcome: "not-applied" }), 2);
+test("each step is repeated, unless its sender was told that it has never reached the log", () => {
+  for (const step of ["decide", "call"]) {
+    assert.equal(countCopies(step, { outcome: "not-applied", detail: {} }), 1);
+    assert.equal(countCopies(step, { outcome: "not-applied", detail: { revision: 0 } }), 2);
+    assert.equal(countCopies(step, { outcome: "unknown", detail: {} }), 2);
+    assert.equal(countCopies(step, null), 2);
+  }
 });
