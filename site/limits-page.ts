@@ -10,7 +10,7 @@ take 1/64 of a segment. So a \`segmentBytes\` below about 3.25 MiB needs a lower
   snapshot: "## Snapshots",
   ranges: `## Ranges
 
-Except for \`moveRestPercent\`, the values on the leader of the main group decide
+Except for \`moveRestPercent\` and \`splitLateBytes\`, the values on the leader of the main group decide
 [when ranges move](../operating/ranges.md#when-ranges-move).`,
   clients: `## Clients
 

@@ -54,7 +54,8 @@ export interface NodeOptions {
   readonly allowDeploy?: boolean;
   /**
    * Number of groups that keyspaces and machines made by `keyed` begin with, 1 … 2,000. The default is
-   * one per three nodes. Once the groups exist, this option has no effect: they split and merge by themselves.
+   * one per three nodes. Once the groups exist, they split and merge by themselves, but with this option
+   * new nodes get no group of their own.
    */
   readonly groups?: number;
   /**
