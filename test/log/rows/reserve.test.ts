@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { findDamage } from "../../../packages/log/src/store/damage.ts";
 import { Tables } from "./tables.ts";
 
 test("the shared reserve follows a snapshot that grows without a full checkpoint", () => {
@@ -22,7 +23,10 @@ test("on a full disk, changes that free no space do not use up the shared reserv
   disk.bytesMax = disk.bytesUsed;
   const codes: unknown[] = [];
   const save = (slot: number): void => {
-    tables.capture(slot)(false, (error) => codes.push(error?.code));
+    tables.capture(slot)(false, (error) => {
+      codes.push(error?.code);
+      assert.equal(error && findDamage(error), null, "the refusal does not cost the group its snapshot");
+    });
     turns.run();
   };
   tables.texts.set("new", "x".repeat(2_000));
