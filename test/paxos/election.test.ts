@@ -214,7 +214,7 @@ test("each failed ballot doubles the time for a campaign, up to a limit, until t
   const resets: ((node: ReturnType<typeof createNode>) => void)[] = [
     ({ follow }) => follow(1),
     ({ report }) => report(1),
-    ({ election }) => election.onStoppedLeading(true),
+    ({ election }) => election.onStoppedLeading({ leads: true, lacksChosen: false }),
     ({ election }) => election.leaveTimeline(),
   ];
   for (const reset of resets) {
@@ -233,7 +233,7 @@ test("each failed ballot doubles the time for a campaign, up to a limit, until t
 test("after a failed campaign or a failover, the next pre-vote comes soon", () => {
   const { core, election, at } = createNode();
   at(1_000).beginCampaign();
-  election.onStoppedLeading(false);
+  election.onStoppedLeading({ leads: false, lacksChosen: false });
   assertWithin(election.dueMs, 1_075, 1_375);
   assert.equal(election.beginCampaign(), 600);
   at(5_000).leaveTimeline();

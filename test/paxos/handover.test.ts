@@ -38,16 +38,17 @@ function createTransfer() {
   return { ...leader, successor };
 }
 
-test("the leader resigns once its successor has really answered, and has every proposal", () => {
-  for (const [proposedTo, isAnswerPresumed, expected] of [
-    [5, false, [2]],
-    [6, false, []],
-    [5, true, []],
-  ] as const) {
+test("the leader resigns once its successor has really answered, and has the whole log", () => {
+  for (const { what, nextSlot = 6, peer = {}, expected } of [
+    { what: "it has all", peer: { chosenTo: 3 }, expected: [2] },
+    { what: "it lacks a proposal", nextSlot: 7, expected: [] },
+    { what: "it lacks an entry of an earlier leader", peer: { chosenTo: 2 }, expected: [] },
+    { what: "its answer is presumed", peer: { isAnswerPresumed: true }, expected: [] },
+  ]) {
     const { handover, successor, successors } = createTransfer();
-    successor.isAnswerPresumed = isAnswerPresumed;
-    handover.resignOnceCaughtUp(proposedTo);
-    assert.deepEqual(successors, expected);
+    Object.assign(successor, peer);
+    handover.resignOnceCaughtUp({ startSlot: 4, nextSlot });
+    assert.deepEqual(successors, expected, what);
   }
 });
 
@@ -61,7 +62,7 @@ test("a transfer is cancelled after an election timeout, or if the successor is 
   assert.deepEqual([299, 300].map(successorAt), [2, 0]);
   const { core, handover, successors } = createTransfer();
   chooseMembers(core, majorityOf(1, 3));
-  handover.resignOnceCaughtUp(5);
+  handover.resignOnceCaughtUp({ startSlot: 4, nextSlot: 6 });
   assert.deepEqual([handover.successor, successors], [0, []]);
 });
 

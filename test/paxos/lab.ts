@@ -71,6 +71,8 @@ export class Lab {
   nowMs = 0;
   /** Cut links, each in one direction, as `from to`. */
   readonly cuts = new Set<string>();
+  /** The nodes on whose disks no snapshot of a peer fits. */
+  readonly withoutSpace = new Set<number>();
   /** Returns whether a link that is not cut loses a message now. */
   loses: (from: number, to: number) => boolean = () => false;
   /** The highest ballot that any node has reported so far. */
@@ -149,6 +151,7 @@ export class Lab {
     for (const entry of out.chosen) this.apply(node, entry);
     for (const { to, slotFrom } of out.supply) {
       const message = supplyOf(node, slotFrom, this.config.limits ?? ENGINE_DEFAULTS.limits);
+      if (message?.kind === "snapshot" && this.withoutSpace.has(to)) continue;
       if (message !== null) this.send({ from: out.sender, to, message });
     }
     for (const read of out.reads) this.client.answerRead(node, read);

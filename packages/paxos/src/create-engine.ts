@@ -427,7 +427,7 @@ class PaxosEngine implements Engine, EngineActions {
     core.grants.release(leadership.ballot, core.config.incarnation);
     for (const { node, life, token } of core.reads.refuseWaiting())
       core.send([node], { kind: "read-bound", life, token, bound: -1 });
-    this.election.onStoppedLeading(leadership.leads);
+    this.election.onStoppedLeading(leadership);
   }
 
   /**

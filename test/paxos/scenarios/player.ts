@@ -105,6 +105,7 @@ export class Player {
         if (node.up && node.id !== Number(id)) this.world.turn(node, () => node.engine.suspect(Number(id)));
     },
     full: ([id]) => this.turn(id!, (node) => node.engine.avoidLeading(true)),
+    "no-space": ([id]) => void this.world.withoutSpace.add(Number(id)),
     suspend: ([id]) => this.turn(id!, (node) => node.engine.suspended()),
     deliver: (words) => {
       const kept = this.kept.get(words[0]!);

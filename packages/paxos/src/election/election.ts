@@ -178,13 +178,15 @@ export class Election {
   }
 
   /**
-   * Schedules the next pre-vote after this node stopped leading or campaigning. `wasLeader`:
-   * whether this node had become leader.
+   * Schedules the next pre-vote after this node stopped leading or campaigning. `leads`: whether this
+   * node had become leader. A candidate that could not learn the chosen entries lets all others go
+   * first, because each of its ballots postpones their campaigns.
    */
-  onStoppedLeading(wasLeader: boolean): void {
-    if (wasLeader) this.ballotsSinceLeader = 0;
+  onStoppedLeading({ leads, lacksChosen }: { readonly leads: boolean; readonly lacksChosen: boolean }): void {
+    if (leads) this.ballotsSinceLeader = 0;
     this.forgetLeader();
     this.nextPreVoteMs = this.core.nowMs + this.campaignTimeoutMs / 4 + this.randomBelow(this.campaignTimeoutMs);
+    if (lacksChosen) this.nextPreVoteMs += this.campaignTimeoutMs + EXTRA_TIMEOUTS_TO_AVOID_LEADING * this.timeoutMs;
   }
 
   onResign(peer: Peer, message: Resign): void {

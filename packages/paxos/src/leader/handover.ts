@@ -1,3 +1,4 @@
+import type { AcceptPhase } from "./accept-phase.ts";
 import type { Core } from "../core.ts";
 import type { OrderOptions, Refusal } from "../engine.ts";
 import type { EngineActions } from "../engine-actions.ts";
@@ -46,14 +47,18 @@ export class Handover {
     return null;
   }
 
-  /** Resigns in favour of `successor` once that node has accepted every slot up to `proposedTo`. */
-  resignOnceCaughtUp(proposedTo: number): void {
+  /**
+   * Resigns in favour of `successor` once that node has the whole log. Its votes say nothing below `startSlot`, and it
+   * may be unable to learn those slots, for example without space for a snapshot.
+   */
+  resignOnceCaughtUp({ startSlot, nextSlot }: AcceptPhase): void {
     if (this.successor === 0) return;
     const { learner, peers } = this.core;
     const voter = learner.quorum.voters.find((member) => member.node === this.successor);
     if (voter === undefined) return void (this.successor = 0);
-    const { acceptedTo, isAnswerPresumed } = peers.findOrCreate(voter.node, voter.incarnation);
-    if (acceptedTo >= proposedTo && !isAnswerPresumed) this.actions.resign("handed over", voter.node);
+    const { acceptedTo, chosenTo, isAnswerPresumed } = peers.findOrCreate(voter.node, voter.incarnation);
+    const hasWholeLog = chosenTo >= startSlot - 1 && acceptedTo >= nextSlot - 1;
+    if (hasWholeLog && !isAnswerPresumed) this.actions.resign("handed over", voter.node);
   }
 
   /** Whether this node has learned, in this ballot, of members in which it is no voter. */

@@ -116,7 +116,12 @@ export class Leadership {
 
   /** Whether this node accepts chosen entries from other nodes: see `onSlotsLearned`. */
   get wantsToLearn(): boolean {
-    return !this.isOpen && (this.accepts === null || this.core.learner.chosenTo < this.prepare.chosenTo);
+    return !this.isOpen && (this.accepts === null || this.lacksChosen);
+  }
+
+  /** Whether a promise has reported chosen entries that this node has not learned. */
+  get lacksChosen(): boolean {
+    return this.core.learner.chosenTo < this.prepare.chosenTo;
   }
 
   /**
@@ -340,7 +345,7 @@ export class Leadership {
     if (refusal !== null) return refusal;
     this.heartbeatRounds.giveUpLease();
     this.idle.requestAnswers();
-    this.handover.resignOnceCaughtUp(this.accepts!.nextSlot - 1);
+    this.handover.resignOnceCaughtUp(this.accepts!);
     return null;
   }
 
@@ -388,7 +393,7 @@ export class Leadership {
     this.heartbeatRounds.checkForLoss(peer, message, this.accepts!);
     this.onAccepted(peer, message);
     if (this.core.acceptor.promised === this.ballot) this.heartbeatRounds.confirmReads();
-    this.handover.resignOnceCaughtUp(this.accepts!.nextSlot - 1);
+    this.handover.resignOnceCaughtUp(this.accepts!);
   }
 
   /** Answers a read, now or after a round of heartbeats. `node` forwarded it; 0 if no node did. */
