@@ -16,6 +16,9 @@ import { books, Transfers } from "./transfers.ts";
 const LIMIT = { timeoutMs: 30_000 };
 /** With the lag of a healthy standby, this is still below the wait of standby rule 12. */
 const BRIEF_LAG_MS = 250;
+/** Under low limits, a standby may fall behind by itself. Up to this lag, no wait of that rule has been cut short. */
+const WAITED_LAG_MS_MAX = 480;
+const LAG_SAMPLE_MS = 10;
 const FAULTS_MS = 2_000;
 
 /** Transactions, moves and effects run while the standby loses some groups, and then the primary dies. */
@@ -26,6 +29,7 @@ export const losses: Scenario = {
   events: [
     ...["split", "merge", "add"].map((kind) => `operator's ${kind} ended`),
     "import lost",
+    "failover after a brief lag",
     "half transaction named",
     "repair interrupted",
     "repair planned twice",
@@ -57,7 +61,10 @@ export const losses: Scenario = {
     await writer.close();
     await runDensePhase(run, sites.cluster, [transfers.namedStep], rttMs);
     await sites.operate((operator) => operator.until("the standby", ({ isReady, lagMs }) => isReady && lagMs === 0));
+    const longestLag = measureLongestLag(sites, ghost);
     const moving = await losePrimary(run, sites, { ghost, transfers, isBrief });
+    const isWhole = isBrief && (await longestLag) <= WAITED_LAG_MS_MAX;
+    if (isWhole) run.hit("failover after a brief lag");
     const client = sites.connect(sites.west);
     disturbRepair(run, sites, client);
     const failingOver = failOver(sites);
@@ -73,9 +80,18 @@ export const losses: Scenario = {
     const unwritten = report.groups.filter(({ lastRevision }) => lastRevision === 0).map(({ group }) => group);
     const spans = report.spans.filter(({ group, owners }) => owners.length > 0 || !unwritten.includes(group));
     if (spans.length > 0) run.fail("Y10", `spans had two owners or none: ${JSON.stringify(spans)}`);
-    await transfers.verify(client, report, isBrief);
+    await transfers.verify(client, report, isWhole);
   },
 };
+
+/** Returns the longest lag of the standby in any group, from now until the primary is lost. */
+async function measureLongestLag({ world, east }: TwoSites, ghost: GroupGhost): Promise<number> {
+  let longestMs = 0;
+  for (; east.some((node) => node.isUp); await world.sleep(LAG_SAMPLE_MS))
+    for (const group of new Set([MAIN_GROUP, ...ghost.groups]))
+      for (const node of east) longestMs = Math.max(longestMs, node.replica(group)?.state().standby?.lagMs ?? 0);
+  return longestMs;
+}
 
 /** Repeats the command until a timeline has opened, because faults may interrupt it. */
 async function failOver(sites: TwoSites): Promise<void> {
