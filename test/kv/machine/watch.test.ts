@@ -194,3 +194,19 @@ test("a change wakes exactly the watches whose range has its key", () => {
     { seed: 1, numRuns: 500 },
   );
 });
+
+test("an idle watch of etcd's API gets progress only when the history drops revisions", () => {
+  const log = new LogOfOne({ progressIntervalRevisions: 2 });
+  const etcd = (body) => log.apply({ kind: "etcd", body });
+  etcd({ kind: "open", clusterId: 1 });
+  let wakes = 0;
+  const request = { range: { kind: "key", from: "quiet", end: "" }, afterRevision: log.revision, flags: 0 };
+  const watcher = watch(log, { kind: "etcd", body: request }, () => wakes++);
+  drain(watcher);
+  for (let count = 0; count < 10; count++) log.put("other", "");
+  assert.equal(wakes, 0);
+  const lastChange = log.revision;
+  etcd({ kind: "compact", revision: lastChange });
+  assert.equal(wakes, 1);
+  assert.deepEqual(drain(watcher), [{ kind: "etcd", body: { kind: "progress", revision: lastChange } }]);
+});

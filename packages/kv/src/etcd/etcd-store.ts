@@ -84,7 +84,7 @@ export class EtcdStore implements EtcdView {
 
   watch(request: WatchRequest, wake: () => void): Watcher<EtcdShape["event"]> {
     const withPrevious = (request.flags & FLAG_PREVIOUS) !== 0;
-    return this.#watches.openAs(request, wake, ({ key, revision, before, after }): EtcdChange => [
+    return this.#watches.openForNode(request, wake, ({ key, revision, before, after }): EtcdChange => [
       toEtcdEntry(after ?? createDeletedState(key, revision, null)),
       withPrevious && before !== null ? toEtcdEntry(before) : null,
     ]);
@@ -168,6 +168,7 @@ export class EtcdStore implements EtcdView {
       return refused("COMPACTED", "revision", 0, opening.compactedAt);
     this.#state.opening = { ...opening, compactedAt: revision };
     this.history.compact(revision - 1, logTimeMs);
+    this.#watches.keepCursorsFresh();
     return this.#status();
   }
 

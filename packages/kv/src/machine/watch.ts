@@ -31,13 +31,13 @@ export class Watches {
   readonly #byKey: Map<string, Set<KvWatcher>> = new Map();
   /** By the prefix that all keys of the range have. */
   readonly #rangeWatchers = new PrefixIndex<KvWatcher>();
-  /** The watchers that have reported their progress since they were last asked to. */
-  #withoutNotice = new Set<KvWatcher>();
-  readonly #owner: WatcherOwner = {
-    reported: (watcher) => void this.#withoutNotice.add(watcher),
-    closed: (watcher) => this.#remove(watcher),
-  };
+  /** The watchers of clients, which get progress regularly. */
+  readonly #ofClients = this.#createOwner();
+  /** The watchers whose cursor stays on this node. They need progress only before the history drops it. */
+  readonly #ofNode = this.#createOwner();
   #revisionsSinceProgress = 0;
+  /** All watchers report their progress when the history is compacted beyond this revision. */
+  #progressDueAt = 0;
 
   constructor(history: History, progressIntervalRevisions: number) {
     this.#history = history;
@@ -45,16 +45,22 @@ export class Watches {
   }
 
   open(request: WatchRequest, wake: () => void): Watcher<Event> & { reportProgress(): void } {
-    return this.openAs(request, wake, (change) => toKeyChange(change, request.flags));
+    return this.#open(request, wake, (change) => toKeyChange(change, request.flags), this.#ofClients);
   }
 
-  openAs<C>(
+  /** Opens a watcher whose progress no client sees. */
+  openForNode<C>(request: WatchRequest, wake: () => void, describe: (change: Change) => C): Watcher<WatchEvent<C>> {
+    return this.#open(request, wake, describe, this.#ofNode);
+  }
+
+  #open<C>(
     request: WatchRequest,
     wake: () => void,
     describe: (change: Change) => C,
-  ): Watcher<WatchEvent<C>> & { reportProgress(): void } {
-    const watcher = new KvWatcher(this.#history, request, wake, describe, this.#owner);
-    this.#withoutNotice.add(watcher);
+    owner: WatcherOwner,
+  ): KvWatcher<C> {
+    const watcher = new KvWatcher(this.#history, request, wake, describe, owner);
+    owner.withoutNotice.add(watcher);
     const { kind, from } = request.range;
     if (kind !== "key") this.#rangeWatchers.add(watcher.prefix, watcher);
     else {
@@ -67,7 +73,7 @@ export class Watches {
 
   /**
    * Wakes the watchers of the keys that a step has changed. After every `progressIntervalRevisions`
-   * calls, also wakes all watchers, so that they report their progress.
+   * calls, also wakes the watchers of clients, so that they report their progress.
    */
   wakeWatchersOf(states: readonly KeyState[]): void {
     if (this.#byKey.size > 0 || !this.#rangeWatchers.isEmpty) {
@@ -78,16 +84,21 @@ export class Watches {
       }
     }
     this.#revisionsSinceProgress += 1;
-    if (this.#revisionsSinceProgress >= this.#progressIntervalRevisions) this.reportProgress();
+    if (this.#revisionsSinceProgress >= this.#progressIntervalRevisions) {
+      this.#revisionsSinceProgress = 0;
+      askForProgress(this.#ofClients);
+    }
+    if (this.#ofNode.withoutNotice.size > 0) this.keepCursorsFresh();
   }
 
-  /** Lets all watchers report their progress, without hurry. */
-  reportProgress(): void {
+  /** A watch that is opened again needs a cursor within the history, also if its own keys have not changed. */
+  keepCursorsFresh(): void {
+    const { compactedTo, lastRevision } = this.#history;
+    if (compactedTo <= this.#progressDueAt) return;
+    this.#progressDueAt = (compactedTo + lastRevision) / 2;
     this.#revisionsSinceProgress = 0;
-    if (this.#withoutNotice.size === 0) return;
-    const watchers = this.#withoutNotice;
-    this.#withoutNotice = new Set();
-    for (const watcher of watchers) watcher.reportProgressLater();
+    askForProgress(this.#ofClients);
+    askForProgress(this.#ofNode);
   }
 
   /** Ends all watches with `compacted`. The history must be compacted up to its last revision. */
@@ -96,8 +107,11 @@ export class Watches {
       watchers.forEach((watcher: KvWatcher) => watcher.end());
   }
 
+  #createOwner(): WatcherOwner {
+    return { withoutNotice: new Set(), closed: (watcher) => this.#remove(watcher) };
+  }
+
   #remove(watcher: KvWatcher): void {
-    this.#withoutNotice.delete(watcher);
     this.#rangeWatchers.delete(watcher.prefix, watcher);
     const watching = this.#byKey.get(watcher.key);
     if (watching === undefined) return;
@@ -107,8 +121,16 @@ export class Watches {
 }
 
 interface WatcherOwner {
-  reported(watcher: KvWatcher): void;
+  /** The watchers that have reported their progress since they were last asked to. */
+  withoutNotice: Set<KvWatcher>;
   closed(watcher: KvWatcher): void;
+}
+
+function askForProgress(owner: WatcherOwner): void {
+  const watchers = owner.withoutNotice;
+  if (watchers.size === 0) return;
+  owner.withoutNotice = new Set();
+  for (const watcher of watchers) watcher.reportProgressLater();
 }
 
 class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
@@ -196,7 +218,7 @@ class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
       this.#reportedTo = this.#history.lastRevision;
       events.push({ kind: "progress", revision: this.#reportedTo });
     }
-    if (this.#mustReportProgress) this.#owner.reported(this);
+    if (this.#mustReportProgress) this.#owner.withoutNotice.add(this);
     this.#mustReportProgress = false;
     return events;
   }
@@ -204,6 +226,7 @@ class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#owner.withoutNotice.delete(this);
     this.#owner.closed(this);
   }
 

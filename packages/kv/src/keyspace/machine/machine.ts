@@ -109,8 +109,6 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   readonly #kv: KvMachine;
   readonly #tables: TableKeeper;
   readonly #watchers = new Set<KeyspaceWatcher>();
-  /** Watchers report their progress when the history is compacted beyond this revision. */
-  #progressDueAt = 0;
 
   constructor(store: Store, history: History, limits: KeyspaceLimits, context: MachineContext) {
     this.#store = store;
@@ -133,7 +131,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     );
     // Otherwise, `settle` would call the write applied.
     if (command.kind === "record" && result.kind === "refused") refuse(toReason(result));
-    this.#keepCursorsFresh();
+    this.#watches.keepCursorsFresh();
     return result;
   }
 
@@ -163,7 +161,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     const { logTimeMs } = at;
     if (this.#historyDueMs() <= logTimeMs) this.#history.dropUntil(logTimeMs - this.#retentionMs(), logTimeMs);
     this.#kv.expire(this.#store.expiry.readDue(logTimeMs, this.#limits.expiriesMax, this.#reservedKeys()), at);
-    this.#keepCursorsFresh();
+    this.#watches.keepCursorsFresh();
   }
 
   entriesLost(at: At): void {
@@ -251,7 +249,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     }
     this.#history.record(states, "command", logTimeMs);
     this.#watches.wakeWatchersOf(states);
-    this.#keepCursorsFresh();
+    this.#watches.keepCursorsFresh();
   }
 
   isOverdue(span: Span, logTimeMs: number): boolean {
@@ -349,13 +347,5 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   /** The delay lets one clock step drop many revisions. */
   #historyDueMs(): number {
     return this.#history.oldestLogTimeMs + 1.5 * this.#retentionMs();
-  }
-
-  /** A client that reconnects needs a cursor within the history, also if its own keys have not changed. */
-  #keepCursorsFresh(): void {
-    const { compactedTo, lastRevision } = this.#history;
-    if (compactedTo <= this.#progressDueAt) return;
-    this.#progressDueAt = (compactedTo + lastRevision) / 2;
-    this.#watches.reportProgress();
   }
 }
