@@ -18,6 +18,7 @@ import { queryLocally } from "../runtime/read-locally.ts";
 import { RangeController } from "./range-controller.ts";
 import { RangeReporter } from "./range-reporter.ts";
 import { type MoveRequest, SliceMove } from "./slice-move.ts";
+import { lowestLateBytes } from "./split-rules.ts";
 
 /** A leader checks the size of a group this often while the group gets commands of `splitBytes`. */
 const SIZE_CHECKS = 16;
@@ -163,7 +164,7 @@ export class NodeRanges implements NodePart {
     // The end of a move causes a round anyway.
     if (replica === undefined || leader === 0 || (groups.catalog?.ranges?.moves.length ?? 0) > 0) return;
     const isLate = groups.catalog !== null && countGroupsForNodes(groups.catalog) === 1;
-    const splitBytes = Math.max(limits.splitBytes, isLate ? (limits.splitLateBytes ?? 0) : 0);
+    const splitBytes = isLate ? lowestLateBytes([limits]) : limits.splitBytes;
     const { sizes } = await queryLocally(replica, { kind: "status" });
     // From two thirds on, its tail may be split off.
     if (3 * sizes.reduce((sum, { bytes }) => sum + bytes, 0) > 2 * splitBytes)

@@ -114,10 +114,8 @@ export class RangeController {
       ...this.#context.limits,
       splitBytes: await this.#chooseSplitBytes(view, groupsForNodes, steadyMs),
     };
-    const planned = {
-      ...{ ...ranges, groups, nodes, groupsForNodes, groupsForNodesMs, mayAddGroup },
-      mayMove: (name: string) => mayMove(catalog, name),
-    };
+    const isMovable = (name: string): boolean => mayMove(catalog, name);
+    const planned = { ...ranges, groups, nodes, groupsForNodes, groupsForNodesMs, mayAddGroup, mayMove: isMovable };
     const step = planRanges(planned, limits);
     const isBusy = groups.reduce((sum, group) => sum + group.commandsPerSecond, 0) >= limits.mergeCommandsPerSecond;
     if (step === null && mayAddGroup && (isBusy || !hasChosenGroups)) this.mergeAdvice = adviseMerge(planned, limits);
@@ -133,12 +131,13 @@ export class RangeController {
   /** A sixth node may only be there to replace one of five, and nothing would merge the parts of a large group again. */
   async #chooseSplitBytes(view: RangeView, groupsForNodes: number, steadyMs: number): Promise<number> {
     const { ask, limits } = this.#context;
-    const { splitBytes, splitLateBytes = 0, mergeAfterMs } = limits;
+    const { splitBytes, mergeAfterMs } = limits;
+    const lateBytes = lowestLateBytes([limits]);
     const isLate = groupsForNodes === 1 || (groupsForNodes === 2 && steadyMs < mergeAfterMs);
-    if (!isLate || splitLateBytes <= splitBytes) return splitBytes;
+    if (!isLate || lateBytes === splitBytes) return splitBytes;
     // No group splits below two thirds of the least size, not even at its tail.
-    if (view.groups.every((group) => 3 * bytesOf(group) <= 2 * splitBytes)) return splitLateBytes;
-    return Math.max(splitBytes, Math.min(splitLateBytes, lowestLateBytes(await this.#splitRules.read(view, ask))));
+    if (view.groups.every((group) => 3 * bytesOf(group) <= 2 * splitBytes)) return lateBytes;
+    return Math.max(splitBytes, lowestLateBytes([limits, ...(await this.#splitRules.read(view, ask))]));
   }
 
   async #replaceStillborn(view: RangeView): Promise<void> {

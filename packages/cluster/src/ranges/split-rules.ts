@@ -1,5 +1,12 @@
 import { QuorateError } from "@quorate/base";
-import { type AskNode, RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type SplitRules } from "@quorate/placement";
+import {
+  type AskNode,
+  RANGE_LIMITS,
+  RANGE_TOPICS,
+  rangeCodecs,
+  type RangeLimits,
+  type SplitRules,
+} from "@quorate/placement";
 import type { RangeView } from "./range-view.ts";
 
 /** An earlier release has planned its memory for the default size. */
@@ -25,6 +32,7 @@ export class NodeSplitRules {
   }
 }
 
-export function lowestLateBytes(rules: readonly SplitRules[]): number {
-  return Math.min(...rules.map(({ splitBytes, splitLateBytes }) => Math.max(splitBytes, splitLateBytes)));
+/** The size at which a group splits while that would relieve no node. */
+export function lowestLateBytes(rules: readonly Pick<RangeLimits, "splitBytes" | "splitLateBytes">[]): number {
+  return Math.min(...rules.map(({ splitBytes, splitLateBytes = 0 }) => Math.max(splitBytes, splitLateBytes)));
 }
