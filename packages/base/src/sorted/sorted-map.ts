@@ -39,7 +39,8 @@ export interface SortedMap<K, V> {
  * is the same on every platform.
  */
 export function compareKeys(left: string, right: string): number {
-  return left < right ? -1 : left > right ? 1 : 0;
+  // Unlike a second ordering, a test for equality mostly ends at the lengths.
+  return left < right ? -1 : left === right ? 0 : 1;
 }
 
 /** Creates an empty map that is ordered by `compare`. */

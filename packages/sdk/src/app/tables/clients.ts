@@ -117,15 +117,15 @@ function directHandle(tenant: Tenant): Handle<Promise<void>> {
         signal,
       ),
   };
-  const { put, insert, update, delete: remove, ...reads } = createHandle(tenant, access);
-  // Bad arguments reject, too.
-  return {
-    ...reads,
-    put: async (record) => put(record),
-    insert: async (record) => insert(record),
-    update: async (key, changes) => update(key, changes),
-    delete: async (key) => remove(key),
-  };
+  const handle = createHandle(tenant, access);
+  const { put, insert, update, delete: remove } = handle;
+  // Bad arguments reject, too. Each call of `at` comes here, and a copy of the handle would cost a fifth of a write.
+  return Object.assign(handle, {
+    put: async (...given: Parameters<typeof put>) => put(...given),
+    insert: async (...given: Parameters<typeof insert>) => insert(...given),
+    update: async (...given: Parameters<typeof update>) => update(...given),
+    delete: async (...given: Parameters<typeof remove>) => remove(...given),
+  });
 }
 
 function readDirectly<T>(
