@@ -144,12 +144,15 @@ export const rangeBugs: readonly Mutant[] = [
     "Math.ceil(leftMs + (offsetMs ?? 0) - at.logTimeMs)",
     "0",
   ]),
-  bug(
-    "176a",
-    "A transaction in one group goes by positions although keys are reserved or have moved.",
-    "V6 V3 R1 R2 R4",
-    [STAGING, "claimant === null && this.#state.isPlain", "claimant === null"],
-  ),
+  {
+    ...bug(
+      "176a",
+      "A transaction in one group goes by positions although keys are reserved or have moved.",
+      "V6 V3 R1 R2 R4",
+      [STAGING, "claimant === null && this.#state.isPlain", "claimant === null"],
+    ),
+    needs: "bank",
+  },
   bug(
     "176b",
     "A transaction in one group keeps the changes of one machine although another refuses.",
