@@ -115,7 +115,7 @@ export class MarkKeeper {
     this.#context.clock.reached?.("marks-stored");
     this.#stored.delete(name);
     if (!isTrusted(record))
-      return "the arbiter has lost its data, so this site cannot continue alone until both sites have adopted it again";
+      return "the arbiter has lost its data, so this site cannot continue alone until both sites have adopted it again. If the standby is gone and has not taken over, run: quorate site fall-back --force";
     if (!isSameTimeline(record.timeline, { number, id }))
       return `the arbiter has recorded a failover to timeline ${record.timeline.number}, so this site cannot continue alone`;
     const stored = new Map(record.marks.map((mark) => [mark.group, mark]));

@@ -8,6 +8,9 @@ import { unlessBug } from "./ghost.ts";
 import type { Plan } from "./plan.ts";
 import type { TwoSites } from "./two-sites.ts";
 
+/** By then, the nodes have read the arbiter again. */
+const ARBITER_READ_MS = 6_000;
+
 /** Returns the faults that last until the sites are healed. East is the primary when it begins. */
 type Prelude = (run: ScenarioRun, sites: TwoSites, mix: Mix) => Promise<readonly Interception[]>;
 
@@ -107,6 +110,8 @@ export const PRELUDES: Readonly<Record<Plan["prelude"], Prelude>> = {
 
   /** The only standby replica is replaced, and does not learn of it. */
   async "new replica"({ world }, sites) {
+    // The primary cannot go on alone before both sites have adopted an arbiter that an earlier fault has wiped.
+    if (sites.arbiter.length > 0) await world.sleep(ARBITER_READ_MS).then(() => sites.untilReady());
     const flagged = (): number | undefined =>
       sites.east[0]!.replica()!
         .state()

@@ -100,7 +100,9 @@ export class Timers implements Workload {
     const startMs = run.world.time.trueMs;
     const before = await readClock();
     this.#stepTraps.delay("import", 1, SLOW_IMPORT_MS);
-    if ((await move(this.targets[0]!)) === null) return;
+    const moveMs = run.world.nowMs;
+    // After a hand-over, a copy of the import may overtake the one that is delayed.
+    if ((await move(this.targets[0]!)) === null || run.world.nowMs - moveMs < SLOW_IMPORT_MS) return;
     const passedMs = (await readClock()) - before;
     if (passedMs > (run.world.time.trueMs - startMs) * 1.02 - SLOW_IMPORT_MS * 0.9)
       run.fail("R3", `the clock of room ${room.key} has run for ${passedMs} ms, also during its move`);
