@@ -75,6 +75,7 @@ export class ScenarioRun {
   readonly #injector: Injector;
   /** They observe the first cluster. */
   readonly #observers: Observer[];
+  readonly #clusters: VirtualCluster[] = [];
 
   constructor(config: RunConfig, seed: number, schedule: readonly Fault[], observers: readonly Observer[]) {
     this.seed = seed;
@@ -99,6 +100,7 @@ export class ScenarioRun {
         process,
       );
     const cluster: VirtualCluster = new VirtualCluster(this.world, { ...options, perNode, setup });
+    this.#clusters.push(cluster);
     cluster.dataLossGuard.lossesMax = 0;
     for (const node of cluster.nodes) node.supervisor.onRejoined = () => this.spawn(readmit(cluster, node));
     for (const observer of this.#observers.splice(0)) cluster.observe(observer);
@@ -116,6 +118,12 @@ export class ScenarioRun {
   /** Whether the run has lowered a limit whose name starts with one of these. */
   hasLow(...starts: readonly string[]): boolean {
     return Object.keys(this.world.lowLimits).some((name) => starts.some((start) => name.startsWith(start)));
+  }
+
+  /** Whether any node has logged an event of this kind. */
+  hasWarned(kind: string): boolean {
+    const nodes = this.#clusters.flatMap((cluster) => cluster.nodes);
+    return nodes.some(({ warnings }) => warnings.some((warning) => warning.startsWith(`${kind}:`)));
   }
 
   hit(event: string): void {

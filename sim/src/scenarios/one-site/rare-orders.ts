@@ -11,7 +11,7 @@ import { TOO_LATE_MS } from "../../world/step-traps.ts";
 import { PATIENT } from "../workloads/workload.ts";
 import type { Lists } from "../workloads/lists.ts";
 
-/** Long enough for elections, and shorter than a request waits for a silent node. */
+/** Shorter than a request waits for a silent node. */
 const SILENT_MS = 1_900;
 
 interface Parts {
@@ -72,6 +72,8 @@ export async function saveWithSilentNode(run: ScenarioRun, { cluster, lists }: P
   const silent = run.random("silent node").pick(cluster.nodes);
   silent.losePower();
   await world.sleep(SILENT_MS);
+  // Earlier faults may have raised the election timeout (rule 21).
+  for (const { id } of cluster.groups) await cluster.leader(id);
   const client = cluster.connect();
   await lists.appendToAll(client);
   const beganMs = world.nowMs;

@@ -28,6 +28,7 @@ export class KeysWatcher {
   get #mayCompact(): boolean {
     return (
       this.#run.world.time.skippedMs > 0 ||
+      this.#run.hasWarned("history-shortened") ||
       this.#run.hasLow("keyspace.history", "keyspace.retention", "keyspace.heavy", "rows.workingBytesMin")
     );
   }
