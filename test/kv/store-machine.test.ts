@@ -1,4 +1,4 @@
-/** What version 3 adds. `test/etcd/differential.test.ts` has the results of single commands. */
+/** What versions 3 and 4 add. `test/etcd/differential.test.ts` has the results of single commands. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdCommand, forEtcd } from "@quorate/kv";
@@ -97,4 +97,26 @@ test("keys that did not exist yet and sorted values count towards what a command
   assert.equal(read({}).count, 8);
   assert.equal(read({ revision }).code, "TOO_MANY");
   assert.equal(read({ sortBy: "value" }).code, "TOO_MANY");
+});
+
+test("an image has the time of an outage, and the revisions that each etcd's imports have written", () => {
+  const log = opened();
+  const importKey = (source: string, key: string) => {
+    const operation = { kind: "put", key, value: bytes(""), lease: "0", withPrevious: false } as const;
+    return send(log, { kind: "import", source, operation }).revision;
+  };
+  const first = importKey("1", "a");
+  log.logTimeMs = 4_000;
+  send(log, { kind: "resume" });
+  const second = importKey("1", "b");
+  log.put("of a client", "");
+  const [third, ofAnother] = [importKey("1", "c"), importKey("2", "d")];
+  log.machine = log.restored();
+  const spansOf = (source: string) => log.query(forEtcd({ kind: "imports", source }) as never).body.spans;
+  assert.deepEqual(spansOf("1"), [
+    [first, second],
+    [third, third],
+  ]);
+  assert.deepEqual(spansOf("2"), [[ofAnother, ofAnother]]);
+  assert.equal(send(log, { kind: "inspect", id: "-7", withKeys: false, scope: [""] }).leftSeconds, 5);
 });

@@ -5,13 +5,14 @@ import type {
   Image,
   MachineContext,
   MachineDefinition,
+  SkippingCommands,
   StateHistory,
   StateMachine,
   Watcher,
 } from "@quorate/machine";
 import { storeCodecs } from "./etcd/codecs.ts";
-import { EtcdStore } from "./etcd/etcd-store.ts";
-import { forEtcd, isForEtcd, type StoreShape } from "./etcd/messages.ts";
+import { ETCD_IMPORTS_SINCE, EtcdStore } from "./etcd/etcd-store.ts";
+import { type EtcdCommand, forEtcd, isForEtcd, type StoreShape } from "./etcd/messages.ts";
 import { toPlainOperation } from "./etcd/plain-operation.ts";
 import { EtcdState } from "./etcd/state.ts";
 import type { Command, KvShape } from "./machine/command.ts";
@@ -29,8 +30,9 @@ import { Watches } from "./machine/watch.ts";
  * - 1: The first version.
  * - 2: `KvLimits.rangeKeysMax` limits the ranges of a command.
  * - 3: The messages, leases and image items of `etcd/`.
+ * - 4: The commands `resume`, `continue` and `import` there, and higher limits on the keys of a lease or a write.
  */
-export const KV_VERSION = 3;
+export const KV_VERSION = 4;
 /** The first version that serves etcd's clients. */
 export const ETCD_SINCE = 3;
 
@@ -49,11 +51,13 @@ export function kvMachine(
 ): MachineDefinition<KvShape> {
   const { progressRevisions = KV_LIMITS.progressIntervalRevisions, ...given } = limits;
   const allLimits = { ...asKnobs("kv", KV_LIMITS), progressIntervalRevisions: progressRevisions, ...given };
-  const definition: MachineDefinition<StoreShape> = {
+  const definition: MachineDefinition<StoreShape> & SkippingCommands = {
     name: KV_NAME,
     version: KV_VERSION,
     versionMin: 1,
-    versionFor: ({ kind }) => (kind === "etcd" ? ETCD_SINCE : 1),
+    versionFor: (command) => (command.kind === "etcd" ? etcdVersionFor(command.body) : 1),
+    revisionMinOf: (command: StoreShape["command"]) =>
+      command.kind === "etcd" && command.body.kind === "continue" ? command.body.revision : 0,
     codecs: storeCodecs,
     limits: { ...allLimits },
     create: (context) => {
@@ -79,6 +83,15 @@ export function kvMachine(
   };
   // The messages for etcd are not public, and the reply to any other message is one of `KvShape`.
   return definition as MachineDefinition<KvShape>;
+}
+
+function etcdVersionFor({ kind }: EtcdCommand): number {
+  return kind === "resume" || kind === "continue" || kind === "import" ? ETCD_IMPORTS_SINCE : ETCD_SINCE;
+}
+
+/** Returns the name of the machine with the version that `command` needs. */
+export function etcdAddressOf(command: EtcdCommand): string {
+  return `${KV_NAME}@${etcdVersionFor(command)}`;
 }
 
 export class StoreMachine implements StateMachine<StoreShape> {
@@ -162,5 +175,5 @@ export class StoreMachine implements StateMachine<StoreShape> {
 /** See `toPlainOperation`. Returns null for a command that names no key. */
 export function toPlainCommand(command: StoreShape["command"]): Command | null {
   if (command.kind !== "etcd") return command;
-  return command.body.kind === "write" ? toPlainOperation(command.body.operation) : null;
+  return "operation" in command.body ? toPlainOperation(command.body.operation) : null;
 }

@@ -96,7 +96,7 @@ export {
   refusedError,
   STALE,
 } from "./contract/refuse.ts";
-export { type LeaderCommands, machinesOf } from "./compose/compose.ts";
+export { type LeaderCommands, machinesOf, type SkippingCommands } from "./compose/compose.ts";
 export type { ActiveMachines } from "./system/active-machines.ts";
 export { decodeKeyHead, type KeyHead } from "./rooms/keyed/key-head.ts";
 export { encodeTimelineBatch, readTimelineStart, REVISION_JUMP, TIMELINE_ACTIVATION } from "./compose/timeline.ts";

@@ -45,6 +45,8 @@ import {
 /** No other message begins with this number. It is below 24, so it is the second byte. */
 const ETCD_TAG = 23;
 export const LEASE_SECONDS_MAX = 9_000_000_000;
+/** Leaves half of the safe integers for the steps that follow. */
+const CONTINUED_REVISION_MAX = 2 ** 52;
 
 function id(value: unknown): string {
   const digits = expectText(value, 20);
@@ -100,6 +102,9 @@ const command = unionField<EtcdCommand>({
   inspect: [5, { id, withKeys: checkBoolean, scope: texts }],
   compact: [6, { revision: integer }],
   open: [7, { clusterId: natural }],
+  resume: [8, {}],
+  continue: [9, { revision: checkInt(0, CONTINUED_REVISION_MAX) }],
+  import: [10, { source: id, operation }],
 });
 
 const revision = natural;
@@ -120,6 +125,7 @@ const result = unionField<EtcdShape["result"]>({
     { revision, oldestRevision: natural, clusterId: checkNullable(natural), bytes: natural, isFull: checkBoolean },
   ],
   failed: [8, { why: nameField({ "no-lease": 0, "lease-exists": 1, "foreign-lease": 2, "future-revision": 3 }) }],
+  imports: [9, { revision, spans: checkList(checkTuple(natural, natural), LIST_LENGTH_MAX) }],
 });
 
 const change: Conversion<EtcdChange> = { encode: (same) => same, decode: checkTuple(entry, checkNullable(entry)) };
@@ -134,7 +140,9 @@ function tagged<T>({ encode, decode }: Conversion<T>): Codec<T> {
 export const etcdCodecs: { readonly [K in keyof EtcdShape]: Codec<EtcdShape[K]> } = {
   command: tagged(command),
   result: tagged(result),
-  query: tagged(unionField<EtcdQuery>({ read: [1, { operation }], status: [2, {}], leases: [3, {}] })),
+  query: tagged(
+    unionField<EtcdQuery>({ read: [1, { operation }], status: [2, {}], leases: [3, {}], imports: [4, { source: id }] }),
+  ),
   answer: tagged(result),
   watch: tagged(kvFields.watch),
   event: tagged(createEventField(change)),

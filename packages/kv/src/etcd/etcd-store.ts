@@ -27,9 +27,13 @@ type Result = EtcdShape["result"];
 /** Kubernetes compacts every five minutes, to the revision of its last compaction. */
 const HISTORY_MS = new Knob("etcd.historyMs", 600_000);
 /** All their ids fit into one answer. */
-const LEASES_MAX = 150_000;
+export const LEASES_MAX = 150_000;
 /** A full config map of Kubernetes has 1 MiB without its metadata. */
 export const ETCD_VALUE_FACTOR = 1.5;
+/** From this version on, one step may change more keys, and a lease may have as many. */
+export const ETCD_IMPORTS_SINCE = 4;
+/** etcd has no such limit. With the defaults, the longest step takes about a second. */
+export const ETCD_KEYS_FACTOR = 10;
 /** An id that the store chooses is this number plus the revision, far from those that people choose. */
 const FIRST_ID = 1n << 62n;
 const REVISIONS_END = 1n << 53n;
@@ -69,6 +73,13 @@ export class EtcdStore implements EtcdView {
         return this.#compact(command.revision, at);
       case "open":
         return this.#open(command.clusterId, at);
+      case "resume":
+        this.#state.resumedAtMs = at.logTimeMs;
+        return this.#status();
+      case "continue":
+        return this.#continue(command.revision);
+      case "import":
+        return this.#import(command.source, command.operation, at);
       default:
         return this.#applyToLease(command, at);
     }
@@ -77,6 +88,8 @@ export class EtcdStore implements EtcdView {
   query(query: EtcdQuery): Result {
     if (query.kind === "status") return this.#status();
     if (query.kind === "leases") return { kind: "leases", revision: this.revision, ids: this.#state.listLeaseIds() };
+    if (query.kind === "imports")
+      return { kind: "imports", revision: this.revision, spans: this.#state.listImports(query.source) };
     if (!onlyReads(query.operation)) throw new QuorateError("BAD_COMMAND", "not-applied", "a query cannot write");
     const { countKeysMax, pageBytesMax } = this.step.limits;
     return new Evaluation(this, [], { keys: countKeysMax, bytes: pageBytesMax }).run(query.operation);
@@ -97,6 +110,10 @@ export class EtcdStore implements EtcdView {
     for (const id of this.#state.expiry.readDue(at.logTimeMs, limits.expiriesMax)) {
       if (keyCount >= limits.expiriesMax) return;
       const lease = this.#state.findLease(id)!;
+      if (this.#state.endOf(lease) > Math.max(lease.endsAtMs, at.logTimeMs)) {
+        this.#state.renew(lease, this.#state.resumedAtMs);
+        continue;
+      }
       keyCount += store.countSessionKeys(lease.owner);
       this.#end(lease, at);
     }
@@ -113,7 +130,8 @@ export class EtcdStore implements EtcdView {
 
   #write(operation: EtcdOperation, scope: readonly string[], at: At): Result {
     const { step } = this;
-    step.begin(at, Math.floor(step.limits.valueBytesMax * ETCD_VALUE_FACTOR));
+    const keysFactor = at.version >= ETCD_IMPORTS_SINCE ? ETCD_KEYS_FACTOR : 1;
+    step.begin(at, Math.floor(step.limits.valueBytesMax * ETCD_VALUE_FACTOR), keysFactor);
     try {
       const result = new Evaluation(this, scope, null).run(operation);
       if (!isRefusal(result)) this.#kv.commit("command");
@@ -121,6 +139,20 @@ export class EtcdStore implements EtcdView {
     } finally {
       step.rollBack();
     }
+  }
+
+  #import(source: string, operation: EtcdOperation, at: At): Result {
+    const previous = this.history.lastRevision;
+    const result = this.#write(operation, [""], at);
+    if (this.history.lastRevision === at.revision) this.#state.noteImport(source, previous, at.revision);
+    return result;
+  }
+
+  /** The log has skipped to `revision` before this step. An `open` that is still to come begins above it. */
+  #continue(revision: number): Result {
+    const { opening } = this.#state;
+    if (opening !== null && revision > opening.revision) this.#state.opening = { ...opening, revision };
+    return this.#status();
   }
 
   #grant(chosenId: string, ttlSeconds: number, at: At): Result {
@@ -150,7 +182,7 @@ export class EtcdStore implements EtcdView {
     const { revision } = this;
     const lease = this.#state.findLease(id);
     if (lease === undefined) return { kind: "lease", revision, id, ttlSeconds: 0, leftSeconds: -1, keys: [] };
-    const leftSeconds = Math.max(0, Math.floor((lease.endsAtMs - logTimeMs) / 1000));
+    const leftSeconds = Math.max(0, Math.floor((this.#state.endOf(lease) - logTimeMs) / 1000));
     const keys = withKeys ? this.step.store.listSessionKeys(lease.owner) : [];
     return { kind: "lease", revision, id, ttlSeconds: lease.ttlSeconds, leftSeconds, keys };
   }

@@ -144,7 +144,7 @@ export class Evaluation {
     const { step } = this.#view;
     const states: KeyState[] = [];
     for (const state of step.store.statesIn(toBounds(range), "", false))
-      if (states.push(state) > step.limits.changesMax) break;
+      if (states.push(state) > step.changesMax) break;
     for (const { key } of states) {
       const refusal = step.delete(key);
       if (refusal !== null) return refusal;

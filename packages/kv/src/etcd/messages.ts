@@ -1,5 +1,5 @@
 /**
- * What version 3 of the key-value machine adds for etcd's API. Lease ids have 64 bits, so they are decimal texts;
+ * What versions 3 and 4 of the key-value machine add for etcd's API. Lease ids have 64 bits, so they are decimal texts;
  * `NO_LEASE` stands for none.
  */
 import type { KeyRange, KvShape, Operator, Refused, WatchRequest } from "../machine/command.ts";
@@ -86,12 +86,22 @@ export type EtcdCommand =
   | { readonly kind: "inspect"; readonly id: string; readonly withKeys: boolean; readonly scope: Scope }
   | { readonly kind: "compact"; readonly revision: number }
   /** Begins the history that etcd's clients see, unless this cluster has done so. A restored cluster has another id. */
-  | { readonly kind: "open"; readonly clusterId: number };
+  | { readonly kind: "open"; readonly clusterId: number }
+  /** After an outage: lets the TTL of each lease begin again. */
+  | { readonly kind: "resume" }
+  /** The log goes on at `revision` or above, and all lower ones count as compacted. */
+  | { readonly kind: "continue"; readonly revision: number }
+  /** A write whose keys come from the etcd with the cluster id `source`. */
+  | { readonly kind: "import"; readonly source: string; readonly operation: EtcdOperation };
+
+/** Between these two revisions, both included, only imports have changed keys. */
+export type ImportedSpan = readonly [from: number, to: number];
 
 export type EtcdQuery =
   | { readonly kind: "read"; readonly operation: EtcdOperation }
   | { readonly kind: "status" }
-  | { readonly kind: "leases" };
+  | { readonly kind: "leases" }
+  | { readonly kind: "imports"; readonly source: string };
 
 /** Each result has the revision for etcd's header: the last that changed a key. */
 interface Done<Kind> {
@@ -137,7 +147,11 @@ export type EtcdRefusal =
   | { readonly kind: "failed"; readonly why: "no-lease" | "lease-exists" | "foreign-lease" | "future-revision" };
 
 export type EtcdDone =
-  EtcdOperationDone | EtcdLease | EtcdStatus | (Done<"leases"> & { readonly ids: readonly string[] });
+  | EtcdOperationDone
+  | EtcdLease
+  | EtcdStatus
+  | (Done<"leases"> & { readonly ids: readonly string[] })
+  | (Done<"imports"> & { readonly spans: readonly ImportedSpan[] });
 
 /** A delete has an entry of version 0. */
 export type EtcdChange = readonly [entry: EtcdEntry, previous: EtcdEntry | null];

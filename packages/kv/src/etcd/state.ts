@@ -1,16 +1,23 @@
 /** What the store keeps for etcd's clients besides keys, and its items in the image. */
-import { compareKeys, createSortedMap, DueKeys, type SortedMap } from "@quorate/base";
+import { compareKeys, createSortedMap, DueKeys, Knob, type SortedMap } from "@quorate/base";
 import type { At } from "@quorate/machine";
 import type { ByteReader, ByteWriter } from "../machine/bytes.ts";
+import type { ImportedSpan } from "./messages.ts";
 
 /**
  * ```
  * opening   cluster id, revision, last compaction, loss once, if there was an `open`
  * lease     id, owner, TTL, end                         in the order of ids
+ * resumed   log time                                    once, if there was a `resume`
+ * import    source, first revision, last revision       oldest first
  * ```
  */
 const OPENING_ITEM = 7;
 const LEASE_ITEM = 8;
+const RESUMED_ITEM = 9;
+const IMPORT_ITEM = 10;
+/** Only the writes of others divide an import. The keys of a span that is dropped count as theirs. */
+const IMPORTS_MAX = new Knob("etcd.importsMax", 10_000);
 
 export interface Lease {
   readonly id: string;
@@ -31,11 +38,19 @@ interface Opening {
   readonly lostAt: number;
 }
 
+interface Import {
+  readonly source: string;
+  readonly span: ImportedSpan;
+}
+
 export class EtcdState {
   opening: Opening | null = null;
+  /** The log time of the last `resume`; 0 if there was none. */
+  resumedAtMs = 0;
   /** The ids of the leases, by their end. */
   readonly expiry: DueKeys = new DueKeys();
   readonly #leases: SortedMap<string, Lease> = createSortedMap<string, Lease>(compareKeys);
+  readonly #imports: Import[] = [];
 
   get leaseCount(): number {
     return this.#leases.size;
@@ -53,6 +68,22 @@ export class EtcdState {
   renew({ id, owner, ttlSeconds }: Omit<Lease, "endsAtMs">, logTimeMs: number): void {
     this.deleteLease(id);
     this.#add({ id, owner, ttlSeconds, endsAtMs: logTimeMs + ttlSeconds * 1000 });
+  }
+
+  /** A `resume` changes no lease, because there may be too many for one step. So `endsAtMs` may be too early. */
+  endOf({ ttlSeconds, endsAtMs }: Lease): number {
+    return Math.max(endsAtMs, this.resumedAtMs + ttlSeconds * 1000);
+  }
+
+  /** @param previous - the last revision before `revision` that changed a key. */
+  noteImport(source: string, previous: number, revision: number): void {
+    const last = this.#imports.at(-1);
+    const from = last?.source === source && last.span[1] === previous ? this.#imports.pop()!.span[0] : revision;
+    if (this.#imports.push({ source, span: [from, revision] }) > IMPORTS_MAX.value) this.#imports.shift();
+  }
+
+  listImports(source: string): readonly ImportedSpan[] {
+    return this.#imports.filter((each) => each.source === source).map(({ span }) => span);
   }
 
   /**
@@ -77,7 +108,8 @@ export class EtcdState {
 
   /** Returns what writes the items of the present state later. */
   freeze(): (writer: ByteWriter) => Iterable<void> {
-    const [opening, leases] = [this.opening, this.#leases.clone()];
+    const { opening, resumedAtMs } = this;
+    const [leases, imports] = [this.#leases.clone(), [...this.#imports]];
     return function* (writer) {
       if (opening !== null)
         for (const number of [OPENING_ITEM, opening.clusterId, opening.revision, opening.compactedAt, opening.lostAt])
@@ -90,6 +122,16 @@ export class EtcdState {
         writer.writeFloat(endsAtMs);
         yield;
       }
+      if (resumedAtMs > 0) {
+        writer.writeInteger(RESUMED_ITEM);
+        writer.writeFloat(resumedAtMs);
+      }
+      for (const { source, span } of imports) {
+        writer.writeInteger(IMPORT_ITEM);
+        writer.writeText(source);
+        for (const revision of span) writer.writeInteger(revision);
+        yield;
+      }
     };
   }
 
@@ -100,6 +142,8 @@ export class EtcdState {
       this.opening = { clusterId: integer(), revision: integer(), compactedAt: integer(), lostAt: integer() };
     else if (kind === LEASE_ITEM)
       this.#add({ id: reader.readText(), owner: integer(), ttlSeconds: integer(), endsAtMs: reader.readFloat() });
+    else if (kind === RESUMED_ITEM) this.resumedAtMs = reader.readFloat();
+    else if (kind === IMPORT_ITEM) this.#imports.push({ source: reader.readText(), span: [integer(), integer()] });
     else return false;
     return true;
   }

@@ -44,6 +44,9 @@ export class Step {
   readonly #history: History;
   readonly #limitsRangesSince: number;
   #valueBytesMax = 0;
+  #ownedKeysMax = 0;
+  /** The number of keys that this step may change. */
+  changesMax = 0;
   revision = 0;
   logTimeMs = 0;
   session = 0;
@@ -76,7 +79,9 @@ export class Step {
     this.scan = new RangeScan(store, limits.rangeKeysMax);
   }
 
-  begin(at: At, valueBytesMax: number = this.limits.valueBytesMax): void {
+  begin(at: At, valueBytesMax: number = this.limits.valueBytesMax, keysFactor: number = 1): void {
+    this.changesMax = keysFactor * this.limits.changesMax;
+    this.#ownedKeysMax = keysFactor * this.limits.ephemeralKeysMax;
     this.#valueBytesMax = valueBytesMax;
     this.revision = at.revision;
     this.logTimeMs = at.logTimeMs;
@@ -188,18 +193,18 @@ export class Step {
       if (next.lease === undefined && !this.context.sessionLives(next.session))
         return refused("NO_SESSION", key, next.session, 0);
       const ownedKeyCount = store.countSessionKeys(next.session);
-      if (ownedKeyCount >= limits.ephemeralKeysMax)
-        return refused("TOO_MANY", "ephemeral keys", ownedKeyCount + 1, limits.ephemeralKeysMax);
+      if (ownedKeyCount >= this.#ownedKeysMax)
+        return refused("TOO_MANY", "ephemeral keys", ownedKeyCount + 1, this.#ownedKeysMax);
     }
     return this.#exceedsChangesMax(index) ? this.#refuseTooMany() : null;
   }
 
   #exceedsChangesMax(index: number): boolean {
-    return index < 0 && this.#changedStates.length >= this.limits.changesMax;
+    return index < 0 && this.#changedStates.length >= this.changesMax;
   }
 
   #refuseTooMany(): Refused {
-    return refused("TOO_MANY", "changed keys", this.limits.changesMax + 1, this.limits.changesMax);
+    return refused("TOO_MANY", "changed keys", this.changesMax + 1, this.changesMax);
   }
 
   /** Returns the state of a key before the step. */

@@ -66,6 +66,12 @@ export interface LeaderCommands {
   needsNoSession?(command: Shape["command"]): boolean;
 }
 
+/** A machine with a command that lets the log skip revisions. */
+export interface SkippingCommands {
+  /** The command takes at least this revision. */
+  revisionMinOf?(command: Shape["command"]): number;
+}
+
 type OnReply = (request: RequestId, settlement: Settlement) => void;
 
 /**
@@ -644,6 +650,8 @@ class ComposedMachine implements Composite {
     if (refusal !== null) return refusal;
     this.#advanceFor(active, decoded.command);
     this.revision++;
+    const revisionMin = (active.definition as SkippingCommands).revisionMinOf?.(decoded.command) ?? 0;
+    if (revisionMin > this.revision) this.revision = revisionMin;
     if (!this.#begin(name, "apply", keyOf(active, decoded.command), request))
       return this.#settleSkipped(calls.current, request);
     if (this.#settings.isSkipped(request)) {

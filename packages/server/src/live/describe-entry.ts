@@ -93,7 +93,7 @@ function describeStore(command: StoreShape["command"]): DescribedCommand {
   if (command.kind !== "etcd") return describeKv(command);
   const { body } = command;
   const { words, key } =
-    body.kind === "write"
+    "operation" in body
       ? describeKv(toPlainCommand(command)!)
       : { words: "id" in body ? `${body.kind} a lease` : body.kind, key: "" };
   return { words: `etcd: ${words}`, key };
