@@ -95,7 +95,7 @@ test("a node that is cut off ends the streams that need a leader, and is not hea
   await cluster.world.until(() => patient!.responses.length === 1);
   const heal = cluster.world.isolate(node);
   assert.equal((await strict!.ended)?.message, "etcdserver: no leader");
-  assert.equal((await call(node, "Check", {})).status, 2);
+  for (const service of ["", "linearizable_read"]) assert.equal((await call(node, "Check", { service })).status, 2);
   assert.deepEqual((await call(node, "Status", {})).errors, ["etcdserver: no leader"]);
   assert.equal((await call(node, "Range", { key, serializable: true })).count, 1);
   await call(cluster.others(node)[0]!, "Put", { key });
@@ -164,6 +164,7 @@ test("full memory on two nodes refuses puts and raises an alarm, but leases and 
     (await call(node, "Alarm", {})).alarms,
     [2, 3].map((memberID) => ({ memberID, alarm: 1 })),
   );
+  assert.equal((await call(node, "Check", { service: "linearizable_read" })).status, 1, "it is still ready");
   assert.equal((await call(node, "LeaseKeepAlive", { ID })).TTL, 60);
   assert.equal((await call(node, "DeleteRange", { key })).deleted, 1);
 });
@@ -185,4 +186,78 @@ test("a call for a lock that is cancelled late leaves the key with which its rep
   heal();
   await cluster.world.sleep(10_000);
   assert.equal(await count(), 1);
+});
+
+for (const { what, secondsLeft, trouble } of [
+  {
+    what: "a restart of all nodes gives a lease its full TTL again",
+    secondsLeft: [17, 20],
+    trouble: (cluster) =>
+      Promise.all(cluster.nodes.map((node) => node.kill())).then(() =>
+        Promise.all(cluster.nodes.map((node) => node.start())),
+      ),
+  },
+  {
+    what: "so does a time without a quorum",
+    secondsLeft: [17, 20],
+    async trouble({ world, nodes }) {
+      const heals = nodes.map((node) => world.isolate(node));
+      await world.sleep(3_000);
+      for (const heal of heals) heal();
+    },
+  },
+  {
+    what: "a quick change of leader does not",
+    secondsLeft: [5, 10],
+    trouble: async (cluster) => (await cluster.leader()).kill(),
+  },
+])
+  test(what, async (t) => {
+    const cluster = await startCluster(t, { etcdUrl });
+    const { world } = cluster;
+    const { ID } = await call(await cluster.leader(), "LeaseGrant", { TTL: 20 });
+    await call(await cluster.leader(), "Put", { key, lease: ID });
+    await world.sleep(10_000);
+    await call(await cluster.leader(), "Put", { key: textToKey("other") });
+    await trouble(cluster);
+    await world.sleep(2_000);
+    const leader = await cluster.leader();
+    const { TTL } = await call(leader, "LeaseTimeToLive", { ID });
+    assert.ok(secondsLeft[0]! <= TTL && TTL <= secondsLeft[1]!, `${TTL} s are left`);
+    await world.sleep(1_000 * TTL - 500);
+    assert.equal((await call(leader, "Range", { key })).count, 1);
+    await world.sleep(2_000);
+    assert.equal((await call(leader, "Range", { key })).count, 0);
+  });
+
+test("a lease and a delete take ten times as many keys as a command of kv, and refusals use etcd's words", async (t) => {
+  const services = [kvMachine({ changesMax: 2, ephemeralKeysMax: 2 }), lockMachine] as never;
+  const node = await (await startCluster(t, { nodes: 1, etcdUrl, services })).leader();
+  const { ID } = await call(node, "LeaseGrant", { TTL: 60 });
+  const put = (index: number, lease: string) => call(node, "Put", { key: textToKey(`a${index}`), lease });
+  const deleteAll = () => call(node, "DeleteRange", { key, range_end: textToKey("b") });
+  for (let index = 0; index < 20; index++) await put(index, ID);
+  await assert.rejects(put(20, ID), { message: "quorate: a lease may have 20 keys. Use several leases" });
+  await put(20, "0");
+  await assert.rejects(deleteAll(), /a request may change 20 keys/u);
+  await call(node, "DeleteRange", { key: textToKey("a20") });
+  assert.equal((await deleteAll()).deleted, 20);
+});
+
+test("a stream that needs a leader does not wait for a command that the node has sent itself", async (t) => {
+  const cluster = await startCluster(t, { etcdUrl });
+  const { world, nodes } = cluster;
+  const isolateAll = () => nodes.map((node) => world.isolate(node));
+  await call(await cluster.leader(), "LeaseGrant", { TTL: 60 });
+  const heals = isolateAll();
+  await world.sleep(3_000);
+  for (const heal of heals) heal();
+  // The next command resumes the leases.
+  const leader = await new Promise<VirtualNode>((resolve) =>
+    cluster.whenAccepts(1, (node) => (isolateAll(), resolve(node)), "batch"),
+  );
+  const cutMs = world.nowMs;
+  const stream = new EtcdCall(leader, "LeaseKeepAlive", { token: "", needsLeader: true });
+  assert.equal((await stream.ended)?.message, "etcdserver: no leader");
+  assert.ok(world.nowMs - cutMs < 4_000, `it took ${world.nowMs - cutMs} ms`);
 });

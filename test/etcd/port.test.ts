@@ -4,9 +4,10 @@ import { readFileSync } from "node:fs";
 import { connect as connectTcp } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { connect, createNode, freePorts } from "quorate";
+import { connect, createNode, freePorts, restoreSnapshot } from "quorate";
 import { Connection } from "../../packages/etcd/src/node/connection.ts";
-import { BIN } from "../quorate/command.ts";
+import { lacks } from "../deploy/files.ts";
+import { BIN, quorate as command } from "../quorate/command.ts";
 import { bytes, Testbed, text } from "./servers.ts";
 
 const key = bytes("a/1");
@@ -65,9 +66,9 @@ test("one node", async (context) => {
   });
 
   await context.test("other calls name the command to use, and pages of other origins are refused", async () => {
-    const refused = await post("/v3/maintenance/snapshot", "{}");
+    const refused = await post("/v3/maintenance/hash", "{}");
     assert.equal(refused.status, 501);
-    assert.match(await refused.text(), /quorate snapshot save/u);
+    assert.match(await refused.text(), /quorate verify/u);
     assert.equal((await post("/v3/kv/put", '{"key":"eA=="}', { origin: "https://other.example" })).status, 403);
     assert.equal((await client.call("Range", { key: bytes("x") })).count, 0);
     assert.equal((await post("/v3/kv/put", '{"key":"eA=="}', { origin: "https://good.example" })).status, 200);
@@ -95,6 +96,47 @@ test("one node", async (context) => {
     await untilContenders(2);
     socket.destroy();
     await untilContenders(1);
+  });
+
+  await context.test("etcd's probes answer", async () => {
+    for (const path of ["livez", "readyz?verbose", "readyz/linearizable_read"])
+      assert.equal(await (await fetch(`${url}/${path}`)).text(), "ok\n");
+    for (const query of ["", "?exclude=NOSPACE", "?serializable=true"])
+      assert.deepEqual(await (await fetch(`${url}/health${query}`)).json(), { health: "true", reason: "" });
+    assert.equal((await fetch(`${url}/readyz/other`)).status, 404);
+  });
+
+  await context.test("a watch from a negative revision is refused, as from etcd 3.5.24 on", async () => {
+    const stream = client.open("Watch");
+    stream.send({ create_request: { key, start_revision: -1 } });
+    const { watch_id, canceled, cancel_reason } = (await stream.responses.next()).value!;
+    assert.deepEqual({ watch_id, canceled }, { watch_id: "-1", canceled: true });
+    assert.match(cancel_reason, /compacted/u);
+  });
+
+  await context.test("no call fails because the client cancels thousands of streams", async () => {
+    const first = bed.connect(url!);
+    const lasting = first.open("Watch");
+    lasting.send({ create_request: { key } });
+    await lasting.responses.next();
+    let current = first;
+    // Like gRPC, this connects again after a GOAWAY, and repeats what the server has not begun.
+    const watchBriefly = async (): Promise<void> => {
+      const used = current;
+      try {
+        const stream = used.open("Watch");
+        stream.send({ create_request: { key } });
+        await stream.responses.next();
+        stream.cancel();
+      } catch (error) {
+        assert.match(error.message, /connection has ended|REFUSED_STREAM|after receiving a GOAWAY/u);
+        if (current === used) current = bed.connect(url!);
+        await watchBriefly();
+      }
+    };
+    for (let round = 0; round < 150; round++) await Promise.all(Array.from({ length: 10 }, watchBriefly));
+    await client.call("Put", { key });
+    assert.equal((await lasting.responses.next()).value!.events.length, 1);
   });
 
   await context.test("malformed bytes end only their connection", async () => {
@@ -142,6 +184,7 @@ test("with TLS, a certificate allows everything, and a token its prefixes until 
     ["LeaseLeases", {}],
     ["Lock", { name: bytes("b") }],
     ["Compact", { revision: 1 }],
+    ["Snapshot", {}],
   ] as const)
     await assert.rejects(client.call(method, request), { status: 7 }, method);
   await assert.rejects(bed.connect(url!, certified).call("Range", { key }), /2 from one address/u);
@@ -153,6 +196,77 @@ test("with TLS, a certificate allows everything, and a token its prefixes until 
   await assert.rejects(stream.responses.next(), /invalid auth token/u);
 });
 
+test("the certificates of an existing etcd go on working, with the rights of their common name", async (context) => {
+  const bed = new Testbed(context);
+  const forged = "subjectAltName=URI:quorate://test/client/forged";
+  await Promise.all([bed.createEtcdPki({ app: "", forged }), bed.createEtcdPki({ stranger: "" }, "other")]);
+  await bed.run(process.execPath, [BIN, "token", "add", "app", "--write", "a/"]);
+  const ofEtcd = ["--etcd-ca=pki/ca.crt", "--etcd-cert=pki/server.crt", "--etcd-key=pki/server.key"];
+  const { urls, start, kill } = await bed.startNodes({
+    count: 1,
+    tls: true,
+    args: ["--tokens=tokens.json", ...ofEtcd],
+  });
+  const callAs = (name: string, request: object, folder?: string) =>
+    bed.connect(urls[0]!, bed.readEtcdPki(name, folder)).call("Put", request);
+  await callAs("app", { key });
+  await assert.rejects(callAs("app", { key: bytes("b") }), { status: 7 });
+  await callAs("tls", { key: bytes("b") }, "certs/client");
+  await assert.rejects(
+    callAs("forged", { key }),
+    /user name is empty/u,
+    "that authority cannot name a client of the cluster",
+  );
+  await bed.until(async () => assert.match(bed.readLog(), /certificate \\"forged.*no token has its common name/u));
+  // A node logs one refusal in 10 s.
+  await kill(1).then(() => start(1));
+  await assert.rejects(callAs("stranger", { key }, "other"), /user name is empty/u);
+  await bed.until(async () =>
+    assert.match(bed.readLog(), /certificate \\"stranger.*authority is not known.*--etcd-ca/u),
+  );
+});
+
+test(
+  "etcdctl saves a backup of all groups, which snapshot restore takes",
+  { skip: lacks("etcdctl", "version") },
+  async (context) => {
+    const bed = new Testbed(context);
+    const token = (await bed.run(process.execPath, [BIN, "token", "add", "root", "--admin"])).trim();
+    const { urls, endpoints } = await bed.startNodes({ args: ["--tokens=tokens.json", "--groups=2"] });
+    await using quorate = connect({ endpoints, token });
+    for (const name of ["a", "b", "c", "d", "e"]) await quorate.kv.put(name, new Uint8Array(1_000_000));
+    await quorate.keyspace("orders").put("1", "kept");
+    const file = join(bed.folder, "etcd.db");
+    await bed.run("etcdctl", [
+      `--endpoints=${new URL(urls[1]!).host}`,
+      `--user=root:${token}`,
+      "snapshot",
+      "save",
+      file,
+    ]);
+    const { nodes } = await restoreSnapshot({ file, data: join(bed.folder, "restored"), cluster: "copy", nodes: [1] });
+    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+    await using _node = await createNode({ cluster: "copy", id: 1, data: nodes[0]!.folder, peers: { 1: address } });
+    await using copy = connect([address]);
+    assert.equal((await copy.kv.count({ prefix: "" })).count, 5);
+    assert.equal((await copy.keyspace("orders").get("1"))?.text, "kept");
+  },
+);
+
+test("serve answers a flag of etcd with its own", async () => {
+  for (const [flag, advice] of [
+    ["--data-dir=old", /--data-dir is a flag of etcd: use --data,/u],
+    ["--listen-client-urls", /use --etcd HOST:PORT/u],
+    ["--trusted-ca-file=ca.crt", /use --etcd-ca/u],
+    ["--peer-trusted-ca-file=ca.crt", /use --tls/u],
+    ["--nonsense", /unknown option/u],
+  ] as const) {
+    const { code, stderr } = await command(["serve", flag]);
+    assert.equal(code, 2);
+    assert.match(stderr, advice);
+  }
+});
+
 test("a wrong or occupied address fails the start, and leaves nothing running", async (context) => {
   const address = `127.0.0.1:${(await freePorts(1))[0]}`;
   const options = { cluster: "test", id: 1, data: join(new Testbed(context).folder, "data"), peers: { 1: address } };
@@ -161,6 +275,8 @@ test("a wrong or occupied address fails the start, and leaves nothing running", 
     { etcd: "http://127.0.0.1:0" },
     { etcdUrl: "http://a:1" },
     { etcd: "127.0.0.1:0", etcdUrl: "a:1" },
+    { etcd: "127.0.0.1:0", etcdCa: "ca.crt" },
+    { etcd: "127.0.0.1:0", etcdKey: "server.key" },
   ])
     await assert.rejects(createNode({ ...options, ...wrong }), { code: "BAD_OPTION" });
   await assert.rejects(createNode({ ...options, etcd: address }), { code: "PORT_IN_USE" });

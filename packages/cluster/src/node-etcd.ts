@@ -26,7 +26,7 @@ export class NodeEtcd implements NodePart {
   readonly #client: OwnClient;
   readonly #urls = new Map<number, string>();
   #host: Host | null = null;
-  #duty: Duty | null = null;
+  #duties: readonly Duty[] = [];
 
   constructor(context: NodeContext, options: AssembleNodeOptions) {
     this.#context = context;
@@ -48,17 +48,20 @@ export class NodeEtcd implements NodePart {
       describeNode: (other) => this.#describe(other),
     }));
     const backoff = { firstMs: 100, mostMs: KEEP_UP_MS };
-    this.#duty = duty("etcd's API", { round: () => face.keepUp().then(() => KEEP_UP_MS), backoff });
-    this.#duty.start();
+    this.#duties = [
+      duty("etcd's API", { round: () => face.keepUp().then(() => KEEP_UP_MS), backoff }),
+      duty("etcd's streams", { round: () => face.checkStreams().then(() => KEEP_UP_MS), backoff }),
+    ];
+    for (const each of this.#duties) each.start();
   }
 
   status(): StatusFields {
-    return this.#duty === null ? {} : { etcd: this.#options.etcdUrl!(), etcdProblem: this.#duty.problem };
+    return this.face === null ? {} : { etcd: this.#options.etcdUrl!(), etcdProblem: this.#duties[0]!.problem };
   }
 
   /** Gives the writes that are under way some time, so that their clients learn the outcome. */
   async handOver(): Promise<void> {
-    void this.#duty?.stop();
+    for (const each of this.#duties) void each.stop();
     this.face?.close();
     const { clock } = this.#context;
     for (const endMs = clock.nowMs() + ANSWER_MS; this.face !== null && clock.nowMs() < endMs;) {

@@ -11,6 +11,8 @@ export interface Sender {
   readonly admit?: ((token: string) => KeyRights | null) | undefined;
   /** The metadata `hasleader`. */
   readonly needsLeader: boolean;
+  /** Passes a backup to `write`, in order. Absent if the transport cannot reach the other nodes as a client. */
+  readonly backUp?: ((token: string, write: (bytes: Uint8Array) => Promise<void>) => Promise<void>) | undefined;
 }
 
 /** The transport's side of a call. */

@@ -1,6 +1,6 @@
 /** etcd's clients recognize an error by its gRPC status and its exact text. */
 import type { QuorateError } from "@quorate/base";
-import { type EtcdRefusal, toKvError } from "@quorate/kv";
+import type { EtcdRefusal } from "@quorate/kv";
 
 export const Status = {
   unknown: 2,
@@ -78,11 +78,25 @@ const FAILURES = {
 
 export function fromRefusal(refusal: EtcdRefusal): EtcdError {
   if (refusal.kind === "failed") return etcdError(FAILURES[refusal.why]);
-  if (refusal.code === "KEY_ABSENT") return etcdError("key not found");
-  if (refusal.code === "COMPACTED") return etcdError("mvcc: required revision has been compacted");
-  if (refusal.code === "STORE_FULL") return etcdError("mvcc: database space exceeded");
-  return ownError("invalidArgument", toKvError(refusal).message);
+  const { code, subject, size, limit } = refusal;
+  if (code === "KEY_ABSENT") return etcdError("key not found");
+  if (code === "COMPACTED") return etcdError("mvcc: required revision has been compacted");
+  if (code === "STORE_FULL") return etcdError("mvcc: database space exceeded");
+  if (subject === "operations" && code === "TOO_MANY") return etcdError("too many operations in txn request");
+  if (subject === "key" && code === "TOO_LARGE")
+    return ownError("invalidArgument", `a key has ${size} bytes, the limit is ${limit}`);
+  if (code === "TOO_LARGE") return etcdError("request is too large");
+  return ownError("invalidArgument", LIMITS[subject]?.(limit) ?? `the request exceeds a limit on ${subject}`);
 }
+
+/** The limits that etcd does not have, by the subject of their refusal. */
+const LIMITS: Readonly<Record<string, (limit: number) => string>> = {
+  "ephemeral keys": (limit) => `a lease may have ${limit} keys. Use several leases`,
+  "changed keys": (limit) => `a request may change ${limit} keys. Delete the range in parts`,
+  "keys in ranges": (limit) => `a txn that can write may read ${limit} keys. Read them in a range request`,
+  leases: (limit) => `there may be ${limit} leases. Revoke some, or share them`,
+  result: (limit) => `the response of a txn that can write may have ${limit} bytes. Leave out prev_kv, or set a limit`,
+};
 
 export function fromQuorateError({ code, outcome, message }: QuorateError): EtcdError {
   if (code === "ASSERTION" || code === "MACHINE_FAULT") return ownError("internal", message);
@@ -91,5 +105,7 @@ export function fromQuorateError({ code, outcome, message }: QuorateError): Etcd
   if (code === "DISK_FULL" || code === "MEMORY_FULL") return etcdError("mvcc: database space exceeded");
   if (code === "OVERLOADED") return etcdError("too many requests");
   if (code === "NO_LEADER") return etcdError("no leader");
-  return ownError(code === "TOO_LARGE" || code === "BAD_COMMAND" ? "invalidArgument" : "unavailable", message);
+  if (code === "TOO_LARGE") return etcdError("request is too large");
+  if (code === "CLOSED") return etcdError("server stopped");
+  return ownError(code === "BAD_COMMAND" ? "invalidArgument" : "unavailable", message);
 }

@@ -28,11 +28,16 @@ export class EtcdFace {
   }
 
   /** Must be called a few times each second. Ends the streams that have lost their token or their leader. */
-  async keepUp(): Promise<void> {
-    const hasLeader = await this.#store.probe();
+  async checkStreams(): Promise<void> {
+    await this.#store.probe();
     for (const exchange of this.#lasting) exchange.check();
-    if (!hasLeader) throw new QuorateError("NO_LEADER", "not-applied", "etcd's API waits for a leader");
+  }
+
+  /** Must be called as often, but apart: its commands wait for seconds if the leader goes. */
+  async keepUp(): Promise<void> {
+    if (!this.#store.isConfirmed) throw new QuorateError("NO_LEADER", "not-applied", "etcd's API waits for a leader");
     await this.#store.open();
+    await this.#store.resumeLeases();
   }
 
   /** Ends all streams, so that their clients go to another node. Other calls still get their answers. */

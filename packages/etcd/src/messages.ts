@@ -8,6 +8,9 @@ export const MESSAGES = {
   Empty: {},
   Header: { cluster_id: [1, "int"], member_id: [2, "int"], revision: [3, "int"], raft_term: [4, "int"] },
   HeaderOnly: { header: [1, "Header"] },
+  /** The start of any response, with all 64 bits of the cluster id. */
+  Origin: { header: [1, "OriginHeader"] },
+  OriginHeader: { cluster_id: [1, "id"] },
   KeyValue: {
     key: [1, "bytes"],
     create_revision: [2, "int"],
@@ -148,6 +151,8 @@ export const MESSAGES = {
   AlarmResponse: { header: [1, "Header"], alarms: [2, "Alarm", "list"] },
   AuthenticateRequest: { name: [1, "string"], password: [2, "string"] },
   AuthenticateResponse: { header: [1, "Header"], token: [2, "string"] },
+  SnapshotResponse: { blob: [3, "bytes"] },
+  HealthRequest: { service: [1, "string"] },
   HealthResponse: { status: [1, "Health"] },
 } as const;
 

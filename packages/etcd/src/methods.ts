@@ -4,6 +4,7 @@ import { authenticate, checkHealth, defragment, listAlarms, listMembers, status 
 import { campaign, findLeader, lock, observe, proclaim, resign, unlock } from "./calls/concurrency.ts";
 import { compact, deleteRange, put, range, transact } from "./calls/kv.ts";
 import { grant, keepAlive, listLeases, revoke, timeToLive } from "./calls/leases.ts";
+import { saveSnapshot } from "./calls/snapshot.ts";
 import { WatchStream } from "./calls/watch.ts";
 import { type EtcdError, ownError } from "./errors.ts";
 import type { MessageName, Received, Sent } from "./messages.ts";
@@ -32,8 +33,9 @@ export const METHODS = {
   Status: ["etcdserverpb.Maintenance", "maintenance/status", "Empty", "StatusResponse"],
   Alarm: ["etcdserverpb.Maintenance", "maintenance/alarm", "AlarmRequest", "AlarmResponse"],
   Defragment: ["etcdserverpb.Maintenance", "maintenance/defragment", "Empty", "HeaderOnly"],
+  Snapshot: ["etcdserverpb.Maintenance", "maintenance/snapshot", "Empty", "SnapshotResponse"],
   Authenticate: ["etcdserverpb.Auth", "auth/authenticate", "AuthenticateRequest", "AuthenticateResponse"],
-  Check: ["grpc.health.v1.Health", null, "Empty", "HealthResponse"],
+  Check: ["grpc.health.v1.Health", null, "HealthRequest", "HealthResponse"],
 } as const;
 
 export type MethodName = keyof typeof METHODS;
@@ -67,12 +69,13 @@ export const HANDLERS: { readonly [M in MethodName]: Handler<RequestName<M>, Res
   Status: status,
   Alarm: listAlarms,
   Defragment: defragment,
+  Snapshot: { stream: saveSnapshot },
   Authenticate: authenticate,
   Check: checkHealth,
 };
 
 export function hasManyResponses(method: MethodName): boolean {
-  return method === "Watch" || method === "LeaseKeepAlive" || method === "Observe";
+  return method === "Watch" || method === "LeaseKeepAlive" || method === "Observe" || method === "Snapshot";
 }
 
 /** Returns whether the method needs neither a token nor a certificate. */
@@ -85,7 +88,6 @@ const REPLACEMENTS: readonly (readonly [path: RegExp, command: string])[] = [
   [/member\/?remove$/i, "quorate member remove"],
   [/member\/?update$/i, "quorate serve --peers"],
   [/MoveLeader$|transfer-leadership$/, "quorate member transfer"],
-  [/snapshot$/i, "quorate snapshot save"],
   [/hash(?:kv)?$/i, "quorate verify"],
   [/downgrade$/i, "quorate upgrade status"],
   [/\bauth\//i, "quorate token"],

@@ -1,7 +1,9 @@
 import { type Clock, QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
 import {
+  ETCD_IMPORTS_SINCE,
   ETCD_SINCE,
+  etcdAddressOf,
   etcdCodecs,
   type EtcdCommand,
   type EtcdDone,
@@ -28,7 +30,8 @@ const WATCH_TURN_MS = 10;
 const LEADERLESS_MS = 1_000;
 /** All versions of the store answer it. */
 const PROBE = kvCodecs.query.encode({ kind: "status" });
-export const ETCD_ADDRESS: string = `${KV_NAME}@${ETCD_SINCE}`;
+/** After this long without a leader, clients have lost their connections, or wait longer between their attempts. */
+const OUTAGE_MS = 1_500;
 
 export type Level = "linearizable" | "session";
 type DoneOf<Kind> = Extract<EtcdDone, { readonly kind: Kind }>;
@@ -68,12 +71,20 @@ export class Store {
   #watchesUntilMs: number | null = null;
   #term: number;
   #leaderlessSinceMs = Infinity;
+  /** When a quorum last confirmed a leader. */
+  #confirmedMs = -Infinity;
+  #owesResume = false;
   #opening: Promise<void> | null = null;
 
   constructor(node: FaceNode) {
     this.node = node;
     this.#term = node.replica.state().ballot;
     node.replica.followLeader(() => (this.#term = node.replica.state().ballot));
+  }
+
+  /** Whether the last `probe` has found a leader. */
+  get isConfirmed(): boolean {
+    return this.#confirmedMs !== -Infinity && this.#leaderlessSinceMs === Infinity;
   }
 
   get isLeaderless(): boolean {
@@ -98,7 +109,23 @@ export class Store {
       ),
     );
     this.#leaderlessSinceMs = isConfirmed ? Infinity : Math.min(this.#leaderlessSinceMs, startedMs);
-    return isConfirmed;
+    if (!isConfirmed) return false;
+    const nowMs = this.node.clock.nowMs();
+    this.#owesResume ||= nowMs - this.#confirmedMs >= OUTAGE_MS;
+    this.#confirmedMs = nowMs;
+    return true;
+  }
+
+  /**
+   * Gives each lease its full TTL again, if this node leads after an outage. Unlike in etcd, a quick change of leader does
+   * not, because leases would then never end while leaders keep changing.
+   */
+  async resumeLeases(): Promise<void> {
+    if (!this.#owesResume) return;
+    const { leader, versions } = this.node.replica.state();
+    if (leader === this.node.node && versions.get(KV_NAME)! >= ETCD_IMPORTS_SINCE)
+      await this.command({ kind: "resume" });
+    this.#owesResume = false;
   }
 
   async tryCommand(command: EtcdCommand): Promise<EtcdDone | EtcdRefusal> {
@@ -107,7 +134,7 @@ export class Store {
     const bytes = etcdCodecs.command.encode(command);
     this.#pendingBytes += bytes.length;
     try {
-      return this.#decode(await this.node.call(ETCD_ADDRESS, bytes, TIME_LIMIT));
+      return this.#decode(await this.node.call(etcdAddressOf(command), bytes, TIME_LIMIT));
     } finally {
       this.#pendingBytes -= bytes.length;
     }

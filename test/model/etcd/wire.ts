@@ -85,7 +85,9 @@ export class Wire {
   constructor(run: Run, patience: Patience) {
     this.#run = run;
     this.#patience = patience;
-    this.#succeeded = run.cover("etcd", Object.fromEntries(Object.keys(METHODS).map((name) => [name, () => name])));
+    // Only a node with real files can send a backup.
+    const names = Object.keys(METHODS).filter((name) => name !== "Snapshot");
+    this.#succeeded = run.cover("etcd", Object.fromEntries(names.map((name) => [name, () => name])));
   }
 
   /** The nodes take turns. */

@@ -4,8 +4,13 @@ import { etcdError, ownError } from "../errors.ts";
 import { ENUMS, type Received, type Sent } from "../messages.ts";
 import type { NodeFacts, Store } from "../store.ts";
 
-/** Kubernetes asks for progress only from 3.5.13 on. */
-export const ETCD_VERSION = "3.5.21";
+/**
+ * Kubernetes asks for progress only from 3.5.13 on, and kubeadm demands 3.5.24. Before you raise it, read etcd's changelog
+ * for what clients may then expect.
+ */
+export const ETCD_VERSION = "3.5.24";
+/** The service of the health check that is also served while the store is full. */
+export const READ_SERVICE = "linearizable_read";
 
 export async function listMembers(
   { store }: Call,
@@ -64,10 +69,14 @@ export async function defragment({ store }: Call): Promise<Sent<"HeaderOnly">> {
   return { header: store.header((await store.status("session")).revision) };
 }
 
-export async function checkHealth({ store }: Call): Promise<Sent<"HealthResponse">> {
+export async function checkHealth(
+  { store }: Call,
+  { service }: Received<"HealthRequest">,
+): Promise<Sent<"HealthResponse">> {
   const { node } = store;
-  const isServing =
-    (await store.probe()) && !(await store.status("session")).isFull && !(await node.describeNode(node.node)).isFull;
+  const hasSpace = async (): Promise<boolean> =>
+    !(await store.status("session")).isFull && !(await node.describeNode(node.node)).isFull;
+  const isServing = (await store.probe()) && (service === READ_SERVICE || (await hasSpace()));
   return { status: ENUMS.Health.indexOf(isServing ? "SERVING" : "NOT_SERVING") };
 }
 

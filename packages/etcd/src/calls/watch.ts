@@ -95,7 +95,7 @@ export class WatchStream implements Inlet<Received<"WatchRequest">> {
     { revision, oldestRevision }: EtcdStatus,
   ): void {
     const call = this.#call;
-    const reason = this.#findRefusal(chosenId, range);
+    const reason = this.#findRefusal(chosenId, range, wishes.startRevision);
     if (reason !== "") return this.#send(NO_WATCH, revision, { created: true, canceled: true, cancel_reason: reason });
     while (chosenId === "0" && this.#watches.has(`${this.#nextId}`)) this.#nextId++;
     const id = chosenId === "0" ? `${this.#nextId++}` : chosenId;
@@ -115,7 +115,8 @@ export class WatchStream implements Inlet<Received<"WatchRequest">> {
     if (wishes.wantsProgress && this.#cancelTimer === null) this.#notifyLater();
   }
 
-  #findRefusal(chosenId: string, range: KeyRange): string {
+  #findRefusal(chosenId: string, range: KeyRange, startRevision: number): string {
+    if (startRevision < 0) return "etcdserver: mvcc: required revision has been compacted";
     if (!covers(this.#call.rights.read, range))
       return "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
     if (range.end !== "" && range.end <= range.from) return "mvcc: watcher range is empty";

@@ -3,14 +3,14 @@ import { unescape } from "node:querystring";
 import { reasonOf } from "@quorate/base";
 import type { NodeTls } from "@quorate/net/node";
 import { EtcdError, Status } from "../errors.ts";
-import type { Received, Sent } from "../messages.ts";
+import type { MessageName, Received, Sent } from "../messages.ts";
 import { type MethodName, METHODS, type RequestName, type ResponseName } from "../methods.ts";
 import { grpcPathOf } from "./grpc.ts";
 import { decodeMessage, encodeFrame, FrameSplitter } from "./protobuf.ts";
 
-export interface ClientStream<M extends MethodName> {
+export interface ClientStream<M extends MethodName, R extends MessageName = ResponseName<M>> {
   /** Throws `EtcdError` unless the call ends with success. */
-  readonly responses: AsyncGenerator<Received<ResponseName<M>>, void>;
+  readonly responses: AsyncGenerator<Received<R>, void>;
   send(request: Sent<RequestName<M>>): void;
   finish(): void;
   cancel(): void;
@@ -32,16 +32,24 @@ export class EtcdClient {
   }
 
   async call<M extends MethodName>(method: M, request: Sent<RequestName<M>>): Promise<Received<ResponseName<M>>> {
-    const stream = this.open(method);
-    stream.send(request);
-    stream.finish();
-    let last: Received<ResponseName<M>> | null = null;
-    for await (const response of stream.responses) last = response;
-    if (last === null) throw new EtcdError(Status.internal, "the call has ended without a response");
-    return last;
+    return exchange(this.open(method), request);
   }
 
-  open<M extends MethodName>(method: M): ClientStream<M> {
+  /** Returns the id of the cluster. It makes this request, so it needs no other right. */
+  async readClusterId(request: Sent<"RangeRequest">): Promise<string> {
+    return (await exchange(this.#open("Range", "Origin"), request)).header?.cluster_id ?? "0";
+  }
+
+  /** @param timeoutMs - replaces that of the client. */
+  open<M extends MethodName>(method: M, timeoutMs?: number): ClientStream<M> {
+    return this.#open(method, METHODS[method][3], timeoutMs);
+  }
+
+  #open<M extends MethodName, R extends MessageName>(
+    method: M,
+    response: R,
+    timeoutMs: number = this.#timeoutMs,
+  ): ClientStream<M, R> {
     if (this.#session.destroyed || this.#session.closed) throw new EtcdError(Status.unavailable, this.#failure);
     const headers = {
       ":method": "POST",
@@ -56,15 +64,15 @@ export class EtcdClient {
     };
     for (const event of ["response", "trailers"]) stream.on(event, (fields: object) => Object.assign(ending, fields));
     stream.on("error", (error) => (ending["grpc-message"] = reasonOf(error.cause ?? error)));
-    stream.setTimeout(this.#timeoutMs, () => stream.destroy(new Error(`no answer within ${this.#timeoutMs} ms`)));
-    async function* read(): ClientStream<M>["responses"] {
+    stream.setTimeout(timeoutMs, () => stream.destroy(new Error(`no answer within ${timeoutMs} ms`)));
+    async function* read(): ClientStream<M, R>["responses"] {
       const splitter = new FrameSplitter(Infinity);
       try {
         for await (const chunk of stream) {
           const frames: Buffer[] = [];
           if (ending["content-type"]?.startsWith("application/grpc") === true)
             splitter.push(chunk as Buffer, (frame) => frames.push(frame));
-          for (const frame of frames) yield decodeMessage<ResponseName<M>>(METHODS[method][3], frame);
+          for (const frame of frames) yield decodeMessage(response, frame);
         }
       } catch (error) {
         // If the stream itself has failed, `ending` says why.
@@ -84,4 +92,16 @@ export class EtcdClient {
   close(): void {
     this.#session.destroy();
   }
+}
+
+async function exchange<M extends MethodName, R extends MessageName>(
+  stream: ClientStream<M, R>,
+  request: Sent<RequestName<M>>,
+): Promise<Received<R>> {
+  stream.send(request);
+  stream.finish();
+  let last: Received<R> | null = null;
+  for await (const response of stream.responses) last = response;
+  if (last === null) throw new EtcdError(Status.internal, "the call has ended without a response");
+  return last;
 }

@@ -7,6 +7,7 @@ const QUEUED_BYTES_MAX = 512 << 20;
 /** What a connection needs from its port. */
 interface Surroundings {
   readonly admit: Sender["admit"];
+  readonly backUp: Sender["backUp"];
   /** For the requests that have no answer yet. Watches pause while as much waits to be sent. */
   readonly bytesMax: number;
   /** Shared by all connections of the port. */

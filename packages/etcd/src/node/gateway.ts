@@ -1,7 +1,7 @@
-/** etcd's JSON gateway, `/version` and `/health`, over either version of HTTP. */
+/** etcd's JSON gateway, `/version` and its probes, over either version of HTTP. */
 import { type IncomingHttpHeaders, type OutgoingHttpHeaders, STATUS_CODES } from "node:http";
 import type { Readable, Writable } from "node:stream";
-import { ETCD_VERSION } from "../calls/cluster.ts";
+import { ETCD_VERSION, READ_SERVICE } from "../calls/cluster.ts";
 import { type EtcdError, ownError } from "../errors.ts";
 import { ENUMS, type Sent } from "../messages.ts";
 import { hasManyResponses, type MethodName, METHODS, unimplemented } from "../methods.ts";
@@ -25,6 +25,11 @@ const BY_PATH = new Map<string | null, MethodName>(
   (Object.keys(METHODS) as MethodName[]).map((method) => [METHODS[method][1], method]),
 );
 const EMPTY_BODY = Buffer.from("{}");
+const HEALTHY = { health: "true", reason: "" };
+const READ_CHECK = Buffer.from(JSON.stringify({ service: READ_SERVICE }));
+/** As in etcd, each check of a probe also has a path of its own. */
+const LIVENESS_PATH = /^\/livez(?:\/serializable_read)?$/;
+const READINESS_PATH = /^\/readyz(?:\/(?:data_corruption|serializable_read|linearizable_read|non_learner))?$/;
 
 export interface HttpCall {
   readonly verb: string;
@@ -55,17 +60,33 @@ export function serveJson(connection: Connection, origins: readonly string[], ht
     http.output.end(JSON.stringify(body));
   };
   const refuse = (error: EtcdError): void => reply(httpStatusOf(error), describe(error));
-  const path = http.url.split("?")[0]!;
+  const [path = "", query] = http.url.split("?");
+  const respondInText = (status: number): void => http.respond(status, { ...headers, "content-type": "text/plain" });
   const name = /^\/v3(?:alpha|beta)?\/(?:kv\/(?=lease))?(.+)$/.exec(path)?.[1];
   const method = BY_PATH.get(name ?? "");
   if (!isAllowed) refuse(ownError("permissionDenied", "pages of this origin may not connect. Add it to --origins"));
   else if (http.verb === "OPTIONS") reply(200, {});
   else if (path === "/version")
     reply(200, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION.replace(/\d+$/, "0") });
-  else if (path === "/health")
-    new HealthCall(connection, "Check", http.output, respond).serve({}, http.input, EMPTY_BODY);
-  else if (name === undefined)
-    refuse(ownError("notFound", "this port serves /v3/, /health and /version. The node's main port has /metrics"));
+  // A restart helps no node that answers at all, and would slow one that is still reading its log.
+  else if (LIVENESS_PATH.test(path)) {
+    respondInText(200);
+    http.input.resume();
+    http.output.end("ok\n");
+  } else if (READINESS_PATH.test(path))
+    new ReadinessCall(connection, "Check", http.output, respondInText).serve({}, http.input, READ_CHECK);
+  else if (path === "/health") {
+    const parameters = new URLSearchParams(query);
+    const check = parameters.getAll("exclude").includes("NOSPACE") ? READ_CHECK : EMPTY_BODY;
+    if (parameters.get("serializable") === "true") reply(200, HEALTHY);
+    else new HealthCall(connection, "Check", http.output, respond).serve({}, http.input, check);
+  } else if (name === undefined)
+    refuse(
+      ownError(
+        "notFound",
+        "this port serves /v3/, /livez, /readyz, /health and /version. The node's main port has /metrics",
+      ),
+    );
   else if (method === undefined) refuse(unimplemented(path));
   else if (http.verb !== "POST") reply(405, describe(ownError("unimplemented", `${path} takes POST`)));
   else new JsonCall(connection, method, http.output, respond).serve(http.headers, http.input, EMPTY_BODY);
@@ -119,11 +140,18 @@ class HealthCall extends JsonCall {
   protected override encode({ status }: Sent<"HealthResponse">): Buffer {
     if (ENUMS.Health[status!] !== "SERVING")
       throw ownError("unavailable", "no leader, or no space. See: quorate status");
-    return toLine({ health: "true", reason: "" });
+    return toLine(HEALTHY);
   }
 
   protected override describe({ message }: EtcdError): object {
     return { health: "false", reason: message };
+  }
+}
+
+class ReadinessCall extends HealthCall {
+  protected override encode(response: Sent<"HealthResponse">): Buffer {
+    super.encode(response);
+    return Buffer.from("ok\n");
   }
 }
 

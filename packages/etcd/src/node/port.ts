@@ -1,24 +1,30 @@
 import { createServer as createHttpServer, type Server as HttpServer } from "node:http";
-import { createServer as createHttp2Server, type Http2Server, type ServerHttp2Session } from "node:http2";
+import {
+  constants,
+  createServer as createHttp2Server,
+  type Http2Server,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from "node:http2";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { Server as TlsServer } from "node:tls";
-import { AddressCounts, type CertificateOwner, createCounters, type NetLimits } from "@quorate/net";
+import { AddressCounts, createCounters, type NetLimits } from "@quorate/net";
 import {
   Admission,
   KEEP_ALIVE_MS,
   limitOpenResponses,
   type NodeTls,
   openPort,
-  readCertificateOwner,
   TLS_OPTIONS,
   toCountedAddress,
 } from "@quorate/net/node";
+import type { Sender } from "../call.ts";
 import { ownError } from "../errors.ts";
 import type { EtcdFace } from "../face.ts";
-import type { KeyRights } from "../rights.ts";
 import { Connection } from "./connection.ts";
 import { serveJson } from "./gateway.ts";
 import { serveGrpc } from "./grpc.ts";
+import { RESET_LIMITS, ResetBudget } from "./reset-budget.ts";
 
 /** The start of HTTP/2's preface. */
 const PREFACE = "PRI";
@@ -29,8 +35,10 @@ const CLOSE_MS = 300;
 
 export interface EtcdPortOptions {
   readonly tls: NodeTls | undefined;
-  /** See `Sender.admit`. */
-  readonly admit: ((token: string, owner: CertificateOwner | null) => KeyRights | null) | undefined;
+  /** Returns `Sender.admit` for the calls of a connection. */
+  readonly identify: (socket: Socket) => Sender["admit"];
+  readonly backUp: Sender["backUp"];
+  readonly onHandshakeFailed: (error: NodeJS.ErrnoException) => void;
   readonly origins: readonly string[];
   readonly limits: NetLimits;
   readonly hasDescriptors: () => boolean;
@@ -61,7 +69,7 @@ export class EtcdPort {
     this.#admission = new Admission({ limits, hasDescriptors, counters: this.#counters });
     // `Connection` bounds the memory. Node's own limit would reset all other calls while one large response waits.
     const settings = { maxConcurrentStreams: limits.inFlightMax, initialWindowSize: WINDOW_BYTES };
-    this.#http2 = createHttp2Server({ maxSessionMemory: 2_048, settings });
+    this.#http2 = createHttp2Server({ maxSessionMemory: 2_048, settings, ...RESET_LIMITS });
     this.#http1 = createHttpServer(
       { keepAliveTimeout: KEEP_ALIVE_MS },
       limitOpenResponses((input, output) => {
@@ -82,6 +90,7 @@ export class EtcdPort {
       tls === undefined
         ? createServer(accept)
         : new TlsServer({ ...tls, ...TLS_OPTIONS, ALPNProtocols: ["h2", "http/1.1"] }, accept);
+    this.#server.on("tlsClientError", options.onHandshakeFailed);
     this.#server.on("connection", (socket) => {
       // A watch may be silent for days, so only TCP's probes find a client whose machine has gone.
       socket.setNoDelay(true).setKeepAlive(true, limits.clientSilenceMs);
@@ -151,8 +160,15 @@ export class EtcdPort {
       if (!session.destroyed) session.setLocalWindowSize(4 * WINDOW_BYTES);
     });
     const countReset = (): void => this.#counters.add("broken-calls");
+    const budget = new ResetBudget();
+    // After a graceful GOAWAY, the client opens another connection, its calls here go on, and Node counts no more.
+    const spendReset = (): void => void (budget.take() || session.close());
+    function onClose(this: ServerHttp2Stream): void {
+      // A client also resets a call that the server has ended before the last request.
+      if (this.rstCode !== constants.NGHTTP2_NO_ERROR || !this.readableEnded) spendReset();
+    }
     session.on("stream", (stream, headers) => {
-      stream.on("error", countReset);
+      stream.on("error", countReset).on("close", onClose);
       if (headers["content-type"]?.startsWith("application/grpc") === true && headers.origin === undefined)
         return serveGrpc(connection, stream, headers);
       serveJson(connection, this.#options.origins, {
@@ -169,10 +185,10 @@ export class EtcdPort {
   }
 
   #describe(socket: Socket): Connection {
-    const { admit, face, limits } = this.#options;
-    const owner = readCertificateOwner(socket);
+    const { identify, backUp, face, limits } = this.#options;
     const connection = new Connection({
-      admit: admit && ((token) => admit(token, owner)),
+      admit: identify(socket),
+      backUp,
       bytesMax: limits.inFlightBytesMax,
       all: this.#all,
       face,

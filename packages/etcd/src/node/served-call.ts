@@ -68,7 +68,7 @@ export abstract class ServedCall implements Outlet {
     });
     input.on("end", () => {
       if (splitter.pendingBytes > 0) return exchange.end(ownError("invalidArgument", "the last message is incomplete"));
-      if (isEmpty && emptyBody !== null && !isStream) receive(emptyBody);
+      if (isEmpty && emptyBody !== null && (!isStream || this.method === "Snapshot")) receive(emptyBody);
       exchange.finish();
     });
     if (isStream) this.#output.on("drain", () => this.drained());
@@ -113,7 +113,7 @@ export abstract class ServedCall implements Outlet {
     try {
       const face = port.face();
       if (face === null) throw ownError("unavailable", "the node does not serve yet");
-      this.#exchange = face.begin(this.method, { token, admit: port.admit, needsLeader }, this);
+      this.#exchange = face.begin(this.method, { token, admit: port.admit, needsLeader, backUp: port.backUp }, this);
       if (!isPublic(this.method)) port.establish();
     } catch (error) {
       this.#exchange?.cancel();
