@@ -1,5 +1,6 @@
 import { type Argument, Command, Help, type Option } from "commander";
 import { allCommands, pathOf } from "./command-tree.ts";
+import { explainEtcdFlag } from "./etcd-flags.ts";
 
 /**
  * Adds a command to the program. `withCommon` adds the options that all commands for a cluster
@@ -231,6 +232,8 @@ function usageLine(text: string, command: Command): string {
     .trim()
     .replace(/^error: /, "")
     .replaceAll("\n", " ");
+  const ofEtcd = command.name() === "serve" ? explainEtcdFlag(why) : null;
+  if (ofEtcd !== null) return `quorate: ${ofEtcd}\n`;
   const subcommands = command.commands.map((child) => child.name()).join(" | ");
   return `quorate: ${why}; usage: ${pathOf(command)} ${subcommands === "" ? command.usage() : subcommands} (--help)\n`;
 }

@@ -26,6 +26,9 @@ interface ServeOptions {
   readonly listen?: string;
   readonly etcd?: string;
   readonly etcdUrl?: string;
+  readonly etcdCa?: string;
+  readonly etcdCert?: string;
+  readonly etcdKey?: string;
   readonly peers: ReadonlyMap<number, string>;
   readonly lease?: number;
   readonly electionTimeout?: number;
@@ -139,6 +142,9 @@ export function addServe(program: Command): void {
     .option("--listen <address>", "host:port to listen on (default: this node's address in --peers)")
     .option("--etcd <address>", "host:port at which to serve etcd's API, such as 127.0.0.1:2379")
     .option("--etcd-url <url>", "URL of that port in etcd's list of members, if it differs")
+    .option("--etcd-ca <file>", "on that port, also accept the client certificates of this authority", parsePath)
+    .option("--etcd-cert <file>", "on that port, present this certificate instead of the one in --tls", parsePath)
+    .option("--etcd-key <file>", "key of that certificate", parsePath)
     .option("--lease <duration>", "length of the leader's lease for fast reads; 0 turns it off", parseDurationMs)
     .option(
       "--election-timeout <duration>",
@@ -297,6 +303,9 @@ function nodeOptions(options: ServeOptions): NodeOptions {
     ...(listen === undefined ? {} : { listen }),
     ...(options.etcd === undefined ? {} : { etcd: options.etcd }),
     ...(options.etcdUrl === undefined ? {} : { etcdUrl: options.etcdUrl }),
+    ...(options.etcdCa === undefined ? {} : { etcdCa: options.etcdCa }),
+    ...(options.etcdCert === undefined ? {} : { etcdCert: options.etcdCert }),
+    ...(options.etcdKey === undefined ? {} : { etcdKey: options.etcdKey }),
     ...(tls === undefined ? {} : { tls }),
     ...(tokens === undefined ? {} : { tokens }),
     ...(options.arbiterTls === undefined ? {} : { arbiterTls: options.arbiterTls }),

@@ -6,7 +6,13 @@ import { checkAddresses } from "./security/node-security.ts";
 
 /** @throws QuorateError `BAD_OPTION`. */
 export function checkEtcdOptions(options: NodeOptions): void {
-  const { etcd, etcdUrl } = options;
+  const { etcd, etcdUrl, etcdCa, etcdCert, etcdKey, tls } = options;
+  if ((etcdCert === undefined) !== (etcdKey === undefined))
+    throw badOption("--etcd-cert (etcdCert) and --etcd-key (etcdKey) need each other");
+  if ((etcdCa ?? etcdCert) !== undefined && (etcd === undefined || tls === undefined))
+    throw badOption(
+      "--etcd-ca (etcdCa) and --etcd-cert (etcdCert) need --etcd and --tls. For --tls, run: quorate certs",
+    );
   if (etcd !== undefined && etcd.includes("/"))
     throw badOption(`--etcd (etcd) takes host:port, as in 127.0.0.1:2379, not ${etcd}. --tls decides about https`);
   // No code can be deployed through this port.

@@ -13,6 +13,7 @@ export { type RestoredCluster, type RestoredNode, restoreSnapshot } from "./snap
 export { type SavedFolders, saveFolders } from "./snapshot/save-folders.ts";
 export { saveSnapshot } from "./snapshot/save-snapshot.ts";
 export { type SavedCluster, toSavedCluster } from "./snapshot/saved-cluster.ts";
+export { explainEtcdSnapshot } from "./snapshot/etcd-snapshot.ts";
 export { readSavedFile } from "./snapshot/saved-file.ts";
 export { promiseOf } from "./snapshot/saved-snapshots.ts";
 export type { RestoreSnapshotOptions, SaveFoldersOptions, SaveSnapshotOptions } from "./snapshot/snapshot-options.ts";

@@ -38,6 +38,14 @@ export interface NodeOptions {
   /** The URL of that port in the list of members, if clients reach it under another address. */
   readonly etcdUrl?: string;
   /**
+   * The PEM file of a further authority whose client certificates that port accepts. Such a client gets the rights of the token
+   * that is named like its common name; without `tokens`, it gets all. It needs `tls`.
+   */
+  readonly etcdCa?: string;
+  /** The PEM files of the certificate and key that this port presents in place of those in `tls`. */
+  readonly etcdCert?: string;
+  readonly etcdKey?: string;
+  /**
    * State machines besides `kv` and `lock`. Must be the same on every node. The default is none.
    *
    * The keys of machines made by `keyed` are distributed over many groups (see `groups`), each with

@@ -32,8 +32,10 @@ import { Observation } from "./observe/observation.ts";
 import { printLine, printNodeError } from "./print-error.ts";
 import { randomSeed } from "./random-seed.ts";
 import { accessOfPages } from "./security/deploy-rights.ts";
+import { EtcdAdmission } from "./security/etcd-admission.ts";
 import { NodeSecurity, type TokenSource } from "./security/node-security.ts";
 import { AddressesFile } from "./saved-addresses.ts";
+import { streamBackup } from "./snapshot/stream-backup.ts";
 import { watchSteps } from "./step-watchdog.ts";
 import { measureThreadPool } from "./thread-pool.ts";
 import { connect } from "./connect.ts";
@@ -98,7 +100,7 @@ export class NodeParts {
     const listener = await this.#listen();
     this.#listener = listener;
     this.#etcd = await this.#listenForEtcd();
-    this.#security.reloadOnChange(this.#etcd === null ? [listener] : [listener, this.#etcd.port]);
+    this.#security.reloadOnChange(listener, this.#etcd?.port);
     this.#warnOfReplacedLimits();
     this.#warnOfFewResources();
     this.#guardMemory();
@@ -350,11 +352,22 @@ export class NodeParts {
   }
 
   async #listenForEtcd(): Promise<EtcdListener | null> {
-    const { tls, access } = this.#security;
+    const { cluster, id, tls, tokens } = this.#options;
+    const warn = (what: string): void => this.#observation.emit({ kind: "certificate-refused", what });
+    const admission = new EtcdAdmission(this.#security, tokens !== undefined, warn);
+    // The caller is an administrator, by its token, or else by a certificate. Then the node has one too.
+    const credentialsFor = (token: string): object =>
+      tls !== undefined ? { tls } : tokens !== undefined ? { token } : {};
     try {
-      return await listenForEtcd(this.#options, this.#settings.endpoints.get(this.#options.id)!, {
-        tls: tls?.(),
-        admit: access?.admitToKeys.bind(access),
+      return await listenForEtcd(this.#options, this.#settings.endpoints.get(id)!, {
+        tls: this.#security.etcdCertificates?.tls,
+        identify: (socket) => admission.identify(socket),
+        onHandshakeFailed: (error) => admission.noteFailedHandshake(error),
+        backUp: (token, write) =>
+          streamBackup(
+            { cluster, endpoints: [...this.#transport.endpoints.values()], ...credentialsFor(token) },
+            write,
+          ),
         origins: this.#settings.origins,
         limits: { ...NET_LIMITS, ...connectionLimits(this.#options, this.#settings) },
         hasDescriptors: () => this.#descriptors.refill(),

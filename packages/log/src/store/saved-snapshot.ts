@@ -75,12 +75,14 @@ const NOTE_BYTES_MAX = 64 * 1024 * 1024;
 /**
  * Encodes the note as three lines: `quorate snapshot` and the version, the fields as JSON, and the
  * last line with length and checksum. The note must directly follow its snapshot in the file.
+ *
+ * @param paddingBytes - the number of spaces after the JSON.
  */
-export function encodeSavedNote(note: SavedNote): Uint8Array {
+export function encodeSavedNote(note: SavedNote, paddingBytes: number = 0): Uint8Array {
   const { cluster, node, savedAt, bytes, chosenTo, part, parts, missing } = note;
   const fields = { cluster, node, savedAt, bytes, chosenTo, ...(parts === 1 ? {} : { part, parts }), missing };
   const version = missing !== undefined ? 3 : parts > 1 ? 2 : 1;
-  const body = `${FIRST_LINE_START}${version}\n${JSON.stringify(fields)}\n`;
+  const body = `${FIRST_LINE_START}${version}\n${JSON.stringify(fields)}${" ".repeat(paddingBytes)}\n`;
   const encoded = new TextEncoder().encode(body);
   return new TextEncoder().encode(`${body}${hex(encoded.length)} ${hex(crc32c(encoded))}\n`);
 }

@@ -89,6 +89,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
     text: ({ at }) =>
       `the certificate of this node expires at ${at}, or its authority does: run quorate certs --renew, which says if you need a new authority`,
   },
+  "certificate-refused": WARNING,
   "nodes-differ": WARNING,
   "option-ignored": WARNING,
   "few-resources": WARNING,

@@ -65,6 +65,8 @@ export type NodeEvent =
    * ISO format. Repeated once a day.
    */
   | { readonly kind: "certificate-expires"; readonly at: string }
+  /** On the port for etcd's clients, one side has refused the other's certificate. There is at most one event in 10 s. */
+  | { readonly kind: "certificate-refused"; readonly what: string }
   /**
    * This node and another one were started with different settings. For instance, one of them lacks
    * a state machine or has lower limits. `what` says what to change.

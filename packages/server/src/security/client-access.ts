@@ -24,6 +24,7 @@ export class ClientAccess implements Access {
   readonly #nowMs: () => number;
   readonly #countNodes: () => number;
   #tokens: ReadonlyMap<string, StoredToken> = new Map();
+  #tokensByName: ReadonlyMap<string, StoredToken> = new Map();
   /** Counts the sessions of all clients that use a token. The key is the hash of the token. */
   readonly #quotas = new Map<string, SessionQuota>();
 
@@ -56,6 +57,7 @@ export class ClientAccess implements Access {
         return [token.sha256, previousToken !== undefined && isSame(previousToken, token) ? previousToken : token];
       }),
     );
+    this.#tokensByName = new Map(Array.from(this.#tokens.values(), (token) => [token.name, token]));
   }
 
   admit(credential: string, owner: CertificateOwner | null): Rights | string {
@@ -88,7 +90,15 @@ export class ClientAccess implements Access {
   /** Like `admit`, for a client of etcd's API. Returns null if it is not admitted. */
   admitToKeys(credential: string, owner: CertificateOwner | null): KeyRights | null {
     if (credential === "") return this.#isOperator(owner) ? ALL_KEYS : null;
-    const token = this.#tokens.get(hashOf(credential));
+    return this.#keyRightsOf(this.#tokens.get(hashOf(credential)));
+  }
+
+  /** Returns the rights of the token with this name, for a client whose certificate has proved the name. */
+  admitNameToKeys(name: string): KeyRights | null {
+    return this.#keyRightsOf(this.#tokensByName.get(name));
+  }
+
+  #keyRightsOf(token: StoredToken | undefined): KeyRights | null {
     if (token === undefined || !allowsRequests(token)) return null;
     const { read, write } = token.admin ? ALL_KEYS : token;
     const isCurrent = (): boolean => this.#tokens.get(token.sha256) === token;

@@ -6,13 +6,14 @@ import { shellWord } from "@quorate/io";
 import { readCertificateOwner, type Listener, type NodeTls } from "@quorate/net/node";
 import { isLoopback } from "@quorate/sdk";
 import { ClientAccess } from "./client-access.ts";
+import { type EtcdCertificateFiles, EtcdCertificates } from "./etcd-certificates.ts";
 import type { Permission } from "./permission.ts";
 import type { StoredToken } from "./tokens.ts";
 import { type NodeCertificates, readNodeTls, TLS_FILES } from "./tls-folder.ts";
 import { watchFiles } from "./watch-files.ts";
 
 /** The options of a node that decide who may use it. */
-export interface SecurityOptions {
+export interface SecurityOptions extends EtcdCertificateFiles {
   readonly cluster: string;
   readonly id: number;
   readonly tls?: string;
@@ -62,6 +63,8 @@ export class NodeSecurity {
   readonly access: ClientAccess | undefined;
   /** Returns the present certificates; undefined if the node does not use TLS. */
   readonly tls: (() => NodeTls) | undefined;
+  /** The present ones; undefined if the node does not use TLS. */
+  etcdCertificates: EtcdCertificates | undefined;
   readonly #options: SecurityOptions;
   readonly #readTokens: TokenSource;
   readonly #report: (error: QuorateError) => void;
@@ -88,6 +91,7 @@ export class NodeSecurity {
     }
     if (tls === undefined) return;
     this.#certificates = readNodeTls(tls, cluster, options.id);
+    this.etcdCertificates = new EtcdCertificates(this.#certificates, options);
     this.tls = () => this.#certificates!;
   }
 
@@ -114,19 +118,26 @@ export class NodeSecurity {
    * Watches the files until `close` is called. After a change, uses the new certificates and tokens
    * without a restart.
    */
-  reloadOnChange(listeners: readonly Pick<Listener, "renew">[]): void {
-    const { tls, tokens, cluster, id } = this.#options;
+  reloadOnChange(listener: Pick<Listener, "renew">, etcdPort?: Pick<Listener, "renew">): void {
+    const { tls, tokens, cluster, id, etcdCa, etcdCert, etcdKey } = this.#options;
     if (tokens !== undefined) {
       this.#watch(tokens, [tokens], () => this.access?.replaceTokens(this.#readTokens()));
     }
-    if (tls !== undefined) {
-      const paths = Object.values(TLS_FILES).map((name) => join(tls, name));
-      this.#watch(tls, paths, () => {
-        const certificates = readNodeTls(tls, cluster, id);
-        for (const listener of listeners) listener.renew(certificates);
-        this.#certificates = certificates;
-      });
-    }
+    if (tls === undefined) return;
+    const renewEtcd = (): void => {
+      const certificates = new EtcdCertificates(this.#certificates!, this.#options);
+      etcdPort?.renew(certificates.tls);
+      this.etcdCertificates = certificates;
+    };
+    const paths = Object.values(TLS_FILES).map((name) => join(tls, name));
+    this.#watch(tls, paths, () => {
+      const certificates = readNodeTls(tls, cluster, id);
+      listener.renew(certificates);
+      this.#certificates = certificates;
+      renewEtcd();
+    });
+    const etcdPaths = [etcdCa, etcdCert, etcdKey].filter((path) => path !== undefined);
+    if (etcdPaths.length > 0) this.#watch(etcdPaths.join(", "), etcdPaths, renewEtcd);
   }
 
   close(): void {

@@ -70,7 +70,7 @@ export function readNodeTls(folder: string, cluster: string, node: number): Node
 }
 
 /** Returns the certificates in a PEM file, at least one. */
-function certificatesIn(path: string, pem: Buffer): readonly [X509Certificate, ...X509Certificate[]] {
+export function certificatesIn(path: string, pem: Buffer): readonly [X509Certificate, ...X509Certificate[]] {
   const blocks = pem.toString("latin1").match(/-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----/gs) ?? [];
   try {
     const [first, ...others] = blocks.map((block) => new X509Certificate(block));
@@ -81,7 +81,7 @@ function certificatesIn(path: string, pem: Buffer): readonly [X509Certificate, .
   throw tlsError(`${path} is not a certificate in PEM format`);
 }
 
-function matchesKey(certificate: X509Certificate, path: string, key: Buffer): boolean {
+export function matchesKey(certificate: X509Certificate, path: string, key: Buffer): boolean {
   try {
     return certificate.checkPrivateKey(createPrivateKey(key));
   } catch (cause) {
@@ -93,7 +93,7 @@ function matchesKey(certificate: X509Certificate, path: string, key: Buffer): bo
  * Returns until when a chain from the certificate to an authority is valid, directly or through
  * intermediate certificates; `-Infinity` if there is none.
  */
-function chainEndsMs(
+export function chainEndsMs(
   certificate: X509Certificate,
   intermediates: readonly X509Certificate[],
   authorities: readonly X509Certificate[],
@@ -111,10 +111,14 @@ function chainEndsMs(
 }
 
 function read(folder: string, name: string): Buffer {
+  return readPem(join(folder, name));
+}
+
+export function readPem(path: string): Buffer {
   try {
-    return readFileSync(join(folder, name));
+    return readFileSync(path);
   } catch (cause) {
-    throw tlsError(`${join(folder, name)} cannot be read: ${(cause as Error).message}`, cause);
+    throw tlsError(`${path} cannot be read: ${(cause as Error).message}`, cause);
   }
 }
 
@@ -127,6 +131,6 @@ function readIfPresent(folder: string, name: string): Buffer | undefined {
   }
 }
 
-function tlsError(why: string, cause?: unknown): QuorateError {
+export function tlsError(why: string, cause?: unknown): QuorateError {
   return new QuorateError("BAD_OPTION", "not-applied", `TLS cannot be used: ${why}`, {}, null, cause);
 }

@@ -5,6 +5,7 @@ import { QuorateError } from "@quorate/base";
 import { replaceFile } from "@quorate/io";
 import type { DiskFile } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
+import { BOLT_HEAD_BYTES, explainEtcdSnapshot, isEtcdSnapshot } from "./etcd-snapshot.ts";
 import {
   type OnSnapshot,
   promiseOf,
@@ -50,7 +51,13 @@ export async function readSavedFile(file: string, onSnapshot?: OnSnapshot): Prom
   ).catch((error: unknown) => {
     throw new QuorateError("BAD_OPTION", "not-applied", `${file} cannot be read: ${reasonOf(error)}`, { file });
   });
-  return readSnapshots(openedFile, onSnapshot);
+  // If the start cannot be read, `readSnapshots` reports that.
+  const head = await promiseOf<Uint8Array>((done) => openedFile.read(0, BOLT_HEAD_BYTES, done)).catch(() => null);
+  if (head === null || !isEtcdSnapshot(head)) return readSnapshots(openedFile, onSnapshot);
+  await promiseOf((done) => openedFile.close(done));
+  throw new QuorateError("BAD_OPTION", "not-applied", `${file} is a snapshot of etcd. ${explainEtcdSnapshot(file)}`, {
+    file,
+  });
 }
 
 function reasonOf(error: unknown): string {

@@ -33,8 +33,16 @@ export interface WritableFile {
   truncate(bytes: number): Promise<void>;
 }
 
-/** Writes the content of a saved file: each snapshot, followed by its note. */
-export async function writeSnapshots(handle: WritableFile, snapshots: readonly WriteSnapshot[]): Promise<void> {
+/**
+ * Writes the content of a saved file: each snapshot, followed by its note.
+ *
+ * @param paddingFor - gets the size that the file would have, and returns by how much it must be longer.
+ */
+export async function writeSnapshots(
+  handle: WritableFile,
+  snapshots: readonly WriteSnapshot[],
+  paddingFor: (bytes: number) => number = () => 0,
+): Promise<void> {
   let position = 0;
   const write = async (bytes: Uint8Array): Promise<void> => {
     for (let done = 0; done < bytes.length;) {
@@ -45,8 +53,10 @@ export async function writeSnapshots(handle: WritableFile, snapshots: readonly W
   };
   for (const [index, writeSnapshot] of snapshots.entries()) {
     const begin = position;
-    const note = await writeSnapshot({ write, restart: () => (position = begin) });
-    await write(encodeSavedNote({ ...note, bytes: position - begin, part: index + 1, parts: snapshots.length }));
+    const origin = await writeSnapshot({ write, restart: () => (position = begin) });
+    const note = { ...origin, bytes: position - begin, part: index + 1, parts: snapshots.length };
+    const padding = note.part === note.parts ? paddingFor(position + encodeSavedNote(note).length) : 0;
+    await write(encodeSavedNote(note, padding));
   }
   // An attempt that was dropped may have been longer than the file is now.
   await handle.truncate(position);
