@@ -1,12 +1,13 @@
 /** Other people's programs against three nodes. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { Resolver } from "node:dns/promises";
 import { chmodSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "quorate";
 import { lacks } from "../deploy/files.ts";
-import { BIN, quorate, up } from "../quorate/command.ts";
+import { BIN, finished, up } from "../quorate/command.ts";
 import { bytes, kill, Testbed, text } from "./servers.ts";
 
 /** Debian's packages are for this interpreter. */
@@ -42,7 +43,7 @@ test(
     assert.equal(
       (
         await shell(`ETCDCTL_ENDPOINTS=${ports.map((port) => `127.0.0.1:${port}`).join()} etcdctl endpoint status`)
-      ).match(/3\.5\.21, [^,]*, true/gu)?.length,
+      ).match(/3\.5\.24, [^,]*, true/gu)?.length,
       1,
     );
     await assert.rejects(shell("etcdctl member remove 1"), /quorate member remove/u);
@@ -138,37 +139,42 @@ test(
 );
 
 test(
-  "etcd import copies all keys and their leases, and locks keep their holders",
-  { skip: lacks("etcd", "--version") },
+  "CoreDNS 1.8.4 finds its records through etcd's proxy",
+  { skip: lacks("coredns", "-version") },
   async (context) => {
     const bed = new Testbed(context);
-    const [url, nodes] = await Promise.all([bed.startEtcd(), bed.startNodes()]);
-    const [source, target] = [bed.connect(url), bed.connect(nodes.urls[0]!)];
-    await Promise.all(
-      Array.from({ length: 600 }, (_, index) =>
-        source.call("Put", { key: Buffer.of(1, index >> 8, index), value: bytes(`${index}`) }),
-      ),
-    );
-    await source.call("Put", { key: bytes("large"), value: Buffer.alloc(1_500_000) });
-    for (const ID of ["9", "3"])
-      await source.call("Put", {
-        key: bytes(`job/${ID}`),
-        lease: (await source.call("LeaseGrant", { ID, TTL: 900 })).ID,
-      });
-    const copy = (...args: string[]) => quorate(["etcd", "import", ...args, "--endpoints", nodes.endpoints.join()]);
-    assert.match((await copy(url, "--prefix", "job/")).stdout, /^2 keys copied/u);
-    assert.match((await copy(url)).stdout, /^603 keys copied.*\n2 of them belong to 2 leases/u);
-    const all = async (client: typeof source) =>
-      (await client.call("Range", { key: bytes("\0"), range_end: bytes("m") })).kvs.map(({ key, value, lease }) => ({
-        key,
-        value,
-        lease,
-      }));
-    assert.deepEqual(await all(target), await all(source));
-    assert.equal((await target.call("Leader", { name: bytes("job") })).kv!.lease, "9");
-    assert.equal((await target.call("LeaseKeepAlive", { ID: "3" })).TTL, 900);
-    await source.call("Put", { key: Buffer.alloc(2_000, "x") });
-    assert.match((await copy(url, "--prefix", "x")).stderr, /exceeds 1024 bytes.* 0 keys were copied/u);
-    assert.match((await copy(`http://127.0.0.1:${(await freePorts(1))[0]}`)).stderr, /cannot be read: .*ECONNREFUSED/u);
+    const [{ urls }, [proxyPort, dnsPort]] = await Promise.all([bed.startNodes({ count: 1 }), freePorts(2)]);
+    await bed.connect(urls[0]!).call("Put", { key: bytes("/skydns/test/shop"), value: bytes('{"host":"10.1.2.3"}') });
+    const page = readFileSync(new URL("../../docs/guide/etcd.md", import.meta.url), "utf8");
+    const [program, ...args] = /^etcd grpc-proxy .*/mu
+      .exec(page)![0]
+      .replace("10.0.0.1:2379", new URL(urls[0]!).host)
+      .replace("23790", `${proxyPort}`)
+      .split(" ");
+    bed.start(program!, args);
+    const settings = `test:${dnsPort} {\n bind 127.0.0.1\n etcd {\n  endpoint http://127.0.0.1:${proxyPort}\n }\n}\n`;
+    writeFileSync(join(bed.folder, "Corefile"), settings);
+    bed.start("coredns", []);
+    const resolver = new Resolver({ timeout: 1_000, tries: 1 });
+    resolver.setServers([`127.0.0.1:${dnsPort}`]);
+    assert.deepEqual(await bed.until(() => resolver.resolve4("shop.test")), ["10.1.2.3"]);
   },
 );
+
+test("kubeadm accepts a node as its external etcd", { skip: lacks("kubeadm", "version") }, async (context) => {
+  const bed = new Testbed(context);
+  const { urls } = await bed.startNodes({ count: 1 });
+  const version = (await bed.run("kubeadm", ["version", "--output=short"])).trim().replace(/[-+].*/u, "");
+  const apiVersion = "kubeadm.k8s.io/v1beta4";
+  const nodeRegistration = { name: "localhost", criSocket: `unix://${bed.folder}/none`, imagePullPolicy: "Never" };
+  const settings = [
+    { apiVersion, kind: "InitConfiguration", localAPIEndpoint: { advertiseAddress: "192.0.2.1" }, nodeRegistration },
+    { apiVersion, kind: "ClusterConfiguration", kubernetesVersion: version, etcd: { external: { endpoints: urls } } },
+  ];
+  writeFileSync(join(bed.folder, "kubeadm.yaml"), settings.map((each) => JSON.stringify(each)).join("\n---\n"));
+  // Its other checks fail on a machine that is no node of Kubernetes.
+  const args = ["init", "phase", "preflight", "--config=kubeadm.yaml", "--v=1"];
+  const { stderr } = await finished(bed.start("kubeadm", args, { stdio: ["ignore", "pipe", "pipe"] }));
+  assert.match(stderr, /validating the external etcd version/u);
+  assert.doesNotMatch(stderr, /ExternalEtcdVersion/u);
+});

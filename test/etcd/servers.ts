@@ -2,13 +2,20 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn, type SpawnOptions } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient } from "@quorate/etcd/node";
 import { freePorts } from "quorate";
 import { BIN, finished } from "../quorate/command.ts";
+
+const ETCD_TLS_FLAGS = {
+  "cert-file": "pki/server.crt",
+  "key-file": "pki/server.key",
+  "trusted-ca-file": "pki/ca.crt",
+  "client-cert-auth": true,
+};
 
 export const bytes = (text: string): Buffer => Buffer.from(text);
 export const text = (value: Uint8Array): string => Buffer.from(value).toString();
@@ -24,6 +31,8 @@ export async function kill(child: ChildProcess, signal: NodeJS.Signals = "SIGKIL
 /** A folder, and the processes and clients that end with it. */
 export class Testbed {
   readonly folder = mkdtempSync(join(tmpdir(), "quorate-etcd-"));
+  /** Kills the last etcd, and waits until it serves again. */
+  restartEtcd = (): Promise<void> => Promise.reject(new Error("no etcd was started"));
   readonly #log = openSync(join(this.folder, "log"), "a");
   readonly #cleanUps: (() => unknown)[] = [() => rmSync(this.folder, { recursive: true })];
 
@@ -58,7 +67,7 @@ export class Testbed {
       try {
         return await attempt();
       } catch (cause) {
-        if (patience.aborted) throw new Error(readFileSync(join(this.folder, "log"), "utf8").slice(-6_000), { cause });
+        if (patience.aborted) throw new Error(this.readLog().slice(-6_000), { cause });
       }
     }
   }
@@ -69,18 +78,53 @@ export class Testbed {
     return client;
   }
 
-  /** Starts one member of etcd, and returns its URL. */
-  async startEtcd(): Promise<string> {
-    const [url, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
-    const urls = {
+  /** Starts one member of etcd, and returns its URL. With `tls`, it takes the certificates of `createEtcdPki`. */
+  async startEtcd({ tls = false, name = "etcd" } = {}): Promise<string> {
+    const [address, peerAddress] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+    const [url, peer] = [`http${tls ? "s" : ""}://${address}`, `http://${peerAddress}`];
+    const flags = {
       "listen-client-urls": url,
       "advertise-client-urls": url,
       "listen-peer-urls": peer,
       "initial-advertise-peer-urls": peer,
+      "initial-cluster": `default=${peer}`,
+      "data-dir": name,
+      ...(tls && ETCD_TLS_FLAGS),
     };
-    this.start("etcd", toFlags({ ...urls, "data-dir": "etcd", "initial-cluster": `default=${peer}` }));
-    await this.until(async () => assert.ok((await fetch(`${url}/health`)).ok));
-    return url!;
+    let child = this.start("etcd", toFlags(flags));
+    const untilServing = () =>
+      this.until(() => this.connect(url, tls ? this.readEtcdPki("client") : {}).call("Range", { key: bytes("a") }));
+    this.restartEtcd = async () => {
+      await kill(child);
+      child = this.start("etcd", toFlags(flags));
+      await untilServing();
+    };
+    await untilServing();
+    return url;
+  }
+
+  /** Writes an authority into the folder `pki`, a certificate `server`, and one for each name with these extensions. */
+  async createEtcdPki(clients: Readonly<Record<string, string>> = { client: "" }, folder = "pki"): Promise<void> {
+    mkdirSync(join(this.folder, folder));
+    const create = (name: string, ...args: string[]) =>
+      this.run("openssl", [
+        ..."req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2".split(" "),
+        ...["-subj", `/CN=${name}`, "-keyout", `${folder}/${name}.key`, "-out", `${folder}/${name}.crt`, ...args],
+      ]);
+    await create("ca");
+    const signing = ["-CA", `${folder}/ca.crt`, "-CAkey", `${folder}/ca.key`, "-addext", "basicConstraints=CA:FALSE"];
+    for (const [name, extension] of Object.entries({ server: "subjectAltName=IP:127.0.0.1", ...clients }))
+      await create(name, ...signing, ...(extension === "" ? [] : ["-addext", extension]));
+  }
+
+  readEtcdPki(name: string, folder = "pki") {
+    const read = (file: string) => readFileSync(join(this.folder, file));
+    return { ca: read("pki/ca.crt"), cert: read(`${folder}/${name}.crt`), key: read(`${folder}/${name}.key`) };
+  }
+
+  /** What the processes have written. */
+  readLog(): string {
+    return readFileSync(join(this.folder, "log"), "utf8");
   }
 
   /** With `tls`, the folder `certs` has the certificates. */
@@ -97,7 +141,7 @@ export class Testbed {
       });
       processes.set(id, child);
       await once(child.stdout!, "readable");
-      assert.match(String(child.stdout!.read()), /serves/u, readFileSync(join(this.folder, "log"), "utf8"));
+      assert.match(String(child.stdout!.read()), /serves/u, this.readLog());
     };
     await Promise.all(endpoints.map((_, index) => start(index + 1)));
     const urls = addresses.map((address) => `http${tls ? "s" : ""}://${address}`);

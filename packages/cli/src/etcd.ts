@@ -1,13 +1,25 @@
+import { existsSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
 import { type Command, InvalidArgumentError } from "commander";
 
 import { QuorateError } from "@quorate/base";
-import { EtcdError } from "@quorate/etcd";
-import { EtcdCopy } from "./etcd-copy.ts";
+import { EtcdError, Status, toKeyRange } from "@quorate/etcd";
+import type { Caller } from "@quorate/machine";
+import { explainEtcdSnapshot } from "@quorate/server";
+import { type CopyReport, EtcdCopy } from "./etcd-import/copy.ts";
+import { Source } from "./etcd-import/source.ts";
+import { Target } from "./etcd-import/target.ts";
 import { type CommonOptions, parsePath, readToken, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 
+const RETRY_MS = 1_000;
+/** etcd is away, has compacted what the import was about to read, or has let its token expire. */
+const PASSING_STATUSES: readonly number[] = [Status.unavailable, Status.outOfRange, Status.unauthenticated];
+
 interface ImportOptions extends CommonOptions {
   readonly prefix: string;
+  readonly follow: boolean;
+  readonly deleteOthers: boolean;
   readonly etcdCacert?: string;
   readonly etcdCert?: string;
   readonly etcdKey?: string;
@@ -21,9 +33,13 @@ export function addEtcd(program: Command, withCommon: (command: Command) => Comm
     program
       .command("etcd")
       .command("import")
-      .description("copy the keys and leases of a running etcd; other keys stay as they are")
+      .description(
+        "copy the keys and leases of a running etcd, and compare them; a repetition also deletes what etcd has deleted",
+      )
       .argument("<url>", "a member of etcd, such as http://127.0.0.1:2379", parseUrl)
       .option("--prefix <text>", "copy only the keys that begin with this", "")
+      .option("--follow", "go on copying etcd's changes until Ctrl-C or SIGTERM", false)
+      .option("--delete-others", "also delete the keys that etcd lacks and no import has written", false)
       .option("--etcd-cacert <file>", "certificate of the authority of etcd", parsePath)
       .option("--etcd-cert <file>", "client certificate for etcd", parsePath)
       .option("--etcd-key <file>", "key of that certificate", parsePath)
@@ -34,33 +50,83 @@ export function addEtcd(program: Command, withCommon: (command: Command) => Comm
 
 function parseUrl(text: string): string {
   if (/^https?:\/\/[^/?#@,]+\/?$/.test(text) && URL.canParse(text)) return text;
-  throw new InvalidArgumentError("not one URL such as http://127.0.0.1:2379");
+  const ofFile = existsSync(text) ? `. It may be a snapshot. ${explainEtcdSnapshot(text)}` : "";
+  throw new InvalidArgumentError(`not one URL such as http://127.0.0.1:2379${ofFile}`);
 }
 
 async function importFrom(url: string, options: ImportOptions): Promise<void> {
-  const { etcdUser: name, etcdPasswordFile } = options;
-  if ((name === undefined) !== (etcdPasswordFile === undefined))
+  if ((options.etcdUser === undefined) !== (options.etcdPasswordFile === undefined))
     throw badOption("--etcd-user and --etcd-password-file need each other");
-  const { EtcdClient } = await import("@quorate/etcd/node");
-  const source = new EtcdClient(url, readTls(url, options), timeoutOf(options).timeoutMs);
-  const copy = new EtcdCopy(source, timeoutOf(options));
-  try {
-    if (name !== undefined) {
-      const password = readToken(etcdPasswordFile!, "--etcd-password-file");
-      source.metadata["token"] = (await source.call("Authenticate", { name, password })).token;
+  const tls = readTls(url, options);
+  const switched = new AbortController();
+  if (options.follow) for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => switched.abort());
+  const targets: Target[] = [];
+  const copyOnce = async (client: Caller): Promise<CopyReport> => {
+    const source = await connectToEtcd(url, tls, options);
+    try {
+      const range = toKeyRange(source.range.key, source.range.range_end);
+      targets.push(new Target(client, timeoutOf(options), range, await source.readClusterId()));
+      const followsUntil = options.follow ? switched.signal : undefined;
+      return await new EtcdCopy(source, targets.at(-1)!, {
+        deletesOthers: options.deleteOthers,
+        followsUntil,
+        say: printMessage,
+      }).run();
+    } finally {
+      source.close();
     }
-    await withCluster(options, ({ client }) => copy.run(client, options.prefix));
+  };
+  const copy = async (client: Caller): Promise<CopyReport> => {
+    for (; ; await delay(RETRY_MS)) {
+      try {
+        return await copyOnce(client);
+      } catch (error) {
+        const mayPass = error instanceof EtcdError && PASSING_STATUSES.includes(error.status) && targets.length > 0;
+        if (!mayPass || !options.follow || switched.signal.aborted) throw error;
+        printMessage(`the import begins again, so do not switch over yet: ${error.message}`);
+      }
+    }
+  };
+  try {
+    printReport(await withCluster(options, ({ client }) => copy(client)), targets.at(-1)!.isOld, options.json);
   } catch (error) {
-    throw explain(error, url, copy.report.keys);
-  } finally {
-    source.close();
+    throw explain(
+      error,
+      url,
+      targets.reduce((sum, { writtenCount }) => sum + writtenCount, 0),
+    );
   }
-  const { keys, revision, leases, leasedKeys, expiredKeys, hasChanged } = copy.report;
+}
+
+async function connectToEtcd(url: string, tls: ReturnType<typeof readTls>, options: ImportOptions): Promise<Source> {
+  const { etcdUser: name, etcdPasswordFile, prefix } = options;
+  const password = name === undefined ? "" : readToken(etcdPasswordFile!, "--etcd-password-file");
+  const { EtcdClient } = await import("@quorate/etcd/node");
+  const client = new EtcdClient(url, tls, timeoutOf(options).timeoutMs);
+  try {
+    if (name !== undefined) client.metadata["token"] = (await client.call("Authenticate", { name, password })).token;
+    return new Source(client, prefix);
+  } catch (error) {
+    client.close();
+    throw error;
+  }
+}
+
+function printReport(report: CopyReport, isOld: boolean, isJson: boolean): void {
+  const { keys, revision, leases, leasedKeys, expiredKeys, deletedKeys, replacedKeys, hasChanged } = report;
   if (hasChanged) printMessage(`etcd has changed since revision ${revision}, and the copy lacks these changes`);
-  if (options.json) return printJson(copy.report);
-  print(`${keys} keys copied, as of revision ${revision} of etcd. They have new revisions, so restart their clients`);
-  print(`${leasedKeys} of them belong to ${leases} leases, which keep their ids and begin their TTL again`);
+  if (replacedKeys > 0) printMessage(`${replacedKeys} keys that other clients had written have got the values of etcd`);
+  if (isOld)
+    printMessage(
+      "the cluster is not fully upgraded, so its revisions may be below etcd's, and watches that resume may miss changes. Repeat the import after the upgrade",
+    );
+  if (isJson) return printJson(report);
+  print(`${keys} keys copied and compared, as of revision ${revision} of etcd`);
+  if (leases > 0)
+    print(`${leasedKeys} of them belong to ${leases} leases, which keep their ids and begin their TTL again`);
   if (expiredKeys > 0) print(`${expiredKeys} keys were left out, because their leases ended during the copy`);
+  if (deletedKeys > 0) print(`${deletedKeys} keys were deleted, because etcd lacks them`);
+  print("etcd's users and roles stay behind. Give each client a token instead, by: quorate token add");
 }
 
 function readTls(
