@@ -1,25 +1,32 @@
 /**
  * `npm run test:etcd [-- PATTERN]` runs etcd's own integration tests against Quorate. It needs Debian's golang-go and
- * golang-etcd-server-dev. An overlay makes their `NewClusterV3` ask this process for a new cluster.
+ * golang-etcd-server-dev. An overlay makes them ask this process for their clusters, and for the faults of the members.
  */
+import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { At } from "@quorate/machine";
-import { createNode, freePorts, type QuorateNode } from "quorate";
+import { freePorts } from "quorate";
 import { EtcdStore } from "../../../packages/kv/src/etcd/etcd-store.ts";
-import { finished } from "../../quorate/command.ts";
+import { BIN, finished } from "../../quorate/command.ts";
+import { LEFT_OUT } from "./left-out.ts";
+import { Member } from "./member.ts";
 
 const GOPATH = "/usr/share/gocode";
 const SOURCE = join(GOPATH, "src/go.etcd.io/etcd");
-/** Tests that reach into etcd's members, configure them, or make calls that Quorate does not serve. */
-const NEEDS_ETCD =
-  /\.Members\b|[wW]aitLeader|NewClientV3|Learner|TLS|Quota|MaxRequestBytes|ProgressReportInterval|NotifyInterval|Auth\b|Role|User|\.Member(?:Add|Remove|Update)|\.Hash|\.Snapshot\(|\.Launch|MaxTxnOps|AlarmRequest_ACTIVATE/u;
+const PACKAGES = ["integration", "clientv3/integration"];
+/** The functions of etcd's `cluster.go` that quorate.go replaces. */
+const REPLACED =
+  /^func (\(c \*cluster\) (?=Launch|waitLeader)|\(m \*member\) (?=(?:Stop|Terminate|Restart|WaitOK|Pause|Resume|\w+Connections|\w+lackhole|\w+Partition)\()|(?=NewClusterByConfig))/gmu;
+/** The tests spend most of their time waiting. */
+const TESTS_AT_ONCE = 3;
 
 /** Many tests expect literal revisions. */
 function numberDensely(): void {
@@ -36,91 +43,129 @@ function numberDensely(): void {
 
 function compile(name: string): string {
   const original = join(SOURCE, "integration/cluster.go");
-  writeFileSync(
-    join(folder, "cluster.go"),
-    readFileSync(original, "utf8").replace("func NewClusterV3(", "func newEtcdCluster("),
-  );
+  writeFileSync(join(folder, "cluster.go"), readFileSync(original, "utf8").replace(REPLACED, "func $1ofEtcd"));
   const added = fileURLToPath(new URL("quorate.go", import.meta.url));
   const Replace = { [original]: join(folder, "cluster.go"), [join(SOURCE, "integration/quorate.go")]: added };
   writeFileSync(join(folder, "overlay.json"), JSON.stringify({ Replace }));
-  const [program, env] = [join(folder, "tests"), { ...process.env, GOPATH, GO111MODULE: "off" }];
+  const [program, env] = [join(folder, name.replace("/", "-")), { ...process.env, GOPATH, GO111MODULE: "off" }];
   const args = ["test", "-c", "-vet=off", "-overlay", join(folder, "overlay.json"), "-o", program];
   execFileSync("go", args, { cwd: join(SOURCE, name), env, stdio: "inherit" });
   return program;
 }
 
-/** Returns all tests of a package, each with its source and that of the functions which it calls. */
-function readTests(name: string): readonly (readonly [test: string, source: string])[] {
-  const files = readdirSync(join(SOURCE, name)).filter((file) => file.endsWith("_test.go"));
-  const parts = files.flatMap((file) =>
-    readFileSync(join(SOURCE, name, file), "utf8")
-      .replace(/\/\/ .*/gu, "")
-      .split(/^func /mu)
-      .slice(1),
-  );
-  const functions = new Map(parts.map((part) => [part.slice(0, part.indexOf("(")), part]));
-  return [...functions.keys()]
-    .filter((each) => /^Test(?!Main$)/u.test(each))
-    .map((test) => {
-      const called = new Set([test]);
-      for (const each of called)
-        for (const [word] of functions.get(each)?.matchAll(/\w+(?=[()])/gu) ?? []) called.add(word);
-      return [test, [...called].map((each) => functions.get(each)).join()];
+/** The members of one test, and the server that takes its requests. */
+class Clusters {
+  readonly #data = mkdtempSync(join(folder, "data-"));
+  readonly #members = new Map<string, Member>();
+  readonly server = createServer(({ url }, response) => {
+    const { pathname, searchParams } = new URL(url!, "http://test");
+    this.#act(pathname.slice(1), searchParams).then(
+      (answer) => response.end(`${answer ?? ""}`),
+      (error) => response.writeHead(500).end(String(error)),
+    );
+  });
+
+  async #act(action: string, parameters: URLSearchParams): Promise<string | number | undefined> {
+    const members = parameters.getAll("member").map((address) => this.#members.get(address)!);
+    if (action === "create") return this.#create(Object.fromEntries(parameters));
+    return action === "untilLeader" ? untilLeader(members) : members[0]![action]();
+  }
+
+  async #create({ size, ...certificates }: Record<string, string>): Promise<string> {
+    const data = mkdtempSync(join(this.#data, "cluster-"));
+    const ports = await freePorts(3 * Number(size));
+    const peers = new Map(ports.splice(0, Number(size)).map((port, index) => [index + 1, `127.0.0.1:${port}`]));
+    const hasTls = "etcdCa" in certificates;
+    const list = [...peers].map((peer) => peer.join("=")).join();
+    if (hasTls)
+      await finished(spawn(process.execPath, [BIN, "certs", "--cluster=test", `--peers=${list}`], { cwd: data }));
+    const common = {
+      cluster: "test",
+      peers,
+      limits: { segmentBytes: 8 << 20 },
+      onWaiting: () => undefined,
+      ...certificates,
+    };
+    const members = [...peers.keys()].map((id) => {
+      const own = { id, data: join(data, `${id}`), ...(hasTls && { tls: join(data, `certs/node-${id}`) }) };
+      return new Member({ ...common, ...own }, { inner: ports.pop()!, outer: ports.pop()! });
     });
+    for (const member of members) this.#members.set(member.address, member);
+    await Promise.all(members.map((member) => member.start().then(() => member.untilReady())));
+    // By then, each node has opened the store for etcd's clients.
+    while (members.some(({ node }) => node!.status().etcdProblem !== "")) await delay(10);
+    await untilLeader(members);
+    return members.map(({ address }) => address).join();
+  }
+
+  async close(): Promise<void> {
+    this.server.close();
+    this.server.closeAllConnections();
+    await Promise.all([...this.#members.values()].map((member) => member.stop()));
+    rmSync(this.#data, { recursive: true });
+  }
 }
 
-async function startCluster(size: number): Promise<string> {
-  const data = mkdtempSync(join(folder, "data-"));
-  const peers = new Map((await freePorts(size)).map((port, index) => [index + 1, `127.0.0.1:${port}`]));
-  const options = {
-    cluster: "test",
-    peers,
-    etcd: "127.0.0.1:0",
-    limits: { segmentBytes: 8 << 20 },
-    onWaiting: () => undefined,
+/** Returns the index of the one of `members` that all running ones follow. */
+async function untilLeader(members: readonly Member[]): Promise<number> {
+  for (const patience = AbortSignal.timeout(60_000); ; await delay(20, null, { signal: patience })) {
+    const states = members.map(({ node }) => node?.replica.state());
+    const index = states.findIndex((state) => (state?.openBallot ?? 0) !== 0);
+    if (index >= 0 && states.every((state) => state === undefined || state.leader === states[index]!.leader))
+      return index;
+  }
+}
+
+/** Returns what the test has printed if it fails; null if it passes, or skips itself. */
+async function runTest({ name, program, test }: (typeof tests)[number]): Promise<string | null> {
+  const clusters = new Clusters();
+  await once(clusters.server.listen(0, "127.0.0.1"), "listening");
+  const env = {
+    ...process.env,
+    QUORATE_CLUSTERS: `http://127.0.0.1:${(clusters.server.address() as AddressInfo).port}`,
   };
-  const started = await Promise.all(
-    [...peers.keys()].map((id) => createNode({ ...options, id, data: join(data, `${id}`) })),
-  );
-  nodes.push(...started);
-  const urls = started.map((node) => node.status().etcd);
-  for (const url of urls) await fetch(`${url}/v3/lease/leases`, { method: "POST" });
-  // Given a URL, the client 3.4 sends an invalid `:authority` in some calls.
-  return urls.map((url) => new URL(url!).host).join();
+  const args = ["-test.v", "-test.timeout=3m", `-test.run=^${test}$`];
+  const { stdout, stderr } = await finished(spawn(program, args, { cwd: join(SOURCE, name), env }));
+  await clusters.close();
+  const complaints = (stdout + stderr).split("\n").filter((line) => !line.startsWith('{"level"'));
+  return new RegExp(`^--- (?:PASS|SKIP): ${test} `, "mu").test(stdout) ? null : complaints.join("\n").slice(0, 1_500);
 }
 
 numberDensely();
 const folder = mkdtempSync(join(tmpdir(), "quorate-etcd-tests-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
-const nodes: QuorateNode[] = [];
-const control = createServer(
-  ({ url }, response) => void startCluster(Number(url!.slice(1))).then((urls) => response.end(urls)),
-);
-await once(control.listen(0, "127.0.0.1"), "listening");
-const env = { ...process.env, QUORATE_CLUSTERS: `http://127.0.0.1:${(control.address() as AddressInfo).port}` };
-const counts = { passed: 0, failed: 0, "left out": 0 };
-for (const name of ["integration", "clientv3/integration"]) {
+const tests = PACKAGES.flatMap((name) => {
   const program = compile(name);
-  for (const [test, source] of readTests(name).filter(([each]) => new RegExp(process.argv[2] ?? "", "u").test(each))) {
-    if (!source.includes("NewClusterV3(") || NEEDS_ETCD.test(source)) {
-      counts["left out"] += 1;
-      continue;
-    }
-    const { stdout, stderr } = await finished(
-      spawn(program, ["-test.v", "-test.timeout=2m", `-test.run=^${test}$`], { cwd: folder, env }),
+  const listed = execFileSync(program, ["-test.list=^Test"], { cwd: join(SOURCE, name), encoding: "utf8" });
+  return listed.match(/^Test\w+/gmu)!.map((test) => ({ name, program, test }));
+});
+assert.deepEqual(
+  [...LEFT_OUT.keys()].filter((left) => tests.every(({ test }) => test !== left)),
+  [],
+  "these are no tests",
+);
+const chosen = tests.filter(({ test }) => new RegExp(process.argv[2] ?? "", "u").test(test));
+const waiting = chosen.filter(({ test }) => !LEFT_OUT.has(test));
+const counts = { passed: 0, failed: 0, "left out": chosen.length - waiting.length };
+const repeated: typeof tests = [];
+const runWaiting = async (): Promise<void> => {
+  for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
+    const failure = await runTest(next);
+    console.log(
+      failure === null ? `passed: ${next.name} ${next.test}` : `is repeated: ${next.name} ${next.test}\n${failure}`,
     );
-    const outcome = stdout.includes(`--- PASS: ${test} `)
-      ? "passed"
-      : stdout.includes(`--- SKIP: ${test} `)
-        ? "left out"
-        : "failed";
-    counts[outcome] += 1;
-    console.log(`${outcome}: ${name} ${test}${outcome === "failed" ? `\n${(stdout + stderr).slice(0, 1_500)}` : ""}`);
-    await Promise.all(nodes.splice(0).map((node) => node.close()));
-    for (const data of readdirSync(folder))
-      if (data.startsWith("data-")) rmSync(join(folder, data), { recursive: true });
+    if (failure === null) counts.passed++;
+    else repeated.push(next);
   }
+};
+await Promise.all(Array.from({ length: TESTS_AT_ONCE }, runWaiting));
+// Many have deadlines of a second or less, which they can miss beside others.
+for (const each of repeated) {
+  const failure = await runTest(each);
+  console.log(
+    failure === null ? `passed alone: ${each.name} ${each.test}` : `failed: ${each.name} ${each.test}\n${failure}`,
+  );
+  counts[failure === null ? "passed" : "failed"]++;
 }
-control.close();
 console.log(counts);
 process.exitCode = Number(counts.failed > 0 || counts.passed === 0);
