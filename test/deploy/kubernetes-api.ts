@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { type ChildProcess, spawnSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "quorate";
-import { type Testbed, toFlags } from "../etcd/servers.ts";
+import { kill, type Testbed, toFlags } from "../etcd/servers.ts";
 import { lacks } from "./files.ts";
 
 export const lacksKubernetes = lacks("kube-apiserver", "--version") || lacks("kubectl", "help");
@@ -17,6 +17,9 @@ interface Api {
   readonly access: readonly string[];
   /** Starts the controller that creates the pods of StatefulSets. */
   startController(): void;
+  stop(): Promise<void>;
+  /** Starts it again at the same address, with another store. */
+  start(storeFlags: Record<string, unknown>): Promise<void>;
 }
 
 export async function startApi(bed: Testbed, storeFlags: Record<string, unknown>): Promise<Api> {
@@ -31,9 +34,8 @@ export async function startApi(bed: Testbed, storeFlags: Record<string, unknown>
   writeFileSync(join(folder, "key"), privateKey);
   writeFileSync(join(folder, "tokens.csv"), "admin,admin,admin,system:masters\n");
   const start = (program: string, options: Record<string, unknown>) => bed.start(program, toFlags(options));
-  start("kube-apiserver", {
-    ...storeFlags,
-    "cert-dir": "certs",
+  const flags = {
+    "cert-dir": "api-certs",
     "bind-address": "127.0.0.1",
     "advertise-address": "127.0.0.1",
     "secure-port": String(apiPort),
@@ -43,13 +45,20 @@ export async function startApi(bed: Testbed, storeFlags: Record<string, unknown>
     "service-cluster-ip-range": "10.0.0.0/24",
     "token-auth-file": "tokens.csv",
     "disable-admission-plugins": "ServiceAccount",
-  });
+  };
   const access = ["--server", `https://127.0.0.1:${apiPort}`, "--insecure-skip-tls-verify", "--token", "admin"];
   const run = (args: readonly string[], input = ""): ReturnType<typeof spawnSync> =>
     spawnSync("kubectl", [...access, ...args], { encoding: "utf8", input });
-  await bed.until(() => bed.run("kubectl", [...access, "get", "namespace", "default"]));
+  let server: ChildProcess;
+  const startServer = async (ofStore: Record<string, unknown>): Promise<void> => {
+    server = start("kube-apiserver", { ...ofStore, ...flags });
+    await bed.until(() => bed.run("kubectl", [...access, "get", "namespace", "default"]));
+  };
+  await startServer(storeFlags);
   return {
     access,
+    start: startServer,
+    stop: () => kill(server),
     startController() {
       const kubeconfig = {
         apiVersion: "v1",
