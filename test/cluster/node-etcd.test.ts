@@ -188,7 +188,7 @@ test("a call for a lock that is cancelled late leaves the key with which its rep
   assert.equal(await count(), 1);
 });
 
-for (const { what, secondsLeft, trouble } of [
+for (const { what, nodes = 3, secondsLeft, trouble } of [
   {
     what: "a restart of all nodes gives a lease its full TTL again",
     secondsLeft: [17, 20],
@@ -211,9 +211,19 @@ for (const { what, secondsLeft, trouble } of [
     secondsLeft: [5, 10],
     trouble: async (cluster) => (await cluster.leader()).kill(),
   },
+  {
+    what: "nor does a stall of the only node",
+    nodes: 1,
+    secondsLeft: [5, 10],
+    async trouble({ world, nodes: [{ process }] }) {
+      process.stop();
+      await world.sleep(1_600);
+      process.resume();
+    },
+  },
 ])
   test(what, async (t) => {
-    const cluster = await startCluster(t, { etcdUrl });
+    const cluster = await startCluster(t, { nodes, etcdUrl });
     const { world } = cluster;
     const { ID } = await call(await cluster.leader(), "LeaseGrant", { TTL: 20 });
     await call(await cluster.leader(), "Put", { key, lease: ID });

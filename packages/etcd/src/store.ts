@@ -73,6 +73,7 @@ export class Store {
   #leaderlessSinceMs = Infinity;
   /** When a quorum last confirmed a leader. */
   #confirmedMs = -Infinity;
+  #confirmedTerm = -1;
   #owesResume = false;
   #opening: Promise<void> | null = null;
 
@@ -108,11 +109,15 @@ export class Store {
         resolve(error === null || error.code === "OVERLOADED"),
       ),
     );
-    this.#leaderlessSinceMs = isConfirmed ? Infinity : Math.min(this.#leaderlessSinceMs, startedMs);
-    if (!isConfirmed) return false;
+    if (!isConfirmed) {
+      this.#leaderlessSinceMs = Math.min(this.#leaderlessSinceMs, startedMs);
+      return false;
+    }
     const nowMs = this.node.clock.nowMs();
-    this.#owesResume ||= nowMs - this.#confirmedMs >= OUTAGE_MS;
-    this.#confirmedMs = nowMs;
+    // A slow answer alone is no outage. Otherwise, a stall now and then would keep long leases alive for ever.
+    const wasMissing = this.#leaderlessSinceMs !== Infinity || this.#term !== this.#confirmedTerm;
+    this.#owesResume ||= wasMissing && nowMs - this.#confirmedMs >= OUTAGE_MS;
+    [this.#leaderlessSinceMs, this.#confirmedMs, this.#confirmedTerm] = [Infinity, nowMs, this.#term];
     return true;
   }
 
