@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { EtcdClient } from "@quorate/etcd/node";
 import { freePorts } from "quorate";
+import { Source } from "../../packages/cli/src/etcd-import/source.ts";
 import { lacks } from "../deploy/files.ts";
 import { BIN, finished, quorate } from "../quorate/command.ts";
 import { bytes, Testbed, text } from "./servers.ts";
@@ -125,6 +126,24 @@ test("etcd import", { skip: lacks("etcd", "--version") }, async (context) => {
       assert.deepEqual(await contentOf(target, prefixOf("c")), wanted);
     },
   );
+
+  await context.test("a lease that expires at etcd does not count as a change by a client", async () => {
+    for (const ID of ["31", "32"]) await contend("e", ID);
+    const reader = new Source(source, "e/");
+    const revision = await reader.readRevision();
+    const keys = new Map();
+    for await (const page of reader.scan(revision)) for (const key of page) keys.set(key.name, key);
+    await source.call("LeaseRevoke", { ID: "31" });
+    assert.equal(await reader.hasBeenWritten(revision, keys), false);
+    await source.call("DeleteRange", { key: bytes("e/32") });
+    assert.equal(await reader.hasBeenWritten(revision, keys), true);
+  });
+
+  await context.test("refuses a lease that Quorate has with a shorter TTL", async () => {
+    await contend("f", "42");
+    await target.call("LeaseGrant", { ID: "42", TTL: 600 });
+    assert.match((await copy(url, "--prefix", "f/")).stderr, /Quorate has a lease 2a with a shorter TTL/u);
+  });
 
   await context.test("fails if the keys differ at the end", async () => {
     await put(source, "d/key", "of etcd");

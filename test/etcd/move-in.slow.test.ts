@@ -53,7 +53,10 @@ test(
     );
     ports.set("2379", new URL(oldUrl!).port).set("2779", new URL(backUrl!).port);
     const page = PAGE.replace(/(?<=127\.0\.0\.1:)\d+/gu, (port) => ports.get(port)!);
-    const [startNodes, follow, backUp, mirror] = Array.from(page.matchAll(/^```sh\n([^`]*)/gmu), (match) => match[1]!);
+    const [prepare, startNodes, follow, backUp, mirror] = Array.from(
+      page.matchAll(/^```sh\n([^`]*)/gmu),
+      (match) => match[1]!,
+    );
     mkdirSync(join(bed.folder, "bin"));
     writeFileSync(join(bed.folder, "bin/quorate"), `#!/bin/sh\nexec "${process.execPath}" "${BIN}" "$@"\n`, {
       mode: 0o755,
@@ -63,7 +66,7 @@ test(
 
     const nodes = bed.start(
       "bash",
-      shell(`trap 'kill $(jobs -p); wait' TERM EXIT\n${startNodes}\ntouch started\nwait`),
+      shell(`trap 'kill $(jobs -p); wait' TERM EXIT\n${prepare}\n${startNodes}\ntouch started\nwait`),
     );
     bed.defer(() => kill(nodes, "SIGTERM"));
     await bed.until(async () => readFileSync(join(bed.folder, "started")));

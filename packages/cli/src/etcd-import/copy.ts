@@ -20,6 +20,8 @@ import type { Target, Write } from "./target.ts";
 
 /** etcd's shortest TTL is 2 s. */
 const LEASE_ROUND_MS = 250;
+/** etcd may go on for other keys, and tell its watchers of revisions that the import has not seen. */
+const LATE_REVISIONS = 500_000;
 const POLL_MS = 100;
 const POLLS_PER_PING = 10;
 
@@ -35,7 +37,7 @@ export interface CopyReport {
   /** The keys that another client of the target had written: those that were overwritten, and those that etcd lacks. */
   replacedKeys: number;
   otherKeys: number;
-  /** Whether etcd had changed the keys again at the end. */
+  /** Whether a client of etcd had changed the keys again at the end. */
   hasChanged: boolean;
 }
 
@@ -59,6 +61,9 @@ export class EtcdCopy {
   #deletedCount = 0;
   #replacedCount = 0;
   #isFollowing = false;
+  #isTaking = false;
+  /** From then on, the holders renew their leases at the target, or revoke them. */
+  #hasSwitched = false;
 
   constructor(source: Source, target: Target, options: CopyOptions) {
     this.#source = source;
@@ -79,7 +84,8 @@ export class EtcdCopy {
   }
 
   async #renewLeases(signal: AbortSignal): Promise<void> {
-    for (; !signal.aborted; await delay(LEASE_ROUND_MS)) await this.#leases.renewDue(this.#isFollowing);
+    for (; !signal.aborted && !this.#hasSwitched; await delay(LEASE_ROUND_MS))
+      await this.#leases.renewDue(this.#isFollowing);
   }
 
   async #copy(signal: AbortSignal): Promise<CopyReport> {
@@ -89,8 +95,9 @@ export class EtcdCopy {
     await this.#target.continueAbove(this.#revision);
     await this.#reconcile(signal);
     if (followsUntil !== undefined) await this.#follow(followsUntil, signal);
-    await this.#target.continueAbove(this.#revision);
+    await this.#target.continueAbove(this.#revision + LATE_REVISIONS);
     await this.#leases.renewAll();
+    this.#hasSwitched = true;
     const revision = await this.#target.readRevision();
     if (followsUntil !== undefined)
       say(`Quorate has all changes up to revision ${this.#revision} of etcd. Start the clients on Quorate now`);
@@ -173,11 +180,12 @@ export class EtcdCopy {
   /** Returns etcd's present revision, once the target has all changes up to it. */
   async #catchUp(signal: AbortSignal): Promise<number> {
     const revision = await this.#source.readRevision();
+    const isAt = (taken: number): boolean => this.#revision === taken && !this.#isTaking;
     while (!signal.aborted && this.#revision < revision) {
       const before = this.#revision;
       await delay(POLL_MS);
       // etcd reads all keys for this question, so it is not asked while changes arrive.
-      if (this.#revision === before && (await this.#source.isUnchanged(before, this.#wanted.size, revision))) break;
+      if (isAt(before) && (await this.#source.isUnchanged(before, this.#wanted.size, revision)) && isAt(before)) break;
     }
     return revision;
   }
@@ -186,12 +194,14 @@ export class EtcdCopy {
     if (changes.length === 0) return;
     new Capacity().add(changes).require();
     const revision = changes.at(-1)!.modRevision;
+    this.#isTaking = true;
     await this.#target.continueAbove(revision);
     await this.#apply(changes);
     for (const change of changes)
       if (change.kind === "delete") this.#wanted.delete(change.name);
       else this.#wanted.set(change.name, summarize(change));
     this.#revision = revision;
+    this.#isTaking = false;
   }
 
   /** Several revisions share a command, unless they change the same key, or create keys for different leases. */
@@ -234,7 +244,7 @@ export class EtcdCopy {
     const wrong = [...missing, ...imported, ...(this.#options.deletesOthers ? others : [])];
     if (wrong.length > 0) {
       const message = `Quorate differs from revision ${revision} of etcd in ${nameKeys(wrong)}. Stop the other clients that write these keys`;
-      throw new QuorateError("TOO_STALE", "applied", message);
+      throw new QuorateError("TOO_STALE", "not-applied", message);
     }
     if (others.length > 0)
       this.#options.say(
@@ -251,7 +261,7 @@ export class EtcdCopy {
       deletedKeys: this.#deletedCount,
       replacedKeys: this.#replacedCount,
       otherKeys: others.length,
-      hasChanged: !(await this.#source.isUnchanged(revision, allCount, await this.#source.readRevision())),
+      hasChanged: await this.#source.hasBeenWritten(revision, wanted),
     };
   }
 }

@@ -1,7 +1,7 @@
 import { ENUMS, EtcdError, keyToText, type Received, Status } from "@quorate/etcd";
 import type { EtcdClient } from "@quorate/etcd/node";
-import { KV_LIMITS } from "@quorate/kv";
-import type { Key } from "./inventory.ts";
+import { KV_LIMITS, NO_LEASE } from "@quorate/kv";
+import type { Inventory, Key } from "./inventory.ts";
 
 /** A value may have 1.5 MiB, and etcd builds a whole page in memory. */
 const PAGE_KEYS = 500;
@@ -57,6 +57,21 @@ export class Source {
       limit: 1,
     });
     return later.kvs.length === 0 && later.count === count;
+  }
+
+  /** Returns whether a client has changed the `keys` of revision `since`. After a switch, leases expire without one. */
+  async hasBeenWritten(since: number, keys: Inventory): Promise<boolean> {
+    const revision = await this.readRevision();
+    if (await this.isUnchanged(since, keys.size, revision)) return false;
+    const deleted = new Map(keys);
+    for await (const page of this.scan(revision))
+      for (const { name, modRevision } of page) {
+        if (modRevision > since) return true;
+        deleted.delete(name);
+      }
+    for (const lease of new Set(Array.from(deleted.values(), (key) => key.lease)))
+      if (lease === NO_LEASE || (await this.readTtlSeconds(lease)) > 0) return true;
+    return false;
   }
 
   /** Returns the TTL that the lease was granted; 0 if it has ended. */

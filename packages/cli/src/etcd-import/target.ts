@@ -91,8 +91,11 @@ export class Target {
 
   /** Creates the lease, or lets its TTL begin again. */
   async keepLease(id: string, ttlSeconds: number): Promise<void> {
-    if ((await this.#send({ kind: "grant", id, ttlSeconds })).kind === "failed")
-      await this.#send({ kind: "renew", id, scope: [""] });
+    if ((await this.#send({ kind: "grant", id, ttlSeconds })).kind !== "failed") return;
+    const renewed = await this.#send({ kind: "renew", id, scope: [""] });
+    if (renewed.kind === "lease" && renewed.ttlSeconds >= ttlSeconds) return;
+    const what = `Quorate has a lease ${BigInt(id).toString(16)} with a shorter TTL, or from before a restore`;
+    throw new QuorateError("TOO_STALE", "not-applied", `${what}. Revoke it there`);
   }
 
   async #writeAtOnce(writes: readonly Write[]): Promise<void> {

@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { shellWord } from "@quorate/io";
 
 /** etcd's snapshot is a database of bbolt, whose first page has this number after its header. */
@@ -10,8 +11,10 @@ export function isEtcdSnapshot(head: Uint8Array): boolean {
 
 /** Returns the commands that bring the keys of etcd's snapshot file into a running cluster. */
 export function explainEtcdSnapshot(file: string): string {
+  // An import knows its source by the cluster id, which all restores with the same token share.
+  const flags = `--data-dir old-etcd --initial-cluster-token ${randomUUID().slice(0, 8)}`;
   return (
-    `To bring its keys in, run etcd on it: etcdutl snapshot restore ${shellWord(file)} --data-dir old-etcd (in etcd 3.4: etcdctl), ` +
+    `To bring its keys in, run etcd on it: etcdutl snapshot restore ${shellWord(file)} ${flags} (in etcd 3.4: etcdctl), ` +
     `and then: etcd --data-dir old-etcd. While that runs: quorate etcd import http://127.0.0.1:2379`
   );
 }
