@@ -8,6 +8,7 @@ import { exampleFolder } from "../docs/run-examples.ts";
 import { BIN, finished } from "../quorate/command.ts";
 
 const PAGE = readFileSync(new URL("../../docs/operating/tables.md", import.meta.url), "utf8");
+const FORMATS = readFileSync(new URL("../../docs/reference/table-files.md", import.meta.url), "utf8");
 const APP = `
 import { table } from "quorate";
 const validate = (value: any) => (typeof value.mail === "string" ? { value } : { issues: [{ message: "no mail" }] });
@@ -58,7 +59,7 @@ test("the examples on the page do what it says", async () => {
   const lines = [...PAGE.matchAll(/^quorate (table .+?) +# (.+)$/gmu)];
   assert.equal(lines.length, 10);
   for (const [, command, printed] of lines) assert.equal(await print(command.replaceAll("'", "")), printed);
-  await print("table import tasks page - --key-field id", /```csv\n(.*?)```/su.exec(PAGE)[1]);
+  await print("table import tasks page - --key-field id", /```csv\n(.*?)```/su.exec(FORMATS)[1]);
   assert.deepEqual(await recordsOf(define("tasks"), "page"), [
     { id: 1, title: "=1+1", done: true, due: new Date("2030-01-20T08:30Z"), tags: ["red"] },
     { id: 2, title: "", done: false, due: null },

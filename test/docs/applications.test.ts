@@ -9,9 +9,10 @@ import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 test("the examples of the guide to applications compile, and print what they say", async () => {
   const [app, client] = examplesOf("guide/applications.md");
-  const [[tables, watch, numbers, prices], [jobs, keys, schedule], [migrated], [transactions], [effects]] = [
+  const [[tables, watch, numbers, prices], [jobs, keys], [schedule], [migrated], [transactions], [effects]] = [
     "guide/tables.md",
     "guide/queues.md",
+    "guide/schedules.md",
     "guide/deploys.md",
     "guide/transactions.md",
     "guide/effects.md",
@@ -30,7 +31,7 @@ test("the examples of the guide to applications compile, and print what they say
   assert.equal(await run(client), "300\nfalse\n");
   assert.equal(await run(tables), "order\n2\n");
   for (const silent of [watch, numbers, prices]) assert.equal(await run(silent), "");
-  assert.equal(await run(transactions), "1\ntrue\n");
+  assert.equal(await run(transactions), "1\n");
   assert.equal(await run(effects), "");
   while (!(await command("effect", "list")).stdout.includes("over the limit"));
   const pending = await command("effect", "list", "--to", "quorate.app", "--to-key", "accounts/cat");

@@ -10,7 +10,9 @@ import { createNode, freePorts } from "quorate";
 import { lacks } from "../deploy/files.ts";
 import { EVENT_LINES } from "../../packages/server/src/observe/event-lines.ts";
 
-const PAGE = fileURLToPath(new URL("../../docs/operating/monitoring.md", import.meta.url));
+const pathOf = (file: string): string => fileURLToPath(new URL(`../../${file}`, import.meta.url));
+const PAGE = pathOf("docs/reference/metrics.md");
+const ALERTS = pathOf("deploy/alerts.yaml");
 const TABLE = /(?<=<!-- metrics: .* -->\n).*(?=<!-- end of metrics -->)/su;
 
 /** Returns what a new node prints at `/metrics`. */
@@ -26,7 +28,7 @@ async function printedMetrics(): Promise<string> {
   }
 }
 
-test("docs/operating/monitoring.md lists every metric that a node prints, with its type and meaning", async () => {
+test("docs/reference/metrics.md lists every metric that a node prints, with its type and meaning", async () => {
   const printed = await printedMetrics();
   const rows = [...printed.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\S+)$/gmu)].map(
     ([, name, help, type]) => `| \`${name}\` | ${type} | ${help} |`,
@@ -48,15 +50,16 @@ test(
   () => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-rules-"));
     try {
-      const blocks = [...readFileSync(PAGE, "utf8").matchAll(/```yaml\n([\s\S]*?)```/gu)].map((match) => match[1]!);
-      const checks = { scrape_configs: ["check", "config", "--syntax-only"], groups: ["check", "rules"] };
-      for (const [key, check] of Object.entries(checks)) {
-        const file = join(folder, `${key}.yaml`);
-        writeFileSync(
-          file,
-          blocks.find((block) => block.startsWith(key))!,
-        );
-        const { status, stdout, stderr } = spawnSync("promtool", [...check, file], { encoding: "utf8" });
+      const settings = join(folder, "prometheus.yaml");
+      writeFileSync(
+        settings,
+        /```yaml\n([^]*?)```/u.exec(readFileSync(pathOf("docs/operating/monitoring.md"), "utf8"))![1]!,
+      );
+      for (const check of [
+        ["config", "--syntax-only", settings],
+        ["rules", ALERTS],
+      ]) {
+        const { status, stdout, stderr } = spawnSync("promtool", ["check", ...check], { encoding: "utf8" });
         assert.equal(status, 0, stdout + stderr);
       }
     } finally {
@@ -67,16 +70,16 @@ test(
 
 test("the alert rules use only metrics that exist", () => {
   const page = readFileSync(PAGE, "utf8");
-  const rules = page.slice(page.indexOf("groups:"), page.indexOf("## Log"));
+  const rules = readFileSync(ALERTS, "utf8");
   const used = [...rules.matchAll(/quorate_\w+/gu)].map(([name]) => name.replace(/_bucket$/u, ""));
   assert.ok(used.length >= 7);
   for (const name of used) assert.match(page, new RegExp(`^\\| \`${name}\` \\| `, "mu"), name);
 });
 
-test("docs/operating/monitoring.md lists every event of the log, with its level", () => {
-  const listed = [...readFileSync(PAGE, "utf8").matchAll(/^\| `([a-z-]+)` \| (\w+) \| /gmu)].map(
-    ([, event, level]) => `${event} ${level}`,
-  );
+test("docs/reference/events.md lists every event of the log, with its level", () => {
+  const listed = [
+    ...readFileSync(pathOf("docs/reference/events.md"), "utf8").matchAll(/^\| `([a-z-]+)` \| (\w+) \| /gmu),
+  ].map(([, event, level]) => `${event} ${level}`);
   const events = Object.entries(EVENT_LINES).map(([event, { level }]) => `${event} ${level}`);
   assert.deepEqual(listed.sort(), events.sort());
 });

@@ -10,22 +10,21 @@ import { BIN, finished } from "../quorate/command.ts";
 
 const page = readFileSync(fileURLToPath(new URL("../../docs/operating/security.md", import.meta.url)), "utf8");
 
-test("the commands of the page on security make a cluster that refuses what the page says", async () => {
+test("the commands of the page on security make a token that is refused what the page says", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-docs-security-"));
-  const ports = await freePorts(3);
-  const blocks = [...page.matchAll(/```sh\n([\s\S]*?)```/g)].map((match) => match[1]!);
-  assert.equal(blocks.length, 3);
+  const [port] = await freePorts(1);
   const script = [
     `quorate() { "${process.execPath}" "${BIN}" "$@"; }`,
-    // Ends exactly the nodes that this script started.
+    // Ends exactly the node that this script started.
     `trap 'kill $(jobs -p); wait' EXIT`,
-    ...blocks,
-  ]
-    .join("\n")
-    .replace("quorate serve", `"${process.execPath}" "${BIN}" serve`)
-    .replace(/\b740([123])\b/g, (_, digit: string) => String(ports[Number(digit) - 1]))
-    // The nodes are still starting when the first command runs.
-    .replace("blue --tls certs/client", "blue --tls certs/client --timeout 60s");
+    `export QUORATE_CLUSTER=prod QUORATE_PEERS=1=127.0.0.1:${port} QUORATE_ENDPOINTS=127.0.0.1:${port}`,
+    "export QUORATE_TLS=certs/client QUORATE_TOKENS=tokens.json",
+    'quorate certs --cluster prod --peers "$QUORATE_PEERS"',
+    'quorate token add app --write "" > app.token',
+    `"${process.execPath}" "${BIN}" serve --id 1 --data data --tls certs/node-1 &`,
+    "quorate member wait 1 --timeout 60s",
+    /```sh\n([^]*?)```/u.exec(page)![1]!,
+  ].join("\n");
   try {
     const { code, stdout, stderr } = await finished(spawn("bash", ["-ec", script], { cwd: folder }));
     assert.equal(code, 0, stderr);

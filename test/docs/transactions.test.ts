@@ -14,7 +14,7 @@ test("the program on the page on transactions prints what it says, is counted, a
   await using cluster = await startTestCluster({ machines: [file] });
   const { code, stdout, stderr } = await runExample(folder.path, program!, cluster.endpoints);
   assert.equal(code, 0, stderr);
-  assert.equal(stdout, "[ 70, 30 ]\nnot enough money\n65\n");
+  assert.equal(stdout, "[ 70, 30 ]\nnot enough money\n65\ntrue\n");
   const pages = await Promise.all(
     cluster.endpoints.map(async (endpoint) => (await fetch(`${endpoint.replace("ws:", "http:")}/metrics`)).text()),
   );
@@ -24,7 +24,7 @@ test("the program on the page on transactions prints what it says, is counted, a
         .join("")
         .matchAll(new RegExp(`^quorate_transaction_attempts_total\\{.*outcome="${outcome}".*\\} (\\d+)$`, "gmu")),
     ].reduce((sum, [, count]) => sum + Number(count), 0);
-  assert.deepEqual([attempts("committed"), attempts("refused")], [2, 1]);
+  assert.deepEqual([attempts("committed"), attempts("refused")], [3, 1]);
   await using q = connect(cluster.endpoints);
   const saved = await saveSnapshot(q, { endpoints: cluster.endpoints, file: join(folder.path, "saved") });
   assert.ok(saved.keyedGroups.length > 1);

@@ -88,8 +88,8 @@ export function testGuides(installed: () => Installed): void {
 
     test("the daily job runs on one of three machines, and once a day", async () => {
       const { bin, folder } = installed();
-      const [serve] = blocks("docs/guide/locks.md", "bash");
-      const [crontab] = blocks("docs/guide/locks.md", "crontab");
+      const [serve] = blocks("docs/guide/schedules.md", "bash");
+      const [crontab] = blocks("docs/guide/schedules.md", "crontab");
       const ports = await freePorts(3);
       const local = (text: string): string =>
         text.replaceAll(/10\.0\.0\.(\d):7401/gu, (_, machine) => `127.0.0.1:${ports[Number(machine) - 1]}`);

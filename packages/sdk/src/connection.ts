@@ -36,7 +36,7 @@ export interface Quorate extends AsyncClosable {
    * Returns the records that `table` describes.
    *
    * @example
-   * const { records, next } = await q.table(invoices).at("acme").find("status", "open");
+   * const { records, next } = await q.table(invoices).at("acme").query("byStatus", { status: "open" }).page();
    */
   table<Row, Key, Indexed, Named = unknown>(
     table: TableDefinition<Row, Key, Indexed, Named>,
@@ -89,9 +89,9 @@ export interface Quorate extends AsyncClosable {
    *
    * @example
    * await q.transact(async (tx) => {
-   *   const { balance } = await tx.in(accounts.at("ann")).read();
-   *   tx.in(accounts.at("ben")).call({ add: balance });
-   *   tx.in(accounts.at("ann")).call({ add: -balance });
+   *   const { balance } = await tx.room(accounts).at("ann").read();
+   *   tx.room(accounts).at("ben").add(balance);
+   *   tx.room(accounts).at("ann").add(-balance);
    * });
    */
   transact<T>(run: (transaction: Transaction) => T | Promise<T>, options?: TransactOptions): Promise<T>;

@@ -1,4 +1,4 @@
-/** The names of the events in the node's log (docs/operating/monitoring.md). `NodeEvent` of the server describes them. */
+/** The names of the events in the node's log (docs/reference/events.md). `NodeEvent` of the server describes them. */
 export type WarningKind =
   | "option-ignored"
   | "effect-failed"

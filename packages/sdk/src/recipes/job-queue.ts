@@ -54,7 +54,7 @@ export interface JobQueue<T> {
 }
 
 /**
- * Returns the job queue with this name. Jobs are JSON values of at most 1 MiB.
+ * Returns the job queue with this name. Jobs are JSON values of at most 1 MiB. Prefer `q.queue`, which is built on it.
  *
  * Every job is processed at least once, even if workers die, hang or lose the cluster. Each worker
  * keeps all waiting jobs in memory, so a queue should have at most about 100,000.

@@ -104,7 +104,7 @@ function fromQueues(figure: "waiting" | "late" | "failed"): Metric["read"] {
   return ({ jobs }) => samplesBy("queue", jobs?.queues.map((queue) => [queue.name, queue[figure]] as const) ?? []);
 }
 
-/** All metrics of a node. `docs/operating/monitoring.md` lists them. */
+/** All metrics of a node. `docs/reference/metrics.md` lists them. */
 export const METRICS: readonly Metric[] = [
   {
     name: "quorate_build_info",

@@ -1,0 +1,96 @@
+# Alert rules for Prometheus. Adapt the thresholds to your disks and load.
+groups:
+  - name: quorate
+    rules:
+      - alert: QuorateHasNoLeader
+        expr: sum(quorate_is_leader) == 0 or absent(quorate_is_leader)
+        for: 30s
+        annotations:
+          summary: No node accepts writes. Run "quorate status" to see which nodes are missing.
+      - alert: QuorateGroupHasNoLeader
+        expr: quorate_groups_without_leader > 0
+        for: 1m
+        annotations:
+          summary: Some keys of keyed state machines cannot be used. "quorate status" says why.
+      - alert: QuorateGroupLacksCopy
+        expr: quorate_groups_underreplicated > 0
+        for: 10m
+        annotations:
+          summary: Some data of keyed state machines has too few copies. One more failure may make it unavailable. "quorate group list" shows what is missing.
+      - alert: QuorateLacksVote
+        expr: quorate_main_group_underreplicated > 0
+        for: 10m
+        annotations:
+          summary: The key-value store and the locks lack a vote. One more failure may stop them. "quorate status" shows which node is down or has lost its vote.
+      - alert: QuorateNodeIsDown
+        expr: up{job="quorate"} == 0
+        for: 2m
+        annotations:
+          summary: One more failure may stop all writes. Restart or replace the node.
+      - alert: QuorateDiskIsFull
+        expr: quorate_disk_full == 1
+        annotations:
+          summary: The node refuses writes until its disk has space.
+      - alert: QuorateDiskHasDamage
+        expr: quorate_damaged_blocks_total > 0
+        annotations:
+          summary: The node has found unreadable data since its start. "quorate status" says where, and whether a group is halted. Check the disk.
+      - alert: QuorateMemoryIsLow
+        expr: (quorate_memory_used_bytes - clamp_min(quorate_cache_bytes - 0.1 * quorate_memory_limit_bytes, 0)) / quorate_memory_limit_bytes > 0.6
+        annotations:
+          summary: At 75 %, writes that need memory are refused, or the node falls behind. Give the node more memory, or delete data that stays in memory.
+      - alert: QuorateDiskIsSlow
+        expr: histogram_quantile(0.99, rate(quorate_log_sync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        annotations:
+          summary: The disk of this node is slow. Writes wait for the disks of a majority.
+      - alert: QuorateLeaderChangesOften
+        expr: increase(quorate_leader_changes_total[15m]) > 5
+        annotations:
+          summary: The leader is overloaded, its disk stalls, or the network is unreliable.
+      - alert: QuorateCertificateExpires
+        expr: quorate_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        annotations:
+          summary: Renew the certificate of the node with "quorate certs --renew". Once it has expired, nobody can connect to the node.
+      - alert: QuorateNodeLags
+        expr: max by (peer) (quorate_peer_lag_slots and on (instance) quorate_is_leader == 1) > 10000
+        for: 5m
+        annotations:
+          summary: Node {{ $labels.peer }} cannot keep up. If the leader fails now, this node cannot take over quickly.
+      - alert: QuorateEffectsFail
+        expr: quorate_effects_failed > 0
+        for: 10m
+        annotations:
+          summary: A room refuses the calls of another room, or throws. "quorate effect list" says why.
+      - alert: QuorateJobsAreLate
+        expr: max by (queue) (quorate_jobs_late) > 0
+        for: 10m
+        annotations:
+          summary: Queue {{ $labels.queue }} has no workers, or too few.
+      - alert: QuorateJobsHaveFailed
+        expr: max by (queue) (quorate_jobs_failed) > 0
+        annotations:
+          summary: Jobs have failed for good. "quorate queue jobs {{ $labels.queue }} --failed" says why.
+      - alert: QuorateScheduleIsMissed
+        expr: max by (schedule) (quorate_schedules_missed) > 0
+        for: 30m
+        annotations:
+          summary: No process runs {{ $labels.schedule }}, or its run throws or hangs.
+      - alert: QuorateTimersFail
+        expr: quorate_timers_failing > 0
+        for: 5m
+        annotations:
+          summary: The timer of a room throws or is stopped, and runs again each minute. "quorate status" names the room and the error. Deploy a correction.
+      - alert: QuorateLosesRunners
+        expr: increase(quorate_runners_lost_total[15m]) > 5
+        annotations:
+          summary: Deployed code takes too much time or memory, which delays other calls. The events "method-slow" and "runner-lost" in the log say where.
+      - alert: QuorateHasBug
+        expr: increase(quorate_bugs_total[15m]) > 0
+        annotations:
+          summary: Background work of the node has hit a bug in Quorate, and is retried. Report it with the stack in the log.
+      - alert: QuorateRefusesRequests
+        expr: rate(quorate_requests_refused_total{code!~"NO_LEADER|NOT_FORMED|REFUSED|WRONG_GROUP"}[5m]) > 0
+        for: 5m
+        annotations:
+          summary: The node refuses requests of clients. The label "code" says why, for example OVERLOADED or DISK_FULL.
