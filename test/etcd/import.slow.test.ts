@@ -151,7 +151,7 @@ test("etcd import", { skip: lacks("etcd", "--version") }, async (context) => {
     await put(target, "d/key", "of a client that has switched too early");
     const { code, stderr } = await end();
     assert.equal(code, 1);
-    assert.match(stderr, /differs from revision \d+ of etcd in "d\/key"/u);
+    assert.match(stderr, /differs from revision \d+ of etcd in "d\/key".* it undoes what clients have changed/u);
   });
 
   await context.test("etcd's snapshot file is recognized", { skip: lacks("etcdctl", "version") }, async () => {

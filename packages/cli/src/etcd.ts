@@ -94,6 +94,7 @@ async function importFrom(url: string, options: ImportOptions): Promise<void> {
       error,
       url,
       targets.reduce((sum, { writtenCount }) => sum + writtenCount, 0),
+      switched.signal.aborted,
     );
   }
 }
@@ -143,10 +144,13 @@ function readTls(
   };
 }
 
-function explain(error: unknown, url: string, keys: number): unknown {
+function explain(error: unknown, url: string, keys: number, mayHaveSwitched: boolean): unknown {
   const failure = error instanceof EtcdError ? badOption(`the keys of ${url} cannot be read: ${error.message}`) : error;
   if (!(failure instanceof QuorateError)) return error;
-  const message = `${failure.message.replace(/\.$/, "")}. ${keys} keys were copied. It is safe to run the command again`;
+  const advice = mayHaveSwitched
+    ? "If you run the command again, it undoes what clients have changed in etcd's keys on Quorate"
+    : "It is safe to run the command again";
+  const message = `${failure.message.replace(/\.$/, "")}. ${keys} keys were copied. ${advice}`;
   const outcome = failure.outcome === "not-applied" && keys > 0 ? "applied" : failure.outcome;
   return new QuorateError(failure.code, outcome, message, { keys }, null, error);
 }
