@@ -185,8 +185,8 @@ test("a command that throws changes nothing", () => {
 test("an image of a newer version is refused in words", () => {
   const context = new LogOfOne().context();
   assert.throws(
-    () => kvMachine().restore(context, 4),
-    (error) => error instanceof QuorateError && error.code === "LOG_NEWER" && /version 4/.test(error.message),
+    () => kvMachine().restore(context, 5),
+    (error) => error instanceof QuorateError && error.code === "LOG_NEWER" && /version 5/.test(error.message),
   );
 });
 
