@@ -75,7 +75,6 @@ export class ScenarioRun {
   readonly #injector: Injector;
   /** They observe the first cluster. */
   readonly #observers: Observer[];
-  readonly #clusters: VirtualCluster[] = [];
 
   constructor(config: RunConfig, seed: number, schedule: readonly Fault[], observers: readonly Observer[]) {
     this.seed = seed;
@@ -100,7 +99,6 @@ export class ScenarioRun {
         process,
       );
     const cluster: VirtualCluster = new VirtualCluster(this.world, { ...options, perNode, setup });
-    this.#clusters.push(cluster);
     cluster.dataLossGuard.lossesMax = 0;
     for (const node of cluster.nodes) node.supervisor.onRejoined = () => this.spawn(readmit(cluster, node));
     for (const observer of this.#observers.splice(0)) cluster.observe(observer);
@@ -122,7 +120,7 @@ export class ScenarioRun {
 
   /** Whether any node has logged an event of this kind. */
   hasWarned(kind: string): boolean {
-    const nodes = this.#clusters.flatMap((cluster) => cluster.nodes);
+    const nodes = [...this.world.nodes.values()];
     return nodes.some(({ warnings }) => warnings.some((warning) => warning.startsWith(`${kind}:`)));
   }
 

@@ -60,7 +60,10 @@ export class VirtualWorld {
   readonly hash: RollingHash = new RollingHash();
   readonly coverage: Coverage = new Coverage();
   /** The nodes of all clusters, by endpoint. */
-  readonly nodes: Map<string, ListeningNode & End & { readonly failures: Error[] }> = new Map();
+  readonly nodes: Map<
+    string,
+    ListeningNode & End & { readonly failures: Error[]; readonly warnings: readonly string[] }
+  > = new Map();
   /** Fires when a node reaches a named moment. `group` is 0 if it is not known. */
   readonly moments: Trigger<{ readonly node: End; readonly moment: string; readonly group: number }> = new Trigger();
   violation: Violation | null = null;
