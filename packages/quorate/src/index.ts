@@ -20,7 +20,8 @@ export {
   type SaveSnapshotOptions,
 } from "@quorate/server";
 export { connect } from "@quorate/server/connect";
-export { freePorts, startTestCluster, type TestCluster } from "./test-cluster.ts";
+export { freePorts } from "./free-ports.ts";
+export { startTestCluster, type TestCluster } from "./test-cluster.ts";
 export type { TestClusterOptions } from "./test-cluster-options.ts";
 
 // Names of the first release.

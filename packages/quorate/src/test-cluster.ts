@@ -1,6 +1,4 @@
-import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { argument, type AsyncClosable } from "@quorate/base";
 import { bundleApp, deployBundle } from "@quorate/server";
 import { connect } from "@quorate/server/connect";
+import { freePorts } from "./free-ports.ts";
 import { NodeProcess } from "./node-process.ts";
 import { DEPLOY_ARGUMENTS, START_TEST_CLUSTER_ARGUMENTS, type TestClusterOptions } from "./test-cluster-options.ts";
 
@@ -117,24 +116,4 @@ async function deploy(
   } finally {
     await quorate.close();
   }
-}
-
-/**
- * Returns `count` different ports that are free at present. Another program may still take one
- * before it is used.
- *
- * @example
- * ```ts
- * import { freePorts } from "quorate";
- *
- * const peers = Object.fromEntries((await freePorts(3)).map((port, index) => [index + 1, `127.0.0.1:${port}`]));
- * console.log(peers);
- * ```
- */
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => (server.address() as { port: number }).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
 }
