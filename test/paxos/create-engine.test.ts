@@ -580,10 +580,12 @@ describe("an open leader", () => {
     assert.equal(only(run(node, 3_600), "heartbeat").length, 2);
   });
 
-  it("hands over at once to a voter that has every proposal", () => {
+  it("hands over at once to a voter that has every proposal, and first says what is chosen", () => {
     const node = createLeader();
     node.engine.transferTo(2);
-    assert.deepEqual(node.passTo(0), [{ kind: "resign", ballot: OWN, successor: 2 }]);
+    const [last, ...others] = node.passTo(0);
+    assert.deepEqual([last.kind, last.ackTo], ["heartbeat", 1]);
+    assert.deepEqual(others, [{ kind: "resign", ballot: OWN, successor: 2 }]);
   });
 
   it("that is removed takes no batch, and resigns after two timeouts even if the voters never learn it", () => {

@@ -419,6 +419,7 @@ class PaxosEngine implements Engine, EngineActions {
   resign(why: string, successor: number): void {
     const { core, leadership } = this;
     if (leadership === null) return;
+    if (successor !== 0) leadership.announceLastChoices();
     this.leadership = null;
     core.campaignBallot = 0;
     core.events.push({ kind: "resigned", ballot: leadership.ballot, why });

@@ -349,6 +349,17 @@ export class Leadership {
     return null;
   }
 
+  /**
+   * Tells the members what is chosen, before this node makes way for a successor. If that one never leads, as when all
+   * nodes but one are stopped, the others could not apply the last commands that were acknowledged.
+   */
+  announceLastChoices(): void {
+    const { accepts, core } = this;
+    if (accepts === null || core.acceptor.promised !== this.ballot) return;
+    accepts.awaitChoice(core.learner.chosenTo);
+    if (accepts.owesAnnouncement) this.heartbeatRounds.sendRoundIfDue(accepts);
+  }
+
   // ── time, heartbeats, reads (rules 18, 19, 21) ──
 
   tick(wasStalled: boolean): void {
