@@ -103,6 +103,29 @@ test("a node that is cut off ends the streams that need a leader, and is not hea
   assert.equal((await cluster.world.until(() => patient!.responses[1])).events[0]!.kv!.version, 2);
 });
 
+test("a read at a node that is cut off fails while its client has time left to ask another", async (t) => {
+  const cluster = await startCluster(t, { etcdUrl });
+  const leader = await cluster.leader();
+  for (const node of [cluster.others(leader)[0]!, leader]) {
+    await call(node, "Put", { key });
+    const [heal, cutMs] = [cluster.world.isolate(node), cluster.world.nowMs];
+    await assert.rejects(call(node, "Range", { key }), { message: "etcdserver: no leader" });
+    assert.ok(cluster.world.nowMs - cutMs < 5_000, `it took ${cluster.world.nowMs - cutMs} ms`);
+    heal();
+  }
+});
+
+for (const index of [0, 1])
+  test(`follower ${index + 1} still reads its last write after the others have stopped in good order`, async (t) => {
+    const cluster = await startCluster(t, { etcdUrl, electionTimeoutMs: 3_000 });
+    const leader = await cluster.leader();
+    const last = cluster.others(leader)[index]!;
+    await cluster.world.sleep(2_000);
+    await call(last, "Put", { key });
+    await Promise.all(cluster.others(last).map((node) => node.stop()));
+    assert.equal((await call(last, "Range", { key, serializable: true })).count, 1);
+  });
+
 test("a slow watch gets each event once, although a snapshot replaces the state between two responses", async (t) => {
   t.after(lowerKnobs({ "etcd.pullBytes": 500 }));
   const smallLog = { segmentBytes: 8_192, batchBytesMax: 2_048, commandBytesMax: 2_048, batchCommandsMax: 16 };

@@ -22,6 +22,8 @@ import type { Sent } from "./messages.ts";
 
 /** The same as etcd's default. */
 const TIME_LIMIT = { timeoutMs: 7_000 };
+/** A read then fails, so that its client can ask another node within the 5 s that `etcdctl` allows. */
+const READ_WAIT_MS = 4_000;
 const RETRY_MS = 25;
 /** For the commands under way, including those whose clients have given up. */
 const PENDING_BYTES_MAX = 256 << 20;
@@ -162,7 +164,7 @@ export class Store {
         replica.read(level, this.#seenRevision, KV_NAME, bytes, (error, answer) => resolve(error ?? answer)),
       );
       if (!(reply instanceof QuorateError)) return unlessRefused<Kind>(this.#decode(reply));
-      endMs ??= clock.nowMs() + TIME_LIMIT.timeoutMs;
+      endMs ??= clock.nowMs() + READ_WAIT_MS;
       if (reply.code !== "NO_LEADER" || clock.nowMs() >= endMs) throw reply;
     }
   }
