@@ -9,7 +9,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { At } from "@quorate/machine";
@@ -25,6 +25,8 @@ const PACKAGES = ["integration", "clientv3/integration"];
 /** The functions of etcd's `cluster.go` that quorate.go replaces. */
 const REPLACED =
   /^func (\(c \*cluster\) (?=Launch|waitLeader)|\(m \*member\) (?=(?:Stop|Terminate|Restart|WaitOK|Pause|Resume|\w+Connections|\w+lackhole|\w+Partition)\()|(?=NewClusterByConfig))/gmu;
+/** etcd's tests shorten its election timeout to 100 ms, and sleep for multiples of it. Our nodes keep their defaults. */
+const [SHORT_ELECTION, DEFAULT_ELECTION] = ["electionTicks = 10\n", "electionTicks = 100\n"];
 /** The tests spend most of their time waiting. */
 const TESTS_AT_ONCE = 3;
 
@@ -41,14 +43,25 @@ function numberDensely(): void {
   };
 }
 
-function compile(name: string): string {
-  const original = join(SOURCE, "integration/cluster.go");
-  writeFileSync(join(folder, "cluster.go"), readFileSync(original, "utf8").replace(REPLACED, "func $1ofEtcd"));
-  const added = fileURLToPath(new URL("quorate.go", import.meta.url));
-  const Replace = { [original]: join(folder, "cluster.go"), [join(SOURCE, "integration/quorate.go")]: added };
+/** Writes the files that replace or join etcd's, and returns the path of their list. */
+function writeOverlay(): string {
+  const Replace = {
+    [join(SOURCE, "integration/quorate.go")]: fileURLToPath(new URL("quorate.go", import.meta.url)),
+  };
+  for (const file of ["integration/cluster.go", "clientv3/integration/kv_test.go"]) {
+    const [original, changed] = [join(SOURCE, file), join(folder, basename(file))];
+    const text = readFileSync(original, "utf8");
+    assert.ok(text.includes(SHORT_ELECTION), `${file} sets the election timeout`);
+    writeFileSync(changed, text.replace(REPLACED, "func $1ofEtcd").replace(SHORT_ELECTION, DEFAULT_ELECTION));
+    Replace[original] = changed;
+  }
   writeFileSync(join(folder, "overlay.json"), JSON.stringify({ Replace }));
+  return join(folder, "overlay.json");
+}
+
+function compile(name: string): string {
   const [program, env] = [join(folder, name.replace("/", "-")), { ...process.env, GOPATH, GO111MODULE: "off" }];
-  const args = ["test", "-c", "-vet=off", "-overlay", join(folder, "overlay.json"), "-o", program];
+  const args = ["test", "-c", "-vet=off", "-overlay", overlay, "-o", program];
   execFileSync("go", args, { cwd: join(SOURCE, name), env, stdio: "inherit" });
   return program;
 }
@@ -134,6 +147,7 @@ async function runTest({ name, program, test }: (typeof tests)[number]): Promise
 numberDensely();
 const folder = mkdtempSync(join(tmpdir(), "quorate-etcd-tests-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
+const overlay = writeOverlay();
 const tests = PACKAGES.flatMap((name) => {
   const program = compile(name);
   const listed = execFileSync(program, ["-test.list=^Test"], { cwd: join(SOURCE, name), encoding: "utf8" });

@@ -53,7 +53,7 @@ func (c *cluster) Launch(t testing.TB) {
 			clientMaxCallSendMsgSize: c.cfg.ClientMaxCallSendMsgSize,
 			clientMaxCallRecvMsgSize: c.cfg.ClientMaxCallRecvMsgSize,
 		}
-		each.Name, each.ElectionTicks, each.TickMs = address, 100, 10
+		each.Name, each.ElectionTicks, each.TickMs = address, electionTicks, 10
 		c.Members = append(c.Members, each)
 	}
 }
