@@ -102,6 +102,8 @@ describe("commands on a running cluster", () => {
     const put = await quorate(["kv", "put", "after", "2"], env);
     assert.equal(put.code, 0, put.stderr);
     assert.equal((await quorate(["kv", "get", "before"], env)).stdout, "1\n");
+    const advice = `node ${leader.node} is unreachable \\(.+\\)\\. Start it again\\..*member replace ${leader.node}\n`;
+    assert.match((await quorate(["status"], env)).stderr, new RegExp(advice, "u"));
 
     const [line] = await printed;
     const again = /Start it again with: (?:npx )?quorate (serve .*)\n/.exec(line)![1]!;
@@ -111,6 +113,17 @@ describe("commands on a running cluster", () => {
     restarted.kill("SIGTERM");
     await ended;
     assert.equal(waited.code, 0, waited.stderr);
+  });
+
+  test("after `npm start` in a clone, the hints name a command that the clone has", async (t) => {
+    const args = [BIN, "up", "--ports", (await freePorts(3)).join(), "--data", join(data, "clone")];
+    const started = spawn(process.execPath, args, {
+      env: { ...process.env, npm_package_name: "quorate", npm_lifecycle_event: "start" },
+    });
+    const ended = finished(started);
+    t.after(() => started.kill("SIGINT"));
+    started.stdout.on("data", (text) => text.includes("Ctrl-C") && started.kill("SIGINT"));
+    assert.match((await ended).stdout, /^ {2}npx quorate kv put greeting/mu);
   });
 
   test("started again, the cluster finds its data; Ctrl-C ends all processes with exit code 0", async () => {

@@ -28,6 +28,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
       ]);
       printTable(["endpoint", ...COLUMNS, "dataOnDisk", "cache"], rows);
       for (const line of [
+        ...unreachableIn(answers),
         ...differencesIn(answers),
         ...haltsIn(answers),
         ...groupProblemsIn(answers),
@@ -82,6 +83,16 @@ export async function askAll(client: Client, options: CommonOptions): Promise<re
   if (all.some(({ why }) => why === undefined)) return all;
   const tried = all.map(({ endpoint, why }) => `${endpoint}: ${why}`).join("; ");
   throw new QuorateError("NO_REPLICA", "not-applied", `no node answered. ${tried}. Start a cluster with: quorate up`);
+}
+
+function unreachableIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers
+    .filter(({ state }) => state === "unreachable")
+    .map(({ node, endpoint, why }) =>
+      node === undefined
+        ? `${endpoint} is unreachable (${why}). Start its node, or correct --endpoints`
+        : `node ${node} is unreachable (${why}). Start it again. If its disk is lost, start it with --join, and run: quorate member replace ${node}`,
+    );
 }
 
 /** Returns why keyed state machines do not serve, as one sentence for each node. */

@@ -78,5 +78,7 @@ function failIfStalled<T>(members: readonly UpReplica[], ready: Promise<T>): Pro
 
 /** Returns the command by which the user can run this program from the current folder. */
 export function commandHere(): string {
-  return existsSync("node_modules/.bin/quorate") ? "npx quorate" : "quorate";
+  const isStartOfClone =
+    process.env["npm_package_name"] === "quorate" && process.env["npm_lifecycle_event"] === "start";
+  return isStartOfClone || existsSync("node_modules/.bin/quorate") ? "npx quorate" : "quorate";
 }
