@@ -118,10 +118,12 @@ export class ScenarioRun {
     return Object.keys(this.world.lowLimits).some((name) => starts.some((start) => name.startsWith(start)));
   }
 
-  /** Whether any node has logged an event of this kind. */
-  hasWarned(kind: string): boolean {
+  /** Whether any node has logged an event of this kind that mentions `subject`. */
+  hasWarned(kind: string, subject: string): boolean {
     const nodes = [...this.world.nodes.values()];
-    return nodes.some(({ warnings }) => warnings.some((warning) => warning.startsWith(`${kind}:`)));
+    return nodes.some(({ warnings }) =>
+      warnings.some((warning) => warning.startsWith(`${kind}:`) && warning.includes(subject)),
+    );
   }
 
   hit(event: string): void {

@@ -1,4 +1,5 @@
 import type { Keyspace, KeyspaceWatchEvent } from "@quorate/kv";
+import { KEYSPACE_MACHINE } from "@quorate/ranges";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { attempt, eventually, startsWith } from "./workload.ts";
@@ -28,7 +29,9 @@ export class KeysWatcher {
   get #mayCompact(): boolean {
     return (
       this.#run.world.time.skippedMs > 0 ||
-      this.#run.hasWarned("history-shortened") ||
+      this.#run.hasWarned("history-shortened", KEYSPACE_MACHINE) ||
+      // Under this shortage, a node logs only the first of the histories that it shortens.
+      this.#run.hasWarned("history-shortened", "memory is short") ||
       this.#run.hasLow("keyspace.history", "keyspace.retention", "keyspace.heavy", "rows.workingBytesMin")
     );
   }
