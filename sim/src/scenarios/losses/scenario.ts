@@ -84,12 +84,22 @@ export const losses: Scenario = {
   },
 };
 
-/** Returns the longest lag of the standby in any group, from now until the primary is lost. */
+/**
+ * Returns the longest lag of the standby in any group, from now until the primary is lost. It is up to two samples too
+ * low. The leaders' own `lagMs` would be lower still, because they note the times of slots only at their ticks.
+ */
 async function measureLongestLag({ world, east }: TwoSites, ghost: GroupGhost): Promise<number> {
+  const samples: { readonly group: number; readonly chosenTo: number; readonly atMs: number }[] = [];
   let longestMs = 0;
   for (; east.some((node) => node.isUp); await world.sleep(LAG_SAMPLE_MS))
     for (const group of new Set([MAIN_GROUP, ...ghost.groups]))
-      for (const node of east) longestMs = Math.max(longestMs, node.replica(group)?.state().standby?.lagMs ?? 0);
+      for (const node of east) {
+        const { chosenTo = 0, standby } = node.replica(group)?.state() ?? {};
+        if (!standby || standby.lagSlots === 0) continue;
+        samples.push({ group, chosenTo, atMs: world.nowMs });
+        const oldest = samples.find((each) => each.group === group && each.chosenTo > standby.standbyTo);
+        longestMs = Math.max(longestMs, standby.lagMs, world.nowMs - (oldest?.atMs ?? world.nowMs));
+      }
   return longestMs;
 }
 
