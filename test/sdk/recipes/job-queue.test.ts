@@ -15,3 +15,19 @@ test("failed jobs are all put back, also if that takes more writes than the hist
   await queue.work(() => Promise.reject(new Error("no")), { attemptsMax: 1, onFailed, signal: stop.signal });
   assert.equal(await queue.retryFailed(), 20);
 });
+
+test("a worker does not try to take a job that it is running, although its watch lags", async (t) => {
+  const cluster = await startCluster(t);
+  const client = cluster.connect();
+  const queue = jobQueue(client, "mail");
+  for (let index = 0; index < 30; index++) await queue.add(index);
+  const transactions = t.mock.method(client.kv, "transaction");
+  const stop = new AbortController();
+  let done = 0;
+  const handle = async () => {
+    await cluster.world.sleep(done % 7);
+    if (++done === 30) stop.abort();
+  };
+  await queue.work(handle, { concurrency: 3, signal: stop.signal });
+  assert.equal(transactions.mock.callCount(), 2 * 30, "one takes each job, and one ends it");
+});

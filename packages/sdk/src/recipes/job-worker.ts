@@ -86,7 +86,8 @@ export class JobWorker<T> {
   readonly #lockLost: AbortSignal;
   readonly #held: HeldLock;
   readonly #gate: JobGate;
-  readonly #running = new Set<Promise<void>>();
+  /** By the key of the job. The watch may still show these as free. */
+  readonly #running = new Map<string, Promise<void>>();
   /** Jobs that this worker tried to take since the last change of the queue. */
   readonly #tried = new Set<string>();
   /** The next job is chosen at random among this many free jobs. */
@@ -130,7 +131,7 @@ export class JobWorker<T> {
       }
     } finally {
       stopForwarding();
-      await Promise.all(this.#running);
+      await Promise.all(this.#running.values());
     }
   }
 
@@ -169,7 +170,7 @@ export class JobWorker<T> {
     const free: string[] = [];
     for (const key of index.freeJobs()) {
       if (free.length === this.#candidateCount) break;
-      if (!this.#tried.has(key)) free.push(key);
+      if (!this.#tried.has(key) && !this.#running.has(key)) free.push(key);
     }
     return free[Math.floor(this.#tools.random() * free.length)] ?? null;
   }
@@ -189,9 +190,9 @@ export class JobWorker<T> {
     }
     if (claim === null || claim === "suspect") return claim;
     const runningJob = this.#process(claim);
-    this.#running.add(runningJob);
+    this.#running.set(key, runningJob);
     void runningJob.finally(() => {
-      this.#running.delete(runningJob);
+      this.#running.delete(key);
       this.#gate.leave(turn);
       this.#wake();
     });
