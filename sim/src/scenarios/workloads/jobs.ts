@@ -120,11 +120,14 @@ class Jobs implements Workload {
     return job;
   }
 
-  #drain({ kv }: VirtualClient): Promise<void> {
-    return eventually(this.#run, "Q5", DRAIN_MS, async () => {
-      const { entries } = await kv.range({ prefix: `quorate/queues/${QUEUE}/jobs/` }, PATIENT);
-      return entries.length === 0 ? "" : `the jobs ${entries.map(({ text }) => text).join(", ")} still wait`;
-    });
+  /** Fails if the first job stays for too long. Between distant sites, low limits allow less than a job a second. */
+  async #drain({ kv }: VirtualClient): Promise<void> {
+    const readFirst = async (): Promise<string | undefined> =>
+      (await kv.range({ prefix: `quorate/queues/${QUEUE}/jobs/` }, PATIENT)).entries[0]?.text;
+    for (let first = await readFirst(); first !== undefined; first = await readFirst())
+      await eventually(this.#run, "Q5", DRAIN_MS, async () =>
+        (await readFirst()) === first ? `job ${first} still waits` : "",
+      );
   }
 
   #work(client: VirtualClient): Promise<void> {
