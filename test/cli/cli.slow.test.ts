@@ -102,8 +102,7 @@ describe("commands on a running cluster", () => {
     const put = await quorate(["kv", "put", "after", "2"], env);
     assert.equal(put.code, 0, put.stderr);
     assert.equal((await quorate(["kv", "get", "before"], env)).stdout, "1\n");
-    const advice = `node ${leader.node} is unreachable \\(.+\\)\\. Start it again\\..*member replace ${leader.node}\n`;
-    assert.match((await quorate(["status"], env)).stderr, new RegExp(advice, "u"));
+    assert.match((await quorate(["status"], env)).stderr, /:\d+ is unreachable \(.+\)\. Start its node\./u);
 
     const [line] = await printed;
     const again = /Start it again with: (?:npx )?quorate (serve .*)\n/.exec(line)![1]!;

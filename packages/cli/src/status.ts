@@ -86,13 +86,10 @@ export async function askAll(client: Client, options: CommonOptions): Promise<re
 }
 
 function unreachableIn(answers: readonly NodeAnswer[]): readonly string[] {
+  const advice = 'Start its node. If the disk is lost, follow "Replace a dead machine" in docs/operating/cluster.md';
   return answers
     .filter(({ state }) => state === "unreachable")
-    .map(({ node, endpoint, why }) =>
-      node === undefined
-        ? `${endpoint} is unreachable (${why}). Start its node, or correct --endpoints`
-        : `node ${node} is unreachable (${why}). Start it again. If its disk is lost, start it with --join, and run: quorate member replace ${node}`,
-    );
+    .map(({ endpoint, why }) => `${endpoint} is unreachable (${why}). ${advice}`);
 }
 
 /** Returns why keyed state machines do not serve, as one sentence for each node. */
