@@ -109,18 +109,20 @@ test("etcd import", { skip: lacks("etcd", "--version") }, async (context) => {
       source = bed.connect(url);
       await source.call("DeleteRange", { key: bytes("c/gone") });
       await untilFollowing(2);
-      await contend("c", "21", 3);
-      await contend("c", "20", 5);
+      await contend("c", "21", 10);
+      await contend("c", "20", 12);
+      const holdUntil = (check: () => unknown) =>
+        bed.until(() => source.call("LeaseKeepAlive", { ID: "21" }).then(check));
       // The holder outlives a lease that is granted later for longer.
-      await bed.until(async () => {
-        await source.call("LeaseKeepAlive", { ID: "21" });
-        assert.deepEqual(await namesOf(source, "c"), ["c/21"]);
-      });
+      await holdUntil(async () => assert.deepEqual(await namesOf(source, "c"), ["c/21"]));
       await Promise.all(Array.from({ length: 300 }, (_, index) => put(source, `c/value/${index % 7}`, `${index}`)));
       await put(source, "outside");
       await source.call("LeaseKeepAlive", { ID: "21" });
       const wanted = await contentOf(source, prefixOf("c"));
-      const { code, stderr } = await end();
+      let ended;
+      const ending = end().then((result) => (ended = result));
+      await holdUntil(() => assert.ok(ended));
+      const { code, stderr } = await ending;
       assert.equal(code, 0, stderr);
       assert.match(stderr, /Start the clients on Quorate now/u);
       assert.deepEqual(await contentOf(target, prefixOf("c")), wanted);
