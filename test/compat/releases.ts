@@ -23,7 +23,14 @@ export const FIRST_RELEASE = "2783112";
 export const SECOND_RELEASE = "6162fca6";
 export const THIRD_RELEASE = "db6003e8";
 export const FOURTH_RELEASE = "de18ddc5";
-export const RELEASES: readonly Commit[] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE];
+export const FIFTH_RELEASE = "76aa5958";
+export const RELEASES: readonly Commit[] = [
+  FIRST_RELEASE,
+  SECOND_RELEASE,
+  THIRD_RELEASE,
+  FOURTH_RELEASE,
+  FIFTH_RELEASE,
+];
 
 /** How each release is built after `npm ci`, and where its package is then. */
 const BUILDS = {
@@ -31,6 +38,7 @@ const BUILDS = {
   [SECOND_RELEASE]: { script: "dist", package: "." },
   [THIRD_RELEASE]: { script: "dist", package: "." },
   [FOURTH_RELEASE]: { script: "dist", package: "." },
+  [FIFTH_RELEASE]: { script: "dist", package: "." },
 };
 
 export type Commit = keyof typeof BUILDS;
