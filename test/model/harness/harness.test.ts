@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Conditions } from "./conditions.ts";
 import { History } from "./history.ts";
 import { Interfaces } from "./interfaces.ts";
 
@@ -44,4 +45,14 @@ test("a method counts as used only after it has succeeded", async () => {
   await door.open();
   await assert.rejects(door.lock());
   assert.deepEqual(interfaces.unused, ["Door.lock", "Door.paint"]);
+});
+
+test("a condition counts once for each run in which it held, and must be declared", () => {
+  const conditions = new Conditions(["rain", "snow"]);
+  const [first, second] = [conditions.beginRun(), conditions.beginRun()];
+  first("rain");
+  first("rain");
+  second("rain");
+  assert.deepEqual(conditions.counts, { rain: 2, snow: 0 });
+  assert.throws(() => first("hail"), /"hail" is not among the conditions/u);
 });

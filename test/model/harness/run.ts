@@ -16,6 +16,7 @@ import {
   type VirtualNode,
   VirtualWorld,
 } from "../../cluster/virtual-cluster.ts";
+import type { Conditions } from "./conditions.ts";
 import type { Interfaces } from "./interfaces.ts";
 import { FAULTS, type Program, type Step } from "./program.ts";
 
@@ -81,6 +82,8 @@ export class Run {
   readonly hasFaults: boolean;
   /** See {@link Interfaces.cover}. */
   readonly cover: Interfaces["cover"];
+  /** Records that one of the model's rare `conditions` holds. Call it where the state is observed, not attempted. */
+  readonly hit: (condition: string) => void;
   /** Those that have not vanished, by lane. */
   readonly callers: Caller[] = [];
   /** The slices that have changed their group. */
@@ -94,12 +97,13 @@ export class Run {
   #model!: Model;
   #fail!: (error: unknown) => void;
 
-  constructor(program: Program, component: Component, interfaces: Interfaces) {
+  constructor(program: Program, component: Component, interfaces: Interfaces, conditions: Conditions) {
     this.#program = program;
     this.#component = component;
     this.isSerial = program.callers === 1;
     this.hasFaults = program.steps.some(({ name }) => name in FAULTS);
     this.cover = interfaces.cover.bind(interfaces);
+    this.hit = conditions.beginRun();
     this.world = new VirtualWorld({ seed: program.seed, limitMs: LIMIT_MS });
     this.world.lowLimits = program.limits;
     this.cluster = new VirtualCluster(this.world, { nodes: program.nodes, ...component.cluster });

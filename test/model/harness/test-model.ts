@@ -10,6 +10,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { Conditions } from "./conditions.ts";
 import { Interfaces } from "./interfaces.ts";
 import { FAULTS, type Program, type ProgramShape, programsOf, showProgram } from "./program.ts";
 import { type Component, Run } from "./run.ts";
@@ -17,6 +18,8 @@ import { type Component, Run } from "./run.ts";
 export interface ModelTest extends Component, ProgramShape {
   /** The number of programs in `npm test`. */
   readonly runs: number;
+  /** Rare states in which bugs hide. `run.hit` records that one holds. The soak fails for one that never held. */
+  readonly conditions?: readonly string[];
 }
 
 const SHRINK_MS = 60_000;
@@ -25,9 +28,10 @@ const { MODEL_SEED = "1", MODEL_RUNS, MODEL_SECONDS = "0", MODEL_PATH, MODEL_SHR
 export function testModel(name: string, model: ModelTest): void {
   test(name, async (t) => {
     const interfaces = new Interfaces();
+    const conditions = new Conditions(model.conditions);
     const work = { programs: 0, commands: 0, moves: 0 };
     const execute = async (program: Program): Promise<unknown[]> => {
-      const run = new Run(program, model, interfaces);
+      const run = new Run(program, model, interfaces, conditions);
       const answers = await run.execute();
       work.programs += 1;
       work.commands += answers.length;
@@ -64,6 +68,7 @@ export function testModel(name: string, model: ModelTest): void {
     } while (performance.now() < endMs);
 
     t.diagnostic(`${work.programs} programs, ${work.commands} commands, ${work.moves} moves`);
+    for (const [condition, count] of Object.entries(conditions.counts)) t.diagnostic(`${condition}: ${count}`);
     // Any few programs may miss a method by chance. The fixed ones must not.
     if (MODEL_SEED !== "1" || numRuns < model.runs) return;
     assert.deepEqual(interfaces.unused, [], `no command has used ${interfaces.unused.join(", ")} with success`);
