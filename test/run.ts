@@ -4,7 +4,7 @@
  * - no argument: all static checks (`npm run check`), then all tests that need no long wait
  * - `--slow`: the other tests, which are in the files `*.slow.test.ts`
  * - `paxos log`, `test/paxos/ballot.test.ts`: all tests of these folders or files, with source maps
- * - `--times`: gives each file a process of its own, and lists how long each one took
+ * - `--times`: lists the CPU time of each file
  * - `--no-skips`: fails if a test is skipped, for example because a program is not installed
  *
  * This program finds the test files itself. Otherwise, a run without any test would count as a
@@ -12,12 +12,13 @@
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { join, relative } from "node:path";
+import { join } from "node:path";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { parseArgs } from "node:util";
 import { bundle, shareProcesses } from "./runner/bundle.ts";
 import { isSlow, isUnitTest, ROOT, TEST_FOLDER, testFilesNamed, testFilesUnder } from "./runner/find.ts";
+import { printTimes } from "./runner/times.ts";
 
 /** A process with tests that takes longer is stopped, and counts as failed. */
 const FILE_TIMEOUT_MS = 600_000;
@@ -62,19 +63,16 @@ const folder = mkdtempSync(join(ROOT, ".tests-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
 const execArgv = [...(needsBuild ? [] : ["--conditions=quorate-source"]), "--import", "tsx"];
 const hasSourceMap = names.length > 0 && !flags.times;
-const processes = flags.times ? files.map((file) => [file]) : shareProcesses(files);
-const paths = await bundle(processes, { folder, execArgv, hasSourceMap });
-/** The first test file of each program. */
-const programs = new Map(paths.map((path, index) => [path, relative(ROOT, processes[index]![0]!)]));
+const timesLog = flags.times ? join(folder, "times") : undefined;
+const programs = await bundle(shareProcesses(files), { folder, execArgv, hasSourceMap, timesLog });
 
 // A process with tests ends before inlining has paid for its time in the compiler.
 process.execArgv = ["--no-turbo-inlining", ...(hasSourceMap ? ["--enable-source-maps"] : [])];
 // Tests wait for much of their time, the slow ones more so.
-const concurrency = flags.times ? 2 : flags.slow ? 4 : 3;
-const tests = run({ files: [...programs.keys()], concurrency, timeout: FILE_TIMEOUT_MS });
+const concurrency = flags.slow ? 4 : 3;
+const tests = run({ files: programs, concurrency, timeout: FILE_TIMEOUT_MS });
 let passed = 0;
 const skipped: string[] = [];
-const times: [seconds: number, file: string][] = [];
 tests.on("test:pass", ({ name, skip }) => {
   if (skip === undefined || skip === false) passed += 1;
   else skipped.push(name);
@@ -82,15 +80,10 @@ tests.on("test:pass", ({ name, skip }) => {
 tests.on("test:fail", (event) => {
   if (event.todo === undefined || event.todo === false) process.exitCode = 1;
 });
-tests.on("test:complete", ({ name, details }) => {
-  if (programs.has(name)) times.push([details.duration_ms / 1000, programs.get(name)!]);
-});
 const report = tests.compose(new spec());
 report.pipe(process.stdout);
 report.on("end", () => {
-  if (flags.times)
-    for (const [seconds, file] of times.sort(([one], [other]) => other - one))
-      console.log(`${seconds.toFixed(1).padStart(6)} s  ${file}`);
+  if (timesLog !== undefined) printTimes(timesLog);
   if (passed === 0) fail(1, "no test ran");
   if (flags["no-skips"] && skipped.length > 0) fail(1, `these tests were skipped:\n${skipped.join("\n")}`);
 });

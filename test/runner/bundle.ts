@@ -69,13 +69,31 @@ export interface BundleOptions {
   /** What the tests see as `process.execArgv`, and pass to the TypeScript programs that they start. */
   readonly execArgv: readonly string[];
   readonly hasSourceMap: boolean;
+  /** The file to which the programs append the CPU time of each test file. */
+  readonly timesLog: string | undefined;
+}
+
+function pathFor(file: string, folder: string, ending: string): string {
+  return join(folder, `${relative(ROOT, file).replaceAll(/[/\\]/gu, "-")}${ending}`);
+}
+
+/** Writes the module that measures `file`, and returns its path. */
+function writeMeasure(file: string, isLast: boolean, { folder, timesLog }: BundleOptions): string {
+  const path = pathFor(file, folder, ".measure.js");
+  const module = JSON.stringify(join(TEST_FOLDER, "runner", "times.ts"));
+  const values = JSON.stringify([relative(ROOT, file), timesLog, isLast]);
+  writeFileSync(path, `import { measure } from ${module};\nmeasure(...${values});\n`);
+  return path;
 }
 
 /** Writes a program for each list of files, and returns their paths. One build for all parses each module only once. */
 export async function bundle(processes: readonly (readonly string[])[], options: BundleOptions): Promise<string[]> {
   const entryPoints = processes.map((files) => {
-    const path = join(options.folder, `${relative(ROOT, files[0]!).replaceAll(/[/\\]/gu, "-")}.js`);
-    writeFileSync(path, files.map((file) => `import ${JSON.stringify(file)};\n`).join(""));
+    const path = pathFor(files[0]!, options.folder, ".js");
+    const modules = files.flatMap((file) =>
+      options.timesLog === undefined ? [file] : [file, writeMeasure(file, file === files.at(-1), options)],
+    );
+    writeFileSync(path, modules.map((module) => `import ${JSON.stringify(module)};\n`).join(""));
     return path;
   });
   await build({
