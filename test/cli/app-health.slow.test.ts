@@ -8,6 +8,7 @@ import { freePorts } from "quorate";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../quorate/browser.ts";
 import { quorate, up } from "../quorate/command.ts";
+import { limitMs, limitText } from "../real-time.ts";
 
 test("quorate up shows what a room logs; status, metrics and the live page show what fails", async (t) => {
   await using folder = exampleFolder();
@@ -29,7 +30,7 @@ test("quorate up shows what a room logs; status, metrics and the live page show 
   await using _ = { [Symbol.asyncDispose]: async () => void (await local.stop()) };
   let log = "";
   local.process.stderr.on("data", (text) => (log += text));
-  const command = (...args) => quorate([...args, "--endpoints", local.endpoints, "--timeout", "60s"]);
+  const command = (...args) => quorate([...args, "--endpoints", local.endpoints, "--timeout", limitText(60)]);
   assert.equal((await command("deploy", file)).code, 0);
   await command("room", "call", "sales", "spring", '{"start":null}');
   while (!log.includes("line 3")) await once(local.process.stderr, "data");
@@ -46,10 +47,14 @@ test("quorate up shows what a room logs; status, metrics and the live page show 
     assert.ok(metrics.includes(`\n${line}\n`), line);
 
   if (skip) return;
-  const browser = await chromium.launch({ executablePath: browserPath, args: browserArguments, timeout: 120_000 });
+  const browser = await chromium.launch({
+    executablePath: browserPath,
+    args: browserArguments,
+    timeout: limitMs(120_000),
+  });
   t.after(() => browser.close());
   const page = await browser.newPage();
-  page.setDefaultTimeout(120_000);
+  page.setDefaultTimeout(limitMs(120_000));
   await page.goto(pages[0]);
   await page.locator("#problems li", { hasText: /the timer of .*<b>no winner<\/b>/u }).waitFor();
   await page.locator("#app-health", { hasText: /Failing timers: 1.*Runners lost.*: 2/u }).waitFor();

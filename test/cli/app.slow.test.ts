@@ -8,6 +8,7 @@ import { connect, queue, startTestCluster, table, typed } from "quorate";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../quorate/browser.ts";
 import { quorate } from "../quorate/command.ts";
+import { limitMs, limitText } from "../real-time.ts";
 
 const SOURCE = `
 import { queue, refuse, room, table, typed } from "quorate";
@@ -28,7 +29,7 @@ const app = join(folder.path, "app.ts");
 let cluster;
 let q;
 
-const run = (...args) => quorate([...args, "--endpoints", cluster.endpoints.join(), "--timeout", "60s"]);
+const run = (...args) => quorate([...args, "--endpoints", cluster.endpoints.join(), "--timeout", limitText(60)]);
 const print = async (...args) => {
   const { code, stdout, stderr } = await run(...args);
   assert.equal(code, 0, stderr);
@@ -121,10 +122,14 @@ test("the live page shows the deploy, rooms, tables, failed jobs and waiting eff
     .at("acme")
     .put({ id: 1, status: "open", dueMs: 1 });
   await failJobs({ to: "ann@example.org" });
-  const browser = await chromium.launch({ executablePath: browserPath, args: browserArguments, timeout: 120_000 });
+  const browser = await chromium.launch({
+    executablePath: browserPath,
+    args: browserArguments,
+    timeout: limitMs(120_000),
+  });
   t.after(() => browser.close());
   const page = await browser.newPage({ viewport: { width: 1180, height: 1240 } });
-  page.setDefaultTimeout(120_000);
+  page.setDefaultTimeout(limitMs(120_000));
   await page.goto(cluster.endpoints[0].replace("ws:", "http:"));
   for (const [id, hasText] of Object.entries({
     deploy: /deploy \d+: app\.ts/u,

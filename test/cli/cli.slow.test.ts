@@ -12,6 +12,7 @@ import { encodeIdentity } from "../../packages/log/src/host/identity.ts";
 import { connect, freePorts, startTestCluster } from "quorate";
 
 import { allGone, BIN, finished, lives, quorate, type Up, up } from "../quorate/command.ts";
+import { limitText } from "../real-time.ts";
 
 describe("commands on a running cluster", () => {
   const data = mkdtempSync(join(tmpdir(), "quorate-cli-"));
@@ -108,7 +109,7 @@ describe("commands on a running cluster", () => {
     const again = /Start it again with: (?:npx )?quorate (serve .*)\n/.exec(line)![1]!;
     const restarted = spawn(process.execPath, [BIN, ...again.split(" ")], { stdio: "ignore" });
     const ended = once(restarted, "exit");
-    const waited = await quorate(["member", "wait", String(leader.node), "--timeout", "60s"], env);
+    const waited = await quorate(["member", "wait", String(leader.node), "--timeout", limitText(60)], env);
     restarted.kill("SIGTERM");
     await ended;
     assert.equal(waited.code, 0, waited.stderr);

@@ -8,6 +8,7 @@ import { connect, createNode, freePorts, type QuorateNode } from "quorate";
 import { findNode, readClusterView } from "../../packages/cluster/src/groups/cluster-view.ts";
 import { drainNode } from "../../packages/cli/src/node-leave.ts";
 import { changeNodeState, waitForChange } from "../../packages/cli/src/node-state.ts";
+import { limitMs } from "../real-time.ts";
 
 test("`node drain` ends with an error if the node is no longer drained", async () => {
   const data = mkdtempSync(join(tmpdir(), "quorate-drain-"));
@@ -48,7 +49,7 @@ test("`node drain` waits until the group has a majority without the node", async
       text: "",
     }));
     await nodes[2]!.close();
-    const draining = drainNode(2, options).then(() => readClusterView(client, { timeoutMs: 60_000 }));
+    const draining = drainNode(2, options).then(() => readClusterView(client, { timeoutMs: limitMs(60_000) }));
     await waitForChange(client, options, "the new leader", ({ catalog, groups }) => ({
       share: findNode(catalog, 2).state === "drained" && groups[0]?.leader === 1 ? 1 : 0,
       text: "",

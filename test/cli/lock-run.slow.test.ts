@@ -12,6 +12,7 @@ import { lacks } from "../deploy/files.ts";
 import { allGone, BIN, finished, quorate, runs } from "../quorate/command.ts";
 import { startSecured } from "../server/security/cluster.ts";
 import { until } from "../net/sockets.ts";
+import { limitText } from "../real-time.ts";
 
 /** A program that prints one line, beginning with its process id, and keeps running. */
 const STAYS = `console.log(process.pid, "stays"); setInterval(() => {}, 1000);`;
@@ -186,7 +187,7 @@ describe("quorate lock run", () => {
   test("a resized terminal does not end the wait for a lock, a request to end does; nobody waits with --try", async () => {
     const holder = under("busy", STAYS);
     const pid = await holder.pid();
-    const waiter = under("busy", STAYS, "--timeout", "60s");
+    const waiter = under("busy", STAYS, "--timeout", limitText(60));
     const ofWaiter = (list: string): boolean =>
       JSON.parse(list).locks.some(({ waiters }: { waiters: { holder: string }[] }) =>
         waiters.some(({ holder: who }) => who.startsWith(`${hostname()}:${waiter.process.pid} `)),
@@ -244,7 +245,7 @@ describe("quorate lock run", () => {
     const pid = await holder.pid();
     const waiters = [
       ["elect", "queue"],
-      ["lock", "run", "queue", "--timeout", "60s"],
+      ["lock", "run", "queue", "--timeout", limitText(60)],
       ["lock", "run", "queue", "--once-per", "24h"],
     ].map((args) => new Running([...args, "--ttl", "2s", "--", "echo", "runs"], env));
     const countWaiters = async (): Promise<number> => (await connection.lock.describe("queue")).waiters.length;

@@ -7,6 +7,7 @@ import { it } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect, freePorts, startTestCluster } from "quorate";
 import { BIN, quorate } from "../quorate/command.ts";
+import { limitMs, limitText } from "../real-time.ts";
 
 /** Starts `quorate serve --join` and waits until it serves. */
 async function joined(id: number, data: string, peers: string): Promise<ChildProcess> {
@@ -31,12 +32,13 @@ it("a node whose disk is gone is replaced and the cluster grows to five, while n
   let last = 0;
   const writing = (async (): Promise<void> => {
     // The pauses leave CPU time to the nodes that start.
-    for (; !isOver; await pause(20)) last = (await client.kv.increment("count", 1, { timeoutMs: 60_000 })).value;
+    for (; !isOver; await pause(20))
+      last = (await client.kv.increment("count", 1, { timeoutMs: limitMs(60_000) })).value;
   })();
   // The first error of the test is the one to see, not that its client was closed afterwards.
   writing.catch(() => undefined);
   const member = async (...args: string[]): Promise<string> => {
-    const ended = await quorate(["member", ...args, "--endpoints", endpoints, "--timeout", "120s"]);
+    const ended = await quorate(["member", ...args, "--endpoints", endpoints, "--timeout", limitText(120)]);
     assert.equal(ended.code, 0, ended.stderr);
     return ended.stdout;
   };

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createNode, freePorts, type NodeOptions, type QuorateNode } from "quorate";
 import { quorate } from "../quorate/command.ts";
+import { limitMs, limitText } from "../real-time.ts";
 import { rooms } from "./drill-machines.mjs";
 
 test("a node that started before the rooms existed, and lacks them, is not reported as added or ready", async (t) => {
@@ -23,9 +24,19 @@ test("a node that started before the rooms existed, and lacks them, is not repor
   await start(1);
   await start(2, { join: true, peers: { 1: first, 2: second } });
   await start(1, { machines: [rooms] });
-  await nodes.get(1)!.keyed(rooms).at("a").call(null, { timeoutMs: 60_000 });
+  await nodes
+    .get(1)!
+    .keyed(rooms)
+    .at("a")
+    .call(null, { timeoutMs: limitMs(60_000) });
   for (const line of ["node add 2", "member wait 2"]) {
-    const { code, stdout, stderr } = await quorate([...line.split(" "), "--endpoints", first, "--timeout", "60s"]);
+    const { code, stdout, stderr } = await quorate([
+      ...line.split(" "),
+      "--endpoints",
+      first,
+      "--timeout",
+      limitText(60),
+    ]);
     assert.deepEqual([code, stdout], [1, ""], stderr);
     assert.match(stderr, /lacks version 2 of machine "rooms"/);
   }

@@ -8,9 +8,10 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect, freePorts, startTestCluster } from "quorate";
 import { BIN, finished, quorate } from "../quorate/command.ts";
+import { limitMs, limitText } from "../real-time.ts";
 import { rooms, total } from "./drill-machines.mjs";
 
-const PATIENT = { timeoutMs: 60_000 };
+const PATIENT = { timeoutMs: limitMs(60_000) };
 const MACHINES = fileURLToPath(new URL("./drill-machines.mjs", import.meta.url));
 
 test("a restored cluster starts only as printed, and verify reads all its data, or names the silent groups", async (t) => {
@@ -52,7 +53,7 @@ test("a restored cluster starts only as printed, and verify reads all its data, 
   };
   await Promise.all(nodes.map((node) => once(node.stdout, "data")));
   const ask = (...args: string[]) => quorate([...args, "--endpoints", addresses.join(","), "--json"]);
-  const verified = await ask("verify", "--timeout", "60s");
+  const verified = await ask("verify", "--timeout", limitText(60));
   assert.equal(verified.code, 0, verified.stderr);
   assert.deepEqual(
     JSON.parse(verified.stdout).data.filter(({ kind }) => kind !== "locks"),
@@ -71,7 +72,7 @@ test("a restored cluster starts only as printed, and verify reads all its data, 
     nodes[node - 1]!.kill("SIGKILL");
     await ends[node - 1];
   }
-  assert.equal((await ask("kv", "get", "greeting", "--timeout", "60s")).code, 0);
+  assert.equal((await ask("kv", "get", "greeting", "--timeout", limitText(60))).code, 0);
   const failed = await ask("verify", "--timeout", "5s");
   assert.deepEqual([failed.code, failed.stdout], [1, ""]);
   assert.match(JSON.parse(failed.stderr).message, /^Groups? 2\b.*: no answer/);

@@ -10,6 +10,7 @@ import { createNode, freePorts, fromReducer, keyed, type QuorateNode } from "quo
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../quorate/browser.ts";
 import { BIN, finished } from "../quorate/command.ts";
 import { rooms } from "../quorate/rooms-machine.ts";
+import { limitMs, limitText } from "../real-time.ts";
 
 const values = keyed(
   fromReducer<unknown, unknown, null, string, string>({
@@ -43,7 +44,9 @@ after(async () => {
 });
 
 const start = (...args: string[]) =>
-  spawn(process.execPath, [BIN, "room", ...args, "--endpoints", node.endpoint, "--timeout", "60s"], { cwd: folder });
+  spawn(process.execPath, [BIN, "room", ...args, "--endpoints", node.endpoint, "--timeout", limitText(60)], {
+    cwd: folder,
+  });
 const room = (...args: string[]) => finished(start(...args));
 
 test("the commands on the page on rooms print what it says", async () => {
@@ -117,11 +120,15 @@ test("the live page ranks rooms, and follows one, as text", { skip }, async () =
   const html = "<img src=x onerror=alert(1)>";
   const hostile = node.keyed(rooms).at(html);
   await hostile.call(html);
-  const browser = await chromium.launch({ executablePath: browserPath, args: browserArguments, timeout: 120_000 });
+  const browser = await chromium.launch({
+    executablePath: browserPath,
+    args: browserArguments,
+    timeout: limitMs(120_000),
+  });
   const traffic = setInterval(() => void hostile.call("."), 300);
   try {
     const page = await browser.newPage({ viewport: { width: 1180, height: 1000 } });
-    page.setDefaultTimeout(120_000);
+    page.setDefaultTimeout(limitMs(120_000));
     await page.goto(node.endpoint.replace("ws:", "http:"));
     await page.locator("#busiest tr", { hasText: html }).filter({ hasText: "changes/s" }).waitFor();
     await page.locator("#largest").getByRole("button", { name: html }).dispatchEvent("click");

@@ -6,6 +6,7 @@ import { after, before, test } from "node:test";
 import { connect, startTestCluster, table, typed } from "quorate";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { BIN, finished } from "../quorate/command.ts";
+import { limitText } from "../real-time.ts";
 
 const PAGE = readFileSync(new URL("../../docs/operating/tables.md", import.meta.url), "utf8");
 const FORMATS = readFileSync(new URL("../../docs/reference/table-files.md", import.meta.url), "utf8");
@@ -20,7 +21,7 @@ let cluster;
 let q;
 
 function run(args, input = "") {
-  const common = ["--endpoints", cluster.endpoints.join(), "--timeout", "60s"];
+  const common = ["--endpoints", cluster.endpoints.join(), "--timeout", limitText(60)];
   const child = spawn(process.execPath, [BIN, ...(Array.isArray(args) ? args : args.split(" ")), ...common], {
     cwd: folder.path,
   });

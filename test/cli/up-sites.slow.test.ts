@@ -9,6 +9,7 @@ import { chromium } from "playwright-core";
 import { connect, freePorts } from "quorate";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../quorate/browser.ts";
 import { quorate, up } from "../quorate/command.ts";
+import { limitMs } from "../real-time.ts";
 
 /** Git ignores this folder. */
 const pictures = fileURLToPath(new URL("../../screenshots", import.meta.url));
@@ -32,7 +33,7 @@ async function openDemo(t: TestContext, flags: readonly string[]) {
   const shows = (selector: string, hasText: string): Promise<void> =>
     page
       .locator(selector, { hasText })
-      .waitFor({ timeout: 60_000 })
+      .waitFor({ timeout: limitMs(60_000) })
       .catch(async () => assert.fail(`no "${hasText}" in: ${await page.innerText("main")}\n${errors.join("\n")}`));
   await page.goto(cluster.replicas[0]!.endpoint.replace("ws:", "http:"));
   return { cluster, client, page, shows, errors };
@@ -84,7 +85,7 @@ test(
     assert.equal((await client.kv.get("key"))?.text, "acknowledged");
     await page.screenshot({ path: join(pictures, "failed-over.png") });
     await page.getByRole("button", { name: "Rejoin: east" }).click();
-    await page.getByRole("button", { name: "Switch over: east" }).click({ timeout: 60_000 });
+    await page.getByRole("button", { name: "Switch over: east" }).click({ timeout: limitMs(60_000) });
     await shows("#verdict", "Both sites work, and node 1 in east leads");
     assert.deepEqual(errors, []);
   },

@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { freePorts } from "quorate";
 import { parse, parseAllDocuments } from "yaml";
 import { BIN, type Ended, finished } from "../quorate/command.ts";
+import { limitText } from "../real-time.ts";
 import { readExample } from "./files.ts";
 
 type Environment = Readonly<Record<string, string>>;
@@ -95,7 +96,7 @@ class Machine {
 async function formCluster(machine: Machine, nodes: readonly Container[], tls: string): Promise<void> {
   for (const node of nodes) machine.start(node);
   const first = nodes[0]!;
-  const wait = ["quorate", "member", "wait", "1", "--timeout", "60s", "--tls", tls];
+  const wait = ["quorate", "member", "wait", "1", "--timeout", limitText(60), "--tls", tls];
   const asked = await machine.run({ ...first, command: wait });
   assert.equal(asked.code, 0, machine.log);
   const stranger = {

@@ -9,6 +9,7 @@ import { serveSite } from "../../site/serve-site.ts";
 import { hasTools } from "../../site/tools.ts";
 import { browserArguments, browserPath, skipWithoutBrowser } from "../quorate/browser.ts";
 import { ROOT } from "../runner/find.ts";
+import { limitMs } from "../real-time.ts";
 import { pagesIn } from "./pages.ts";
 
 const skip = hasTools(ROOT) ? skipWithoutBrowser : "npm run docs has not installed its tools";
@@ -50,14 +51,18 @@ test("the site has every page, no dead link, a search and diagrams", { skip }, a
   );
 
   const server = await serveSite(await buildSite(ROOT), 0);
-  const browser = await chromium.launch({ executablePath: browserPath, args: browserArguments, timeout: 120_000 });
+  const browser = await chromium.launch({
+    executablePath: browserPath,
+    args: browserArguments,
+    timeout: limitMs(120_000),
+  });
   t.after(async () => {
     await browser.close();
     server.close();
   });
   const origin = `http://127.0.0.1:${server.address().port}`;
   const page = await browser.newPage({ viewport: { width: 1280, height: 900 } });
-  page.setDefaultTimeout(120_000);
+  page.setDefaultTimeout(limitMs(120_000));
   const problems = [];
   page.on("pageerror", (error) => problems.push(error.message));
   page.on("request", (request) => request.url().startsWith(origin) || problems.push(`it loads ${request.url()}`));

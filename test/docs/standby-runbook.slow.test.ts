@@ -8,11 +8,12 @@ import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect, freePorts } from "quorate";
 import { BIN, finished } from "../quorate/command.ts";
+import { limitMs, limitText } from "../real-time.ts";
 
 const PAGE = readFileSync(new URL("../../docs/operating/standby.md", import.meta.url), "utf8");
 const BLOCKS = [...PAGE.split("## Runbook")[1]!.matchAll(/```sh\n(.*?)```/gs)].map(([, code]) => code!);
 const block = (words: string) => BLOCKS.find((code) => code.includes(words)) ?? assert.fail(`the page lacks ${words}`);
-const PATIENT = { timeoutMs: 60_000 };
+const PATIENT = { timeoutMs: limitMs(60_000) };
 
 test("the runbook leads two sites of three nodes through two failovers and two failbacks", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-runbook-"));
@@ -50,7 +51,7 @@ test("the runbook leads two sites of three nodes through two failovers and two f
     assert.equal(ended.code, 0, code + ended.stdout + ended.stderr);
     return ended.stdout;
   };
-  const readStatus = async () => JSON.parse(await succeed("quorate site status --json --timeout 60s"));
+  const readStatus = async () => JSON.parse(await succeed(`quorate site status --json --timeout ${limitText(60)}`));
   t.after(async () => {
     await Promise.all([...running].map(kill));
     rmSync(folder, { recursive: true, force: true });
@@ -64,7 +65,7 @@ test("the runbook leads two sites of three nodes through two failovers and two f
     ["performance", "--accept-loss"],
   ] as const) {
     await client.kv.put(mode, "1", PATIENT);
-    await succeed(`quorate site set --primary east --standby west --mode ${mode} --timeout 60s`);
+    await succeed(`quorate site set --primary east --standby west --mode ${mode} --timeout ${limitText(60)}`);
     const isStored = ({ standby }) => standby.isReady && standby.lagEntries === 0;
     while (!isStored(await readStatus())) await delay(2_000);
     await Promise.all(east.map(kill));
@@ -81,5 +82,5 @@ test("the runbook leads two sites of three nodes through two failovers and two f
     assert.equal((await client.kv.get(mode, PATIENT))?.text, "1");
     assert.equal((await client.keyspace("orders").get("first", PATIENT))?.text, "1");
   }
-  assert.match(await succeed("quorate node add 1 --timeout 60s"), /nothing was changed/);
+  assert.match(await succeed(`quorate node add 1 --timeout ${limitText(60)}`), /nothing was changed/);
 });

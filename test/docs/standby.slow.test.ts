@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect, freePorts } from "quorate";
 import { BIN, finished, quorate } from "../quorate/command.ts";
+import { limitMs, limitText } from "../real-time.ts";
 
 const PAGE = readFileSync(new URL("../../docs/operating/standby.md", import.meta.url), "utf8");
 const SITES = { east: [1, 2, 3], west: [4] };
@@ -39,7 +40,7 @@ test("the runbook survives the death of the primary under load in each mode, and
   const runForText = (line: string, ...more: string[]) => {
     const general = (text: string) => text.replaceAll(/east|west/g, "SITE").replaceAll(/add \d/g, "add N");
     assert.ok(general(PAGE).includes(general(`quorate ${line}`)), `the page lacks: ${line}`);
-    return quorate([...line.split(" "), ...more, "--timeout", "60s", "--endpoints", endpoints.join(",")]);
+    return quorate([...line.split(" "), ...more, "--timeout", limitText(60), "--endpoints", endpoints.join(",")]);
   };
   const run = (line: string, ...more: string[]) => runForText(line, ...more, "--json");
   const succeed = async (line: string, ...more: string[]) => {
@@ -56,7 +57,7 @@ test("the runbook survives the death of the primary under load in each mode, and
   const acknowledged = new Map<string, number>();
   const write = async () => {
     const key = `key/${Math.random()}`;
-    acknowledged.set(key, (await client.kv.put(key, "", { timeoutMs: 60_000 })).revision);
+    acknowledged.set(key, (await client.kv.put(key, "", { timeoutMs: limitMs(60_000) })).revision);
   };
   const findLost = async () => {
     const lost = new Set(acknowledged.keys());
@@ -88,10 +89,10 @@ test("the runbook survives the death of the primary under load in each mode, and
     ["performance", "east", "west"],
   ] as const) {
     // A loss then has keyed groups to repair.
-    if (mode === "performance") await client.keyspace("orders").put("old", "1", { timeoutMs: 60_000 });
+    if (mode === "performance") await client.keyspace("orders").put("old", "1", { timeoutMs: limitMs(60_000) });
     await succeed("site set", "--mode", mode, ...(mode === "availability" ? ["--failover-after", "5s"] : []));
     await untilStatus((standby) => standby.isReady && standby.mode === mode);
-    const held = await client.lock.acquire(mode, { timeoutMs: 60_000 });
+    const held = await client.lock.acquire(mode, { timeoutMs: limitMs(60_000) });
     for (const count = acknowledged.size; acknowledged.size < count + 10;) await delay(20);
     await Promise.all(SITES[lost].map((id) => kill(children.get(id)!)));
     let survivesTo = Infinity;
@@ -111,7 +112,7 @@ test("the runbook survives the death of the primary under load in each mode, and
         /^group \d may lack the changes after revision \d+\n.*^no transactions are applied in part\n$/ms,
       );
       assert.ok(stdout.endsWith(report), stdout);
-      assert.equal((await client.keyspace("orders").get("old", { timeoutMs: 60_000 }))?.text, "1");
+      assert.equal((await client.keyspace("orders").get("old", { timeoutMs: limitMs(60_000) }))?.text, "1");
     }
     // Until the failover is over, so that the last writes of the old primary count, too.
     await write().catch(write);

@@ -9,6 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient } from "@quorate/etcd/node";
 import { freePorts } from "quorate";
 import { BIN, finished } from "../quorate/command.ts";
+import { limitMs } from "../real-time.ts";
 
 const ETCD_TLS_FLAGS = {
   "cert-file": "pki/server.crt",
@@ -63,7 +64,7 @@ export class Testbed {
 
   /** Repeats `attempt` until it does not throw. */
   async until<T>(attempt: () => Promise<T>): Promise<T> {
-    for (const patience = AbortSignal.timeout(180_000); ; await delay(100)) {
+    for (const patience = AbortSignal.timeout(limitMs(180_000)); ; await delay(100)) {
       try {
         return await attempt();
       } catch (cause) {

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { buildBrowserModule } from "../../release/browser-module.ts";
 import { browserArguments, browserPath, skipWithoutBrowser } from "../quorate/browser.ts";
+import { limitMs } from "../real-time.ts";
 import { startChatServers } from "./chat-servers.ts";
 import { startPublicChat } from "./public-chat.ts";
 
@@ -13,7 +14,7 @@ const EXAMPLE = fileURLToPath(new URL("../../examples/rooms", import.meta.url));
 /** Where the pictures go. Git ignores this folder. */
 const pictures = fileURLToPath(new URL("../../screenshots", import.meta.url));
 /** Time limit of each step. A vanished client loses its session only after ten seconds. */
-const timeout = 120_000;
+const timeout = limitMs(120_000);
 
 async function enter(browser: Browser, site: string, name: string, colorScheme: "light" | "dark"): Promise<Page> {
   const page = await browser.newPage({ colorScheme, viewport: { width: 390, height: 780 } });

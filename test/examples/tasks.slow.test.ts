@@ -9,6 +9,7 @@ import { freePorts } from "quorate";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../quorate/browser.ts";
 import { finished, up } from "../quorate/command.ts";
+import { limitMs } from "../real-time.ts";
 import { PrintedLines } from "./chat-servers.ts";
 
 const EXAMPLE = fileURLToPath(new URL("../../examples/tasks", import.meta.url));
@@ -46,11 +47,15 @@ test("two pages follow each other by board, status and date, also after a node i
   });
   t.after(() => server.kill());
   await new PrintedLines(server).find("The task list is ready");
-  const browser = await chromium.launch({ executablePath: browserPath, args: browserArguments, timeout: 120_000 });
+  const browser = await chromium.launch({
+    executablePath: browserPath,
+    args: browserArguments,
+    timeout: limitMs(120_000),
+  });
   t.after(() => browser.close());
   const open = async (address, width) => {
     const page = await browser.newPage({ viewport: { width, height: 560 } });
-    page.setDefaultTimeout(60_000);
+    page.setDefaultTimeout(limitMs(60_000));
     await page.goto(address);
     return page;
   };

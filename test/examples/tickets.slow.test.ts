@@ -9,6 +9,7 @@ import { freePorts } from "quorate";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../quorate/browser.ts";
 import { finished, quorate, up } from "../quorate/command.ts";
+import { limitMs, limitText } from "../real-time.ts";
 import { PrintedLines } from "./chat-servers.ts";
 
 const EXAMPLE = fileURLToPath(new URL("../../examples/tickets", import.meta.url));
@@ -41,15 +42,19 @@ test("in a browser, a purchase outlives a killed node, and a hold counts down an
   const env = { ...process.env, PORT: String(port), QUORATE_ENDPOINTS: cluster.endpoints, HOLD_SECONDS: "15" };
   let shop;
   try {
-    assert.equal((await quorate(["deploy", join(EXAMPLE, "app.ts"), "--timeout", "60s"], env)).code, 0);
+    assert.equal((await quorate(["deploy", join(EXAMPLE, "app.ts"), "--timeout", limitText(60)], env)).code, 0);
     shop = spawn(process.execPath, start(join(EXAMPLE, "server.ts")), { env, stdio: ["ignore", "pipe", "inherit"] });
     const lines = new PrintedLines(shop);
-    const browser = await chromium.launch({ executablePath: browserPath, args: browserArguments, timeout: 120_000 });
+    const browser = await chromium.launch({
+      executablePath: browserPath,
+      args: browserArguments,
+      timeout: limitMs(120_000),
+    });
     t.after(() => browser.close());
     await lines.find("The shop is ready");
     const user = "<img src=x>";
     const context = await browser.newContext({ viewport: { width: 390, height: 780 } });
-    context.setDefaultTimeout(120_000);
+    context.setDefaultTimeout(limitMs(120_000));
     const page = await context.newPage();
     await page.goto(`${shopUrl}/?user=${encodeURIComponent(user)}`);
     const [live] = await Promise.all([

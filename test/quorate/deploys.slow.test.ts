@@ -4,11 +4,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { connect, room, startTestCluster } from "quorate";
 import { exampleFolder } from "../docs/run-examples.ts";
+import { limitMs, limitText } from "../real-time.ts";
 import { quorate } from "./command.ts";
 
 const DEPLOYS = 50;
 const IDS = ["a", "b", "c", "d", "e", "f"];
-const PATIENT = { timeoutMs: 120_000 };
+const PATIENT = { timeoutMs: limitMs(120_000) };
 
 /** Every tenth release has a further migration. A call also tells the next room, by an effect. */
 const sourceOf = (release) => `
@@ -34,7 +35,7 @@ test("50 deploys under load, with kills and moves, fail no call, lose nothing an
   writeFileSync(app, sourceOf(0));
   await using cluster = await startTestCluster({ app, groups: 3 });
   await using q = connect(cluster.endpoints);
-  const command = (...args) => quorate([...args, "--endpoints", cluster.endpoints.join(), "--timeout", "120s"]);
+  const command = (...args) => quorate([...args, "--endpoints", cluster.endpoints.join(), "--timeout", limitText(120)]);
   const roomOf = (id, options = {}) => q.room(counters).at(id, { ...PATIENT, ...options });
   const nextOf = (index) => IDS[(index + 1) % IDS.length];
 

@@ -17,6 +17,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { connect, freePorts, type Quorate, QuorateError, saveSnapshot } from "quorate";
 
+import { limitMs } from "../real-time.ts";
 import { BIN } from "./command.ts";
 
 const MIB = 1024 * 1024;
@@ -193,7 +194,7 @@ test("a node serves although its output goes to a full disk", { skip }, async ()
   closeSync(fullDisk);
   const client = connect([`127.0.0.1:${port}`]);
   try {
-    const put = client.kv.put("a", "1", { timeoutMs: 60_000 });
+    const put = client.kv.put("a", "1", { timeoutMs: limitMs(60_000) });
     const exited = once(serving, "exit").then(() => assert.fail("the node has ended"));
     await Promise.race([put, exited]);
     exited.catch(() => undefined);

@@ -7,8 +7,9 @@ import { fileURLToPath } from "node:url";
 import { connect, room, startTestCluster } from "quorate";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { bundleSource } from "../server/app/bundle-source.ts";
+import { limitMs } from "../real-time.ts";
 
-const PATIENT = { timeoutMs: 60_000 };
+const PATIENT = { timeoutMs: limitMs(60_000) };
 const ON_LINUX = { skip: !existsSync("/proc/self/stat") && "it finds the runners in /proc" };
 const LIBRARIES = fileURLToPath(new URL("../server/app/libraries-app.ts", import.meta.url));
 
@@ -23,7 +24,7 @@ const counters = room({ name: "counters", state: 0, methods: { add() {}, hang() 
 const orders = room({ name: "orders", state: 0, methods: { place() {} } });
 
 async function until(condition) {
-  for (const endMs = Date.now() + 120_000; !(await condition()); await setTimeout(50))
+  for (const endMs = Date.now() + limitMs(120_000); !(await condition()); await setTimeout(50))
     assert.ok(Date.now() < endMs, String(condition));
 }
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "quorate";
 import { PrintedLines } from "../examples/chat-servers.ts";
+import { limitText } from "../real-time.ts";
 import { runIn } from "./installed.ts";
 
 /** Follows the guide from an empty folder, with the tarball of the release. */
@@ -36,7 +37,7 @@ export function testApplication(installed) {
       return { out: new PrintedLines(child), errors: new PrintedLines({ stdout: child.stderr }), stop };
     };
     let endpoints = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
-    const quorate = (...args) => succeeds(bin, ...args, "--endpoints", endpoints.join(), "--timeout", "60s");
+    const quorate = (...args) => succeeds(bin, ...args, "--endpoints", endpoints.join(), "--timeout", limitText(60));
     /** Returns the number of the line. */
     const edit = (old, next) => {
       const source = readFileSync(join(folder, "app.ts"), "utf8");

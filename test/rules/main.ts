@@ -6,6 +6,7 @@ import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 
 import { nodeArguments, type Patch, withPlanted } from "@quorate/sim/mutants";
+import { limitMs } from "../real-time.ts";
 import type { Removal } from "./removal.ts";
 import { REMOVALS } from "./removals.ts";
 
@@ -17,7 +18,7 @@ const { values } = parseArgs({
  * Time limit of one test. A test that exceeds it over patched sources counts as failed, because the
  * patch made it hang.
  */
-const TEST_MS_MAX = 240_000;
+const TEST_MS_MAX = limitMs(240_000);
 
 /**
  * Whether the test passes on a copy of the sources with these patches; it is ended at its first failure.
@@ -25,7 +26,7 @@ const TEST_MS_MAX = 240_000;
  */
 function passes(test: string, patches: readonly Patch[]): Promise<boolean> {
   const run = async (folder: string): Promise<boolean> => {
-    const child = spawn(process.execPath, nodeArguments(test), {
+    const child = spawn(process.execPath, ["--test-reporter=tap", ...nodeArguments(test)], {
       cwd: folder,
       stdio: ["ignore", "pipe", "ignore"],
       env: { ...process.env, SCHEDULES_FAST: "1" },

@@ -9,6 +9,7 @@ import { test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { connect, freePorts, fromReducer, keyed } from "quorate";
 import { BIN } from "../quorate/command.ts";
+import { limitMs } from "../real-time.ts";
 
 const rooms = keyed(
   fromReducer({ name: "rooms", version: 1, initial: 0, apply: (sum: number, add: number) => [sum + add, sum + add] }),
@@ -45,8 +46,8 @@ async function giveUpStep(
     await rm(folder, { recursive: true, force: true });
   });
   const room = client.keyed(rooms).at("kitchen");
-  await room.call(1, { timeoutMs: 60_000 });
-  const endless = assert.rejects(room.call(-1, { timeoutMs: 120_000 }), { code: "MACHINE_FAULT" });
+  await room.call(1, { timeoutMs: limitMs(60_000) });
+  const endless = assert.rejects(room.call(-1, { timeoutMs: limitMs(120_000) }), { code: "MACHINE_FAULT" });
   const step = await findStep(node, (env) => (node = serve(env)));
   node = serve({}, "--skip-step", step);
   await endless;

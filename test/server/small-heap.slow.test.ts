@@ -8,6 +8,7 @@ import { after, test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { connect, freePorts, operation, type Quorate } from "quorate";
 import { BIN } from "../quorate/command.ts";
+import { limitMs } from "../real-time.ts";
 
 const folder = await mkdtemp(join(tmpdir(), "quorate-heap-"));
 after(() => rm(folder, { recursive: true, force: true }));
@@ -31,7 +32,7 @@ interface Load {
 }
 
 /** A node with a small heap collects garbage for seconds, above all on a busy machine. */
-const PATIENT = { timeoutMs: 60_000 };
+const PATIENT = { timeoutMs: limitMs(60_000) };
 const upTo = (count: number): number[] => Array.from({ length: count }, (_none, index) => index);
 const LOADS: Record<string, Load> = {
   "a machine without keys": {
@@ -83,7 +84,7 @@ async function startNode(t: TestContext, name: string) {
 for (const [name, { write, clear }] of Object.entries(LOADS)) {
   test(
     `a heap that is filled by ${name}: the node refuses, restarts, and accepts writes once data is deleted`,
-    { timeout: 300_000 },
+    { timeout: limitMs(300_000) },
     async (t) => {
       const { q, isAccepted, restart, log } = await startNode(t, name);
       let count = 0;
@@ -111,12 +112,17 @@ for (const { name, machine, count, roomOf, commandOf, length } of [
   },
   { name: "busy rooms", machine: busy, count: 400, roomOf: (index) => `${index >> 3}`, commandOf: Number, length: 8 },
 ]) {
-  test(`${name} that exceed the heap go to disk, and are there after a crash`, { timeout: 300_000 }, async (t) => {
-    const { q, isAccepted, restart, log } = await startNode(t, name);
-    const room = (index: number) => q.keyed(machine).at(roomOf(index));
-    for (const index of upTo(count)) while (!(await isAccepted(room(index).call(commandOf(index), PATIENT))));
-    await restart();
-    for (const index of [0, count / 2, count - 1]) assert.equal((await room(index).read(null, PATIENT)).length, length);
-    assert.doesNotMatch(log(), /Warning/);
-  });
+  test(
+    `${name} that exceed the heap go to disk, and are there after a crash`,
+    { timeout: limitMs(300_000) },
+    async (t) => {
+      const { q, isAccepted, restart, log } = await startNode(t, name);
+      const room = (index: number) => q.keyed(machine).at(roomOf(index));
+      for (const index of upTo(count)) while (!(await isAccepted(room(index).call(commandOf(index), PATIENT))));
+      await restart();
+      for (const index of [0, count / 2, count - 1])
+        assert.equal((await room(index).read(null, PATIENT)).length, length);
+      assert.doesNotMatch(log(), /Warning/);
+    },
+  );
 }

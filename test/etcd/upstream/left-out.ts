@@ -45,8 +45,12 @@ const NAMES_BY_REASON: Readonly<Record<string, string>> = {
   "It waits for a channel of etcd's server.": `TxnReadRetry`,
 };
 
-export const LEFT_OUT: ReadonlyMap<string, string> = new Map(
-  Object.entries(NAMES_BY_REASON).flatMap(([reason, names]) =>
-    names.match(/\w+/gu)!.map((name) => [`Test${name}`, reason]),
-  ),
-);
+export function reasonsByName(namesByReason: Readonly<Record<string, string>>): ReadonlyMap<string, string> {
+  return new Map(
+    Object.entries(namesByReason).flatMap(([reason, names]) =>
+      names.match(/\w+/gu)!.map((name) => [`Test${name}`, reason]),
+    ),
+  );
+}
+
+export const LEFT_OUT: ReadonlyMap<string, string> = reasonsByName(NAMES_BY_REASON);

@@ -16,8 +16,10 @@ import type { At } from "@quorate/machine";
 import { freePorts } from "quorate";
 import { EtcdStore } from "../../../packages/kv/src/etcd/etcd-store.ts";
 import { BIN, finished } from "../../quorate/command.ts";
+import { limitMs, limitText } from "../../real-time.ts";
 import { LEFT_OUT } from "./left-out.ts";
 import { Member } from "./member.ts";
+import { REPEATED } from "./repeated.ts";
 
 const GOPATH = "/usr/share/gocode";
 const SOURCE = join(GOPATH, "src/go.etcd.io/etcd");
@@ -121,7 +123,7 @@ class Clusters {
 
 /** Returns the index of the one of `members` that all running ones follow. */
 async function untilLeader(members: readonly Member[]): Promise<number> {
-  for (const patience = AbortSignal.timeout(60_000); ; await delay(20, null, { signal: patience })) {
+  for (const patience = AbortSignal.timeout(limitMs(60_000)); ; await delay(20, null, { signal: patience })) {
     const states = members.map(({ node }) => node?.replica.state());
     const index = states.findIndex((state) => (state?.openBallot ?? 0) !== 0);
     if (index >= 0 && states.every((state) => state === undefined || state.leader === states[index]!.leader))
@@ -129,19 +131,26 @@ async function untilLeader(members: readonly Member[]): Promise<number> {
   }
 }
 
-/** Returns what the test has printed if it fails; null if it passes, or skips itself. */
-async function runTest({ name, program, test }: (typeof tests)[number]): Promise<string | null> {
+interface Result {
+  readonly outcome: "passed" | "skipped" | "failed";
+  /** What the test has printed, unless it has passed. */
+  readonly output: string;
+}
+
+async function runTest({ name, program, test }: (typeof tests)[number]): Promise<Result> {
   const clusters = new Clusters();
   await once(clusters.server.listen(0, "127.0.0.1"), "listening");
   const env = {
     ...process.env,
     QUORATE_CLUSTERS: `http://127.0.0.1:${(clusters.server.address() as AddressInfo).port}`,
   };
-  const args = ["-test.v", "-test.timeout=3m", `-test.run=^${test}$`];
+  const args = ["-test.v", `-test.timeout=${limitText(180)}`, `-test.run=^${test}$`];
   const { stdout, stderr } = await finished(spawn(program, args, { cwd: join(SOURCE, name), env }));
   await clusters.close();
   const complaints = (stdout + stderr).split("\n").filter((line) => !line.startsWith('{"level"'));
-  return new RegExp(`^--- (?:PASS|SKIP): ${test} `, "mu").test(stdout) ? null : complaints.join("\n").slice(0, 1_500);
+  const verdict = new RegExp(`^--- (PASS|SKIP): ${test} `, "mu").exec(stdout)?.[1];
+  if (verdict === "PASS") return { outcome: "passed", output: "" };
+  return { outcome: verdict === "SKIP" ? "skipped" : "failed", output: `\n${complaints.join("\n").slice(0, 1_500)}` };
 }
 
 numberDensely();
@@ -154,32 +163,28 @@ const tests = PACKAGES.flatMap((name) => {
   return listed.match(/^Test\w+/gmu)!.map((test) => ({ name, program, test }));
 });
 assert.deepEqual(
-  [...LEFT_OUT.keys()].filter((left) => tests.every(({ test }) => test !== left)),
+  [...LEFT_OUT.keys(), ...REPEATED.keys()].filter((left) => tests.every(({ test }) => test !== left)),
   [],
   "these are no tests",
 );
 const chosen = tests.filter(({ test }) => new RegExp(process.argv[2] ?? "", "u").test(test));
 const waiting = chosen.filter(({ test }) => !LEFT_OUT.has(test));
-const counts = { passed: 0, failed: 0, "left out": chosen.length - waiting.length };
+const counts = { passed: 0, skipped: 0, failed: 0, "left out": chosen.length - waiting.length };
 const repeated: typeof tests = [];
+const report = ({ name, test }: (typeof tests)[number], { outcome, output }: Result): void => {
+  console.log(`${outcome}: ${name} ${test}${output}`);
+  counts[outcome]++;
+};
 const runWaiting = async (): Promise<void> => {
   for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-    const failure = await runTest(next);
-    console.log(
-      failure === null ? `passed: ${next.name} ${next.test}` : `is repeated: ${next.name} ${next.test}\n${failure}`,
-    );
-    if (failure === null) counts.passed++;
-    else repeated.push(next);
+    const result = await runTest(next);
+    if (result.outcome === "failed" && REPEATED.has(next.test)) {
+      console.log(`is repeated alone: ${next.name} ${next.test}. ${REPEATED.get(next.test)}${result.output}`);
+      repeated.push(next);
+    } else report(next, result);
   }
 };
 await Promise.all(Array.from({ length: TESTS_AT_ONCE }, runWaiting));
-// Many have deadlines of a second or less, which they can miss beside others.
-for (const each of repeated) {
-  const failure = await runTest(each);
-  console.log(
-    failure === null ? `passed alone: ${each.name} ${each.test}` : `failed: ${each.name} ${each.test}\n${failure}`,
-  );
-  counts[failure === null ? "passed" : "failed"]++;
-}
-console.log(counts);
+for (const each of repeated) report(each, await runTest(each));
+console.log(counts, `${repeated.length} repeated`);
 process.exitCode = Number(counts.failed > 0 || counts.passed === 0);

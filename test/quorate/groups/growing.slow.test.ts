@@ -9,8 +9,9 @@ import { waitForNode } from "../../../packages/cli/src/member.ts";
 import { readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
 import { quorate } from "../command.ts";
 import { rooms } from "../rooms-machine.ts";
+import { limitMs, limitText } from "../../real-time.ts";
 
-const LIMIT = { timeoutMs: 60_000 };
+const LIMIT = { timeoutMs: limitMs(60_000) };
 const GROUPS = 4;
 
 test("after growing from one node to three, everything says that copies are missing until the rooms have them", async () => {
@@ -39,7 +40,7 @@ test("after growing from one node to three, everything says that copies are miss
 
     // Without the machine, the new nodes can take no copy.
     for (const node of ["2", "3"]) {
-      const added = await quorate(["member", "add", node, "--endpoints", endpoints[0]!, "--timeout", "60s"]);
+      const added = await quorate(["member", "add", node, "--endpoints", endpoints[0]!, "--timeout", limitText(60)]);
       assert.equal(added.code, 0, added.stderr);
     }
     assert.deepEqual([await underreplicated(), await states()], [`${GROUPS}`, new Set(["only 1 of 3 copies"])]);

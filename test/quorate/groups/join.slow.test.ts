@@ -11,8 +11,9 @@ import type { CommonOptions } from "../../../packages/cli/src/options.ts";
 import { drainNode } from "../../../packages/cli/src/node-leave.ts";
 import { waitForChange } from "../../../packages/cli/src/node-state.ts";
 import { rooms } from "../rooms-machine.ts";
+import { limitMs } from "../../real-time.ts";
 
-const LIMIT = { timeoutMs: 60_000 };
+const LIMIT = { timeoutMs: limitMs(60_000) };
 
 test("a node that is added gets replicas, but no vote in the main group, and a drained one can return", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-join-"));

@@ -8,6 +8,7 @@ import { FIRST_KEYED_GROUP, initialGroupMap, groupOf } from "@quorate/ranges";
 import { connect, createNode, freePorts, type QuorateNode } from "quorate";
 import { quorate as runCommand } from "../command.ts";
 import { rooms } from "../rooms-machine.ts";
+import { limitMs } from "../../real-time.ts";
 
 const GROUPS = 8;
 const NODES = [1, 2, 3, 4];
@@ -41,7 +42,14 @@ test("rooms survive a restart, and serve and are shown while the main group has 
   );
   assert.equal(keys.length, 3 * GROUPS);
   const speak = (someKeys: readonly string[]): Promise<readonly number[]> =>
-    Promise.all(someKeys.map((key) => quorate.keyed(rooms).at(key).call("hello", { timeoutMs: 30_000 })));
+    Promise.all(
+      someKeys.map((key) =>
+        quorate
+          .keyed(rooms)
+          .at(key)
+          .call("hello", { timeoutMs: limitMs(30_000) }),
+      ),
+    );
 
   // If a command were lost or applied twice, a later result would be wrong.
   assert.deepEqual(new Set(await speak(keys)), new Set([1]));

@@ -20,12 +20,13 @@ import { waitForChange } from "../../../packages/cli/src/node-state.ts";
 import { type ClusterView, readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
 import { quorate } from "../command.ts";
 import { rooms } from "../rooms-machine.ts";
+import { limitMs } from "../../real-time.ts";
 
 const NODES = [1, 2, 3, 4, 5];
 const LEFT = [1, 2, 3];
 const LOST = [4, 5];
 const GROUPS = [2, 3, 4, 5, 6, 7, 8, 9, 10, 11];
-const LIMIT = { timeoutMs: 60_000 };
+const LIMIT = { timeoutMs: limitMs(60_000) };
 /** With these variables, the command can load state machines that are written in TypeScript. */
 const TYPESCRIPT = { NODE_OPTIONS: process.execArgv.join(" ") };
 
@@ -78,7 +79,7 @@ test("a backup fails while a group has no majority, and the error names these gr
   const client = connect(endpoints);
   try {
     assert.deepEqual(new Set(await speak(client)), new Set([1]));
-    await waitForChange(client, { json: true, endpoints, timeout: 60_000 }, "the last entries", (cluster) => {
+    await waitForChange(client, { json: true, endpoints, timeout: limitMs(60_000) }, "the last entries", (cluster) => {
       return { share: isSettled(cluster) ? 1 : 0, text: "a replica lacks entries" };
     });
     withoutMajority = findGroupsWithoutMajority(await readClusterView(client, LIMIT));

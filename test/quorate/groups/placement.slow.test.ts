@@ -15,8 +15,9 @@ import {
 import { drainNode, removeNode } from "../../../packages/cli/src/node-leave.ts";
 import { waitForChange } from "../../../packages/cli/src/node-state.ts";
 import { rooms } from "../rooms-machine.ts";
+import { limitMs } from "../../real-time.ts";
 
-const LIMIT = { timeoutMs: 60_000 };
+const LIMIT = { timeoutMs: limitMs(60_000) };
 const GROUPS = 5;
 const ROOMS = 40;
 

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { actor, connect, startTestCluster } from "quorate";
 import { exampleFolder, examplesOf, runExample } from "../../docs/run-examples.ts";
 import { quorate } from "../../quorate/command.ts";
+import { limitMs } from "../../real-time.ts";
 
 const WORKER = fileURLToPath(new URL("main.ts", import.meta.url));
 const counters = actor({ name: "counters", initial: 0, handle: () => assert.fail("only workers run it") });
@@ -45,7 +46,7 @@ test("actors over HTTP", async (t) => {
     const pids = new Set();
     const work = async () => {
       for (let count = 0; count < 10; count++) {
-        const [sum, pid] = await counter.call(1, { timeoutMs: 60_000 });
+        const [sum, pid] = await counter.call(1, { timeoutMs: limitMs(60_000) });
         pids.add(pid);
         if (sums.push(sum) === 15) workers.find(({ child }) => child.pid === pid).child.kill("SIGKILL");
       }

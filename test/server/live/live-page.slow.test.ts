@@ -14,6 +14,7 @@ import { buildPage } from "../../../release/page.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { type Up, up } from "../../quorate/command.ts";
 import { rooms } from "../../quorate/rooms-machine.ts";
+import { limitMs } from "../../real-time.ts";
 
 /** Where the pictures go. Git ignores this folder. */
 const pictures = fileURLToPath(new URL("../../../screenshots", import.meta.url));
@@ -46,7 +47,7 @@ async function openPage(node: number, options: Parameters<Browser["newPage"]>[0]
 
 /** Waits until the sentence at the top has these words. */
 const verdict = (page: Page, words: string): Promise<void> =>
-  page.locator("#verdict", { hasText: words }).waitFor({ timeout: 60_000 });
+  page.locator("#verdict", { hasText: words }).waitFor({ timeout: limitMs(60_000) });
 
 async function photograph(page: Page, name: string): Promise<void> {
   await page.screenshot({ path: join(pictures, `${name}.png`), fullPage: true });

@@ -7,6 +7,7 @@ import { chromium } from "playwright-core";
 import { connect, room, startTestCluster, table, typed } from "quorate";
 import { exampleFolder } from "../../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
+import { limitMs } from "../../real-time.ts";
 
 const pictures = fileURLToPath(new URL("../../../screenshots", import.meta.url));
 const LONG = "outstanding_customer_invoices_by_quarter";
@@ -43,10 +44,14 @@ test("the live page shows an application first, and pages through records", { sk
   await raw.put("record/junk", Uint8Array.of(0xff, 0xff));
   await raw.put("record/slist\0", Uint8Array.of(0x82, 1, 2));
 
-  const browser = await chromium.launch({ executablePath: browserPath, args: browserArguments, timeout: 120_000 });
+  const browser = await chromium.launch({
+    executablePath: browserPath,
+    args: browserArguments,
+    timeout: limitMs(120_000),
+  });
   t.after(() => browser.close());
   const page = await browser.newPage({ viewport: { width: 1180, height: 900 } });
-  page.setDefaultTimeout(60_000);
+  page.setDefaultTimeout(limitMs(60_000));
   const errors = [];
   page.on("pageerror", (error) => errors.push(error));
   await page.goto(cluster.endpoints[0].replace("ws:", "http:"));

@@ -6,6 +6,7 @@ import { connect, createNode, freePorts } from "quorate";
 import { hashOf, newToken } from "../../../packages/server/src/security/tokens.ts";
 import { exampleFolder } from "../../docs/run-examples.ts";
 import { quorate } from "../../quorate/command.ts";
+import { limitMs } from "../../real-time.ts";
 
 const DENIED = { code: "DENIED" };
 
@@ -54,7 +55,7 @@ function prepare(t: TestContext, earlier: readonly object[] = []) {
   };
 }
 
-const once = (q, idempotencyKey, result) => q.transact(() => result, { idempotencyKey, timeoutMs: 60_000 });
+const once = (q, idempotencyKey, result) => q.transact(() => result, { idempotencyKey, timeoutMs: limitMs(60_000) });
 const appOf = (token) => token.split(".")[1];
 
 test("two applications share neither idempotency keys nor schedules, and a rotated token finds its keys", async (t) => {

@@ -12,6 +12,7 @@ import { accounts, payments, receipts } from "../../../template/app.ts";
 import { pay } from "../../../template/pay.ts";
 import { exampleFolder } from "../../docs/run-examples.ts";
 import { quorate } from "../../quorate/command.ts";
+import { limitMs, limitText } from "../../real-time.ts";
 import { CLUSTER, startSecured } from "./cluster.ts";
 
 const APP = fileURLToPath(new URL("../../../template/app.ts", import.meta.url));
@@ -23,7 +24,7 @@ const tokens = {};
 let node;
 
 const as = (name, ...args) =>
-  quorate([...args, "--endpoints", node.endpoint, "--timeout", "60s"], { QUORATE_TOKEN: tokens[name] });
+  quorate([...args, "--endpoints", node.endpoint, "--timeout", limitText(60)], { QUORATE_TOKEN: tokens[name] });
 
 async function refusesCode(client) {
   for (const group of [1, 2]) {
@@ -138,7 +139,7 @@ test("an operator's certificate allows no deploy", async () => {
   try {
     const tls = await cluster.certify("operator", formatOwnerUri(CLUSTER, { client: "ann" }));
     await using q = connect({ endpoints: cluster.endpoints, tls });
-    await q.keyspace("k").put("a", "b", { timeoutMs: 60_000 });
+    await q.keyspace("k").put("a", "b", { timeoutMs: limitMs(60_000) });
     await refusesCode(q);
   } finally {
     await cluster.stop();

@@ -4,6 +4,7 @@ import { after, before, test } from "node:test";
 import { connect, createNode, freePorts, fromReducer, keyed, type Quorate, type QuorateNode } from "quorate";
 import { exampleFolder } from "../../docs/run-examples.ts";
 import { quorate } from "../../quorate/command.ts";
+import { limitMs, limitText } from "../../real-time.ts";
 
 /** Keeps the last text. The text "tell KEY" also goes to that room. */
 const notes = keyed(
@@ -37,7 +38,10 @@ before(async () => {
   ann = connect({ endpoints: [node.endpoint], token });
   owner = connect({ endpoints: [node.endpoint], token: all });
   for (const key of ["all/1", "ann/1", "anna", "ben/1"])
-    await owner.keyed(notes).at(key).call(key, { timeoutMs: 60_000 });
+    await owner
+      .keyed(notes)
+      .at(key)
+      .call(key, { timeoutMs: limitMs(60_000) });
 });
 
 after(async () => {
@@ -97,7 +101,10 @@ test("each way to change a room needs the right to write, except for the effects
 
 test("the tools give a token its own rooms, and nothing of the operator's", async () => {
   const run = (command: string) =>
-    quorate([...command.split(" "), "--timeout", "60s"], { QUORATE_ENDPOINTS: node.endpoint, QUORATE_TOKEN: token });
+    quorate([...command.split(" "), "--timeout", limitText(60)], {
+      QUORATE_ENDPOINTS: node.endpoint,
+      QUORATE_TOKEN: token,
+    });
   assert.equal((await run("room list notes all/")).stdout, "all/1\n");
   for (const command of ["room get notes ben/1", "room delete notes ann/1", "effect list", "date reset"])
     assert.match((await run(command)).stderr, /token "ann" does not allow/u, command);

@@ -7,9 +7,10 @@ import { connect, freePorts, type Quorate } from "quorate";
 import { Processes } from "../../compat/processes.ts";
 import { loadMachines, PRESENT } from "../../compat/releases.ts";
 import { quorate } from "../../quorate/command.ts";
+import { limitMs } from "../../real-time.ts";
 
 const NAMES = Array.from({ length: 400 }, (_, index) => `name ${index}`);
-const OPTIONS = { timeoutMs: 60_000 };
+const OPTIONS = { timeoutMs: limitMs(60_000) };
 /** With this limit, about a twentieth of the data fits into memory. */
 const LITTLE_MEMORY = ["--limit", "memoryBytesMax=1000000"];
 
