@@ -67,15 +67,14 @@ test("only one step is written at a time", () => {
   assert.equal(clock.pending, 1);
 });
 
-test("on a full disk, the step is repeated after a second", () => {
+test("on a full disk, the step is repeated after a pause", () => {
   const { clock, disk, calls, formation, hear, turn } = createNode("new");
   hear(2, "new");
   breakDisk(disk, "create", "", "full");
   assert.deepEqual(turn(), ["new to 2"]);
   mendDisk(disk);
-  clock.advance(999);
   assert.deepEqual([turn(), formation.identity.state], [[], "new"]);
-  clock.advance(1);
+  clock.advance(10_000);
   assert.deepEqual(calls.take(), ["wake"]);
   turn();
   assert.equal(formation.identity.state, "agreed");

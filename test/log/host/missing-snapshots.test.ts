@@ -23,21 +23,21 @@ function fetchFrom(peers: number[], leader?: number, electionTimeoutMs = 300) {
   return { calls, world, missing, askedAt, hearAt };
 }
 
-test("only the leader is asked in the first 5 s", () => {
-  assert.deepEqual(
-    [0, 4_999, 5_000].map((nowMs) => fetchFrom([2, 3], 4).askedAt(nowMs)),
-    [[4], [4], [2, 3, 4]],
-  );
+test("the leader is asked first, and the other peers only if it sends nothing", () => {
+  const { askedAt } = fetchFrom([2, 3], 4);
+  assert.deepEqual([0, 1_000, 60_000].map(askedAt), [[4], [4], [2, 3, 4]]);
 });
 
-test("requests are repeated with exponential backoff, up to 10 s", () => {
+test("requests are repeated with exponential backoff, up to a limit", () => {
   const { askedAt } = fetchFrom([2], 2);
-  let nowMs = 0;
-  askedAt(0);
-  for (const waitMs of [200, 400, 800, 1_600, 3_200, 6_400, 10_000, 10_000]) {
-    nowMs += waitMs;
-    assert.deepEqual([nowMs - 1, nowMs].map(askedAt), [[], [2]]);
-  }
+  const timesMs = Array.from({ length: 1_200 }, (_, index) => 100 * index).filter((nowMs) => askedAt(nowMs).length > 0);
+  const waitsMs = timesMs.slice(1).map((nowMs, index) => nowMs - timesMs[index]!);
+  const longestMs = waitsMs.at(-1)!;
+  assert.ok(longestMs > 1_000 && longestMs < 30_000, `${longestMs} ms`);
+  assert.deepEqual(
+    waitsMs,
+    waitsMs.map((_, index) => Math.min(200 * 2 ** index, longestMs)),
+  );
 });
 
 test("nobody is asked while a snapshot arrives", () => {

@@ -74,6 +74,6 @@ test("a full disk has no roster until it has space for one with the new group", 
   node.open(3);
   assert.equal(node.disk.paths().includes(ROSTER), false);
   mendDisk(node.disk);
-  node.clock.advance(1_000);
+  node.clock.advance(10_000);
   assert.equal(node.disk.paths().includes(ROSTER), true);
 });

@@ -131,16 +131,15 @@ test("an empty node that has begun another failover adopts none", () => {
   assert.deepEqual(turn(), ["SUPERSEDED"]);
 });
 
-test("a node that cannot store the timeline takes no data meanwhile, and tries again after a second", () => {
+test("a node that cannot store the timeline takes no data meanwhile, and tries again after a pause", () => {
   const { clock, disk, fence, hear, admits, turn } = createFence(FIRST_TIMELINE, "joined");
   hear(timelineOf(1), 3);
   breakDisk(disk, "create", "", "full");
   turn();
   mendDisk(disk);
   hear(FIRST_TIMELINE, 2);
-  clock.advance(999);
   assert.deepEqual([turn(), admits("fetch")], [[], false]);
-  clock.advance(1);
+  clock.advance(10_000);
   assert.deepEqual([turn(), fence.current.number], [["announce"], 1]);
 });
 

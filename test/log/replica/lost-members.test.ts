@@ -44,7 +44,7 @@ function start() {
   const repair = new Repair({ ...parts, queue } as never);
   /** Runs a turn each second for a while, and returns the last slot that node 4 has run. */
   const pass = (peerAppliedTo: number | null): number => {
-    for (let count = 0; count < 3; count++, world.nowMs += 1_000) {
+    for (let count = 0; count < 5; count++, world.nowMs += 1_000) {
       queue.run(world.nowMs);
       repair.turn(world.nowMs);
       // Node 5 has its state from a snapshot, so it confirms nothing.

@@ -165,7 +165,7 @@ test("an order needs more than half of the voters, and yields only to a peer tha
       2: { ...RENOUNCED, rulings: ["5:1", "6:1"].map(rulingOf) },
       3: { rulings: [], appliedTo: 4, ...third },
     };
-    agreement.decide(5, membersOf(voters), ({ node }) => reports[node], 2_000);
+    agreement.decide(5, membersOf(voters), ({ node }) => reports[node], 10_000);
     assert.equal(list()[1], "6:1 forced");
     return list()[0] === "5:1 skipped";
   };

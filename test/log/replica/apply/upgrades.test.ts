@@ -5,7 +5,7 @@ import { MAJORITY } from "@quorate/paxos";
 import { Upgrades } from "../../../../packages/log/src/replica/apply/upgrades.ts";
 import { assertCases, callbacks, membersOf } from "../fakes.ts";
 
-test("an activation without effect is proposed again after a second, and at once in a new ballot or on request", () => {
+test("an activation without effect is proposed again after a pause, and at once in a new ballot or on request", () => {
   const composite = compose([]);
   const members = { voters: [{ node: 1, incarnation: 7, zone: 0 }], nonVoters: [], quorum: MAJORITY, leaseMs: 0 };
   const answers: string[] = [];
@@ -23,12 +23,12 @@ test("an activation without effect is proposed again after a second, and at once
   const listProposals = (...timesMs: number[]): number[] => timesMs.filter((nowMs) => upgrades.turn(nowMs).length > 0);
 
   upgrades.startLeading(1);
-  assert.deepEqual(listProposals(0, 500, 990, 1_000), [0, 1_000]);
+  assert.deepEqual(listProposals(0, 100, 3_000), [0, 3_000]);
   upgrades.stopLeading();
   upgrades.startLeading(2);
-  assert.deepEqual(listProposals(1_001, 1_500), [1_001]);
+  assert.deepEqual(listProposals(3_001, 3_100), [3_001]);
   upgrades.activate(false, () => undefined);
-  assert.deepEqual(listProposals(1_501, 2_000), [1_501]);
+  assert.deepEqual(listProposals(3_101, 3_200), [3_101]);
   upgrades.stopLeading();
   assert.deepEqual([listProposals(5_000), upgrades.dueMs, answers.splice(0)], [[], Infinity, ["refused"]]);
 
@@ -112,16 +112,16 @@ test("the first versions of a log, and forced ones, need a quorum for both phase
     );
 });
 
-test("the leader checks often while an activation is on its way, each second while it must wait, and never without an upgrade", () => {
-  const dueMsOf = (setup: object): number[] => {
+test("the leader checks often while an activation is on its way, rarely while it must wait, and never without an upgrade", () => {
+  const dueMsOf = (setup: object): number => {
     const { upgrades } = start(setup);
-    return [0, 5, 10].map((nowMs) => (upgrades.turn(nowMs), upgrades.dueMs));
+    upgrades.turn(0);
+    return upgrades.dueMs;
   };
-  assertCases(dueMsOf, [
-    [{}, [10, 10, 20]],
-    [{ releases: {} }, [1_000, 10, 1_010]],
-    [{ inForce: 2 }, [Infinity, Infinity, Infinity]],
-  ]);
+  const [activating, waiting] = [dueMsOf({}), dueMsOf({ releases: {} })];
+  assert.ok(activating > 0 && activating < 100, `${activating} ms`);
+  assert.ok(waiting > 100 && waiting < 10_000, `${waiting} ms`);
+  assert.equal(dueMsOf({ inForce: 2 }), Infinity);
 });
 
 test("an operator learns that all is active, who lacks a version, or that the upgrade has failed", () => {

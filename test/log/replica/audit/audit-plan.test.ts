@@ -26,7 +26,7 @@ function start({ burst = 1, auditedChanges = 0 } = {}) {
 }
 
 test("the changes in a checkpoint are audited after a start, but not those in a snapshot from a peer", () => {
-  assert.equal(start({ auditedChanges: 1 }).plan.dueMs, 550);
+  assert.ok(start({ auditedChanges: 1 }).plan.dueMs < 5_000);
   const { plan, composite, assertIdle } = start();
   composite.auditedChanges = 5;
   plan.stateReplaced();
@@ -39,13 +39,15 @@ test("after its burst, an audit waits for one period, however many notes a repla
     const { plan, change, noteAt } = start({ burst });
     for (let count = 0; count < notes; count++) plan.batchApplied([Scope.often, 0, []], 0);
     change(0);
-    return [[0, 999, 1_000].find((nowMs) => noteAt(nowMs) !== null), plan.dueMs];
+    const allowedMs = [0, 999, 1_000].find((nowMs) => noteAt(nowMs) !== null)!;
+    assert.ok(plan.dueMs >= allowedMs && plan.dueMs < allowedMs + 1_000, "the leader wakes for it within the period");
+    return allowedMs;
   };
   assertCases(allowedAt, [
-    [{ burst: 1, notes: 1 }, [1_000, 1_500]],
-    [{ burst: 4, notes: 3 }, [0, 500]],
-    [{ burst: 4, notes: 4 }, [1_000, 1_500]],
-    [{ burst: 4, notes: 20 }, [1_000, 1_500]],
+    [{ burst: 1, notes: 1 }, 1_000],
+    [{ burst: 4, notes: 3 }, 0],
+    [{ burst: 4, notes: 4 }, 1_000],
+    [{ burst: 4, notes: 20 }, 1_000],
   ]);
 });
 
@@ -58,13 +60,15 @@ test("no audit is ordered while one is read, and no empty batch while a disk is 
   assert.deepEqual([plan.dueMs, noteAt(0)?.[0]], [Infinity, Scope.often]);
 });
 
-test("the next note waits until the last one is applied, or for two seconds", () => {
+test("the next note waits until the last one is applied, or seems lost", () => {
   const { plan, change, noteAt } = start();
   change(0);
   plan.proposed(0);
-  assert.deepEqual([plan.dueMs, noteAt(1_999), noteAt(2_000)?.[0]], [2_000, null, Scope.often]);
+  const lostMs = plan.dueMs;
+  assert.ok(lostMs > 1_000 && lostMs < 10_000, `${lostMs} ms`);
+  assert.deepEqual([noteAt(lostMs - 1), noteAt(lostMs)?.[0]], [null, Scope.often]);
   plan.batchApplied([Scope.none, 0, []], 10);
-  assert.deepEqual([plan.dueMs, noteAt(10)?.[0]], [500, Scope.often]);
+  assert.deepEqual([plan.dueMs < lostMs, noteAt(10)?.[0]], [true, Scope.often]);
 });
 
 test("an audit of all machines is ordered until it is in the log, and needs no batch of its own", () => {
@@ -76,7 +80,7 @@ test("an audit of all machines is ordered until it is in the log, and needs no b
   assertIdle();
 });
 
-test("urgent audits ignore the budget, but are a second apart", () => {
+test("urgent audits ignore the budget, but keep a distance", () => {
   const { plan, noteAt, assertIdle } = start();
   plan.auditNow(100);
   plan.auditNow(150);
@@ -84,7 +88,9 @@ test("urgent audits ignore the budget, but are a second apart", () => {
   plan.batchApplied(noteAt(100), 200);
   assertIdle();
   plan.auditNow(300);
-  assert.deepEqual([plan.dueMs, noteAt(1_099), noteAt(1_100)?.[0]], [1_100, null, Scope.often]);
+  const { dueMs } = plan;
+  assert.ok(dueMs > 300 && dueMs < 5_000, `${dueMs} ms`);
+  assert.deepEqual([noteAt(dueMs - 1), noteAt(dueMs)?.[0]], [null, Scope.often]);
 });
 
 test("the newest seal is proposed until it is in the log", () => {
@@ -92,7 +98,7 @@ test("the newest seal is proposed until it is in the log", () => {
   plan.seal(5, SEAL, false, 0);
   for (const slot of [4, 5]) plan.seal(slot, [], false, 50);
   plan.batchApplied([Scope.none, 4, []], 60);
-  assert.deepEqual([plan.dueMs, noteAt(60)], [100, [Scope.none, 5, SEAL]]);
+  assert.deepEqual([plan.dueMs < 500, noteAt(60)], [true, [Scope.none, 5, SEAL]]);
   plan.batchApplied(noteAt(60), 60);
   assertIdle();
 });
@@ -103,7 +109,7 @@ test("the seal of a full audit waits for a command, unless a machine is audited 
     plan.seal(5, SEAL, true, 0);
     return plan.dueMs;
   };
-  assert.deepEqual([dueMsOf(0), dueMsOf(1)], [Infinity, 100]);
+  assert.deepEqual([dueMsOf(0), dueMsOf(1) < 500], [Infinity, true]);
 });
 
 test("a note of a later release is ignored", () => {

@@ -72,9 +72,9 @@ test("the first key that differs, or that one replica lacks, is named", () => {
 test("answers to other questions, and late ones, are ignored", () => {
   const { search, answer } = start();
   for (const fields of [{ slot: 8 }, { machine: "jobs" }, { from: 1_000 }]) answer([["a", 0]], fields);
-  search.turn(299);
+  search.turn(100);
   assert.equal(search.isComplete, false);
-  search.turn(300);
+  search.turn(1_000);
   answer([["a", 0]]);
   assert.deepEqual([search.isComplete, search.difference.key], [true, ""]);
 });

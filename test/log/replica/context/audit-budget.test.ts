@@ -14,8 +14,7 @@ function budgetOf(costs: readonly number[]): AuditBudget {
 
 test("all groups together read 256 bytes per millisecond, and a large group does not slow down a small one", () => {
   const budget = budgetOf([2_560_000, 256_000, EMPTY]);
-  assert.deepEqual(
-    [1, 2, 3].map((group) => budget.periodMs(group)),
-    [11_032, 3_000, 1_000],
-  );
+  const [large, medium, small] = [1, 2, 3].map((group) => budget.periodMs(group));
+  assert.deepEqual([large, medium], [11_032, 3_000]);
+  assert.equal(small, budgetOf([EMPTY]).periodMs(1));
 });

@@ -223,18 +223,18 @@ test("a replica that was no member at an entry takes a snapshot if nobody confir
   assert.equal(repair.mayCampaign(HALTED_MS), true);
 });
 
-test("requests wait a second for a skip; then the replica halts and reports it once, until it gets on", () => {
+test("requests wait a while for a skip; then the replica halts and reports it once, until it gets on", () => {
   const { repair, parts, world, turn } = start();
   turn(0);
-  assert.deepEqual([turn(999, "report"), repair.halt, repair.dueMs], [[], null, 0]);
-  assert.deepEqual([turn(1_000, "report"), turn(1_001, "report")], [["report OUT_OF_RESOURCES"], []]);
+  assert.deepEqual([turn(500, "report"), repair.halt, repair.dueMs], [[], null, 0]);
+  assert.deepEqual([turn(2_000, "report"), turn(2_001, "report")], [["report OUT_OF_RESOURCES"], []]);
   assert.match(repair.halt!.message, /step 1:6:1: apply of machine "words" failed.* node 3 may have applied it/);
   parts.applier.appliedTo = 6;
-  turn(1_002);
-  assert.deepEqual([repair.halt, repair.dueMs], [null, 1_002]);
   turn(2_002);
+  assert.deepEqual([repair.halt, repair.dueMs], [null, 2_002]);
+  turn(4_002);
   world.obstacle = null;
-  turn(2_003);
+  turn(4_003);
   assert.deepEqual([repair.halt, repair.dueMs], [null, Infinity]);
 });
 

@@ -130,10 +130,10 @@ describe("batcher", () => {
     batcher.propose(taker.propose, 50, 150, false);
     batcher.batchApplied(true);
     assert.equal(batcher.isDue(50, 150), false);
-    assert.equal(batcher.propose(taker.propose, 59, 150, false), false);
-    assert.equal(batcher.propose(taker.propose, 60, 150, false), true);
+    assert.equal(batcher.propose(taker.propose, 51, 150, false), false);
+    assert.equal(batcher.propose(taker.propose, 100, 150, false), true);
     batcher.batchApplied(true);
-    assert.equal(batcher.propose(taker.propose, 61, 161, false), true, "something else became due");
+    assert.equal(batcher.propose(taker.propose, 101, 201, false), true, "something else became due");
   });
 });
 
