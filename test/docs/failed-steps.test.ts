@@ -12,12 +12,15 @@ const PAGES = ["README.md", "deploy/README.md", ...pagesIn(root)];
 
 /** These steps do harm, or mislead, if an earlier step has failed. */
 const DEPENDENT_STEP = /^(start|stop) \d|^quorate (member wait|snapshot verify|snapshot restore) /u;
+/** A block without these words can run none of those steps. */
+const DEPENDENT_WORDS = /\b(?:start|stop|wait|verify|restore)\b/u;
 
-/** Replaces the commands of Quorate. Each writes its arguments to descriptor 3. */
+/** Replaces the commands of Quorate. Each writes its arguments to descriptor 3. A loop that waits for ever ends the shell. */
 const STUBS = `
 PATH=
 quorate() { echo "quorate $*" >&3; [ "quorate $*" != "$FAILING" ]; }
 npx() { "$@"; }
+sleep() { (( ++PAUSES < 200 )) || exit; }
 start() { echo "start $*" >&3; }
 stop() { echo "stop $*" >&3; }
 `;
@@ -48,10 +51,10 @@ function paste(block: string, failing: string): readonly string[] {
 test("if a step of a documented block fails, the steps that depend on it do not run", () => {
   const harmful: string[] = [];
   for (const page of PAGES) {
-    for (const block of blocksOf(page)) {
+    for (const block of blocksOf(page).filter((each) => DEPENDENT_WORDS.test(each))) {
       // A server runs in the background, and its end fails no step.
       const steps = paste(block, "").filter((step) => step.startsWith("quorate ") && !step.includes(" serve "));
-      for (const step of steps) {
+      for (const step of new Set(steps)) {
         const ran = paste(block, step);
         const next = ran.slice(ran.indexOf(step) + 1).find((later) => DEPENDENT_STEP.test(later));
         if (next !== undefined) harmful.push(`${page}: "${next}" runs after "${step}" has failed`);

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { startCluster } from "../virtual-cluster.ts";
 import { failOver, losePrimary, startTwoSites } from "./start.ts";
 
+/** A status is expensive, so the conditions that read it are async: those are not checked after every step. */
 const differencesOf = (node): string => node.assembled.status().differences;
 
 function connectWithWarnings(cluster, options = {}) {
@@ -78,12 +79,12 @@ test("a short outage of the new primary does not send its clients to the emptied
 test("the nodes of both clusters warn until the emptied node has joined", async (t) => {
   const { sites, world, east, west, formAgain } = await afterFailover(t);
   await formAgain();
-  await world.until(() => differencesOf(west) !== "", 7_000);
+  await world.until(async () => differencesOf(west) !== "", 7_000);
   assert.match(differencesOf(west), /two clusters with the same name: .* node 1 at ws:..test-1:7401 .* --join/);
   assert.match(differencesOf(east), /two clusters with the same name: node 1 .* node 2 /);
   east.wipe();
   await east.start({ initialNodes: [1, 2], join: true });
-  await world.until(() => differencesOf(west) === "", 5_000);
+  await world.until(async () => differencesOf(west) === "", 5_000);
   assert.equal((await sites.connect().kv.get("a"))?.text, "1");
 });
 
@@ -96,7 +97,7 @@ test("a member that has formed a cluster by itself gets no link, and misleads no
   const mend = world.isolate(emptied);
   await emptied.start({ initialNodes: [3] });
   mend();
-  await world.until(() => cluster.nodes.every((node) => differencesOf(node) !== ""));
+  await world.until(async () => cluster.nodes.every((node) => differencesOf(node) !== ""));
   assert.deepEqual(
     cluster.others(emptied).map((node) => node.hasLinkTo(emptied)),
     [false, false],
