@@ -1,7 +1,7 @@
 /**
  * Runs the tests.
  *
- * - no argument: all static checks (`npm run check`), then all tests that need no long wait
+ * - no argument: the build, which checks the types, then the quick tests, which need nothing but Node
  * - `--slow`: the other tests, which are in the files `*.slow.test.ts`
  * - `paxos log`, `test/paxos/ballot.test.ts`: all tests of these folders or files, with source maps
  * - `--times`: lists the CPU time of each file
@@ -11,17 +11,19 @@
  * success.
  */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { run } from "node:test";
-import { spec } from "node:test/reporters";
 import { parseArgs } from "node:util";
-import { bundle, shareProcesses } from "./runner/bundle.ts";
+import { build } from "esbuild";
+import { limitMs } from "./real-time.ts";
+import { bundle } from "./runner/bundle.ts";
+import type { Order } from "./runner/execute.ts";
 import { isSlow, isUnitTest, ROOT, TEST_FOLDER, testFilesNamed, testFilesUnder } from "./runner/find.ts";
+import { planProcesses } from "./runner/processes.ts";
 import { printTimes } from "./runner/times.ts";
 
 /** A process with tests that takes longer is stopped, and counts as failed. */
-const FILE_TIMEOUT_MS = 600_000;
+const PROCESS_TIMEOUT_MS = limitMs(600_000);
 
 function fail(exitCode: number, message: string): never {
   console.error(`npm test: ${message}`);
@@ -55,35 +57,32 @@ if (files.length === 0) fail(2, "no test file found");
 process.env["REGISTRY_CA_CERTS"] = process.env["NODE_EXTRA_CA_CERTS"] ?? "";
 delete process.env["NODE_EXTRA_CA_CERTS"];
 
+// From Node 22 on, the many short processes that tests start share their compiled code.
+const environmentOfTests = { NODE_COMPILE_CACHE: join(ROOT, "node_modules", ".cache", "compiled"), ...process.env };
+// tsc and esbuild are written in Go, and would spend much of their time collecting garbage.
+process.env["GOGC"] ??= "400";
+
 const needsBuild = files.some((file) => !isUnitTest(file) || /from "quorate\b/u.test(readFileSync(file, "utf8")));
-if (names.length === 0 && !flags.slow) runScript("check");
-else if (needsBuild) runScript("dist");
+if (needsBuild) runScript("dist");
 
 const folder = mkdtempSync(join(ROOT, ".tests-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
 const execArgv = [...(needsBuild ? [] : ["--conditions=quorate-source"]), "--import", "tsx"];
 const hasSourceMap = names.length > 0 && !flags.times;
 const timesLog = flags.times ? join(folder, "times") : undefined;
-const programs = await bundle(shareProcesses(files), { folder, execArgv, hasSourceMap, timesLog });
+const timeoutMs = PROCESS_TIMEOUT_MS;
+const programs = await bundle(planProcesses(files), { folder, execArgv, hasSourceMap, timeoutMs, timesLog });
+const executor = join(folder, "execute.mjs");
+await build({ entryPoints: [join(TEST_FOLDER, "runner", "execute.ts")], outfile: executor });
 
-// A process with tests ends before inlining has paid for its time in the compiler.
-process.execArgv = ["--no-turbo-inlining", ...(hasSourceMap ? ["--enable-source-maps"] : [])];
 // Tests wait for much of their time, the slow ones more so.
-const concurrency = flags.slow ? 4 : 3;
-const tests = run({ files: programs, concurrency, timeout: FILE_TIMEOUT_MS });
-let passed = 0;
-const skipped: string[] = [];
-tests.on("test:pass", ({ name, skip }) => {
-  if (skip === undefined || skip === false) passed += 1;
-  else skipped.push(name);
+const order: Order = { programs, concurrency: flags.slow ? 4 : 3, timeoutMs, refusesSkips: flags["no-skips"] };
+// A process with tests ends before inlining has paid for its time in the compiler.
+const nodeFlags = ["--no-turbo-inlining", ...(hasSourceMap ? ["--enable-source-maps"] : [])];
+writeFileSync(join(folder, "order.json"), JSON.stringify(order));
+const { status } = spawnSync(process.execPath, [...nodeFlags, executor, join(folder, "order.json")], {
+  stdio: "inherit",
+  env: environmentOfTests,
 });
-tests.on("test:fail", (event) => {
-  if (event.todo === undefined || event.todo === false) process.exitCode = 1;
-});
-const report = tests.compose(new spec());
-report.pipe(process.stdout);
-report.on("end", () => {
-  if (timesLog !== undefined) printTimes(timesLog);
-  if (passed === 0) fail(1, "no test ran");
-  if (flags["no-skips"] && skipped.length > 0) fail(1, `these tests were skipped:\n${skipped.join("\n")}`);
-});
+if (timesLog !== undefined) printTimes(timesLog);
+process.exitCode = status ?? 1;

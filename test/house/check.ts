@@ -20,8 +20,9 @@ async function run(script: string): Promise<boolean> {
 }
 
 async function runInOrder(scripts: readonly string[]): Promise<boolean> {
-  for (const script of scripts) if (!(await run(script))) return false;
-  return true;
+  const successes: boolean[] = [];
+  for (const script of scripts) successes.push(await run(script));
+  return !successes.includes(false);
 }
 
 const successes = await Promise.all(SCRIPTS.map(runInOrder));

@@ -3,31 +3,10 @@
  * tsx takes two seconds of CPU time per process, which is more than most test files need.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join, relative, sep } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
-import { isSlow, isUnitTest, ROOT, TEST_FOLDER } from "./find.ts";
-
-const FILES_PER_PROCESS_MAX = 24;
-/** Such hooks would run for the tests of other files, too. */
-const HOOKS_OF_FILE = /^(?:before|after)(?:Each)?\(/mu;
-
-/** Returns the files of each process. Unit tests of one package share a process, and its compiled code. */
-export function shareProcesses(files: readonly string[]): string[][] {
-  const processes: string[][] = [];
-  const lastOfFolder = new Map<string, string[]>();
-  for (const file of files) {
-    const isShared = isUnitTest(file) && !isSlow(file) && !HOOKS_OF_FILE.test(readFileSync(file, "utf8"));
-    const folder = relative(TEST_FOLDER, file).split(sep)[0]!;
-    const last = isShared ? lastOfFolder.get(folder) : undefined;
-    if (last !== undefined && last.length < FILES_PER_PROCESS_MAX) last.push(file);
-    else {
-      processes.push([file]);
-      if (isShared) lastOfFolder.set(folder, processes.at(-1)!);
-    }
-  }
-  return processes;
-}
+import { ROOT, TEST_FOLDER } from "./find.ts";
 
 /** Returns the files that use `import.meta`. Passing all files through the plugin would double the time. */
 function findLocatedFiles(): string[] {
@@ -69,6 +48,8 @@ export interface BundleOptions {
   /** What the tests see as `process.execArgv`, and pass to the TypeScript programs that they start. */
   readonly execArgv: readonly string[];
   readonly hasSourceMap: boolean;
+  /** A program that takes longer ends itself, and fails. From Node 24 on, the runner limits only single tests. */
+  readonly timeoutMs: number;
   /** The file to which the programs append the CPU time of each test file. */
   readonly timesLog: string | undefined;
 }
@@ -84,6 +65,11 @@ function writeMeasure(file: string, isLast: boolean, { folder, timesLog }: Bundl
   const values = JSON.stringify([relative(ROOT, file), timesLog, isLast]);
   writeFileSync(path, `import { measure } from ${module};\nmeasure(...${values});\n`);
   return path;
+}
+
+function bannerOf({ execArgv, timeoutMs }: BundleOptions): string {
+  const giveUp = `() => { console.error("the process has not ended within ${timeoutMs} ms"); process.exit(1); }`;
+  return `process.execArgv = ${JSON.stringify(execArgv)}; globalThis.setTimeout(${giveUp}, ${timeoutMs}).unref();`;
 }
 
 /** Writes a program for each list of files, and returns their paths. One build for all parses each module only once. */
@@ -109,7 +95,7 @@ export async function bundle(processes: readonly (readonly string[])[], options:
     conditions: ["quorate-source"],
     tsconfig: join(ROOT, "tsconfig.base.json"),
     sourcemap: options.hasSourceMap,
-    banner: { js: `process.execArgv = ${JSON.stringify(options.execArgv)};` },
+    banner: { js: bannerOf(options) },
     plugins: [WORKSPACE],
   });
   return entryPoints.map((path) => path.replace(/\.js$/u, ".mjs"));

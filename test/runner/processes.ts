@@ -1,0 +1,63 @@
+/**
+ * Decides which test files share a process, and in which order the processes start. Most files need less time than it
+ * takes to bundle, load and optimize the code that they test.
+ */
+import { readFileSync } from "node:fs";
+import { relative, sep } from "node:path";
+import { isSlow, isUnitTest, TEST_FOLDER } from "./find.ts";
+
+const QUICK_FILES_PER_PROCESS_MAX = 100;
+const SLOW_FILES_PER_PROCESS_MAX = 10;
+/** Hooks of a file, what it awaits while it loads, and its changes to the process would affect the tests of other files. */
+const NEEDS_OWN_PROCESS =
+  /^(?:before|after)(?:Each)?\(|^(?:(?:const|let) .* = \(?)?await |\bprocess\.(?:chdir\(|env\[.*\] = )/mu;
+
+/** These take minutes. They start first, in this order, so that no core is idle while the last of them ends. */
+const LONG_FILES = [
+  /^compat\/upgrade-/u,
+  /^(?:release|crash)\/.*\.slow\./u,
+  /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|shares|shrink|calls))\.slow\./u,
+  /^server\/(?:small-heap|full-memory)\./u,
+  /^paxos\/explore\/bugs\./u,
+  /^placement\/(?:histories|moves)\./u,
+  /^cluster\/standby\/(?:interrupted|losses|lost-members|receipts|transactions|two-primaries)\./u,
+  /^etcd\/(?:kubernetes|move-in)\./u,
+];
+
+function nameOf(file: string): string {
+  return relative(TEST_FOLDER, file).replaceAll(sep, "/");
+}
+
+/** Returns the index in `LONG_FILES`, or their number for any other file. */
+function rankOf(file: string): number {
+  const index = LONG_FILES.findIndex((pattern) => pattern.test(nameOf(file)));
+  return index < 0 ? LONG_FILES.length : index;
+}
+
+function canShare(file: string): boolean {
+  if (rankOf(file) < LONG_FILES.length) return false;
+  // Slow tests with real nodes mostly wait, so they gain from running side by side.
+  if (isSlow(file) && !isUnitTest(file)) return false;
+  return !NEEDS_OWN_PROCESS.test(readFileSync(file, "utf8"));
+}
+
+/** Returns the files of each process, in the order in which the processes start. */
+export function planProcesses(files: readonly string[]): string[][] {
+  const processes: string[][] = [];
+  const lastOfKind = new Map<string, string[]>();
+  for (const file of files) {
+    if (!canShare(file)) {
+      processes.push([file]);
+      continue;
+    }
+    const kind = `${nameOf(file).split("/")[0]} ${isSlow(file)}`;
+    const filesMax = isSlow(file) ? SLOW_FILES_PER_PROCESS_MAX : QUICK_FILES_PER_PROCESS_MAX;
+    const last = lastOfKind.get(kind);
+    if (last !== undefined && last.length < filesMax) last.push(file);
+    else {
+      processes.push([file]);
+      lastOfKind.set(kind, processes.at(-1)!);
+    }
+  }
+  return processes.sort((one, other) => rankOf(one[0]!) - rankOf(other[0]!) || other.length - one.length);
+}
