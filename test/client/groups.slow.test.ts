@@ -184,7 +184,7 @@ test("a group without a leader does not delay calls to other groups", async () =
   const failures = Promise.allSettled(waiting);
   const slowerMs = await measure();
   assert.ok(slowerMs < usualMs * 1.2, `${slowerMs} ms instead of ${usualMs} ms`);
-  for (const settled of await world.done(failures)) assert.equal(settled.status, "rejected");
+  for (const settled of await world.done(failures)) assert.equal(settled.reason?.code, "NO_LEADER");
 });
 
 for (const group of [1, 3]) {

@@ -71,7 +71,7 @@ for (const failsAt of ["report", "step"])
     const { cut, requests, read } = setUp();
     await read();
     cut.add(9);
-    if (failsAt === "step") await assert.rejects(requests.ask(9, TOPICS.step, new Uint8Array(0)));
+    if (failsAt === "step") await assert.rejects(requests.ask(9, TOPICS.step, new Uint8Array(0)), { code: "DEADLINE" });
     assert.equal((await read()).isSilent(9), false);
     assert.notEqual((await read()).find(9)!.report, null);
   });

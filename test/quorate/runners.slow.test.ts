@@ -107,7 +107,7 @@ test("a runner that hangs ends after its node was killed", ON_LINUX, async () =>
   writeFileSync(app, sourceOf(true));
   await using cluster = await startTestCluster({ app, nodes: 1, groups: 1, limits: { methodMsMax: 3_000 } });
   await using q = connect(cluster.endpoints);
-  const failed = assert.rejects(q.room(counters).at("a", PATIENT).hang());
+  const failed = assert.rejects(q.room(counters).at("a", PATIENT).hang(), { code: "CLOSED" });
   // Only the second runner takes a second of CPU time.
   await until(() => runnersOf(cluster).some((pid) => readProcess(pid)?.cpuTicks > 100));
   const runners = runnersOf(cluster);

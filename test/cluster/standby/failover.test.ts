@@ -94,7 +94,7 @@ test("in mode performance, a failover says what survives, ends sessions and watc
   const both = sites.cluster.connect({ endpoints: [west[0]!.endpoint] });
   await both.kv.get("a");
   const mend = world.cut(both, west);
-  await assert.rejects(both.kv.get(lost[0]![0], { timeoutMs: 4_000 }));
+  await assert.rejects(both.kv.get(lost[0]![0], { timeoutMs: 4_000 }), { code: "DEADLINE" });
   mend();
   losePrimary(sites);
   await world.until(() => followed.size === ledger.acknowledged.size - lost.length);

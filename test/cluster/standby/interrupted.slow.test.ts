@@ -135,7 +135,7 @@ test("a failover is not replaced by itself after the other site has taken over",
     two.map((node) => sites.timelineOf(node)),
     [1, 1],
   );
-  await assert.rejects(sites.connect(two).kv.put("second primary", ""));
+  await assert.rejects(sites.connect(two).kv.put("second primary", ""), { code: "NO_LEADER" });
 });
 
 test("the arbiter learns of a replacement once it is open, in a form that every release reads", async (t) => {

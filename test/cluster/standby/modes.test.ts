@@ -123,7 +123,7 @@ test("mode protection waits for its standby without ending sessions or failing o
   client.process.stop();
   const mend = world.cut(east, west);
   const writer = sites.connect(east);
-  await assert.rejects(writer.kv.put("a", "", { timeoutMs: 10_000 }));
+  await assert.rejects(writer.kv.put("a", "", { timeoutMs: 10_000 }), { code: "NO_LEADER" });
   assert.deepEqual(
     west.map((node) => sites.timelineOf(node)),
     [0, 0, 0],
@@ -142,7 +142,7 @@ test("mode protection waits for its standby without ending sessions or failing o
   await sites.untilReady();
   await world.sleep(1_000);
   world.cut(east, west);
-  await assert.rejects(writer.kv.put("c", "", { timeoutMs: 3_500 }));
+  await assert.rejects(writer.kv.put("c", "", { timeoutMs: 3_500 }), { code: "DEADLINE" });
 });
 
 test("the loss of the arbiter, or of a link to it, stops nothing", async (t) => {

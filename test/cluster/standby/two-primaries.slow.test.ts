@@ -68,7 +68,7 @@ for (const fate of ["empty", "from a backup"]) {
     if (fate === "empty") sites.arbiter[0]!.wipe();
     await (fate === "empty" ? sites.arbiter[0]!.start() : restore(arbiterCluster!, backup));
     mend();
-    await assert.rejects(client.kv.put("after", "", { timeoutMs: 15_000 }));
+    await assert.rejects(client.kv.put("after", "", { timeoutMs: 15_000 }), { code: "DEADLINE" });
     assert.match(`${east[0]!.assembled.status().standbyProblem}`, /has lost its data/);
   });
 }

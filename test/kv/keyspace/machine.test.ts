@@ -4,6 +4,7 @@ import { keyspaceCodecs, keyspaceMachine, type KeyspaceShape, parseRoutingKey, p
 import { machineSuite } from "@quorate/machine/suite";
 import { ALL_KEYS, hasKey, tenantPrefix } from "@quorate/ranges";
 import fc from "fast-check";
+import { MoreBytesNeeded } from "../../../packages/kv/src/machine/bytes.ts";
 import { bytes, imageBytes } from "../log-of-one.ts";
 import { Group, put, remove } from "./group.ts";
 
@@ -84,7 +85,7 @@ test("an import of a damaged or foreign export changes nothing", () => {
   assert.throws(() => target.shardable.importSpan(ALL_KEYS, exported, target.step()), /newer than the import/);
   target.revision = 100;
   assert.throws(() => target.shardable.importSpan(spanAt(0), exported, target.step()), /outside its span/);
-  assert.throws(() => target.shardable.importSpan(ALL_KEYS, exported.subarray(0, -3), target.step()));
+  assert.throws(() => target.shardable.importSpan(ALL_KEYS, exported.subarray(0, -3), target.step()), MoreBytesNeeded);
   assert.deepEqual(target.image(), before);
 });
 

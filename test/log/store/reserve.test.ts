@@ -71,7 +71,7 @@ describe("the space for the next snapshot", () => {
       node.write(1);
       node.write(2);
       const used = node.disk.bytesUsed;
-      assert.throws(() => node.write(3, failingImage(error)));
+      assert.throws(() => node.write(3, failingImage(error)), { message: new RegExp(error.message, "u") });
       assert.equal(node.disk.bytesUsed, used);
       node.fillDisk();
       node.write(4);

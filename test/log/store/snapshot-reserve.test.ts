@@ -17,7 +17,8 @@ test("reserved space survives a shortage while it is taken, but not a failure of
   const stateAfter = ([operation, kind]) => {
     const { folder, reserve, state } = start();
     folder.fail(operation, kind);
-    assert.throws(() => folder.turns.finish((done) => reserve.createFile("snapshot/1-5.new", 1, done)));
+    const code = kind === "shortage" ? "OVERLOADED" : { rename: "LOG_FAILED", open: "LOG_CORRUPT" }[operation];
+    assert.throws(() => folder.turns.finish((done) => reserve.createFile("snapshot/1-5.new", 1, done)), { code });
     return state();
   };
   assertCases(stateAfter, [

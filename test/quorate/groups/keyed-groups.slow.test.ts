@@ -65,7 +65,10 @@ test("rooms survive a restart, and serve and are shown while the main group has 
   });
   assert.ok(served.length >= GROUPS);
   assert.deepEqual(new Set(await speak(served)), new Set([3]));
-  await assert.rejects(quorate.kv.put("a", "1", { timeoutMs: 100 }));
+  // The old leader of the main group may not have noticed yet that it has lost its quorum.
+  await assert.rejects(quorate.kv.put("a", "1", { timeoutMs: 100 }), {
+    code: /^(?:NO_LEADER|NO_QUORUM|NO_REPLICA|DEADLINE)$/u,
+  });
 
   const endpoints = [...peers.values()].join(",");
   const [list, ...others] = await Promise.all(

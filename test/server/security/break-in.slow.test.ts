@@ -202,8 +202,10 @@ test("a certificate that expired, or that another authority signed, opens nothin
   const uri = formatOwnerUri(CLUSTER, { client: "operator" });
   await isDenied(client({ tls: await cluster.certify("expired", uri, { days: -0.01 }) }).kv.get("app/a"));
   const foreign = await cluster.certify("foreign", uri, { signer: await makeAuthority(CLUSTER) });
-  // TLS itself refuses this one, so the client cannot learn why.
-  await assert.rejects(client({ tls: foreign }).kv.get("app/a", { timeoutMs: 1_000 }));
+  // TLS itself refuses this one, and the client may not learn why.
+  await assert.rejects(client({ tls: foreign }).kv.get("app/a", { timeoutMs: 1_000 }), {
+    code: /^(?:DENIED|NO_REPLICA)$/u,
+  });
   const other = await cluster.certify("other", formatOwnerUri("another", { client: "operator" }));
   await isDenied(client({ tls: other }).kv.get("app/a"));
 });

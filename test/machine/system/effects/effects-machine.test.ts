@@ -167,7 +167,10 @@ test("expired notes of skipped deliveries leave the state", () => {
   const imageAfter = (...ids: number[]) => {
     const machine = new EffectsMachine({}, {});
     for (const id of ids) {
-      assert.throws(() => machine.deliver({ group: 2, id, channel: channelOf(["m", "a", "m", "b"]) }, overflow));
+      assert.throws(
+        () => machine.deliver({ group: 2, id, channel: channelOf(["m", "a", "m", "b"]) }, overflow),
+        /Maximum call stack/u,
+      );
       machine.noteSkipped(id * 60_000);
       assert.equal(machine.isDelivering, false);
     }
