@@ -76,7 +76,7 @@ async function commandsPage(): Promise<string> {
   const firstUses = new Map<string, string>();
   return [
     "# Commands\n",
-    "This is the `--help` of all commands. To update this page, run `QUORATE_REWRITE=1 npm test -- test/docs/commands.test.ts`.\n",
+    "This is the `--help` of all commands. To update this page, run `QUORATE_REWRITE=1 npm test -- test/docs/commands.slow.test.ts`.\n",
     ...setSections,
     ...commands.map((command) => sectionOf(command, sets, firstUses)),
   ].join("\n");

@@ -1,4 +1,4 @@
-/** For a long run: `QUORATE_PROGRAMS=2000 QUORATE_SEED=7 npm test -- test/etcd/differential.test.ts` */
+/** For a long run: `QUORATE_PROGRAMS=2000 QUORATE_SEED=7 npm test -- test/etcd/differential.slow.test.ts` */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";

@@ -1,4 +1,4 @@
-/** What versions 3 and 4 add. `test/etcd/differential.test.ts` has the results of single commands. */
+/** What versions 3 and 4 add. `test/etcd/differential.slow.test.ts` has the results of single commands. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdCommand, forEtcd } from "@quorate/kv";

@@ -24,12 +24,11 @@ export async function succeeds(folder: string, command: string, ...args: readonl
 }
 
 /**
- * Makes the tarball of the release and installs it, with `more` packages, into a new folder.
+ * Packs the build that the test runner has made, and installs it, with `more` packages, into a new folder.
  * Returns that folder.
  */
 export async function installRelease(...more: readonly string[]): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-installed-"));
-  await succeeds(ROOT, "npm", "run", "--silent", "dist");
   await succeeds(ROOT, "npm", "pack", "--silent", "--pack-destination", folder);
   const [tarball] = readdirSync(folder);
   writeFileSync(join(folder, "package.json"), "{}");

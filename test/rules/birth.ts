@@ -25,7 +25,7 @@ export const BIRTH: readonly Removal[] = [
     "return !isMember && ",
     "return (!isMember || voters.length > 0) && ",
   ]),
-  removal(61, "a leader of the old log is followed", "test/log/host/groups.test.ts", [
+  removal(61, "a leader of the old log is followed", "test/log/host/groups.slow.test.ts", [
     "log/src/replica/group-replica.ts",
     "message.startSlot <= this.emptyAt",
     "message.startSlot < 0",

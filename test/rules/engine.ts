@@ -2,8 +2,8 @@ import { BUGS } from "../paxos/explore/bugs.ts";
 import type { Patch } from "@quorate/sim/mutants";
 import type { Removal } from "./removal.ts";
 
-const SAFE = "test/paxos/explore/safe.test.ts";
-const SCHEDULES = "test/paxos/schedules.test.ts";
+const SAFE = "test/paxos/explore/safe.slow.test.ts";
+const SCHEDULES = "test/paxos/schedules.slow.test.ts";
 const REGRESSIONS = "test/paxos/regressions.test.ts";
 const LEASE = "test/paxos/lease.test.ts";
 const SCENARIOS = "test/paxos/scenarios.test.ts";
@@ -391,7 +391,7 @@ export const ENGINE: readonly Removal[] = [
         replacement: "if (!this.heartbeatRounds.hasBegun(message.round))",
       },
     ],
-    test: "test/paxos/hostile.test.ts",
+    test: "test/paxos/hostile.slow.test.ts",
   },
   {
     rule: 19,

@@ -1,6 +1,6 @@
 import type { Removal } from "./removal.ts";
 
-const TEST = "test/log/host/idle-groups.test.ts";
+const TEST = "test/log/host/idle-groups.slow.test.ts";
 
 /** Removals of rule 27, which lets idle groups send nothing. */
 export const IDLE_GROUPS: readonly Removal[] = [

@@ -4,8 +4,8 @@ const TABLE = "machine/src/contract/rows/row-table.ts";
 const MODEL = "test/log/rows/model.test.ts";
 const MEND = "test/log/rows/mend.test.ts";
 const COMPOSITE = "test/log/rows/composite.test.ts";
-const COLD_GROUPS = "test/log/host/cold-groups.test.ts";
-const DEAD_DATA = "test/cluster/dead-data.test.ts";
+const COLD_GROUPS = "test/log/host/cold-groups.slow.test.ts";
+const DEAD_DATA = "test/cluster/dead-data.slow.test.ts";
 
 type Change = readonly [file: string, anchor: string, replacement: string];
 

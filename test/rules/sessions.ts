@@ -261,7 +261,7 @@ export const SESSIONS: readonly Removal[] = [
         replacement: "return this.#localLease.remainingMs();",
       },
     ],
-    test: "test/lock/client/local-lease.test.ts",
+    test: "test/lock/client/local-lease.slow.test.ts",
   },
   {
     rule: 26,

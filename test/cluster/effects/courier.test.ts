@@ -1,4 +1,4 @@
-/** Answers that are hard to provoke. `../rooms/effects.test.ts` and `hard-effects.test.ts` have whole clusters. */
+/** Answers that are hard to provoke. `../rooms/effects.slow.test.ts` and `hard-effects.slow.test.ts` have whole clusters. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";

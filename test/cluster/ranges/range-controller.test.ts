@@ -1,4 +1,4 @@
-/** The controller's decisions, for reports that are hard to provoke. `moves.test.ts` has it in whole clusters. */
+/** The controller's decisions, for reports that are hard to provoke. `moves.slow.test.ts` has it in whole clusters. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RANGE_LIMITS, RANGE_TOPICS } from "@quorate/placement";

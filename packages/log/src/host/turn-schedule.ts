@@ -17,7 +17,7 @@ const NO_GROUPS: ReadonlyMap<number, boolean> = new Map();
  * A group whose only input is a step of a slot (`wakeForSlot`) may take a short turn.
  *
  * If input failed to wake its group, the group might never handle it.
- * `test/log/host/groups.test.ts` finds such a bug.
+ * `test/log/host/groups.slow.test.ts` finds such a bug.
  */
 export class TurnSchedule {
   readonly #clock: Clock;
