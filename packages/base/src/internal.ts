@@ -58,6 +58,15 @@ export {
   optionalField,
   unionField,
 } from "./message-codec.ts";
+export {
+  type CommandKinds,
+  commandList,
+  commandUnion,
+  commandVersions,
+  laterField,
+  type VersionedField,
+  type Versions,
+} from "./command-union.ts";
 export { type Limit, LIMIT_TABLE, type LimitPart } from "./limit-table.ts";
 export { defaultLimits, describeRange, usableLimits } from "./limits.ts";
 export { nameNodes } from "./name-nodes.ts";

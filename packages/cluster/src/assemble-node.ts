@@ -18,6 +18,7 @@ import { NodeEtcd } from "./node-etcd.ts";
 import { NodePlacement } from "./node-placement.ts";
 import { handOverAll } from "./hand-over.ts";
 import { addEntry } from "./add-entry.ts";
+import { StoppedTimers } from "./groups/stopped-timers.ts";
 import { HistoryTrimmer } from "./history-trimmer.ts";
 import { MachineErrors } from "./machine-errors.ts";
 import { changeMembers } from "./member-change.ts";
@@ -142,6 +143,7 @@ export class AssembledNode {
       standbyCheck,
       deploys,
       this.etcd,
+      new StoppedTimers(context),
     ];
     this.clients = this.#createClientPort();
   }

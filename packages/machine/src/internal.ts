@@ -14,7 +14,7 @@ export { type OwnedPositions, RANGES_MACHINE, rangesMachine, type RangesShape } 
 export { changeReducerState } from "./compose/change-state.ts";
 export { lostImage, machinesInImage, raiseRevision } from "./compose/raise-revision.ts";
 export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.ts";
-export { OUTCOMES_SINCE, SESSION_MACHINE } from "./session/command.ts";
+export { LOSSLESS_JOBS_SINCE, OUTCOMES_SINCE, SESSION_MACHINE } from "./session/command.ts";
 export { type ListedSession, SESSION_LIST_MAX, sessionListQuery } from "./session/query.ts";
 export { settlementError } from "./contract/settlement-error.ts";
 export { MACHINE_NAME_LENGTH_MAX, machineNameOf } from "./contract/versions.ts";
@@ -151,6 +151,8 @@ export {
   type RoomUpload,
   type RoomUploadResult,
 } from "./rooms/keyed/room-uploads.ts";
+export type { RestartTimers, StoppedTimersAnswer } from "./rooms/keyed/definition.ts";
+export { addressOf } from "./contract/versions.ts";
 export { hookedKeyed } from "./rooms/keyed/keyed.ts";
 export { DueTable } from "./contract/rows/due-table.ts";
 export { countRow, decodeRowKey, encodeRowKey, noRows, type RowTotals } from "./contract/rows/row-bytes.ts";

@@ -42,13 +42,14 @@ import {
   ADVANCES_FOR_COMMANDS_SINCE,
   OUTCOMES_SINCE,
   SESSION_MACHINE,
+  STRICT_JOBS_VERSION,
   sessionCommands,
   sessionResults,
 } from "../session/command.ts";
 import { decodeRequest } from "../contract/refusals.ts";
 import { sessionLimits } from "../session/limits.ts";
 import { type Session, SessionTable } from "../session/table.ts";
-import type { At, Image, MachineDefinition, Restore, Shape, Watcher } from "../contract/state-machine.ts";
+import type { At, Image, MachineDefinition, Restore, Shape, StateMachine, Watcher } from "../contract/state-machine.ts";
 import { readTimelineStart, TIMELINE_ACTIVATION } from "./timeline.ts";
 import { machineNameOf, machineVersionOf } from "../contract/versions.ts";
 
@@ -59,6 +60,12 @@ const SKIPPED = "the command was skipped";
 const UPGRADE_INPUT_SINCE = 3;
 /** The first log version that knows `refuse`. Before, it is an exception like any other. */
 const REFUSES_SINCE = 3;
+
+/** A machine made by `fromReducer`. */
+interface RestartableTimer {
+  /** Computes the due time again, if the timer is off. */
+  restartTimer(version: number): void;
+}
 const utf8Encoder = new TextEncoder();
 
 /** A machine to which its leader sends commands without a session. Each must be safe to apply twice. */
@@ -437,6 +444,18 @@ class ComposedMachine implements Composite {
       // If the upgrade is skipped, the older version stays in force.
       if (!this.#begin(machine, "upgrade")) return this.#noteFault(machine, "upgrade", skippedCall());
       this.#upgrade(machine, next, hasInput && next === version ? image.slice() : undefined);
+    }
+    if (machine === SESSION_MACHINE && versionInForce === STRICT_JOBS_VERSION && version > versionInForce)
+      this.#restartTimers();
+  }
+
+  /** The strict rule for jobs may have stopped timers. Those of keyed machines are too many for one step, and are left to the leader. */
+  #restartTimers(): void {
+    this.#activeMachines.hasLeftStrictJobs = true;
+    for (const active of this.#activeMachines.all) {
+      const machine: StateMachine<Shape> & Partial<RestartableTimer> = active.machine;
+      if (machine.restartTimer === undefined) continue;
+      this.#runCatching(active, "advance", () => machine.restartTimer!(active.version));
     }
   }
 

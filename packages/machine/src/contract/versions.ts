@@ -20,8 +20,12 @@ const SEPARATOR = "@";
  */
 export function machineAddress<S extends Shape>(definition: MachineDefinition<S>, command: S["command"]): string {
   const { name, version } = definition;
-  const needed = definition.versionFor?.(command) ?? version;
-  return needed <= 1 ? name : name + SEPARATOR + String(needed);
+  return addressOf(name, definition.versionFor?.(command) ?? version);
+}
+
+/** Returns the address of a command that needs `version` of the machine `name`. */
+export function addressOf(name: string, version: number): string {
+  return version <= 1 ? name : name + SEPARATOR + String(version);
 }
 
 /** Returns the machine name in an address. */

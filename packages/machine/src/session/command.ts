@@ -27,11 +27,15 @@ export const SESSION_MACHINE = "session";
  * - 6: No step runs deployed code. The leader runs it, and the log stores the outcome. Keyspaces keep the
  *   indexes of tables. A session whose results are at their limit still takes its oldest open request.
  *   `room.addJob` refuses what JSON would change.
+ * - 7: `room.addJob` refuses only what would lose data. Timers that were off at the end of version 6 start again.
  */
-export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 6 };
+export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 7 };
 /** The first version of "session" in which the log calls `StateMachine.advanceFor`. */
 export const ADVANCES_FOR_COMMANDS_SINCE = 2;
 export const OUTCOMES_SINCE = 6;
+/** The only version in which `room.addJob` refuses values that lose no data, such as an instance of a plain class. */
+export const STRICT_JOBS_VERSION = 6;
+export const LOSSLESS_JOBS_SINCE = 7;
 
 /** Kinds of commands: the first item of their tuples. */
 const OPEN = 1;

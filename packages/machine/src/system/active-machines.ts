@@ -91,6 +91,8 @@ export class ActiveMachines implements MachineContext {
   locksFromMs = 0;
   /** Whether a failover or a restore has lost the whole log, and there has been no machine to tell yet. */
   hasLostAll = false;
+  /** Whether this process has applied the upgrade from `STRICT_JOBS_VERSION`. No image has this, so no step may read it. */
+  hasLeftStrictJobs = false;
   readonly #definitions: ReadonlyMap<string, MachineDefinition<Shape>>;
   readonly #versions = new Map<string, number>();
   readonly #byName = new Map<string, ActiveMachine>();

@@ -32,7 +32,7 @@ export interface AddJobOptions extends CallOptions {
 export interface JobQueue<T> {
   /**
    * Adds a job, and returns its number. When the promise resolves, a majority of the nodes has the
-   * job on disk. A job that JSON would change, such as one with a `Set`, is refused.
+   * job on disk. A job whose data JSON would lose, such as one with a `Set`, is refused.
    */
   add(data: T, options?: AddJobOptions): Promise<number>;
   /**

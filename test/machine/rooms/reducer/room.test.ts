@@ -68,10 +68,29 @@ for (const [method, message, good, bad] of [
   });
 }
 
-test("a job that JSON would change is refused from log version 6 on, so that older entries replay as they were", () => {
+test("a job with a Set is refused from log version 6 on, so that older entries replay as they were", () => {
   const add = (logVersion) => roomOf(undefined, { ...SERVICES, logVersion }).addJob("q", { to: new Set() });
   add(5);
   assert.throws(() => add(6), /job\["to"\] is an instance of Set/);
+});
+
+test("only log version 6 refuses a job that loses no data, and in the words that its results have", () => {
+  class Mail {
+    to = "ann";
+  }
+  const add = (logVersion, job) => roomOf(undefined, { ...SERVICES, logVersion }).addJob("q", job);
+  const cases = [
+    { job: new Mail(), was: "job is an instance of Mail" },
+    { job: { file: Buffer.from("a") }, was: 'job["file"] is an instance of Buffer' },
+    { job: [undefined], was: 'job["0"] is undefined' },
+    { job: { format() {} }, was: 'job["format"] is a function' },
+  ];
+  for (const { job, was } of cases) {
+    for (const logVersion of [5, 7]) add(logVersion, job);
+    const message = `room.addJob: ${was}, which JSON cannot keep. Use plain objects, arrays, strings and finite numbers.`;
+    assert.throws(() => add(6, job), { message });
+  }
+  assert.throws(() => add(7, new Set()), /job is an instance of Set/);
 });
 
 test("one call may have 1,000 effects", () => {

@@ -74,8 +74,19 @@ export interface KeyedOutdatedAnswer {
  */
 export type KeyedConvertCommand = readonly [key: "", command: { readonly convert: readonly string[] }];
 
-/** The first log version that knows {@link KeyedConvertCommand}. */
-export const CONVERTS_SINCE = 3;
+/** Lists the keys whose timer is off although their state has a due time, as after `fire` has thrown. */
+export interface StoppedTimersQuery extends Omit<KeyedOutdatedQuery, "kind"> {
+  readonly kind: "stopped";
+}
+
+export interface StoppedTimersAnswer extends Pick<KeyedOutdatedAnswer, "keys" | "next"> {
+  readonly kind: "stopped";
+}
+
+/** Starts such timers. It is sent with the empty key. Its result lists the keys that a transaction has reserved. */
+export interface RestartTimers {
+  readonly restartTimers: readonly string[];
+}
 
 /** The message types of a machine made by `keyed`. */
 export interface KeyedShape<State, Command, Result, Query, Answer> {
@@ -98,6 +109,7 @@ export interface FullKeyedShape<State, Command, Result, Query, Answer> extends O
   query:
     | KeyedShape<State, Command, Result, Query, Answer>["query"]
     | KeyedOutdatedQuery
+    | StoppedTimersQuery
     | KeyedPeekQuery<Query>
     | KeyedPageQuery<Query>
     | ((KeyedAskQuery<Query> | KeyedPeekQuery<Query>) & { readonly ignoresTimer: true })
@@ -108,6 +120,7 @@ export interface FullKeyedShape<State, Command, Result, Query, Answer> extends O
   answer:
     | KeyedShape<State, Command, Result, Query, Answer>["answer"]
     | KeyedOutdatedAnswer
+    | StoppedTimersAnswer
     | AnswerPiece
     | {
         readonly kind: "ranking";

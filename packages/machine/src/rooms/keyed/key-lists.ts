@@ -2,8 +2,15 @@ import { Knob } from "@quorate/base";
 import { POSITIONS } from "@quorate/ranges";
 import type { OwnedRanges } from "../../contract/shardable.ts";
 import { readPage } from "./key-pages.ts";
-import type { KeyedListQuery, KeyedOutdatedAnswer, KeyedOutdatedQuery } from "./definition.ts";
+import type {
+  KeyedListQuery,
+  KeyedOutdatedAnswer,
+  KeyedOutdatedQuery,
+  StoppedTimersAnswer,
+  StoppedTimersQuery,
+} from "./definition.ts";
 import type { KeyStates } from "./key-states.ts";
+import type { StoredKey } from "./stored-key.ts";
 import { countKeysBelow } from "./upgrade-proofs.ts";
 
 /** These keep one query short, and the command that converts its keys. */
@@ -52,4 +59,24 @@ export function listOutdatedKeys<State>(
     bytes += states.cells.sizeOf(stored);
   }
   return { kind: "outdated", version, counts, keys, next: null };
+}
+
+/** `isStopped` decodes a state and runs code of the reducer, so `limit` counts all keys that are visited. */
+export function listStoppedTimers<State>(
+  states: KeyStates<State>,
+  isStopped: (stored: StoredKey<State>) => boolean,
+  { after, limit }: StoppedTimersQuery,
+): StoppedTimersAnswer {
+  const keys: string[] = [];
+  let next = after;
+  let scanned = 0;
+  let bytes = 0;
+  const scannedMax = Math.min(limit, states.rows.pageRowsMax);
+  for (const stored of states.after(after)) {
+    if (bytes > OUTDATED_BYTES_MAX.value || scanned++ === scannedMax) return { kind: "stopped", keys, next };
+    next = stored.key;
+    bytes += states.cells.sizeOf(stored);
+    if (isStopped(stored)) keys.push(stored.key);
+  }
+  return { kind: "stopped", keys, next: null };
 }

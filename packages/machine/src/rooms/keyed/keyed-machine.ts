@@ -19,13 +19,14 @@ import {
   type FullKeyedDefinition,
   type KeyedPageQuery,
   type FullKeyedShape,
+  type RestartTimers,
   type RoomHooks,
   TIMER_DUE,
 } from "./definition.ts";
 import { type KeyedHead, keyedImage, keyedImageWithoutRows, keyedParts } from "./image.ts";
 import { FIRED_MAX, type KeyStates } from "./key-states.ts";
 import { DATE_BASE_MS, isDate } from "../../system/date/due-dates.ts";
-import { listKeys, listOutdatedKeys } from "./key-lists.ts";
+import { listKeys, listOutdatedKeys, listStoppedTimers } from "./key-lists.ts";
 import { readPage } from "./key-pages.ts";
 import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
 import {
@@ -38,6 +39,7 @@ import {
 } from "./room-edits.ts";
 import { type FeedRequest, REVISIONS_SINCE, RoomFeed } from "./room-feed.ts";
 import { RoomShards } from "./room-shards.ts";
+import { isRestart } from "./machine-commands.ts";
 import { LeaderView } from "./leader-view.ts";
 import { isOutcomePiece, isRoomUpload, RoomUploads } from "./room-uploads.ts";
 import { type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
@@ -330,6 +332,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
         return listKeys(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
       case "outdated":
         return listOutdatedKeys(this.#states, this.#version, query);
+      case "stopped":
+        return listStoppedTimers(this.#states, (stored) => this.#findRestart(stored) !== null, query);
     }
   }
 
@@ -449,6 +453,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       this.forgetUndo();
       return this.#uploads.addOutcomePiece(command);
     }
+    if (isRestart(command)) return this.#restartTimers(command);
     if (!isRoomUpload(command)) return this.#convertKeys(command as KeyedConvertCommand[1]);
     this.forgetUndo();
     return this.#uploads.add(at.session, command, (edit) => this.#edit(edit, at));
@@ -490,6 +495,42 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     for (const change of changes) change();
     this.forgetUndo();
     return failed;
+  }
+
+  #restartTimers({ restartTimers: keys }: RestartTimers): readonly string[] {
+    const reserved: string[] = [];
+    const changes: (() => void)[] = [];
+    for (const key of new Set(keys)) {
+      const stored = this.#states.get(key);
+      const timed = stored === undefined ? null : this.#findRestart(stored);
+      if (timed === null) continue;
+      if (this.#reservedTest()?.(key) === true) {
+        reserved.push(key);
+        continue;
+      }
+      const before = this.#states.read(stored!);
+      const next = stored!.version === this.#version ? { state: before.state, dueMs: timed.dueMs } : timed;
+      changes.push(() => this.#set(key, stored, before, this.#contentOf(next, before, before.sessions, before)));
+    }
+    // Only now, because a command that throws must not have changed anything.
+    for (const change of changes) change();
+    this.forgetUndo();
+    return reserved;
+  }
+
+  /** Returns the state of a key with the due time that it asks for, if its timer is off; otherwise null. */
+  #findRestart(stored: StoredKey<State>): TimedState<State> | null {
+    if (stored.dueMs !== Infinity) return null;
+    const state = this.#states.cells.peek(stored);
+    try {
+      const converted = this.#upgradeState({ state, dueMs: Infinity }, stored.version, this.#version);
+      const timed = this.#reducer.timed(converted.state, this.#version);
+      return timed.dueMs === Infinity ? null : timed;
+    } catch (error) {
+      if (isResourceFailure(error)) throw error;
+      // The next command for this key meets the same error, and reports it.
+      return null;
+    }
   }
 
   /** Returns the test for the keys that must not change now (rule 30); undefined if there are none. */

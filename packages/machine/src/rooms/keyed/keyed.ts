@@ -17,11 +17,9 @@ import { checkRoomParameters } from "../reducer/room-passing.ts";
 import { TimedReducer } from "../reducer/timed-reducer.ts";
 import type { MachineContext } from "../../contract/state-machine.ts";
 import {
-  CONVERTS_SINCE,
   KEY_LENGTH_MAX,
   KEY_LIST_MAX,
   type FullKeyedDefinition,
-  type KeyedConvertCommand,
   type KeyedMachineDefinition,
   type KeyedOptions,
   type FullKeyedShape,
@@ -31,9 +29,10 @@ import { restoreKeyStates } from "./image.ts";
 import { BusyKeys } from "./key-memory.ts";
 import { KeyStates } from "./key-states.ts";
 import { encodeCopy, KeyedMachine, type KeyedMachineParts } from "./keyed-machine.ts";
-import { checkRoomEdit, isRoomEdit } from "./room-edits.ts";
+import { checkMachineCommand, machineCommandVersions } from "./machine-commands.ts";
+import { isRoomEdit } from "./room-edits.ts";
 import { checkFeedRequest, type FeedRequest, spansOfFeed } from "./room-feed.ts";
-import { checkOutcomePiece, checkRoomUpload, isOutcomePiece, isRoomUpload, UPLOADS_SINCE } from "./room-uploads.ts";
+import { checkOutcomePiece, isOutcomePiece, isRoomUpload } from "./room-uploads.ts";
 import { StateCells, type StateCodec } from "./state-cells.ts";
 
 /**
@@ -60,12 +59,6 @@ function spansOfCommand([key, command]: readonly [string, unknown]): readonly Ac
 function editedRoomOf(command: unknown): string | null {
   if (isRoomEdit(command)) return command.replaceRoom;
   return isRoomUpload(command) ? command.uploadRoom : null;
-}
-
-/** Checks a command with the empty key. */
-function checkMachineCommand(command: unknown): unknown {
-  if (isRoomEdit(command)) return checkRoomEdit(command);
-  return isRoomUpload(command) ? checkRoomUpload(command) : checkConvert(command);
 }
 
 function checkKey(value: unknown): string {
@@ -134,15 +127,15 @@ export function hookedKeyed<State, Command, Result, Query, Answer>(
     version,
     ...(versionMin === undefined ? {} : { versionMin }),
     versionFor: ([key, command]) => (key === "" ? 1 : (machine.versionFor?.(command) ?? version)),
-    logVersionFor: ([key, command]) => (key !== "" ? 1 : isRoomUpload(command) ? UPLOADS_SINCE : CONVERTS_SINCE),
+    logVersionFor: ([key, command]) => (key !== "" ? 1 : machineCommandVersions.versionOf(command, "log")),
     reducer: definition,
     keyMemory: busyKeys,
     codecs: {
       command: cbor((value) => {
         const [key, command] = expectTuple(value, 2);
         if (key !== "") return [checkKey(key), checkCommand(command)];
-        const check = hooksOf !== null && isOutcomePiece(command) ? checkOutcomePiece : checkMachineCommand;
-        return [key, check(command) as Command];
+        const isPiece = hooksOf !== null && isOutcomePiece(command);
+        return [key, (isPiece ? checkOutcomePiece(command) : checkMachineCommand(command, checkKey)) as Command];
       }),
       result: codecs.result,
       query: cbor(createKeyedQueryCheck(createQueryCheck(definition))),
@@ -196,12 +189,6 @@ function checkWatch(value: unknown): string {
   return typeof value === "object" && value !== null ? (checkFeedRequest(value) as never) : checkKey(value);
 }
 
-function checkConvert(value: unknown): KeyedConvertCommand[1] {
-  const { convert } = (value ?? {}) as { readonly convert?: unknown };
-  if (convert === undefined) checkKey("");
-  return { convert: checkList(checkKey, KEY_LIST_MAX)(convert) };
-}
-
 function createKeyedQueryCheck<Query>(
   check: Check<Query>,
 ): Check<FullKeyedShape<unknown, unknown, unknown, Query, unknown>["query"]> {
@@ -213,6 +200,7 @@ function createKeyedQueryCheck<Query>(
     if (kind === "ask") return { kind, key: checkKey(key), query: check(query), ...options };
     if (kind === "peek") return { kind, key: checkKey(key), query: check(query), ...options };
     if (kind === "list") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 1, KEY_LIST_MAX) };
+    if (kind === "stopped") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 1, KEY_LIST_MAX) };
     if (kind === "outdated") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 0, KEY_LIST_MAX) };
     if (kind === "ranking")
       return {

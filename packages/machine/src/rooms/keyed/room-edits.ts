@@ -86,6 +86,9 @@ export function roomOfRecord<State>(
 /** Returns the rooms that a command names. It need not have been checked. */
 export function roomsOfCommand(message: unknown): readonly string[] {
   const [key, command] = message as readonly [unknown, Readonly<Record<string, unknown>>];
-  const rooms = key === "" ? [command["replaceRoom"], command["uploadRoom"], command["convert"]].flat() : [key];
+  const rooms =
+    key === ""
+      ? [command["replaceRoom"], command["uploadRoom"], command["convert"], command["restartTimers"]].flat()
+      : [key];
   return rooms.filter((room) => typeof room === "string");
 }

@@ -2,9 +2,6 @@ import { checkBytes, checkInt, checkList, checkText, checkTuple, concatenate, ty
 import { KEY_LENGTH_MAX } from "./definition.ts";
 import { checkRoomEdit, type RoomEdit, type RoomEditResult, type RoomRecord } from "./room-edits.ts";
 
-/** The first log version that knows {@link RoomUpload}. */
-export const UPLOADS_SINCE = 4;
-
 /**
  * A {@link RoomEdit} whose state is too large for one command. Its record has the piece of the state at
  * `offset`. The last piece replaces the room. Older releases refuse it, because it has no `replaceRoom`.

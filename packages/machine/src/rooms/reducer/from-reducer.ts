@@ -162,6 +162,12 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
     this.#reducer.send(this.#current, at);
   }
 
+  /** See `RestartableTimer`. */
+  restartTimer(version: number): void {
+    const { state, dueMs } = this.#current;
+    if (dueMs === Infinity && this.#reducer.hasTimedEffects) this.#current = this.#reducer.timed(state, version);
+  }
+
   sessionEnded(session: number, at: At): void {
     if (!this.#reducer.handlesSessionEnd(at.version)) return;
     this.#replaceState(this.#reducer.sessionEnded(this.#current.state, session, at));

@@ -9,7 +9,7 @@ import {
   REASONS,
   tupleCodec,
 } from "@quorate/base";
-import { OUTCOMES_SINCE } from "../../session/command.ts";
+import { LOSSLESS_JOBS_SINCE, STRICT_JOBS_VERSION } from "../../session/command.ts";
 import type { Replay } from "../../system/active-machines.ts";
 import type { LogDate } from "../../system/date/due-dates.ts";
 import { channelOf, type Effect, type EffectOutbox, QUEUE } from "../../system/effects/messages.ts";
@@ -17,6 +17,7 @@ import { notReady } from "../../contract/refuse.ts";
 import type { MachineContext, MachineDefinition, Shape } from "../../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX } from "../../contract/versions.ts";
 import type { Room, RoomJobOptions, RoomTarget } from "./definition.ts";
+import { findJsonChange } from "./strict-jobs.ts";
 
 /** What a log offers besides `MachineContext`, once it has `quorate.date` or `quorate.effects`. */
 export interface LogServices {
@@ -49,10 +50,23 @@ export const jobCodec: Codec<readonly [json: string, dueDateMs: number | null]> 
 );
 
 /** Returns what a machine needs from its log. Only reducers need anything. */
-export function needsOf(definition: MachineDefinition<Shape>): Record<"dates" | "datedQueries" | "effects", boolean> {
+export function needsOf(
+  definition: MachineDefinition<Shape>,
+): Record<"dates" | "datedQueries" | "effects" | "timedEffects", boolean> {
   const { reducer } = definition as { readonly reducer?: Needs };
   const dates = reducer !== undefined && usesDates(reducer);
-  return { dates, datedQueries: dates && reducer.query !== undefined, effects: reducer?.effects === true };
+  const effects = reducer?.effects === true;
+  return {
+    dates,
+    datedQueries: dates && reducer.query !== undefined,
+    effects,
+    timedEffects: effects && reducer.timer !== undefined,
+  };
+}
+
+function findJobFlaw(job: unknown, { logVersion = Infinity }: Log): string {
+  if (logVersion >= LOSSLESS_JOBS_SINCE) return findJsonLoss(job);
+  return logVersion === STRICT_JOBS_VERSION ? findJsonChange(job) : "";
 }
 
 function usesDates({ dates, timer }: Needs): boolean {
@@ -110,7 +124,7 @@ export class CallRoom implements Room {
   readonly addJob = (queue: string, data: unknown, options: RoomJobOptions = {}): void => {
     if (typeof queue !== "string" || queue.length > QUEUE_NAME_LENGTH_MAX || !QUEUE_NAME.test(queue))
       throw new TypeError(`room.addJob: the queue must have 1 to ${QUEUE_NAME_LENGTH_MAX} characters, and no slash.`);
-    const loss = data !== undefined && (this.#log.logVersion ?? Infinity) >= OUTCOMES_SINCE ? findJsonLoss(data) : "";
+    const loss = data === undefined ? "" : findJobFlaw(data, this.#log);
     if (loss !== "") throw new TypeError(`room.addJob: ${loss}.`);
     const json = JSON.stringify(data) as string | undefined;
     if (json === undefined) throw new TypeError("room.addJob: the data must be a value that JSON can represent.");

@@ -107,6 +107,11 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     return (this.#log.logVersion ?? SEALED_SINCE) < SEALED_SINCE ? FROZEN_STATES : SEALED_STATES;
   }
 
+  /** Whether its timer can add jobs. */
+  get hasTimedEffects(): boolean {
+    return this.#definition.timer !== undefined && this.#definition.effects === true;
+  }
+
   /** Returns whether the end of a session can change the state while `version` is in force. */
   handlesSessionEnd(version: number): boolean {
     const { sessionEnded, sessionEndedSince = 1 } = this.#definition;
