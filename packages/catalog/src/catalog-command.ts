@@ -4,9 +4,11 @@ import {
   checkList,
   checkOneOf,
   checkText,
+  commandVersions,
   expectInt,
   expectList,
   expectText,
+  type Versions,
 } from "@quorate/base";
 import { MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import { GROUPS_MAX } from "@quorate/ranges";
@@ -56,6 +58,38 @@ export type CatalogResult =
   | ExtensionResult
   | { readonly kind: "node"; readonly state: NodeState | null }
   | { readonly kind: "groups"; readonly groups: readonly CatalogGroup[] };
+
+const registeredNode: Versions<Omit<CatalogNode, "state">, "catalog"> = {
+  versionOf: ({ site }) => (site === undefined ? 1 : 2),
+  listPaths: () => ["site"],
+};
+
+export const catalogCommandVersions: Versions<CatalogCommand, "catalog"> = commandVersions<
+  CatalogCommand,
+  "catalog",
+  CatalogCommand["kind"]
+>(({ kind }) => kind, {
+  register: { since: { catalog: 1 }, carries: { node: registeredNode } },
+  "create-groups": { since: { catalog: 1 } },
+  "change-state": { since: { catalog: 1 } },
+  "allow-moves": { since: { catalog: 2 } },
+  "add-groups": { since: { catalog: 2 } },
+  "order-move": { since: { catalog: 2 } },
+  "end-move": { since: { catalog: 2 } },
+  "add-cut": { since: { catalog: 2 } },
+  "drop-cuts": { since: { catalog: 2 } },
+  "set-ranges": { since: { catalog: 2 } },
+  "begin-repair": { since: { catalog: 2 } },
+  "end-repair": { since: { catalog: 2 } },
+  "clear-report": { since: { catalog: 2 } },
+  "set-sites": { since: { catalog: 2 } },
+  "set-standby": { since: { catalog: 2 } },
+  "remove-standby": { since: { catalog: 2 } },
+  "adopt-arbiter": { since: { catalog: 2 } },
+  "switch-over": { since: { catalog: 2 } },
+  "fail-over": { since: { catalog: 2 } },
+  "recreate-groups": { since: { catalog: 3 } },
+});
 
 type Properties = Readonly<Record<string, unknown>>;
 

@@ -1,5 +1,10 @@
 import { type At, fromReducer, type ReducerMachineDefinition } from "@quorate/machine";
-import { type CatalogCommand, type CatalogResult, checkCatalogCommand } from "./catalog-command.ts";
+import {
+  type CatalogCommand,
+  catalogCommandVersions,
+  type CatalogResult,
+  checkCatalogCommand,
+} from "./catalog-command.ts";
 import type { CatalogNode, CatalogState, NodeDisk, NodeState } from "./catalog-state.ts";
 import { findExtension } from "./extensions.ts";
 import { createGroupRecords } from "./first-members.ts";
@@ -35,7 +40,7 @@ export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogComma
     name: "quorate.catalog",
     version: 3,
     versionMin: 1,
-    versionFor,
+    versionFor: (command: CatalogCommand) => catalogCommandVersions.versionOf(command, "catalog"),
     initial: { nodes: [], groups: [], inMainGroup: [] } as CatalogState,
     checkCommand: checkCatalogCommand,
     apply(state: CatalogState, command: CatalogCommand, at: At): readonly [CatalogState, CatalogResult] {
@@ -54,12 +59,6 @@ export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogComma
       query === "without-groups" ? { ...state, groups: [] } : state,
   }),
 };
-
-function versionFor(command: CatalogCommand): number {
-  if (command.kind === "recreate-groups") return 3;
-  const hasSite = command.kind === "register" && command.node.site !== undefined;
-  return hasSite || findExtension(command.kind) !== undefined ? 2 : 1;
-}
 
 function register(state: CatalogState, node: Omit<CatalogNode, "state">): readonly [CatalogState, CatalogResult] {
   const known = state.nodes.find((other) => isSameDisk(other, node));

@@ -1,20 +1,22 @@
 /** The machine `kv`: one store of keys, with the commands of Quorate's clients and those of etcd's. */
 import { asKnobs, QuorateError } from "@quorate/base";
-import type {
-  At,
-  Image,
-  MachineContext,
-  MachineDefinition,
-  SkippingCommands,
-  StateHistory,
-  StateMachine,
-  Watcher,
+import {
+  addressOf,
+  type At,
+  type Image,
+  type MachineContext,
+  type MachineDefinition,
+  type SkippingCommands,
+  type StateHistory,
+  type StateMachine,
+  type Watcher,
 } from "@quorate/machine";
-import { storeCodecs } from "./etcd/codecs.ts";
-import { ETCD_IMPORTS_SINCE, EtcdStore } from "./etcd/etcd-store.ts";
+import { etcdCommands, storeCodecs } from "./etcd/codecs.ts";
+import { EtcdStore } from "./etcd/etcd-store.ts";
 import { type EtcdCommand, forEtcd, isForEtcd, type StoreShape } from "./etcd/messages.ts";
 import { toPlainOperation } from "./etcd/plain-operation.ts";
 import { EtcdState } from "./etcd/state.ts";
+import { kvCommands } from "./machine/codecs.ts";
 import type { Command, KvShape } from "./machine/command.ts";
 import { History } from "./machine/history.ts";
 import { createKvImage, KvRestore } from "./machine/image.ts";
@@ -33,8 +35,6 @@ import { Watches } from "./machine/watch.ts";
  * - 4: The commands `resume`, `continue` and `import` there, and higher limits on the keys of a lease or a write.
  */
 export const KV_VERSION = 4;
-/** The first version that serves etcd's clients. */
-export const ETCD_SINCE = 3;
 
 /**
  * Returns the definition of the key-value state machine. It stores keys in order, each with a
@@ -55,7 +55,8 @@ export function kvMachine(
     name: KV_NAME,
     version: KV_VERSION,
     versionMin: 1,
-    versionFor: (command) => (command.kind === "etcd" ? etcdVersionFor(command.body) : 1),
+    versionFor: (command) =>
+      command.kind === "etcd" ? etcdCommands.versionOf(command.body, "kv") : kvCommands.versionOf(command, "kv"),
     revisionMinOf: (command: StoreShape["command"]) =>
       command.kind === "etcd" && command.body.kind === "continue" ? command.body.revision : 0,
     codecs: storeCodecs,
@@ -85,13 +86,9 @@ export function kvMachine(
   return definition as MachineDefinition<KvShape>;
 }
 
-function etcdVersionFor({ kind }: EtcdCommand): number {
-  return kind === "resume" || kind === "continue" || kind === "import" ? ETCD_IMPORTS_SINCE : ETCD_SINCE;
-}
-
 /** Returns the name of the machine with the version that `command` needs. */
 export function etcdAddressOf(command: EtcdCommand): string {
-  return `${KV_NAME}@${etcdVersionFor(command)}`;
+  return addressOf(KV_NAME, etcdCommands.versionOf(command, "kv"));
 }
 
 export class StoreMachine implements StateMachine<StoreShape> {

@@ -17,7 +17,7 @@ import {
   type Soon,
   STALE,
 } from "@quorate/machine";
-import { type Outcome, outcomeCodec, type UploadedOutcome, withoutStamp } from "../outcomes/outcome.ts";
+import { type Outcome, outcomeCodec, outcomeKinds, type UploadedOutcome, withoutStamp } from "../outcomes/outcome.ts";
 import type { AppCode, RoomHost, StoredRoom } from "../runtime/contract.ts";
 import { type AppAnswer, type AppCall, type AppQuery, checkCall, checkQuery } from "./app-messages.ts";
 import { applyOutcome, EncodedResult, joinUploaded } from "./apply-outcome.ts";
@@ -52,8 +52,6 @@ export function appMachine(): AppMachineDefinition {
     codeId: () => codeOf(log).id,
     requireCodeId: (id) => requireDeploy(codeOf(log), id),
   }));
-  const isOfLeader = ([key, command]: readonly [string, unknown]): boolean =>
-    key === "" ? isOutcomePiece(command) : isOutcome(command);
   const leaderCommands: LeaderCommands = {
     needsNoSession: ([key, command]: readonly [string, unknown]) =>
       key === "" ? isOutcomePiece(command) : isOutcome(command) && command.isFiring,
@@ -62,7 +60,9 @@ export function appMachine(): AppMachineDefinition {
     ...rooms,
     ...leaderCommands,
     logVersionFor: (command: readonly [string, unknown]) =>
-      isOfLeader(command) ? OUTCOMES_SINCE : rooms.logVersionFor!(command),
+      command[0] !== "" && isOutcome(command[1])
+        ? outcomeKinds.versionOf(command[1], "log")
+        : rooms.logVersionFor!(command),
     codecs: { ...rooms.codecs, result: passingEncoded(rooms.codecs.result) },
   } as unknown as AppMachineDefinition;
 }

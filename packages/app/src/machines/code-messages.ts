@@ -4,13 +4,16 @@ import {
   checkInt,
   checkText,
   type Codec,
+  commandUnion,
+  laterField,
   messageCodec,
   objectField,
-  optionalField,
   REASONS,
   tupleCodec,
   unionField,
+  type VersionedField,
 } from "@quorate/base";
+import { OUTCOMES_SINCE } from "@quorate/machine";
 
 export const CODE_MACHINE = "quorate.code";
 export const APP_MACHINE = "quorate.app";
@@ -62,10 +65,15 @@ export interface CodeShape {
 const id = checkInt(0, Number.MAX_SAFE_INTEGER);
 const text = checkText(CODE_BYTES_MAX);
 const fields = { id, code: text, about: text };
-const sent = { ...fields, needsRunner: optionalField(checkBoolean) };
+const sent = { ...fields, needsRunner: laterField({ log: OUTCOMES_SINCE }, checkBoolean) };
+
+export const codeCommands: VersionedField<CodeCommand, "log"> = commandUnion<CodeCommand, "log">({
+  deploy: { number: 1, since: { log: 1 }, fields: sent },
+  install: { number: 2, since: { log: 1 }, fields: sent },
+});
 
 export const codeCodecs: { readonly [K in "command" | "result" | "query" | "answer"]: Codec<CodeShape[K]> } = {
-  command: messageCodec(unionField<CodeCommand>({ deploy: [1, sent], install: [2, sent] })),
+  command: messageCodec(codeCommands),
   result: tupleCodec(id),
   query: messageCodec(unionField<CodeQuery>({ about: [1, {}], whole: [2, {}], load: [3, { code: text }] })),
   answer: messageCodec(objectField<Deploy>(fields)),

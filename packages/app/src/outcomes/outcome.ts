@@ -8,15 +8,16 @@ import {
   checkText,
   checkTuple,
   type Codec,
+  commandUnion,
   crc32c,
   encodeTuple,
   messageCodec,
   nameField,
-  unionField,
+  type VersionedField,
   weightOf,
   xxh32,
 } from "@quorate/base";
-import { decodeSealed, encodeSealed, SEALED_STATES } from "@quorate/machine";
+import { decodeSealed, encodeSealed, SEALED_STATES, OUTCOMES_SINCE } from "@quorate/machine";
 import type { StoredRoom } from "../runtime/contract.ts";
 import { applyPatch, diff } from "./patch.ts";
 
@@ -59,24 +60,28 @@ export const NO_BYTES: Uint8Array = new Uint8Array(0);
 const [natural, anyBytes, anyText] = [checkInt(0, Number.MAX_SAFE_INTEGER), checkBytes(Infinity), checkText(Infinity)];
 const head = { isFiring: checkBoolean, growth: checkInt(-1, 1) };
 
-export const outcomeCodec: Codec<Outcome | UploadedOutcome> = messageCodec(
-  unionField<Outcome | UploadedOutcome>({
-    outcome: [
-      1,
-      {
-        ...head,
-        base: checkNullable(checkInt(-Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)),
-        deploy: natural,
-        dateMs: natural,
-        ending: nameField<Ending>({ result: 0, "too-large": 1, refusal: 2, "not-ready": 3, fault: 4 }),
-        value: anyBytes,
-        change: checkNullable(checkTuple(checkList(natural, Infinity), anyBytes)),
-        effects: checkList(checkTuple(anyText, anyText, anyBytes), Infinity),
-      },
-    ],
-    uploaded: [2, { ...head, id: natural, checksum: natural }],
-  }),
-);
+export const outcomeKinds: VersionedField<Outcome | UploadedOutcome, "log"> = commandUnion<
+  Outcome | UploadedOutcome,
+  "log"
+>({
+  outcome: {
+    number: 1,
+    since: { log: OUTCOMES_SINCE },
+    fields: {
+      ...head,
+      base: checkNullable(checkInt(-Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)),
+      deploy: natural,
+      dateMs: natural,
+      ending: nameField<Ending>({ result: 0, "too-large": 1, refusal: 2, "not-ready": 3, fault: 4 }),
+      value: anyBytes,
+      change: checkNullable(checkTuple(checkList(natural, Infinity), anyBytes)),
+      effects: checkList(checkTuple(anyText, anyText, anyBytes), Infinity),
+    },
+  },
+  uploaded: { number: 2, since: { log: OUTCOMES_SINCE }, fields: { ...head, id: natural, checksum: natural } },
+});
+
+export const outcomeCodec: Codec<Outcome | UploadedOutcome> = messageCodec(outcomeKinds);
 
 /** Returns the command of `quorate.app` that brings an encoded outcome to a room. */
 export function commandOf(key: string, outcome: Uint8Array): Uint8Array {

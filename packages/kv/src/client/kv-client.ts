@@ -1,5 +1,6 @@
 import { argument, QuorateError } from "@quorate/base";
 import {
+  addressOf,
   type Caller,
   type CallOptions,
   callOptionsOf,
@@ -7,7 +8,7 @@ import {
   readOptionsOf,
   type Reply,
 } from "@quorate/machine";
-import { kvCodecs } from "../machine/codecs.ts";
+import { kvCodecs, kvCommands } from "../machine/codecs.ts";
 import {
   type Answer,
   type Command,
@@ -221,7 +222,12 @@ class KvClient implements Kv {
   }
 
   #send(command: Command, options: CallOptions): Promise<Reply> {
-    return this.#caller.call(this.#machine, kvCodecs.command.encode(command), callOptionsOf(options));
+    const bytes = kvCodecs.command.encode(command);
+    return this.#caller.call(
+      addressOf(this.#machine, kvCommands.versionOf(command, "kv")),
+      bytes,
+      callOptionsOf(options),
+    );
   }
 
   #readPage(range: KvRange, options: RangeOptions, flags: number): Promise<readonly [RangeDone, Reply]> {

@@ -1,11 +1,13 @@
 /** The bytes of the messages in `messages.ts`. Each is the tuple `[ETCD_TAG, body]`. */
 import {
   checkBoolean,
-  checkList,
   checkInt,
+  checkList,
   checkNullable,
   checkTuple,
   type Codec,
+  commandList,
+  commandUnion,
   type Conversion,
   expectText,
   expectTuple,
@@ -14,6 +16,7 @@ import {
   messageCodec,
   nameField,
   unionField,
+  type VersionedField,
 } from "@quorate/base";
 import {
   bytes,
@@ -42,6 +45,10 @@ import {
   type StoreShape,
 } from "./messages.ts";
 
+/** The first version of `kv` that serves etcd's clients. */
+export const ETCD_SINCE = 3;
+/** From this version on, one step may change more keys, and a lease may have as many. */
+export const ETCD_IMPORTS_SINCE = 4;
 /** No other message begins with this number. It is below 24, so it is the second byte. */
 const ETCD_TAG = 23;
 export const LEASE_SECONDS_MAX = 9_000_000_000;
@@ -66,22 +73,39 @@ const texts = checkList(text, LIST_LENGTH_MAX);
 const entry = checkTuple(text, bytes, natural, natural, natural, id);
 const entries = checkList(entry, LIST_LENGTH_MAX);
 const comparedNumber = { range, operator, operand: integer };
-const compare = unionField<EtcdCompare>({
-  value: [1, { range, operator, operand: bytes }],
-  version: [2, comparedNumber],
-  createRevision: [3, comparedNumber],
-  modRevision: [4, comparedNumber],
-  lease: [5, { range, operator, operand: id }],
+const compare = commandUnion<EtcdCompare, "kv">({
+  value: { number: 1, since: { kv: ETCD_SINCE }, fields: { range, operator, operand: bytes } },
+  version: { number: 2, since: { kv: ETCD_SINCE }, fields: comparedNumber },
+  createRevision: { number: 3, since: { kv: ETCD_SINCE }, fields: comparedNumber },
+  modRevision: { number: 4, since: { kv: ETCD_SINCE }, fields: comparedNumber },
+  lease: { number: 5, since: { kv: ETCD_SINCE }, fields: { range, operator, operand: id } },
 });
 
-const operations = nestedList(() => operation);
-const operation: Conversion<EtcdOperation> = unionField<EtcdOperation>({
-  put: [1, { key: text, value: checkNullable(bytes), lease: checkNullable(id), withPrevious: checkBoolean }],
-  delete: [2, { range, withPrevious: checkBoolean }],
-  transaction: [3, { when: listField(compare, LIST_LENGTH_MAX), operations, otherwise: operations }],
-  range: [
-    4,
-    {
+const operations = commandList<EtcdOperation, "kv">(
+  {
+    encode: (value) => operation.encode(value),
+    decode: (item) => operation.decode(item),
+    versionOf: (value, scale) => operation.versionOf(value, scale),
+    listPaths: (outer) => operation.listPaths(outer),
+  },
+  LIST_LENGTH_MAX,
+);
+const operation: VersionedField<EtcdOperation, "kv"> = commandUnion<EtcdOperation, "kv">({
+  put: {
+    number: 1,
+    since: { kv: ETCD_SINCE },
+    fields: { key: text, value: checkNullable(bytes), lease: checkNullable(id), withPrevious: checkBoolean },
+  },
+  delete: { number: 2, since: { kv: ETCD_SINCE }, fields: { range, withPrevious: checkBoolean } },
+  transaction: {
+    number: 3,
+    since: { kv: ETCD_SINCE },
+    fields: { when: commandList(compare, LIST_LENGTH_MAX), operations, otherwise: operations },
+  },
+  range: {
+    number: 4,
+    since: { kv: ETCD_SINCE },
+    fields: {
       range,
       revision: natural,
       after: text,
@@ -91,20 +115,20 @@ const operation: Conversion<EtcdOperation> = unionField<EtcdOperation>({
       isDescending: checkBoolean,
       filter: checkTuple(integer, integer, integer, integer),
     },
-  ],
+  },
 });
 
-const command = unionField<EtcdCommand>({
-  write: [1, { operation, scope: texts }],
-  grant: [2, { id, ttlSeconds: checkInt(1, LEASE_SECONDS_MAX) }],
-  renew: [3, { id, scope: texts }],
-  revoke: [4, { id, scope: texts }],
-  inspect: [5, { id, withKeys: checkBoolean, scope: texts }],
-  compact: [6, { revision: integer }],
-  open: [7, { clusterId: natural }],
-  resume: [8, {}],
-  continue: [9, { revision: checkInt(0, CONTINUED_REVISION_MAX) }],
-  import: [10, { source: id, operation }],
+export const etcdCommands: VersionedField<EtcdCommand, "kv"> = commandUnion<EtcdCommand, "kv">({
+  write: { number: 1, since: { kv: ETCD_SINCE }, fields: { operation, scope: texts } },
+  grant: { number: 2, since: { kv: ETCD_SINCE }, fields: { id, ttlSeconds: checkInt(1, LEASE_SECONDS_MAX) } },
+  renew: { number: 3, since: { kv: ETCD_SINCE }, fields: { id, scope: texts } },
+  revoke: { number: 4, since: { kv: ETCD_SINCE }, fields: { id, scope: texts } },
+  inspect: { number: 5, since: { kv: ETCD_SINCE }, fields: { id, withKeys: checkBoolean, scope: texts } },
+  compact: { number: 6, since: { kv: ETCD_SINCE }, fields: { revision: integer } },
+  open: { number: 7, since: { kv: ETCD_SINCE }, fields: { clusterId: natural } },
+  resume: { number: 8, since: { kv: ETCD_IMPORTS_SINCE }, fields: {} },
+  continue: { number: 9, since: { kv: ETCD_IMPORTS_SINCE }, fields: { revision: checkInt(0, CONTINUED_REVISION_MAX) } },
+  import: { number: 10, since: { kv: ETCD_IMPORTS_SINCE }, fields: { source: id, operation } },
 });
 
 const revision = natural;
@@ -138,7 +162,7 @@ function tagged<T>({ encode, decode }: Conversion<T>): Codec<T> {
 }
 
 export const etcdCodecs: { readonly [K in keyof EtcdShape]: Codec<EtcdShape[K]> } = {
-  command: tagged(command),
+  command: tagged(etcdCommands),
   result: tagged(result),
   query: tagged(
     unionField<EtcdQuery>({ read: [1, { operation }], status: [2, {}], leases: [3, {}], imports: [4, { source: id }] }),

@@ -6,6 +6,7 @@ import { createDeletedState } from "../machine/key-state.ts";
 import type { KvMachine } from "../machine/machine.ts";
 import type { Step } from "../machine/step.ts";
 import type { Watches } from "../machine/watch.ts";
+import { ETCD_IMPORTS_SINCE } from "./codecs.ts";
 import { type EtcdView, Evaluation } from "./evaluation.ts";
 import {
   type EtcdChange,
@@ -30,8 +31,6 @@ const HISTORY_MS = new Knob("etcd.historyMs", 600_000);
 export const LEASES_MAX = 150_000;
 /** A full config map of Kubernetes has 1 MiB without its metadata. */
 export const ETCD_VALUE_FACTOR = 1.5;
-/** From this version on, one step may change more keys, and a lease may have as many. */
-export const ETCD_IMPORTS_SINCE = 4;
 /** etcd has no such limit. With the defaults, the longest step takes about a second. */
 export const ETCD_KEYS_FACTOR = 10;
 /** An id that the store chooses is this number plus the revision, far from those that people choose. */

@@ -10,6 +10,9 @@ import {
   checkText,
   checkTuple,
   type Codec,
+  type CommandKinds,
+  commandList,
+  commandUnion,
   type Conversion,
   type Kinds,
   listField,
@@ -17,6 +20,7 @@ import {
   nameField,
   objectField,
   unionField,
+  type VersionedField,
 } from "@quorate/base";
 import {
   type Answer,
@@ -63,45 +67,64 @@ export const range: Conversion<KeyRange> = objectField<KeyRange>({
   from: text,
   end: text,
 });
-const expected = unionField<Expected>({
-  absent: [0, {}],
-  value: [1, { value: bytes }],
-  revision: [2, { modRevision: nonNegativeInteger }],
+/**
+ * Two machines take these commands. `kv` counts the versions of that machine. Keyspaces have only one version, so
+ * `keyspaceLog` is the version of the log from which they take the command.
+ */
+type Scale = "kv" | "keyspaceLog";
+
+const expected = commandUnion<Expected, Scale>({
+  absent: { number: 0, since: { kv: 1, keyspaceLog: 1 }, fields: {} },
+  value: { number: 1, since: { kv: 1, keyspaceLog: 1 }, fields: { value: bytes } },
+  revision: { number: 2, since: { kv: 1, keyspaceLog: 1 }, fields: { modRevision: nonNegativeInteger } },
 });
 export const operator: Conversion<Operator> = nameField({ "=": 1, "!=": 2, "<": 3, ">": 4 });
 const numberComparisonFields = { range, operator, operand: nonNegativeInteger };
-const compares = listField(
-  unionField<Compare>({
-    value: [1, { range, operator, operand: bytes }],
-    version: [2, numberComparisonFields],
-    createRevision: [3, numberComparisonFields],
-    modRevision: [4, numberComparisonFields],
-    session: [5, numberComparisonFields],
-    lockHeld: [6, { lock: text, token: nonNegativeInteger }],
-    sessionLives: [7, { session: nonNegativeInteger }],
+const compares = commandList(
+  commandUnion<Compare, Scale>({
+    value: { number: 1, since: { kv: 1, keyspaceLog: 1 }, fields: { range, operator, operand: bytes } },
+    version: { number: 2, since: { kv: 1, keyspaceLog: 1 }, fields: numberComparisonFields },
+    createRevision: { number: 3, since: { kv: 1, keyspaceLog: 1 }, fields: numberComparisonFields },
+    modRevision: { number: 4, since: { kv: 1, keyspaceLog: 1 }, fields: numberComparisonFields },
+    session: { number: 5, since: { kv: 1, keyspaceLog: 1 }, fields: numberComparisonFields },
+    lockHeld: { number: 6, since: { kv: 1, keyspaceLog: 1 }, fields: { lock: text, token: nonNegativeInteger } },
+    sessionLives: { number: 7, since: { kv: 1, keyspaceLog: 1 }, fields: { session: nonNegativeInteger } },
   }),
   LIST_LENGTH_MAX,
 );
 
-const rangeRead: Kinds<RangeRead>["range"] = [7, { range, after: text, limit: count, flags }];
+const RANGE_READ = 7;
+const rangeReadFields = { range, after: text, limit: count, flags };
 
 /**
  * Returns how the fields of each kind of operation are encoded. `depth` is the number of
  * transactions around the operation.
  */
-function createOperationFields(depth: number): Kinds<TransactionOperation> {
+function createOperationFields(depth: number): CommandKinds<TransactionOperation, Scale> {
   const operations =
     depth === NESTING_MAX
       ? tooDeepOperations
-      : listField(unionField(createOperationFields(depth + 1)), LIST_LENGTH_MAX);
+      : commandList(commandUnion(createOperationFields(depth + 1)), LIST_LENGTH_MAX);
   return {
-    put: [1, { key: text, value: checkNullable(bytes), flags, ttlMs }],
-    delete: [2, { range, limit: count, flags }],
-    compareAndSet: [3, { key: text, expected, value: checkNullable(bytes), flags, ttlMs }],
-    increment: [4, { key: text, by: integer }],
-    append: [5, { key: text, tail: bytes }],
-    transaction: [6, { when: compares, operations, otherwise: operations }],
-    range: rangeRead,
+    put: {
+      number: 1,
+      since: { kv: 1, keyspaceLog: 1 },
+      fields: { key: text, value: checkNullable(bytes), flags, ttlMs },
+    },
+    delete: { number: 2, since: { kv: 1, keyspaceLog: 1 }, fields: { range, limit: count, flags } },
+    compareAndSet: {
+      number: 3,
+      since: { kv: 1, keyspaceLog: 1 },
+      fields: { key: text, expected, value: checkNullable(bytes), flags, ttlMs },
+    },
+    increment: { number: 4, since: { kv: 1, keyspaceLog: 1 }, fields: { key: text, by: integer } },
+    append: { number: 5, since: { kv: 1, keyspaceLog: 1 }, fields: { key: text, tail: bytes } },
+    transaction: {
+      number: 6,
+      since: { kv: 1, keyspaceLog: 1 },
+      fields: { when: compares, operations, otherwise: operations },
+    },
+    range: { number: RANGE_READ, since: { kv: 1, keyspaceLog: 1 }, fields: rangeReadFields },
   };
 }
 
@@ -109,16 +132,19 @@ function createOperationFields(depth: number): Kinds<TransactionOperation> {
  * Used for the operations of a transaction that is nested too deeply. Encoding them works, but
  * decoding them always throws.
  */
-const tooDeepOperations: Conversion<readonly TransactionOperation[]> = {
-  encode: (operations) => operations.map(commandField.encode),
+const tooDeepOperations: VersionedField<readonly TransactionOperation[], Scale> = {
+  encode: (operations) => operations.map(kvCommands.encode),
   decode: () => {
     throw new TypeError(`expected at most ${NESTING_MAX} nested transactions`);
   },
+  // No version takes them.
+  versionOf: () => 1,
+  listPaths: () => [],
 };
 
-const commandField: Conversion<Command> = unionField<Command>({
+export const kvCommands: VersionedField<Command, Scale> = commandUnion<Command, Scale>({
   ...createOperationFields(0),
-  compact: [8, { revision: nonNegativeInteger }],
+  compact: { number: 8, since: { kv: 1, keyspaceLog: 4 }, fields: { revision: nonNegativeInteger } },
 });
 
 const key = checkTuple(
@@ -177,7 +203,7 @@ const resultField: Conversion<Result> = unionField<Result>({
   compact: [8, { compactedTo: nonNegativeInteger }],
 });
 
-const rangeReads = listField(unionField<RangeRead>({ range: rangeRead }), LIST_LENGTH_MAX);
+const rangeReads = listField(unionField<RangeRead>({ range: [RANGE_READ, rangeReadFields] }), LIST_LENGTH_MAX);
 const queryField = unionField<Query>({
   get: [1, { key: text, atRevision: nonNegativeInteger }],
   range: [2, { range, after: text, limit: count, flags, atRevision: nonNegativeInteger }],
@@ -235,7 +261,7 @@ const watchField = objectField<WatchRequest>({ range, afterRevision: nonNegative
 export const kvFields: { readonly [K in Exclude<keyof KvShape, "result">]: Conversion<KvShape[K]> } & {
   readonly keys: Check<readonly KeyTuple[]>;
 } = {
-  command: commandField,
+  command: kvCommands,
   query: queryField,
   answer: answerField,
   watch: watchField,
@@ -251,7 +277,7 @@ const putDoneBytes = resultCodec.encode(PUT_DONE);
  * machine and its clients share these codecs. Decoding checks every field.
  */
 export const kvCodecs: { readonly [K in keyof KvShape]: Codec<KvShape[K]> } = {
-  command: messageCodec(commandField),
+  command: messageCodec(kvCommands),
   result: {
     encode: (value) => (value === PUT_DONE ? putDoneBytes : resultCodec.encode(value)),
     decode: resultCodec.decode,

@@ -10,7 +10,9 @@ import {
   checkText,
   checkTuple,
   type Codec,
+  commandVersions,
   tupleCodec,
+  type Versions,
 } from "@quorate/base";
 
 import type { LockMode, Want } from "./claim.ts";
@@ -199,6 +201,19 @@ export function decodeWants(value: unknown): readonly Want[] {
     permitsMax,
   }));
 }
+
+export const lockCommandVersions: Versions<LockCommand, "lock"> = commandVersions<
+  LockCommand,
+  "lock",
+  LockCommand["kind"]
+>(({ kind }) => kind, {
+  acquire: { since: { lock: 1 } },
+  cancel: { since: { lock: 1 } },
+  release: { since: { lock: 1 } },
+  confirm: { since: { lock: 1 } },
+  force: { since: { lock: 1 } },
+  proclaim: { since: { lock: 1 } },
+});
 
 /** Encodes and decodes commands. Decoding throws `TypeError` if a limit is exceeded. */
 export const commandCodec: Codec<LockCommand> = {

@@ -5,6 +5,7 @@ import { type Claim, isHeld, type Want } from "./claim.ts";
 import { ClaimTable } from "./claim-table.ts";
 import {
   commandCodec,
+  lockCommandVersions,
   type ForcedClaim,
   type LockCommand,
   type LockRefusal,
@@ -75,7 +76,7 @@ export const lockMachine: MachineDefinition<LockShape> = {
   name: LOCK_MACHINE,
   version: LOCK_VERSION,
   versionMin: 1,
-  versionFor: () => 1,
+  versionFor: (command) => lockCommandVersions.versionOf(command, "lock"),
   ignoresFullMemory: true,
   codecs: {
     command: commandCodec,

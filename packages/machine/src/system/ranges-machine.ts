@@ -3,12 +3,12 @@ import type { PositionRange } from "@quorate/ranges";
 import type { ActiveMachines } from "./active-machines.ts";
 import { decodeCommand } from "./command-decoding.ts";
 import {
-  APPLY_SINCE,
   ATTEMPTS_SINCE,
   hasParts,
   type Part,
   RANGES_MACHINE,
   type RangesCommand,
+  rangesCommandKinds,
   rangesCommands,
   type RangesResult,
   rangesResults,
@@ -70,8 +70,8 @@ export function rangesMachine(owned: readonly PositionRange[]): MachineDefinitio
     name: RANGES_MACHINE,
     version: ATTEMPTS_SINCE,
     versionMin: 1,
-    versionFor: () => ATTEMPTS_SINCE,
-    logVersionFor: ({ kind }) => (kind === "apply" ? APPLY_SINCE : 1),
+    versionFor: (command) => rangesCommandKinds.versionOf(command, "ranges"),
+    logVersionFor: (command) => rangesCommandKinds.versionOf(command, "log"),
     codecs: {
       command: rangesCommands,
       result: rangesResults,

@@ -30,11 +30,11 @@ import { Store } from "../../machine/store.ts";
 import { applyOperation } from "../../machine/transaction.ts";
 import { Watches } from "../../machine/watch.ts";
 import { KEYSPACE_MACHINE, tenantSpanOf } from "../routing.ts";
-import { TABLES_SINCE } from "../tables/record-command.ts";
 import { TableKeeper } from "../tables/table-keeper.ts";
 import {
   asKvCommand,
   keyspaceCodecs,
+  logVersionFor,
   type KeyspaceShape,
   type PageAnswer,
   type PageQuery,
@@ -68,16 +68,13 @@ const KEYSPACE_LIMITS: KeyspaceLimits = {
   heavyBytes: 8 << 20,
 };
 
-/** The first log version in which keyspaces take `compact`. Nodes send it when they are short of disk space. */
-const COMPACTS_SINCE = 4;
-
 /** Returns the machine that stores the keys of all keyspaces in one group, by their routing keys. */
 export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDefinition<KeyspaceShape> {
   const limits = { ...asKnobs("keyspace", KEYSPACE_LIMITS), ...given };
   return {
     name: KEYSPACE_MACHINE,
     version: 1,
-    logVersionFor: ({ kind }) => (kind === "compact" ? COMPACTS_SINCE : kind === "record" ? TABLES_SINCE : 1),
+    logVersionFor,
     codecs: keyspaceCodecs,
     limits,
     create: (context) => new KeyspaceMachine(new Store(new DueTable()), new History(limits), limits, context),

@@ -5,12 +5,14 @@ import {
   checkList,
   checkText,
   type Codec,
+  commandUnion,
   type Conversion,
   messageCodec,
   nameField,
   unionField,
+  type VersionedField,
 } from "@quorate/base";
-import { kvCodecs, kvFields } from "../../machine/codecs.ts";
+import { kvCodecs, kvCommands, kvFields } from "../../machine/codecs.ts";
 import {
   type Answer,
   type Command,
@@ -24,7 +26,7 @@ import {
   type TransactionOperation,
   type WatchRequest,
 } from "../../machine/command.ts";
-import { type RecordCommand, toOperation } from "../tables/record-command.ts";
+import { type RecordCommand, toOperation, TABLES_SINCE } from "../tables/record-command.ts";
 
 /** Reads the keys from `from` up to `end`, as far as the group serves them. So a scan goes on while keys move. */
 export interface PageQuery {
@@ -107,10 +109,11 @@ function checkedCodec<All, Supported extends All>(
   return messageCodec<Supported>({ encode, decode: (item) => check(decode(item)) });
 }
 
-const ownCommands = unionField<RecordCommand>({
-  record: [
-    OWN_KIND,
-    {
+export const keyspaceCommands: VersionedField<RecordCommand, "log"> = commandUnion<RecordCommand, "log">({
+  record: {
+    number: OWN_KIND,
+    since: { log: TABLES_SINCE },
+    fields: {
       key: text,
       action: nameField({ put: 0, insert: 1, update: 2, delete: 3 }),
       value: checkBytes(Number.MAX_SAFE_INTEGER),
@@ -118,7 +121,7 @@ const ownCommands = unionField<RecordCommand>({
       migration: text,
       unique: checkList(checkList(text, 4), 1_000),
     },
-  ],
+  },
 });
 const ownQueries = unionField<PageQuery | TenantsQuery>({
   page: [OWN_KIND, { from: text, end: text, limit: count, flags: checkInt(0, 511) }],
@@ -134,13 +137,20 @@ const moved = unionField<MovedEvent>({
 
 /** Decoding also refuses what needs a single log, or a session. */
 export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<KeyspaceShape[K]> } = {
-  command: checkedCodec(extended(kvFields.command, ["record"], ownCommands), checkCommand),
+  command: checkedCodec(extended(kvFields.command, ["record"], keyspaceCommands), checkCommand),
   result: kvCodecs.result,
   query: checkedCodec(extended(kvFields.query, ["page", "tenants"], ownQueries), checkQuery),
   answer: messageCodec(extended(kvFields.answer, ["page", "tenants"], ownAnswers)),
   watch: checkedCodec(kvFields.watch, (request) => ({ ...request, range: checkRange(request.range) })),
   event: messageCodec(extended(kvFields.event, ["moved"], moved)),
 };
+
+/** Returns the first version of the log in which keyspaces take `command`. */
+export function logVersionFor(command: KeyspaceShape["command"]): number {
+  return command.kind === "record"
+    ? keyspaceCommands.versionOf(command, "log")
+    : kvCommands.versionOf(command, "keyspaceLog");
+}
 
 function checkCommand(command: KeyspaceShape["command"]): KeyspaceShape["command"] {
   if (command.kind === "compact") return command;

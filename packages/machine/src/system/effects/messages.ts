@@ -8,8 +8,10 @@ import {
   checkText,
   checkTuple,
   type Codec,
+  commandUnion,
   type Conversion,
   expectText,
+  laterField,
   listField,
   messageCodec,
   nameField,
@@ -17,8 +19,10 @@ import {
   optionalField,
   REASONS,
   unionField,
+  type VersionedField,
 } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
+import { addressOf } from "../../contract/versions.ts";
 import { checkAnyBytes, checkGroup, checkId, checkMs, checkNatural, nullableField } from "../transactions/fields.ts";
 
 export const EFFECTS_MACHINE = "quorate.effects";
@@ -151,14 +155,12 @@ export interface Backlog {
   readonly exchangeSize: number;
 }
 
-/** Replicas of older releases cannot decode the commands that need budgets, so the log must turn these away. */
 export function versionForEffects(command: EffectsCommand): number {
-  return "pattern" in command || (command.kind === "deliver" && command.sender !== undefined) ? BUDGETS_SINCE : 1;
+  return effectsCommandKinds.versionOf(command, "effects");
 }
 
 export function effectsAddress(command: EffectsCommand): string {
-  const version = versionForEffects(command);
-  return version === 1 ? EFFECTS_MACHINE : `${EFFECTS_MACHINE}@${version}`;
+  return addressOf(EFFECTS_MACHINE, versionForEffects(command));
 }
 
 export function matchesRoute(pattern: RoutePattern, channel: string): boolean {
@@ -207,33 +209,35 @@ export const effectLists: Codec<readonly Effect[]> = messageCodec(
 
 const failureField = objectField<Failure>({ id: checkNatural, reason: checkText(1_000), pauseMs: checkNatural });
 
-export const effectsCommands: Codec<EffectsCommand> = messageCodec(
-  unionField<EffectsCommand>({
-    deliver: [
-      1,
-      {
-        group: checkGroup,
-        id: checkNatural,
-        asOf: checkNatural,
-        after: checkNatural,
-        version: checkNatural,
-        channel: checkChannel,
-        bytes: checkAnyBytes,
-        sender: optionalField(
-          objectField<NonNullable<Delivery["sender"]>>({ load: checkAmount, exchange: nullableField(exchangeField) }),
-        ),
-      },
-    ],
-    settle: [2, { doneTo: checkNatural, failure: nullableField(failureField) }],
-    forget: [3, { group: checkGroup, asOf: checkNatural, ids: checkIds }],
-    retry: [4, { id: checkNatural }],
-    drop: [5, { id: checkNatural }],
-    pause: [6, { id: checkId, ttlMs: checkNatural }],
-    resume: [7, { id: checkId }],
-    "retry-all": [8, { pattern: checkPattern }],
-    "drop-all": [9, { pattern: checkPattern }],
-  }),
-);
+export const effectsCommandKinds: VersionedField<EffectsCommand, "effects"> = commandUnion<EffectsCommand, "effects">({
+  deliver: {
+    number: 1,
+    since: { effects: 1 },
+    fields: {
+      group: checkGroup,
+      id: checkNatural,
+      asOf: checkNatural,
+      after: checkNatural,
+      version: checkNatural,
+      channel: checkChannel,
+      bytes: checkAnyBytes,
+      sender: laterField(
+        { effects: BUDGETS_SINCE },
+        objectField<NonNullable<Delivery["sender"]>>({ load: checkAmount, exchange: nullableField(exchangeField) }),
+      ),
+    },
+  },
+  settle: { number: 2, since: { effects: 1 }, fields: { doneTo: checkNatural, failure: nullableField(failureField) } },
+  forget: { number: 3, since: { effects: 1 }, fields: { group: checkGroup, asOf: checkNatural, ids: checkIds } },
+  retry: { number: 4, since: { effects: 1 }, fields: { id: checkNatural } },
+  drop: { number: 5, since: { effects: 1 }, fields: { id: checkNatural } },
+  pause: { number: 6, since: { effects: 1 }, fields: { id: checkId, ttlMs: checkNatural } },
+  resume: { number: 7, since: { effects: 1 }, fields: { id: checkId } },
+  "retry-all": { number: 8, since: { effects: BUDGETS_SINCE }, fields: { pattern: checkPattern } },
+  "drop-all": { number: 9, since: { effects: BUDGETS_SINCE }, fields: { pattern: checkPattern } },
+});
+
+export const effectsCommands: Codec<EffectsCommand> = messageCodec(effectsCommandKinds);
 
 const verdictField = nameField({ done: 1, later: 2, absent: 3, skipped: 4 });
 const checkCount = checkTuple(checkNatural);

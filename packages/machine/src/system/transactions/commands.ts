@@ -7,12 +7,16 @@ import {
   checkText,
   type Code,
   type Codec,
+  commandList,
+  commandUnion,
   type Conversion,
+  laterField,
   listField,
   messageCodec,
   objectField,
   optionalField,
   unionField,
+  type VersionedField,
 } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
 import {
@@ -254,6 +258,9 @@ export type CommitRequest =
     }
   | Extract<RangesCommand, { kind: "claim" | "unclaim" }>;
 
+type Scale = "ranges" | "log";
+const SINCE_ATTEMPTS = { ranges: ATTEMPTS_SINCE, log: 1 };
+
 const checkIndex = checkInt(0, PARTS_MAX - 1);
 const checkPatience = checkInt(1, PATIENCE_MS_MAX);
 export const attemptField: Conversion<Attempt> = objectField<Attempt>({
@@ -273,7 +280,7 @@ export const writesField: Conversion<readonly GroupWrites[]> = listField(
   objectField<GroupWrites>({ group: checkGroup, spans: listField(machineSpanField, Infinity) }),
   PARTS_MAX,
 );
-const writes = optionalField(writesField);
+const writes = laterField<readonly GroupWrites[], Scale>(SINCE_ATTEMPTS, writesField);
 export const halfField: Conversion<HalfTransaction> = objectField<HalfTransaction>({
   id: checkId,
   applied: writesField,
@@ -287,28 +294,30 @@ const abortField = objectField<Abort>({
   part: checkIndex,
   reason: checkText(4_000),
 });
-const parts = listField(
-  unionField<Part>({
-    command: [
-      1,
-      {
+const parts = commandList(
+  commandUnion<Part, Scale>({
+    command: {
+      number: 1,
+      since: SINCE_ATTEMPTS,
+      fields: {
         index: checkIndex,
         address: checkAddress,
         command: checkAnyBytes,
         expected: checkNullable(checkAnyBytes),
         isNegated: checkBoolean,
       },
-    ],
-    read: [
-      2,
-      {
+    },
+    read: {
+      number: 2,
+      since: SINCE_ATTEMPTS,
+      fields: {
         index: checkIndex,
         machine: checkAddress,
         span: spanField,
         keys: checkInt(0, READ_KEYS_MAX),
         revision: checkNatural,
       },
-    ],
+    },
   }),
   PARTS_MAX,
 );
@@ -317,52 +326,63 @@ const unclaim = [10, { id: checkId }] as const;
 
 const [RESERVE, DECIDE, RESOLVE, APPLY] = [1, 2, 6, 15];
 
-export const rangesCommands: Codec<RangesCommand> = messageCodec(
-  unionField<RangesCommand>({
-    apply: [APPLY, { claimant, parts }],
-    reserve: [RESERVE, { attempt: attemptField, claimant, parts }],
-    decide: [
-      DECIDE,
-      { attempt: attemptField, claimant, parts, votes, results, abort: nullableField(abortField), writes },
-    ],
-    "reserve-slice": [3, { attempt: attemptField, claimant, slice: machineSpanField, endsSessions: checkBoolean }],
-    import: [
-      4,
-      {
-        attempt: attemptField,
-        slice: machineSpanField,
-        source: voteField,
-        version: checkNatural,
-        uploaded: checkNatural,
-        rest: checkAnyBytes,
-      },
-    ],
-    upload: [5, { id: checkId, offset: checkNatural, bytes: checkAnyBytes }],
-    resolve: [RESOLVE, { id: checkId, committedAt: checkNatural, writes }],
-    inquire: [7, { attempt: attemptField }],
-    forget: [8, { ids: checkList(checkId, PARTS_MAX) }],
-    claim,
-    unclaim,
-    pause: [11, { id: checkId, ttlMs: checkPatience }],
-    resume: [12, { id: checkId }],
-    release: [13, { coordinator: checkGroup, upTo: checkNatural }],
-    "release-slice": [14, { id: checkId }],
-    "add-halves": [22, { halves: listField(halfField, Infinity) }],
-    "clear-halves": [23, {}],
-    close: [20, { lastRevision: checkNullable(checkNatural), mayLackEntries: checkBoolean }],
-    repair: [
-      21,
-      {
-        closedAt: checkNatural,
-        commits: listField(objectField({ id: checkId, committedAt: checkNatural }), Infinity),
-        assignments: listField(
-          objectField({ machine: checkAddress, from: boundField, end: boundField, group: checkGroup }),
-          Infinity,
-        ),
-      },
-    ],
-  }),
-);
+export const rangesCommandKinds: VersionedField<RangesCommand, Scale> = commandUnion<RangesCommand, Scale>({
+  apply: { number: APPLY, since: { ranges: ATTEMPTS_SINCE, log: APPLY_SINCE }, fields: { claimant, parts } },
+  reserve: { number: RESERVE, since: SINCE_ATTEMPTS, fields: { attempt: attemptField, claimant, parts } },
+  decide: {
+    number: DECIDE,
+    since: SINCE_ATTEMPTS,
+    fields: { attempt: attemptField, claimant, parts, votes, results, abort: nullableField(abortField), writes },
+  },
+  "reserve-slice": {
+    number: 3,
+    since: SINCE_ATTEMPTS,
+    fields: { attempt: attemptField, claimant, slice: machineSpanField, endsSessions: checkBoolean },
+  },
+  import: {
+    number: 4,
+    since: SINCE_ATTEMPTS,
+    fields: {
+      attempt: attemptField,
+      slice: machineSpanField,
+      source: voteField,
+      version: checkNatural,
+      uploaded: checkNatural,
+      rest: checkAnyBytes,
+    },
+  },
+  upload: { number: 5, since: SINCE_ATTEMPTS, fields: { id: checkId, offset: checkNatural, bytes: checkAnyBytes } },
+  resolve: { number: RESOLVE, since: SINCE_ATTEMPTS, fields: { id: checkId, committedAt: checkNatural, writes } },
+  inquire: { number: 7, since: SINCE_ATTEMPTS, fields: { attempt: attemptField } },
+  forget: { number: 8, since: SINCE_ATTEMPTS, fields: { ids: checkList(checkId, PARTS_MAX) } },
+  claim: { number: claim[0], since: SINCE_ATTEMPTS, fields: claim[1] },
+  unclaim: { number: unclaim[0], since: SINCE_ATTEMPTS, fields: unclaim[1] },
+  pause: { number: 11, since: SINCE_ATTEMPTS, fields: { id: checkId, ttlMs: checkPatience } },
+  resume: { number: 12, since: SINCE_ATTEMPTS, fields: { id: checkId } },
+  release: { number: 13, since: SINCE_ATTEMPTS, fields: { coordinator: checkGroup, upTo: checkNatural } },
+  "release-slice": { number: 14, since: SINCE_ATTEMPTS, fields: { id: checkId } },
+  "add-halves": { number: 22, since: SINCE_ATTEMPTS, fields: { halves: listField(halfField, Infinity) } },
+  "clear-halves": { number: 23, since: SINCE_ATTEMPTS, fields: {} },
+  close: {
+    number: 20,
+    since: SINCE_ATTEMPTS,
+    fields: { lastRevision: checkNullable(checkNatural), mayLackEntries: checkBoolean },
+  },
+  repair: {
+    number: 21,
+    since: SINCE_ATTEMPTS,
+    fields: {
+      closedAt: checkNatural,
+      commits: listField(objectField({ id: checkId, committedAt: checkNatural }), Infinity),
+      assignments: listField(
+        objectField({ machine: checkAddress, from: boundField, end: boundField, group: checkGroup }),
+        Infinity,
+      ),
+    },
+  },
+});
+
+export const rangesCommands: Codec<RangesCommand> = messageCodec(rangesCommandKinds);
 
 /** Tells the two steps of a participant from other encoded commands, without decoding them. */
 export function peekParticipantStep(command: Uint8Array): "reserve" | "resolve" | null {
