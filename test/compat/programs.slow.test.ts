@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compilePrograms } from "./programs.ts";
-import { packageOf, RELEASES, withoutHistory } from "./releases.ts";
+import { packageOf, RELEASES, ROOT, withoutHistory } from "./releases.ts";
+
+test("TypeScript programs that were written against earlier releases compile", () => {
+  assert.deepEqual(compilePrograms(RELEASES, ROOT), [0, ""]);
+});
 
 for (const commit of RELEASES) {
   test(`the program for ${commit} compiles against that release`, { skip: withoutHistory(commit) }, () => {
