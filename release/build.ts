@@ -155,8 +155,7 @@ await buildForNode();
 await buildBrowserModule();
 await buildPage();
 write(join(dist, "app-runtime.js"), await buildAppRuntime());
-for (const name of ["main", "watchdog"] as const)
-  write(join(dist, `runner/${name}.js`), await buildRunner(name, Object.keys(product.dependencies ?? {})));
+write(join(dist, "runner/main.js"), await buildRunner());
 for (const [name, source] of entries) {
   const entry = join(dist, `${name}.d.ts`);
   write(entry, `export * from "${specifierOf(entry, copyDeclarations(declarationsOf(source)))}";\n`);

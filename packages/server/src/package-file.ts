@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 /**
@@ -15,4 +15,18 @@ export function packageFile(name: string): string {
     folder = parent;
   }
   return fileURLToPath(new URL(name, folder));
+}
+
+/**
+ * Reads a file of this package now, because the installation may be removed or replaced under a running process.
+ * If that fails, as in a program that was bundled without the file, only a use of the file throws.
+ */
+export function holdPackageFile(name: string): () => Buffer {
+  const read = (): Buffer => readFileSync(packageFile(name));
+  try {
+    const content = read();
+    return () => content;
+  } catch {
+    return read;
+  }
 }

@@ -1,21 +1,17 @@
-import { readFileSync } from "node:fs";
 import { isNodeOrigin } from "@quorate/net/node";
 import { LIVE_PATH } from "@quorate/sdk";
 import type { HttpHandler, HttpPage } from "../http/pages.ts";
-import { packageFile } from "../package-file.ts";
+import { holdPackageFile } from "../package-file.ts";
 import { ADMIN, NO_PERMISSIONS } from "../security/permission.ts";
 import type { LiveView } from "./live-view.ts";
 
 /** Returns two pages: the live page, which shows the cluster in a browser, and the data for it. */
 export function livePages(view: LiveView): Readonly<Record<string, HttpPage>> {
-  let html: Uint8Array | null = null;
+  const readPage = holdPackageFile("dist/page.html");
   return {
     "/": {
       permissions: NO_PERMISSIONS,
-      reply() {
-        html ??= readFileSync(packageFile("dist/page.html"));
-        return { status: 200, type: "text/html; charset=utf-8", body: html };
-      },
+      reply: () => ({ status: 200, type: "text/html; charset=utf-8", body: readPage() }),
     },
     [LIVE_PATH]: {
       permissions: ADMIN,

@@ -12,6 +12,9 @@ import { FRAMES_FD, splitFrames, withLength } from "./frames.ts";
 import { replaceGlobals } from "./globals.ts";
 import { CELLS, type WatchdogData } from "./progress.ts";
 
+/** The build puts the bundle of `watchdog.ts` here. */
+declare const WATCHDOG_PROGRAM: string;
+
 const LOG_LINES_MAX = 100;
 const LOG_LENGTH_MAX = 4_000;
 const CHUNK_BYTES = 1 << 16;
@@ -20,7 +23,7 @@ const OTHER_DATE_MS = 400 * 86_400_000 + 3_661_001;
 
 const cells = new Int32Array(new SharedArrayBuffer(4 * Object.keys(CELLS).length));
 const workerData: WatchdogData = { limits: JSON.parse(process.argv[2]!) as RunnerLimits, cells };
-const watchdog = new Worker(process.argv[3]!, { workerData });
+const watchdog = new Worker(WATCHDOG_PROGRAM, { eval: true, workerData, execArgv: [] });
 
 /** The code that runs now. The key is empty while the bundle loads. */
 const now = { code: "", key: "", dateMs: null as number | null, logLines: 0, usesChance: false };
