@@ -59,6 +59,45 @@ test("a constant that a method puts into its state carries nothing to another ro
   }
 });
 
+const LARGE = JSON.stringify(Array.from({ length: 20 }, (_, index) => `unused ${index}`));
+
+test("data that no room uses stays out of the bundle, and the constants beside it are still restored", async (t) => {
+  const files = {
+    "places.json": LARGE,
+    "settings.json": `{ "limits": [1], "texts": ${LARGE} }`,
+    "default.ts": `export default ${LARGE}; export const ONE = 1;`,
+    "server only.ts": `export const ALL = ${LARGE};`,
+    "node_modules/heavy/index.js": `export const data = ${LARGE};`,
+    "compiled.js": `export const COMPILED = [2], REST = ${LARGE};\n//# sourceMappingURL=compiled.js.map`,
+    "compiled.js.map": JSON.stringify({ version: 3, sources: ["compiled.ts"], names: [], mappings: "AAAA" }),
+    "shared ü.ts": [
+      `\uFEFFimport places from "./places.json"; import { data } from "heavy";`,
+      `import { limits, texts } from "./settings.json";`,
+      `export * from "./server only.ts";`,
+      `const rows = ${LARGE};`,
+      `/* 😀 */ export const NAMES = { data }, LIST = [3], later = () => [places, texts, rows];`,
+      `export const pick = (places) => { const rows = { texts: places, limits }; return rows.limits; };`,
+    ].join("\r\n"),
+  };
+  const imports = `import { LIST, pick } from "./shared ü.ts"; import { ONE } from "./default.ts";
+    import { COMPILED } from "./compiled.js";`;
+  const constants = ["pick(ONE)", "COMPILED", "LIST"];
+  const methods = constants.map((constant) => `(c.state.own = ${constant}, c.state.own.push(input))`);
+  const bundle = await bundleSource(t, sourceOf(methods, "state: { own: null }", imports), files);
+  assert.equal(/.{0,40}unused \d/u.exec(bundle.code)?.[0], undefined);
+  const app = runBundle(t, bundle);
+  for (const [index, constant] of constants.entries()) {
+    for (const name of ["ann", "bob"]) await app.call(`r/${name}`, `m${index}`, name);
+    assert.deepEqual(await app.read("r/bob"), { own: [index + 1, "bob"] }, constant);
+  }
+});
+
+test("deployed code finds no globals of the runner's own program", async (t) => {
+  const names = ["require", "module", "exports", "__filename", "__dirname", "fs", "cells"];
+  const app = await start(t, sourceOf(["input.filter((name) => name in globalThis)"]));
+  assert.deepEqual(await app.call("r/a", "m0", names), []);
+});
+
 test("a cache outside of the state keeps its entries", async (t) => {
   const app = await start(t, sourceOf(["cache.set(input, 1).size"], "state: 0", "const cache = new Map();"));
   assert.deepEqual([await app.call("r/a", "m0", "x"), await app.call("r/b", "m0", "y")], [1, 2]);

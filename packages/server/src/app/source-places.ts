@@ -31,7 +31,9 @@ export function describePlaces(
     let [lastFile, lastLine] = [-1, 0];
     for (const { index: column } of text.matchAll(/[\w$]+|\S/gu)) {
       const entry = map.findEntry(index, column);
-      const isKnown = "originalSource" in entry && entry.generatedLine === index && isOwn(entry.originalSource);
+      // After a file with a source map of its own, an entry may have no source.
+      const hasSource = "originalSource" in entry && typeof entry.originalSource === "string";
+      const isKnown = hasSource && entry.generatedLine === index && isOwn(entry.originalSource);
       if (isKnown && !files.includes(entry.originalSource)) files.push(entry.originalSource);
       const [file, line] = isKnown ? [files.indexOf(entry.originalSource), entry.originalLine + 1] : [-1, 0];
       if (file !== lastFile || line !== lastLine) (lines[firstLine + index] ??= []).push([column + 1, file, line]);
