@@ -7,13 +7,18 @@ export interface AppChanges {
   readonly altered: readonly string[];
   /** The removals that clients, effects or timers may still need. They take `--force`. */
   readonly needed: readonly string[];
-  /** Why stored data would be out of reach. That takes `--force`, too. */
+  /** The changes that may put stored data out of reach. If there is such data, they take `--force`, too. */
   readonly hidden: readonly string[];
   /** Why stored rooms would not fit the new code. */
   readonly refusals: readonly string[];
   /** The rooms whose migrations are new or edited, and those that are new: earlier deploys may have left some. */
   readonly migrating: readonly string[];
 }
+
+/** A change that hides data if a stored room has the field, or the table has records. */
+export type Risk =
+  | { readonly why: string; readonly room: RoomManifest; readonly field: string }
+  | { readonly why: string; readonly table: string };
 
 export const EMPTY_MANIFEST: Manifest = { rooms: [], tables: [], queues: [] };
 
@@ -25,7 +30,6 @@ export function compareApps(old: Manifest, next: Manifest): AppChanges {
     return before === undefined ? [] : [[before, table] as const];
   });
   const needed = listLacking(next, old);
-  const dropped = old.tables.filter(({ name }) => !next.tables.some((table) => table.name === name));
   return {
     added: [
       ...listLacking(old, next),
@@ -40,11 +44,7 @@ export function compareApps(old: Manifest, next: Manifest): AppChanges {
     ],
     altered: tables.flatMap((pair) => listAltered(...pair)),
     needed,
-    hidden: [
-      ...next.rooms.flatMap((room) => findHiddenFields(oldRoom(room) ?? room, room)),
-      ...dropped.map(({ name }) => `table ${name} is removed, but its records stay`),
-      ...tables.flatMap((pair) => findHiddenRecords(...pair)),
-    ],
+    hidden: findRisks(old, next).map(({ why }) => why),
     refusals: next.rooms.flatMap((room) => findRefusals(oldRoom(room) ?? room, room)),
     migrating: next.rooms.filter((room) => migrationsOf(room) !== migrationsOf(oldRoom(room))).map(({ name }) => name),
   };
@@ -100,6 +100,19 @@ function listAltered(old: TableManifest, next: TableManifest): readonly string[]
   ];
 }
 
+export function findRisks(old: Manifest, next: Manifest): readonly Risk[] {
+  const ofRooms = next.rooms.flatMap((room) =>
+    findHiddenFields(old.rooms.find(({ name }) => name === room.name) ?? room, room),
+  );
+  const ofTables = old.tables.flatMap((table) => {
+    const after = next.tables.find(({ name }) => name === table.name);
+    const reasons =
+      after === undefined ? [`table ${table.name} is removed, but its records stay`] : findHiddenRecords(table, after);
+    return reasons.map((why) => ({ why, table: table.name }));
+  });
+  return [...ofRooms, ...ofTables];
+}
+
 function findHiddenRecords({ name, key, migrations = [] }: TableManifest, next: TableManifest): readonly string[] {
   const found: string[] = [];
   if (key !== undefined && next.key !== undefined && key !== next.key)
@@ -111,11 +124,13 @@ function findHiddenRecords({ name, key, migrations = [] }: TableManifest, next: 
   return found;
 }
 
-function findHiddenFields(old: RoomManifest, next: RoomManifest): readonly string[] {
+function findHiddenFields(old: RoomManifest, next: RoomManifest): readonly Risk[] {
   if (next.migrations.length > old.migrations.length) return [];
-  return without(fieldNames(old), fieldNames(next)).map(
-    (field) => `the ${field} is removed or renamed. Add a migration that converts stored rooms`,
-  );
+  return without(Object.keys(old.types), ["", ...Object.keys(next.types)]).map((field) => ({
+    why: `the field ${old.name}.${field} is removed or renamed. Add a migration that converts stored rooms`,
+    room: next,
+    field,
+  }));
 }
 
 function findRefusals(old: RoomManifest, next: RoomManifest): readonly string[] {

@@ -1,5 +1,5 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
-export { type AppChanges, compareApps, EMPTY_MANIFEST } from "./compare.ts";
+export { type AppChanges, compareApps, EMPTY_MANIFEST, findRisks, type Risk } from "./compare.ts";
 export { type DeferredQueue, queue, type QueueAddOptions, type QueueDefinition } from "./definitions/queue.ts";
 export { addCalls, keyOfRoom, nameRoom, room, splitRoomKey } from "./definitions/room.ts";
 export type {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
-import { room } from "@quorate/app";
+import { room, table, typed } from "@quorate/app";
 import { applyDeploy, planDeploy, readDeploys } from "@quorate/cluster";
 import { fromReducer } from "@quorate/machine";
 import { collectGarbage } from "../../collect-garbage.ts";
@@ -185,3 +185,39 @@ test("a group gets a deploy that reaches its leader's node by a snapshot of the 
     new Set([id]),
   );
 });
+
+test("removing a field needs force only while a stored room has it, also through a migration", async (t) => {
+  const methods = { touch: (c) => void c.state.n++, drop: (c) => delete c.state.note };
+  const [plain, noted] = [{ n: 0 }, { n: 0, note: "" }].map((state) => counter({ methods, state }));
+  const { q, deploy } = await startApp(t, { noted });
+  await deploy({ plain });
+  await q.room(plain).at("older").touch();
+  await deploy({ noted });
+  await q.room(noted).at("with note").touch();
+  await assert.rejects(deploy({ plain }), { message: /field counter.note .*"with note" has it.*--force/ });
+  await q.room(noted).at("with note").drop();
+  assert.deepEqual((await deploy({ plain })).plan.removed, ["field counter.note"]);
+
+  const migrations = { note: (old) => ({ ...old, note: `was ${old.n}` }) };
+  await deploy({ counter: counter({ methods, migrations, state: { n: 0, note: "" } }) });
+  await assert.rejects(deploy({ counter: counter({ methods, migrations }) }), { message: /"older" has it/ });
+});
+
+const users = (more = {}) => table({ name: "users", record: typed(), key: "id", indexes: ["mail"], ...more });
+
+for (const { what, old = users(), next } of [
+  { what: "removing a table", next: users({ name: "people" }) },
+  { what: "changing a table's key", next: users({ key: "mail" }) },
+  { what: "removing a table's migration", old: users({ migrations: { same: (row) => row } }), next: users() },
+]) {
+  test(`${what} needs force only while a tenant has records`, async (t) => {
+    const { q, deploy } = await startApp(t, { old });
+    await deploy({ next });
+    await deploy({ old });
+    for (const tenant of ["a", "b"]) await q.table(old).at(tenant).put({ id: 1, mail: "x" });
+    await q.table(old).at("a").delete(1);
+    await assert.rejects(deploy({ next }), { code: "BAD_OPTION", message: /tenant "b" has records.*--force/ });
+    await q.table(old).at("b").delete(1);
+    assert.deepEqual((await deploy({ next })).behind, []);
+  });
+}

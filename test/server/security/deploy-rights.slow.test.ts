@@ -153,3 +153,20 @@ test("without TLS, a node that other machines can reach refuses to allow deploys
     /--insecure is not enough/u,
   );
 });
+
+test("a token with --deploy learns whether a table has records, and cannot read them", async () => {
+  const write = (name: string, ...tables: string[]) => {
+    const lines = tables.map(
+      (each) => `export const ${each} = table({ name: "${each}", record: typed(), key: "id" });`,
+    );
+    writeFileSync(join(folder.path, name), `import { table, typed } from "quorate";\n${lines.join("\n")}`);
+    return join(folder.path, name);
+  };
+  assert.equal((await as("ci", "deploy", write("all.ts", "full", "empty", "kept"), "--force")).code, 0);
+  assert.equal((await as("admin", "table", "put", "full", "ann", '{"id":1}')).code, 0);
+  assert.equal((await as("ci", "deploy", write("no-empty.ts", "full", "kept"))).stderr, "");
+  assert.match((await as("ci", "deploy", write("no-full.ts", "kept"))).stderr, /tenant "ann" has records/u);
+  await using q = connect({ endpoints: [node.endpoint], token: tokens.ci });
+  await assert.rejects(q.tenants("table.full").at("ann").range({ prefix: "" }), { code: "DENIED" });
+  await assert.rejects(q.keyspace("other").count({ prefix: "" }), { code: "DENIED" });
+});

@@ -16,6 +16,7 @@ import type { CallOptions } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { type About, aboutOf, callCode, queryCode } from "../deploys/code-calls.ts";
+import { findHiddenData } from "./find-hidden-data.ts";
 import { refusal, tryMigrations } from "./try-migrations.ts";
 
 export interface Bundle {
@@ -77,13 +78,14 @@ export async function planDeploy(
   const plan = { ...changes, after: current.id, isSame: current.code === bundle.code, checkedRooms: 0, notes: [] };
   if (plan.isSame) return plan;
   if (changes.refusals.length > 0) throw refusal(changes.refusals.join(". Also, "));
-  if (!options.force) requireHarmless(changes);
+  if (!options.force)
+    requireHarmless(changes.needed, await findHiddenData(quorate, clock, { old, bundle }, { timeoutMs }));
   const notes = await loadOnNodes(quorate, bundle, options);
   const tried = await tryMigrations(quorate, clock, { old, bundle, migrating: changes.migrating }, options);
   return { ...plan, checkedRooms: tried.checkedRooms, notes: [...notes, ...tried.notes] };
 }
 
-function requireHarmless({ needed, hidden }: AppChanges): void {
+function requireHarmless(needed: readonly string[], hidden: readonly string[]): void {
   const reasons = [
     needed.length > 0 &&
       `it removes what clients, timers or waiting calls may need: ${needed.join(", ")}. If they do not, add --force`,

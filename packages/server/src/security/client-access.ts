@@ -5,7 +5,7 @@ import type { Access, CertificateOwner, Rights } from "@quorate/net";
 import { ONCE_KEYSPACE, SCHEDULE_LOCKS, TABLE_KEYSPACES } from "@quorate/sdk";
 import { ALL_RIGHTS, isDeployFrame, withoutDeploys } from "./deploy-rights.ts";
 import { framePermissions } from "./frame-permissions.ts";
-import { coversInKeyspace, keyspacePrefixes, narrowListing } from "./keyspace-permissions.ts";
+import { countedPrefixes, coversInKeyspace, keyspacePrefixes, narrowListing } from "./keyspace-permissions.ts";
 import type { NameSet, Permission } from "./permission.ts";
 import { allowsRooms } from "./room-permissions.ts";
 import { SessionQuota } from "./session-quota.ts";
@@ -145,8 +145,10 @@ export function allows(grants: Grants, permission: Permission): boolean {
       return (grants.writeKeyspace ?? []).some((prefix) => coversInKeyspace(prefix, permission.names));
     case "read-keyspace":
       return keyspacePrefixes(grants).some((prefix) => coversInKeyspace(prefix, permission.names));
+    case "count-keyspace":
+      return countedPrefixes(grants).some((prefix) => coversInKeyspace(prefix, permission.names));
     case "tenant":
-      return keyspacePrefixes(grants).some(
+      return countedPrefixes(grants).some(
         (prefix) => prefix.startsWith(permission.prefix) || permission.prefix.startsWith(prefix),
       );
   }
@@ -186,6 +188,8 @@ function describe(permission: Permission): string {
       return "the metrics";
     case "tenant":
       return `any key of ${JSON.stringify(permission.prefix)} in the keyspaces (--read-keyspace or --write-keyspace${ifOfApp(permission.prefix)})`;
+    case "count-keyspace":
+      return describe({ role: "read-keyspace", names: permission.names });
     case "read-keyspace":
     case "write-keyspace": {
       const role = permission.role === "read-keyspace" ? "read" : "write";

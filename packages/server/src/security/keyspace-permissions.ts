@@ -1,11 +1,13 @@
 import type { ClientFrame } from "@quorate/client";
 import {
   asKvCommand,
+  FLAG_COUNT_ONLY,
   type KeyspaceShape,
   NAMES_TOPIC,
   namesCodecs,
   parseRoutingKey,
   prefixSpan,
+  TABLE_KEYSPACES,
   tenantSpanOf,
 } from "@quorate/kv";
 import { kvCommandPermissions, kvQueryPermissions, kvWatchPermissions } from "./kv-permissions.ts";
@@ -23,7 +25,9 @@ export function keyspaceCommandPermissions(command: KeyspaceShape["command"]): r
 export function keyspaceQueryPermissions(query: KeyspaceShape["query"]): readonly Permission[] {
   if (query.kind === "tenants") return ADMIN;
   if (query.kind !== "page") return inKeyspaces(kvQueryPermissions(query));
-  return keyspaceSpanPermissions("read", query);
+  const toRead = keyspaceSpanPermissions("read", query);
+  if ((query.flags & FLAG_COUNT_ONLY) === 0) return toRead;
+  return toRead.map((each) => (each.role === "read-keyspace" ? { role: "count-keyspace", names: each.names } : each));
 }
 
 export function keyspaceWatchPermissions(request: KeyspaceShape["watch"]): readonly Permission[] {
@@ -49,10 +53,15 @@ export function keyspacePrefixes({ readKeyspace = [], writeKeyspace = [] }: Gran
   return [...readKeyspace, ...writeKeyspace];
 }
 
-/** Limits a request for the names of keyspaces or tenants to what `grants` may read. Other frames stay as they are. */
+/** Returns the prefixes whose tenants may be listed, and whose keys may be counted. A deploy asks if a table is empty. */
+export function countedPrefixes(grants: Grants): readonly string[] {
+  return [...keyspacePrefixes(grants), ...(grants.deploy === true ? [TABLE_KEYSPACES] : [])];
+}
+
+/** Limits a request for the names of keyspaces or tenants to what `grants` may see. Other frames stay as they are. */
 export function narrowListing(frame: ClientFrame, grants: Grants): ClientFrame {
   if (frame.kind !== "node-request" || frame.topic !== NAMES_TOPIC) return frame;
-  const request = { ...namesCodecs.request.decode(frame.content), readable: keyspacePrefixes(grants) };
+  const request = { ...namesCodecs.request.decode(frame.content), readable: countedPrefixes(grants) };
   return { ...frame, content: namesCodecs.request.encode(request) };
 }
 

@@ -15,6 +15,8 @@ export type Permission =
   | { readonly role: "read" | "write" | "lock"; readonly names: NameSet }
   /** To read or write keys of keyspaces. The names are `NAME/TENANT/KEY`. */
   | { readonly role: "read-keyspace" | "write-keyspace"; readonly names: NameSet }
+  /** To count them. Whoever may read them may, too. */
+  | { readonly role: "count-keyspace"; readonly names: NameSet }
   /** To use at least one key of a tenant, whose prefix is `NAME/TENANT/`. */
   | { readonly role: "tenant"; readonly prefix: string }
   /**
