@@ -50,9 +50,12 @@ ${sections.join("\n")}`;
 }
 
 function rowOf(name: string, limit: Limit): string {
-  const { unit, floor, cap, meaning } = limit;
+  const { unit, zeroCountsAs, floor, cap, meaning } = limit;
   const range = [
     describeRange(limit).replaceAll(/\d{4,}/gu, (digits) => format(Number(digits), "")),
+    ...(zeroCountsAs === undefined
+      ? []
+      : [`0 counts as ${zeroCountsAs === Infinity ? "no limit" : format(zeroCountsAs, unit)}`]),
     ...(floor === undefined ? [] : [`counts as at least ${format(floor, unit)}`]),
     ...(cap === undefined ? [] : [`counts as at most ${format(cap, unit)}`]),
   ];

@@ -54,7 +54,7 @@ test("each limit refuses what is no number or outside its range, by name", () =>
 test("createNode refuses limits, also those that do not fit each other, before it makes its folder", async (t) => {
   const options = await loneNode(t);
   for (const [limits, message] of [
-    [{ chunkBytes: 0 }, /limit chunkBytes/u],
+    [{ batchCommandsMax: 0 }, /limit batchCommandsMax/u],
     [{ segmentBytes: 1 << 20 }, /raise segmentBytes/u],
   ] as const)
     await assert.rejects(createNode({ ...options, limits }), { code: "BAD_OPTION", message });
@@ -72,11 +72,33 @@ test("a node says which limits count as another value", async (t) => {
   );
 });
 
+test("a node takes the odd limits with which a node of 0.3.0 worked, and warns of each", async (t) => {
+  const rows = [
+    { name: "sendBytesPerSecond", given: 0, used: Infinity },
+    { name: "formingMs", given: 120_000, used: 60_000 },
+    { name: "tickMs", given: 11_000, used: 10_000 },
+    { name: "commandBytesMax", given: 200, used: 256 },
+    { name: "readsMax", given: 0, used: 1 },
+    { name: "chunkBytes", given: 0, used: 262_144 },
+    { name: "chunkBytes", given: 1_000.5, used: 1_001 },
+    { name: "memoryBytesMax", given: 512, used: 512 },
+  ];
+  for (const { name, given, used } of rows) assert.equal(nodeLimits({ [name]: given })[name], used, name);
+  const warnings: string[] = [];
+  const onEvent = (event: NodeEvent) => void ("what" in event && warnings.push(event.what));
+  const limits = { sendBytesPerSecond: 0, memoryBytesMax: 512 };
+  await (await createNode({ ...(await loneNode(t)), limits, onEvent })).close();
+  assert.match(
+    warnings.join(),
+    /limit sendBytesPerSecond: 0 counts as Infinity.*limit memoryBytesMax: with 512 bytes/u,
+  );
+});
+
 test("the example of the page on limits serves, --limit takes fractions and Infinity, and refuses by name", async (t) => {
   const { data, peers } = await loneNode(t);
   const example = /^npx quorate (.*)/mu.exec(readFileSync(join(ROOT, "docs/reference/limits.md"), "utf8"))![1]!;
   const serve = example.replace("127.0.0.1:7401", peers[1]).replace("--data data", `--data ${data}`).split(" ");
-  for (const name of ["readsMax", "connectionsPerAddressMax"]) {
+  for (const name of ["batchCommandsMax", "connectionsPerAddressMax"]) {
     const { code, stderr } = await quorate([...serve, "--limit", `${name}=0`]);
     assert.notEqual(code, 0);
     assert.match(stderr, new RegExp(`limit ${name}: .*BAD_OPTION`, "u"));

@@ -11,8 +11,10 @@ export interface Limit {
   /** The value must be a multiple of this. */
   readonly step?: number;
   readonly isPowerOfTwo?: true;
-  /** Whether 0 is allowed below `min`, and switches the limit off. */
-  readonly isZeroOff?: true;
+  /** What 0 counts as, instead of `floor`. */
+  readonly zeroCountsAs?: number;
+  /** Whether a fraction counts as the next whole number. */
+  readonly isRoundedUp?: true;
   /** Values below `floor` and above `cap` count as these. They are not refused, because some nodes work with them. */
   readonly floor?: number;
   readonly cap?: number;
@@ -32,9 +34,9 @@ const MESSAGE_BYTES_MAX = 16 * MIB;
 export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
   log: {
     // With longer ticks, calls time out before an election begins.
-    tickMs: { default: 10, unit: "ms", floor: 1, max: 10_000,
+    tickMs: { default: 10, unit: "ms", floor: 1, cap: 10_000,
       meaning: "The interval at which a node looks for work that is due, such as a heartbeat or an election." },
-    formingMs: { default: 100, unit: "ms", max: 60_000,
+    formingMs: { default: 100, unit: "ms", cap: 60_000,
       meaning: "The interval at which a node with an empty folder contacts the others, to form or join a cluster." },
     batchBytesMax: { default: MIB, unit: "bytes", cap: MESSAGE_BYTES_MAX,
       meaning: "The size of the commands in one batch; a larger command gets a batch of its own." },
@@ -43,7 +45,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
     batchesUndecidedMax: { default: 64, unit: "batches", min: 1,
       meaning: "The batches that a leader has proposed, but not applied yet; more help on distant links." },
     // Below that, a node cannot register in the catalog.
-    commandBytesMax: { default: 3 * MIB, unit: "bytes", min: 256,
+    commandBytesMax: { default: 3 * MIB, unit: "bytes", floor: 256,
       meaning: "The size of one command, also of the node's own; above the lowest value in a group, it fails with `TOO_LARGE`." },
     waitingBytesMax: { default: 64 * MIB, unit: "bytes", min: 1,
       meaning: "The size of a group's commands that wait for a batch; further ones get `OVERLOADED`." },
@@ -51,7 +53,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "A group's commands that wait for a batch; further ones get `OVERLOADED`." },
     inboxMessagesMax: { default: 65_536, unit: "messages", floor: 1,
       meaning: "The messages from peers that a group handles in one turn; further ones are dropped." },
-    readsMax: { default: 65_536, unit: "reads", min: 1,
+    readsMax: { default: 65_536, unit: "reads", floor: 1,
       meaning: "The waiting reads of a replica, besides as many that wait for reserved keys; further ones get `OVERLOADED`." },
     answerBytesPerTurn: { default: 16 * MIB, unit: "bytes", min: 1,
       meaning: "After replies of this size, the other reads of a group wait for the next turn." },
@@ -114,9 +116,9 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "If at most this part of the oldest segment is needed, the log copies that part and frees the segment." },
   },
   snapshot: {
-    chunkBytes: { default: 256 * KIB, unit: "bytes", min: 1, step: 1, cap: MESSAGE_BYTES_MAX,
+    chunkBytes: { default: 256 * KIB, unit: "bytes", zeroCountsAs: 256 * KIB, isRoundedUp: true, floor: 1, cap: MESSAGE_BYTES_MAX,
       meaning: "The size of one chunk of a snapshot, in its file and on the network." },
-    sendBytesPerSecond: { default: 64 * MIB, unit: "bytes/s", min: 1,
+    sendBytesPerSecond: { default: 64 * MIB, unit: "bytes/s", zeroCountsAs: Infinity, floor: 1,
       meaning: "The rate at which a node sends snapshots, to all peers and backups together." },
     sendQueuedBytesMax: { default: MIB, unit: "bytes",
       meaning: "A peer gets no further chunk while more than this is queued for it." },
@@ -156,7 +158,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "The size of the unanswered requests of one connection; a larger request is admitted alone." },
   },
   memory: {
-    memoryBytesMax: { default: 0, unit: "bytes", min: 1_000_000, isZeroOff: true,
+    memoryBytesMax: { default: 0, unit: "bytes",
       meaning: "The memory for the heap and buffers, or with 0 the size of the heap; below about 32 MB, a node only serves reads." },
   },
   runners: {

@@ -21,22 +21,25 @@ export function usableLimits<Limits extends object>(rows: LimitRows, limits: Lim
       const advice = `Give ${describeRange(limit)}. The default is ${limit.default} (${limit.unit})`;
       throw new QuorateError("BAD_OPTION", "not-applied", `limit ${name}: no node can work with ${given}. ${advice}`);
     }
-    usable[name] = Math.min(Math.max(value, limit.floor ?? 0), limit.cap ?? Infinity);
+    usable[name] = countAs(limit, value);
   }
   return usable as Limits;
 }
 
-function isInRange({ min = 0, max = Infinity, step, isPowerOfTwo, isZeroOff }: Limit, value: number): boolean {
-  if (value === 0 && isZeroOff === true) return true;
+function countAs({ zeroCountsAs, isRoundedUp, floor = 0, cap = Infinity }: Limit, value: number): number {
+  if (value === 0 && zeroCountsAs !== undefined) return zeroCountsAs;
+  return Math.min(Math.max(isRoundedUp === true ? Math.ceil(value) : value, floor), cap);
+}
+
+function isInRange({ min = 0, max = Infinity, step, isPowerOfTwo }: Limit, value: number): boolean {
   if (!(value >= min && value <= max)) return false;
   if (value === Infinity) return true;
   return (step === undefined || value % step === 0) && (isPowerOfTwo !== true || (value & (value - 1)) === 0);
 }
 
-export function describeRange({ min = 0, max, step, isPowerOfTwo, isZeroOff }: Limit): string {
+export function describeRange({ min = 0, max, step, isPowerOfTwo }: Limit): string {
   if (isPowerOfTwo === true) return "0 or a power of two";
   const range = max === undefined ? `${min} or more` : `${min} to ${max}`;
-  if (isZeroOff === true) return `0, or ${range}`;
   if (step === undefined) return range;
-  return `${range}, ${step === 1 ? "a whole number" : `a multiple of ${step}`}`;
+  return `${range}, a multiple of ${step}`;
 }

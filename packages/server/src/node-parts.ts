@@ -23,7 +23,7 @@ import { entryDescriber } from "./live/describe-entry.ts";
 import { LogTrace } from "./live/log-trace.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import { createMemoryMeter } from "./memory-meter.ts";
-import type { NodeLimits } from "./node-limits.ts";
+import { type NodeLimits, WRITING_MEMORY_BYTES_MIN } from "./node-limits.ts";
 import type { NodeOptions } from "./node-options.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { bothObservers } from "./observe/both-observers.ts";
@@ -155,6 +155,9 @@ export class NodeParts {
       warn(
         `Node's thread pool has ${threads} threads instead of ${wanted}, because a module that was loaded earlier has started it. That slows reads from disk. Set UV_THREADPOOL_SIZE=${wanted} in the environment before the process starts`,
       );
+    const { memoryBytesMax } = this.#settings.limits;
+    if (memoryBytesMax > 0 && memoryBytesMax < WRITING_MEMORY_BYTES_MIN)
+      warn(`limit memoryBytesMax: with ${memoryBytesMax} bytes, the node will only serve reads. Its unit is bytes`);
     const lowFileLimit = describeLowFileLimit();
     if (lowFileLimit !== "") warn(lowFileLimit);
   }

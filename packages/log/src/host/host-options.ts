@@ -211,7 +211,7 @@ export function checkOptions(options: HostOptions): HostOptions {
   if (!Number.isSafeInteger(seed) || seed < 0)
     throw createOptionError("the seed must be an integer of 0 or more, below 2^53");
   // Only a node has commands of its own, which need the minimum.
-  const logRows = { ...LIMIT_TABLE.log, commandBytesMax: { ...LIMIT_TABLE.log["commandBytesMax"]!, min: 1 } };
+  const logRows = { ...LIMIT_TABLE.log, commandBytesMax: { ...LIMIT_TABLE.log["commandBytesMax"]!, floor: 1 } };
   const limits = usableLimits(logRows, options.limits);
   const walLimits = usableLimits(LIMIT_TABLE.wal, options.walLimits);
   checkBatchFits(limits, walLimits);

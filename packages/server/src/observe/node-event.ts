@@ -74,7 +74,7 @@ export type NodeEvent =
   | { readonly kind: "nodes-differ"; readonly what: string }
   /** An option of this node has no effect. */
   | { readonly kind: "option-ignored"; readonly what: string }
-  /** At its start, the process has fewer threads, or may open fewer files, than a node can use. */
+  /** At its start, the process has fewer threads, files or bytes of memory than a node can use. */
   | { readonly kind: "few-resources"; readonly what: string }
   /** An effect was not delivered, and is kept. There is at most one event in 10 s. */
   | { readonly kind: "effect-failed"; readonly what: string }
