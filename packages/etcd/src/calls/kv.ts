@@ -21,6 +21,8 @@ import { toDelete, toPut, toRange, toTransaction } from "./operations.ts";
 /** For all responses that a node is putting together. */
 export const COLLECTED_BYTES_MAX: number = 256 << 20;
 const READ_ATTEMPTS = 3;
+/** The store orders characters above U+FFFF by UTF-16, and etcd by their bytes. */
+const ABOVE_FFFF = /[\u{10000}-\u{10ffff}]/u;
 
 type DoneOf<O extends EtcdOperation> = Extract<EtcdOperationDone, { readonly kind: O["kind"] }>;
 
@@ -162,10 +164,18 @@ function toResponse(store: Store, operation: EtcdOperation, done: EtcdOperationD
 
 function toRangeResponse(
   store: Store,
-  { limit, returns }: EtcdRange,
+  { limit, returns, sortBy, isDescending }: EtcdRange,
   { revision, entries, count }: EtcdPage,
 ): Sent<"RangeResponse"> {
   const more = limit > 0 && entries.length > limit;
   const kvs = (more ? entries.slice(0, limit) : entries).map((entry) => toKeyValue(entry, returns === "entries"));
+  // A client asks for the next page by the last key, so only a complete answer may leave the order of the store.
+  if (sortBy === "key" && !more && entries.some(([key]) => ABOVE_FFFF.test(key)))
+    kvs.sort((one, other) => (isDescending ? -1 : 1) * compareBytes(one.key!, other.key!));
   return { header: store.header(revision), kvs, more, count };
+}
+
+function compareBytes(one: Uint8Array, other: Uint8Array): number {
+  const place = one.findIndex((byte, index) => byte !== other[index]);
+  return place < 0 ? one.length - other.length : one[place]! - (other[place] ?? -1);
 }
