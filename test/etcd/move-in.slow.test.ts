@@ -1,8 +1,10 @@
 /** Follows "Move in from etcd" word for word. Only the ports differ. */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { EtcdClient } from "@quorate/etcd/node";
 import { freePorts } from "quorate";
 import { lacks } from "../deploy/files.ts";
 import { lacksKubernetes, startApi } from "../deploy/kubernetes-api.ts";
@@ -26,6 +28,32 @@ const STATEFUL_SET = {
     template: { metadata: { labels }, spec: { containers: [{ name: "shop", image: "shop" }] } },
   },
 };
+
+/** Returns a hash of each key with its value, in the order of the answer. */
+async function contentOf(client: EtcdClient): Promise<string[]> {
+  const { kvs } = await client.call("Range", { key: bytes("\0"), range_end: bytes("\0") });
+  return kvs.map(({ key, value }) => createHash("sha1").update(key).update("=").update(value).digest("hex"));
+}
+
+/** Makes revisions that exceed etcd's limits for one transaction, and keys that the two sides store in different orders. */
+async function makeLargeChanges(client: EtcdClient, untilCopied: () => Promise<void>): Promise<void> {
+  const putMany = (prefix: string, length: number, lease = "0") => {
+    const success = Array.from({ length }, (_, index) => ({ request_put: { key: bytes(prefix + index), lease } }));
+    return client.call("Txn", { success });
+  };
+  const { ID } = await client.call("LeaseGrant", { TTL: 600 });
+  await putMany("/events/", 200, ID);
+  // Their names alone exceed the 2 MiB that etcd takes in one message.
+  for (let part = 0; part < 10; part++) await putMany(`/doomed/${"k".repeat(800)}/${part}/`, 300);
+  for (const key of ["/large/1", "/large/2"])
+    await client.call("Put", { key: bytes(key), value: Buffer.alloc(1_500_000, key) });
+  for (const key of [bytes("😀"), bytes("\ue000"), bytes("\uffff"), Buffer.of(0xff), Buffer.of(0)])
+    await client.call("Put", { key });
+  await untilCopied();
+  await client.call("LeaseRevoke", { ID });
+  await client.call("DeleteRange", { key: bytes("/doomed/"), range_end: bytes("/doomed0") });
+  await untilCopied();
+}
 
 test(
   "Kubernetes moves from an etcd with TLS to Quorate and back, and its watchers end with the right objects",
@@ -53,7 +81,7 @@ test(
     );
     ports.set("2379", new URL(oldUrl!).port).set("2779", new URL(backUrl!).port);
     const page = PAGE.replace(/(?<=127\.0\.0\.1:)\d+/gu, (port) => ports.get(port)!);
-    const [prepare, startNodes, follow, backUp, mirror] = Array.from(
+    const [prepare, startNodes, follow, backUp, exportBack] = Array.from(
       page.matchAll(/^```sh\n([^`]*)/gmu),
       (match) => match[1]!,
     );
@@ -95,18 +123,32 @@ test(
     await untilPods(0, 1, 2);
     await bed.run("bash", shell(backUp!));
 
-    bed.start("bash", shell(`exec ${mirror}`));
+    const exporting = bed.start("bash", shell(`exec ${exportBack}`), { stdio: ["ignore", "pipe", "pipe"] });
+    messages = "";
+    exporting.stderr!.on("data", (chunk) => (messages += chunk));
+    const exportEnded = finished(exporting);
+    await bed.until(async () => assert.match(messages, /press Ctrl-C/u));
     scale(4);
     await untilPods(0, 1, 2, 3);
     await api.stop();
-    const contentOf = async (port: string) => {
-      const client = bed.connect(`https://127.0.0.1:${ports.get(port)}`, bed.readEtcdPki("client"));
-      const { kvs } = await client
-        .call("Range", { key: bytes("\0"), range_end: bytes("\0") })
-        .finally(() => client.close());
-      return kvs.map(({ key, value }) => ({ key, value }));
-    };
-    await bed.until(async () => assert.deepEqual(await contentOf("2779"), await contentOf("2479")));
+    const [here, there] = ["2479", "2779"].map((port) =>
+      bed.connect(`https://127.0.0.1:${ports.get(port)}`, bed.readEtcdPki("client")),
+    );
+    const untilEqual = () => bed.until(async () => assert.deepEqual(await contentOf(there!), await contentOf(here!)));
+    await makeLargeChanges(here!, untilEqual);
+    await here!.call("Put", { key: bytes("/last"), value: bytes("just before Ctrl-C") });
+    exporting.kill("SIGINT");
+    const { code, stdout } = await exportEnded;
+    assert.equal(code, 0, messages);
+    assert.match(stdout, /Start the clients on etcd now/u);
+    assert.deepEqual(await contentOf(there!), await contentOf(here!));
+
+    const again = exportBack!.trim().replace("--follow", "");
+    await there!.call("Put", { key: bytes("/last"), value: bytes("written on etcd") });
+    await there!.call("Put", { key: bytes("/only on etcd") });
+    await assert.rejects(bed.run("bash", shell(again)), /etcd has keys already.*--overwrite/u);
+    await bed.run("bash", shell(`${again} --overwrite`));
+    assert.deepEqual(await contentOf(there!), await contentOf(here!));
     await api.start({ "etcd-servers": backUrl, ...CERTIFICATES });
     await untilPods(0, 1, 2, 3);
   },

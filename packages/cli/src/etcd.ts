@@ -4,9 +4,12 @@ import { type Command, InvalidArgumentError } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { EtcdError, Status, toKeyRange } from "@quorate/etcd";
+import type { EtcdClient } from "@quorate/etcd/node";
 import type { Caller } from "@quorate/machine";
 import { explainEtcdSnapshot } from "@quorate/server";
+import { mirrorToEtcd } from "./etcd-export/mirror.ts";
 import { type CopyReport, EtcdCopy } from "./etcd-import/copy.ts";
+import { nameKeys } from "./etcd-import/inventory.ts";
 import { Source } from "./etcd-import/source.ts";
 import { Target } from "./etcd-import/target.ts";
 import { type CommonOptions, parsePath, readToken, timeoutOf, withCluster } from "./options.ts";
@@ -16,10 +19,9 @@ const RETRY_MS = 1_000;
 /** etcd is away, has compacted what the import was about to read, or has let its token expire. */
 const PASSING_STATUSES: readonly number[] = [Status.unavailable, Status.outOfRange, Status.unauthenticated];
 
-interface ImportOptions extends CommonOptions {
+interface EtcdOptions extends CommonOptions {
   readonly prefix: string;
   readonly follow: boolean;
-  readonly deleteOthers: boolean;
   readonly etcdCacert?: string;
   readonly etcdCert?: string;
   readonly etcdKey?: string;
@@ -27,25 +29,45 @@ interface ImportOptions extends CommonOptions {
   readonly etcdPasswordFile?: string;
 }
 
-/** Adds the command `quorate etcd import`. */
+interface ImportOptions extends EtcdOptions {
+  readonly deleteOthers: boolean;
+}
+
+interface ExportOptions extends EtcdOptions {
+  readonly overwrite: boolean;
+}
+
+/** Adds the commands `quorate etcd import` and `export`. */
 export function addEtcd(program: Command, withCommon: (command: Command) => Command): void {
-  withCommon(
-    program
-      .command("etcd")
-      .command("import")
-      .description(
-        "copy the keys and leases of a running etcd, and compare them; a repetition also deletes what etcd has deleted",
-      )
+  const group = program.command("etcd");
+  const addCopy = (name: string, description: string): Command =>
+    group
+      .command(name)
+      .description(description)
       .argument("<url>", "a member of etcd, such as http://127.0.0.1:2379", parseUrl)
-      .option("--prefix <text>", "copy only the keys that begin with this", "")
+      .option("--prefix <text>", "copy only the keys that begin with this", "");
+  const withAccess = (command: Command): Command =>
+    withCommon(
+      command
+        .option("--etcd-cacert <file>", "certificate of the authority of etcd", parsePath)
+        .option("--etcd-cert <file>", "client certificate for etcd", parsePath)
+        .option("--etcd-key <file>", "key of that certificate", parsePath)
+        .option("--etcd-user <name>", "user of etcd")
+        .option("--etcd-password-file <file>", "file with the password of that user", parsePath),
+    );
+  withAccess(
+    addCopy(
+      "import",
+      "copy the keys and leases of a running etcd, and compare them; a repetition also deletes what etcd has deleted",
+    )
       .option("--follow", "go on copying etcd's changes until Ctrl-C or SIGTERM", false)
-      .option("--delete-others", "also delete the keys that etcd lacks and no import has written", false)
-      .option("--etcd-cacert <file>", "certificate of the authority of etcd", parsePath)
-      .option("--etcd-cert <file>", "client certificate for etcd", parsePath)
-      .option("--etcd-key <file>", "key of that certificate", parsePath)
-      .option("--etcd-user <name>", "user of etcd")
-      .option("--etcd-password-file <file>", "file with the password of that user", parsePath),
+      .option("--delete-others", "also delete the keys that etcd lacks and no import has written", false),
   ).action(importFrom);
+  withAccess(
+    addCopy("export", "copy the keys into an empty etcd, without their leases, and compare them")
+      .option("--follow", "go on copying changes until Ctrl-C or SIGTERM", false)
+      .option("--overwrite", "accept an etcd that has keys: replace them, and delete those that Quorate lacks", false),
+  ).action(exportTo);
 }
 
 function parseUrl(text: string): string {
@@ -55,14 +77,12 @@ function parseUrl(text: string): string {
 }
 
 async function importFrom(url: string, options: ImportOptions): Promise<void> {
-  if ((options.etcdUser === undefined) !== (options.etcdPasswordFile === undefined))
-    throw badOption("--etcd-user and --etcd-password-file need each other");
+  requireWholeLogin(options);
   const tls = readTls(url, options);
-  const switched = new AbortController();
-  if (options.follow) for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => switched.abort());
+  const switched = awaitSwitch(options);
   const targets: Target[] = [];
   const copyOnce = async (client: Caller): Promise<CopyReport> => {
-    const source = await connectToEtcd(url, tls, options);
+    const source = new Source(await connectToEtcd(url, tls, options), options.prefix);
     try {
       const range = toKeyRange(source.range.key, source.range.range_end);
       targets.push(new Target(client, timeoutOf(options), range, await source.readClusterId()));
@@ -99,14 +119,46 @@ async function importFrom(url: string, options: ImportOptions): Promise<void> {
   }
 }
 
-async function connectToEtcd(url: string, tls: ReturnType<typeof readTls>, options: ImportOptions): Promise<Source> {
-  const { etcdUser: name, etcdPasswordFile, prefix } = options;
+async function exportTo(url: string, options: ExportOptions): Promise<void> {
+  const { prefix, overwrite: overwrites, follow, json } = options;
+  requireWholeLogin(options);
+  const tls = readTls(url, options);
+  const switched = awaitSwitch(options);
+  const settings = { prefix, overwrites, followsUntil: follow ? switched.signal : undefined };
+  const { keys, written } = await withCluster(options, async ({ kv }) => {
+    const etcd = await connectToEtcd(url, tls, options);
+    const sides = { kv, etcd, reader: new Source(etcd, prefix) };
+    return mirrorToEtcd(sides, { ...settings, limit: timeoutOf(options), say: printMessage }).finally(() =>
+      etcd.close(),
+    );
+  }).catch((error: unknown) => {
+    if (!(error instanceof EtcdError)) throw error;
+    const message = `the export to ${url} has failed: ${error.message}. To continue it, run the command with --overwrite`;
+    throw new QuorateError("BAD_OPTION", "unknown", message, {}, null, error);
+  });
+  if (written.length > 0) {
+    process.exitCode = 1;
+    printMessage(`${nameKeys(written)} still changed. Stop all writers, and run the command with --overwrite`);
+  }
+  if (json) printJson({ keys, isEqual: written.length === 0 });
+  else if (written.length === 0) print(`${keys} keys copied and compared. Start the clients on etcd now`);
+}
+
+/** With `--follow`, it aborts at Ctrl-C. */
+function awaitSwitch({ follow }: EtcdOptions): AbortController {
+  const switched = new AbortController();
+  if (follow) for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => switched.abort());
+  return switched;
+}
+
+async function connectToEtcd(url: string, tls: ReturnType<typeof readTls>, options: EtcdOptions): Promise<EtcdClient> {
+  const { etcdUser: name, etcdPasswordFile } = options;
   const password = name === undefined ? "" : readToken(etcdPasswordFile!, "--etcd-password-file");
   const { EtcdClient } = await import("@quorate/etcd/node");
   const client = new EtcdClient(url, tls, timeoutOf(options).timeoutMs);
   try {
     if (name !== undefined) client.metadata["token"] = (await client.call("Authenticate", { name, password })).token;
-    return new Source(client, prefix);
+    return client;
   } catch (error) {
     client.close();
     throw error;
@@ -130,9 +182,14 @@ function printReport(report: CopyReport, isOld: boolean, isJson: boolean): void 
   print("etcd's users and roles stay behind. Give each client a token instead, by: quorate token add");
 }
 
+function requireWholeLogin({ etcdUser, etcdPasswordFile }: EtcdOptions): void {
+  if ((etcdUser === undefined) !== (etcdPasswordFile === undefined))
+    throw badOption("--etcd-user and --etcd-password-file need each other");
+}
+
 function readTls(
   url: string,
-  { etcdCacert, etcdCert, etcdKey }: ImportOptions,
+  { etcdCacert, etcdCert, etcdKey }: EtcdOptions,
 ): { ca?: string; cert?: string; key?: string } {
   if ((etcdCert === undefined) !== (etcdKey === undefined))
     throw badOption("--etcd-cert and --etcd-key need each other");

@@ -80,7 +80,7 @@ const COMMANDS: readonly CommandEntry[] = [
     load: async () => (await import("./site.ts")).addSite,
   },
   { name: "kv", summary: "read, write and watch keys", load: async () => (await import("./kv.ts")).addKv },
-  { name: "etcd", summary: "move in from etcd", load: async () => (await import("./etcd.ts")).addEtcd },
+  { name: "etcd", summary: "move in from etcd, or back", load: async () => (await import("./etcd.ts")).addEtcd },
   {
     name: "keyspace",
     summary: "list keyspaces and their tenants",
