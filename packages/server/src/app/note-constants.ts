@@ -52,7 +52,9 @@ function editingOwnFiles(edit: (text: string, path: string) => string): Plugin {
         if (/[\\/]node_modules[\\/]/u.test(path)) return null;
         const text = await readFile(path, "utf8");
         const contents = edit(text, path);
-        return contents === text ? null : { contents, loader: LOADERS[extname(path).slice(1)] ?? "js" };
+        // esbuild may decode invalid bytes differently, and the source map must have this very text.
+        const isUnchanged = contents === text && !text.includes("\uFFFD");
+        return isUnchanged ? null : { contents, loader: LOADERS[extname(path).slice(1)] ?? "js" };
       });
     },
   };
