@@ -134,7 +134,7 @@ async function exportTo(url: string, options: ExportOptions): Promise<void> {
   }).catch((error: unknown) => {
     if (!(error instanceof EtcdError)) throw error;
     const message = `the export to ${url} has failed: ${error.message}. To continue it, run the command with --overwrite`;
-    throw new QuorateError("BAD_OPTION", "unknown", message, {}, null, error);
+    throw new QuorateError("ABORTED", "unknown", message, {}, null, error);
   });
   if (written.length > 0) {
     process.exitCode = 1;
