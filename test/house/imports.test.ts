@@ -16,12 +16,20 @@ function sourceFiles(folder: string): string[] {
 }
 
 for (const [name, room] of Object.entries(rooms)) {
+  let parsed: ReadonlyMap<string, readonly (string | null)[]> | undefined;
+  const importsByFile = () =>
+    (parsed ??= new Map(
+      sourceFiles(room.folder).map((file) => [
+        file,
+        importsOf(file, readFileSync(join(root, room.folder, "src", file), "utf8")),
+      ]),
+    ));
+
   test(`every import in ${room.folder} is allowed by the import table`, () => {
-    const files = sourceFiles(room.folder);
-    assert.notEqual(files.length, 0, `${room.folder}/src has no source file`);
+    assert.notEqual(importsByFile().size, 0, `${room.folder}/src has no source file`);
     const refused: string[] = [];
-    for (const file of files) {
-      for (const specifier of importsOf(file, readFileSync(join(root, room.folder, "src", file), "utf8"))) {
+    for (const [file, specifiers] of importsByFile()) {
+      for (const specifier of specifiers) {
         const why = refusal(name, file, specifier);
         if (why !== null) refused.push(`${room.folder}/src/${file}: ${why}`);
       }
@@ -31,8 +39,7 @@ for (const [name, room] of Object.entries(rooms)) {
 
   test(`no files of ${room.folder} import each other in a circle, not even for types`, () => {
     const imports = new Map<string, readonly string[]>();
-    for (const file of sourceFiles(room.folder)) {
-      const specifiers = importsOf(file, readFileSync(join(root, room.folder, "src", file), "utf8"));
+    for (const [file, specifiers] of importsByFile()) {
       const own = specifiers.filter((specifier) => specifier?.startsWith(".") === true);
       imports.set(
         file,
