@@ -2,7 +2,7 @@ import type { Removal } from "./removal.ts";
 import { removal } from "./rows.ts";
 
 const RESTARTS = "test/log/host/restarted-supplier.test.ts";
-const MEMORY = "test/log/host/short-memory.test.ts";
+const MEMORY = "test/log/host/short-memory.slow.test.ts";
 
 /** Removals of the rules on replicas that are behind. */
 export const BEHIND: readonly Removal[] = [

@@ -547,7 +547,7 @@ export const ENGINE: readonly Removal[] = [
         replacement: "const TIMEOUT_GROWTH_MAX = 1;",
       },
     ],
-    test: "test/paxos/election-timeout.test.ts",
+    test: "test/paxos/election-timeout.slow.test.ts",
   },
   {
     rule: 22,
@@ -559,7 +559,7 @@ export const ENGINE: readonly Removal[] = [
         replacement: "if (node > 0) return;",
       },
     ],
-    test: "test/paxos/engine.test.ts",
+    test: "test/paxos/engine.slow.test.ts",
   },
   {
     rule: 26,

@@ -1,8 +1,8 @@
 import type { Removal } from "./removal.ts";
 
 const REPLICA = "packages/log/src/replica";
-const FAILED_STEPS = "test/log/replica/failed-steps.test.ts";
-const DIVERGENCE = "test/log/replica/divergence.test.ts";
+const FAILED_STEPS = "test/log/replica/failed-steps.slow.test.ts";
+const DIVERGENCE = "test/log/replica/divergence.slow.test.ts";
 
 function removal(rule: number, without: string, file: string, anchor: string, replacement: string): Removal {
   return {

@@ -1,9 +1,9 @@
 import type { Removal } from "./removal.ts";
 
 const TABLE = "machine/src/contract/rows/row-table.ts";
-const MODEL = "test/log/rows/model.test.ts";
-const MEND = "test/log/rows/mend.test.ts";
-const COMPOSITE = "test/log/rows/composite.test.ts";
+const MODEL = "test/log/rows/model.slow.test.ts";
+const MEND = "test/log/rows/mend.slow.test.ts";
+const COMPOSITE = "test/log/rows/composite.slow.test.ts";
 const COLD_GROUPS = "test/log/host/cold-groups.slow.test.ts";
 const DEAD_DATA = "test/cluster/dead-data.slow.test.ts";
 

@@ -1,6 +1,6 @@
 import type { Removal } from "./removal.ts";
 
-const COMPOSE = "test/machine/compose/compose.test.ts";
+const COMPOSE = "test/machine/compose/compose.slow.test.ts";
 const CLIENT = "test/client/client.test.ts";
 const HELD_LOCK = "test/lock/client/held-lock.test.ts";
 const LOG_CLOCK = "packages/log/src/replica/context/log-clock.ts";
@@ -152,7 +152,7 @@ export const SESSIONS: readonly Removal[] = [
         replacement: `noLeader(context.group, view.findLeaderHint(nowMs), "not-applied", request)`,
       },
     ],
-    test: "test/log/replica/replica.test.ts",
+    test: "test/log/replica/replica.slow.test.ts",
   },
   {
     rule: 25,
