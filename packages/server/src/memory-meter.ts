@@ -14,11 +14,15 @@ const COLLECTION_PAUSE_MS_MIN = 1_000;
 const SWEEP_MS = 300;
 /** The memory of the runners is measured this often. */
 const RUNNERS_MS = 2_000;
-/** By default, a semi-space is this many times smaller than the old generation, up to a limit. Node 24 has V8 13. */
-const SEMI_SPACE =
-  Number.parseInt(process.versions.v8) >= 13
-    ? { perOldGeneration: 32, bytesMax: 64 * MEBI }
-    : { perOldGeneration: 128, bytesMax: 16 * MEBI };
+/**
+ * By default, a semi-space is this many times smaller than the old generation, up to a limit. Node 26 has V8 14, and
+ * Node 24 has V8 13.
+ */
+const SEMI_SPACE = [
+  { sinceV8: 14, perOldGeneration: 64, bytesMax: 32 * MEBI },
+  { sinceV8: 13, perOldGeneration: 32, bytesMax: 64 * MEBI },
+  { sinceV8: 0, perOldGeneration: 128, bytesMax: 16 * MEBI },
+].find(({ sinceV8 }) => Number.parseInt(process.versions.v8) >= sinceV8)!;
 
 /** Memory of the process, in bytes. */
 export interface MemorySample {
