@@ -47,7 +47,7 @@ export class HistoryTrimmer {
         "history-shortened",
         shortage,
         what,
-        "was shortened. Watches and scans that lag may fail with COMPACTED",
+        "was shortened. Watches that lag, and reads of past revisions, may fail with COMPACTED",
       );
     } catch (error) {
       const { message } = this.#node.bugs.triage("history trimmer", error);

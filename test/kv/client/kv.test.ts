@@ -133,3 +133,56 @@ test("an error quotes the key whose value is too large, but not a key that is to
   await assert.rejects(store.put("a", "1234"), /The key "a" has 4 bytes/);
   await assert.rejects(store.put("abcd", ""), /The key has 4 bytes/);
 });
+
+/** Has the keys a to e in pages of two. After each of the first reads, a rival writes, and the history drops its revision. */
+function storeWithRival(disturbedReads: number) {
+  const log = new LogOfOne({ pageKeysMax: 2, countKeysMax: 2, historyRevisionsMax: 1, pageBytesMax: 1_000 });
+  for (const key of "abcde") log.put(key, "old".repeat(100));
+  const caller = log.caller();
+  const read: typeof caller.read = async (...asked) => {
+    const reply = await caller.read(...asked);
+    if (disturbedReads-- > 0) for (const key of ["a0", "e", "e"]) log.put(key, "new");
+    return reply;
+  };
+  return { log, store: kv({ ...caller, read }) };
+}
+
+async function keysOf(entries: AsyncIterable<{ key: string }>): Promise<string> {
+  let keys = "";
+  for await (const { key } of entries) keys += key;
+  return keys;
+}
+
+test("a scan whose revision the history drops goes on after its last key, up to its limit", async () => {
+  const scan = (options = {}) => keysOf(storeWithRival(Infinity).store.scan({ prefix: "" }, options));
+  assert.equal(await scan(), "abcde");
+  assert.equal(await scan({ limit: 3 }), "abc");
+  assert.equal(await scan({ descending: true }), "edcba0a");
+});
+
+test("a count whose revision the history drops begins again, and is that of one revision", async () => {
+  const { log, store } = storeWithRival(3);
+  assert.deepEqual(await store.count({ prefix: "" }), { count: 6, revision: log.revision });
+});
+
+test("a count that the history never outlasts ends all the same, and claims no revision", async () => {
+  assert.deepEqual(await storeWithRival(Infinity).store.count({ prefix: "" }), { count: 6, revision: 0 });
+});
+
+test("a transaction that only reads begins again if the history drops its revision", async () => {
+  const { log, store } = storeWithRival(1);
+  const gets = ["a", "b", "c", "d", "e"].map((key) => operation.get(key));
+  const { revision, results } = await store
+    .transaction()
+    .do(...gets)
+    .commit();
+  const last = results.at(-1)!;
+  assert.deepEqual([revision, last.kind === "range" && last.entries[0]!.text], [log.revision, "new"]);
+});
+
+test("a scan or a count at a revision that its caller has named fails if the history drops it", async () => {
+  const [one, other] = [storeWithRival(1), storeWithRival(1)];
+  const at = { atRevision: one.log.revision };
+  await assert.rejects(keysOf(one.store.scan({ prefix: "" }, at)), refuses("COMPACTED", "COMPACTED"));
+  await assert.rejects(other.store.count({ prefix: "" }, at), refuses("COMPACTED", "COMPACTED"));
+});

@@ -47,6 +47,9 @@ import {
 } from "./transaction-builder.ts";
 import { KvWatch, type WatchOptions } from "./watch.ts";
 
+/** How often a read of several pages begins, if the history drops its revision before the last page. */
+const READ_ATTEMPTS_MAX = 10;
+
 /**
  * Creates a typed client for the key-value store.
  *
@@ -127,11 +130,33 @@ class KvClient implements Kv {
       yield* page.entries;
       if (remaining > 0) remaining -= page.entries.length;
       if (page.next === "" || (options.limit !== undefined && options.limit > 0 && remaining <= 0)) return;
-      page = await this.range(range, { ...options, limit: remaining, after: page.next, atRevision: page.revision });
+      const rest = { ...options, limit: remaining, after: page.next };
+      try {
+        page = await this.range(range, { ...rest, atRevision: page.revision });
+      } catch (error) {
+        if (!mayGoOn(error, options)) throw error;
+        // The caller has the earlier entries, so the scan cannot begin again.
+        page = await this.range(range, rest);
+      }
     }
   }
 
   async count(range: KvRange, options: KvReadOptions = {}): Promise<{ revision: number; count: number }> {
+    try {
+      return await repeatIfCompacted(options, () => this.#countAtOneRevision(range, options));
+    } catch (error) {
+      if (!mayGoOn(error, options)) throw error;
+    }
+    // The history is shorter than a count takes, so further attempts could go on for ever.
+    for (let count = 0, after = ""; ;) {
+      const [page] = await this.#readPage(range, { ...options, after }, FLAG_COUNT_ONLY);
+      count += page.count;
+      if (page.next === "") return { revision: 0, count };
+      after = page.next;
+    }
+  }
+
+  async #countAtOneRevision(range: KvRange, options: KvReadOptions): Promise<{ revision: number; count: number }> {
     let count = 0;
     let pageOptions: RangeOptions = options;
     for (;;) {
@@ -169,7 +194,7 @@ class KvClient implements Kv {
   transaction(): TransactionBuilder {
     return new TransactionBuilder(async (command, options): Promise<TransactionResult> => {
       const reads = toReadTransaction(command);
-      if (reads !== null) return this.#readTransaction(reads, options);
+      if (reads !== null) return repeatIfCompacted({}, () => this.#readTransaction(reads, options));
       const reply = await this.#send(command, options);
       const { succeeded, results } = decodeResult("transaction", reply);
       return { revision: reply.revision, succeeded, results: results.map(toOperationResult) };
@@ -253,6 +278,21 @@ class KvClient implements Kv {
       );
     }
     return [answer as AnswerOf<K>, reply];
+  }
+}
+
+/** Whether the history has dropped a revision that the read itself has chosen, and not its caller. */
+function mayGoOn(error: unknown, { atRevision = 0 }: KvReadOptions): boolean {
+  return atRevision === 0 && error instanceof QuorateError && error.code === "COMPACTED";
+}
+
+async function repeatIfCompacted<T>(options: KvReadOptions, read: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await read();
+    } catch (error) {
+      if (!mayGoOn(error, options) || attempt === READ_ATTEMPTS_MAX) throw error;
+    }
   }
 }
 

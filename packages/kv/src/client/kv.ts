@@ -116,11 +116,16 @@ export interface Kv {
   /** Reads one page of a range. */
   range(range: KvRange, options?: RangeOptions): Promise<KvPage>;
   /**
-   * Reads a whole range page by page, as it was at the revision of the first page. Throws KvError
-   * `COMPACTED` if reading takes so long that the history no longer includes that revision.
+   * Reads a whole range page by page, as it was at the revision of the first page. If the history drops that
+   * revision first, the scan goes on at the present one, and still yields each key that exists throughout exactly
+   * once. With `atRevision`, it is always a snapshot, and throws KvError `COMPACTED` instead.
    */
   scan(range: KvRange, options?: RangeOptions): AsyncIterable<KvEntry>;
-  /** Counts the keys of a range, all at one revision. Like `scan`, it may throw `COMPACTED`. */
+  /**
+   * Counts the keys of a range, all at one revision. If the history drops that revision first, it begins again.
+   * After ten attempts, it counts each page at the present revision, and returns the `revision` 0. With
+   * `atRevision`, it throws KvError `COMPACTED` instead.
+   */
   count(range: KvRange, options?: KvReadOptions): Promise<{ readonly revision: number; readonly count: number }>;
   /**
    * Sets a key to `value` if its current state equals `expected`. If `value` is null, deletes the

@@ -1,4 +1,3 @@
-import { QuorateError } from "@quorate/base";
 import {
   compare,
   type Condition,
@@ -19,7 +18,6 @@ const GRANTED_MAX = 1_000;
 /** Bounds of the time over which processes spread their attempts after a grant has expired. */
 const SPREAD_MS_MIN = 20;
 const SPREAD_MS_MAX = 1_000;
-const READ_ATTEMPTS = 10;
 
 /**
  * The keys of one rate limit. Each grant is a key whose value is the number of granted actions, and
@@ -75,19 +73,11 @@ export class RateGrants {
     if (this.#spreadMs >= 1) await sleep(this.#tools, this.#tools.random() * this.#spreadMs, signal);
   }
 
-  /** A store with small pages answers in several requests, between which a short history may drop the revision. */
-  async #read(): Promise<TransactionResult> {
-    const read = [operation.get(this.#turnKey), operation.range({ prefix: this.#grantPrefix })];
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await this.#kv
-          .transaction()
-          .do(...read)
-          .commit();
-      } catch (error) {
-        if (!(error instanceof QuorateError) || error.code !== "COMPACTED" || attempt === READ_ATTEMPTS) throw error;
-      }
-    }
+  #read(): Promise<TransactionResult> {
+    return this.#kv
+      .transaction()
+      .do(operation.get(this.#turnKey), operation.range({ prefix: this.#grantPrefix }))
+      .commit();
   }
 
   /**
