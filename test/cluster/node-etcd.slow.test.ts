@@ -294,3 +294,31 @@ test("a stream that needs a leader does not wait for a command that the node has
   assert.equal((await stream.ended)?.message, "etcdserver: no leader");
   assert.ok(world.nowMs - cutMs < 4_000, `it took ${world.nowMs - cutMs} ms`);
 });
+
+const urlsAt = async (node: VirtualNode) =>
+  (await call(node, "MemberList", {})).members.map(({ clientURLs }) => clientURLs.join()).sort();
+
+test("the list of members has the URL of one that is down, even on a node that has restarted since", async (t) => {
+  const cluster = await startCluster(t, { perNode: ({ id }) => ({ etcdUrl: () => `http://${id}` }) });
+  const all = ["http://1", "http://2", "http://3"];
+  await cluster.world.sleep(1_000);
+  cluster.node(3).kill();
+  assert.deepEqual(await urlsAt(cluster.node(1)), all);
+  await cluster.node(1).restart();
+  assert.deepEqual(await urlsAt(cluster.node(1)), all);
+});
+
+test("a restarted member keeps its URL until it listens, and then makes a new one known", async (t) => {
+  const urls = ["", "http://1", "http://2", "http://3"];
+  const cluster = await startCluster(t, { perNode: ({ id }) => ({ etcdUrl: () => urls[id]! }) });
+  await cluster.world.sleep(1_000);
+  urls[3] = "";
+  await cluster.node(3).restart();
+  await cluster.world.sleep(3_000);
+  assert.deepEqual(await urlsAt(cluster.node(1)), ["http://1", "http://2", "http://3"]);
+  urls[3] = "http://moved";
+  await cluster.node(3).restart();
+  await cluster.world.sleep(3_000);
+  cluster.node(3).kill();
+  assert.deepEqual(await urlsAt(cluster.node(1)), ["http://1", "http://2", "http://moved"]);
+});
