@@ -150,11 +150,13 @@ class EtcdModel {
     if (lease?.isPinned) return;
     const [wasRevoked, { nowMs }] = [lease === undefined || lease.revokingSinceMs < Infinity, this.#run.world];
     if (!wasRevoked) lease!.revokingSinceMs = nowMs;
+    const hadKeys = [...this.#timeline.latest.keys.values()].some((each) => each.lease === ID);
     const { call, error, response } = await this.#wire.ask("LeaseRevoke", { ID });
     if (error === UNKNOWN) return;
     assert.equal(error ?? LEASE_NOT_FOUND, LEASE_NOT_FOUND);
     this.#leases.judge(ID, error !== undefined, call);
     this.#leases.noteGone(ID);
+    if (error === undefined && hadKeys) this.#run.hit("a lease with keys is revoked");
     if (error === undefined) this.#judgeKeysOf(ID, [], response.header, floor);
   }
 
@@ -171,6 +173,7 @@ class EtcdModel {
       const lease = leases[index];
       assert.deepEqual([ID, TTL], [ids[index], TTL && lease?.seconds]);
       this.#leases.judge(ID, TTL === 0, call);
+      if (TTL === 0 && lease?.revokingSinceMs === Infinity) this.#run.hit("a keep-alive finds its lease expired");
       if (TTL > 0) lease!.renewals.push(call);
       if (lease) lease.openRenewalCount -= 1;
     }
@@ -244,11 +247,22 @@ class EtcdModel {
     if (method === "Alarm") assert.deepEqual(response.alarms, []);
     if (method === "Status") assert.deepEqual([ids.includes(response.leader), response.errors], [true, []]);
     if (method !== "MemberList") return;
+    if (ids.length > 1 && this.#run.startCount > ids.length) this.#run.hit("the members are listed after a restart");
     const members = response.members.map(({ ID, clientURLs, isLearner }) => [ID, clientURLs, isLearner]);
     assert.deepEqual(
       members.sort(),
       ids.map((id) => [id, [URL], false]),
     );
+  }
+
+  /** Lists the members as soon as the cluster is calm after a restart. */
+  async listAfterRestart(caller: Caller, index: number): Promise<void> {
+    const { world, cluster, hasFaults } = this.#run;
+    if (cluster.nodes.length === 1 || !hasFaults || this.#run.isSerial) return;
+    await this.#run.restart(0, index, "kill", 50);
+    await world.sleep(100);
+    for (let ms = 0; ms < 3_000 && this.#patience.wasTroubled(null, world.nowMs); ms += 50) await caller.sleep(50);
+    await this.askAboutCluster(caller, "MemberList");
   }
 
   async end(): Promise<void> {
@@ -271,14 +285,27 @@ class EtcdModel {
     const sendsNotices = "etcd.progressMs" in this.#run.world.lowLimits;
     const debts = () => this.#streams.flatMap((stream) => stream.judge(isCompacted, sendsNotices));
     await this.#patience.until(`streams send ${debts().join()}`, () => debts().length === 0, 400);
+    const responses = this.#streams.flatMap(({ call }) => call.responses);
+    if (responses.some(({ compact_revision }) => compact_revision > 0)) this.#run.hit("a watch ends with a compaction");
     if (shown().length > 0) this.#wire.noteSuccess("Watch");
   }
 }
 
 testModel("etcd's API agrees with etcd's rules on a map", {
   runs: 12,
+  quickRuns: 3,
   stepsMax: 300,
   commands: COMMANDS,
+  conditions: [
+    "a keep-alive finds its lease expired",
+    "a lease with keys is revoked",
+    "a watch ends with a compaction",
+    "a waiting contender repeats its call",
+    "a contender loses its key while it waits",
+    "the call of a contender ends with its node",
+    "a former leader proclaims",
+    "the members are listed after a restart",
+  ],
   start: (run) => EtcdModel.start(run),
   cluster: { etcdUrl: () => URL },
   // The witness must keep up with the history.

@@ -117,6 +117,12 @@ class FilesModel {
     if (++this.#restores <= RESTORES_MAX) this.#spawn(this.#copies.backUp(pace));
   }
 
+  /** A range moves while the groups are saved. */
+  backUpDuringMove(caller: Caller, pauseMs: number, target: number): void {
+    this.backUp(caller, { pauseMs });
+    this.#spawn(this.#run.move(0, target, 0, false));
+  }
+
   salvage(_: Caller, losesPower: boolean): void {
     if (++this.#restores <= RESTORES_MAX) this.#spawn(this.#copies.salvage(losesPower));
   }
@@ -165,7 +171,17 @@ class FilesModel {
 
 testModel("the files of a group keep its rows for all their readers, and go when nobody needs them", {
   runs: 5,
+  quickRuns: 1,
   commands: COMMANDS,
+  conditions: [
+    "a node restarts as it renames or removes a snapshot",
+    "the copy of a group is interrupted",
+    "a replica comes back after its files have gone",
+    "a file with rows rots",
+    "a move ends during a backup",
+    "a backup outlasts a restart",
+    "a group goes on while its frozen snapshot is read",
+  ],
   nodes: [1, 3],
   prepare: (run) => new Nodes(run),
   start: (run, nodes) => new FilesModel(run, nodes).begin(),

@@ -67,6 +67,7 @@ class KeyspacesModel {
       if (kind !== "changes") this.#watchers.assertMayDropChanges();
       fc.pre(kind === "changes");
       const restarts = this.#run.cluster.nodes.reduce((sum, node) => sum + node.startCount - Number(node.isUp), 0);
+      if (changes.some(({ cause }) => cause === "expired")) this.#run.hit("a key expires");
       for (const { key, entry = null, cause = "command" } of changes)
         this.#ledger.witness(space, key, { revision, entry, cause }, LATE_MS + restarts * RESTART_MS);
     }
@@ -97,6 +98,7 @@ class KeyspacesModel {
       const parameters = await withRevisions(keyspace, name, drawn);
       const [call, what] = [this.#ledger.begin(caller), `${space} ${name} ${JSON.stringify(parameters)}`];
       const answer = this.#ledger.write(what, call, space, (step, real) => this.#apply(step, name, parameters, real));
+      const { moveCount, startCount } = this.#run;
       const sent = name === "transaction" ? commit(keyspace, ...parameters) : keyspace[name](...parameters);
       const { revision, ...real } = await sent.catch((error) => {
         if (error.refusal === undefined) throw error;
@@ -104,6 +106,9 @@ class KeyspacesModel {
         return { refusal: error.refusal };
       });
       this.#ledger.end(call);
+      if (this.#run.moveCount > moveCount) this.#run.hit("a move ends during a write");
+      if (this.#run.startCount > startCount) this.#run.hit("a write is answered across a restart");
+      if (name === "transaction" && real.refusal !== undefined) this.#run.hit("a transaction is refused");
       answer(real.refusal === undefined ? asOperation(real) : real, revision);
       if (this.#run.isSerial && what.includes("ttlMs")) await this.#awaitExpiries(keyspace);
       return real.refusal ?? real.value ?? real.bytes ?? real.swapped ?? real.succeeded ?? real.count;
@@ -175,15 +180,30 @@ class KeyspacesModel {
     });
   }
 
-  scan(caller: Caller, space: string, range, options, readerMs: number) {
+  scan(caller: Caller, space: string, range, options, readerMs: number, meanwhile = () => caller.sleep(readerMs)) {
     return this.#read(caller, options, async (call) => {
       const entries = [];
-      for await (const entry of this.#keyspaceOf(caller, space).scan(range, options))
-        if (entries.push(entry) === 1) await caller.sleep(readerMs);
+      let { moveCount } = this.#run;
+      for await (const entry of this.#keyspaceOf(caller, space).scan(range, options)) {
+        if (entries.length > 0 && this.#run.moveCount > moveCount) this.#run.hit("a move ends amid a scan");
+        ({ moveCount } = this.#run);
+        if (entries.push(entry) === 1) await meanwhile();
+      }
       const hasMore = options.limit > 0 && entries.length === options.limit ? undefined : false;
       this.#endPage(call, space, range, options, entries, hasMore);
       return entries.map(({ key }) => key);
     });
+  }
+
+  /** A range moves after the first key of a scan. */
+  async scanAroundMove(caller: Caller, descending: boolean, target: number, isWide: boolean) {
+    await this.fill(caller);
+    const move = async () => {
+      const { moveCount } = this.#run;
+      await this.#run.move(0, target, 0, isWide);
+      for (let ms = 0; ms < 300 && this.#run.moveCount === moveCount; ms += 10) await caller.sleep(10);
+    };
+    await this.scan(caller, SPACES[0]!, ALL, { descending }, 0, move);
   }
 
   count(caller: Caller, space: string, range, options) {
@@ -262,10 +282,13 @@ class KeyspacesModel {
     const [space, { rival }] = [SPACES[0]!, this.#run];
     await Promise.all([this.follow(caller, space, ""), this.watch(caller, space, ALL, options, 0)]);
     await whileCutOff(this.#run, caller, async () => {
+      const { moveCount } = this.#run;
       for (const [index, writes] of churn.entries()) {
         if (index === 1) await this.#run.move(0, target, 0, false);
         for (const [name, ...parameters] of writes) await this[name](rival, space, ...parameters);
       }
+      if (this.#run.moveCount > moveCount && caller.client.sockets.size === 0)
+        this.#run.hit("a move ends while a watcher is cut off");
     });
   }
 
@@ -345,8 +368,18 @@ async function withRevisions(keyspace: Keyspace, name: string, parameters) {
 
 testModel("keyspaces and their watches agree with a map, while their ranges move", {
   runs: 10,
+  quickRuns: 3,
   stepsMax: 130,
   commands: COMMANDS,
+  conditions: [
+    "a move ends during a write",
+    "a move ends amid a scan",
+    "a move ends while a watcher is cut off",
+    "a watch resumes by a cursor from before a move",
+    "a write is answered across a restart",
+    "a transaction is refused",
+    "a key expires",
+  ],
   start: (run) => new KeyspacesModel(run).start(),
   agesMs: [0, AGE_MS],
   targets: [

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { compare, operation } from "@quorate/kv";
 import fc from "fast-check";
-import { whileCutOff } from "./harness/rivals.ts";
+import { interleave, whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
-import { COMMANDS } from "./kv/commands.ts";
+import { COMMANDS, KEYS } from "./kv/commands.ts";
 import { pageOf, PlainStep, Refusal, select } from "./kv/plain-store.ts";
 import { assertSame, type End, Timeline, type Write } from "./kv/timeline.ts";
 import { Watchers } from "./kv/watchers.ts";
@@ -52,6 +52,7 @@ class KvModel {
             cause === "expired" ? expiresAfterMs > 0 && expiresAfterMs <= seenMs : this.#endedSessions.has(session),
             `${key} is deleted too early at ${revision}: ${cause}`,
           );
+        if (cause !== "command") this.#run.hit(cause === "expired" ? "a key expires" : "a key ends with its session");
         if (cause !== "command") this.#ends.push({ revision, key, cause, check });
       }
     }
@@ -79,6 +80,7 @@ class KvModel {
     const { id: session } = await caller.client.client.session();
     this.#sessions.set(caller, session);
     const [floor, writer] = [this.#acknowledged, { session, beganMs: this.#run.world.nowMs }];
+    const { startCount } = this.#run;
     const what = `${name} ${JSON.stringify(parameters)}`;
     const answer = await caller.shield(async () => {
       try {
@@ -90,10 +92,12 @@ class KvModel {
         assert.ok(revision >= floor + (isQuery ? 0 : 1), `${what} has a revision from before its start`);
         if (isQuery) this.#judges.push((timeline) => judge(new PlainStep(timeline.keysAt(revision), null!)));
         else this.#writes.push({ ...writer, revision, judge });
+        if (this.#run.startCount > startCount) this.#run.hit("a write is answered across a restart");
         this.#note(caller, revision);
         return real.value ?? real.bytes ?? real.swapped ?? real.succeeded ?? real.count ?? real.previous?.text;
       } catch (error) {
         if (error.refusal === undefined) throw error;
+        if (name === "transaction") this.#run.hit("a transaction is refused");
         this.#judgeRefusal(error.refusal, floor, (keys) =>
           new PlainStep(keys, { ...writer, revision: Infinity })[name](...parameters),
         );
@@ -169,32 +173,80 @@ class KvModel {
   }
 
   count(caller: Caller, range, options) {
+    const floor = this.#floorOf(caller, options);
     return this.#read(caller, options, async (kv, real) => {
       const { revision, count } = await kv.count(range, real);
-      return { revision, found: count, expect: (keys) => select(keys, range).length };
+      if (revision > 0 || !this.#mayHaveDropped(floor + 1))
+        return { revision, found: count, expect: (keys) => select(keys, range).length };
+      this.#judges.push((timeline) => {
+        const states = timeline.keysBetween(floor, Infinity).map((keys) => select(keys, range).map(({ key }) => key));
+        const ever = [...new Set(states.flat())];
+        const always = ever.filter((key) => states.every((keys) => keys.includes(key)));
+        assert.ok(count >= always.length && count <= ever.length, `a count without a revision gives ${count}`);
+      });
+      return null;
     });
   }
 
   /** A scan does not tell its revision. Without `back`, any since its start may explain it. */
-  async scan(caller: Caller, range, options, readerMs: number) {
+  async scan(caller: Caller, range, options, readerMs: number, meanwhile = () => caller.sleep(readerMs)) {
     const floor = this.#floorOf(caller, options);
     const expect = (keys) => select(keys, range, options).slice(0, options.limit || Infinity);
     const summary = (entries) => entries.map(({ key, modRevision }) => `${key} ${modRevision}`).join();
     await this.#unlessCompacted(options, async (real) => {
       const found = [];
-      for await (const entry of this.#kvOf(caller).scan(range, real))
-        if (found.push(entry) === 1) await caller.sleep(readerMs);
+      for await (const entry of this.#kvOf(caller).scan(range, real)) if (found.push(entry) === 1) await meanwhile();
+      const mayHaveGoneOn = real.atRevision === undefined && this.#mayHaveDropped(floor + 1);
       this.#judges.push((timeline) => {
-        const states = timeline.keysBetween(real.atRevision ?? floor, real.atRevision ?? Infinity).map(expect);
-        assertSame(found, states.find((each) => summary(each) === summary(found)) ?? states[0], "scan");
+        const states = timeline.keysBetween(real.atRevision ?? floor, real.atRevision ?? Infinity);
+        const snapshot = states.map(expect).find((each) => summary(each) === summary(found));
+        if (snapshot !== undefined || !mayHaveGoneOn) return assertSame(found, snapshot ?? expect(states[0]), "scan");
+        this.#run.hit("a scan goes on at a later revision");
+        assertReadsOfKeys(found, states, range, options);
       });
     });
+  }
+
+  /** A rival changes keys on both sides of the first page of a scan, and the history drops its revision. */
+  async scanThroughCompaction(caller: Caller, descending: boolean): Promise<void> {
+    const putAll = (writer: Caller) =>
+      this.transaction(
+        writer,
+        [],
+        KEYS.map((key) => ["put", key, "1", {}]),
+        [],
+      );
+    await putAll(caller);
+    await this.scan(caller, { prefix: "" }, { descending }, 0, () => this.#changeAndCompact(putAll));
+  }
+
+  /** The history drops the revision of a count between its pages. */
+  countThroughCompaction(caller: Caller, key: string): Promise<void> {
+    let isCounted = false;
+    const act = async () => {
+      await this.#changeAndCompact((rival) => this.put(rival, key, "1", {}));
+      // The first act comes before the first page.
+      if (++acts === 2 && !isCounted) this.#run.hit("the history drops the revision of a count");
+    };
+    let acts = 0;
+    const count = () => this.count(caller, { prefix: "" }, {}).then(() => (isCounted = true));
+    return interleave(this.#run, caller, count, [act, act]);
+  }
+
+  async #changeAndCompact(change: (rival: Caller) => Promise<unknown>): Promise<void> {
+    const { rival, world } = this.#run;
+    await change(rival);
+    const { lastRevision } = await rival.client.kv.status();
+    await world.until(() => (this.#changed.at(-1) ?? 0) >= lastRevision);
+    await this.compact(rival, 0);
   }
 
   async #read(caller: Caller, options, read): Promise<void> {
     const floor = this.#floorOf(caller, options);
     await this.#unlessCompacted(options, async (real) => {
-      const { revision, found, expect } = await read(this.#kvOf(caller), real);
+      const answer = await read(this.#kvOf(caller), real);
+      if (answer === null) return;
+      const { revision, found, expect } = answer;
       if (real.atRevision !== undefined) assert.equal(revision, real.atRevision);
       else assert.ok(revision >= floor, `a read with ${JSON.stringify(options)} sees ${revision}, before ${floor}`);
       if (real.atRevision === undefined && !["stale", "session"].includes(options.level)) this.#note(caller, revision);
@@ -209,14 +261,19 @@ class KvModel {
       await read({ ...options, ...(atRevision && { atRevision }) });
     } catch (error) {
       if (error.code === "TOO_STALE" && ["stale", "session"].includes(options.level)) return;
-      if (error.code !== "COMPACTED") throw error;
+      if (error.code !== "COMPACTED" || atRevision === undefined) throw error;
+      this.#run.hit("a read of the past finds its revision dropped");
       this.#assertDropped(error.detail.size + 1);
     }
   }
 
   #assertDropped(revision: number): void {
+    assert.ok(this.#mayHaveDropped(revision), `the history has lost ${revision} without a reason`);
+  }
+
+  #mayHaveDropped(revision: number): boolean {
     const isShort = Object.keys(this.#run.world.lowLimits).some((name) => name.startsWith("kv.history"));
-    assert.ok(isShort || revision <= this.#compactedTo, `the history has lost ${revision} without a reason`);
+    return isShort || revision <= this.#compactedTo;
   }
 
   async status(caller: Caller) {
@@ -250,7 +307,10 @@ class KvModel {
   async watch(caller: Caller, range, drawn, back: number | null, readerMs: number): Promise<void> {
     const [floor, fromRevision] = [this.#acknowledged, back === null ? undefined : this.#changed.at(-1 - back)];
     const options = { ...drawn, ...(fromRevision && { fromRevision }) };
-    const onDropped = (revision) => this.#assertDropped(revision);
+    const onDropped = (revision) => {
+      this.#run.hit("a watch falls behind the history");
+      this.#assertDropped(revision);
+    };
     const from = await this.#watchers.watch(caller, this.#kvOf(caller), range, options, readerMs, onDropped);
     assert.ok(fromRevision ? from === fromRevision - 1 : from >= floor, `a watch starts after ${from}`);
   }
@@ -273,6 +333,13 @@ class KvModel {
 
   stopWatching(caller: Caller, isGentle: boolean): Promise<void> {
     return this.#watchers.stop(caller, isGentle);
+  }
+
+  /** A caller seldom has an ephemeral key when it vanishes by chance. */
+  async vanishWithKey(caller: Caller, key: string): Promise<void> {
+    await this.put(caller, key, "1", { ephemeral: true });
+    const lane = this.#run.callers.indexOf(caller);
+    if (lane >= 0) await this.#run.vanish(lane);
   }
 
   vanished(caller: Caller): void {
@@ -324,12 +391,40 @@ class KvModel {
   }
 }
 
+/** A scan that has gone on is a read of each key up to its end, each in any of the states. */
+function assertReadsOfKeys(found, states, range, options): void {
+  const all = select(new Map(KEYS.map((key) => [key, { key }])), range, options).map(({ key }) => key);
+  const keys = found.map(({ key }) => key);
+  assert.deepEqual(keys, all.filter((key) => keys.includes(key)).slice(0, options.limit || Infinity));
+  const end = keys.length === options.limit ? all.indexOf(keys.at(-1)) + 1 : all.length;
+  for (const key of all.slice(0, end)) {
+    const entry = found.find((each) => each.key === key) ?? null;
+    const possible = states.map((state) => select(state, range, options).find((each) => each.key === key) ?? null);
+    assertSame(
+      entry,
+      possible.at(possible.findIndex((each) => each?.modRevision === entry?.modRevision)),
+      `scan of ${key}`,
+    );
+  }
+}
+
 const isRead = ([name]): boolean => name === "get" || name === "range";
 
 testModel("the key-value store and its watches agree with a map", {
   runs: 17,
+  quickRuns: 4,
   stepsMax: 140,
   commands: COMMANDS,
+  conditions: [
+    "a scan goes on at a later revision",
+    "the history drops the revision of a count",
+    "a read of the past finds its revision dropped",
+    "a watch falls behind the history",
+    "a key expires",
+    "a key ends with its session",
+    "a write is answered across a restart",
+    "a transaction is refused",
+  ],
   start: (run) => new KvModel(run),
   client: { sessionTtlMs: SESSION_TTL_MS },
   // The witness must keep up with the history.

@@ -57,6 +57,7 @@ const COMMANDS = {
   writeOutside: [2, recent],
   pause: [3, fc.constantFrom(30, 30, 150, 700)],
   freeze: [1, fc.constantFrom(1_200, 2_200)],
+  acquireAndFreeze: [1, fc.tuple(fc.constantFrom("l/0", "l/c")), fc.record(waiting), fc.constantFrom(900, 2_200)],
   close: [1],
 } as const;
 
@@ -174,6 +175,8 @@ class LocksModel {
   #endSession(session: number, step): void {
     const caller = this.#all.find((each) => each.session === session)?.caller;
     assert.ok(caller === undefined || this.isExcused(caller), "a session ends without a reason");
+    if (this.#locks.claims.some((claim) => claim.session === session && holds(claim)))
+      this.run.hit("a session ends while it holds a lock");
     this.#endRevisions.set(session, step.revision);
     this.#locks.endSession(session, step);
   }
@@ -356,6 +359,12 @@ class LocksModel {
     client.process.resume();
   }
 
+  /** A freeze at a random moment seldom finds a holder. */
+  async acquireAndFreeze(caller: Caller, names: string[], options, ms: number): Promise<void> {
+    await this.#start(caller, "acquire", names, { ...options, holdMs: 900 + ms, shared: true }, true);
+    await this.freeze(caller, ms);
+  }
+
   async close(caller: Caller): Promise<void> {
     const wasCalm = !this.isExcused(caller);
     const sinceMs = this.run.world.nowMs;
@@ -409,7 +418,18 @@ class LocksModel {
 
 testModel("locks and elections agree with a list of claims", {
   runs: 16,
+  quickRuns: 4,
   commands: COMMANDS,
+  conditions: [
+    "a holder is revoked",
+    "a waiter is granted after a lock delay",
+    "a waiter is granted several locks at once",
+    "a waiter is granted permits",
+    "a lock is granted to a caller that has given up",
+    "a frozen holder loses its lock",
+    "a lock in jeopardy is held again",
+    "a session ends while it holds a lock",
+  ],
   start: (run) => new LocksModel(run),
   cluster: TAPPED,
   client: { sessionTtlMs: SESSION_TTL_MS },

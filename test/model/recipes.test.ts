@@ -48,6 +48,7 @@ const COMMANDS = {
   stopWork: [1],
   retryFailed: [1],
   pause: [3, fc.constantFrom(30, 150, 600)],
+  vanish: [2],
   freeze: [1, fc.constantFrom(1_200, 2_800)],
 } as const;
 
@@ -102,9 +103,20 @@ function startRecipes(run: Run) {
 
 testModel("the recipes keep the promises of their pages", {
   runs: 12,
+  quickRuns: 3,
   // Recipes see no nodes, and three cost much more.
   nodes: [1, 1, 1, 1, 1, 1, 1, 3],
   commands: COMMANDS,
+  conditions: [
+    "a leader that has lost its lock leads again",
+    "a leader follows one whose work has not ended",
+    "a periodic job runs after one that has died",
+    "a rate limiter grants after a whole period of waiting",
+    "the address of a dead process disappears",
+    "a valid configuration follows an invalid one",
+    "a job of a dead worker runs again",
+    "a failed job is put back and runs",
+  ],
   start: startRecipes,
   client: { sessionTtlMs: SESSION_TTL_MS },
 });

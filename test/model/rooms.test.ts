@@ -9,7 +9,7 @@ import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { definitionsOf, formatOf, loadRelease, MACHINES, RESULT_BYTES_MAX, splitAddress } from "./rooms/code.ts";
 import { DEPLOYED_COMMANDS, KEYED_COMMANDS } from "./rooms/commands.ts";
-import { type Kind, RoomsModel } from "./rooms/rooms-model.ts";
+import { CONDITIONS, type Kind, RoomsModel } from "./rooms/rooms-model.ts";
 
 /** With small results, a room of a few KiB is large. */
 const SMALL_RESULTS = {
@@ -74,9 +74,11 @@ class KeyedModel extends RoomsModel {
 
 testModel("keyed machines do what their calls, timers, effects and sessions say, once and in order", {
   runs: 5,
+  quickRuns: 1,
   stepsMax: 110,
   nodes: [1, 1, 1, 1, 1, 3],
   commands: KEYED_COMMANDS,
+  conditions: CONDITIONS,
   limits: SESSION_LIMITS,
   start: (run) => new KeyedModel(run, keyedKind(run)),
   cluster: { ...SMALL_RESULTS, machines: Object.values(MACHINES) },
@@ -118,6 +120,7 @@ class DeployedModel extends RoomsModel {
   #inForce = 0;
   #deploys = Promise.resolve();
   #alarms = 0;
+  readonly #openCalls = new Set<Pick<Caller, "client">>();
 
   protected override expectFormat(level?: string) {
     const oldest = level === "stale" || level === "session" ? 1 : this.#inForce;
@@ -142,6 +145,14 @@ class DeployedModel extends RoomsModel {
     }));
   }
 
+  override async call(caller: Pick<Caller, "client">, index: number, drawn) {
+    const open = { client: caller.client };
+    this.#openCalls.add(open);
+    const answer = await super.call(caller, index, drawn).finally(() => this.#openCalls.delete(open));
+    if (this.#begun > this.#inForce) this.run.hit("a call is answered during a deploy");
+    return answer;
+  }
+
   /** It fails, and so do the calls before it in its transaction. */
   callHanging(caller: Caller, index: number, action, before) {
     if (before === undefined) return this.call(caller, index, action);
@@ -155,6 +166,8 @@ class DeployedModel extends RoomsModel {
       const faults = runnerFaultsOf(process.clock);
       if (process.clock.nowMs() < faults.killedMs + KILL_PAUSE_MS) continue;
       faults.mishap = how === "idle" ? null : how;
+      const isCalled = [...this.#openCalls].some(({ client }) => client.process.isAlive);
+      if (how === "idle" && isCalled && [...faults.living].length > 0) this.run.hit("a runner is killed during a call");
       if (how === "idle") for (const runner of faults.living) runner.kill();
     }
   }
@@ -181,9 +194,11 @@ class DeployedModel extends RoomsModel {
 
 testModel("deployed rooms do what their calls, timers and effects say, once and in order, through deploys", {
   runs: 5,
+  quickRuns: 1,
   stepsMax: 110,
   nodes: [1, 1, 1, 1, 1, 3],
   commands: DEPLOYED_COMMANDS,
+  conditions: [...CONDITIONS, "a call is answered during a deploy", "a runner is killed during a call"],
   limits: SESSION_LIMITS,
   async start(run) {
     const model = new DeployedModel(run, deployedKind(run));

@@ -93,11 +93,37 @@ class SchedulesModel {
       other.state === "running" && !other.signal.aborted && other.scheduler.caller.client.process.isRunning;
     if (this.#runsOf(scheduler.calendar.name).some(isValid))
       this.#run.spawn(Promise.reject(new Error("two runs overlap")));
+    this.#noteConditions(scheduler);
     this.#runs.push(run);
     scheduler.runs.push(run);
     await scheduler.caller.sleep(takesMs);
     run.state = throws ? "threw" : "returned";
     if (throws) throw new Error("on purpose");
+  }
+
+  #noteConditions(scheduler: Scheduler): void {
+    const { hit, world } = this.#run;
+    const { calendar } = scheduler;
+    const last = this.#runsOf(calendar.name).at(-1);
+    if (last === undefined) return;
+    if (last.state === "threw") hit("a run follows one that has thrown");
+    if (last.state === "running") hit("a run follows one whose process has died or stalled");
+    if (last.scheduler.calendar !== calendar) hit("a run follows one of another calendar");
+    if (nextTime(calendar, nextTime(calendar, this.#dateAt(last.startMs))) <= this.#dateAt(world.nowMs))
+      hit("one run makes up for several times");
+  }
+
+  /** The caller vanishes during a run, if it gets one. */
+  async dieInRun(caller: Caller, calendar: Calendar): Promise<void> {
+    const { world, callers, hasFaults } = this.#run;
+    if (!hasFaults) return;
+    this.schedule(caller, calendar);
+    await caller.sleep(SOON_MS / 4);
+    this.#plan.unshift({ takesMs: 700, throws: false });
+    this.skip(caller, calendar, 0, 30);
+    await world.sleep(SOON_MS / 2);
+    const runner = this.#runsOf(calendar.name).findLast(({ state }) => state === "running")?.scheduler.caller;
+    if (callers.includes(runner!)) await this.#run.vanish(callers.indexOf(runner!));
   }
 
   async end(): Promise<void> {
@@ -195,6 +221,11 @@ const SCHEDULES_TEST = {
     skip: [3, calendar, fc.constantFrom(0, 0, 0, 2), fc.constantFrom(30, 200)],
     wait: [5, fc.constantFrom(30, 250)],
   },
+  conditions: [
+    "a run follows one that has thrown",
+    "a run follows one of another calendar",
+    "one run makes up for several times",
+  ],
   start: (run) => new SchedulesModel(run),
   client: { sessionTtlMs: SESSION_TTL_MS },
 };
@@ -205,4 +236,9 @@ testModel("without faults, a schedule runs once for the times that have come", {
   isCalm: true,
 });
 
-testModel("a schedule repeats only the runs that were not recorded, and none overlap", { ...SCHEDULES_TEST, runs: 6 });
+testModel("a schedule repeats only the runs that were not recorded, and none overlap", {
+  ...SCHEDULES_TEST,
+  runs: 6,
+  commands: { ...SCHEDULES_TEST.commands, dieInRun: [1, calendar] },
+  conditions: [...SCHEDULES_TEST.conditions, "a run follows one whose process has died or stalled"],
+});

@@ -20,6 +20,7 @@ class Thrown extends Error {}
 class TransactionsModel {
   readonly #run: Run;
   readonly #history = new History<State>(EMPTY);
+  readonly #committing = new Set<Caller>();
   #runCount = 0;
 
   constructor(run: Run) {
@@ -39,8 +40,12 @@ class TransactionsModel {
       const added = kind === "call" ? rest[0] : (method === "when" ? compare : operation)[kind](...rest);
       atomic[method](this.#targetOf(caller, name), added, ...(method === "call" ? [options] : []));
     }
+    const commit = (options) => {
+      this.#committing.add(caller);
+      return atomic.commit(options).finally(() => this.#committing.delete(caller));
+    };
     const effect = (state, real) => runAtomic(state, additions, real, this.#run.isSerial);
-    const answer = await this.#record(caller, additions, haste, (options) => atomic.commit(options), effect);
+    const answer = await this.#record(caller, additions, haste, commit, effect);
     // Where a page ends depends on the limits.
     return { ...answer, results: answer?.results?.filter(({ kind }) => kind !== "range") };
   }
@@ -49,7 +54,9 @@ class TransactionsModel {
 
   async transact(caller: Caller, script, throws = false, idempotencyKey: string | null = null, haste = null) {
     let trace: Trace = { reads: [], writes: [] };
+    let tries = 0;
     const run = async (transaction) => {
+      if (++tries === 3) this.#run.hit("the function of a transaction runs three times");
       const own: Trace = (trace = { reads: [], writes: [] });
       // The models of rooms, tables and queues have the others.
       const tx = this.#run.cover("Transaction", transaction, ["room", "table", "queue"]);
@@ -65,6 +72,8 @@ class TransactionsModel {
     const effect = (state, real) => runTransact(state, trace, idempotencyKey, real, this.#run.isSerial);
     const what = [script, throws, idempotencyKey];
     const answer = await this.#record(caller, what, haste, send, effect);
+    if (answer?.value !== undefined && answer.value !== trace.end?.value)
+      this.#run.hit("an idempotency key returns an earlier result");
     return [answer?.code, trace.reads];
   }
 
@@ -166,6 +175,7 @@ class TransactionsModel {
       return real === APPLIED && wouldApply ? APPLIED : expected;
     });
     const options = this.#optionsOf(caller, this.#run.isSerial ? null : haste);
+    const { hit, moveCount, startCount } = this.#run;
     const answer = await send(options).then(plainOf, async (error) => {
       if (error instanceof Thrown) return { thrown: error.message };
       const { code, detail } = error;
@@ -176,8 +186,12 @@ class TransactionsModel {
       if (Object.keys(options).length === 0 || error.outcome === undefined) throw error;
       const { outcome } = error.outcome === "unknown" ? await caller.client.client.settle(error.request) : error;
       assert.ok(outcome === "applied" || outcome === "not-applied", outcome);
+      if (error.outcome === "unknown" && outcome === "applied")
+        hit("a call with an unknown outcome is settled as applied");
       return outcome === "applied" ? APPLIED : undefined;
     });
+    if (this.#run.moveCount > moveCount) hit("a move ends during a call");
+    if (this.#run.startCount > startCount) hit("a call is answered across a restart");
     if (answer === undefined) cancel();
     else end(answer);
     return answer;
@@ -189,6 +203,10 @@ class TransactionsModel {
     const controller = new AbortController();
     void caller.sleep(haste.ms).then(() => controller.abort());
     return { signal: controller.signal };
+  }
+
+  vanished(caller: Caller): void {
+    if (this.#committing.has(caller)) this.#run.hit("a caller vanishes during its commit");
   }
 
   async end(): Promise<void> {
@@ -208,8 +226,17 @@ class TransactionsModel {
 
 testModel("transactions over rooms and keyspaces in several groups are strictly serializable", {
   runs: 12,
+  quickRuns: 3,
   stepsMax: 90,
   commands: COMMANDS,
+  conditions: [
+    "the function of a transaction runs three times",
+    "an idempotency key returns an earlier result",
+    "a call with an unknown outcome is settled as applied",
+    "a move ends during a call",
+    "a call is answered across a restart",
+    "a caller vanishes during its commit",
+  ],
   start: (run) => new TransactionsModel(run).start(),
   cluster: { groups: 3, machines: Object.values(MACHINES) },
   agesMs: [7_200_000, 0, 14_400_000],

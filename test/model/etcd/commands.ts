@@ -107,5 +107,6 @@ export const COMMANDS = {
   leader: [2, name],
   observe: [1, name],
   askAboutCluster: [2, fc.constantFrom("MemberList", "Status", "Alarm", "Defragment", "Authenticate", "Check")],
+  listAfterRestart: [1, fc.nat(2)],
   pause: [2, fc.constantFrom(100, 900)],
 } as const;

@@ -72,6 +72,7 @@ export class Elections {
     const [second, before] = [{ ...first, call }, modRevisionOf(first)];
     this.#enter(second);
     while (isWaiting(second) && modRevisionOf(first) === before) await this.#run.world.sleep(5);
+    if (isWaiting(first) && isWaiting(second)) this.#run.hit("a waiting contender repeats its call");
     if (isWaiting(first)) cancel(first);
   }
 
@@ -88,10 +89,12 @@ export class Elections {
     const mustWait = ({ keys } = this.#timeline.latest) => keys.has(key) && leaderOf({ keys }, name)!.key !== key;
     this.#patience.keep(null, `${key} is answered once it has won or gone`, () => !isWaiting(contender) || mustWait());
     const judge = (error: string | undefined): void => {
+      if (error === UNKNOWN && !contender.isCancelled) this.#run.hit("the call of a contender ends with its node");
       if (error === UNKNOWN) return this.#allowDeletion(key);
       if (error === LEASE_NOT_FOUND) return this.#leases.judge(lease, true, call);
       if (error !== undefined) {
         assert.equal(error, "mutex: session is expired");
+        this.#run.hit("a contender loses its key while it waits");
         const hasGone = ({ keys, revision }: State) => !keys.has(key) && this.#timeline.at(revision - 1).keys.has(key);
         return this.#keys.judgeSome(floor, call.endedMs, `the end of ${key}`, hasGone);
       }
@@ -148,6 +151,7 @@ export class Elections {
     if (error === UNKNOWN) return this.#keys.allow(asked);
     if (error !== undefined) {
       assert.equal(error, "election: not leader");
+      this.#run.hit("a former leader proclaims");
       return this.#keys.judgeSome(floor, call.endedMs, error, (state) => hasEnded(state, leader));
     }
     const responses = [{ response_put: { ...response, prev_kv: null } }];

@@ -36,6 +36,7 @@ export const COMMANDS = {
   setBudget: [6, node, fc.constantFrom(0, 0, 2_000, 20_000, Infinity)],
 
   backUp: [2, pace],
+  backUpDuringMove: [1, fc.constantFrom(30, 200), fc.nat(3)],
   download: [6, node, group, flag, pace],
   inspect: [1, node, flag],
   salvage: [1, flag],
@@ -55,5 +56,5 @@ export const COMMANDS = {
   lackDescriptors: [1, node, flag, faultMs],
   failSync: [1, node],
   rotEverywhere: [1, fc.nat(), fc.option(fc.nat(40), { nil: undefined })],
-  rot: [1, node, fc.nat(), fc.nat(), fc.constantFrom("flip", "flip", "unreadable", "vanish")],
+  rot: [3, node, fc.nat(), fc.nat(), fc.constantFrom("flip", "flip", "unreadable", "vanish")],
 } as const;

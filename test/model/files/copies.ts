@@ -40,7 +40,7 @@ export class Copies {
 
   /** Does what `quorate snapshot save` does. Only a full or failing disk may prevent that. */
   async backUp({ pauseMs, abandonsAfter }: Pace): Promise<void> {
-    const { world, cluster } = this.#run;
+    const { world, cluster, moveCount, startCount } = this.#run;
     const [client, endRead, beganMs] = [this.#run.connect(), this.#rows.beginRead(), world.nowMs];
     const abandoned = new Error("abandoned");
     let [parts, tries, restarts, isSaved] = [0, 0, 0, false];
@@ -64,6 +64,8 @@ export class Copies {
       );
       const possible = endRead();
       isSaved = true;
+      if (this.#run.moveCount > moveCount) this.#run.hit("a move ends during a backup");
+      if (this.#run.startCount > startCount) this.#run.hit("a backup outlasts a restart");
       await this.checkRestore("a backup", file, possible);
     } catch (error) {
       const isSpoiled = !isSaved && this.#nodes.wasHit(["full", "unreadable", "failed sync"], beganMs - 1_000);
@@ -119,6 +121,7 @@ export class Copies {
       ({ slot, bytesTotal } = part);
       parts.push(part.bytes);
     }
+    if (freezes && replica.state().appliedTo > slot) this.#run.hit("a group goes on while its frozen snapshot is read");
     this.#finishedMs.set(group, this.#run.world.nowMs);
     const save: WriteSnapshot = async (writer) => {
       await writer.write(concatenate(parts));

@@ -40,7 +40,10 @@ export class Faults {
   restartAt(kind: DiskOperation["kind"], skipped: number, how: "kill" | "stop" | "power", hitsAll: boolean): void {
     const isSuch = (_: VirtualNode, operation: DiskOperation) =>
       operation.kind === kind && operation.path.startsWith("snapshot/") && skipped-- === 0;
-    this.#strikeAt(isSuch, ({ id }) => this.#run.restart(0, hitsAll ? "all" : id - 1, how, 20));
+    this.#strikeAt(isSuch, ({ id }) => {
+      if (kind === "rename" || kind === "remove") this.#run.hit("a node restarts as it renames or removes a snapshot");
+      return this.#run.restart(0, hitsAll ? "all" : id - 1, how, 20);
+    });
   }
 
   fillDisk(index: number | "all", freeBytes: number, copiesOnWrite: boolean, ms: number) {
@@ -83,6 +86,7 @@ export class Faults {
     const path = paths[fileIndex % paths.length]!;
     const position = place % memory.bytes(path).length;
     this.#nodes.noteFault("rot", node);
+    if (isRowFile(path)) this.#run.hit("a file with rows rots");
     if (how === "flip") node.disk.damage.flipBit(path, position, place % 8);
     else if (how === "vanish") memory.deleteDurably(path);
     else memory.makeBlockUnreadable(path, position);
@@ -100,10 +104,12 @@ export class Faults {
     end();
     const isReceiving = (at: VirtualNode, { kind, path, position }: DiskOperation) =>
       at === node && kind === "write" && path.endsWith(".part") && position > 0;
-    const interrupt = () =>
-      interruption === "cut"
+    const interrupt = () => {
+      this.#run.hit("the copy of a group is interrupted");
+      return interruption === "cut"
         ? this.#hit("cut", node, CUT_MS_MAX, world.cut(node, cluster.others(node)))
         : this.#run.restart(0, interruption === "receiver" ? index : index + 1, "power", 200);
+    };
     if (interruption !== "none") this.#strikeAt(isReceiving, interrupt);
     await written;
   }
@@ -127,6 +133,7 @@ export class Faults {
       return [...voters, ...nonVoters].some((member) => member.node === node.id);
     };
     if (waitsForRemoval) await world.until(async () => hasLeft() || isMember(), 20_000);
+    if (hasLeft()) this.#run.hit("a replica comes back after its files have gone");
     await this.#changeVoters(group, this.#nodes.all);
     end();
   }

@@ -2,25 +2,25 @@
 import assert from "node:assert/strict";
 
 export class Conditions {
-  /** The runs in which each condition held, by its name. */
-  readonly #runs: Map<string, Set<number>>;
-  #runCount = 0;
+  /** By name. */
+  readonly counts: Record<string, number>;
+  #held = new Set<string>();
 
   constructor(names: readonly string[] = []) {
-    this.#runs = new Map(names.map((name) => [name, new Set()]));
-  }
-
-  get counts(): Record<string, number> {
-    return Object.fromEntries([...this.#runs].map(([name, runs]) => [name, runs.size]));
+    this.counts = Object.fromEntries(names.map((name) => [name, 0]));
   }
 
   /** Returns the function by which a new run records that a condition holds. */
   beginRun(): (name: string) => void {
-    const run = ++this.#runCount;
+    const held = (this.#held = new Set());
     return (name) => {
-      const runs = this.#runs.get(name);
-      assert.ok(runs !== undefined, `"${name}" is not among the conditions of this model`);
-      runs.add(run);
+      assert.ok(Object.hasOwn(this.counts, name), `"${name}" is not among the conditions of this model`);
+      held.add(name);
     };
+  }
+
+  /** Counts the last run. Only one that was judged to its end says anything about its conditions. */
+  endRun(): void {
+    for (const name of this.#held) this.counts[name]! += 1;
   }
 }

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { basename, dirname } from "node:path";
 import { test } from "node:test";
+import { testFilesNamed } from "../../runner/find.ts";
 import { Conditions } from "./conditions.ts";
 import { History } from "./history.ts";
 import { Interfaces } from "./interfaces.ts";
+import { Tally } from "./tally.ts";
 
 const write = (value: number) => (state) => void (state.value = value);
 const read = (state) => state.value;
@@ -47,12 +51,38 @@ test("a method counts as used only after it has succeeded", async () => {
   assert.deepEqual(interfaces.unused, ["Door.lock", "Door.paint"]);
 });
 
-test("a condition counts once for each run in which it held, and must be declared", () => {
+test("a condition counts once for each whole run in which it held, and must be declared", () => {
   const conditions = new Conditions(["rain", "snow"]);
-  const [first, second] = [conditions.beginRun(), conditions.beginRun()];
-  first("rain");
-  first("rain");
-  second("rain");
-  assert.deepEqual(conditions.counts, { rain: 2, snow: 0 });
-  assert.throws(() => first("hail"), /"hail" is not among the conditions/u);
+  const skipped = conditions.beginRun();
+  skipped("snow");
+  const hit = conditions.beginRun();
+  hit("rain");
+  hit("rain");
+  skipped("snow");
+  conditions.endRun();
+  assert.deepEqual(conditions.counts, { rain: 1, snow: 0 });
+  assert.throws(() => hit("hail"), /"hail" is not among the conditions/u);
+});
+
+test("a soak lists each failure, and each condition that has held in none of its turns", () => {
+  const tally = new Tally();
+  const failures = [7, 8].map((seed) => ({ seed, error: "wrong\n at a place" }));
+  tally.add("a.ts", { name: "a", programs: 2, conditions: { rain: 1, snow: 0, hail: 0 }, failures });
+  tally.add("a.ts", { name: "a", programs: 3, conditions: { rain: 0, snow: 2, hail: 0 }, failures: [] });
+  tally.add("b.ts", { name: "b", programs: 1, conditions: { hail: 1 }, failures: [] });
+  assert.deepEqual(tally.problems, [
+    "FAILED: MODEL_SEED=7 MODEL_RUNS=1 npm test -- a.ts\n  wrong",
+    "FAILED: MODEL_SEED=8 MODEL_RUNS=1 npm test -- a.ts\n  wrong",
+    "MISSED: a.ts: hail",
+  ]);
+  assert.deepEqual(tally.filesInDebt, ["a.ts"]);
+  assert.deepEqual(tally.describe().slice(0, 3), ["a: 5 programs", "      1  rain", "      2  snow"]);
+});
+
+test("the slow tests have the long run of each model", () => {
+  const models = testFilesNamed("model").filter((file) => basename(dirname(file)) === "model");
+  const imported = testFilesNamed("model/long").flatMap((file) =>
+    readFileSync(file, "utf8").match(/[\w-]+\.test\.ts/gu),
+  );
+  assert.deepEqual(new Set(imported), new Set(models.map((file) => basename(file))));
 });

@@ -28,7 +28,7 @@ export class Patience {
 
   constructor(run: Run) {
     this.#run = run;
-    this.#knownStartCount = this.#startCount;
+    this.#knownStartCount = this.#run.startCount;
     run.spawn(this.#keepWatch());
   }
 
@@ -63,7 +63,7 @@ export class Patience {
   async #keepWatch(): Promise<never> {
     for (const { world, callers } = this.#run; ; await world.sleep(TICK_MS)) {
       if (!this.#isCalm()) this.#noteFault(null);
-      this.#knownStartCount = this.#startCount;
+      this.#knownStartCount = this.#run.startCount;
       // A client's backoff goes on from that of an earlier fault, unless its connection has lasted for a second.
       const mayBackOff = world.nowMs < (this.#recoveredAtMs.get(null) ?? -Infinity) + RECOVERY_MS.max;
       for (const { client } of callers)
@@ -88,10 +88,6 @@ export class Patience {
 
   #isCalm(): boolean {
     const roles = this.#run.cluster.nodes.map((node) => node.replica()?.state().role);
-    return roles.includes("leader") && !roles.includes(undefined) && this.#startCount === this.#knownStartCount;
-  }
-
-  get #startCount(): number {
-    return this.#run.cluster.nodes.reduce((sum, node) => sum + node.startCount, 0);
+    return roles.includes("leader") && !roles.includes(undefined) && this.#run.startCount === this.#knownStartCount;
   }
 }

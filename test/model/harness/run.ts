@@ -134,6 +134,11 @@ export class Run {
     return (this.#rival ??= new Caller(this.connect()));
   }
 
+  /** How often nodes have started. If it grows during a call, the call has met a restart. */
+  get startCount(): number {
+    return this.cluster.nodes.reduce((sum, node) => sum + node.startCount, 0);
+  }
+
   /** Fails the run if `work` fails. Nothing waits for it. */
   spawn(work: Promise<unknown>): void {
     work.catch(this.#fail);

@@ -82,6 +82,7 @@ export const COMMANDS = {
   read: [2, space, key, some({ level })],
   range: [5, space, range, some({ ...paging, level })],
   scan: [5, space, range, some({ ...paging, level }), readerMs],
+  scanAroundMove: [1, flag, fc.nat(5), flag],
   count: [2, space, range, some({ level })],
   listTenants: [1],
   listKeyspaces: [1],

@@ -21,6 +21,8 @@ interface Chain {
   readonly start: Call;
   readonly reported: { key: string }[];
   cursor: string;
+  /** The moves before the cursor. */
+  moveCount?: number;
   /** The present loop. An earlier one reports nothing more. */
   reader?: Watcher;
 }
@@ -77,11 +79,13 @@ export class Watchers {
     });
     const first = await watch.started();
     if (chain.reader !== reader) return;
-    chain.cursor = first;
+    if (cursor !== "" && this.#run.moveCount > chain.moveCount)
+      this.#run.hit("a watch resumes by a cursor from before a move");
+    Object.assign(chain, { cursor: first, moveCount: this.#run.moveCount });
     const read = async () => {
       for await (const event of watch) {
         if (chain.reader !== reader) return;
-        chain.cursor = watch.cursor;
+        Object.assign(chain, { cursor: watch.cursor, moveCount: this.#run.moveCount });
         if (event.kind === "compacted") this.assertMayDropChanges();
         else if (event.kind === "progress") assert.ok(options.progress, "nobody has asked for progress");
         else chain.reported.push(...plainChanges(event.changes).map((each) => ({ ...each, revision: event.revision })));

@@ -95,6 +95,8 @@ export const COMMANDS = {
   range: [3, range, some({ ...paging, ...freshness })],
   scan: [3, range, some({ ...paging, ...freshness }), readerMs],
   count: [2, range, some(freshness)],
+  scanThroughCompaction: [1, flag],
+  countThroughCompaction: [1, key],
   status: [1],
   compact: [1, fc.nat(8)],
   lookBack: [1, churn],
@@ -102,4 +104,5 @@ export const COMMANDS = {
   follow: [1, fc.oneof(range, fc.constantFrom("", "a/"))],
   outage: [2, churn, watching, fc.constantFrom(0, 0, 0, 1, 8)],
   stopWatching: [1, flag],
+  vanishWithKey: [1, key],
 } as const;

@@ -89,6 +89,7 @@ export class Acquisition {
     this.claim = claim;
     if (claim?.state === "revoked" && !this.#wasRevoked) {
       this.#wasRevoked = true;
+      this.#context.run.hit("a holder is revoked");
       const hasHeard = () => this.isOver || (this.held !== null && (this.held.revoked || this.#hasEnded(this.held)));
       this.#expect("the news of its revocation", hasHeard, SESSION_TTL_MS / 3);
     }
@@ -99,6 +100,11 @@ export class Acquisition {
     this.#wasDelayed ||= isDelayedNow;
     if (holds(claim) && !holds(before)) {
       this.#tokens.push(claim!.token);
+      const { hit } = this.#context.run;
+      if (this.#wasDelayed) hit("a waiter is granted after a lock delay");
+      if (before !== undefined && this.wish.names.length > 1) hit("a waiter is granted several locks at once");
+      if (before !== undefined && this.wish.mode === "permits") hit("a waiter is granted permits");
+      if (this.#isAnswered || this.#abort.signal.aborted) hit("a lock is granted to a caller that has given up");
       this.#expect("the news of its grant", () => this.#isAnswered);
     }
     if (holds(before) && !holds(claim)) this.#judgeEnd();
@@ -111,6 +117,7 @@ export class Acquisition {
     if (held === null || !this.caller.client.process.isAlive || this.#hasEnded(held)) return;
     if (this.wasForcedNow) return this.#expect("the news of its loss", () => this.#hasEnded(held), SESSION_TTL_MS / 3);
     assert.ok(this.caller.client.process.isStopped, `${this.#what}: its signal is late`);
+    this.#context.run.hit("a frozen holder loses its lock");
     assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" }, `${this.#what} is trusted too long`);
     assert.deepEqual([held.state, held.remainingMs()], ["lost", 0]);
   }
@@ -178,6 +185,7 @@ export class Acquisition {
     if (!holds(this.claim)) this.#judgeEnd();
     const states = [held.state];
     held.onState((state) => {
+      if (state === "held" && states.at(-1) === "jeopardy") run.hit("a lock in jeopardy is held again");
       states.push(state);
       if (state === "lost") this.withdrawsAtMs = run.world.nowMs + this.wish.delayMs;
       run.spawn(Promise.resolve().then(() => this.#judgeState(states, held)));

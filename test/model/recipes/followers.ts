@@ -46,6 +46,9 @@ export class Followers {
           ofService().some((each) => each.address === gone && mayHaveGone(each)),
           `${gone} disappears`,
         );
+      const isOfDead = (each) =>
+        !each.client.process.isAlive && told?.includes(each.address) && !addresses.includes(each.address);
+      if (ofService().some(isOfDead)) this.#scene.run.hit("the address of a dead process disappears");
       told = addresses;
     };
     const found = await this.#start(own, "DiscoveredService", discover(client, service, { onChange }));
@@ -104,6 +107,7 @@ export class Followers {
     };
     const onChange = (next, previous) => {
       assert.equal(previous, current ?? previous);
+      if (isInvalid) this.#scene.run.hit("a valid configuration follows an invalid one");
       see((current = next));
     };
     const onInvalid = ({ code, message }) => {

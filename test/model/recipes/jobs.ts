@@ -52,6 +52,10 @@ export class Jobs {
       const attempt: Attempt = { client, signal, number, beganMs: this.#scene.nowMs, hasEnded: false };
       // The worker would take a failed assertion for a failed job.
       this.#scene.run.spawn(this.#judgeBeginning(job, attempt, id, concurrency - own.filter(goesOn).length));
+      if (job.attempts.at(-1)?.client.process.isAlive === false)
+        this.#scene.run.hit("a job of a dead worker runs again");
+      if (number <= job.attempts.at(-1)?.number && job.attempts.at(-1)!.number === OPTIONS.attemptsMax)
+        this.#scene.run.hit("a failed job is put back and runs");
       const action = job.plan[job.attempts.length];
       for (const list of [own, job.attempts]) list.push(attempt);
       await sleep(client, { hangs: Infinity, "is slow": 80 }[action] ?? 0, signal);

@@ -45,6 +45,8 @@ export class Leaders {
       );
       assert.ok(!candidate.stop.signal.aborted && !signal.aborted, "work begins after its signal");
       this.#judgeBeginning(token);
+      if (terms.length > 0) this.#scene.run.hit("a leader that has lost its lock leads again");
+      if (this.#terms.at(-1)?.hasEnded === false) this.#scene.run.hit("a leader follows one whose work has not ended");
       for (const list of [terms, this.#terms]) list.push(term);
       await sleep(client, workMs, signal);
       if (signal.aborted) {

@@ -37,6 +37,8 @@ export class Periods {
     const died = new Promise<[]>((resolve) => client.process.whenEnded(() => resolve([])));
     const job = async (signal: AbortSignal, { token }) => {
       this.#judgeRun(call);
+      if (this.#calls.some(({ work }) => work?.hasEnded === false))
+        scene.run.hit("a periodic job runs after one that has died");
       const work = { client, signal, hasEnded: false };
       Object.assign(call, { work, jobBeganMs: scene.nowMs, ...(fate !== "succeeds" && { counts: false }) });
       await sleep(client, jobMs);

@@ -64,6 +64,8 @@ export class Rates {
       assert.ok(mayCount.length >= limit || this.#scene.isShaken(client, beganMs), `${name} refuses below its limit`);
     }
     if (!isGranted) return;
+    if (waits && nowMs - beganMs >= periodMs)
+      this.#scene.run.hit("a rate limiter grants after a whole period of waiting");
     const earlier = this.#calls.slice(0, this.#calls.indexOf(call)).filter((each) => each.name === name);
     const isOvertaken = (each: Call) =>
       each.client === client && each.waits && each.endedMs > nowMs && !each.stop.signal.aborted;

@@ -29,6 +29,16 @@ const LATE_AFTER_RESTART_MS = 20_000;
 const REST_MS = 450;
 const GROUPS = [2, 3];
 
+export const CONDITIONS = [
+  "a move ends during a call",
+  "a call is answered across a restart",
+  "an idempotency key returns an earlier result",
+  "a room is deleted twice",
+  "a watch of all rooms is reset",
+  "a watch of all rooms resumes by its cursor",
+  "a watched room is too large to be sent",
+];
+
 export class RoomsModel {
   protected readonly run: Run;
   protected readonly sightings = new Sightings();
@@ -72,7 +82,10 @@ export class RoomsModel {
     const [call] = this.#plan(client, [[index, drawn]]);
     const { room, action } = call!;
     const noteWrite = this.#beginWrite(client);
+    const { moveCount, startCount } = this.run;
     const result = await this.#unlessFailing([call!], () => this.#kind.one(client, room).act(action));
+    if (this.run.moveCount > moveCount) this.run.hit("a move ends during a call");
+    if (this.run.startCount > startCount) this.run.hit("a call is answered across a restart");
     if (call!.outcome === "failed") return result;
     const { id, count, drawn: number } = result;
     assert.equal(id, splitAddress(room)[1]);
@@ -134,7 +147,10 @@ export class RoomsModel {
     this.#judges.push(() => {
       for (const each of attempts) for (const call of each) assert.equal(call.outcome === "applied", each === winner);
     });
-    if (winner !== calls) return "repeated";
+    if (winner !== calls) {
+      this.run.hit("an idempotency key returns an earlier result");
+      return "repeated";
+    }
     noteRead(readRoom, hasState(state));
     for (const call of calls) noteWrite(call);
     // Nothing comes between the read and the calls.
@@ -358,6 +374,7 @@ export class RoomsModel {
       if (isSame && before.effects.length === 0) {
         const past = new Past(this.#calls, lives, rules);
         past.judge();
+        if ([...lives.values()].some((journals) => journals.length > 2)) this.run.hit("a room is deleted twice");
         if ((pending = past.pending).length === 0) return past;
       }
       const effects = [];

@@ -54,6 +54,7 @@ export class Watchers {
         assert.fail("a watch has ended by itself");
       } catch (error) {
         if (error.code !== "TOO_LARGE") throw error;
+        this.#run.hit("a watched room is too large to be sent");
         note("stale", isLarge);
       }
     });
@@ -71,9 +72,11 @@ export class Watchers {
       const watch = this.#run.cover("RoomsWatch", client.watchAll(options));
       try {
         for await (const event of watch) {
+          if (cursor) this.#run.hit("a watch of all rooms resumes by its cursor");
           if (event.kind === "synced") isSynced = true;
           else if (event.kind === "reset") {
             isSynced = false;
+            if (states.size > 0) this.#run.hit("a watch of all rooms is reset");
             for (const room of rooms) if (event.includes(splitAddress(room)[1])) states.delete(room);
           } else this.#noteChange(copy, `${name}:${event.key}`, event);
           if (watcher.isLeaving) return;
@@ -88,6 +91,7 @@ export class Watchers {
 
   #noteChange({ rooms, states }: Copy, room: string, { kind, state = UNREADABLE }): void {
     assert.ok(rooms.includes(room), `watchAll reports ${room}`);
+    if (kind !== "deleted" && state === UNREADABLE) this.#run.hit("a watched room is too large to be sent");
     if (kind === "deleted") states.delete(room);
     else states.set(room, state);
     const look = kind === "deleted" ? (step) => !isStored(step) : (step) => isStored(step) && lookOf(state)(step);

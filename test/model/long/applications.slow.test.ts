@@ -1,0 +1,3 @@
+import "./long.ts";
+import "../queues.test.ts";
+import "../tables.test.ts";

@@ -1,0 +1,4 @@
+import "./long.ts";
+import "../files.test.ts";
+import "../keyspaces.test.ts";
+import "../transactions.test.ts";

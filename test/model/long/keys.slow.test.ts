@@ -1,0 +1,4 @@
+import "./long.ts";
+import "../etcd.test.ts";
+import "../kv.test.ts";
+import "../locks.test.ts";

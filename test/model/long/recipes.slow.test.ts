@@ -1,0 +1,4 @@
+import "./long.ts";
+import "../recipes.test.ts";
+import "../rooms.test.ts";
+import "../schedules.test.ts";
