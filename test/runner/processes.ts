@@ -17,6 +17,7 @@ const LONG_FILES = [
   /^compat\/upgrade-/u,
   /^(?:release|crash)\/.*\.slow\./u,
   /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|shares|shrink|calls))\.slow\./u,
+  /^model\/long\//u,
   /^server\/(?:small-heap|full-memory)\./u,
   /^paxos\/explore\/bugs\./u,
   /^placement\/(?:histories|moves)\./u,

@@ -59,7 +59,7 @@ const COMMON = {
   callAndMove: [3, room, action],
   sendAroundMove: [1, room, room, burst, fc.constantFrom("sender", "sender", "target")],
   relay: [2, room, oneIn(2, room), flag],
-  transact: [4, room, calls, oneIn(2, fc.constantFrom("first", "second", "third"))],
+  transact: [4, room, calls, oneIn(2, fc.constantFrom("first", "first", "second"))],
   callWithoutChange: [1, room],
   read: [4, room, level],
   query: [2, room, level],

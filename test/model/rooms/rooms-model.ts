@@ -50,7 +50,7 @@ export class RoomsModel {
   readonly #watchers: Watchers;
   readonly #calls: Call[] = [];
   /** The transactions of each idempotency key. */
-  readonly #attempts = Object.fromEntries(["first", "second", "third"].map((key) => [key, [] as Call[][]]));
+  readonly #attempts = Object.fromEntries(["first", "second"].map((key) => [key, [] as Call[][]]));
   readonly #judges: ((past: Past) => void)[] = [];
   /** The jobs of the actions that no journal has. */
   readonly #silentJobs: string[] = [];
