@@ -258,7 +258,7 @@ class EtcdModel {
   /** Lists the members as soon as the cluster is calm after a restart. */
   async listAfterRestart(caller: Caller, index: number): Promise<void> {
     const { world, cluster, hasFaults } = this.#run;
-    if (cluster.nodes.length === 1 || !hasFaults || this.#run.isSerial) return;
+    if (cluster.nodes.length === 1 || !hasFaults) return;
     await this.#run.restart(0, index, "kill", 50);
     await world.sleep(100);
     for (let ms = 0; ms < 3_000 && this.#patience.wasTroubled(null, world.nowMs); ms += 50) await caller.sleep(50);
