@@ -120,7 +120,6 @@ class DeployedModel extends RoomsModel {
   #inForce = 0;
   #deploys = Promise.resolve();
   #alarms = 0;
-  readonly #openCalls = new Set<Pick<Caller, "client">>();
 
   protected override expectFormat(level?: string) {
     const oldest = level === "stale" || level === "session" ? 1 : this.#inForce;
@@ -146,9 +145,12 @@ class DeployedModel extends RoomsModel {
   }
 
   override async call(caller: Pick<Caller, "client">, index: number, drawn) {
-    const open = { client: caller.client };
-    this.#openCalls.add(open);
-    const answer = await super.call(caller, index, drawn).finally(() => this.#openCalls.delete(open));
+    const { nodes } = this.run.cluster;
+    const faults = nodes.flatMap(({ process }) => (process?.isAlive ? [runnerFaultsOf(process.clock)] : []));
+    const killedMs = faults.map((each) => each.killedMs);
+    const answer = await super.call(caller, index, drawn);
+    if (faults.some((each, place) => each.killedMs > killedMs[place]!))
+      this.run.hit("a runner is killed during a call");
     if (this.#begun > this.#inForce) this.run.hit("a call is answered during a deploy");
     return answer;
   }
@@ -166,8 +168,6 @@ class DeployedModel extends RoomsModel {
       const faults = runnerFaultsOf(process.clock);
       if (process.clock.nowMs() < faults.killedMs + KILL_PAUSE_MS) continue;
       faults.mishap = how === "idle" ? null : how;
-      const isCalled = [...this.#openCalls].some(({ client }) => client.process.isAlive);
-      if (how === "idle" && isCalled && [...faults.living].length > 0) this.run.hit("a runner is killed during a call");
       if (how === "idle") for (const runner of faults.living) runner.kill();
     }
   }

@@ -56,6 +56,7 @@ class TransactionsModel {
     let trace: Trace = { reads: [], writes: [] };
     let tries = 0;
     const run = async (transaction) => {
+      this.#committing.delete(caller);
       if (++tries === 3) this.#run.hit("the function of a transaction runs three times");
       const own: Trace = (trace = { reads: [], writes: [] });
       // The models of rooms, tables and queues have the others.
@@ -64,6 +65,7 @@ class TransactionsModel {
       const name = `run ${++this.#runCount}`;
       own.end = throws ? { thrown: name } : { value: name };
       if (throws) throw new Thrown(name);
+      if (own.writes.length > 0) this.#committing.add(caller);
       return name;
     };
     const send = async (options) => ({
@@ -72,6 +74,7 @@ class TransactionsModel {
     const effect = (state, real) => runTransact(state, trace, idempotencyKey, real, this.#run.isSerial);
     const what = [script, throws, idempotencyKey];
     const answer = await this.#record(caller, what, haste, send, effect);
+    this.#committing.delete(caller);
     if (answer?.value !== undefined && answer.value !== trace.end?.value)
       this.#run.hit("an idempotency key returns an earlier result");
     return [answer?.code, trace.reads];
