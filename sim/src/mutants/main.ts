@@ -31,7 +31,8 @@ const USAGE = `npm run sim:mutants -- [options]
   --shrink S          maximum CPU time for shrinking a failure, in seconds (default 120)
   --quick             skips shrinking and control runs
   --jobs N            number of mutants to work on at the same time (default 1)
-  --resume FILE       saves each result to this file, and skips steps whose result it already has
+  --resume FILE       saves each result to this file, and skips steps whose result it already has;
+                      a survivor is hunted again if --cpu-minutes has grown
   --anew              ignores earlier results of the selected mutants
   --table FILE        writes the kill table of all results, with runs and CPU times; "-" prints it
   --json              prints results as JSON lines`;

@@ -8,7 +8,7 @@ import type { Mutant } from "./mutant.ts";
 export type Step = "hunt" | "shrink" | "control";
 
 /** The options that determine which steps a mutant needs. */
-export interface PlanOptions extends Pick<HuntOptions, "seconds" | "shrinkCpuSecondsMax"> {
+export interface PlanOptions extends Pick<HuntOptions, "seconds" | "cpuMinutes" | "shrinkCpuSecondsMax"> {
   readonly control: boolean;
 }
 
@@ -17,7 +17,8 @@ export function nextStep(mutant: Mutant, result: HuntResult | undefined, options
   if (result === undefined || result.patches !== checksumOf(mutant) || result.seconds !== options.seconds)
     return "hunt";
   const { kill, control } = result;
-  if (kill === null) return null;
+  // A survivor gets another hunt if that may take longer. The second allows for rounding.
+  if (kill === null) return result.cpuSeconds + 1 < options.cpuMinutes * 60 ? "hunt" : null;
   if (options.shrinkCpuSecondsMax > 0 && !kill.isSmall) return "shrink";
   const isControlled = control !== null && String(control.without) === String(faultsOmittedInControl(mutant));
   return options.control && !isControlled && mutant.needs === undefined ? "control" : null;

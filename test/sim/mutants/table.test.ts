@@ -91,7 +91,7 @@ test("the control run of a mutant that needs only contention may find it; for an
 });
 
 test("what is known is not done again: a kill is made small, then controlled; other patches or lengths of runs are another hunt", () => {
-  const wishes = { seconds: 20, shrinkCpuSecondsMax: 60, control: true };
+  const wishes = { seconds: 20, cpuMinutes: 1, shrinkCpuSecondsMax: 60, control: true };
   const known = resultOf(ONE, true);
   const rough = { ...known, kill: { ...known.kill!, isSmall: false } };
   assert.equal(nextStep(ONE, undefined, wishes), "hunt");
@@ -101,5 +101,7 @@ test("what is known is not done again: a kill is made small, then controlled; ot
   assert.equal(nextStep(ONE, rough, { ...wishes, shrinkCpuSecondsMax: 0, control: false }), null);
   assert.equal(nextStep(ONE, { ...known, control: null }, wishes), "control");
   assert.equal(nextStep({ ...ONE, revealedBy: "contention" }, known, wishes), "control");
-  assert.equal(nextStep(ONE, resultOf(ONE, false), wishes), null);
+  const survivor = { ...resultOf(ONE, false), cpuSeconds: 60 };
+  assert.equal(nextStep(ONE, survivor, wishes), null);
+  assert.equal(nextStep(ONE, survivor, { ...wishes, cpuMinutes: 2 }), "hunt");
 });
