@@ -368,10 +368,7 @@ export class Ghost extends IgnoringObserver {
     const value = record.kind === "accepted" ? this.values.valueOf(record.entry) : null;
     this.#listener?.recordProduced(node, record, value);
     node.unsynced.push(record);
-    if (record.kind === "faulty" && record.regainedAt !== undefined) {
-      node.regained.push({ slot: record.regainedAt, ballot: node.promised });
-      node.everPromised = Math.min(node.everPromised, node.promised);
-    }
+    if (record.kind === "faulty" && record.regainedAt !== undefined) this.#regainVote(node);
     if (record.kind === "promised") {
       node.promised = Math.max(node.promised, record.ballot);
       const existingBallot = this.ballots.get(record.ballot);
@@ -385,6 +382,37 @@ export class Ghost extends IgnoringObserver {
     } else if (record.kind === "accepted") {
       node.addVote(record.entry.slot, record.entry.ballot, value!, this.eventCount);
     }
+  }
+
+  /**
+   * Notes what a node may forget once it has regained its vote (rule 5). The slot in its record does not count: it keeps the
+   * duty for each vote that may have chosen an entry, and for each promise that a leader or a running candidate can use.
+   */
+  #regainVote(node: GhostNode): void {
+    let votedBallot = 0;
+    let slot = node.chosenTo;
+    for (const [votedSlot, { ballot }] of node.everDurable.votes) {
+      // A higher ballot is that of a chosen entry which the node has copied.
+      if (ballot > node.everPromised) continue;
+      votedBallot = Math.max(votedBallot, ballot);
+      if (this.log.voteIn(votedSlot, ballot)?.isChosen === true) slot = Math.max(slot, votedSlot);
+    }
+    node.regained.push({ slot, ballot: node.promised });
+    const owed = this.#hasRunningCandidate(node, node.everPromised) ? node.everPromised : votedBallot;
+    node.everPromised = Math.max(owed, Math.min(node.everPromised, node.promised));
+  }
+
+  /** Whether the process that has prepared `ballot` still runs, on another voter of the members that `node` knows. */
+  #hasRunningCandidate(node: GhostNode, ballot: number): boolean {
+    const prepared = this.ballots.get(ballot);
+    if (prepared === undefined || prepared.node === node.id) return false;
+    const { isAlive, life, member } = this.node(prepared.node);
+    const voters = node.membership?.members.voters ?? [];
+    return (
+      isAlive &&
+      life === prepared.life &&
+      voters.some((each) => each.node === member.node && each.incarnation === member.incarnation)
+    );
   }
 
   override settled(_node: number, request: RequestId, settlement: Settlement, revisionBefore: number): void {

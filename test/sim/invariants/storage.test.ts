@@ -46,3 +46,42 @@ test("a vote that was never written violates M1 even if the record of the leavin
   assert.equal(violatesM1({ isDamaged: true, leaving: "nothing", recovered: entryOf(2, B1) }), true);
   assert.equal(violatesM1({ isDamaged: true, leaving: "nothing", recovered: { ...CHANGE, ballot: B3 } }), true);
 });
+
+/** Node 2 loses its promise, and records that it has regained its vote in `ballot`, with no slot chosen. */
+function regainVote(scene: Scene, ballot: number): void {
+  scene.tell.diskDamaged(2);
+  scene.begins(2, { promisedLost: true });
+  scene.outputs(2, {
+    records: [
+      { kind: "promised", ballot },
+      { kind: "faulty", slots: [], regainedAt: 0 },
+    ],
+    promised: ballot,
+  });
+}
+
+test("a regained vote excuses the loss of a vote only if that has chosen nothing, whatever slot the node records", () => {
+  const findAfterVotesOf = (...voters: number[]): readonly string[] => {
+    const scene = new Scene();
+    scene.leads(1, B1, 2);
+    for (const node of voters) scene.votes(node, entryOf(1, B1));
+    regainVote(scene, B3);
+    scene.begins(2, { promised: B3 });
+    return scene.found;
+  };
+  assert.deepEqual(findAfterVotesOf(2), []);
+  assert.deepEqual(findAfterVotesOf(1, 2), ["M2"]);
+});
+
+test("a regained vote excuses a lower promise only if the candidate has ended", () => {
+  const findAfter = (isCandidateDead: boolean): readonly string[] => {
+    const scene = new Scene();
+    for (const node of [3, 2]) scene.promises(node, B3);
+    if (isCandidateDead) scene.ghost.node(3).isAlive = false;
+    regainVote(scene, B1);
+    scene.begins(2, { promised: B1 });
+    return scene.found;
+  };
+  assert.deepEqual(findAfter(true), []);
+  assert.deepEqual(findAfter(false), ["A1"]);
+});
