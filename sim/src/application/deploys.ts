@@ -3,13 +3,12 @@ import { QuorateError } from "@quorate/base";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { ScenarioRun } from "../scenarios/scenario.ts";
+import { eventually } from "../world/patience.ts";
 import { withRoomGlobals } from "../world/room-globals.ts";
 import { simulatedRunners } from "../world/runners.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 
 const TRY_MS = 2_000;
-/** A deploy must be in force this long after its first try. */
-const DEPLOY_MS_MAX = 120_000;
 
 /** Throws as a runner would, for instance if `state` uses the clock. */
 export function loadModule(module: object): AppCode {
@@ -61,16 +60,16 @@ export class Deploys {
       startRunner: simulatedRunners(() => app),
     };
     const options = { force: true, timeoutMs: TRY_MS };
-    for (const endMs = world.nowMs + DEPLOY_MS_MAX; ; await world.sleep(100)) {
+    await eventually(world, "U3", async () => {
       try {
         const plan = await planDeploy(operator, clock, bundle, options);
-        if ((await applyDeploy(operator, clock, bundle, plan, options)).behind.length === 0)
-          return await operator.close();
+        if ((await applyDeploy(operator, clock, bundle, plan, options)).behind.length === 0) return "";
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         if (error.code === "BAD_OPTION") this.#run.fail("U1", `deploys[${release - 1}] is refused. ${error.message}`);
       }
-      if (world.nowMs > endMs) this.#run.fail("U3", `release ${release} is not in force after ${DEPLOY_MS_MAX} ms`);
-    }
+      return `release ${release} is not in force`;
+    });
+    await operator.close();
   }
 }

@@ -1,9 +1,7 @@
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { ScenarioRun } from "../scenarios/scenario.ts";
+import { eventually } from "../world/patience.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
-
-/** The versions must be in force this long after the faults have ended. */
-const ACTIVATION_MS_MAX = 60_000;
 
 /** Moves the nodes of one run to the machines of the next release. */
 export class RollingUpgrade {
@@ -46,12 +44,10 @@ export class RollingUpgrade {
 
   /** Without this, the invariants could pass under the old versions. */
   async awaitActivation(cluster: VirtualCluster): Promise<void> {
-    const { world } = this.#run;
-    const endMs = world.nowMs + ACTIVATION_MS_MAX;
-    for (let behind = this.#findBehind(cluster); behind !== undefined; behind = this.#findBehind(cluster)) {
-      if (world.nowMs > endMs) this.#run.fail("K1", `version ${behind.version} of "${behind.name}" is not in force`);
-      await world.sleep(100);
-    }
+    await eventually(this.#run.world, "K1", () => {
+      const behind = this.#findBehind(cluster);
+      return behind && `version ${behind.version} of "${behind.name}" is not in force`;
+    });
   }
 
   #findBehind({ nodes }: VirtualCluster): MachineDefinition<Shape> | undefined {

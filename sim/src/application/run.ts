@@ -9,6 +9,7 @@ import { configOf } from "../faults/swarm.ts";
 import { Random } from "../scenarios/random.ts";
 import { awaitRecovery } from "../scenarios/recovery.ts";
 import { runScenario, type ScenarioRun, type Strike } from "../scenarios/scenario.ts";
+import { eventually, type Problem } from "../world/patience.ts";
 import type { RunResult } from "../world/run-result.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { VirtualClient } from "../world/virtual-world.ts";
@@ -17,10 +18,6 @@ import { Deploys } from "./deploys.ts";
 import { APPLICATION_FAULTS, type ApplicationFault, type AnyOptions, type ApplicationRun } from "./options.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";
 
-/** A client must return within this time after the load. */
-const RETURN_MS_MAX = 60_000;
-/** The invariants wait this long for pending effects. */
-const DELIVERY_MS_MAX = 60_000;
 /** The part of the load in which the nodes are upgraded. The rest meets the new versions. */
 const UPGRADE_FRACTION = 0.5;
 
@@ -114,10 +111,9 @@ class Application {
     await this.#run.disturb({ ms: 1000 * seconds, clusters: [this.#cluster], workload: { move: this.#move } });
     await Promise.all([rolled, deployed]);
     await awaitRecovery(this.#cluster);
-    for (; this.#running.size > 0; await world.sleep(100)) {
-      if (world.nowMs > this.#loadEndMs + RETURN_MS_MAX)
-        this.#run.fail("K1", "a client has not returned a minute after isLoaded() became false");
-    }
+    await eventually(world, "K1", () =>
+      this.#running.size === 0 ? "" : "a client has not returned after isLoaded() became false",
+    );
     await this.upgrade?.awaitActivation(this.#cluster);
     await world.sleep(1000 * settleSeconds);
     await this.#awaitEffects();
@@ -135,19 +131,15 @@ class Application {
   async #awaitEffects(): Promise<void> {
     const { world } = this.#run;
     const admin = this.#cluster.connect();
-    const findPending = async (): Promise<string | null> => {
+    const findPending = async (): Promise<Problem> => {
       const { groups } = await admin.machine(catalogMachine).read(null);
       for (let group = MAIN_GROUP; group <= MAIN_GROUP + groups.length; group++) {
         for await (const { channel, reason } of listEffects(admin, group, false, {}))
           return `an effect from ${nameEnds(channel).join(" to ")} is not delivered${reason === "" ? "" : `: ${reason}`}`;
       }
-      return null;
+      return "";
     };
-    const endMs = world.nowMs + DELIVERY_MS_MAX;
-    for (let pending = await findPending(); pending !== null; pending = await findPending()) {
-      if (world.nowMs > endMs) this.#run.fail("K1", pending);
-      await world.sleep(500);
-    }
+    await eventually(world, "K1", findPending, { pollMs: 500 });
     await admin.close();
   }
 

@@ -8,6 +8,7 @@ import { MAIN_GROUP } from "../model/machines-under-test.ts";
 import { RESTORED_CLUSTER, RESTORED_MEMBER, startRestoredNode } from "../model/restored-node.ts";
 import type { SimulatedClient } from "../model/simulated-client.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
+import { STUCK_MS } from "../world/patience.ts";
 import { openBackup, refuseDamaged, saveBackup } from "./backup-file.ts";
 import { queriesOfGroup } from "./keyed-program.ts";
 import type { Program } from "./program.ts";
@@ -15,8 +16,6 @@ import { TALLY_MACHINE } from "./tally-machine.ts";
 
 const PAUSE_MS_MAX = 4000;
 const TIMEOUT_MS = 2000;
-/** The default of a call. A node that was just removed holds a read for `readWaitMs` before it refuses it. */
-const HEALED_TIMEOUT_MS = 10_000;
 /** The wall clock at a restore (in the year 2030), from which the new cluster takes its revisions. */
 const RESTORED_AT_MS = 1_900_000_000_000;
 
@@ -55,7 +54,7 @@ export async function saveAndRestore(
   const acknowledged = world.groups.map(({ checks }) => checks?.sessions.highestAnswered ?? 0);
   let bytes: Uint8Array;
   try {
-    bytes = await download(client, mayFail ? TIMEOUT_MS : HEALED_TIMEOUT_MS);
+    bytes = await download(client, mayFail ? TIMEOUT_MS : STUCK_MS);
     await refuseDamaged(bytes, client.process.clock, world.nodes);
   } catch (error) {
     if (mayFail && error instanceof QuorateError) return;

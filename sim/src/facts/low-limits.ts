@@ -149,6 +149,10 @@ export const LOW_VALUES: ReadonlyMap<string, readonly number[]> = byFullName(LOW
 /** The same for scenarios, which have these limits and more. */
 export const ALL_LOW_VALUES: typeof LOW_VALUES = byFullName(LOW_LIMITS, SCENARIO_LIMITS, KNOBS);
 
+export function areDefaults(limits: LowLimits = {}): boolean {
+  return Object.keys(limits).length === 0;
+}
+
 export function isKnownLimit(name: string): boolean {
   return ALL_LOW_VALUES.has(name) || Object.hasOwn(DATA_LIMITS, name);
 }

@@ -1,24 +1,20 @@
 import type { FramePart, PeerMessage } from "@quorate/log";
 import type { Sender } from "@quorate/paxos";
-import type { Report } from "../facts/catalogue.ts";
 import { type Coverage, MOMENT_PREFIX } from "../facts/coverage.ts";
 import { IgnoringObserver } from "../facts/observer.ts";
+import { describeBreach, STUCK_MS, type Waiter } from "../world/patience.ts";
 
 /** A leader rightly repeats some entries, because a late answer looks like a loss: so many, and half of all. */
 const REPEATS_MAX = 20;
 /** A call may wait for many others, so a bound on the mean finds more: it is so many times lower. */
 const MEAN_DIVISOR = 5;
+const PROMISE =
+  "a write takes one round trip (README.md), and a transaction two syncs (internals/protocol-transactions.md)";
 /** A node that is behind drops entries on purpose, and must get them again. */
 const DROPS = ["inbox-full", "entries-above-backlog", "entries-without-space", "ignored-accept-gap"];
 
 /** Makes a call, and judges its time. */
 export type Timed = (what: string, call: () => Promise<void>) => Promise<void>;
-
-interface World {
-  readonly report: Report;
-  readonly coverage: Coverage;
-  readonly nowMs: number;
-}
 
 interface Transfer {
   readonly slot: number;
@@ -27,44 +23,55 @@ interface Transfer {
   position: number;
 }
 
-/** Checks K10 and K11 in one cluster: without faults, calls end soon, and no work is done twice. */
+/**
+ * Checks K10 and K11 in one cluster: without faults, calls end soon, and no work is done twice. Under low limits, the calls
+ * only have to end (K1).
+ */
 export class DenseChecker extends IgnoringObserver {
-  readonly #world: World;
+  readonly #world: Waiter;
+  readonly #coverage: Coverage;
   /** By receiver, and then by group and sender. Null while faults may strike. */
   #transfers: Map<number, Map<string, Transfer>> | null = null;
   /** Names each entry that has arrived at a node, once for each time. Null outside the dense phase. */
   #arrivals: string[] | null = null;
 
-  constructor(world: World) {
+  constructor(world: Waiter, coverage: Coverage) {
     super();
     this.#world = world;
+    this.#coverage = coverage;
   }
 
   /** Most snapshots are copied right after the faults, so that check begins before the dense phase. */
   watchTransfers(isOn: boolean): void {
-    this.#transfers = isOn ? new Map() : null;
+    this.#transfers = isOn && this.#world.hasDefaultLimits ? new Map() : null;
   }
 
   /** Runs the dense phase, which ends when all callers have. None of their calls may take longer than `msMax`. */
   async run(msMax: number, callers: readonly ((timed: Timed) => Promise<void>)[]): Promise<void> {
-    const { coverage, report } = this.#world;
-    const countDrops = (): number => DROPS.reduce((sum, name) => sum + coverage.count(MOMENT_PREFIX + name), 0);
+    const { report, hasDefaultLimits } = this.#world;
+    const countDrops = (): number => DROPS.reduce((sum, name) => sum + this.#coverage.count(MOMENT_PREFIX + name), 0);
     const dropsBefore = countDrops();
     const arrivals: string[] = (this.#arrivals = []);
-    this.#transfers ??= new Map();
+    if (this.#transfers === null) this.watchTransfers(true);
     const timesMs: number[] = [];
     const timed: Timed = async (what, call) => {
       const beganMs = this.#world.nowMs;
       await call();
       const ms = Math.round(this.#world.nowMs - beganMs);
-      if (ms > msMax) report("K10", `${what} takes ${ms} ms without any fault, but may take ${msMax} ms`);
+      if (ms >= STUCK_MS) report("K1", `stuck for ${STUCK_MS} ms: ${what} does not end without any fault`);
+      if (hasDefaultLimits && ms > msMax)
+        report("K10", `${describeBreach({ ms: msMax, promise: PROMISE })}: ${what} takes ${ms} ms without any fault`);
       timesMs.push(ms);
     };
     await Promise.all(callers.map((caller) => caller(timed)));
+    this.#arrivals = this.#transfers = null;
+    if (!hasDefaultLimits) return;
     const meanMs = Math.round(timesMs.reduce((sum, ms) => sum + ms, 0) / timesMs.length);
     if (meanMs > msMax / MEAN_DIVISOR)
-      report("K10", `the mean call takes ${meanMs} ms without any fault, but may take ${msMax / MEAN_DIVISOR} ms`);
-    this.#arrivals = this.#transfers = null;
+      report(
+        "K10",
+        `${describeBreach({ ms: msMax / MEAN_DIVISOR, promise: PROMISE })}: the mean call takes ${meanMs} ms`,
+      );
     const needed = new Set(arrivals).size;
     if (arrivals.length - needed > REPEATS_MAX + needed / 2 && countDrops() === dropsBefore)
       report("K11", `the nodes need ${needed} entries, but get ${arrivals.length}, although none is lost`);
@@ -98,7 +105,7 @@ export class DenseChecker extends IgnoringObserver {
       const what = `${transfer.position} bytes of the snapshot of slot ${slot} of group ${group}`;
       this.#world.report("K11", `node ${node} had ${what}, and asks node ${to[0]} again from byte ${position} on`);
     }
-    if (position > 0 && transfer.position === 0) this.#world.coverage.hit("snapshot copied without faults");
+    if (position > 0 && transfer.position === 0) this.#coverage.hit("snapshot copied without faults");
     // A request for the end reports a damaged file, which must come again.
     transfer.position = position === transfer.bytesTotal ? 0 : position;
   }

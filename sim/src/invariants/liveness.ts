@@ -19,7 +19,7 @@ const BALLOTS_PER_NODE_MAX = 3;
 /**
  * Maximum time in milliseconds for which the core may have no open leader (one that accepts
  * requests) that all its members recognize. The check adds the length of the longest lease that was
- * granted.
+ * granted. The manual promises an election of about 0.6 s (operating/layouts.md).
  *
  * In this time, processes start and read their disks, an election takes up to four election
  * timeouts, and the new leader learns the chosen entries. A node whose vote is needed may also wait
@@ -48,6 +48,7 @@ const UNIT_BYTES_MAX = 2048;
  */
 export class LivenessChecker extends Checker {
   #core: readonly number[] = [];
+  #hasBounds = true;
   #healedMs = 0;
   /**
    * When the core last had an open leader that all its members recognize. Initially the time of
@@ -74,6 +75,11 @@ export class LivenessChecker extends Checker {
     this.#chosenAtHealing = this.ghost.log.chosenTo;
   }
 
+  /** Ends the bounds on time, ballots and messages, which hold only with the default limits. */
+  dropBounds(): void {
+    this.#hasBounds = false;
+  }
+
   /** Ends the checks of K1 to K3. */
   end(): void {
     this.#core = [];
@@ -81,7 +87,7 @@ export class LivenessChecker extends Checker {
 
   /** Checks the first part of K1: the core has an open leader, and all members recognize it. */
   override outputProduced({ id }: GhostNode, { openBallot, membership }: Output): void {
-    if (this.#core.length === 0) return;
+    if (this.#core.length === 0 || !this.#hasBounds) return;
     const { nowMs } = this.ghost;
     // The leader of an idle group produces no output, and still leads.
     if (this.#wasLed) this.#lastLedMs = nowMs;
@@ -124,7 +130,7 @@ export class LivenessChecker extends Checker {
     if (!this.#core.includes(node.id)) this.#checkCampaignOutsideCore(node.id, message.ballot);
     this.#ballots.add(message.ballot);
     const max = BALLOTS_PER_NODE_MAX * this.#core.length;
-    if (this.#ballots.size === max + 1) {
+    if (this.#hasBounds && this.#ballots.size === max + 1) {
       const ballots = [...this.#ballots].map(showBallot).join(", ");
       const healedForMs = (this.ghost.nowMs - this.#healedMs).toFixed(0);
       this.report(
@@ -165,7 +171,7 @@ export class LivenessChecker extends Checker {
 
   /** Checks at the end of a healed run that the number of messages stayed within bounds (K3). */
   checkMessageCount(): void {
-    if (this.#core.length === 0) return;
+    if (this.#core.length === 0 || !this.#hasBounds) return;
     const seconds = (this.ghost.nowMs - this.#healedMs) / 1000;
     const linkCount = this.#core.length * Math.max(1, this.ghost.run.nodes - 1);
     const entryCount = this.ghost.log.chosenTo - this.#chosenAtHealing;

@@ -5,6 +5,7 @@ import type { Composite } from "@quorate/machine";
 import type { Report } from "../facts/catalogue.ts";
 import type { RunConfig } from "../facts/config.ts";
 import { IgnoringObserver } from "../facts/observer.ts";
+import { PATIENT } from "../world/patience.ts";
 import { LAST_RELEASE, machinesOfRelease, type MachinesUnderTest } from "./machines-under-test.ts";
 import { hostLimitsOf, sessionLimitsOf } from "./node-limits.ts";
 import { ObservedReplica } from "../world/observed-replica.ts";
@@ -12,9 +13,6 @@ import { ObservedReplica } from "../world/observed-replica.ts";
 export const RESTORED_CLUSTER = "restored";
 /** The only node of a restored cluster. */
 export const RESTORED_MEMBER: FormedMember = { node: 1, incarnation: 1 };
-
-/** The node shares the process of a client, which faults may stop for a while. */
-const WRITE_MS_MAX = 60_000;
 
 /** The parts of the simulated world that a restored node uses. */
 interface RestoredNodeWorld {
@@ -74,7 +72,7 @@ export async function startRestoredNode(
     return fail(error as QuorateError);
   }
   const quorate = node.connectInProcess();
-  await quorate.kv.put("restored", "yes", { timeoutMs: WRITE_MS_MAX }).catch(fail);
+  await quorate.kv.put("restored", "yes", PATIENT).catch(fail);
   await quorate.close();
   await node.handOver();
   await node.close();

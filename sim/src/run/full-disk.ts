@@ -7,16 +7,11 @@ import type { VirtualNode } from "../world/virtual-node.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
 
 /**
- * Maximum time in milliseconds until the writes of a client fill the current log segment. A node
+ * For at most this many milliseconds, a client writes to fill the current log segment. A node
  * reserves the disk space of each segment in advance. It notices a full disk only when it creates
  * another segment, which it does when the current one is full.
  */
 export const FILLED_MS_MAX = 10_000;
-/**
- * Maximum time in milliseconds until a leader with a full disk hands over its leadership. The
- * leader tries this once a second, so there is time for a few attempts.
- */
-export const HANDOVER_MS_MAX = 5000;
 
 /**
  * Whether the disk of a healed leader of group 1 can be filled: clients can write large values, and

@@ -7,6 +7,7 @@ import { DO_NOTHING, type Undo, undoAll } from "../faults/strike.ts";
 import { areBothQuorums } from "../world/active-memberships.ts";
 import { MAIN_GROUP } from "../model/machines-under-test.ts";
 import type { ModelGroup } from "../model/model-group.ts";
+import { eventually, type Problem, type PromisedTime, type Waiter, type WaitOptions } from "../world/patience.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
 import { describeNode, isMember } from "./calm.ts";
@@ -26,8 +27,6 @@ const ANSWER_TIMEOUTS_MAX = 2;
 const TIMEOUT_GROWTH_MAX = 8;
 /** Time for the disk writes and messages of one command, in milliseconds. */
 const COMMAND_MS_MAX = 50;
-/** Time in which nodes start and elect a leader, in milliseconds. */
-const START_MS_MAX = 5000;
 /** Election timeouts after which the followers of a dead leader have usually given it up. */
 const NOTICED_TIMEOUTS = 3;
 /** Lifetime of the session that the test opens, in milliseconds. */
@@ -45,6 +44,7 @@ export class IdleGroupTest {
   readonly #core: readonly VirtualNode[];
   readonly #group: ModelGroup;
   readonly #runUntil: (endMs: number, isMet: () => boolean) => Promise<void>;
+  readonly #waiter: Waiter;
   readonly #bits: number;
   /**
    * Whether all nodes restart before the test. They then have forgotten the delays that the faults
@@ -58,10 +58,12 @@ export class IdleGroupTest {
   constructor(
     world: ModelCluster,
     core: readonly VirtualNode[],
+    waiter: Waiter,
     runUntil: (endMs: number, isMet: () => boolean) => Promise<void>,
   ) {
     this.#world = world;
     this.#core = core;
+    this.#waiter = waiter;
     this.#runUntil = runUntil;
     this.#bits = keyedBits(world.seed, Purpose.idleGroup, 0);
     this.#restartsFirst = this.#has(RESTARTS) && (this.#bits >>> 2) % 4 !== 0;
@@ -78,16 +80,20 @@ export class IdleGroupTest {
     }
     if (this.#restartsFirst) {
       this.#restart(this.#core);
-      await this.#runUntil(time.nowMs + START_MS_MAX, () => groups.every(({ operator }) => operator.leader() !== null));
+      const findLeaderless = (): Problem => {
+        const group = groups.find(({ operator }) => operator.leader() === null);
+        return group && `group ${group.id} has no leader after a restart of all nodes`;
+      };
+      await eventually(this.#waiter, "K1", findLeaderless, { pollMs: RETRY_MS });
     }
     await this.#untilIdle();
     if (this.#world.violation !== null) return;
-    await this.#expectAnswer("W2", this.#disturb(), this.#answerMsMax);
+    await this.#expectAnswer("W2", this.#disturb(), { within: this.#answerTime });
     const words = this.#world.violation === null && this.#has(RESTARTS) ? this.#stopMainGroup() : null;
     if (words === null) return;
     // The nodes notice that group 1 has no leader.
     await this.#runUntil(time.nowMs + NOTICED_TIMEOUTS * this.#world.config.electionTimeoutMs, () => false);
-    await this.#expectAnswer("W4", words, this.#answerMsMax + START_MS_MAX);
+    await this.#expectAnswer("W4", words);
   }
 
   /** Clients have ended, but their sessions still expire. So the group is silent only in between. */
@@ -104,20 +110,24 @@ export class IdleGroupTest {
     disarm();
   }
 
-  /** The time within which a group answers that only has to elect a leader, in milliseconds. */
-  get #answerMsMax(): number {
+  /** The time within which a group answers that only has to elect a leader. */
+  get #answerTime(): PromisedTime {
     const timeoutMsMax = (this.#restartsFirst ? 1 : TIMEOUT_GROWTH_MAX) * this.#world.config.electionTimeoutMs;
-    return ANSWER_TIMEOUTS_MAX * timeoutMsMax + COMMAND_MS_MAX;
+    return {
+      ms: ANSWER_TIMEOUTS_MAX * timeoutMsMax + COMMAND_MS_MAX,
+      promise: "an election takes two election timeouts (operating/layouts.md)",
+    };
   }
 
   /** @param words - what is out of order. */
-  async #expectAnswer(invariant: "W2" | "W4", words: string, answerMsMax: number): Promise<void> {
+  async #expectAnswer(invariant: "W2" | "W4", words: string, options: WaitOptions = {}): Promise<void> {
     const isAnswered = this.#sendCommand();
-    await this.#runUntil(this.#world.time.nowMs + answerMsMax, isAnswered);
-    if (isAnswered() || this.#world.violation !== null) return;
-    const nodes = this.#core.map((node) => describeNode(this.#world, node)).join("; ");
-    const what = `group ${this.#group.id} was idle, and does not answer within ${answerMsMax} ms although only ${words}`;
-    this.#world.report(invariant, `${what}: ${nodes}`);
+    const findSilence = (): Problem => {
+      if (isAnswered()) return "";
+      const nodes = this.#core.map((node) => describeNode(this.#world, node)).join("; ");
+      return `group ${this.#group.id} was idle, and does not answer although only ${words}: ${nodes}`;
+    };
+    await eventually(this.#waiter, invariant, findSilence, { ...options, pollMs: RETRY_MS });
   }
 
   /** Whether the run has faults of at least one of these kinds. */

@@ -3,14 +3,15 @@ import type { Verdict } from "@quorate/check";
 import { KV_NAME } from "@quorate/kv";
 import { createKvCaller } from "../clients/kv-program.ts";
 import type { Program, SystemUnderTest } from "../clients/program.ts";
-import type { InvariantId } from "../facts/catalogue.ts";
+import type { InvariantId, Report } from "../facts/catalogue.ts";
 import type { Fault } from "../facts/fault.ts";
+import { areDefaults } from "../facts/low-limits.ts";
 import { Injector } from "../faults/injector.ts";
 import { DenseChecker } from "../invariants/dense.ts";
-import type { LivenessChecker } from "../invariants/liveness.ts";
 import { ResourceChecker, type ResourceUse } from "../invariants/resources.ts";
 import { OmittedCall } from "../model/call-ledger.ts";
 import { SimulatedClient } from "../model/simulated-client.ts";
+import { eventually, type Problem, type Waiter } from "../world/patience.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import { logBytesMaxOf } from "../model/node-limits.ts";
 import { MAIN_GROUP } from "../model/machines-under-test.ts";
@@ -22,23 +23,8 @@ import { drain, type PromiseWatch } from "../world/drain.ts";
 import { IdleGroupTest } from "./idle-groups.ts";
 import { testPlacement } from "./placement-test.ts";
 import { findStrayReplica } from "./stray-replicas.ts";
-import { FILLED_MS_MAX, fillDiskOf, HANDOVER_MS_MAX, canFillDisk, leadsSparingGroup } from "./full-disk.ts";
+import { FILLED_MS_MAX, fillDiskOf, canFillDisk, leadsSparingGroup } from "./full-disk.ts";
 
-/**
- * Maximum time in milliseconds in which a healed cluster must answer all calls, and its replicas
- * must reach the same state. It exceeds the duration of any call, lock acquisition and session.
- */
-const RECOVERY_MS_MAX = 40_000;
-/**
- * The healed nodes get this many milliseconds to apply the last commands and to delete old log
- * segments. They get the same time again as long as their logs shrink.
- */
-const CLEANUP_MS_MAX = 1000;
-/**
- * How long a run with several groups waits for each log to shrink to its target size, in
- * milliseconds. If checkpoints do not shrink a log, its node copies old segments only after 30 s.
- */
-const BUDGET_MS_MAX = 60_000;
 /**
  * If the seed is a multiple of this number, the clients' history is searched for a linearization.
  * After a violation, it is always searched.
@@ -46,7 +32,7 @@ const BUDGET_MS_MAX = 60_000;
 const SEARCH_EVERY = 10;
 /** Time between two comparisons of whole states, while an impure replica awaits its repair. */
 const REPAIR_POLL_MS = 250;
-const REST_POLL_MS = 20;
+const POLL_MS = 10;
 /** The callers of the dense phase have numbers from this one on, above those of all clients. */
 const DENSE = { numberFrom: 1000, callers: 4, calls: 20, callMs: 1000 };
 
@@ -64,6 +50,7 @@ export class Phases {
   readonly #dense: DenseChecker;
   /** All clients of the run, also those that have ended. */
   readonly #clients: SimulatedClient[] = [];
+  readonly #waiter: Waiter;
   #core: readonly VirtualNode[] = [];
 
   constructor(
@@ -77,7 +64,18 @@ export class Phases {
     this.#systemUnderTest = systemUnderTest;
     world.replaceClient = (client) => this.#replaceClient(client);
     for (const program of systemUnderTest.programs) this.#addClient(program);
-    this.#dense = new DenseChecker(world.world);
+    this.#waiter = {
+      get nowMs() {
+        return world.time.nowMs;
+      },
+      get violation() {
+        return world.violation;
+      },
+      hasDefaultLimits: areDefaults(world.config.lowLimits),
+      report: (invariant, witness) => world.report(invariant, witness),
+      sleep: (ms) => this.#sleep(ms),
+    };
+    this.#dense = new DenseChecker(this.#waiter, world.coverage);
     world.observe(this.#dense);
     this.#injector = new Injector(world.world, world.config, schedule);
     this.#injector.begin([world]);
@@ -99,20 +97,19 @@ export class Phases {
   async run(): Promise<void> {
     await this.#runUntil(this.#world.config.seconds * 1000, () => false);
     this.#heal();
+    // The calm phase judges the clients that have met the faults, so only there the load goes on.
+    const hasCalm = this.#world.config.calmSeconds > 0 && this.#waiter.hasDefaultLimits;
+    if (!hasCalm) this.#world.endLoad();
     await this.#checkRepairs();
     await this.#testPlacement();
     if (this.#world.config.kinds.includes("disk-full")) await this.#fillLeaderDisk();
-    if (this.#world.config.calmSeconds > 0) await this.#runAfterHealing();
+    if (hasCalm) await this.#runCalmPhase();
     this.#world.endLoad();
-    const endMs = this.#world.time.nowMs + RECOVERY_MS_MAX;
-    await this.#runUntil(endMs, () => this.#programs.size === 0 && hasConverged(this.#world, this.#core));
-    if (this.#world.violation === null && !(this.#programs.size === 0 && hasConverged(this.#world, this.#core)))
-      this.#reportStuck("calls are open");
+    await this.#awaitConvergence("calls are open", () => this.#programs.size === 0);
     // Wrong answers may have been under way until the last program ended.
     for (const { impurity } of this.#world.groups) impurity.resolve();
     if (this.#world.violation === null) await this.#runDensePhase();
-    if (this.#world.violation === null)
-      await this.#runAlone(this.#systemUnderTest.readBack, endMs + RECOVERY_MS_MAX, "the last reads are open");
+    if (this.#world.violation === null) await this.#runAlone(this.#systemUnderTest.readBack, "the last reads are open");
     if (this.#world.violation === null) await this.#checkRegistrations();
     if (this.#world.violation === null) await this.#checkRetainedState();
     if (this.#world.violation === null) await this.#checkRest();
@@ -133,20 +130,25 @@ export class Phases {
   async #checkRepairs(): Promise<void> {
     for (const { id, impurity, members } of this.#world.groups) {
       if (impurity.node === 0) continue;
-      await this.#awaitNoProblem("D9", "healing", REPAIR_POLL_MS, () => {
-        const nodes = this.#core.filter((node) => isMember(node, members));
-        const halted = nodes.find((node) => node.replicaOf(id)?.state().halt !== null);
-        if (halted !== undefined) return describeNode(this.#world, halted);
-        const difference = impurity.explainDifference(nodes.map((node) => node.id));
-        return difference === "" ? undefined : `in group ${id}, ${difference}`;
-      });
+      await eventually(
+        this.#waiter,
+        "D9",
+        () => {
+          const nodes = this.#core.filter((node) => isMember(node, members));
+          const halted = nodes.find((node) => node.replicaOf(id)?.state().halt !== null);
+          if (halted !== undefined) return describeNode(this.#world, halted);
+          const difference = impurity.explainDifference(nodes.map((node) => node.id));
+          return difference === "" ? undefined : `in group ${id}, ${difference}`;
+        },
+        { pollMs: REPAIR_POLL_MS },
+      );
     }
   }
 
   async #testPlacement(): Promise<void> {
     const { placement } = this.#world;
     if (placement === null || this.#world.violation !== null) return;
-    await testPlacement(this.#world, placement, this.#core, (endMs, isMet) => this.#runUntil(endMs, isMet));
+    await testPlacement(this.#world, placement, this.#core, this.#waiter);
   }
 
   /**
@@ -156,22 +158,20 @@ export class Phases {
   async #fillLeaderDisk(): Promise<void> {
     const world = this.#world;
     const { time } = world;
-    await this.#runUntil(time.nowMs + RECOVERY_MS_MAX, () => isCoreServing(world, this.#core));
+    await this.#awaitServing();
     const leader = world.operator.leader();
-    if (leader === null || !isCoreServing(world, this.#core) || !canFillDisk(world, this.#core, leader)) return;
+    if (leader === null || world.violation !== null || !canFillDisk(world, this.#core, leader)) return;
     const client = this.#newClient();
     const mustHandOver = (): boolean => leadsSparingGroup(world, this.#core, leader);
     this.#dense.watchTransfers(false);
     const freeDisk = fillDiskOf(world, leader, client, mustHandOver);
     await this.#runUntil(time.nowMs + FILLED_MS_MAX, () => leader.isDiskFull || !mustHandOver());
-    await this.#runUntil(time.nowMs + HANDOVER_MS_MAX, () => !leader.isDiskFull || !mustHandOver());
+    await this.#await("K7", () =>
+      leader.isDiskFull && mustHandOver()
+        ? `node ${leader.id} leads with a full disk, but must hand over: ${describeNode(world, leader)}`
+        : "",
+    );
     if (leader.isDiskFull && !mustHandOver()) world.coverage.hit("leader with a full disk handed over");
-    else if (leader.isDiskFull && world.violation === null) {
-      world.report(
-        "K7",
-        `node ${leader.id} has led with a full disk for ${HANDOVER_MS_MAX} ms, but must hand over: ${describeNode(world, leader)}`,
-      );
-    }
     freeDisk();
     this.#dense.watchTransfers(true);
   }
@@ -180,10 +180,9 @@ export class Phases {
    * Keeps the clients running after healing. Their calls may fail until the cluster serves again
    * and the clients have had time to reconnect. After that, all calls must succeed.
    */
-  async #runAfterHealing(): Promise<void> {
-    await this.#runUntil(this.#world.time.nowMs + RECOVERY_MS_MAX, () => isCoreServing(this.#world, this.#core));
-    if (this.#world.violation === null && !isCoreServing(this.#world, this.#core))
-      return this.#reportStuck("its members do not serve");
+  async #runCalmPhase(): Promise<void> {
+    await this.#awaitServing();
+    if (this.#world.violation !== null) return;
     await this.#runUntil(this.#world.time.nowMs + GRACE_MS, () => false);
     this.#world.calmCore = this.#core.filter((node) => isMember(node, this.#world.members));
     this.#world.observer.calmed(this.#world.calmCore.map(({ id }) => id));
@@ -193,73 +192,48 @@ export class Phases {
 
   /** Checks that the catalog soon knows the present process of each healed member of group 1 (N4). */
   async #checkRegistrations(): Promise<void> {
-    await this.#awaitNoProblem("N4", "the cluster has converged", CLEANUP_MS_MAX, () =>
-      findUnregistered(this.#world, this.#core),
-    );
+    await this.#await("N4", () => findUnregistered(this.#world, this.#core));
   }
 
   /** Checks that nodes delete their replicas of the keyed groups that have removed them (P7). */
   async #checkStrayReplicas(): Promise<void> {
-    await this.#awaitNoProblem("P7", "the cluster has come to rest", REPAIR_POLL_MS, () =>
-      findStrayReplica(this.#world, this.#core),
+    await this.#await("P7", () => findStrayReplica(this.#world, this.#core));
+  }
+
+  #await(invariant: InvariantId, findProblem: () => Problem): Promise<void> {
+    return eventually(this.#waiter, invariant, findProblem, { pollMs: POLL_MS });
+  }
+
+  #awaitServing(): Promise<void> {
+    return this.#await("K1", () =>
+      isCoreServing(this.#world, this.#core) ? "" : this.#describe("the members do not serve"),
     );
   }
 
-  /** Reports a violation unless `findProblem` soon returns undefined. `since` names the present moment. */
-  async #awaitNoProblem(
-    invariant: InvariantId,
-    since: string,
-    pollMs: number,
-    findProblem: () => string | undefined,
-  ): Promise<void> {
-    const { time, report } = this.#world;
-    const endMs = time.nowMs + RECOVERY_MS_MAX;
-    while (this.#world.violation === null && time.nextMs < endMs && findProblem() !== undefined)
-      await this.#runUntil(time.nextMs + pollMs, () => false);
-    const problem = findProblem();
-    if (problem !== undefined) report(invariant, `${RECOVERY_MS_MAX} ms after ${since}, ${problem}`);
+  /** Waits until `isDone` returns true, and the replicas agree. */
+  #awaitConvergence(problem: string, isDone: () => boolean): Promise<void> {
+    return this.#await("K1", () => {
+      if (!isDone()) return this.#describe(problem);
+      return hasConverged(this.#world, this.#core) ? "" : this.#describe("the replicas differ");
+    });
   }
 
-  /**
-   * Checks that the healed nodes keep neither too much log nor too many waiting commands (K3).
-   *
-   * The nodes first get time to apply the last commands, such as renewals of sessions, and to
-   * delete old log segments. A node deletes one segment after the other. So this function waits as
-   * long as the logs shrink.
-   */
+  /** Checks that the healed nodes have sent few messages, and keep neither too much log nor waiting commands (K3, W3). */
   async #checkRetainedState(): Promise<void> {
-    const { groups, config, report } = this.#world;
+    const { groups, config } = this.#world;
     const liveness = groups.flatMap(({ checks }) => (checks === null ? [] : [checks.liveness]));
     if (liveness.length === 0) return;
-    const checker = new ResourceChecker(liveness, config.segmentBytes, logBytesMaxOf(config), report);
-    const excessBytes = (): number =>
-      this.#resourceUse()
-        .filter((use) => checker.retainsTooMuchLog(use))
-        .reduce((sum, { walBytes }) => sum + walBytes, 0);
-    const isAtRest = (): boolean =>
-      excessBytes() === 0 && this.#resourceUse().every(({ waitingCount }) => waitingCount === 0);
-    if (groups.length > 1 && excessBytes() > 0) await this.#waitForLogBudget(liveness, () => excessBytes() === 0);
-    for (
-      let previousBytes = Infinity, currentBytes = excessBytes();
-      currentBytes < previousBytes;
-      previousBytes = currentBytes, currentBytes = excessBytes()
-    ) {
-      await this.#runUntil(this.#world.time.nowMs + CLEANUP_MS_MAX, isAtRest);
-    }
-    checker.check(this.#resourceUse());
-  }
-
-  /** Waits until the logs are within their budget, but at most for `BUDGET_MS_MAX`. */
-  async #waitForLogBudget(liveness: readonly LivenessChecker[], isWithinBudget: () => boolean): Promise<void> {
-    const { time } = this.#world;
     for (const group of liveness) {
       group.checkMessageCount();
       // The leader of an idle group produces no output, so K1 would consider it lost.
       group.end();
     }
-    const endMs = time.nowMs + BUDGET_MS_MAX;
-    while (this.#world.violation === null && time.nextMs < endMs && !isWithinBudget())
-      await this.#runUntil(time.nextMs + CLEANUP_MS_MAX, () => false);
+    await this.#await("K3", () => {
+      let problem: Problem;
+      const note: Report = (invariant, witness) => void (problem ??= [invariant, witness]);
+      new ResourceChecker(liveness, config.segmentBytes, logBytesMaxOf(config), note).check(this.#resourceUse());
+      return problem;
+    });
   }
 
   /** Returns the log size and the number of waiting commands and batches of each healed node. */
@@ -280,24 +254,20 @@ export class Phases {
 
   /** Ends all clients, and checks that the queues, windows and quotas of the nodes return to their idle values (K3). */
   async #checkRest(): Promise<void> {
-    // The leader of an idle group produces no output, so K1 would consider it lost.
-    for (const { checks } of this.#world.groups) checks?.liveness.end();
     // What a connection has leaked ends with its client.
-    await this.#awaitNoProblem("K3", "the last program has ended", REST_POLL_MS, () =>
-      this.#core.map(findOpenRequests).find((problem) => problem !== undefined),
-    );
+    await this.#await("K3", () => this.#core.map(findOpenRequests).find((problem) => problem !== undefined));
     for (const client of this.#clients) {
       if (!client.process.isAlive) continue;
       client.process.end();
       this.#world.observer.processDied(client.id);
     }
-    await this.#awaitNoProblem("K3", "the last client has ended", REST_POLL_MS, () =>
-      this.#core.map(findBusyGauge).find((problem) => problem !== undefined),
-    );
+    await this.#await("K3", () => this.#core.map(findBusyGauge).find((problem) => problem !== undefined));
   }
 
   async #testIdleGroup(): Promise<void> {
-    await new IdleGroupTest(this.#world, this.#core, (endMs, isMet) => this.#runUntil(endMs, isMet)).run();
+    await new IdleGroupTest(this.#world, this.#core, this.#waiter, (endMs, isMet) =>
+      this.#runUntil(endMs, isMet),
+    ).run();
   }
 
   /** Lets several callers use the store without a pause (K10, K11). */
@@ -324,15 +294,21 @@ export class Phases {
         }),
       );
     };
-    await this.#runAlone(program, this.#world.time.nowMs + RECOVERY_MS_MAX, "the calls of the dense phase are open");
+    await this.#runAlone(program, "the calls of the dense phase are open");
   }
 
   /** Runs a program on a new client, until it has ended and the replicas agree. */
-  async #runAlone(program: Program, endMs: number, problem: string): Promise<void> {
+  async #runAlone(program: Program, problem: string): Promise<void> {
     let isDone = false;
     this.#reportProgramError(program(this.#world, this.#newClient(), this.#clients.length), () => (isDone = true));
-    await this.#runUntil(endMs, () => isDone && hasConverged(this.#world, this.#core));
-    if (this.#world.violation === null && !isDone) this.#reportStuck(problem);
+    await this.#awaitConvergence(problem, () => isDone);
+  }
+
+  #sleep(ms: number): Promise<void> {
+    const { time } = this.#world;
+    // Time advances only to events.
+    time.after(ms, () => undefined);
+    return this.#runUntil(time.nowMs + ms, () => false);
   }
 
   /** Runs steps until `isMet` returns true, the time is over, or an invariant is violated. */
@@ -401,6 +377,7 @@ export class Phases {
       for (const { id, operator } of this.#world.groups)
         if (id === MAIN_GROUP || this.#world.placement === null) operator.stopChanges();
     this.#world.calmCore = this.#core;
+    if (!this.#waiter.hasDefaultLimits) for (const { checks } of this.#world.groups) checks?.liveness.dropBounds();
     this.#world.observer.healed(this.#core.map(({ id }) => id));
     for (const node of this.#world.nodes) {
       if (this.#core.includes(node)) node.supervisor.start();
@@ -408,12 +385,12 @@ export class Phases {
     }
   }
 
-  #reportStuck(what: string): void {
+  #describe(what: string): string {
     const nodes = this.#world.nodes.map((node) => describeNode(this.#world, node)).join("; ");
     const waitingClients = [...this.#programs.keys()].map(({ id, client }) => {
       const links = client.endpoints().map(({ endpoint, state, why }) => `${endpoint} ${state} ${why}`);
       return `client ${id} waits (${links.join(", ")})`;
     });
-    this.#world.report("K1", `${RECOVERY_MS_MAX} ms after healing, ${what}: ${[nodes, ...waitingClients].join("; ")}`);
+    return `${what}: ${[nodes, ...waitingClients].join("; ")}`;
   }
 }

@@ -1,18 +1,13 @@
 import { MAIN_GROUP, supports } from "../model/machines-under-test.ts";
 import { describeSizes, type Placement, REPAIR_AFTER_MS } from "../model/placement.ts";
 import type { ModelGroup } from "../model/model-group.ts";
+import { eventually, type Problem, type Waiter } from "../world/patience.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
 import { findUnregistered } from "./calm.ts";
 
 /** The number of voters that the controllers want for each group. */
 const VOTERS = 3;
-/**
- * Maximum time in milliseconds after healing until all replicas are on the right nodes. In this
- * time, group 1 and then the lock become available, the controllers notice dead nodes, and replicas
- * move one after the other.
- */
-const PLACED_MS_MAX = 60_000;
 /**
  * If the controllers request no changes for this long, they are done. All their waiting times are
  * shorter.
@@ -38,16 +33,14 @@ interface Misplacement {
 
 /**
  * Waits after healing until the placement controllers have moved all replicas to the right nodes,
- * and reports a violation if this takes too long (P3, P5). From then on, they must request no more
+ * and reports a violation if they never do (P3, P5). From then on, they must request no more
  * membership changes (P4).
- *
- * @param runUntil - runs the simulation until the condition is met, or until this time.
  */
 export async function testPlacement(
   world: ModelCluster,
   placement: Placement,
   core: readonly VirtualNode[],
-  runUntil: (endMs: number, isMet: () => boolean) => Promise<void>,
+  waiter: Waiter,
 ): Promise<void> {
   const { time, groups } = world;
   const healed: HealedWorld = { world, placement, core };
@@ -57,28 +50,24 @@ export async function testPlacement(
     placement.lastRoundMs > time.nowMs - QUIET_MS && time.nowMs - Math.max(healedMs, placement.lastChangeMs) > QUIET_MS;
   const findProblem = (): Misplacement | null =>
     placed.map((group) => findMisplacement(healed, group)).find((problem) => problem !== null) ?? null;
-  let nextCheckMs = healedMs;
   // A checkpoint may have changed a size since the last plan, so remember the sizes that this plan has surely seen.
   const sizes: { readonly atMs: number; readonly text: string }[] = [];
-  await runUntil(healedMs + PLACED_MS_MAX, () => {
-    if (sizes.length === 0 || time.nowMs - sizes.at(-1)!.atMs >= CHECK_EVERY_MS)
-      sizes.push({ atMs: time.nowMs, text: describeSizes(world) });
-    if (time.nowMs < nextCheckMs || !isQuiet()) return false;
-    nextCheckMs = time.nowMs + CHECK_EVERY_MS;
+  const findUnsettled = (): Problem => {
+    sizes.push({ atMs: time.nowMs, text: describeSizes(world) });
     // A node that registers later gives the controllers new work.
-    if (findUnregistered(world, core) !== undefined) placement.lastChangeMs = time.nowMs;
-    return isQuiet() && (findProblem() === null || isOutage(healed));
-  });
-  // If too many nodes are silent, the controllers wait for them.
-  if (world.violation !== null || isOutage(healed)) return;
-  if (placement.lastLossMs > time.nowMs - QUIET_MS) return;
-  const problem = findProblem();
-  if (problem !== null) return world.report(problem.invariant, `${PLACED_MS_MAX} ms after healing, ${problem.what}`);
-  if (!isQuiet()) {
-    const isActive = placement.lastRoundMs > time.nowMs - QUIET_MS;
-    const what = isActive ? "the controllers still change members" : "no controller works";
-    return world.report(isActive ? "P4" : "P5", `${PLACED_MS_MAX} ms after healing, ${what}`);
-  }
+    if (isQuiet() && findUnregistered(world, core) !== undefined) placement.lastChangeMs = time.nowMs;
+    const isOld = time.nowMs - healedMs > QUIET_MS;
+    // If too many nodes are silent, the controllers wait for them.
+    if (isOld && isOutage(healed)) return "";
+    const problem = findProblem();
+    if (problem !== null) return [problem.invariant, problem.what];
+    if (isQuiet()) return "";
+    if (placement.lastRoundMs <= time.nowMs - QUIET_MS) return "no controller works";
+    const unknown = findUnregistered(world, core);
+    return unknown === undefined ? ["P4", "the controllers still change members"] : ["N4", unknown];
+  };
+  await eventually(waiter, "P5", findUnsettled, { pollMs: CHECK_EVERY_MS });
+  if (world.violation !== null || isOutage(healed) || placement.lastLossMs > time.nowMs - QUIET_MS) return;
   placement.isSettled = true;
   placement.settledSizes = (sizes.findLast(({ atMs }) => atMs <= time.nowMs - REPAIR_AFTER_MS) ?? sizes[0]!).text;
 }

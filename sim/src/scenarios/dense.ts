@@ -1,8 +1,9 @@
 /** The dense phase of a scenario: no fault strikes, and clients call without a pause (K10, K11). */
 import { DenseChecker, type Timed } from "../invariants/dense.ts";
+import { PATIENT } from "../world/patience.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { ScenarioRun } from "./scenario.ts";
-import { attempt, type NamedStep, PATIENT, type Step } from "./workloads/workload.ts";
+import { attempt, type NamedStep, type Step } from "./workloads/workload.ts";
 
 export const DENSE_KEY = "dense";
 
@@ -10,11 +11,9 @@ const CLIENTS = 3;
 const WORKERS_PER_WORKLOAD = 4;
 /** A worker ends after so many steps. Only the lists judge serializability, so they take more. */
 const STEPS = { lists: 100, others: 10 };
-/** No step begins later than this, and none may last longer. Between sites, each time grows by some round trips. */
+/** No step begins later than this, and with the default limits none may last longer. Between sites, each time grows by some round trips. */
 const BEGIN = { ms: 1_500, roundTrips: 10 };
 const STEP = { ms: 2_000, roundTrips: 40 };
-/** With tiny windows, batches and pages, a step needs many more round trips. */
-const LOW_LIMITS_FACTOR = 3;
 
 /**
  * @param steps - by default, the clients increment a key.
@@ -27,10 +26,10 @@ export async function runDensePhase(
   rttMs: number = 0,
 ): Promise<DenseChecker> {
   const all = steps.length > 0 ? steps : [[run.plan.scenario, createIncrement(run)] as const];
-  const checker = new DenseChecker(run.world);
+  const checker = new DenseChecker(run.world, run.world.coverage);
   const clients = Array.from({ length: CLIENTS }, () => cluster.connect());
   const endMs = run.world.nowMs + BEGIN.ms + BEGIN.roundTrips * rttMs;
-  const msMax = (STEP.ms + STEP.roundTrips * rttMs) * (run.hasLow("log.", "client.") ? LOW_LIMITS_FACTOR : 1);
+  const msMax = STEP.ms + STEP.roundTrips * rttMs;
   const work = async ([name, step]: NamedStep, worker: number, timed: Timed): Promise<void> => {
     const random = run.random(`dense ${name} ${worker}`);
     const call = async (): Promise<void> =>

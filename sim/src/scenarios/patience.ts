@@ -1,14 +1,11 @@
 import { QuorateError } from "@quorate/base";
 import { isTransient } from "@quorate/sdk";
+import { STUCK_MS } from "../world/patience.ts";
 import type { ScenarioRun } from "./scenario.ts";
-
-/** No fault lasts so long, so every call learns its outcome. */
-export const PATIENT = { timeoutMs: 60_000 } as const;
-const REFUSED_MS_MAX = 20_000;
 
 /** Repeats a call while it is refused for a passing reason. */
 export async function insist<T>(run: ScenarioRun, call: () => Promise<T>): Promise<T> {
-  for (const endMs = run.world.nowMs + REFUSED_MS_MAX; ; await run.world.sleep(100)) {
+  for (const endMs = run.world.nowMs + STUCK_MS; ; await run.world.sleep(100)) {
     try {
       return await call();
     } catch (error) {

@@ -1,10 +1,10 @@
 /** What an operator does, and waits for, after faults. */
 import type { Member } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
+import { eventually } from "../world/patience.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 
-const RECOVERY_MS_MAX = 60_000;
 const POLL_MS = 100;
 
 /** Makes the new disk of a node a member of the main group, in the role of its old one, or else without a vote. */
@@ -30,11 +30,7 @@ export async function awaitRecovery(cluster: VirtualCluster): Promise<void> {
   const { world, stepTraps } = cluster;
   stepTraps.disarm();
   while (world.nowMs < stepTraps.endMs) await world.sleep(stepTraps.endMs - world.nowMs + 1);
-  const endMs = world.nowMs + RECOVERY_MS_MAX;
-  for (let problem = findProblem(cluster); problem !== ""; problem = findProblem(cluster)) {
-    if (world.nowMs > endMs) cluster.report("K1", `${RECOVERY_MS_MAX} ms after the faults, ${problem}`);
-    await world.sleep(POLL_MS);
-  }
+  await eventually(world, "K1", () => findProblem(cluster));
 }
 
 function findProblem({ nodes, groups, dataLossGuard }: VirtualCluster): string {

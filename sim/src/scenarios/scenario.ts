@@ -6,6 +6,7 @@ import type { Observer } from "../facts/observer.ts";
 import type { Step } from "../facts/steps.ts";
 import { Injector, type OwnStrike } from "../faults/injector.ts";
 import { mergeOptions, type NodeOptionsSource } from "../world/node-options.ts";
+import { STUCK_MS } from "../world/patience.ts";
 import { describeError, resultOf, type RunResult } from "../world/run-result.ts";
 import { TimeLimitError } from "../world/running-time.ts";
 import { nextTask } from "../world/task-end.ts";
@@ -17,7 +18,7 @@ import { Random } from "./random.ts";
 import { readmit } from "./recovery.ts";
 
 /** A run that has not ended after this much virtual time violates K1. */
-const RUN_MS_MAX = 600_000;
+const RUN_MS_MAX = 5 * STUCK_MS;
 
 /** What a scenario or a workload says about the faults of its runs. */
 export interface FaultWishes {
@@ -80,7 +81,7 @@ export class ScenarioRun {
     this.seed = seed;
     this.config = config;
     this.plan = config.plan!;
-    this.world = new VirtualWorld({ seed, limitMs: RUN_MS_MAX });
+    this.world = new VirtualWorld({ seed, limitMs: RUN_MS_MAX, patienceMs: STUCK_MS });
     this.world.lowLimits = config.lowLimits ?? {};
     this.world.areFaultsActive = false;
     this.world.time.onError = (error) => this.#failWith(error);
@@ -116,14 +117,6 @@ export class ScenarioRun {
   /** Whether the run has lowered a limit whose name starts with one of these. */
   hasLow(...starts: readonly string[]): boolean {
     return Object.keys(this.world.lowLimits).some((name) => starts.some((start) => name.startsWith(start)));
-  }
-
-  /** Whether any node has logged an event of this kind that mentions `subject`. */
-  hasWarned(kind: string, subject: string): boolean {
-    const nodes = [...this.world.nodes.values()];
-    return nodes.some(({ warnings }) =>
-      warnings.some((warning) => warning.startsWith(`${kind}:`) && warning.includes(subject)),
-    );
   }
 
   hit(event: string): void {

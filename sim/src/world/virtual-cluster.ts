@@ -221,10 +221,10 @@ export class VirtualCluster {
     return node;
   }
 
-  /** Asks the leader of the main group for a change, again and again for up to 10 s, until it has begun. */
+  /** Asks the leader of the main group for a change, again and again, until it has begun. */
   async changeMembers(action: "add" | "remove" | "transfer", { id }: VirtualNode): Promise<void> {
     const operator = this.connect();
-    for (const endMs = this.world.nowMs + 10_000; ; await this.world.sleep(100)) {
+    for (const endMs = this.world.nowMs + this.world.patienceMs; ; await this.world.sleep(100)) {
       try {
         await operator.client.changeMembers((await this.leader()).endpoint, { action, node: id, force: false });
         return await operator.close();

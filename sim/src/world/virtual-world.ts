@@ -4,7 +4,7 @@ import { connectFrom, type ConnectOptions, type Quorate } from "@quorate/sdk";
 import type { Report, Violation } from "../facts/catalogue.ts";
 import { Coverage } from "../facts/coverage.ts";
 import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
-import { limitsOfPart, type LowLimits } from "../facts/low-limits.ts";
+import { areDefaults, limitsOfPart, type LowLimits } from "../facts/low-limits.ts";
 import type { Observer } from "../facts/observer.ts";
 import { MachineClocks } from "./machine-clocks.ts";
 import { SimulatedNetwork } from "./network.ts";
@@ -24,6 +24,8 @@ export interface WorldOptions {
   readonly seed?: number;
   /** The test fails if it still waits at this virtual time. The default is 5 minutes. */
   readonly limitMs?: number;
+  /** How long `until` waits by default. The default is a minute. */
+  readonly patienceMs?: number;
 }
 
 /** A machine that opens sockets. */
@@ -54,16 +56,14 @@ type Ends = End | readonly End[];
 /** The time and the network that the clusters and clients of a run or a test share. */
 export class VirtualWorld {
   readonly seed: number;
+  readonly patienceMs: number;
   readonly time: RunningTime;
   readonly network: SimulatedNetwork;
   readonly traffic: Traffic = new Traffic();
   readonly hash: RollingHash = new RollingHash();
   readonly coverage: Coverage = new Coverage();
   /** The nodes of all clusters, by endpoint. */
-  readonly nodes: Map<
-    string,
-    ListeningNode & End & { readonly failures: Error[]; readonly warnings: readonly string[] }
-  > = new Map();
+  readonly nodes: Map<string, ListeningNode & End & { readonly failures: Error[] }> = new Map();
   /** Fires when a node reaches a named moment. `group` is 0 if it is not known. */
   readonly moments: Trigger<{ readonly node: End; readonly moment: string; readonly group: number }> = new Trigger();
   violation: Violation | null = null;
@@ -92,8 +92,9 @@ export class VirtualWorld {
   readonly #observers: Observer[] = [];
   #lastAddress = CLIENT_ADDRESS_BASE;
 
-  constructor({ seed = 1, limitMs = 300_000 }: WorldOptions = {}) {
+  constructor({ seed = 1, limitMs = 300_000, patienceMs = 60_000 }: WorldOptions = {}) {
     this.seed = seed;
+    this.patienceMs = patienceMs;
     this.time = new RunningTime(limitMs);
     // A trace shows the first cluster.
     this.network = new SimulatedNetwork(this.time, seed, this.hash, {
@@ -111,6 +112,11 @@ export class VirtualWorld {
     return this.time.nowMs;
   }
 
+  /** Bounds on time and on repeated work apply only then. */
+  get hasDefaultLimits(): boolean {
+    return areDefaults(this.lowLimits);
+  }
+
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => this.time.after(ms, resolve));
   }
@@ -119,7 +125,10 @@ export class VirtualWorld {
    * Resolves with the first truthy result of `condition`. It is checked after every step, so the caller can inject a
    * fault before the next one. An async condition is checked every 20 ms.
    */
-  async until<T>(condition: () => T | Promise<T>, timeoutMs = 60_000): Promise<NonNullable<Exclude<T, false>>> {
+  async until<T>(
+    condition: () => T | Promise<T>,
+    timeoutMs: number = this.patienceMs,
+  ): Promise<NonNullable<Exclude<T, false>>> {
     const endMs = this.nowMs + timeoutMs;
     const first = condition();
     let result: T = first instanceof Promise ? await first : first;

@@ -90,15 +90,20 @@ async function heal({ zones = FOUR_NODES, silent = [], leaving = [], wiped = [] 
   const nodes = world["nodes"] as { id: number; process: object | null; incarnation: number }[];
   for (const node of nodes) if (wiped.includes(node.id)) node.incarnation += 100;
   for (const node of nodes) if (silent.includes(node.id)) node.process = null;
-  const runUntil = (endMs: number, isMet: () => boolean): Promise<void> => {
-    while (time.nowMs < endMs && !isMet()) {
-      time.nowMs += 500;
+  const waiter = {
+    get nowMs() {
+      return time.nowMs;
+    },
+    hasDefaultLimits: true,
+    violation: null,
+    report: world["report"] as never,
+    async sleep(ms: number): Promise<void> {
+      time.nowMs += ms;
       placement.lastRoundMs = time.nowMs;
-    }
-    return Promise.resolve();
+    },
   };
   const healed = nodes.filter(({ id }) => !silent.includes(id));
-  await testPlacement(world as never, placement, healed as never, runUntil);
+  await testPlacement(world as never, placement, healed as never, waiter);
   return { violations, isSettled: placement.isSettled };
 }
 
@@ -108,14 +113,14 @@ const NOT_CHECKED = { violations: [], isSettled: false };
 test("P5 is violated if a replica stays on a leaving node although another node is free", async () => {
   assert.deepEqual(await heal({}), HOLDS);
   assert.deepEqual((await heal({ leaving: [2] })).violations, [
-    "P5: 60000 ms after healing, group 2 has a voter on node 2, which is leaving, although node 4 could have a replica",
+    "P5: stuck for 180000 ms: group 2 has a voter on node 2, which is leaving, although node 4 could have a replica",
   ]);
   assert.deepEqual(await heal({ leaving: [2], wiped: [4] }), HOLDS, "a disk that nobody has added is not free");
 });
 
 test("P3 is violated if two replicas stay in one zone although a node in another zone is free", async () => {
   assert.deepEqual((await heal({ zones: ["a", "a", "b", "c"] })).violations, [
-    "P3: 60000 ms after healing, group 2 has 3 voters in only 2 zones, although node 4 in another zone could have a replica",
+    "P3: stuck for 180000 ms: group 2 has 3 voters in only 2 zones, although node 4 in another zone could have a replica",
   ]);
   assert.deepEqual(await heal({ zones: ["a", "b", "c", "a"] }), HOLDS);
   assert.deepEqual(await heal({ zones: ["a", "a", "b", "b"] }), HOLDS, "there is no third zone");
@@ -139,7 +144,7 @@ test("P3 and P5 do not hold while a third of the nodes or a whole zone is silent
 
 test("P5 holds although a third of the nodes or a whole zone is silent, if only one of them has replicas", async () => {
   const violations = [
-    "P5: 60000 ms after healing, group 2 has a voter on the dead node 3, although node 4 could have a replica",
+    "P5: stuck for 180000 ms: group 2 has a voter on the dead node 3, although node 4 could have a replica",
   ];
   assert.deepEqual((await heal({ zones: ["", "", "", "", "", ""], silent: [3, 6] })).violations, violations);
   const zones = ["a", "a", "b", "c", "c", "c", "b"];

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runOnce } from "@quorate/sim";
+import { areDefaults } from "../../../sim/src/facts/low-limits.ts";
+import { configOf } from "../../../sim/src/faults/swarm.ts";
 import { caseOf, namedPlanOf, planOf } from "../../../sim/src/scenarios/draw.ts";
 import { SCENARIOS } from "../../../sim/src/scenarios/index.ts";
 import { awaitRecovery } from "../../../sim/src/scenarios/recovery.ts";
@@ -44,6 +46,14 @@ test("every workload runs with every other one, and in every scenario that takes
     assert.deepEqual(workloadsOf(own), ["one-site", "standby", "sites"].includes(name) ? ALL : new Set(), name);
     assert.ok(own.length > 0 && own.every(({ turn }, index) => turn === index), `${name} takes its stories in turn`);
   }
+});
+
+test("enough runs have the default limits, under which time and repeated work are judged", () => {
+  const seeds = Array.from({ length: 900 }, (_, seed) => seed);
+  const shareOf = (configs) => configs.filter(({ lowLimits }) => areDefaults(lowLimits)).length / configs.length;
+  const options = { seconds: 0, nodes: 0, without: [], plant: "none" } as const;
+  assert.ok(shareOf(seeds.filter((seed) => planOf(seed) === null).map((seed) => configOf(seed, options))) > 1 / 6);
+  assert.ok(shareOf(seeds.filter(planOf).map((seed) => caseOf(seed, planOf(seed)).config)) > 1 / 8);
 });
 
 test("a fault that aims at a step strikes there", async () => {

@@ -1,18 +1,15 @@
 import { encodeCbor, QuorateError } from "@quorate/base";
 import { type CallOptions, keyed, type ReadOptions } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { InvariantId } from "../../facts/catalogue.ts";
 import { showData } from "../../facts/show-data.ts";
+import { eventually, PATIENT } from "../../world/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import { JOURNAL, journal } from "../journal.ts";
-import { PATIENT } from "../patience.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { type Flaws, type NoteCommand, notes } from "./machines.ts";
 
 const CALL = { timeoutMs: 3_000 };
-/** The time in which a group must recover, once the cause is gone. */
-const RECOVERY_MS = 20_000;
 
 /** A list of words in some machine. Each word begins with the name of its book. */
 export interface Book {
@@ -83,27 +80,18 @@ export class Books {
     }
   }
 
-  /** Waits until `findProblem` finds none, and fails the run if that takes too long. */
-  async eventually(
-    invariant: InvariantId,
-    findProblem: () => Promise<string | undefined> | string | undefined,
-  ): Promise<void> {
-    const { world } = this.#run;
-    for (const endMs = world.nowMs + RECOVERY_MS; ; await world.sleep(100)) {
-      const problem = await findProblem();
-      if (problem === undefined) return;
-      if (world.nowMs > endMs) return this.#run.fail(invariant, problem);
-    }
-  }
-
   untilWritable(book: Book): Promise<void> {
-    return this.eventually("V14", async () => (await this.write(book, { word: this.newWord(book) }))?.message);
+    return eventually(
+      this.#run.world,
+      "V14",
+      async () => (await this.write(book, { word: this.newWord(book) }))?.message,
+    );
   }
 
   /** Waits until the book takes a new word, and all replicas have exactly the words that any node has completed. */
   async settle(book: Book): Promise<void> {
     await this.untilWritable(book);
-    await this.eventually("V13", async () => {
+    await eventually(this.#run.world, "V13", async () => {
       try {
         return await this.#compare(book);
       } catch (error) {

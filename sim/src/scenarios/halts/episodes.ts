@@ -4,12 +4,13 @@ import { GroupMachines } from "@quorate/cluster";
 import { openSalvage, type Replica, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
 import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { promiseOf } from "@quorate/server/portable";
+import { eventually, PATIENT } from "../../world/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import { JOURNAL } from "../journal.ts";
-import { codeOf, PATIENT } from "../patience.ts";
+import { codeOf } from "../patience.ts";
 import type { Random } from "../random.ts";
 import { copyDisks } from "../one-site/copies.ts";
 import { RawSession } from "../raw-session.ts";
@@ -61,13 +62,13 @@ const failTimers: Episode = async ({ run, random, flaws, books }) => {
     if (error === null && !stalls && nodes.length < ALL.length) healthy.push(alarm);
   }
   await run.world.sleep(2 * ALARM_MS);
-  await books.eventually("V14", () => healthy.find((word) => !flaws.completed.has(word))?.concat(" has not rung"));
+  await eventually(run.world, "V14", () => healthy.find((word) => !flaws.completed.has(word))?.concat(" has not rung"));
   for (const book of books.reducers.slice(1)) await books.settle(book);
   return books.reducers[0]!;
 };
 
 const skipByOrder: Episode = async (stage) => {
-  const { cluster, random, flaws, books } = stage;
+  const { run, cluster, random, flaws, books } = stage;
   const book = random.pick(books.all);
   const dead = random.pick(cluster.nodes);
   const node = random.pick(cluster.others(dead));
@@ -77,31 +78,35 @@ const skipByOrder: Episode = async (stage) => {
   flaws.overflows.set(`apply ${word}`, ALL);
   await books.write(book, { word });
   const step = (): unknown => node.replica(book.group)?.state().halt?.detail["step"];
-  await books.eventually("V14", () => (step() === undefined ? `node ${node.id} names no step to skip` : undefined));
+  await eventually(run.world, "V14", () =>
+    step() === undefined ? `node ${node.id} names no step to skip` : undefined,
+  );
   const [group, slot, index] = String(step()).split(":").map(Number) as [number, number, number];
   await restartWith(stage, node, { skippedSteps: [{ group, slot, index }] }, book);
   await dead.start();
   return book;
 };
 
-const returnWrongResult: Episode = async ({ cluster, random, flaws, books }) => {
+const returnWrongResult: Episode = async ({ run, cluster, random, flaws, books }) => {
   const book = random.pick(books.reducers.slice(0, 2));
   const [word, node] = [books.newWord(book), random.pick(cluster.nodes)];
   flaws.wrongResults.set(word, node.id);
   const repairs = (): number => node.replica(book.group)!.status().counters["snapshots-installed"] ?? 0;
   const before = repairs();
   if ((await books.write(book, { word })) === null)
-    await books.eventually("V14", () => (repairs() > before ? undefined : `node ${node.id} keeps its wrong result`));
+    await eventually(run.world, "V14", () =>
+      repairs() > before ? undefined : `node ${node.id} keeps its wrong result`,
+    );
   return book;
 };
 
 const trustOneState: Episode = async (stage) => {
-  const { cluster, random, flaws, books } = stage;
+  const { run, cluster, random, flaws, books } = stage;
   const book = random.pick(books.reducers.slice(0, 2));
   const [word, node] = [books.newWord(book), random.pick(cluster.nodes)];
   flaws.impure.add(word);
   if ((await books.write(book, { word })) !== null && !flaws.completed.has(word)) return book;
-  await books.eventually("V14", () => {
+  await eventually(run.world, "V14", () => {
     const serving = cluster.nodes.find((each) => each.replica(book.group)!.state().halt?.code !== "DIVERGED");
     return serving && `node ${serving.id} is not halted, although all states differ`;
   });
@@ -145,11 +150,11 @@ const rescueDisks: Episode = async (stage) => {
 };
 
 /** While a majority lacks memory, a command that would enlarge the state of a reducer must be refused. */
-const fillMemory: Episode = async ({ random, flaws, books }) => {
+const fillMemory: Episode = async ({ run, random, flaws, books }) => {
   const book = books.reducers[0]!;
   const spared = random.pick(ALL);
   flaws.fullNodes = ALL.filter((node) => node !== spared);
-  await books.eventually("V14", async () => {
+  await eventually(run.world, "V14", async () => {
     const error = await books.write(book, { word: books.newWord(book) });
     return error?.code === "MEMORY_FULL" ? undefined : `only node ${spared} has memory, but a state still grows`;
   });

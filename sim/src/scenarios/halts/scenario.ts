@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { FAULT_KINDS, type FaultKind } from "../../facts/fault.ts";
+import { eventually } from "../../world/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import { runDensePhase } from "../dense.ts";
 import { pickTurns } from "../random.ts";
@@ -49,7 +50,7 @@ export const halts: Scenario = {
     await cluster.start();
     for (const book of books.all) await books.settle(book);
     const expected = books.wordsOf(books.reducers[0]!).join();
-    await books.eventually("V13", () => (watched() === expected ? undefined : `a watch shows ${watched()}`));
+    await eventually(run.world, "V13", () => (watched() === expected ? undefined : `a watch shows ${watched()}`));
   },
 };
 

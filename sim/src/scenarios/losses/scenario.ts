@@ -1,23 +1,23 @@
 import { catalogMachine } from "@quorate/catalog";
 import { callGroup, queryGroup, readLossReport, untilRepaired } from "@quorate/cluster";
 import { ALL_KEYS, FIRST_KEYED_GROUP, KEYSPACE_MACHINE, MAIN_GROUP, ROUTING_END } from "@quorate/ranges";
+import { eventually, PATIENT, STUCK_MS } from "../../world/patience.ts";
 import { runDensePhase } from "../dense.ts";
 import { awaitRecovery } from "../recovery.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import { GroupGhost } from "../mix/group-ghost.ts";
 import { Load } from "../mix/load.ts";
 import { driveMoves, operate } from "../mix/movers.ts";
-import { attempt, eventually } from "../workloads/workload.ts";
+import { attempt } from "../workloads/workload.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { TwoSites } from "../standby/two-sites.ts";
 import { cutFromStandby } from "./cuts.ts";
 import { books, Transfers } from "./transfers.ts";
 
-const LIMIT = { timeoutMs: 30_000 };
 /** With the lag of a healthy standby, this is still below the wait of standby rule 12. */
 const BRIEF_LAG_MS = 250;
-/** Under low limits, a standby may fall behind by itself. Up to this lag, no wait of that rule has been cut short. */
-const WAITED_LAG_MS_MAX = 480;
+/** A standby may also fall behind by itself. In a brief story, the primary dies at this lag, before any wait is cut short. */
+const WAITED_LAG_MS_MAX = 400;
 const LAG_SAMPLE_MS = 10;
 const FAULTS_MS = 2_000;
 
@@ -60,37 +60,38 @@ export const losses: Scenario = {
     await transfers.prepare(writer);
     await writer.close();
     await runDensePhase(run, sites.cluster, [transfers.namedStep], rttMs);
-    await sites.operate((operator) => operator.until("the standby", ({ isReady, lagMs }) => isReady && lagMs === 0));
-    const longestLag = measureLongestLag(sites, ghost);
+    await sites.operate(
+      (operator) => operator.until("the standby", ({ isReady, lagMs }) => isReady && lagMs === 0),
+      sites.cluster.nodes,
+      STUCK_MS,
+    );
     const moving = await losePrimary(run, sites, { ghost, transfers, isBrief });
-    const isWhole = isBrief && (await longestLag) <= WAITED_LAG_MS_MAX;
-    if (isWhole) run.hit("failover after a brief lag");
+    if (isBrief) run.hit("failover after a brief lag");
     const client = sites.connect(sites.west);
     disturbRepair(run, sites, client);
     const failingOver = failOver(sites);
     // In half of the runs, only the repair meets random faults.
     if (random.below(2) === 0) await failingOver;
     await Promise.all([failingOver, run.disturb({ ms: FAULTS_MS, clusters: [sites.cluster] })]);
-    await untilRepaired(client, client.process.clock, LIMIT);
+    await untilRepaired(client, client.process.clock, PATIENT);
     await Promise.all([awaitRecovery(sites.cluster), ...moving]);
-    await eventually(run, "Y10", 20_000, () => describeDisorder(client));
-    const report = await readLossReport(client, LIMIT);
+    await eventually(run.world, "Y10", () => describeDisorder(client));
+    const report = await readLossReport(client, PATIENT);
     if (report === null) return run.fail("Y10", "there is no report");
     // The repair cannot tell a group that was never written from one that has lost everything.
     const unwritten = report.groups.filter(({ lastRevision }) => lastRevision === 0).map(({ group }) => group);
     const spans = report.spans.filter(({ group, owners }) => owners.length > 0 || !unwritten.includes(group));
     if (spans.length > 0) run.fail("Y10", `spans had two owners or none: ${JSON.stringify(spans)}`);
-    await transfers.verify(client, report, isWhole);
+    await transfers.verify(client, report, isBrief);
   },
 };
 
 /**
- * Returns the longest lag of the standby in any group, from now until the primary is lost. It is up to two samples too
- * low. The leaders' own `lagMs` would be lower still, because they note the times of slots only at their ticks.
+ * Resolves once the standby lags by `WAITED_LAG_MS_MAX` in any group, or the primary is lost. The leaders' own `lagMs`
+ * alone would be too low, because they note the times of slots only at their ticks.
  */
-async function measureLongestLag({ world, east }: TwoSites, ghost: GroupGhost): Promise<number> {
+async function untilLagging({ world, east }: TwoSites, ghost: GroupGhost): Promise<void> {
   const samples: { readonly group: number; readonly chosenTo: number; readonly atMs: number }[] = [];
-  let longestMs = 0;
   for (; east.some((node) => node.isUp); await world.sleep(LAG_SAMPLE_MS))
     for (const group of new Set([MAIN_GROUP, ...ghost.groups]))
       for (const node of east) {
@@ -98,9 +99,8 @@ async function measureLongestLag({ world, east }: TwoSites, ghost: GroupGhost): 
         if (!standby || standby.lagSlots === 0) continue;
         samples.push({ group, chosenTo, atMs: world.nowMs });
         const oldest = samples.find((each) => each.group === group && each.chosenTo > standby.standbyTo);
-        longestMs = Math.max(longestMs, standby.lagMs, world.nowMs - (oldest?.atMs ?? world.nowMs));
+        if (Math.max(standby.lagMs, world.nowMs - (oldest?.atMs ?? world.nowMs)) >= WAITED_LAG_MS_MAX) return;
       }
-  return longestMs;
 }
 
 /** Repeats the command until a timeline has opened, because faults may interrupt it. */
@@ -130,17 +130,20 @@ async function losePrimary(
   const moves = { ghost, targets: transfers.targets, endMs: world.nowMs + healthyMs + 700, round: 1 };
   const mover = random.pick([operate, operate, driveMoves, driveMoves, null]);
   const moving = mover === null ? [] : [mover(run, cluster, moves)];
-  await world.sleep(healthyMs);
+  let isLagging = false;
+  const lagging = isBrief ? [untilLagging(sites, ghost).then(() => (isLagging = true))] : [];
+  const sleep = (ms: number): Promise<unknown> => Promise.race([world.sleep(ms), ...lagging]);
+  await sleep(healthyMs);
   const aims = [...ghost.groups, "decide", "resolve", "reserve"] as const;
   const first = mover !== null && random.below(3) > 0 ? "import" : random.pick(aims);
   const more = Array.from({ length: random.below(3) }, () => random.pick([...aims, MAIN_GROUP]));
   const cuts = [cutFromStandby(sites, first)];
   const endMs = world.nowMs + 1_000;
-  while (cuts[0]!.group === null && world.nowMs < endMs) await world.sleep(10);
+  while (cuts[0]!.group === null && world.nowMs < endMs && !isLagging) await sleep(10);
   if (first === "import" && cuts[0]!.group !== null) run.hit("import lost");
   const lagMs = isBrief ? BRIEF_LAG_MS : random.pick([700, 1_200, 2_500]);
   for (const aim of more) world.time.after(random.below(lagMs), () => cuts.push(cutFromStandby(sites, aim)));
-  await world.sleep(lagMs);
+  await sleep(lagMs);
   for (const node of east) {
     node.losePower();
     node.supervisor.keepsDown = true;
@@ -163,7 +166,7 @@ function disturbRepair(run: ScenarioRun, sites: TwoSites, client: VirtualClient)
     // A slow controller of an earlier leader may send this at any time.
     const close = { kind: "close", lastRevision: null, mayLackEntries: false } as const;
     if (fault === "close")
-      return run.spawn(attempt(() => callGroup(client, FIRST_KEYED_GROUP + random.below(2), close, LIMIT)));
+      return run.spawn(attempt(() => callGroup(client, FIRST_KEYED_GROUP + random.below(2), close, PATIENT)));
     for (const node of random.some(sites.west)) {
       node.losePower();
       node.supervisor.start();
@@ -176,21 +179,21 @@ function disturbRepair(run: ScenarioRun, sites: TwoSites, client: VirtualClient)
 
 /** Describes a span without exactly one owner, or what the protocol has not cleaned up. */
 async function describeDisorder(client: VirtualClient): Promise<string> {
-  const catalog = await client.machine(catalogMachine).read(null, LIMIT);
+  const catalog = await client.machine(catalogMachine).read(null, PATIENT);
   const groups = catalog.groups.map((_, index) => FIRST_KEYED_GROUP + index);
   for (const group of groups) {
     const { intents, outcomes, receipts, keptSlices, isClosed } = await queryGroup(
       client,
       group,
       { kind: "status" },
-      LIMIT,
+      PATIENT,
     );
     const left = { intents, outcomes, receipts, keptSlices, isClosed };
     if (Object.values(left).some(Boolean)) return `group ${group} has ${JSON.stringify(left)}`;
   }
   for (const machine of [books.name, KEYSPACE_MACHINE]) {
     const query = { kind: "places", machine, span: ALL_KEYS } as const;
-    const answers = await Promise.all(groups.map((group) => queryGroup(client, group, query, LIMIT)));
+    const answers = await Promise.all(groups.map((group) => queryGroup(client, group, query, PATIENT)));
     const owned = answers.flatMap(({ places }) => places.filter(({ state }) => state === "owned"));
     owned.sort((one, other) => (one.span.from < other.span.from ? -1 : 1));
     const isChain = owned.every(({ span }, index) => span.from === (owned[index - 1]?.span.end ?? ""));

@@ -2,15 +2,14 @@ import type { LossReport } from "@quorate/cluster";
 import { operation } from "@quorate/kv";
 import { type CallOptions, fromReducer, type GroupWrites, keyed, type KeyedMachineDefinition } from "@quorate/machine";
 import { hasKey } from "@quorate/ranges";
+import { eventually, PATIENT } from "../../world/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import {
   drawNames,
-  eventually,
   keyTarget,
   type NamedStep,
   ORDERS,
-  PATIENT,
   roomTarget,
   sample,
   succeeds,
@@ -97,7 +96,7 @@ export class Transfers implements Omit<Workload, "verify"> {
     const sender = this.#rooms[0]!;
     await client.keyed(books).at(sender).call(this.#entryOf(sender, "last"), PATIENT);
     const readInbox = () => client.keyed(books).at(this.#inbox).read(null, PATIENT);
-    await eventually(run, "Y16", 20_000, async () => ((await readInbox()).includes("last") ? "" : "effects are stuck"));
+    await eventually(run.world, "Y16", async () => ((await readInbox()).includes("last") ? "" : "effects are stuck"));
     const [sent, got] = [contents.rooms.get(sender)!.slice(1), (await readInbox()).slice(0, -1)];
     // The repair may have applied the sender's last transaction again, with a new effect. Nothing else runs twice here.
     const first = got.at(-1) === sent.at(-1) ? got.slice(0, -1) : got;

@@ -7,12 +7,11 @@ import { nameCommand } from "../../facts/steps.ts";
 import { isRowFile } from "../../faults/rows.ts";
 import { isCold } from "../../ghost/live-image.ts";
 import { commandsOf } from "../../ghost/value.ts";
+import { eventually } from "../../world/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { eventually } from "../workloads/workload.ts";
 
-const SETTLE_MS = 15_000;
 const STEPS = ["clock", "call", "reserve", "decide", "resolve", "reserve-slice", "import", "pause", "effects deliver"];
 
 export const COLD_EVENTS: readonly string[] = [
@@ -110,8 +109,8 @@ export class ColdGroups extends IgnoringObserver {
         .filter(({ running }) => running?.hasStarted === true)
         .map(describe)
         .find((problem) => problem !== "") ?? "";
-    await eventually(this.#run, "K8", SETTLE_MS, () => findIn(describeDamage));
-    await eventually(this.#run, "K9", SETTLE_MS, () => findIn((node) => this.#describeExcess(node)));
+    await eventually(this.#run.world, "K8", () => findIn(describeDamage));
+    await eventually(this.#run.world, "K9", () => findIn((node) => this.#describeExcess(node)));
   }
 
   #describeExcess(node: VirtualNode): string {

@@ -61,19 +61,20 @@ export class GroupGhost extends IgnoringObserver {
     return this.#groups.get(group)?.digests.get(slot) === digest;
   }
 
-  /** Describes what the protocol has not cleaned up; empty if there is nothing. */
-  describeLeftovers(countsClaims: boolean): string {
+  /** Describes what the protocol has not cleaned up, by default of all kinds; empty if there is nothing. */
+  describeLeftovers(kinds?: readonly string[]): string {
     for (const [group, { composite }] of this.#groups) {
       const { intents, outcomes, claims, uploads, pauses, closing } = statusOf(composite);
       const left = {
         intents,
         outcomes,
-        claims: countsClaims ? claims : 0,
+        claims,
         uploads,
         pauses,
         closings: closing === null ? 0 : 1,
       };
-      if (Object.values(left).some((count) => count > 0)) return `group ${group} has ${JSON.stringify(left)}`;
+      if (Object.entries(left).some(([kind, count]) => count > 0 && (kinds?.includes(kind) ?? true)))
+        return `group ${group} has ${JSON.stringify(left)}`;
     }
     return "";
   }

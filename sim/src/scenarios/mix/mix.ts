@@ -1,11 +1,12 @@
 import { catalogMachine, mapOfCatalog, rangesOf } from "@quorate/catalog";
 import { routerOf } from "@quorate/client";
-import { HOLD_MS_MAX, type MachineDefinition, RANGES_ADDRESS, rangesCommands, type Shape } from "@quorate/machine";
+import { type MachineDefinition, RANGES_ADDRESS, rangesCommands, type Shape } from "@quorate/machine";
 import { hasKey, hintsOfMap, KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
 import { limitsOfPart } from "../../facts/low-limits.ts";
 import { STEPS_BY_PROTOCOL, type Step } from "../../facts/steps.ts";
 import type { DenseChecker } from "../../invariants/dense.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
+import { eventually, PATIENT, type PromisedTime } from "../../world/patience.ts";
 import { KILLED_AGAIN } from "../../world/runners.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
@@ -14,7 +15,7 @@ import { awaitRecovery } from "../recovery.ts";
 import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { ON_PURPOSE } from "../workloads/deployed-app.ts";
 import { WORKLOADS } from "../workloads/index.ts";
-import { attempt, eventually, type NamedStep, PATIENT, type Target, type Workload } from "../workloads/workload.ts";
+import { attempt, type NamedStep, type Target, type Workload } from "../workloads/workload.ts";
 import { ColdGroups } from "./cold-groups.ts";
 import { GroupGhost } from "./group-ghost.ts";
 import { Handovers } from "./handovers.ts";
@@ -23,7 +24,10 @@ import { createMoveTarget, driveMoves, operate } from "./movers.ts";
 
 /** The seed picks one, unless a workload needs longer. A short run finds more per second of CPU time. */
 const LOADS_MS = [800, 800, 800, 800, 1_200, 1_200, 2_500];
-const CLEAN_UP_MS = 10_000;
+const KEYS_FREE: PromisedTime = {
+  ms: 10_000,
+  promise: "the keys of a dead commit are free within about 2 s (guide/transactions.md)",
+};
 const RANGE_LIMITS = { rangeRoundMs: 500, moveRetryMs: 2_000 };
 const TINY_LIMITS = { splitBytes: 1_500, mergeBytes: 500, mergeAfterMs: 500, mergeCommandsPerSecond: 1_000 };
 
@@ -136,10 +140,9 @@ export class Mix {
     if (this.workloads.length === 0) return;
     const machines = [KEYSPACE_MACHINE, ...this.machines.filter(({ sharding }) => sharding).map(({ name }) => name)];
     await this.#useUnusedGroups(cluster, ghost);
-    await eventually(this.#run, "V4", CLEAN_UP_MS, () => ghost.describeLeftovers(false));
-    // A jump of time looks like a blocked event loop, so a leader may still renew the claim of a dead client.
-    await eventually(this.#run, "V4", CLEAN_UP_MS + HOLD_MS_MAX, () => ghost.describeLeftovers(true));
-    await eventually(this.#run, "R1", CLEAN_UP_MS, () => ghost.describeGap(machines));
+    await eventually(this.#run.world, "V4", () => ghost.describeLeftovers(["intents"]), { within: KEYS_FREE });
+    await eventually(this.#run.world, "V4", () => ghost.describeLeftovers());
+    await eventually(this.#run.world, "R1", () => ghost.describeGap(machines));
   }
 
   /** Runs the final checks of the workloads, and ends their clients. */
@@ -197,14 +200,14 @@ export class Mix {
   /** Clients of older releases follow no forwards, so they need the root table. */
   async #checkCatalog(client: VirtualClient): Promise<void> {
     const read = () => client.machine(catalogMachine).read(null, PATIENT);
-    await eventually(this.#run, "V4", CLEAN_UP_MS, async () => {
+    await eventually(this.#run.world, "V4", async () => {
       const { moves } = rangesOf(await read());
       return moves.length === 0 ? "" : `the catalog has the moves ${JSON.stringify(moves)}`;
     });
     // Staged moves bypass the catalog, and the controller keeps its tables only once a move was ordered there.
     if (rangesOf(await read()).changedAt === 0) return;
     const rooms = this.targets.filter(({ machine }) => machine !== KEYSPACE_MACHINE);
-    await eventually(this.#run, "R1", CLEAN_UP_MS, async () => {
+    await eventually(this.#run.world, "R1", async () => {
       const map = mapOfCatalog(await read(), 1)!;
       const wrong = rooms.find((room) => {
         const hint = hintsOfMap(map, room.machine).find((each) => hasKey(each, room.key));

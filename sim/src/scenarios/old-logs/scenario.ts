@@ -1,5 +1,6 @@
 import { encodeCbor, QuorateError, sameBytes } from "@quorate/base";
 import { KEEP_ALL, LOSE_ALL } from "@quorate/log";
+import { PATIENT } from "../../world/patience.ts";
 import { awaitRecovery } from "../recovery.ts";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import { showData } from "../../facts/show-data.ts";
@@ -9,7 +10,7 @@ import type { VirtualClient } from "../../world/virtual-world.ts";
 import { runDensePhase } from "../dense.ts";
 import { checkNoneDiverged } from "../divergence.ts";
 import { journal } from "../journal.ts";
-import { codeOf, insist, PATIENT } from "../patience.ts";
+import { codeOf, insist } from "../patience.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { encodeOldValue, startFirstRelease } from "./first-release.ts";
 import { ledger } from "./ledger.ts";

@@ -36,6 +36,7 @@ export async function tryBackup(
   cluster: VirtualCluster,
   slowGroup: number | null,
   silentGroup: number | null = null,
+  timeoutMs: number = silentGroup === null ? 3_000 : 1_000,
 ): Promise<Saved[]> {
   const { world, endpoints } = cluster;
   const client = cluster.connect();
@@ -57,7 +58,7 @@ export async function tryBackup(
       packet.frame.group === silentGroup,
   );
   try {
-    const bytes = await saveBackup(client, client.process.clock, endpoints, isWhole ? 3_000 : 1_000, !isWhole);
+    const bytes = await saveBackup(client, client.process.clock, endpoints, timeoutMs, !isWhole);
     await refuseDamaged(bytes, client.process.clock, cluster.nodes);
     return [{ bytes, isBackup: isWhole, wholeAtMs: isWhole ? wholeAtMs : null, survivors: [] }];
   } catch (error) {

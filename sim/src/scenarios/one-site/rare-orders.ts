@@ -1,6 +1,7 @@
 /** Orders of events that random faults seldom produce. They run after the load, when waiting is cheap. */
 import { routerOf } from "@quorate/client";
 import { RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
+import { PATIENT, STUCK_MS } from "../../world/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import { awaitRecovery } from "../recovery.ts";
 import type { ScenarioRun } from "../scenario.ts";
@@ -8,7 +9,6 @@ import { copyDisks, type Disks, type Saved, SLOW_FREEZE_MS, tryBackup } from "./
 import type { GroupGhost } from "../mix/group-ghost.ts";
 import { drawMove } from "../mix/movers.ts";
 import { TOO_LATE_MS } from "../../world/step-traps.ts";
-import { PATIENT } from "../workloads/workload.ts";
 import type { Lists } from "../workloads/lists.ts";
 
 /** Shorter than a request waits for a silent node. */
@@ -77,9 +77,10 @@ export async function saveWithSilentNode(run: ScenarioRun, { cluster, lists }: P
   const client = cluster.connect();
   await lists.appendToAll(client);
   const beganMs = world.nowMs;
-  const saved = await tryBackup(cluster, null);
+  const saved = await tryBackup(cluster, null, null, STUCK_MS);
   if (saved.length === 0) run.fail("R7", `no backup succeeds while node ${silent.id} is silent`);
-  if (world.nowMs - beganMs > SILENT_MS) run.fail("R7", `a backup waits for node ${silent.id}, which is silent`);
+  if (world.hasDefaultLimits && world.nowMs - beganMs > SILENT_MS)
+    run.fail("R7", `a backup waits for node ${silent.id}, which is silent`);
   await Promise.all([client.close(), silent.start()]);
   return saved;
 }

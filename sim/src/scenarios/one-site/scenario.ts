@@ -121,7 +121,8 @@ class OneSiteRun {
   async #contend(): Promise<void> {
     const [run, mix, cluster] = [this.#run, this.#mix, this.#cluster];
     if (mix.mover !== "planner" && run.random("hot").below(6) === 0) await contend(run, cluster, mix.ghost);
-    else if (run.random("calls").below(3) === 0) await outlastCalls(run, cluster);
+    // Starvation shows only with the default limits.
+    else if (run.world.hasDefaultLimits || run.random("calls").below(3) === 0) await outlastCalls(run, cluster);
   }
 
   async #stageRareOrder(lists: Lists): Promise<void> {

@@ -3,10 +3,11 @@ import { type Clock, encodeCbor } from "@quorate/base";
 import { fromReducer, keyed, type KeyedMachineDefinition, type KeyMemory } from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
 import { showData } from "../../facts/show-data.ts";
+import { PATIENT } from "../../world/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { codeOf, insist, PATIENT } from "../patience.ts";
+import { codeOf, insist } from "../patience.ts";
 
 declare const Buffer: { from(text: string): Uint8Array };
 

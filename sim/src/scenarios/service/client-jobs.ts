@@ -1,6 +1,7 @@
 /** Jobs that use a client wrongly. */
 import { election, Fence } from "@quorate/lock";
-import { codeOf, insist, PATIENT } from "../patience.ts";
+import { PATIENT } from "../../world/patience.ts";
+import { codeOf, insist } from "../patience.ts";
 import { BOXES, boxes } from "./boxes.ts";
 import type { Job } from "./desk.ts";
 import { TWIN_KEYSPACE } from "./twins.ts";

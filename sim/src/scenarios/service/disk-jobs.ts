@@ -4,12 +4,12 @@ import { type FolderReport, inspectFolder, MemoryDisk, type UnitReport } from "@
 import { MAIN_GROUP } from "@quorate/ranges";
 import { promiseOf, restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup } from "../../clients/backup-file.ts";
+import { PATIENT } from "../../world/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
-import { codeOf, insist, PATIENT } from "../patience.ts";
+import { codeOf, insist } from "../patience.ts";
 import { type Desk, type Job, restart, waitFor } from "./desk.ts";
 
 const SMALL_DISK_BYTES = 4 << 20;
-const CHECKPOINT_MS_MAX = 2_000;
 const BALLAST = new Uint8Array(50_000);
 
 function copyDisk({ run }: Desk, { disk }: VirtualNode): MemoryDisk {
@@ -108,7 +108,7 @@ export const replaceDisk: Job = async (desk) => {
 
 /** On small disks, overwrites must go on. Once data has filled them, deletes must get through, and end the refusals. */
 export const shrinkDisks: Job = async (desk) => {
-  const { run, cluster, admin } = desk;
+  const { cluster, admin } = desk;
   const store = admin.keyspace("spare");
   const put = (key: number): Promise<string> => codeOf(store.put(`ballast/${key}`, BALLAST, PATIENT));
   const undos = cluster.nodes.map(({ disk }) => disk.fill({ freeBytes: SMALL_DISK_BYTES, copiesOnWrite: false }));
@@ -119,12 +119,11 @@ export const shrinkDisks: Job = async (desk) => {
     for (let key = 1; code === ""; key++) code = await put(key);
     if (code !== "DISK_FULL") return `a write to full disks got ${code}`;
     // A follower that catches up uses the reserve of its log until its next checkpoint.
-    for (const endMs = run.world.nowMs + CHECKPOINT_MS_MAX; code === "DISK_FULL" && run.world.nowMs < endMs;) {
-      code = await codeOf(store.deleteRange({ prefix: "ballast/" }, PATIENT));
-      await run.world.sleep(200);
-    }
-    if (code !== "") return `a delete on full disks got ${code}`;
-    while ((await put(0)) !== "") await run.world.sleep(200);
+    let answer = "";
+    const deleteAll = (): Promise<string> => codeOf(store.deleteRange({ prefix: "ballast/" }, PATIENT));
+    await waitFor(desk, async () => (answer = await deleteAll()) !== "DISK_FULL");
+    if (answer !== "") return `a delete on full disks got ${answer}`;
+    await waitFor(desk, async () => (await put(0)) === "");
     return undefined;
   } finally {
     for (const undo of undos) undo();

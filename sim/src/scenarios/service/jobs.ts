@@ -1,6 +1,7 @@
 import { resetDates } from "@quorate/cluster";
 import { SESSION_MACHINE, sessionListQuery } from "@quorate/machine";
-import { codeOf, insist, PATIENT } from "../patience.ts";
+import { PATIENT } from "../../world/patience.ts";
+import { codeOf, insist } from "../patience.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
 import { boxes } from "./boxes.ts";
 import { misuseClient, misuseLocks } from "./client-jobs.ts";

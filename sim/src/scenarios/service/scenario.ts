@@ -1,10 +1,11 @@
+import { eventually } from "../../world/patience.ts";
 import { awaitRecovery } from "../recovery.ts";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
 import { DENSE_KEY, runDensePhase } from "../dense.ts";
 import { checkNoneDiverged } from "../divergence.ts";
 import { pickTurns } from "../random.ts";
-import type { Scenario } from "../scenario.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { boxes, sweepOften, useBoxes } from "./boxes.ts";
 import type { Desk } from "./desk.ts";
 import { JOBS } from "./jobs.ts";
@@ -13,7 +14,8 @@ import { useTwins } from "./twins.ts";
 
 const FAULTS_MS = 2_000;
 const JOB_COUNT = 3;
-const JOB_MS_MAX = 20_000;
+/** The applications stop if a job takes longer than this. */
+const JOB_LOAD_MS = 20_000;
 /** Sessions outlast every fault, so that no outcome is unknown. */
 const CLIENT = { sessionTtlMs: 300_000 };
 
@@ -57,19 +59,35 @@ export const service: Scenario = {
     await desk.admin.kv.delete(DENSE_KEY);
     let isOver = false;
     const load = Promise.all([useTwins, useBoxes].map((use) => use(run, cluster.connect(CLIENT), () => isOver)));
-    run.spawn(load);
+    const hasLoadEnded = watchEnd(run, load);
     await split(desk);
     await run.disturb({ ms: FAULTS_MS, clusters: [cluster] });
     await awaitRecovery(cluster);
     const names = pickTurns(run.plan.turn, random, Object.keys(JOBS), JOB_COUNT);
     for (const name of [...names, ...names]) {
-      const overdue = run.world.sleep(JOB_MS_MAX).then(() => `it has not ended after ${JOB_MS_MAX} ms`);
-      const problem = await Promise.race([JOBS[name]!(desk), overdue]);
-      if (problem !== undefined) run.fail("V12", `${name}: ${problem}`);
+      const beganMs = run.world.nowMs;
+      const job = JOBS[name]!(desk).then((problem) => problem && run.fail("V12", `${name}: ${problem}`));
+      const isDone = watchEnd(run, job);
+      await eventually(
+        run.world,
+        "V12",
+        () => {
+          isOver ||= run.world.nowMs - beganMs > JOB_LOAD_MS;
+          return isDone() ? "" : `${name} has not ended`;
+        },
+        { pollMs: 10 },
+      );
       run.hit(name);
     }
     isOver = true;
-    await Promise.race([load, run.world.sleep(JOB_MS_MAX).then(() => run.fail("K1", "the applications do not end"))]);
+    await eventually(run.world, "K1", () => (hasLoadEnded() ? "" : "the applications do not end"));
     checkNoneDiverged(run, cluster, "V11");
   },
 };
+
+/** Lets `work` continue in the background. Returns a function that tells whether it has ended. */
+function watchEnd(run: ScenarioRun, work: Promise<unknown>): () => boolean {
+  let hasEnded = false;
+  run.spawn(work.then(() => (hasEnded = true)));
+  return () => hasEnded;
+}

@@ -10,10 +10,11 @@ import {
   scanWithLogTime,
 } from "@quorate/kv";
 import { keyspaceRoutes } from "@quorate/sdk";
+import { PATIENT } from "../../world/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { insist, PATIENT } from "../patience.ts";
+import { insist } from "../patience.ts";
 
 export const TWIN_KEYSPACE = "twin";
 export const TWIN_KEYS: readonly string[] = ["a", "b1", "b2", "b3", "c", "d"];

@@ -3,8 +3,9 @@ import { decodeCbor, encodeCbor } from "@quorate/base";
 import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";
 import type { KeyedOutdatedAnswer } from "@quorate/machine";
 import { promiseOf } from "@quorate/server/portable";
+import { PATIENT } from "../../world/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
-import { codeOf, insist, PATIENT } from "../patience.ts";
+import { codeOf, insist } from "../patience.ts";
 import { BOXES } from "./boxes.ts";
 import { type Job, restart, waitFor } from "./desk.ts";
 

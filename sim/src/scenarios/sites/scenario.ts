@@ -4,9 +4,9 @@ import { changeSiteSettings, createAskNode } from "@quorate/cluster";
 import { fromReducer, keyed } from "@quorate/machine";
 import { readSiteStatus, type SiteStatus } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
+import { eventually, PATIENT, type Problem } from "../../world/patience.ts";
 import { awaitRecovery } from "../recovery.ts";
 import { Mix, MIX_STEPS } from "../mix/mix.ts";
-import type { InvariantId } from "../../facts/catalogue.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
@@ -20,13 +20,11 @@ const register = keyed(
 const GROUPS = [MAIN_GROUP, 2, 3];
 const FAULTS_MS = 3000;
 const REPAIR_AFTER_MS = 3000;
-const PLACED_MS_MAX = 40_000;
 /** Longer than any election, and long enough for the controllers to begin a repair. */
 const LOSS_MS = 8000;
 /** Within this time after a loss, a step that was planned before it may still arrive. */
 const PLANNED_BEFORE_MS = 1000;
 const NOTICE_MS = 5000;
-const LIMIT = { timeoutMs: 20_000 };
 
 /** Two to four distant sites get their settings, suffer faults, and then lose one site. */
 export const sites: Scenario = {
@@ -87,13 +85,13 @@ class SiteWorld {
     const isLate = this.#run.random("late").pick([false, true]);
     await Promise.all(nodes.map((node) => node.start(isLate ? {} : { site: siteOf[node.id - 1] })));
     for (let key = 0; this.#keys.size < GROUPS.length - 1; key++)
-      this.#keys.set((await this.#client.client.groups.locate(register.name, `${key}`, LIMIT)).group, `${key}`);
+      this.#keys.set((await this.#client.client.groups.locate(register.name, `${key}`, PATIENT)).group, `${key}`);
     if (isLate) await Promise.all(nodes.map((node) => node.restart({ site: siteOf[node.id - 1] })));
     await this.#run.world.until(async () => {
-      const catalog = await this.#client.machine(catalogMachine).read(null, LIMIT);
+      const catalog = await this.#client.machine(catalogMachine).read(null, PATIENT);
       return catalog.nodes.filter(({ site }) => site !== undefined).length === nodes.length;
     });
-    await changeSiteSettings(this.#client, settings, LIMIT);
+    await changeSiteSettings(this.#client, settings, PATIENT);
   }
 
   faults(): Strikes {
@@ -115,16 +113,17 @@ class SiteWorld {
   async untilPlaced(): Promise<SiteStatus> {
     const { world } = this.#run;
     let placedSinceMs = world.nowMs;
-    for (const endMs = world.nowMs + PLACED_MS_MAX; world.nowMs - placedSinceMs < 1500; await world.sleep(250)) {
+    const findUnplaced = (): Problem => {
       const problem = GROUPS.map((group) => this.#findProblem(group)).find((each) => each !== null);
-      if (problem === undefined) continue;
+      if (problem === undefined) return world.nowMs - placedSinceMs < 1500 ? "the replicas keep moving" : "";
       placedSinceMs = world.nowMs;
-      if (world.nowMs > endMs) this.#run.fail(problem[0], `${problem[1]}, with ${JSON.stringify(this.layout)}`);
-    }
+      return [problem[0], `${problem[1]}, with ${JSON.stringify(this.layout)}`];
+    };
+    await eventually(world, "Z1", findUnplaced, { pollMs: 250 });
     if (this.layout.settings.replicas === 5) this.#run.hit("five replicas placed");
     // Like the command, use a new client. An old one may still have a dead connection to a node that lost power.
     const operator = this.cluster.connect();
-    const catalog = await operator.machine(catalogMachine).read(null, LIMIT);
+    const catalog = await operator.machine(catalogMachine).read(null, PATIENT);
     const read = (): Promise<SiteStatus> => readSiteStatus(catalog, createAskNode(operator.client));
     // So may the nodes. They report such a link as cut, until they have noticed.
     const first = await read();
@@ -134,12 +133,12 @@ class SiteWorld {
   async loseSite({ sites: states }: SiteStatus): Promise<void> {
     const run = this.#run;
     const { name, nodes, ifLost } = run.random("lost site").pick(states);
-    await Promise.all(GROUPS.map((group) => this.#write(group, 1, LIMIT)));
+    await Promise.all(GROUPS.map((group) => this.#write(group, 1, PATIENT)));
     const listMembers = (): readonly (readonly number[])[] => GROUPS.map((group) => this.#memberIds(group));
     const membersAtLoss = listMembers();
     const restart = this.#powerOff(name);
     const [arePossible, membersSoon] = await Promise.all([
-      Promise.all(GROUPS.map((group) => this.#canWrite(group))),
+      Promise.all(GROUPS.map((group) => this.#canWrite(group, !ifLost.stopped.includes(group)))),
       run.world.sleep(PLANNED_BEFORE_MS).then(listMembers),
       run.world.sleep(LOSS_MS),
     ]);
@@ -162,7 +161,7 @@ class SiteWorld {
     }
   }
 
-  #findProblem(group: number): readonly [invariant: InvariantId, what: string] | null {
+  #findProblem(group: number): readonly [invariant: "Z1" | "Z2", what: string] | null {
     const { sites: siteOf, names, settings } = this.layout;
     const leader = this.cluster.nodes.find((node) => node.replica(group)?.state().role === "leader");
     if (leader === undefined) return ["Z1", `group ${group} has no leader`];
@@ -199,9 +198,11 @@ class SiteWorld {
     };
   }
 
-  async #canWrite(group: number): Promise<boolean> {
+  async #canWrite(group: number, mustSurvive: boolean): Promise<boolean> {
+    // The loss of a site costs an election: about 0.6 s and 5 round trips (operating/layouts.md).
+    const isTimed = !mustSurvive || this.#run.world.hasDefaultLimits;
     try {
-      await this.#write(group, 2, { timeoutMs: LOSS_MS });
+      await this.#write(group, 2, isTimed ? { timeoutMs: LOSS_MS } : PATIENT);
       return true;
     } catch (error) {
       if (error instanceof QuorateError) return false;
@@ -209,13 +210,13 @@ class SiteWorld {
     }
   }
 
-  #write(group: number, value: number, limit: typeof LIMIT): Promise<unknown> {
+  #write(group: number, value: number, limit: typeof PATIENT): Promise<unknown> {
     if (group === MAIN_GROUP) return this.#client.kv.put("key", `${value}`, limit);
     return this.#client.keyed(register).at(this.#keys.get(group)!).call(value, limit);
   }
 
   async #read(group: number): Promise<number> {
-    if (group === MAIN_GROUP) return Number((await this.#client.kv.get("key", LIMIT))?.text ?? 0);
-    return this.#client.keyed(register).at(this.#keys.get(group)!).read(null, LIMIT);
+    if (group === MAIN_GROUP) return Number((await this.#client.kv.get("key", PATIENT))?.text ?? 0);
+    return this.#client.keyed(register).at(this.#keys.get(group)!).read(null, PATIENT);
   }
 }

@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import { PATIENT } from "../../world/patience.ts";
 import type { VirtualClient, VirtualWorld } from "../../world/virtual-world.ts";
 
 export const counter: KeyedMachineDefinition<number, null, number, null, number> = keyed(
@@ -16,6 +17,8 @@ export class Ledger {
   /** What contradicted linearizability while the clients ran. A failover that loses writes may cause this. */
   readonly anomalies: string[] = [];
   failedCalls = 0;
+  /** No call begins after this time, until it is raised again. */
+  pausesAtMs: number = Infinity;
   readonly #world: VirtualWorld;
   readonly #counters = new Map(ROOMS.map((room) => [room, { least: 0, greatest: 0 }]));
   readonly #loops: Promise<void>[] = [];
@@ -53,7 +56,7 @@ export class Ledger {
   /** Returns the acknowledged keys that the cluster lacks, with their revisions. */
   async findLostKeys(reader: VirtualClient): Promise<readonly (readonly [key: string, revision: number])[]> {
     const present = new Set<string>();
-    for await (const { key } of reader.kv.scan({ prefix: "ledger/" }, { timeoutMs: 30_000 })) present.add(key);
+    for await (const { key } of reader.kv.scan({ prefix: "ledger/" }, PATIENT)) present.add(key);
     return [...this.acknowledged].filter(([key]) => !present.has(key));
   }
 
@@ -61,7 +64,7 @@ export class Ledger {
   async findFaults(reader: VirtualClient): Promise<readonly string[]> {
     const faults = [...this.anomalies, ...(await this.findLostKeys(reader)).map(([key]) => `${key} is lost`)];
     for (const [room, { least, greatest }] of this.#counters) {
-      const sum = await reader.keyed(counter).at(room).read(null, { timeoutMs: 30_000 });
+      const sum = await reader.keyed(counter).at(room).read(null, PATIENT);
       if (sum < least || sum > greatest) faults.push(`counter ${room} is ${sum}, not ${least} to ${greatest}`);
     }
     return faults;
@@ -70,10 +73,11 @@ export class Ledger {
   #repeat(call: () => Promise<void>, pauseMs: number): void {
     const loop = async (): Promise<void> => {
       while (!this.#isStopped) {
-        await call().catch((error: unknown) => {
-          if (!(error instanceof QuorateError)) throw error;
-          this.failedCalls += 1;
-        });
+        if (this.#world.nowMs < this.pausesAtMs)
+          await call().catch((error: unknown) => {
+            if (!(error instanceof QuorateError)) throw error;
+            this.failedCalls += 1;
+          });
         await this.#world.sleep(pauseMs);
       }
     };

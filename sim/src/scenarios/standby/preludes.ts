@@ -33,7 +33,7 @@ export const PRELUDES: Readonly<Record<Plan["prelude"], Prelude>> = {
   },
 
   async switchover(run, sites) {
-    await sites.operate((operator) => operator.switchOver("west"));
+    await sites.switchOver("west");
     run.hit("switchover");
     return [];
   },

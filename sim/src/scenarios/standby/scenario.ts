@@ -1,6 +1,7 @@
 import type { FailoverResult } from "@quorate/cluster";
 import type { Timeline } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
+import { eventually, PATIENT, type Problem, type PromisedTime } from "../../world/patience.ts";
 import { Mix } from "../mix/mix.ts";
 import { awaitRecovery } from "../recovery.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
@@ -17,14 +18,17 @@ import { TwoSites } from "./two-sites.ts";
 const FAILOVER_AFTER_MS = 3_000;
 /** Longer than a lock at the arbiter lasts, and than a site waits before it takes over. */
 const CUT_MS = 8_000;
-/** Several times the interval at which nodes read the arbiter. */
-const YIELD_MS_MAX = 25_000;
+const YIELDED: PromisedTime = {
+  ms: 25_000,
+  promise: "nodes read the arbiter every 5 s (internals/protocol-standby.md)",
+};
+/** The standby must also get in sync while calls arrive. If it takes longer than this, they stop. */
+const RESYNC_LOAD_MS = 10_000;
 /** The workloads begin this long before the climax, and their last operations outlast it. */
 const LEAD_MS = 400;
 const DISTURBED_MS = 3_000;
 const BRIEF_MS = 1_500;
 const WITNESS_TTL_MS = 300_000;
-const LIMIT = { timeoutMs: 40_000 };
 
 /** A primary with a standby is disturbed. Then it loses one link, or a site dies or is cut off, and returns. */
 export const standby: Scenario = {
@@ -134,14 +138,14 @@ class StandbyRun {
       return this.#verifyWorkloads();
     }
     const reader = sites.connect(sites[this.#winner]);
-    const { token } = await reader.lock.acquire("new", LIMIT);
+    const { token } = await reader.lock.acquire("new", PATIENT);
     if (plan.climax !== "death") await this.#temptOldPrimary();
     if (token <= this.#ghost.oldRevision) run.fail("Y4", `the old primary has passed the new token ${token}`);
     await this.#ledger.stop();
     if (this.#ghost.mayLose) await this.#requireReportedWrites(reader, result);
     else await this.#requireNothingLost(reader);
-    await witness.kv.put("witness", "", LIMIT).catch(unlessBug);
-    const { count } = await reader.kv.count({ prefix: "ledger/" }, LIMIT);
+    await witness.kv.put("witness", "", PATIENT).catch(unlessBug);
+    const { count } = await reader.kv.count({ prefix: "ledger/" }, PATIENT);
     const isLossy = timeline.takeover!.start.isLossy;
     const mayHaveEnded =
       run.world.time.skippedMs > WITNESS_TTL_MS / 2 ||
@@ -149,14 +153,16 @@ class StandbyRun {
     if (
       !this.#ghost.mayLose &&
       !mayHaveEnded &&
-      (held.signal.aborted || (await reader.lock.tryAcquire("held", LIMIT)) !== null)
+      (held.signal.aborted || (await reader.lock.tryAcquire("held", PATIENT)) !== null)
     )
       run.fail("Y1", "a lock is lost");
     // A map ends with an error if it cannot load its keys within the history.
     const isCurrent = (): boolean => followed.size === count || (followed.ended.aborted && run.hasLow("kv.history"));
-    await run.world
-      .until(() => (!isLossy || held.signal.aborted) && isCurrent(), LIMIT.timeoutMs)
-      .catch(() => run.fail("Y5", `lock lost: ${held.signal.aborted}; the map has ${followed.size} of ${count} keys`));
+    await eventually(run.world, "Y5", () =>
+      (!isLossy || held.signal.aborted) && isCurrent()
+        ? ""
+        : `lock lost: ${held.signal.aborted}; the map has ${followed.size} of ${count} keys`,
+    );
     for (const fault of lasting) fault.end();
     heal();
     await this.#revive();
@@ -290,9 +296,7 @@ class StandbyRun {
     if ((await readRecord(this.#sites.arbiterCluster!.connect()))?.decision?.acceptsLoss !== true) return;
     // A node that has paused for a failover of its own serves nothing.
     const serves = (node: VirtualNode): boolean => this.#sites.timelineOf(node) === 0;
-    await this.#run.world
-      .until(() => !this.#losers.some(serves), YIELD_MS_MAX)
-      .catch(() => this.#run.fail("Y15", `node ${this.#losers.find(serves)?.id} still runs`));
+    await eventually(this.#run.world, "Y15", () => describeRunning(this.#losers.find(serves)), { within: YIELDED });
     this.#run.hit("old primary stopped by the arbiter");
   }
 
@@ -300,9 +304,7 @@ class StandbyRun {
   async #failBack({ number }: Timeline, keyCount: number): Promise<void> {
     const [run, sites] = [this.#run, this.#sites];
     const isStray = (node: VirtualNode): boolean => sites.timelineOf(node) !== number && !sites.superseded.has(node);
-    await run.world
-      .until(() => !sites.cluster.nodes.some(isStray), 20_000)
-      .catch(() => run.fail("Y14", `node ${sites.cluster.nodes.find(isStray)?.id} still runs`));
+    await eventually(run.world, "Y14", () => describeRunning(sites.cluster.nodes.find(isStray)));
     await this.#verifyWorkloads();
     if (this.#random.fraction() < 0.5) return;
     await run.world.sleep(1);
@@ -311,8 +313,8 @@ class StandbyRun {
       else await sites.rejoin(node);
     }
     await this.#requireReady();
-    await sites.operate((operator) => operator.switchOver(otherThan(this.#winner)));
-    const { count } = await sites.connect().kv.count({ prefix: "ledger/" }, LIMIT);
+    await sites.switchOver(otherThan(this.#winner));
+    const { count } = await sites.connect().kv.count({ prefix: "ledger/" }, PATIENT);
     if (count < keyCount) run.fail("Y1", `after the failback, ${count} of ${keyCount} keys are left`);
     run.hit("failback");
   }
@@ -334,7 +336,9 @@ class StandbyRun {
   }
 
   async #requireReady(): Promise<void> {
+    this.#ledger.pausesAtMs = this.#run.world.nowMs + RESYNC_LOAD_MS;
     await this.#sites.untilReady().catch((error: unknown) => this.#run.fail("Y6", String(error)));
+    this.#ledger.pausesAtMs = Infinity;
   }
 
   async #requireNothingLost(reader: VirtualClient): Promise<void> {
@@ -350,6 +354,10 @@ class StandbyRun {
     // The keyed groups must serve again, whatever they have lost.
     await this.#ledger.findFaults(reader);
   }
+}
+
+function describeRunning(node: VirtualNode | undefined): Problem {
+  return node && `node ${node.id} still runs`;
 }
 
 function otherThan(site: Site): Site {

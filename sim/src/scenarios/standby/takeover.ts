@@ -1,6 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import type { FailoverResult } from "@quorate/cluster";
 import type { Timeline } from "@quorate/log";
+import { eventually, type Problem, type PromisedTime, STUCK_MS } from "../../world/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { StandbyGhost } from "./ghost.ts";
@@ -10,10 +11,14 @@ import type { TwoSites } from "./two-sites.ts";
 export type Site = "east" | "west";
 
 /** The lock of a lost site and `failoverAfterMs` end long before, even if nodes and the arbiter have just restarted. */
-const AUTOMATIC_MS_MAX = 25_000;
-const ATTEMPTS_MAX = 20;
-/** Longer than a crashed node stays down, and than the others need to replace their failover twice. */
-const FINISH_MS_MAX = 40_000;
+const TAKEN_OVER: PromisedTime = {
+  ms: 25_000,
+  promise: "a standby decides by itself after 4 s of silence (operating/layouts.md)",
+};
+/** The operator looks at a failover that is under way this often. */
+const LOOK_MS = 3_000;
+/** Before that, a crashed node may return, and the others may replace their failover twice. */
+const ASKED_AFTER_MS = 40_000;
 
 /** The failover to one site, as its operator sees it. */
 export class Takeover {
@@ -74,53 +79,60 @@ export class Takeover {
   /** Waits for the site to take over by itself, for as long as that would lose nothing. */
   async expectAutomatic(): Promise<void> {
     const { world } = this.#run;
-    for (const endMs = world.nowMs + AUTOMATIC_MS_MAX; this.opened === undefined;) {
-      const trial = await this.command({ isDryRun: true });
-      if (this.opened !== undefined) break;
-      if (typeof trial === "string" ? isNeedless(trial) : trial.losses.length > 0) return;
-      if (world.nowMs > endMs) this.#run.fail("Y13", `site ${this.#site} has not taken over: ${JSON.stringify(trial)}`);
-      const untilMs = world.nowMs + 3_000;
-      while (this.opened === undefined && world.nowMs < untilMs) await world.sleep(100);
-    }
-    this.#run.hit("automatic failover");
+    let lookMs = world.nowMs;
+    let trial: FailoverResult | string = "";
+    const findDelay = async (): Promise<Problem> => {
+      if (this.opened === undefined && world.nowMs >= lookMs) {
+        trial = await this.command({ isDryRun: true });
+        lookMs = world.nowMs + LOOK_MS;
+      }
+      const isExcused = typeof trial === "string" ? isNeedless(trial) : trial.losses.length > 0;
+      if (this.opened !== undefined || isExcused) return "";
+      return `site ${this.#site} has not taken over: ${JSON.stringify(trial)}`;
+    };
+    await eventually(world, "Y13", findDelay, { within: TAKEN_OVER });
+    if (this.opened !== undefined) this.#run.hit("automatic failover");
   }
 
   /** Tries first without a loss. Returns null if no failover is needed, or if one has opened without an answer. */
   async byHand(isForced: boolean): Promise<FailoverResult | null> {
-    let answer: FailoverResult | string = "";
-    for (let attempt = 0, acceptsLoss = false; this.opened === undefined; attempt++) {
-      if (attempt === ATTEMPTS_MAX) throw new Error(`no failover was possible: ${JSON.stringify(answer)}`);
-      answer = await this.command({ acceptsLoss, isForced });
-      if (typeof answer !== "string" && answer.isOpen) {
+    let result: FailoverResult | null = null;
+    let acceptsLoss = false;
+    const tryFailover = async (): Promise<Problem> => {
+      if (this.opened !== undefined) return "";
+      const answer = await this.command({ acceptsLoss, isForced });
+      if (typeof answer === "string") return isNeedless(answer) ? "" : `no failover is possible: ${answer}`;
+      if (answer.isOpen) {
         this.#run.hit(answer.losses.length === 0 ? "failover by hand" : "failover with a loss");
-        return answer;
+        result = answer;
+        return "";
       }
-      if (typeof answer !== "string") {
-        if (this.#hasLostMinority && !acceptsLoss) this.#run.fail("Y17", JSON.stringify(answer.losses));
-        acceptsLoss = true;
-      } else if (isNeedless(answer)) break;
-      else await this.#run.world.sleep(700);
-    }
-    return null;
+      if (acceptsLoss) return `the failover does not open: ${JSON.stringify(answer)}`;
+      if (this.#hasLostMinority) this.#run.fail("Y17", JSON.stringify(answer.losses));
+      acceptsLoss = true;
+      return tryFailover();
+    };
+    await eventually(this.#run.world, "Y17", tryFailover, { pollMs: 700 });
+    return result;
   }
 
   /** Checks Y17. Returns the answer of the command if a node has died with entries that a loss had spared. */
   async untilFinished(): Promise<FailoverResult | null> {
-    const hasFinished = (): Promise<boolean> =>
-      this.#run.world
-        .until(() => this.#isFinished, FINISH_MS_MAX)
-        .then(
-          () => true,
-          () => false,
-        );
-    if (await hasFinished()) return null;
-    const { problems } = await this.#sites.operate((operator) => operator.status(), this.nodes);
-    const isAsked = this.#ghost.mayLose && this.#dead !== undefined && problems.join().includes("--accept-loss");
-    const answer = isAsked ? await this.command({ acceptsLoss: true }) : problems.join();
-    if (typeof answer === "string" || !(await hasFinished())) {
-      this.#run.fail("Y17", `the failover to ${this.#site} does not finish: ${JSON.stringify(answer)}`);
-      return null;
-    }
+    const { world } = this.#run;
+    let lookMs = world.nowMs + ASKED_AFTER_MS;
+    let answer = "" as FailoverResult | string;
+    const findDelay = async (): Promise<Problem> => {
+      if (this.#isFinished) return "";
+      if (typeof answer === "string" && world.nowMs >= lookMs) {
+        const { problems } = await this.#sites.operate((operator) => operator.status(), this.nodes);
+        const isAsked = this.#ghost.mayLose && this.#dead !== undefined && problems.join().includes("--accept-loss");
+        answer = isAsked ? await this.command({ acceptsLoss: true }) : problems.join();
+        lookMs = world.nowMs + LOOK_MS;
+      }
+      return `the failover to ${this.#site} does not finish: ${JSON.stringify(answer)}`;
+    };
+    await eventually(world, "Y17", findDelay, { pollMs: 5 });
+    if (typeof answer === "string") return null;
     this.#run.hit("second loss accepted");
     return answer;
   }
@@ -158,7 +170,7 @@ export class Takeover {
   async #reach(step: Step): Promise<boolean> {
     const { world } = this.#run;
     const hasReached = this.#conditionOf(step, world.nowMs + this.#run.random("crash").below(600));
-    await world.until(() => this.#isOver || hasReached(), 300_000);
+    await world.until(() => this.#isOver || hasReached(), 4 * STUCK_MS);
     return !this.#isOver;
   }
 

@@ -87,10 +87,11 @@ export class TwoSites {
   async operate<T>(
     command: (operator: StandbyOperator) => Promise<T>,
     nodes: readonly VirtualNode[] = this.cluster.nodes,
+    timeoutMs: number = 20_000,
   ): Promise<T> {
     const client = this.connect(nodes);
     try {
-      return await command(new StandbyOperator(client, client.process.clock, 20_000));
+      return await command(new StandbyOperator(client, client.process.clock, timeoutMs));
     } finally {
       client.process.end();
     }
@@ -104,7 +105,16 @@ export class TwoSites {
   }
 
   async untilReady(): Promise<void> {
-    await this.operate((operator) => operator.until("the standby", ({ isReady }) => isReady));
+    await this.operate(
+      (operator) => operator.until("the standby", ({ isReady }) => isReady),
+      this.cluster.nodes,
+      this.world.patienceMs,
+    );
+  }
+
+  /** Switches over while no fault strikes. */
+  async switchOver(site: string): Promise<void> {
+    await this.operate((operator) => operator.switchOver(site), this.cluster.nodes, this.world.patienceMs);
   }
 
   /** Returns the open timeline of a node; null while it is down or paused. */

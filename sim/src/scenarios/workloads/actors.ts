@@ -1,6 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { actor, type ActorDefinition, actorsMachine, type ActorWorker, serveActors } from "@quorate/sdk";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
+import { STUCK_MS } from "../../world/patience.ts";
 import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
@@ -13,7 +14,6 @@ import { type Fate, PROMPT, WorkerNetwork } from "./worker-network.ts";
 
 const SESSION_MS = 1_000;
 const KEYS = ["a", "b"];
-const HEALED_MS = 40_000;
 
 /** A counter is the list of the calls that have raised it. */
 type Counters = ActorDefinition<readonly number[], Message, number>;
@@ -57,12 +57,12 @@ class Actors implements Workload {
 
   async prepare(): Promise<void> {
     await Promise.all([0, 1].map((place) => this.#workers.start(place)));
-    await this.#call(this.#workers.hermit, "a", "read", HEALED_MS);
+    await this.#call(this.#workers.hermit, "a", "read", STUCK_MS);
   }
 
   async step(client: VirtualClient, random: Random): Promise<boolean> {
     const kind = random.pick<CounterMessage>(["read", "add", "add-to-even"]);
-    return (await this.#call(client, random.pick(KEYS), kind, HEALED_MS)) === null;
+    return (await this.#call(client, random.pick(KEYS), kind, STUCK_MS)) === null;
   }
 
   async work(endMs: number): Promise<void> {
@@ -105,9 +105,9 @@ class Actors implements Workload {
   }
 
   async #callHealed(client: VirtualClient, key: string, kind: CounterMessage): Promise<void> {
-    let error = await this.#call(client, key, kind, HEALED_MS);
+    let error = await this.#call(client, key, kind, STUCK_MS);
     // Behind a wall, the first attempt has no reply. With a wrong clock, that costs one call (actor rule 2).
-    if (error?.code === "RELEASED") error = await this.#call(client, key, kind, HEALED_MS);
+    if (error?.code === "RELEASED") error = await this.#call(client, key, kind, STUCK_MS);
     if (error !== null) this.#run.fail("K1", `after healing: ${error.message}`);
   }
 

@@ -1,6 +1,7 @@
+import { PATIENT } from "../../world/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { attempt, keyTarget, ORDERS, PATIENT, type Workload } from "./workload.ts";
+import { attempt, keyTarget, ORDERS, type Workload } from "./workload.ts";
 
 const PREFIX = "ballast/";
 const KEYS = ["a", "b", "c"].map((key) => PREFIX + key);

@@ -1,10 +1,11 @@
 import { compare, operation } from "@quorate/kv";
 import { type CallOptions, fromReducer, keyed, type KeyedMachineDefinition, refuse } from "@quorate/machine";
 import type { InvariantId } from "../../facts/catalogue.ts";
+import { PATIENT } from "../../world/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { drawNames, keyTarget, ORDERS, PATIENT, roomTarget, sample, succeeds, type Workload } from "./workload.ts";
+import { drawNames, keyTarget, ORDERS, roomTarget, sample, succeeds, type Workload } from "./workload.ts";
 
 const BALANCE = 10;
 const [FEES, LIGHT] = ["bank/fees", "bank/light"];

@@ -2,12 +2,12 @@
 import { callEffects } from "@quorate/cluster";
 import { QuorateError } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
+import { PATIENT } from "../../world/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { type RelayCommand, relays } from "./relays.ts";
 
 const CLOSED = "closed";
-const PATIENT = { timeoutMs: 40_000 };
 
 /** Fills the backlog of the closed room in the group of `neighbour`. Returns the number of its effects. */
 export async function floodClosedRoom(client: VirtualClient, neighbour: string): Promise<number> {

@@ -1,6 +1,7 @@
 import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
-import { attempt, PATIENT, roomTarget, type WorkloadKind } from "./workload.ts";
+import { PATIENT } from "../../world/patience.ts";
+import { attempt, roomTarget, type WorkloadKind } from "./workload.ts";
 
 const tallies: KeyedMachineDefinition<number, null, number> = keyed(
   fromReducer<number, null, number>({ name: "tallies", version: 1, initial: 0, apply: (sum) => [sum + 1, sum + 1] }),

@@ -5,6 +5,7 @@ import { applyDeploy, callCode, planDeploy, queryCode, readDeploys } from "@quor
 import type { CallOptions } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
+import { eventually, PATIENT, type Problem, type PromisedTime, STUCK_MS } from "../../world/patience.ts";
 import { simulatedRunners, UNLOADABLE } from "../../world/runners.ts";
 import { usesTokens } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
@@ -30,9 +31,7 @@ import {
   attempt,
   type Copy,
   drawNames,
-  eventually,
   type MoveTarget,
-  PATIENT,
   roomTarget,
   sample,
   type Target,
@@ -47,10 +46,11 @@ const stuck = stuckRoom({ mark: 0 });
 const METHOD_MS_MAX = 2_500;
 /** By then, a call that hangs is in the second runner. */
 const HUNG_MS = 300;
-/** Longer than the pause of a timer that has thrown. */
-const TIMERS_MS = 80_000;
+const RETRIED: PromisedTime = {
+  ms: 80_000,
+  promise: "a timer that has thrown runs again after a minute (guide/deploys.md)",
+};
 const HELD_MS = 500;
-const SWITCH_MS_MAX = 20_000;
 /** Only the first release calls this room, because a later call would start its timer again. */
 const IDLE_ROOM = "idle";
 
@@ -104,7 +104,7 @@ class Deploys implements Workload {
     // Waiting a minute for the timer takes as long as ten runs.
     const isRetryQuick = this.#run.config.lowLimits?.["app.timerRetryMs"] !== undefined;
     const hasFlaw = this.#run.random("flaw").below(isRetryQuick ? 2 : 32) === 0;
-    await this.#deploy({ mark: ++this.#mark, ...(hasFlaw ? { flaw: "timer" } : {}) }, PATIENT.timeoutMs!);
+    await this.#deploy({ mark: ++this.#mark, ...(hasFlaw ? { flaw: "timer" } : {}) }, STUCK_MS);
     await client.room(marks).at(IDLE_ROOM, PATIENT).touch({ peer: this.#ids[0]!, timerMs: 0 });
     this.#first = await this.#operate((operator) => queryCode(operator, MAIN_GROUP, { kind: "whole" }, PATIENT));
     if (isRetryQuick) await client.room(stuck).at("timer", PATIENT).arm();
@@ -125,12 +125,12 @@ class Deploys implements Workload {
       ({ clock, submit, done }) => void clock.after(HELD_MS, () => submit(done)),
     );
     const mark = ++this.#mark;
-    this.#run.spawn((this.#deploying = this.#deploy({ mark }, PATIENT.timeoutMs!).finally(release)));
-    const endMs = world.nowMs + SWITCH_MS_MAX;
-    while ((await this.#see(id, () => client.room(marks).at(id, PATIENT).mark())).mark < mark) {
-      if (world.nowMs > endMs) this.#run.fail("U3", `room ${id} does not get code ${mark}, although no fault strikes`);
-      await world.sleep(10);
-    }
+    this.#run.spawn((this.#deploying = this.#deploy({ mark }, STUCK_MS).finally(release)));
+    const findOldCode = async (): Promise<Problem> => {
+      const answer = await this.#see(id, () => client.room(marks).at(id, PATIENT).mark());
+      return answer.mark < mark ? `room ${id} does not get code ${mark}` : "";
+    };
+    await eventually(world, "U3", findOldCode, { pollMs: 10 });
     submitHeld();
     await Promise.all(this.#ids.map((peer) => client.room(marks).at(id, PATIENT).touch({ peer, timerMs: null })));
     await move(this.targets[0]!);
@@ -199,8 +199,8 @@ class Deploys implements Workload {
     const run = this.#run;
     await this.#requireOneDeploy(client);
     // An order that an operator has given up may still arrive, and turn this one away.
-    await eventually(run, "U3", PATIENT.timeoutMs!, async () => {
-      const { outcome } = await attempt(() => this.#deploy({ mark: ++this.#mark }, PATIENT.timeoutMs!));
+    await eventually(run.world, "U3", async () => {
+      const { outcome } = await attempt(() => this.#deploy({ mark: ++this.#mark }, STUCK_MS));
       return outcome === "ok" ? "" : "no deploy succeeds";
     });
     await this.#requireRefusal(run.random("refusal").pick(["migration", "load"] as const));
@@ -235,7 +235,9 @@ class Deploys implements Workload {
     run.spawn(ended);
     await run.world.sleep(HUNG_MS);
     await Promise.all(this.#ids.map((id) => this.#see(id, () => client.room(marks).at(id, PATIENT).look())));
-    if (!isHanging) run.fail("U12", `other rooms were not served before a call that hangs ended with ${await ended}`);
+    // The method is stopped after a fixed time (guide/deploys.md), which other calls may outlast under low limits.
+    if (!isHanging && run.world.hasDefaultLimits)
+      run.fail("U12", `other rooms were not served before a call that hangs ended with ${await ended}`);
     if (run.random("hang").below(8) > 0) return;
     if (!(await ended).includes(ON_PURPOSE)) run.fail("U12", `a call that hangs ends with ${await ended}`);
     run.hit("hanging call stopped");
@@ -308,14 +310,14 @@ class Deploys implements Workload {
   }
 
   #requireOneDeploy(client: VirtualClient): Promise<void> {
-    return eventually(this.#run, "U3", 20_000, async () => {
-      const ids = (await readDeploys(client, { timeoutMs: PATIENT.timeoutMs! })).map(({ deploy }) => deploy?.id);
+    return eventually(this.#run.world, "U3", async () => {
+      const ids = (await readDeploys(client, PATIENT)).map(({ deploy }) => deploy?.id);
       return ids.every((id) => id === ids[0]) ? "" : `the groups have the deploys ${ids.join(", ")}`;
     });
   }
 
   async #requireRefusal(flaw: "migration" | "load"): Promise<void> {
-    const error: unknown = await this.#deploy({ mark: this.#mark + 2, flaw }, PATIENT.timeoutMs!).catch(
+    const error: unknown = await this.#deploy({ mark: this.#mark + 2, flaw }, STUCK_MS).catch(
       (thrown: unknown) => thrown,
     );
     if (!(error instanceof QuorateError) || error.code !== "BAD_OPTION")
@@ -338,13 +340,18 @@ class Deploys implements Workload {
       if (passed.join() !== [passed[0], ...migrationsUpTo(mark, passed[0])].join())
         run.fail("U5", `under code ${mark}, room ${marked.id} has passed [${passed.join()}]`);
     }
-    for (const endMs = run.world.nowMs + TIMERS_MS; ; await run.world.sleep(2_000)) {
-      const states = await Promise.all(rooms.map((marked) => marked.read()));
+    const readRooms = () => Promise.all(rooms.map((marked) => marked.read()));
+    const findArmed = async (): Promise<Problem> => {
+      const states = [...(await readRooms()), await client.room(stuck).at("timer", PATIENT).read()];
+      return states.some(({ isArmed }) => isArmed) ? `a timer is still set in ${JSON.stringify(states)}` : "";
+    };
+    const findUnheard = async (): Promise<Problem> => {
+      const states = await readRooms();
       const lacking = states.reduce((sum, { sent, heard }) => sum + sent - heard, 0);
-      const armed = [...states, await client.room(stuck).at("timer", PATIENT).read()].filter(({ isArmed }) => isArmed);
-      if (lacking === 0 && armed.length === 0) return;
-      if (run.world.nowMs > endMs) run.fail(lacking === 0 ? "U6" : "Q3", `the rooms stay at ${JSON.stringify(states)}`);
-    }
+      return lacking === 0 ? "" : `the rooms stay at ${JSON.stringify(states)}`;
+    };
+    await eventually(run.world, "U6", findArmed, { within: RETRIED, pollMs: 2_000 });
+    await eventually(run.world, "Q3", findUnheard, { pollMs: 2_000 });
   }
 }
 

@@ -2,9 +2,9 @@ import { QuorateError } from "@quorate/base";
 import { callEffects } from "@quorate/cluster";
 import { type CallOptions, EFFECTS_MACHINE, effectsCommands, machineNameOf } from "@quorate/machine";
 import { JobKeys } from "@quorate/sdk";
-import type { InvariantId } from "../../facts/catalogue.ts";
 import { IgnoringObserver } from "../../facts/observer.ts";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
+import { eventually, PATIENT, type Problem, type PromisedTime } from "../../world/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
@@ -15,10 +15,11 @@ import { JOBS, type RelayCommand, relays } from "./relays.ts";
 import { type Copy, roomTarget, type Target, type Workload, type WorkloadKind } from "./workload.ts";
 
 const KEYS = ["a", "b", "c", "d"];
-const SETTLE_MS_MAX = 60_000;
-const COMPARISON_MS_MAX = 7_000;
+const COMPARED: PromisedTime = {
+  ms: 7_000,
+  promise: "a leader compares the clocks every 5 s (internals/protocol-effects.md)",
+};
 const YEAR_MS = 365 * 86_400_000;
-const PATIENT = { timeoutMs: 40_000 };
 
 /** Rooms with timers at dates send effects and jobs, while clocks jump. */
 export const effects: WorkloadKind = {
@@ -62,7 +63,7 @@ class Effects extends IgnoringObserver implements Workload {
     this.#epochMs = cluster.node(1).clocks.wallMs() - run.world.time.trueMs;
     this.#isStrict = isAlone && random.below(2) === 0;
     // Large backlogs make a run slow, most of all under low limits.
-    this.#backlog = isAlone && !run.hasLow("") ? random.pick(["late cycle", "cycle", "flood"]) : "none";
+    this.#backlog = isAlone && run.world.hasDefaultLimits ? random.pick(["late cycle", "cycle", "flood"]) : "none";
     const wrong = random.pick(cluster.nodes);
     const jump: Strike = (strike) => {
       const ms = strike.pick(this.#isStrict ? [3_000, YEAR_MS] : [3_000, YEAR_MS, -3_000, -YEAR_MS]);
@@ -178,25 +179,21 @@ function drawCommand(random: Random): RelayCommand {
 /** Once the clocks are right again, a leader's next comparison must end any lag. */
 async function checkDateRecovers(run: ScenarioRun, client: VirtualClient, epochMs: number): Promise<void> {
   for (const key of KEYS) {
-    for (const endMs = run.world.nowMs + COMPARISON_MS_MAX; ; await run.world.sleep(1_000)) {
+    const findLag = async (): Promise<Problem> => {
       const sentMs = epochMs + run.world.time.trueMs;
       const lagMs = sentMs - (await client.keyed(relays).at(key).call({ kind: "shut", forMs: 0 }, PATIENT));
-      if (lagMs < 1_000) break;
-      if (run.world.nowMs > endMs) return run.fail("Q1", `the date of ${key} still lags by ${Math.round(lagMs)} ms`);
-    }
+      return lagMs < 1_000 ? "" : `the date of ${key} lags by ${Math.round(lagMs)} ms`;
+    };
+    await eventually(run.world, "Q1", findLag, { within: COMPARED, pollMs: 1_000 });
   }
 }
 
 /** Waits until all timers have fired and all effects have arrived. */
-async function checkDelivered(run: ScenarioRun, client: VirtualClient): Promise<void> {
-  for (const endMs = run.world.nowMs + SETTLE_MS_MAX; ; await run.world.sleep(500)) {
-    const missing = await findMissing(run, client);
-    if (missing === null) return;
-    if (run.world.nowMs > endMs) return run.fail(...missing);
-  }
+function checkDelivered(run: ScenarioRun, client: VirtualClient): Promise<void> {
+  return eventually(run.world, "Q3", () => findMissing(run, client), { pollMs: 500 });
 }
 
-async function findMissing(run: ScenarioRun, client: VirtualClient): Promise<readonly [InvariantId, string] | null> {
+async function findMissing(run: ScenarioRun, client: VirtualClient): Promise<Problem> {
   const rooms = await Promise.all(KEYS.map((key) => client.keyed(relays).at(key).read(null, PATIENT)));
   const jobs = new Map<string, number>();
   for await (const { text } of client.kv.scan({ prefix: new JobKeys(JOBS).jobsPrefix }, PATIENT)) {
@@ -213,5 +210,5 @@ async function findMissing(run: ScenarioRun, client: VirtualClient): Promise<rea
       if (got !== (sent[to] ?? 0)) return ["Q3", `${to} has ${got} of the ${sent[to] ?? 0} effects of ${from}`];
     }
   }
-  return null;
+  return "";
 }

@@ -12,19 +12,12 @@ import {
   textToKey,
 } from "@quorate/etcd";
 import { EtcdCall } from "../../world/etcd-calls.ts";
+import { eventually, PATIENT, type PromisedTime, STUCK_MS } from "../../world/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import {
-  type Copy,
-  eventually,
-  keyTarget,
-  PATIENT,
-  type Target,
-  type Workload,
-  type WorkloadKind,
-} from "./workload.ts";
+import { type Copy, keyTarget, type Target, type Workload, type WorkloadKind } from "./workload.ts";
 
 /** Each write puts its number into both keys of this range. */
 const PAIR = { key: textToKey("etcd/pair/"), range_end: textToKey("etcd/pair0") };
@@ -33,7 +26,7 @@ const LOCK = "etcd/lock";
 const TTL_SECONDS = 2;
 /** Less than the TTL, by more than clocks drift. */
 const RELIED_MS = 1_900;
-const WAIT_MS = 20_000;
+const EXPIRED: PromisedTime = { ms: 20_000, promise: "a lease ends after its TTL (guide/etcd.md)" };
 const WITH_LEADER = { token: "", needsLeader: true };
 
 /** A client that follows the pair through many streams. */
@@ -83,8 +76,8 @@ class Etcd implements Workload {
   }
 
   async step(_client: VirtualClient, random: Random): Promise<boolean> {
-    if (random.below(2) === 0) return this.#write(random, WAIT_MS);
-    return (await this.#read(random, WAIT_MS)) !== null;
+    if (random.below(2) === 0) return this.#write(random, STUCK_MS);
+    return (await this.#read(random, STUCK_MS)) !== null;
   }
 
   async work(endMs: number): Promise<void> {
@@ -109,23 +102,26 @@ class Etcd implements Workload {
 
   async verify({ kv }: VirtualClient): Promise<void> {
     const [run, random] = [this.#run, this.#run.random("etcd at the end")];
-    await eventually(run, "K1", WAIT_MS, async () => ((await this.#write(random)) ? "" : "etcd's API takes no write"));
+    await eventually(run.world, "K1", async () => ((await this.#write(random)) ? "" : "etcd's API takes no write"));
     for (const follower of this.#followers)
-      await eventually(run, "Q10", WAIT_MS, async () => {
+      await eventually(run.world, "Q10", async () => {
         await this.#follow(follower, random);
         return follower.revision >= this.#newest ? "" : `a watch is at ${follower.revision}, not at ${this.#newest}`;
       });
     const { version } = (await kv.get("etcd/pair/a", PATIENT))!;
     const [least, most] = [this.#writes.filter(Boolean).length, this.#writes.filter((each) => each !== 0).length];
     if (version < least || version > most) run.fail("Q9", `${version} writes were applied, not ${least} to ${most}`);
-    await eventually(run, "Q11", WAIT_MS, async () =>
-      (await kv.count({ prefix: LOCK }, PATIENT)).count === 0 ? "" : "a key outlives its lease",
+    await eventually(
+      run.world,
+      "Q11",
+      async () => ((await kv.count({ prefix: LOCK }, PATIENT)).count === 0 ? "" : "a key outlives its lease"),
+      { within: EXPIRED },
     );
   }
 
   async verifyCopy(_client: VirtualClient, _copy: Copy, cluster: VirtualCluster): Promise<void> {
     const run = this.#run;
-    await eventually(run, "Q12", WAIT_MS, async () => {
+    await eventually(run.world, "Q12", async () => {
       const stream = new EtcdCall(cluster.node(1), "Watch").send({
         create_request: { ...PAIR, start_revision: this.#newest + 1 },
       });

@@ -27,7 +27,7 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
     machines: [lists],
     steps,
     events: ["atomic committed", "transact committed", "unknown outcome", "scan completed", "watch resumed"],
-    create: (run) => new Lists(run),
+    create: (run, cluster) => new Lists(run, cluster),
   },
   bank: { machines: [accounts], steps, events: ["otherwise committed"], create: createBank },
   seats: { machines: [], steps, events: [], create: createSeats },
@@ -56,7 +56,7 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
   ballast: {
     machines: [],
     steps: ["upload"],
-    // Each tiny piece takes a round trip, so its values would outlast the time limits of the checks.
+    // Each tiny piece takes a round trip, so its values would take minutes to move.
     keeps: ["moves.pieceBytesMax", "snapshot.chunkBytes"],
     events: [],
     create: createBallast,

@@ -2,25 +2,16 @@ import { QuorateError } from "@quorate/base";
 import { type Operation, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import { type Job, jobQueue } from "@quorate/sdk";
+import { eventually, PATIENT } from "../../world/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { WorkerPair } from "./worker-pair.ts";
-import {
-  attempt,
-  eventually,
-  isClientDenied,
-  keyTarget,
-  PATIENT,
-  type Target,
-  type Workload,
-  type WorkloadKind,
-} from "./workload.ts";
+import { attempt, isClientDenied, keyTarget, type Target, type Workload, type WorkloadKind } from "./workload.ts";
 
 const QUEUE = "q";
 const WORK = { concurrency: 3, visibilityTimeoutMs: 1_000, attemptsMax: 3, retryMs: 40, onFailed: () => undefined };
-const DRAIN_MS = 30_000;
 /** Log time may be faster than true time by the bound on drift. */
 const DRIFT = 0.95;
 
@@ -120,12 +111,12 @@ class Jobs implements Workload {
     return job;
   }
 
-  /** Fails if the first job stays for too long. Between distant sites, low limits allow less than a job a second. */
+  /** Waits for each job anew. Between distant sites, low limits allow less than a job a second. */
   async #drain({ kv }: VirtualClient): Promise<void> {
     const readFirst = async (): Promise<string | undefined> =>
       (await kv.range({ prefix: `quorate/queues/${QUEUE}/jobs/` }, PATIENT)).entries[0]?.text;
     for (let first = await readFirst(); first !== undefined; first = await readFirst())
-      await eventually(this.#run, "Q5", DRAIN_MS, async () =>
+      await eventually(this.#run.world, "Q5", async () =>
         (await readFirst()) === first ? `job ${first} still waits` : "",
       );
   }

@@ -1,5 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
+import { PATIENT } from "../../world/patience.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
@@ -9,7 +11,6 @@ import {
   drawNames,
   type MoveTarget,
   ORDERS,
-  PATIENT,
   sample,
   startsWith,
   type Target,
@@ -17,6 +18,7 @@ import {
 } from "./workload.ts";
 import { type Cell, keyCell, type List, listOfEntry, lists, roomCell } from "./cells.ts";
 import { ListHistory, type Step } from "./list-history.ts";
+import { ShortenedHistories } from "./shortened-histories.ts";
 import { KeysWatcher, RoomWatcher } from "./watchers.ts";
 
 const PREFIX = "list/";
@@ -26,17 +28,20 @@ export class Lists implements Workload {
   readonly targets: readonly Target[];
   readonly #run: ScenarioRun;
   readonly #history: ListHistory;
+  readonly #shortened: ShortenedHistories;
   readonly #rooms: readonly Cell[];
   readonly #keys: readonly Cell[];
   readonly #cells: readonly Cell[];
   readonly #keysWatchers: KeysWatcher[] = [];
   #roomWatcher: RoomWatcher<List> | null = null;
 
-  constructor(run: ScenarioRun) {
+  constructor(run: ScenarioRun, cluster: VirtualCluster) {
     const random = run.random("lists");
     const count = random.pick([3, 5, 5]);
     this.#run = run;
     this.#history = new ListHistory(run);
+    this.#shortened = new ShortenedHistories(run);
+    cluster.observe(this.#shortened);
     this.#rooms = drawNames(random, count).map(roomCell);
     this.#keys = drawNames(random, count).map((name) => keyCell(ORDERS, "", PREFIX + name));
     this.#cells = [
@@ -53,7 +58,12 @@ export class Lists implements Workload {
     const random = run.random("watches");
     this.#roomWatcher = new RoomWatcher(run, client.keyed(lists).at(this.#rooms[0]!.key), (list) => list);
     for (const afterMs of [0, random.below(800)]) {
-      const watcher = new KeysWatcher(run, this.#history, run.random(`watch ${this.#keysWatchers.length}`));
+      const watcher = new KeysWatcher(
+        run,
+        this.#history,
+        this.#shortened,
+        run.random(`watch ${this.#keysWatchers.length}`),
+      );
       this.#keysWatchers.push(watcher);
       run.spawn(run.world.sleep(afterMs).then(() => watcher.follow(client.keyspace(ORDERS), PREFIX)));
     }
@@ -70,7 +80,7 @@ export class Lists implements Workload {
     const cursor = await client.keyspace(ORDERS).watch({ prefix: PREFIX }).started();
     for (const to of [groups.to, groups.from]) await move(one!, to);
     for (const to of [groups.from, groups.to]) await move(other!, to);
-    const watcher = new KeysWatcher(run, this.#history, random, this.#history.lastElement);
+    const watcher = new KeysWatcher(run, this.#history, this.#shortened, random, this.#history.lastElement);
     this.#keysWatchers.push(watcher);
     run.spawn(watcher.follow(client.keyspace(ORDERS), PREFIX, cursor));
     await run.world.sleep(20);

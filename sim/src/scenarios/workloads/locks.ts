@@ -1,24 +1,19 @@
 import { compare, operation } from "@quorate/kv";
 import { election, type HeldLock } from "@quorate/lock";
 import type { CallOptions } from "@quorate/machine";
+import { eventually, PATIENT, type PromisedTime } from "../../world/patience.ts";
 import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import {
-  attempt,
-  eventually,
-  keyTarget,
-  PATIENT,
-  sample,
-  type Target,
-  type Workload,
-  type WorkloadKind,
-} from "./workload.ts";
+import { attempt, keyTarget, sample, type Target, type Workload, type WorkloadKind } from "./workload.ts";
 
 const NAMES = ["locks/a", "locks/b", "locks/c"];
-const FREE_MS = 20_000;
+const FREED: PromisedTime = {
+  ms: 20_000,
+  promise: "the lock of a dead process is free after about ten seconds (guide/leader-election.md)",
+};
 
 /** A client relies on a lock until `untilMs`. */
 interface Belief {
@@ -90,10 +85,15 @@ class Locks implements Workload {
 
   async verify(client: VirtualClient): Promise<void> {
     const run = this.#run;
-    await eventually(run, "Q8", FREE_MS, async () => {
-      const listed = (await client.lock.list({ ...PATIENT, prefix: "locks/" })).locks;
-      return listed.length === 0 ? "" : `these locks are in use: ${JSON.stringify(listed)}`;
-    });
+    await eventually(
+      run.world,
+      "Q8",
+      async () => {
+        const listed = (await client.lock.list({ ...PATIENT, prefix: "locks/" })).locks;
+        return listed.length === 0 ? "" : `these locks are in use: ${JSON.stringify(listed)}`;
+      },
+      { within: FREED },
+    );
     const text = (await client.kv.get("locks", PATIENT))?.text ?? "";
     const written = text.split(";").map((write) => write.split(" "));
     for (const name of NAMES) {

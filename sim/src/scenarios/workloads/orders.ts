@@ -1,13 +1,14 @@
 import { table, typed } from "@quorate/app";
 import type { CallOptions } from "@quorate/machine";
 import { type QueueJob, TABLE_KEYSPACES } from "@quorate/sdk";
+import { eventually, PATIENT } from "../../world/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { ON_PURPOSE, orders } from "./deployed-app.ts";
 import { WorkerPair } from "./worker-pair.ts";
-import { attempt, eventually, isClientDenied, keyTarget, PATIENT, type Target } from "./workload.ts";
+import { attempt, isClientDenied, keyTarget, type Target } from "./workload.ts";
 
 interface Order {
   readonly number: number;
@@ -18,7 +19,6 @@ interface Order {
 const TENANT = "shop";
 const book = table({ name: "book", record: typed<Order>(), key: "number" });
 const WORK = { concurrency: 2, visibilityTimeoutMs: 1_000, attemptsMax: 2, retryMs: 40, onFailed: () => undefined };
-const DRAIN_MS = 60_000;
 
 /** Clients place orders with idempotency keys. Each adds a job, whose completion counts in the order's record. */
 export class Orders {
@@ -81,7 +81,7 @@ export class Orders {
   /** Returns all orders, once each is completed. */
   async #drain(client: VirtualClient): Promise<readonly Order[]> {
     let all: Order[] = [];
-    await eventually(this.#run, "U8", DRAIN_MS, async () => {
+    await eventually(this.#run.world, "U8", async () => {
       await client.queue(orders).retryFailed(PATIENT);
       const jobs = { prefix: `quorate/queues/${orders.name}/jobs/` };
       // While the workers run, a count of several pages may outlast a short history.

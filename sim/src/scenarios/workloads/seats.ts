@@ -1,5 +1,6 @@
+import { PATIENT } from "../../world/patience.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { attempt, keyTarget, ORDERS, PATIENT, type Workload } from "./workload.ts";
+import { attempt, keyTarget, ORDERS, type Workload } from "./workload.ts";
 
 const PREFIX = "seat/";
 const SEATS = Array.from({ length: 8 }, (_, index) => `${PREFIX}${index}`);

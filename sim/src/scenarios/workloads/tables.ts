@@ -3,16 +3,15 @@ import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import { entryKeyOf, LAYOUT_KEY, recordKeyOf, type Row, type StoredIndex, TABLE_KEYSPACES } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { LiveTableQuery, TablePage, TableQuery } from "@quorate/sdk";
+import { eventually, PATIENT } from "../../world/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import {
-  eventually,
   isClientDenied,
   keyTarget,
   type MoveTarget,
-  PATIENT,
   succeeds,
   type Target,
   type Workload,
@@ -32,7 +31,6 @@ const [CUT, WHOLE] = ["t", "u"];
 const TENANTS = [CUT, WHOLE];
 /** An old client waits for as long as its tenant is cut. */
 const OLD_WRITER_MS = 300;
-const WATCH_MS = 20_000;
 const REFUSALS: readonly unknown[] = ["record-exists", "record-missing", "not-unique"];
 
 const INDEXES = { byColor: ["color"], bySlug: ["slug"], bySize: ["size", "color"] } as const;
@@ -124,7 +122,7 @@ class Tables implements Workload {
   }
 
   async verify(client: VirtualClient): Promise<void> {
-    await eventually(this.#run, "U7", WATCH_MS, async () => {
+    await eventually(this.#run.world, "U7", async () => {
       const [all, page] = [await readAll(watchedQuery(client, PATIENT)), this.#watched];
       // Low limits and the end of a range cut a page short.
       const expected = page?.next ? all.slice(0, page.records.length) : all;

@@ -1,7 +1,8 @@
 import type { CallOptions } from "@quorate/machine";
+import { PATIENT } from "../../world/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { attempt, keyTarget, ORDERS, PATIENT, type Workload } from "./workload.ts";
+import { attempt, keyTarget, ORDERS, type Workload } from "./workload.ts";
 
 const COUNTER = "tickets/last";
 /** This many callers draw at once after healing. */
@@ -42,7 +43,7 @@ export function createTickets(run: ScenarioRun): Workload {
       const thinksMs = Array.from({ length: CROWD }, (_, index) => (index === 0 ? 1_200 : random.pick([0, 5])));
       const ended = await Promise.all(thinksMs.map((thinkMs) => draw(client, thinkMs, PATIENT)));
       if (ended.includes(false)) run.fail("R6", "a caller of a hot key does not get its turn");
-      if (runs - runsBefore > RUNS_MAX && !run.hasLow("transactions."))
+      if (runs - runsBefore > RUNS_MAX && run.world.hasDefaultLimits)
         run.fail("R6", `${CROWD} callers of a hot key need ${runs - runsBefore} runs`);
       const last = Number((await client.keyspace(ORDERS).get(COUNTER, PATIENT))?.text);
       if (last !== Math.max(...drawn))

@@ -1,16 +1,15 @@
 import { operation } from "@quorate/kv";
 import { type CallOptions, fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import { eventually, PATIENT, type PromisedTime } from "../../world/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { StepTraps } from "../../world/step-traps.ts";
 import {
   drawNames,
-  eventually,
   keyTarget,
   type MoveTarget,
   ORDERS,
-  PATIENT,
   roomTarget,
   succeeds,
   type Target,
@@ -20,7 +19,8 @@ import { RoomWatcher } from "./watchers.ts";
 
 const PREFIX = "ttl/";
 const KEYS = ["a", "b", "c", "d"].map((key) => PREFIX + key);
-const SETTLE_MS = 10_000;
+/** No TTL or alarm here is longer than a second. */
+const EXPIRED: PromisedTime = { ms: 10_000, promise: "a key is deleted after its TTL (guide/keys.md)" };
 const SLOW_IMPORT_MS = 100;
 
 /** Sets an alarm. `earliestMs` is a time of the simulation. */
@@ -131,13 +131,18 @@ export class Timers implements Workload {
 
   async verify(client: VirtualClient): Promise<void> {
     const read = (name: string): Promise<Alarms> => client.keyed(alarms).at(name).read(null, PATIENT);
-    await eventually(this.#run, "R3", SETTLE_MS, async () => {
-      const { count } = await client.keyspace(ORDERS).count({ prefix: PREFIX }, PATIENT);
-      const pending = (await Promise.all(this.#names.map(read))).flatMap((state) => state.pending);
-      return count + pending.length === 0
-        ? ""
-        : `${count} keys have not expired, and ${pending.length} alarms not rung`;
-    });
+    await eventually(
+      this.#run.world,
+      "R3",
+      async () => {
+        const { count } = await client.keyspace(ORDERS).count({ prefix: PREFIX }, PATIENT);
+        const pending = (await Promise.all(this.#names.map(read))).flatMap((state) => state.pending);
+        return count + pending.length === 0
+          ? ""
+          : `${count} keys have not expired, and ${pending.length} alarms not rung`;
+      },
+      { within: EXPIRED },
+    );
     for (const [index, name] of this.#names.entries()) await this.#watchers[index]!.reach((await read(name)).clocks);
   }
 

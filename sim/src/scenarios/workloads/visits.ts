@@ -1,9 +1,8 @@
 import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import { eventually, PATIENT } from "../../world/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { drawNames, eventually, PATIENT, roomTarget, succeeds, type Workload } from "./workload.ts";
-
-const SETTLE_MS = 15_000;
+import { drawNames, roomTarget, succeeds, type Workload } from "./workload.ts";
 
 interface Visitors {
   /** Each session that the room has ever seen. `moved` means that a move has ended it. */
@@ -72,7 +71,7 @@ export function createVisits(run: ScenarioRun, cluster: VirtualCluster): Workloa
       return hasSucceeded;
     },
     verify: (client) =>
-      eventually(run, "R5", SETTLE_MS, async () => {
+      eventually(run.world, "R5", async () => {
         for (const { machine, name } of rooms) {
           const { sessions, problem } = await client.keyed(machine).at(name).read(null, PATIENT);
           if (problem !== "") run.fail("R5", `room ${name} of ${machine.name}: ${problem}`);

@@ -1,17 +1,17 @@
 import type { Keyspace, KeyspaceWatchEvent } from "@quorate/kv";
-import { KEYSPACE_MACHINE } from "@quorate/ranges";
+import { eventually } from "../../world/patience.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { attempt, eventually, startsWith } from "./workload.ts";
+import { attempt, startsWith } from "./workload.ts";
 import { type List, listOfEntry } from "./cells.ts";
 import type { ListHistory } from "./list-history.ts";
-
-const CATCH_UP_MS = 10_000;
+import type { ShortenedHistories } from "./shortened-histories.ts";
 
 /** Watches the lists in a keyspace. It often stops, and resumes by the cursor. */
 export class KeysWatcher {
   readonly #run: ScenarioRun;
   readonly #history: ListHistory;
+  readonly #shortened: ShortenedHistories;
   readonly #random: Random;
   readonly #seen = new Map<string, { readonly list: List; readonly revision: number }>();
   /** Higher elements were appended after the watch had started. */
@@ -19,21 +19,18 @@ export class KeysWatcher {
   /** Each continues from an earlier cursor, and so has to follow many moves at once. */
   readonly #forks: (() => KeysWatcher)[] = [];
 
-  constructor(run: ScenarioRun, history: ListHistory, random: Random, lastBeforeStart: number = Infinity) {
+  constructor(
+    run: ScenarioRun,
+    history: ListHistory,
+    shortened: ShortenedHistories,
+    random: Random,
+    lastBeforeStart: number = Infinity,
+  ) {
     this.#lastBeforeStart = lastBeforeStart;
     this.#run = run;
     this.#history = history;
+    this.#shortened = shortened;
     this.#random = random;
-  }
-
-  get #mayCompact(): boolean {
-    return (
-      this.#run.world.time.skippedMs > 0 ||
-      this.#run.hasWarned("history-shortened", KEYSPACE_MACHINE) ||
-      // Under this shortage, a node logs only the first of the histories that it shortens.
-      this.#run.hasWarned("history-shortened", "memory is short") ||
-      this.#run.hasLow("keyspace.history", "keyspace.retention", "keyspace.heavy", "rows.workingBytesMin")
-    );
   }
 
   async follow(keyspace: Keyspace, prefix: string, from = ""): Promise<never> {
@@ -45,8 +42,8 @@ export class KeysWatcher {
         if (cursor === "") this.#lastBeforeStart = this.#history.lastElement;
         else this.#run.hit("watch resumed");
         for await (const event of watch) {
-          if (event.kind === "compacted" && this.#mayCompact) return true;
-          this.#check(event);
+          if (event.kind === "compacted" && this.#shortened.mayHavePassed(watch.cursor)) return true;
+          this.#check(event, watch.cursor);
           if (from === "" && random.below(8) === 0) break;
         }
         return false;
@@ -62,14 +59,14 @@ export class KeysWatcher {
 
   async reach(final: ReadonlyMap<string, List>): Promise<void> {
     await Promise.all(this.#forks.splice(0, 3).map((resume) => resume().reach(final)));
-    await eventually(this.#run, "R4", CATCH_UP_MS, () => {
+    await eventually(this.#run.world, "R4", () => {
       const [key, list] = [...final].find((entry) => !this.#hasReported(...entry)) ?? [];
       return list === undefined ? "" : `a watch has not reported [${list.join()}] of ${key}`;
     });
   }
 
   #addFork(keyspace: Keyspace, prefix: string, cursor: string): void {
-    const fork = new KeysWatcher(this.#run, this.#history, this.#random, this.#lastBeforeStart);
+    const fork = new KeysWatcher(this.#run, this.#history, this.#shortened, this.#random, this.#lastBeforeStart);
     for (const [key, state] of this.#seen) fork.#seen.set(key, state);
     this.#forks.push(() => {
       this.#run.spawn(fork.follow(keyspace, prefix, cursor));
@@ -77,8 +74,8 @@ export class KeysWatcher {
     });
   }
 
-  #check(event: KeyspaceWatchEvent): void {
-    if (event.kind !== "changes") return this.#run.fail("R4", `a watch reports "${event.kind}"`);
+  #check(event: KeyspaceWatchEvent, cursor: string): void {
+    if (event.kind !== "changes") return this.#run.fail("R4", `a watch at ${cursor} reports "${event.kind}"`);
     for (const change of event.changes) {
       if (change.kind !== "put") return this.#run.fail("R4", `a watch reports that ${change.key} was deleted`);
       const { key, entry } = change;
@@ -116,7 +113,7 @@ export class RoomWatcher<State> {
   }
 
   reach(final: List): Promise<void> {
-    return eventually(this.#run, "R4", CATCH_UP_MS, () =>
+    return eventually(this.#run.world, "R4", () =>
       startsWith(this.#last, final)
         ? ""
         : `the watch of ${this.#name} has [${this.#last.join()}], not [${final.join()}]`,

@@ -1,7 +1,6 @@
 import { type Code, QuorateError } from "@quorate/base";
 import type { CallOptions, Composite } from "@quorate/machine";
 import { KEYSPACE_MACHINE, routingKeyOfRoom, tenantPrefix } from "@quorate/ranges";
-import type { InvariantId } from "../../facts/catalogue.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
 import { KILLED_AGAIN } from "../../world/runners.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
@@ -11,8 +10,6 @@ import type { FaultWishes, ScenarioRun, Strikes } from "../scenario.ts";
 
 /** The ordered keyspace in which ranges are cut. */
 export const ORDERS = "orders";
-/** For calls before and after the faults, which must succeed. */
-export const PATIENT: CallOptions = { timeoutMs: 30_000 };
 
 /** Errors that no fault excuses. */
 const MISTAKES: ReadonlySet<Code> = new Set<Code>([
@@ -104,20 +101,6 @@ export async function attempt<T>(call: () => Promise<T>): Promise<Tried<T>> {
 
 export async function succeeds(call: () => Promise<unknown>): Promise<boolean> {
   return (await attempt(call)).outcome === "ok";
-}
-
-/** Fails the run unless `findProblem` returns an empty text within `ms`. */
-export async function eventually(
-  run: ScenarioRun,
-  invariant: InvariantId,
-  ms: number,
-  findProblem: () => string | Promise<string>,
-): Promise<void> {
-  for (const endMs = run.world.nowMs + ms; ; await run.world.sleep(100)) {
-    const problem = await findProblem();
-    if (problem === "") return;
-    if (run.world.nowMs >= endMs) run.fail(invariant, `after ${ms} ms, ${problem}`);
-  }
 }
 
 export function roomTarget(machine: string, room: string): Target {
