@@ -293,7 +293,6 @@ class EtcdModel {
 
 testModel("etcd's API agrees with etcd's rules on a map", {
   runs: 12,
-  quickRuns: 3,
   stepsMax: 300,
   commands: COMMANDS,
   conditions: [

@@ -368,7 +368,6 @@ async function withRevisions(keyspace: Keyspace, name: string, parameters) {
 
 testModel("keyspaces and their watches agree with a map, while their ranges move", {
   runs: 10,
-  quickRuns: 3,
   stepsMax: 130,
   commands: COMMANDS,
   conditions: [

@@ -103,7 +103,6 @@ function startRecipes(run: Run) {
 
 testModel("the recipes keep the promises of their pages", {
   runs: 12,
-  quickRuns: 3,
   // Recipes see no nodes, and three cost much more.
   nodes: [1, 1, 1, 1, 1, 1, 1, 3],
   commands: COMMANDS,

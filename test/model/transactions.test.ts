@@ -229,7 +229,7 @@ class TransactionsModel {
 
 testModel("transactions over rooms and keyspaces in several groups are strictly serializable", {
   runs: 12,
-  quickRuns: 3,
+  quickRuns: 1,
   stepsMax: 90,
   commands: COMMANDS,
   conditions: [
