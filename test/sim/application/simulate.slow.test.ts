@@ -139,7 +139,7 @@ test("an effect that its target always refuses is a failure", async () => {
   });
   assert.match(
     failure!.text,
-    /^K1 in seed 1: an effect from debts "ann" to accounts "ann" is not delivered: .*too little/u,
+    /^K1 in seed 1: stuck for 180000 ms: an effect from debts "ann" to accounts "ann" is not delivered: .*too little/u,
   );
 });
 
