@@ -37,14 +37,14 @@ async function contentOf(client: EtcdClient): Promise<string[]> {
 
 /** Makes revisions that exceed etcd's limits for one transaction, and keys that the two sides store in different orders. */
 async function makeLargeChanges(client: EtcdClient, untilCopied: () => Promise<void>): Promise<void> {
-  const putMany = (prefix: string, length: number, lease = "0") => {
-    const success = Array.from({ length }, (_, index) => ({ request_put: { key: bytes(prefix + index), lease } }));
+  const putMany = (prefix: string, lease = "0") => {
+    const success = Array.from({ length: 100 }, (_, index) => ({ request_put: { key: bytes(prefix + index), lease } }));
     return client.call("Txn", { success });
   };
   const { ID } = await client.call("LeaseGrant", { TTL: 600 });
-  await putMany("/events/", 200, ID);
+  for (const part of [1, 2]) await putMany(`/events/${part}/`, ID);
   // Their names alone exceed the 2 MiB that etcd takes in one message.
-  for (let part = 0; part < 10; part++) await putMany(`/doomed/${"k".repeat(800)}/${part}/`, 300);
+  for (let part = 0; part < 30; part++) await putMany(`/doomed/${"k".repeat(800)}/${part}/`);
   for (const key of ["/large/1", "/large/2"])
     await client.call("Put", { key: bytes(key), value: Buffer.alloc(1_500_000, key) });
   for (const key of [bytes("😀"), bytes("\ue000"), bytes("\uffff"), Buffer.of(0xff), Buffer.of(0)])

@@ -55,7 +55,10 @@ export async function mirrorToEtcd(sides: MirrorSides, options: MirrorOptions): 
     const { keys } = await makeEqual(sides, options);
     if (followsUntil === undefined || followsUntil.aborted) break;
     options.say(`${keys} keys are copied, and changes follow. Stop the clients that write, and then press Ctrl-C here`);
-    await follow(sides, revision, followsUntil, options);
+    await follow(sides, revision, followsUntil, options).catch((error: unknown) => {
+      const isSwitch = followsUntil.aborted && error instanceof QuorateError && error.code === "ABORTED";
+      if (!isSwitch) throw error;
+    });
   } while (!followsUntil.aborted);
   for (let count = 1; ; count++) {
     const pass = await makeEqual(sides, options);
@@ -98,7 +101,7 @@ async function makeEqual({ kv, etcd, reader }: MirrorSides, { prefix, limit }: M
   return { keys, written: [...written, ...unmatched.keys()] };
 }
 
-/** Ends when `signal` aborts, or the history lacks changes. */
+/** Returns if the history lacks changes, and throws `ABORTED` when `signal` aborts. */
 async function follow(
   { kv, etcd }: MirrorSides,
   revision: number,
