@@ -1,0 +1,67 @@
+/** Reads the examples of a release's manual from the git history: all blocks marked `ts` or `js`. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { transformSync } from "esbuild";
+import { ROOT } from "../releases.ts";
+
+/** The blocks of these pages continue each other. */
+const JOINED_PAGES = /\/(?:client|keys|locks|service-discovery|testing-your-machine)\.md$/u;
+const BLOCK = /^```[tj]s\n(.*?)^```/gmsu;
+const OWN_IMPORT = /^import \{ (\w+).* from "\.\/(\w+)\.ts";$/gmu;
+/** On the page on changing a machine: the commands for a version, its file, and what it prints. */
+const VERSION = /<!-- release \d: ([^\n]*) -->\n```ts\n(.*?)```\n\n```\n(.*?)```/gsu;
+
+export interface Program {
+  /** The page without `docs/`, and the number of the block unless it is the whole page. */
+  readonly name: string;
+  readonly source: string;
+  /** The files that it imports, by their names without an ending. */
+  readonly modules: Readonly<Record<string, string>>;
+  readonly args?: readonly string[];
+  /** What the page says that it prints. */
+  readonly prints?: string;
+}
+
+export function readPrograms(commit: string): readonly Program[] {
+  const git = (...args: string[]): string => execFileSync("git", args, { cwd: ROOT, encoding: "utf8" });
+  const paths = git("grep", "-lE", "^```[tj]s$", commit, "--", "README.md", "docs").trim().split("\n");
+  const pages = paths.map((path) => {
+    const text = git("show", path);
+    return { path: path.split(":")[1]!, text, blocks: Array.from(text.matchAll(BLOCK), (match) => match[1]!) };
+  });
+  const application = pages.find(({ path }) => path.endsWith("/applications.md"))?.blocks ?? [];
+  return pages.flatMap(({ path, text, blocks }): readonly Program[] => {
+    const page = path.replace(/^docs\/|\.md$/gu, "");
+    if (JOINED_PAGES.test(path)) return [{ name: page, source: blocks.join("\n"), modules: {} }];
+    if (page.endsWith("changing-your-machine")) return readVersions(page, text, blocks);
+    return blocks.map((source, index) => {
+      const modules = Array.from(source.matchAll(OWN_IMPORT), ([, name, file]) => [
+        file,
+        (file === "app" ? application : blocks).find((block) => block.includes(`export const ${name} =`))!,
+      ]);
+      return { name: `${page} ${index}`, source, modules: Object.fromEntries(modules) };
+    });
+  });
+}
+
+function readVersions(page: string, text: string, [source, ...versions]: readonly string[]): readonly Program[] {
+  const programs = Array.from(text.matchAll(VERSION), ([, commands, wallet, prints], index) => ({
+    name: `${page} ${index + 1}`,
+    source: source!,
+    modules: { wallet: wallet! },
+    args: [commands!],
+    prints: prints!,
+  }));
+  assert.equal(programs.length, versions.length);
+  return programs;
+}
+
+/** Is equal for programs that differ only in comments and types. */
+export function identify({ source, modules, args = [] }: Program): string {
+  return [...[source, ...Object.values(modules)].map(toJavaScript), ...args].join("\n");
+}
+
+export function toJavaScript(source: string): string {
+  const { code } = transformSync(source, { loader: "ts", target: "node20", minifyWhitespace: true });
+  return code.replaceAll(/(?<=from"\.\/\w+)\.ts"/gu, '.mjs"');
+}
