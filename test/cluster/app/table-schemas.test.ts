@@ -6,8 +6,9 @@ import { startCluster } from "../virtual-cluster.ts";
 import { collect } from "./app-cluster.ts";
 
 const connect = async (t) => (await startCluster(t, { nodes: 1, groups: 1 })).connect();
+/** With `indexes` as an object, it is not a basic table. */
 const define = (fields, more = {}) =>
-  table({ name: "bills", key: "id", record: v.object({ id: v.number(), ...fields }), ...more });
+  table({ name: "bills", key: "id", record: v.object({ id: v.number(), ...fields }), indexes: {}, ...more });
 /** Has the same fields at the top, in an object, and in the items of a list. */
 const nested = (fields) => define({ ...fields, head: v.object(fields), lines: v.array(v.object(fields)) });
 const billOf = (part) => ({ id: 1, ...part("top"), head: part("head"), lines: ["a", "b", "c"].map(part) });

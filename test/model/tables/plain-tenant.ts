@@ -23,6 +23,8 @@ interface Draft {
   readonly before: Records;
   readonly records: Records;
   number: number;
+  /** Whether `nextNumber` skips the keys that are taken. */
+  skips: boolean;
   readonly written: Set<unknown>;
   /** The transaction must fail with one of these. */
   readonly errors: string[];
@@ -46,7 +48,13 @@ export function viewOf(place: string, release: number, records: Records): Record
 export function commit(tenants: Record<string, Tenant>, release: number, parts, real, throws = false) {
   const drafts = new Map<string, Draft>();
   for (const [place] of parts) drafts.set(place, draftOf(release, viewOf(place, release, tenants[place].records)));
-  for (const [place, draft] of drafts) draft.number = tenants[place].number;
+  for (const [place, draft] of drafts) {
+    draft.number = tenants[place].number;
+    draft.skips = mayBecomeTakenKey(
+      draft,
+      parts.filter(([each]) => each === place).map(([, operation]) => operation),
+    );
+  }
   const answers = parts.map(([place, [name, ...parameters]], index) => {
     const answer = OPERATIONS[name](drafts.get(place), ...parameters);
     return tenants[place].deletions > 0 ? real?.answers?.[index] : answer;
@@ -81,7 +89,20 @@ export function read(records: Records, release: number, [name, ...parameters]): 
 }
 
 function draftOf(release: number, before: Records): Draft {
-  return { release, before, records: new Map(before), number: 0, written: new Set(), errors: [] };
+  return { release, before, records: new Map(before), number: 0, skips: false, written: new Set(), errors: [] };
+}
+
+/** No drawn key comes from a number. So numbers have gaps only if one that no write follows may be a taken key. */
+function mayBecomeTakenKey({ before, number }: Draft, operations): boolean {
+  const written = new Set<unknown>();
+  let unstored: { number: number; wasWritten: boolean }[] = [];
+  for (const [name, first] of operations) {
+    if (name === "nextNumber") unstored.push({ number: ++number, wasWritten: written.has(number) });
+    if (["put", "insert", "update"].includes(name)) unstored = [];
+    if (["put", "insert", "update", "delete"].includes(name)) written.add(first.id ?? first);
+  }
+  const isAmong = (id): boolean => typeof id === "number" && id >= unstored[0]?.number && id <= number;
+  return unstored.some(({ wasWritten }) => wasWritten) || [...before.keys()].some(isAmong);
 }
 
 function changedIds({ before, records, written }: Draft): unknown[] {
@@ -120,7 +141,7 @@ const OPERATIONS = {
   putJunk: ({ errors }) => void errors.push("REFUSED"),
   nextNumber(draft) {
     do draft.number += 1;
-    while (draft.records.has(draft.number));
+    while (draft.skips && draft.records.has(draft.number));
     return draft.number;
   },
   get: ({ records }, id) => records.get(id) ?? null,

@@ -67,7 +67,8 @@ export async function withTenant<T>(
         named: deployed.named ?? [],
         migrations: standInsFor(deployed.migrations ?? []),
       };
-    const definition = own ?? { ...stored.definition(key), ...asDeployed };
+    // With `named`, even an empty one, `put` does not convert an exported value a second time.
+    const definition = own === undefined ? { ...stored.definition(key), ...asDeployed } : { named: [], ...own };
     const isUndefined = needsManifest && asDeployed === false;
     return work({ quorate, name, keyspace, stored, definition, isUndefined, limit });
   });

@@ -14,6 +14,7 @@ import { deferredQueue, queueClient } from "./queues.ts";
 import { explainRoomError } from "./room-errors.ts";
 import { type AllRooms, connectRooms, deferredRoom, roomsClient } from "./rooms.ts";
 import { deferredTable, tableClient } from "./tables/clients.ts";
+import { type Numberings, withNumbering } from "./tables/numbers.ts";
 import type { AnyTable } from "./tables/tenant.ts";
 import { withPreparation } from "./tables/tenant-upkeep.ts";
 import type { Transaction } from "./transaction.ts";
@@ -36,7 +37,7 @@ export function appMethods(
   const rooms = (): AllRooms => (allRooms ??= connectRooms(connection().client));
   const tenantsOf = (table: AnyTable): Tenants =>
     connection().tenants(TABLE_KEYSPACES + requireKind("table", table).name);
-  const transactionOf = (run: TransactionRun, options: CallOptions): Transaction => ({
+  const transactionOf = (run: TransactionRun, options: CallOptions, numberings: Numberings): Transaction => ({
     in: run.in,
     room(room) {
       requireKind("room", room);
@@ -46,7 +47,8 @@ export function appMethods(
     table(table) {
       const tenants = tenantsOf(table);
       return {
-        at: (name) => deferredTable({ table, keyspace: tenants.at(name), sender, transact, options }, run) as never,
+        at: (name) =>
+          deferredTable({ table, keyspace: tenants.at(name), sender, transact, options }, run, numberings) as never,
       };
     },
     queue: (queue) =>
@@ -67,12 +69,16 @@ export function appMethods(
       argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
       const { idempotencyKey: key } = options;
       const limits = callOptionsOf(options);
-      const runAll = (each: TransactionRun): ReturnType<typeof run> => {
-        if (key === undefined) return run(transactionOf(each, limits));
+      const runAll = (each: TransactionRun, numberings: Numberings): ReturnType<typeof run> => {
+        const runFunction = (): ReturnType<typeof run> => run(transactionOf(each, limits, numberings));
+        if (key === undefined) return runFunction();
         const places = onceKeyspacesOf(scope).map((name) => each.in(connection().keyspace(name)));
-        return runOnce(places, key, () => run(transactionOf(each, limits)));
+        return runOnce(places, key, runFunction);
       };
-      return withPreparation(() => transact(runAll, limits)).catch((error: unknown) => explainRoomError(error, null));
+      const result = withNumbering((numberings) =>
+        withPreparation(() => transact((each) => runAll(each, numberings), limits)),
+      );
+      return result.catch((error: unknown) => explainRoomError(error, null));
     },
   };
 }

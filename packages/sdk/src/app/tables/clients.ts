@@ -5,6 +5,7 @@ import { isKeptUp, NO_VALUE, type RecordCommand, type Row, type Tenants } from "
 import { CALL_OPTIONS, type CallOptions } from "@quorate/machine";
 import { tenantPrefix } from "@quorate/ranges";
 import type { TransactionRun } from "../../transactions/transact.ts";
+import { type Numbering, type Numberings, placeOf, SKIPPING } from "./numbers.ts";
 import { countRecords, findBuilt, readPage } from "./read-selection.ts";
 import { checkChanges, checkRecord, keyOf } from "./record-values.ts";
 import {
@@ -14,9 +15,10 @@ import {
   selectByField,
   selectByName,
   type Selection,
+  selectList,
   type Twin,
 } from "./selection.ts";
-import { demandsOf, haveSameFields, readerOf, tableError, type Tenant } from "./tenant.ts";
+import { demandsOf, haveSameFields, readerOf, tableError, type Tenant, warnOnce } from "./tenant.ts";
 import { TenantRecords } from "./tenant-records.ts";
 import { buildAll, deleteTenant, dropIndexes, withPreparation } from "./tenant-upkeep.ts";
 import type { LiveTableQuery, Table, TableHandle } from "./types.ts";
@@ -87,8 +89,9 @@ export function tableClient(
 
 function directHandle(tenant: Tenant): Handle<Promise<void>> {
   const { table, keyspace, sender, transact, options } = tenant;
+  // Nothing tells what becomes of a number that leaves its transaction, so it may become a key.
   const inTransaction = <T>(run: (records: TenantRecords) => T | Promise<T>): Promise<T> =>
-    withPreparation(() => transact((tx) => run(bufferOf(tenant, tx)), options));
+    withPreparation(() => transact((tx) => run(bufferOf(tenant, tx, SKIPPING)), options));
   const access: Access<Promise<void>> = {
     read: (selection, run) => readDirectly(tenant, selection, run),
     async write(write, run) {
@@ -149,8 +152,8 @@ function readDirectly<T>(
   });
 }
 
-export function deferredTable(tenant: Tenant, run: TransactionRun): Handle<void> {
-  const records = bufferOf(tenant, run);
+export function deferredTable(tenant: Tenant, run: TransactionRun, numberings: Numberings): Handle<void> {
+  const records = bufferOf(tenant, run, numberings.get(placeOf(tenant)));
   const use = (): TenantRecords => (run.noteUse(), records);
   return createHandle(tenant, {
     read: (_, work) => work(use()),
@@ -162,11 +165,11 @@ export function deferredTable(tenant: Tenant, run: TransactionRun): Handle<void>
   });
 }
 
-function bufferOf(tenant: Tenant, run: TransactionRun): TenantRecords {
+function bufferOf(tenant: Tenant, run: TransactionRun, numbering: Numbering | undefined): TenantRecords {
   const { keyspace, table } = tenant;
   const records = run.buffer(
-    `${keyspace.name}/${keyspace.tenant}`,
-    () => new TenantRecords(tenant, run.in(keyspace)),
+    placeOf(tenant),
+    () => new TenantRecords(tenant, run.in(keyspace), numbering),
     (buffered, last) => buffered.flush(last.in(keyspace)),
   );
   if (records.tenant.table !== table)
@@ -206,12 +209,10 @@ function createQuery(tenant: Tenant, access: Access<unknown>, selection: Selecti
 async function requireRightTypes(tenant: Tenant, selection: Selection): Promise<void> {
   const records = new TenantRecords(tenant, readerOf(tenant));
   const check = async ({ selection: twin, field, type }: Twin): Promise<void> => {
-    if ((await readPage(records, twin, { limit: 1 })).stored.length > 0)
-      throw tableError(
-        tenant,
-        "",
-        `nothing matches, but some records would if the value of ${JSON.stringify(field)} were a ${type}`,
-      );
+    if ((await readPage(records, twin, { limit: 1 })).stored.length === 0) return;
+    const what = `nothing matches, but some records would if the value of ${JSON.stringify(field)} were a ${type}`;
+    if (!selection.isBasic) throw tableError(tenant, "", what);
+    warnOnce(tenant, "", "VALUE_TYPE", what);
   };
   await Promise.all(listTwins(tenant, selection).map(check));
 }
@@ -220,7 +221,7 @@ function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> 
   const queryOf = (selection: Selection): LiveTableQuery<Row> => createQuery(tenant, access, selection);
   const write = (action: "put" | "insert", record: Row): Done => {
     const checked = checkRecord(tenant, record);
-    const needsOld = action === "put" && checked.given !== null;
+    const needsOld = action === "put" && checked.given !== null && !demandsOf(tenant.table).isBasic;
     const command = needsOld ? null : { action, recordKey: checked.recordKey, value: checked.bytes };
     return access.write(command, (records) => records[action](checked));
   };
@@ -232,7 +233,7 @@ function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> 
     },
     query: (name, where) => queryOf(selectByName(tenant, name, where)) as never,
     all: (bounds) => queryOf(selectAll(tenant, bounds)) as never,
-    list: (options) => queryOf(selectAll(tenant)).page(options),
+    list: (options) => queryOf(selectList(tenant)).page(options),
     find: async (field, value, options) => queryOf(selectByField(tenant, field, value)).page(options),
     count: async (field, value) => queryOf(selectByField(tenant, field, value)).count(),
     insert: (record) => write("insert", record),
@@ -245,9 +246,7 @@ function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> 
     },
     delete(key) {
       const recordKey = keyOf(tenant, key);
-      return access.write({ action: "delete", recordKey, value: NO_VALUE }, (records) =>
-        records.change(recordKey, () => null),
-      );
+      return access.write({ action: "delete", recordKey, value: NO_VALUE }, (records) => records.delete(recordKey));
     },
     nextNumber: () => access.nextNumber(),
   };

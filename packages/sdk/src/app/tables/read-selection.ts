@@ -111,7 +111,10 @@ export async function readPage(
   const last = all.length > limit ? first.at(-1)!.place : page.next;
   const keys = new Set(first.map(({ key }) => key));
   return {
-    page: { records: kept.map(({ key, bytes }) => records.show(key, bytes!).shown), next: last.slice(prefix.length) },
+    page: {
+      records: kept.map(({ key, bytes }) => records.show(key, bytes!, selection.isBasic)),
+      next: last.slice(prefix.length),
+    },
     stored: kept.map(({ bytes }) => bytes!),
     isTorn: kept.length < read.length,
     concerns: (key) =>

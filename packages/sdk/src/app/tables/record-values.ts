@@ -96,11 +96,21 @@ export function replaceRecord(
   return encodeChecked(tenant, recordKey, keepStored(old, given, decodeRecord(bytes)!.row, onConverted) as Row);
 }
 
-/** Returns a stored record as it is, and as the definition sees it: migrated, and with the defaults of its schema. */
+/** Whether `replaceRecord` would keep something of `old` that the schema converts or drops. */
+export function keepsStored({ bytes, given }: Checked, old: Row): boolean {
+  const { row } = decodeRecord(bytes)!;
+  return !isSame(
+    keepStored(old, given, row, () => undefined),
+    row,
+  );
+}
+
+/** Returns a stored record as it is, and as the definition sees it: migrated, and perhaps with the defaults of its schema. */
 export function readRecord(
   tenant: Tenant,
   recordKey: string,
   bytes: Uint8Array,
+  addsDefaults: boolean = true,
 ): { readonly stored: Row; readonly shown: Row; readonly isMigrated: boolean } {
   const { table } = tenant;
   const record = decodeRecord(bytes);
@@ -116,7 +126,7 @@ export function readRecord(
     );
   const row = isMigrated ? stored : migrate(tenant, recordKey, decodeRecord(bytes)!.row, migration);
   if (row[table.key] !== key) throw badRecord(tenant, recordKey, "a migration has changed its key");
-  return { stored, shown: checksNothing(table.record) ? row : addDefaults(tenant, row), isMigrated };
+  return { stored, shown: addsDefaults && !checksNothing(table.record) ? addDefaults(tenant, row) : row, isMigrated };
 }
 
 /** Throws unless the definition has this migration, or it is empty. */

@@ -3,7 +3,7 @@ import { isPlainObject } from "@quorate/app";
 import { argument } from "@quorate/base";
 import { encodeField, type IndexShape, MISSING, RECORDS, splitFields } from "@quorate/kv";
 import { keyOf } from "./record-values.ts";
-import { demandsOf, tableError, type Tenant, withPlace } from "./tenant.ts";
+import { demandsOf, tableError, type Tenant, warnOnce, withPlace } from "./tenant.ts";
 import type { TablePageOptions } from "./types.ts";
 
 /** Entries of an index, or records. The texts follow the start that all its keys share. */
@@ -17,6 +17,8 @@ export interface Selection {
   /** These follow `fixed`, as cursors do. */
   readonly from: string;
   readonly end: string;
+  /** Whether it serves `list`, `find` or `count` of a basic table. See `Demands.isBasic`. */
+  readonly isBasic?: boolean;
 }
 
 export interface Twin {
@@ -36,6 +38,10 @@ const WATCH_OPTIONS = argument.options({ ...PAGE_RULES, signal: argument.abortSi
 export function selectAll(tenant: Tenant, bounds: unknown = {}): Selection {
   const encode = (key: unknown): string => keyOf(tenant, key).slice(RECORDS.length);
   return { index: null, given: [bounds], fixed: [], ...spanOfBounds(tenant, tenant.table.key, bounds, encode) };
+}
+
+export function selectList(tenant: Tenant): Selection {
+  return { ...selectAll(tenant), isBasic: demandsOf(tenant.table).isBasic };
 }
 
 function select(tenant: Tenant, index: IndexShape, given: readonly unknown[]): Selection {
@@ -81,7 +87,8 @@ export function selectByField(tenant: Tenant, field: unknown, value: unknown): S
   if (index === undefined) throw tableError(tenant, "", `no index begins with ${JSON.stringify(field)}`);
   if (value === null && index.kind === "plain")
     throw tableError(tenant, "", `only an index with a name has the records that lack ${JSON.stringify(field)}`);
-  return { index, given: [value], fixed: [encodeValue(tenant, index, field as string, value)], ...WHOLE };
+  const fixed = [encodeValue(tenant, index, field as string, value)];
+  return { index, given: [value], fixed, ...WHOLE, isBasic: demandsOf(tenant.table).isBasic };
 }
 
 /** Returns what the caller may have meant: the selections in which one value has another type, as after a URL or JSON. */
@@ -123,7 +130,7 @@ export function toOtherType(value: unknown): string | number | null {
 
 export function checkPageOptions(
   tenant: Tenant,
-  { index, fixed }: Selection,
+  { index, fixed, isBasic }: Selection,
   method: string,
   options: TablePageOptions,
 ): void {
@@ -132,8 +139,10 @@ export function checkPageOptions(
   if (after === "") return;
   const parts = splitFields(after);
   // The last part is a key, and so a number or a string.
-  if (parts?.length !== (index?.fields.length ?? 0) - fixed.length + 1 || !/^[ns]/u.test(parts.at(-1)!))
-    throw tableError(tenant, "", '"after" must be the "next" of an earlier page of the same query, unchanged');
+  if (parts?.length === (index?.fields.length ?? 0) - fixed.length + 1 && /^[ns]/u.test(parts.at(-1)!)) return;
+  const what = '"after" must be the "next" of an earlier page of the same query, unchanged';
+  if (!isBasic) throw tableError(tenant, "", what);
+  warnOnce(tenant, "", "CURSOR", what);
 }
 
 function encodeValue(tenant: Tenant, index: IndexShape, field: string, value: unknown): string {

@@ -19,7 +19,16 @@ import {
   uniquePartOf,
 } from "@quorate/kv";
 import { tenantPrefix } from "@quorate/ranges";
-import { applyChanges, type Checked, keyOf, readRecord, replaceRecord, requireKnown } from "./record-values.ts";
+import { COUNTING, type Numbering, Numbers } from "./numbers.ts";
+import {
+  applyChanges,
+  type Checked,
+  keepsStored,
+  keyOf,
+  readRecord,
+  replaceRecord,
+  requireKnown,
+} from "./record-values.ts";
 import { toOtherType } from "./selection.ts";
 import {
   demandsOf,
@@ -30,8 +39,12 @@ import {
   tableError,
   type Tenant,
   Unprepared,
+  warnOnce,
   withPlace,
 } from "./tenant.ts";
+
+const PUT_ADVICE =
+  "put was given a stored value, and the schema has converted it again or dropped it. To keep such values, use update";
 
 type Bytes = Uint8Array | null;
 /** Returns the next bytes of a record. Null is an absent one. */
@@ -59,30 +72,34 @@ export class TenantRecords {
   readonly #changes = new Map<string, readonly Change[]>();
   /** The keys of the records that the caller has got. */
   readonly #shown = new Set<string>();
-  #lastNumber: Promise<number> | null = null;
+  readonly #numbers: Numbers;
 
-  constructor(tenant: Tenant, reader: Reader) {
+  constructor(tenant: Tenant, reader: Reader, numbering: Numbering = COUNTING) {
     this.tenant = tenant;
     this.reader = reader;
+    this.#numbers = new Numbers(this, numbering);
   }
 
   async get(key: unknown): Promise<Row | null> {
     const recordKey = keyOf(this.tenant, key);
+    const { isBasic } = demandsOf(this.tenant.table);
+    this.#numbers.noteUse(recordKey, false);
     const bytes = await this.bytesOf(recordKey);
-    if (bytes !== null) return this.show(recordKey, bytes).shown;
-    await this.#explainAbsence(recordKey);
+    if (bytes !== null) return this.show(recordKey, bytes, isBasic);
+    await this.#explainAbsence(recordKey, isBasic);
     return null;
   }
 
-  show(recordKey: string, bytes: Uint8Array): ReturnType<typeof readRecord> {
+  show(recordKey: string, bytes: Uint8Array, isBasic: boolean = false): Row {
     this.#shown.add(recordKey);
-    return readRecord(this.tenant, recordKey, bytes);
+    return readRecord(this.tenant, recordKey, bytes, !isBasic).shown;
   }
 
   /** Returns a record after the writes that were made before this call. */
   async bytesOf(recordKey: string): Promise<Bytes> {
     const changes = this.#changes.get(recordKey) ?? [];
-    return changes.reduce((bytes, change) => change(bytes), await this.storedBytesOf(recordKey));
+    const [stored] = await Promise.all([this.storedBytesOf(recordKey), this.#numbers.checkUsesOf(recordKey)]);
+    return changes.reduce((bytes, change) => change(bytes), stored);
   }
 
   async storedBytesOf(key: string): Promise<Bytes> {
@@ -100,16 +117,22 @@ export class TenantRecords {
 
   put(checked: Checked): void {
     const { recordKey, bytes, given } = checked;
+    const { tenant } = this;
+    const { isBasic } = demandsOf(tenant.table);
     const wasRead = this.#shown.has(recordKey);
-    this.change(recordKey, (before) => {
+    this.#write(recordKey, (before) => {
+      if (given === null || before === null || (isBasic && !wasRead)) return bytes;
       // A record that cannot be read must be replaceable.
-      const old = given === null || before === null ? null : tryToShow(this.tenant, recordKey, before);
-      return old === null ? bytes : replaceRecord(this.tenant, checked, old, wasRead);
+      const old = tryToShow(tenant, recordKey, before);
+      if (old === null) return bytes;
+      if (!isBasic) return replaceRecord(tenant, checked, old, wasRead);
+      if (keepsStored(checked, old)) warnOnce(tenant, recordKey, "PUT", PUT_ADVICE);
+      return bytes;
     });
   }
 
   insert({ recordKey, bytes }: Checked): void {
-    this.change(recordKey, (before) => {
+    this.#write(recordKey, (before) => {
       if (before === null) return bytes;
       throw tableError(this.tenant, recordKey, REASONS["record-exists"].words, "REFUSED");
     });
@@ -117,10 +140,20 @@ export class TenantRecords {
 
   update(recordKey: string, changes: Uint8Array): void {
     const { tenant } = this;
-    this.change(recordKey, (before) => {
+    this.#write(recordKey, (before) => {
       if (before === null) throw tableError(tenant, recordKey, REASONS["record-missing"].words, "REFUSED");
       return applyChanges(tenant, recordKey, readRecord(tenant, recordKey, before).shown, changes);
     });
+  }
+
+  delete(recordKey: string): void {
+    this.#numbers.noteUse(recordKey, false);
+    this.change(recordKey, () => null);
+  }
+
+  #write(recordKey: string, change: Change): void {
+    this.#numbers.noteUse(recordKey, true);
+    this.change(recordKey, change);
   }
 
   /** `change` runs at most once, because a schema may draw random numbers. */
@@ -131,8 +164,7 @@ export class TenantRecords {
   }
 
   nextNumber(): Promise<number> {
-    const last = this.#lastNumber ?? this.#readCounter();
-    return (this.#lastNumber = last.then((number) => this.#findFreeNumber(number + 1)));
+    return this.#numbers.next();
   }
 
   /** Returns the layout as it is stored; null if the tenant has no records. Throws if the definition does not fit it. */
@@ -184,15 +216,16 @@ export class TenantRecords {
    */
   async flush(store: KeyspaceInTransaction, given?: Layout): Promise<void> {
     this.reader = store;
-    const numbers = this.#lastNumber === null ? 0 : (await this.#lastNumber) - (await this.#readCounter());
+    const numbers = await this.#numbers.settle();
     const keys = this.writtenKeys;
     const records = keys.map(async (key) => {
       const before = await this.storedBytesOf(key);
       const after = await this.bytesOf(key).catch(async (error: unknown) => {
-        if (before === null) await this.#explainAbsence(key);
+        if (before === null) await this.#explainAbsence(key, false);
         throw error;
       });
-      if (before === null && after === null && this.#changes.get(key)!.length === 1) await this.#explainAbsence(key);
+      if (before === null && after === null && this.#changes.get(key)!.length === 1)
+        await this.#explainAbsence(key, demandsOf(this.tenant.table).isBasic);
       return { key, before, after };
     });
     const [stored, ...all] = await Promise.all([keys.length === 0 ? null : this.layout(), ...records]);
@@ -249,32 +282,16 @@ export class TenantRecords {
     await Promise.all(moves.map(check));
   }
 
-  /** Throws if a record is absent only because the key has the wrong type, or is the wrong field. */
-  async #explainAbsence(recordKey: string): Promise<void> {
+  /** Throws if a record is absent only because the key is the wrong field. Throws or warns if it has the wrong type. */
+  async #explainAbsence(recordKey: string, onlyWarns: boolean): Promise<void> {
     const other = toOtherType(keyOfRecord(recordKey));
     const otherKey = other === null ? "" : keyOf(this.tenant, other);
     // The result does not depend on the twin, so it is no part of the transaction, whose parts are limited.
     const [twin] = await Promise.all([otherKey === "" ? null : readerOf(this.tenant).get(otherKey), this.layout()]);
-    if (twin !== null && !this.#changes.has(otherKey))
-      throw tableError(
-        this.tenant,
-        recordKey,
-        `the record has the key ${showKey(otherKey)}, which is a ${typeof other}`,
-      );
-  }
-
-  async #readCounter(): Promise<number> {
-    await this.storedBytesOf(NUMBER_KEY);
-    return Number((await this.#stored.get(NUMBER_KEY))?.text ?? 0);
-  }
-
-  /** After an import, it goes on behind the highest key. Counting up to there could take any number of reads. */
-  async #findFreeNumber(number: number): Promise<number> {
-    const [from, end] = [keyOf(this.tenant, number), keyOf(this.tenant, Number.MAX_SAFE_INTEGER)];
-    if ((await this.bytesOf(from)) === null) return number;
-    const { entries } = await this.reader.range({ from, end }, { limit: 1, descending: true, keysOnly: true });
-    const taken = [...entries.map(({ key }) => key), ...this.writtenKeys.filter((key) => key >= from && key < end)];
-    return Math.floor(Math.max(number, ...taken.map((key) => Number(keyOfRecord(key)) || 0))) + 1;
+    if (twin === null || this.#changes.has(otherKey)) return;
+    const what = `the record has the key ${showKey(otherKey)}, which is a ${typeof other}`;
+    if (!onlyWarns) throw tableError(this.tenant, recordKey, what);
+    warnOnce(this.tenant, recordKey, "KEY_TYPE", what);
   }
 }
 

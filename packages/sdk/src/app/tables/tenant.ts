@@ -1,6 +1,6 @@
 /** One tenant as a definition sees it, and the errors about it. */
 import type { TableDefinition } from "@quorate/app";
-import { type Code, QuorateError, REASONS } from "@quorate/base";
+import { type Code, isFirstWarning, QuorateError, REASONS, warn } from "@quorate/base";
 import {
   BadField,
   decodeLayout,
@@ -41,6 +41,11 @@ export interface Demands {
   readonly migrations: readonly string[];
   /** The last of them, or an empty text. */
   readonly migration: string;
+  /**
+   * Whether it has neither named indexes nor migrations, as the tables of 0.3.0. The methods of that release then keep
+   * their meaning: they read records as they are stored, store what the schema returns, and only warn of a likely mistake.
+   */
+  readonly isBasic: boolean;
 }
 
 const demands = new WeakMap<AnyTable, Demands>();
@@ -53,7 +58,8 @@ export function demandsOf(table: AnyTable): Demands {
     });
     const unique = indexes.filter(({ kind }) => kind === "unique").map(({ fields }) => fields);
     const migrations = Object.keys(table.migrations ?? {});
-    demands.set(table, { indexes, unique, migrations, migration: migrations.at(-1) ?? "" });
+    const isBasic = table.named === undefined && table.migrations === undefined;
+    demands.set(table, { indexes, unique, migrations, migration: migrations.at(-1) ?? "", isBasic });
   }
   return demands.get(table)!;
 }
@@ -92,6 +98,17 @@ export function tableError(
 ): QuorateError {
   const detail = { table: table.name, tenant, ...(recordKey === "" ? {} : { key: keyOfRecord(recordKey) }) };
   return new QuorateError(code, "not-applied", `${namePlace(table.name, tenant, recordKey)}: ${what}.`, detail);
+}
+
+/** The code of a warning is `QUORATE_TABLE_` and its topic. */
+type Topic = "KEY_TYPE" | "VALUE_TYPE" | "CURSOR" | "PUT" | "GAP";
+
+/** Warns once for each table and topic. */
+export function warnOnce(tenant: Place, recordKey: string, topic: Topic, what: string): void {
+  const code = `QUORATE_TABLE_${topic}`;
+  if (!isFirstWarning(`${code} ${tenant.table.name}`)) return;
+  const { message } = tableError(tenant, recordKey, what);
+  warn(Object.assign(new Error(message), { name: "QuorateWarning", code }));
 }
 
 /** Runs `encode`, and gives a `BadField` its place. */

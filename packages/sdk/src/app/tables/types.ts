@@ -79,7 +79,10 @@ export interface TableHandle<Row, Key, Indexed, Done = Promise<void>, Named = un
   /** Adds a record, or replaces the one with the same key. */
   put(record: Row): Done;
   delete(key: Key): Done;
-  /** Returns 1, 2, 3 and so on, but never a key that is taken. A transaction that fails uses no number. */
+  /**
+   * Returns 1, 2, 3 and so on. A transaction that fails uses no number. A number that is the key of a record is skipped,
+   * unless the same transaction goes on to write to this tenant, and does not use the number as a key.
+   */
   nextNumber(): Promise<number>;
 }
 
