@@ -7,7 +7,7 @@ import { keyTarget, roomTarget } from "../../sim/src/scenarios/workloads/workloa
 import { collect } from "../cluster/app/app-cluster.ts";
 import { Caller, type Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
-import { type Job, type Retry, TOO_LATE } from "./queues/attempts.ts";
+import { isRunning, type Job, type Retry, TOO_LATE } from "./queues/attempts.ts";
 import { ATTEMPTS_MAX, COMMANDS, definitions, QUEUES, senders } from "./queues/commands.ts";
 import { Workers } from "./queues/workers.ts";
 
@@ -79,7 +79,9 @@ class QueuesModel {
     if (added !== null) added.key = key;
     const others = () => this.#jobs.filter((job) => job.name === name && job.key === key && job !== added);
     const earlier = others().filter(({ readyMs }) => readyMs < Infinity);
+    const running = earlier.flatMap(({ attempts }) => attempts.filter(isRunning));
     const result = await call();
+    if (running.some(isRunning)) this.#run.hit("job is cancelled while it runs");
     for (const job of others()) job.mayBeCancelled = true;
     for (const job of earlier) job.cancelledMs ??= this.#run.world.nowMs;
     return result;
@@ -275,6 +277,13 @@ const QUEUES_TEST = {
   stepsMax: 70,
   nodes: [1, 1, 1, 1, 1, 3],
   commands: COMMANDS,
+  conditions: [
+    "another worker takes over a late job",
+    "failed job starts again",
+    "last attempt takes too long",
+    "worker stops during a job",
+    "job is cancelled while it runs",
+  ],
   start: (run) => new QueuesModel(run).deploy(),
   cluster: { machines: [codeMachine(() => app), appMachine()] },
   client: { sessionTtlMs: 4_000 },
@@ -285,5 +294,6 @@ testModel("without faults, each attempt of a job starts and ends on time", { ...
 testModel("each job runs at least once, and takes effect once", {
   ...QUEUES_TEST,
   runs: 6,
+  conditions: [...QUEUES_TEST.conditions, "worker dies during a job", "worker is cut off during a job"],
   targets: [keyTarget("", "counts"), keyTarget("", ENDINGS_KEYSPACE, "mail"), roomTarget(APP_MACHINE, "senders/a")],
 });

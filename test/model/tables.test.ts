@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { encodeCbor } from "@quorate/base";
-import { recordKeyOf } from "@quorate/kv";
+import { decodeLayout, LAYOUT_KEY, recordKeyOf } from "@quorate/kv";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import { History } from "./harness/history.ts";
 import { interleave } from "./harness/rivals.ts";
@@ -13,6 +13,7 @@ import {
   flip,
   IDS,
   MAIN_PLACE,
+  MIGRATED_PLACE,
   migrates,
   NAMED_SINCE,
   PLACES,
@@ -22,6 +23,7 @@ import {
   UNIQUE_SINCE,
   WHOLE_PLACE,
 } from "./tables/commands.ts";
+import { collect, outcomeOf, perform, refusalOf } from "./tables/perform.ts";
 import { commit, emptyTenant, read, type Tenant, viewOf } from "./tables/plain-tenant.ts";
 
 interface State {
@@ -41,6 +43,8 @@ interface Activity {
 const WATCH_LIMIT_MS = 20_000;
 
 const markOf = (place: string, id): string => `${place} ${JSON.stringify(id)}`;
+const firstPutsOf = (place: string) =>
+  IDS.slice(2).map((id, index) => [place, ["put", { id, color: "red", size: index % 3 === 0 ? -1 : 0 }], 0]);
 const show = (value): string => inspect(value, { depth: null, breakLength: Infinity, maxStringLength: 12 });
 
 class TablesModel {
@@ -60,9 +64,7 @@ class TablesModel {
   }
 
   async fill(): Promise<this> {
-    const records = IDS.slice(2).map((id, index) => ({ id, color: "red", size: index % 3 === 0 ? -1 : 0 }));
-    const parts = FILLED_PLACES.flatMap((place) => records.map((record) => [place, ["put", record], 0]));
-    await this.transact(this.#run.callers[0]!, 0, parts, {});
+    await this.transact(this.#run.callers[0]!, 0, FILLED_PLACES.flatMap(firstPutsOf), {});
     return this;
   }
 
@@ -102,7 +104,9 @@ class TablesModel {
     return this.#during(async ({ marks }) => {
       const stamp = ++this.#stamp;
       const parts = drawn.map(([place, each, pauseMs]) => [place, this.#prepare(marks, release, place, each), pauseMs]);
+      let runs = 0;
       const run = async (tx) => {
+        if (++runs === 2) this.#run.hit("function of a transaction runs again");
         const answers = [];
         for (const [place, operation, pauseMs] of parts) {
           const [name, tenant] = place.split("/");
@@ -123,6 +127,9 @@ class TablesModel {
       const send = () =>
         caller.client.transact(run, { idempotencyKey: key }).catch((error) => error.result ?? refusalOf(error));
       const outcome = await this.#history.call(`transact ${show({ release, parts, key, throws })}`, send, effect);
+      if (outcome.stamp < stamp) this.#run.hit("idempotency key returns an earlier result");
+      if (outcome.error === "not-unique") this.#run.hit("unique index refuses a transaction");
+      if (outcome.error === "NOT_ACTIVE") this.#run.hit("migration shuts out an older client");
       // Of several errors, any may come first.
       return outcome.answers;
     });
@@ -137,6 +144,7 @@ class TablesModel {
         const steady = new Map([...records].filter(([id]) => isSteady(id)));
         const exact = read(steady, release, operation);
         if (typeof exact === "string" || IDS.every(isSteady)) return exact;
+        this.#run.hit("write during a read of several records");
         // A record that changes its place in an index may be met twice.
         const unsteadyCount = IDS.filter((id) => !isSteady(id)).length;
         if (typeof exact === "number") return Math.min(Math.max(real, exact), exact + 2 * unsteadyCount);
@@ -244,11 +252,45 @@ class TablesModel {
   }
 
   /** Clients that do not know the index change records which the build has passed, or has yet to reach. */
-  async buildDuringWrites(caller: Caller, release: number, place: string, writes): Promise<void> {
+  async buildDuringWrites(caller: Caller, release: number, place: string, writes, gap: number): Promise<void> {
     await this.#drop(caller, release);
-    const building = this.readSeveral(caller, release, place, ["count", ["size", 0]], 0);
-    await Promise.all([building, this.#writeAll(caller, place, writes)]);
+    const build = () => this.readSeveral(caller, release, place, ["count", ["size", 0]], 0);
+    await this.#writeDuring(caller, build, 0, place, writes, gap);
     for (const size of SIZES) await this.readSeveral(caller, release, place, ["count", ["size", size]], 0);
+  }
+
+  /** An old tenant gets records, and is then migrated while a client of `release` writes. */
+  async migrateDuringWrites(caller: Caller, release: number, writes, gap: number): Promise<void> {
+    await this.deleteTenant(caller, NAMED_SINCE, MIGRATED_PLACE);
+    await this.transact(caller, 0, firstPutsOf(MIGRATED_PLACE), {});
+    const migrate = () =>
+      this.readSeveral(caller, NAMED_SINCE, MIGRATED_PLACE, ["iterate", ["query", "bySize", {}]], 0);
+    await this.#writeDuring(caller, migrate, release, MIGRATED_PLACE, writes, gap);
+    await migrate();
+  }
+
+  /** Lets `gap` requests of `work` pass before each write, and records in which state of the tenant that landed. */
+  #writeDuring(caller: Caller, work, release: number, place: string, writes, gap: number): Promise<void> {
+    const { rival, hit } = this.#run;
+    const [name, tenant] = place.split("/");
+    const readState = async () => {
+      const keyspace = rival.client.tenants(`table.${name}`).at(tenant!);
+      const { entries } = await keyspace.range({ from: "built/", end: "built0" });
+      const stored = await keyspace.get(LAYOUT_KEY);
+      const { head, indexes = [] } = (stored && decodeLayout(stored.value)) ?? {};
+      const isBuilding = indexes.some(({ state }) => state === "building");
+      return { isBuilding, isMigrating: head?.isMigrated === false, passed: entries[0]?.text ?? "" };
+    };
+    const writeAndObserve = async (write) => {
+      const before = await readState();
+      if ("error" in (await this.call(rival, release, place, write))) return;
+      const after = await readState();
+      const isPassed = recordKeyOf("id", write[1].id ?? write[1]) <= before.passed;
+      if (before.isBuilding && after.isBuilding) hit(isPassed ? "write behind a build" : "write ahead of a build");
+      if (before.isMigrating && after.isMigrating) hit("write during a migration");
+    };
+    const acts = writes.flatMap((write) => [...Array(gap).fill(() => undefined), () => writeAndObserve(write)]);
+    return interleave(this.#run, caller, work, acts);
   }
 
   /** A record may change between the reads of its index entry and of itself. */
@@ -273,10 +315,6 @@ class TablesModel {
       marks.add("indexes");
       return this.#tableOf(caller, 0, "items").dropIndex(SIZE_INDEXES[release]).catch(allowUnknownIndex);
     });
-  }
-
-  async #writeAll(caller: Caller, place: string, writes): Promise<void> {
-    for (const write of writes) await this.call(caller, 0, place, write);
   }
 
   #changeIndexes(caller: Caller, release: number, isBuilt: boolean, change: () => Promise<void>): Promise<void> {
@@ -393,57 +431,6 @@ class TablesModel {
   }
 }
 
-function outcomeOf(call: Promise<unknown>) {
-  return call.then((answer) => ({ answers: [answer] }), refusalOf);
-}
-
-function refusalOf(error) {
-  if (error.code !== "REFUSED" && error.code !== "NOT_ACTIVE") throw error;
-  assert.equal(error.outcome, "not-applied");
-  return { error: error.reason ?? error.code };
-}
-
-/** Runs an operation on a real tenant. Afterwards, it spoils all records that it has passed or got, as a caller may. */
-async function perform(handle, [name, ...drawn], pause = async () => {}) {
-  const parameters = structuredClone(drawn);
-  const select = ([method, ...rest]) => handle[method](...rest);
-  const readPages = async (readPage, paging, wanted: number) => {
-    const records = [];
-    for (let after; after !== "" && records.length < wanted; after === "" || (await pause())) {
-      const page = await readPage({ ...paging, after });
-      assert.ok(page.records.length <= (paging.limit ?? 100), "a page is longer than its limit");
-      assert.notEqual(page.next, after, "a page makes no progress");
-      records.push(...page.records);
-      after = page.next;
-    }
-    return records.slice(0, wanted);
-  };
-  const special = {
-    putBad: (record) => handle.put(record),
-    count: (query) => handle.count(...query),
-    list: (...rest) => readPages((options) => handle.list(options), ...rest),
-    find: (query, ...rest) => readPages((options) => handle.find(...query, options), ...rest),
-    pages: (selection, ...rest) => readPages((options) => select(selection).page(options), ...rest),
-    iterate: (selection) => collect(select(selection)),
-    countAll: (selection) => select(selection).count(),
-  };
-  try {
-    const real = await (special[name] ?? handle[name])(...parameters);
-    const answer = structuredClone(real);
-    for (const record of [real, parameters].flat()) if (record?.stamp) record.color = "spoilt";
-    return answer;
-  } catch (error) {
-    if (error.code === "BAD_OPTION") return error.code;
-    throw error;
-  }
-}
-
-async function collect(items) {
-  const all = [];
-  for await (const item of items) all.push(item);
-  return all;
-}
-
 /** An index that no client has built yet looks like a slip of the pen, and so is refused. */
 function allowUnknownIndex(error): void {
   if (error.code !== "BAD_OPTION" || !error.message.includes("no index has the fields")) throw error;
@@ -455,6 +442,16 @@ testModel("tables and their indexes agree with maps, in transactions and outside
   // Three nodes cost thrice as much.
   nodes: [1, 1, 1, 1, 1, 1, 1, 3],
   commands: COMMANDS,
+  conditions: [
+    "write ahead of a build",
+    "write behind a build",
+    "write during a migration",
+    "write during a read of several records",
+    "migration shuts out an older client",
+    "unique index refuses a transaction",
+    "function of a transaction runs again",
+    "idempotency key returns an earlier result",
+  ],
   start: (run) => new TablesModel(run).fill(),
   targets: [
     ...["", "index/1/sred", "index/2/", "indexes", "record/", "record/s"].map((key) =>

@@ -75,7 +75,7 @@ export function programsOf(shape: ProgramShape) {
   });
 }
 
-function stepsOf(commands: Commands): fc.Arbitrary<Step> {
+export function stepsOf(commands: Commands): fc.Arbitrary<Step> {
   const stepOf = (name: string, parameters: fc.Arbitrary<unknown>[]) =>
     fc.record({
       name: fc.constant(name),

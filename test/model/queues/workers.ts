@@ -75,6 +75,7 @@ export class Workers {
   async stop(worker: Worker): Promise<void> {
     const { world } = this.#run;
     worker.stoppedMs = world.nowMs;
+    if (worker.attempts.some(isRunning)) this.#run.hit("worker stops during a job");
     await this.#stops.get(worker)!();
     if (!this.#run.hasFaults) assert.ok(world.nowMs < worker.stoppedMs + 2 * VISIBILITY_MS, "a worker stops late");
   }
@@ -95,6 +96,7 @@ export class Workers {
   async #strike({ host: { client }, attempts }: Worker, fate: string): Promise<void> {
     const { world } = this.#run;
     for (let polls = 0; polls < 30 && attempts.length === 0; polls++) await world.sleep(20);
+    if (attempts.some(isRunning)) this.#run.hit(`worker ${fate} during a job`);
     if (fate === "dies") client.process.end();
     else world.time.after(2 * SHORT_SESSION_MS, world.isolate(client));
   }
@@ -114,7 +116,10 @@ export class Workers {
       if (worker.attempts.filter(isRunning).length === worker.concurrency) worker.freeMs = world.nowMs;
       Object.assign(attempt, { endMs: world.nowMs, failure });
     };
-    signal.addEventListener("abort", () => end(TOO_LATE));
+    signal.addEventListener("abort", () => {
+      if (isRunning(attempt) && number === ATTEMPTS_MAX[job.name]) this.#run.hit("last attempt takes too long");
+      end(TOO_LATE);
+    });
     data.content = "spoilt";
     return this.#behave(job.plan.shift(), attempt, complete, signal, end);
   }
@@ -124,6 +129,10 @@ export class Workers {
     assert.deepEqual(given, { id: (job.id ??= given.id), data: job.data });
     assertMayStart(attempt, this.#retries);
     if (!this.#run.hasFaults) assertStartsOnTime(attempt, this.#retries);
+    const last = job.attempts.at(-1);
+    if (last !== undefined && last.worker !== worker && last.failure === TOO_LATE)
+      this.#run.hit("another worker takes over a late job");
+    if (last !== undefined && attempt.number <= last.number) this.#run.hit("failed job starts again");
     job.attempts.push(attempt);
     worker.attempts.push(attempt);
   }

@@ -30,8 +30,10 @@ export const TABLES = { items: releasesOf("items"), parts: releasesOf("parts") }
 export const MAIN_PLACE = "items/a";
 /** Its keys sort before all that moves take, and it is never deleted. So the nodes check all raw writes. */
 export const WHOLE_PLACE = "items/whole";
+/** The later releases have a migration for it. */
+export const MIGRATED_PLACE = "parts/a";
 /** These get their first records from the oldest release. */
-export const FILLED_PLACES = [MAIN_PLACE, WHOLE_PLACE, "parts/a"];
+export const FILLED_PLACES = [MAIN_PLACE, WHOLE_PLACE, MIGRATED_PLACE];
 export const PLACES = [...FILLED_PLACES, "items/new"];
 /** In ascending order. Some are the start of others. */
 export const IDS = [-10, -1.5, 0, 2, 2.5, "", "a", "a\0", "a\u0001"];
@@ -41,7 +43,7 @@ const some = (fields) => fc.record(fields, { requiredKeys: [], noNullPrototype: 
 const all = (fields) => fc.record(fields, { noNullPrototype: true });
 const call = (name: string, ...parameters: fc.Arbitrary<unknown>[]) => fc.tuple(fc.constant(name), ...parameters);
 
-const place = fc.constantFrom(...PLACES, WHOLE_PLACE, "parts/a", ...Array(4).fill(MAIN_PLACE));
+const place = fc.constantFrom(...PLACES, WHOLE_PLACE, MIGRATED_PLACE, ...Array(4).fill(MAIN_PLACE));
 const release = fc.constantFrom(0, 0, 1, 2, 2, 3, 3);
 const tableName = fc.constantFrom("items", "items", "items", "parts");
 const id = fc.constantFrom(...IDS);
@@ -94,6 +96,8 @@ const several = fc.oneof(
 const refused = call("putBad", badRow);
 const junk = fc.constantFrom("no record", "another key", "bad field", "expires");
 const writes = fc.array(write, { minLength: 5, maxLength: 5 });
+/** The requests of a build or a migration between two writes. One of its steps has about five. */
+const gap = fc.integer({ min: 2, max: 6 });
 const pauseMs = fc.constantFrom(0, 0, 0, 5, 40);
 /** Reads and writes are drawn apart, so most writes are blind, and most reads guard no write. */
 const part = fc.tuple(place, fc.oneof(write, write, write, write, single, several, several, several, refused), pauseMs);
@@ -114,10 +118,11 @@ export const COMMANDS = {
   readSeveral: [7, release, place, several, pauseMs],
   transact: [12, release, fc.array(part, { minLength: 1, maxLength: 5, size: "max" }), ending],
   tenants: [1, tableName],
-  deleteTenant: [1, release, fc.constantFrom(MAIN_PLACE, "parts/a", "items/new")],
+  deleteTenant: [1, release, fc.constantFrom(MAIN_PLACE, MIGRATED_PLACE, "items/new")],
   buildIndexes: [1, fc.constantFrom(1, 2)],
   dropIndex: [1, fc.constantFrom(1, 2)],
-  buildDuringWrites: [1, fc.constantFrom(1, 2), fc.constantFrom(MAIN_PLACE, WHOLE_PLACE), writes],
+  buildDuringWrites: [1, fc.constantFrom(1, 2), fc.constantFrom(MAIN_PLACE, WHOLE_PLACE), writes, gap],
+  migrateDuringWrites: [1, fc.constantFrom(0, NAMED_SINCE, NAMED_SINCE, UNIQUE_SINCE), writes, gap],
   watchDuringWrites: [1, withoutUnique, paging, writes],
   takeSlugTwice: [1, fc.constantFrom(MAIN_PLACE, "items/new"), release],
   readDuringWrites: [
