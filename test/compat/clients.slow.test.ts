@@ -1,0 +1,65 @@
+/**
+ * Runs random programs of the models of tables and queues twice on today's nodes: with the client of a release, and with
+ * today's. The answers must be the same, so the release is the model. MODEL_SEED chooses other programs.
+ */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import fc from "fast-check";
+import { startTestCluster } from "quorate";
+import { type Commands, stepsOf } from "../model/harness/program.ts";
+import { COMMANDS as QUEUE_COMMANDS } from "../model/queues/commands.ts";
+import { COMMANDS as TABLE_COMMANDS } from "../model/tables/commands.ts";
+import { QUEUE_APP, QueueClient } from "./clients/queue-client.ts";
+import { BasicTableClient, TableClient } from "./clients/table-client.ts";
+import { type Commit, FOURTH_RELEASE, PRESENT, RELEASES, ROOT, useRelease, withoutHistory } from "./releases.ts";
+
+const LAST_RELEASE = RELEASES.at(-1)!;
+const SEED = Number(process.env["MODEL_SEED"] ?? 1);
+
+/** The program has those of `commands` for which `Client` has a method. */
+async function compare(t: TestContext, commit: Commit, Client, commands: Commands, length: number): Promise<void> {
+  const folder = mkdtempSync(join(ROOT, "quorate-test-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const app = join(folder, "app.mjs");
+  writeFileSync(app, QUEUE_APP);
+  const known = Object.fromEntries(Object.entries(commands).filter(([name]) => name in Client.prototype));
+  const drawn = fc.sample(stepsOf(known), { seed: SEED, numRuns: length, unbiased: true });
+  const steps = [...drawn, { name: "end", parameters: [] }];
+
+  const answersOf = async (library) => {
+    await using cluster = await startTestCluster({ app, nodes: 1, groups: 2 });
+    await using q = library.connect(cluster.endpoints);
+    const client = new Client(library, q);
+    const answers = [];
+    for (const { name, parameters } of steps) answers.push(await client[name](...parameters).catch(describeError));
+    return answers;
+  };
+  const releases = [useRelease(commit, join(folder, commit)), PRESENT];
+  const [expected, actual] = await Promise.all(releases.map(async (each) => answersOf(await each.library())));
+
+  for (const [index, { name, parameters }] of steps.entries()) {
+    const step = `step ${index} of seed ${SEED}: ${name}${fc.stringify(parameters)}`;
+    assert.deepEqual({ step, answer: actual[index] }, { step, answer: expected[index] });
+  }
+  const failed = expected.filter((answer) => answer?.error !== undefined);
+  assert.ok(failed.length < length / 2, `${failed.length} steps fail, so the program shows little`);
+}
+
+function describeError(error) {
+  if (error.name !== "QuorateError") throw error;
+  return { error: error.code, reason: error.reason, outcome: error.outcome };
+}
+
+test("tables answer as in the last release", { skip: withoutHistory(LAST_RELEASE) }, (t) =>
+  compare(t, LAST_RELEASE, TableClient, TABLE_COMMANDS, 500),
+);
+
+test("basic tables answer as in 0.3.0", { skip: withoutHistory(FOURTH_RELEASE) }, (t) =>
+  compare(t, FOURTH_RELEASE, BasicTableClient, TABLE_COMMANDS, 500),
+);
+
+test("queues answer as in the last release", { skip: withoutHistory(LAST_RELEASE) }, (t) =>
+  compare(t, LAST_RELEASE, QueueClient, QUEUE_COMMANDS, 80),
+);

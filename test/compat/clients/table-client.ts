@@ -1,0 +1,126 @@
+/** The commands of the model of tables, for one caller with the client of any release. */
+import * as v from "valibot";
+import { PLACES, SIZE_INDEXES, TABLES } from "../../model/tables/commands.ts";
+import { collect, perform } from "../../model/tables/perform.ts";
+
+/** It converts `size`, drops `extra`, and has a default for `due`. */
+const CONVERTING = v.object({
+  ...Object.fromEntries(["id", "color", "slug", "stamp"].map((field) => [field, v.optional(v.unknown())])),
+  size: v.nullish(
+    v.pipe(
+      v.number(),
+      v.transform((size) => 0 - size),
+    ),
+  ),
+  due: v.optional(v.unknown(), new Date(7)),
+});
+
+export class TableClient {
+  readonly #q;
+  #stamp = 0;
+
+  constructor(_library, q) {
+    this.#q = q;
+  }
+
+  /** Releases 0 and 1 of the model define basic tables. */
+  definitionOf(name: string, release: number) {
+    return release === 2 ? { ...TABLES[name][release], record: CONVERTING } : TABLES[name][release];
+  }
+
+  /** Returns the operations that stand for a drawn one. The last release left gaps in the numbers of a transaction. */
+  adapt(operation, isInTransaction: boolean) {
+    return isInTransaction && operation[0] === "nextNumber" ? [] : [operation];
+  }
+
+  async call(release: number, place: string, operation) {
+    return this.#perform(this.#q, release, place, this.adapt(operation, false));
+  }
+
+  async readSeveral(release: number, place: string, operation) {
+    return this.call(release, place, operation);
+  }
+
+  async transact(release: number, parts, { key, throws }) {
+    const stamp = (this.#stamp += 100);
+    const run = async (tx) => {
+      this.#stamp = stamp;
+      const answers = [];
+      for (const [place, operation] of parts)
+        answers.push(await this.#perform(tx, release, place, this.adapt(operation, true)));
+      if (throws) throw Object.assign(new Error("on purpose"), { answers });
+      return answers;
+    };
+    return this.#q.transact(run, { idempotencyKey: key }).catch((error) => error.answers ?? Promise.reject(error));
+  }
+
+  async tenants(name: string) {
+    return (await collect(this.#q.table(this.definitionOf(name, 0)).tenants())).toSorted();
+  }
+
+  async buildIndexes(release: number) {
+    return this.#q.table(this.definitionOf("items", release)).buildIndexes();
+  }
+
+  async dropIndex(release: number) {
+    return this.#q.table(this.definitionOf("items", 0)).dropIndex(SIZE_INDEXES[release]);
+  }
+
+  async deleteTenant(release: number, place: string) {
+    const [name, tenant] = place.split("/");
+    return this.#q.table(this.definitionOf(name, release)).deleteTenant(tenant);
+  }
+
+  async end() {
+    return Promise.all(PLACES.map((place) => this.call(3, place, ["list", {}, Infinity])));
+  }
+
+  /** A transaction takes only one object for each table. */
+  readonly #definitions = new Map<string, unknown>();
+
+  async #perform(scope, release: number, place: string, operations) {
+    const [name, tenant] = place.split("/");
+    const id = `${name} ${release}`;
+    if (!this.#definitions.has(id)) this.#definitions.set(id, this.definitionOf(name, release));
+    const handle = scope.table(this.#definitions.get(id)).at(tenant);
+    const answers = [];
+    for (const [method, ...parameters] of operations) {
+      if (method === "put" || method === "insert") parameters[0] = { ...parameters[0], stamp: ++this.#stamp };
+      answers.push(await perform(handle, [method, ...parameters]));
+    }
+    return answers;
+  }
+}
+
+/** Turns each command into one that 0.3.0 has. */
+export class BasicTableClient extends TableClient {
+  /** All have the same indexes, because a transaction of 0.3.0 could build none. */
+  override definitionOf(name: string, release: number) {
+    return { ...TABLES[name][1], record: release < 2 ? TABLES[name][release].record : CONVERTING };
+  }
+
+  override adapt([method, first, ...rest], isInTransaction: boolean) {
+    // Only the transaction that stores a number can tell that it is not a key.
+    if (method === "nextNumber") return isInTransaction ? [[method], ["put", { id: 2 }]] : [];
+    if (method === "insert")
+      return [
+        ["get", first.id],
+        ["put", first],
+      ];
+    if (method === "update")
+      return [
+        ["get", String(first)],
+        ["delete", String(first)],
+      ];
+    if (["pages", "iterate", "countAll"].includes(method))
+      return [
+        ["count", ["size", "0"]],
+        ["list", {}, Infinity],
+      ];
+    return [[method, first, ...rest]];
+  }
+
+  override async dropIndex() {}
+
+  override async deleteTenant() {}
+}
