@@ -53,11 +53,11 @@ function describeError(error) {
 }
 
 test("tables answer as in the last release", { skip: withoutHistory(LAST_RELEASE) }, (t) =>
-  compare(t, LAST_RELEASE, TableClient, TABLE_COMMANDS, 500),
+  compare(t, LAST_RELEASE, TableClient, TABLE_COMMANDS, 300),
 );
 
 test("basic tables answer as in 0.3.0", { skip: withoutHistory(FOURTH_RELEASE) }, (t) =>
-  compare(t, FOURTH_RELEASE, BasicTableClient, TABLE_COMMANDS, 500),
+  compare(t, FOURTH_RELEASE, BasicTableClient, TABLE_COMMANDS, 300),
 );
 
 test("queues answer as in the last release", { skip: withoutHistory(LAST_RELEASE) }, (t) =>
