@@ -28,11 +28,12 @@ test("an invalid option is refused with its reason", () => {
     [/power of two/u, { limits: { ...limits, digestSlots: 6 } }],
     [/limit commandBytesMax/u, { limits: { ...limits, commandBytesMax: NaN } }],
     [/limit segmentBytes/u, { walLimits: { ...walLimits, segmentBytes: walLimits.segmentBytes + 1 } }],
-    [/limit chunkBytes/u, { snapshotLimits: { ...snapshotLimits, chunkBytes: 0 } }],
+    [/limit chunkBytes/u, { snapshotLimits: { ...snapshotLimits, chunkBytes: -1 } }],
     [/in one record/u, { limits: { ...limits, commandBytesMax: COMMAND_BYTES_MAX + 1 } }],
   ];
   for (const [message, ...cases] of invalid)
-    for (const own of cases) assert.throws(() => checkOptions(optionsOf(own)), { code: "BAD_OPTION", message });
+    for (const own of cases)
+      assert.throws(() => checkOptions(optionsOf(own)), { code: "BAD_OPTION", message }, JSON.stringify(own));
 });
 
 test("the initial members ascend by node", () => {
