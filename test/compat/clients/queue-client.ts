@@ -53,7 +53,8 @@ export class QueueClient {
 
   /** Runs a worker until its queue is empty. Returns the attempts and the failures, sorted. */
   async work(name: string, concurrency: number | undefined) {
-    const [seen, stop] = [[], new AbortController()];
+    const seen: string[] = [];
+    const stop = new AbortController();
     const handle = async ({ id, data, attempt, complete }) => {
       seen.push(`job ${id}, attempt ${attempt}: ${JSON.stringify(data)}`);
       const [conduct, key] = [this.#plans[data.number]!.shift(), `done/${data.number}`];

@@ -55,7 +55,7 @@ export class TableClient {
   }
 
   async tenants(name: string) {
-    return (await collect(this.#q.table(this.definitionOf(name, 0)).tenants())).toSorted();
+    return (await collect(this.#q.table(this.definitionOf(name, 0)).tenants())).map(String).toSorted();
   }
 
   async buildIndexes(release: number) {
