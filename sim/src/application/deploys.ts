@@ -3,7 +3,7 @@ import { QuorateError } from "@quorate/base";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { ScenarioRun } from "../scenarios/scenario.ts";
-import { eventually } from "../world/patience.ts";
+import { eventually } from "../facts/patience.ts";
 import { withRoomGlobals } from "../world/room-globals.ts";
 import { simulatedRunners } from "../world/runners.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";

@@ -1,6 +1,6 @@
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { ScenarioRun } from "../scenarios/scenario.ts";
-import { eventually } from "../world/patience.ts";
+import { eventually } from "../facts/patience.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 
 /** Moves the nodes of one run to the machines of the next release. */

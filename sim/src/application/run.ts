@@ -9,7 +9,7 @@ import { configOf } from "../faults/swarm.ts";
 import { Random } from "../scenarios/random.ts";
 import { awaitRecovery } from "../scenarios/recovery.ts";
 import { runScenario, type ScenarioRun, type Strike } from "../scenarios/scenario.ts";
-import { eventually, type Problem } from "../world/patience.ts";
+import { eventually, type Problem } from "../facts/patience.ts";
 import type { RunResult } from "../world/run-result.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { VirtualClient } from "../world/virtual-world.ts";

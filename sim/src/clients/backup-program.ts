@@ -8,7 +8,7 @@ import { MAIN_GROUP } from "../model/machines-under-test.ts";
 import { RESTORED_CLUSTER, RESTORED_MEMBER, startRestoredNode } from "../model/restored-node.ts";
 import type { SimulatedClient } from "../model/simulated-client.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
-import { STUCK_MS } from "../world/patience.ts";
+import { STUCK_MS } from "../facts/patience.ts";
 import { openBackup, refuseDamaged, saveBackup } from "./backup-file.ts";
 import { queriesOfGroup } from "./keyed-program.ts";
 import type { Program } from "./program.ts";

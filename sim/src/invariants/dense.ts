@@ -2,7 +2,7 @@ import type { FramePart, PeerMessage } from "@quorate/log";
 import type { Sender } from "@quorate/paxos";
 import { type Coverage, MOMENT_PREFIX } from "../facts/coverage.ts";
 import { IgnoringObserver } from "../facts/observer.ts";
-import { describeBreach, STUCK_MS, type Waiter } from "../world/patience.ts";
+import { describeBreach, STUCK_MS, type Waiter } from "../facts/patience.ts";
 
 /** A leader rightly repeats some entries, because a late answer looks like a loss: so many, and half of all. */
 const REPEATS_MAX = 20;

@@ -5,7 +5,7 @@ import type { Composite } from "@quorate/machine";
 import type { Report } from "../facts/catalogue.ts";
 import type { RunConfig } from "../facts/config.ts";
 import { IgnoringObserver } from "../facts/observer.ts";
-import { PATIENT } from "../world/patience.ts";
+import { PATIENT } from "../facts/patience.ts";
 import { LAST_RELEASE, machinesOfRelease, type MachinesUnderTest } from "./machines-under-test.ts";
 import { hostLimitsOf, sessionLimitsOf } from "./node-limits.ts";
 import { ObservedReplica } from "../world/observed-replica.ts";

@@ -7,7 +7,7 @@ import { DO_NOTHING, type Undo, undoAll } from "../faults/strike.ts";
 import { areBothQuorums } from "../world/active-memberships.ts";
 import { MAIN_GROUP } from "../model/machines-under-test.ts";
 import type { ModelGroup } from "../model/model-group.ts";
-import { eventually, type Problem, type PromisedTime, type Waiter, type WaitOptions } from "../world/patience.ts";
+import { eventually, type Problem, type PromisedTime, type Waiter, type WaitOptions } from "../facts/patience.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
 import { describeNode, isMember } from "./calm.ts";

@@ -11,7 +11,7 @@ import { DenseChecker } from "../invariants/dense.ts";
 import { ResourceChecker, type ResourceUse } from "../invariants/resources.ts";
 import { OmittedCall } from "../model/call-ledger.ts";
 import { SimulatedClient } from "../model/simulated-client.ts";
-import { eventually, type Problem, type Waiter } from "../world/patience.ts";
+import { eventually, type Problem, type Waiter } from "../facts/patience.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import { logBytesMaxOf } from "../model/node-limits.ts";
 import { MAIN_GROUP } from "../model/machines-under-test.ts";

@@ -1,7 +1,7 @@
 import { MAIN_GROUP, supports } from "../model/machines-under-test.ts";
 import { describeSizes, type Placement, REPAIR_AFTER_MS } from "../model/placement.ts";
 import type { ModelGroup } from "../model/model-group.ts";
-import { eventually, type Problem, type Waiter } from "../world/patience.ts";
+import { eventually, type Problem, type Waiter } from "../facts/patience.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
 import { findUnregistered } from "./calm.ts";

@@ -1,6 +1,6 @@
 /** The dense phase of a scenario: no fault strikes, and clients call without a pause (K10, K11). */
 import { DenseChecker, type Timed } from "../invariants/dense.ts";
-import { PATIENT } from "../world/patience.ts";
+import { PATIENT } from "../facts/patience.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { ScenarioRun } from "./scenario.ts";
 import { attempt, type NamedStep, type Step } from "./workloads/workload.ts";

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { isTransient } from "@quorate/sdk";
-import { STUCK_MS } from "../world/patience.ts";
+import { STUCK_MS } from "../facts/patience.ts";
 import type { ScenarioRun } from "./scenario.ts";
 
 /** Repeats a call while it is refused for a passing reason. */

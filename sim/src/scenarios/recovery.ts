@@ -1,7 +1,7 @@
 /** What an operator does, and waits for, after faults. */
 import type { Member } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { eventually } from "../world/patience.ts";
+import { eventually } from "../facts/patience.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 

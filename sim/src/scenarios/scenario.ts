@@ -6,7 +6,7 @@ import type { Observer } from "../facts/observer.ts";
 import type { Step } from "../facts/steps.ts";
 import { Injector, type OwnStrike } from "../faults/injector.ts";
 import { mergeOptions, type NodeOptionsSource } from "../world/node-options.ts";
-import { STUCK_MS } from "../world/patience.ts";
+import { STUCK_MS } from "../facts/patience.ts";
 import { describeError, resultOf, type RunResult } from "../world/run-result.ts";
 import { TimeLimitError } from "../world/running-time.ts";
 import { nextTask } from "../world/task-end.ts";

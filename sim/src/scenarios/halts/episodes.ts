@@ -4,7 +4,7 @@ import { GroupMachines } from "@quorate/cluster";
 import { openSalvage, type Replica, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
 import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { promiseOf } from "@quorate/server/portable";
-import { eventually, PATIENT } from "../../world/patience.ts";
+import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";

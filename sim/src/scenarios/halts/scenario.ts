@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { FAULT_KINDS, type FaultKind } from "../../facts/fault.ts";
-import { eventually } from "../../world/patience.ts";
+import { eventually } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import { runDensePhase } from "../dense.ts";
 import { pickTurns } from "../random.ts";

@@ -1,7 +1,7 @@
 import { catalogMachine } from "@quorate/catalog";
 import { callGroup, queryGroup, readLossReport, untilRepaired } from "@quorate/cluster";
 import { ALL_KEYS, FIRST_KEYED_GROUP, KEYSPACE_MACHINE, MAIN_GROUP, ROUTING_END } from "@quorate/ranges";
-import { eventually, PATIENT, STUCK_MS } from "../../world/patience.ts";
+import { eventually, PATIENT, STUCK_MS } from "../../facts/patience.ts";
 import { runDensePhase } from "../dense.ts";
 import { awaitRecovery } from "../recovery.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";

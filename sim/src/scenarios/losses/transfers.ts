@@ -2,7 +2,7 @@ import type { LossReport } from "@quorate/cluster";
 import { operation } from "@quorate/kv";
 import { type CallOptions, fromReducer, type GroupWrites, keyed, type KeyedMachineDefinition } from "@quorate/machine";
 import { hasKey } from "@quorate/ranges";
-import { eventually, PATIENT } from "../../world/patience.ts";
+import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import {

@@ -7,7 +7,7 @@ import { nameCommand } from "../../facts/steps.ts";
 import { isRowFile } from "../../faults/rows.ts";
 import { isCold } from "../../ghost/live-image.ts";
 import { commandsOf } from "../../ghost/value.ts";
-import { eventually } from "../../world/patience.ts";
+import { eventually } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ScenarioRun } from "../scenario.ts";

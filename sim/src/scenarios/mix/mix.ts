@@ -6,7 +6,7 @@ import { limitsOfPart } from "../../facts/low-limits.ts";
 import { STEPS_BY_PROTOCOL, type Step } from "../../facts/steps.ts";
 import type { DenseChecker } from "../../invariants/dense.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
-import { eventually, PATIENT, type PromisedTime } from "../../world/patience.ts";
+import { eventually, PATIENT, type PromisedTime } from "../../facts/patience.ts";
 import { KILLED_AGAIN } from "../../world/runners.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";

@@ -1,6 +1,6 @@
 import { encodeCbor, QuorateError, sameBytes } from "@quorate/base";
 import { KEEP_ALL, LOSE_ALL } from "@quorate/log";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import { awaitRecovery } from "../recovery.ts";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import { showData } from "../../facts/show-data.ts";

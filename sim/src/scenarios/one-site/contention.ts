@@ -1,6 +1,6 @@
 import { operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
-import { describeBreach, eventually, PATIENT, type PromisedTime } from "../../world/patience.ts";
+import { describeBreach, eventually, PATIENT, type PromisedTime } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";

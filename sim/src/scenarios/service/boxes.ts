@@ -3,7 +3,7 @@ import { type Clock, encodeCbor } from "@quorate/base";
 import { fromReducer, keyed, type KeyedMachineDefinition, type KeyMemory } from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
 import { showData } from "../../facts/show-data.ts";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";

@@ -1,6 +1,6 @@
 /** Jobs that use a client wrongly. */
 import { election, Fence } from "@quorate/lock";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import { codeOf, insist } from "../patience.ts";
 import { BOXES, boxes } from "./boxes.ts";
 import type { Job } from "./desk.ts";

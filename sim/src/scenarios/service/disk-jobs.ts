@@ -4,7 +4,7 @@ import { type FolderReport, inspectFolder, MemoryDisk, type UnitReport } from "@
 import { MAIN_GROUP } from "@quorate/ranges";
 import { promiseOf, restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup } from "../../clients/backup-file.ts";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import { codeOf, insist } from "../patience.ts";
 import { type Desk, type Job, restart, waitFor } from "./desk.ts";

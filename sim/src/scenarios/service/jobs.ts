@@ -1,6 +1,6 @@
 import { resetDates } from "@quorate/cluster";
 import { SESSION_MACHINE, sessionListQuery } from "@quorate/machine";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import { codeOf, insist } from "../patience.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
 import { boxes } from "./boxes.ts";

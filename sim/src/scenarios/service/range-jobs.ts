@@ -3,7 +3,7 @@ import { routerOf } from "@quorate/client";
 import { createAskNode, listRanges, type OwnedRange, RangeOperator, rangesByMachine } from "@quorate/cluster";
 import { RANGE_TOPICS, rangeCodecs } from "@quorate/placement";
 import { hasKey, KEYSPACE_MACHINE, overlaps, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import { codeOf, insist } from "../patience.ts";
 import { type Desk, type Job, waitFor } from "./desk.ts";
 import { TWIN_KEYS, TWIN_KEYSPACE } from "./twins.ts";

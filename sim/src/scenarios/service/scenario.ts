@@ -1,4 +1,4 @@
-import { eventually } from "../../world/patience.ts";
+import { eventually } from "../../facts/patience.ts";
 import { awaitRecovery } from "../recovery.ts";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import type { NodeOptions } from "../../world/node-options.ts";

@@ -10,7 +10,7 @@ import {
   scanWithLogTime,
 } from "@quorate/kv";
 import { keyspaceRoutes } from "@quorate/sdk";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";

@@ -3,7 +3,7 @@ import { decodeCbor, encodeCbor } from "@quorate/base";
 import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";
 import type { KeyedOutdatedAnswer } from "@quorate/machine";
 import { promiseOf } from "@quorate/server/portable";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import { codeOf, insist } from "../patience.ts";
 import { BOXES } from "./boxes.ts";

@@ -4,7 +4,7 @@ import { changeSiteSettings, createAskNode } from "@quorate/cluster";
 import { fromReducer, keyed } from "@quorate/machine";
 import { readSiteStatus, type SiteStatus } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { eventually, PATIENT, type Problem } from "../../world/patience.ts";
+import { eventually, PATIENT, type Problem } from "../../facts/patience.ts";
 import { awaitRecovery } from "../recovery.ts";
 import { Mix, MIX_STEPS } from "../mix/mix.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";

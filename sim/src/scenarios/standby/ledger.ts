@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient, VirtualWorld } from "../../world/virtual-world.ts";
 
 export const counter: KeyedMachineDefinition<number, null, number, null, number> = keyed(

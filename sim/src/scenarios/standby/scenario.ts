@@ -1,7 +1,7 @@
 import type { FailoverResult } from "@quorate/cluster";
 import type { Timeline } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { eventually, PATIENT, type Problem, type PromisedTime } from "../../world/patience.ts";
+import { eventually, PATIENT, type Problem, type PromisedTime } from "../../facts/patience.ts";
 import { Mix } from "../mix/mix.ts";
 import { awaitRecovery } from "../recovery.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";

@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import type { FailoverResult } from "@quorate/cluster";
 import type { Timeline } from "@quorate/log";
-import { eventually, type Problem, type PromisedTime, STUCK_MS } from "../../world/patience.ts";
+import { eventually, type Problem, type PromisedTime, STUCK_MS } from "../../facts/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { StandbyGhost } from "./ghost.ts";

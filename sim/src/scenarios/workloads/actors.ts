@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { actor, type ActorDefinition, actorsMachine, type ActorWorker, serveActors } from "@quorate/sdk";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
-import { STUCK_MS } from "../../world/patience.ts";
+import { STUCK_MS } from "../../facts/patience.ts";
 import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";

@@ -1,7 +1,7 @@
 import { compare, operation } from "@quorate/kv";
 import { type CallOptions, fromReducer, keyed, type KeyedMachineDefinition, refuse } from "@quorate/machine";
 import type { InvariantId } from "../../facts/catalogue.ts";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";

@@ -2,7 +2,7 @@
 import { callEffects } from "@quorate/cluster";
 import { QuorateError } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { type RelayCommand, relays } from "./relays.ts";

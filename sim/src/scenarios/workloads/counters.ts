@@ -1,6 +1,6 @@
 import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import { attempt, roomTarget, type WorkloadKind } from "./workload.ts";
 
 const tallies: KeyedMachineDefinition<number, null, number> = keyed(

@@ -5,7 +5,7 @@ import { applyDeploy, callCode, planDeploy, queryCode, readDeploys } from "@quor
 import type { CallOptions } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
-import { eventually, PATIENT, type Problem, type PromisedTime, STUCK_MS } from "../../world/patience.ts";
+import { eventually, PATIENT, type Problem, type PromisedTime, STUCK_MS } from "../../facts/patience.ts";
 import { simulatedRunners, UNLOADABLE } from "../../world/runners.ts";
 import { usesTokens } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";

@@ -4,7 +4,7 @@ import { type CallOptions, EFFECTS_MACHINE, effectsCommands, machineNameOf } fro
 import { JobKeys } from "@quorate/sdk";
 import { IgnoringObserver } from "../../facts/observer.ts";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
-import { eventually, PATIENT, type Problem, type PromisedTime } from "../../world/patience.ts";
+import { eventually, PATIENT, type Problem, type PromisedTime } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";

@@ -12,7 +12,7 @@ import {
   textToKey,
 } from "@quorate/etcd";
 import { EtcdCall } from "../../world/etcd-calls.ts";
-import { eventually, PATIENT, type PromisedTime, STUCK_MS } from "../../world/patience.ts";
+import { eventually, PATIENT, type PromisedTime, STUCK_MS } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";

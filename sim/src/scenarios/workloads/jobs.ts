@@ -2,7 +2,7 @@ import { QuorateError } from "@quorate/base";
 import { type Operation, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import { type Job, jobQueue } from "@quorate/sdk";
-import { eventually, PATIENT } from "../../world/patience.ts";
+import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";

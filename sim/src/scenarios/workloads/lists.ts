@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";

@@ -1,7 +1,7 @@
 import { compare, operation } from "@quorate/kv";
 import { election, type HeldLock } from "@quorate/lock";
 import type { CallOptions } from "@quorate/machine";
-import { eventually, PATIENT, type PromisedTime } from "../../world/patience.ts";
+import { eventually, PATIENT, type PromisedTime } from "../../facts/patience.ts";
 import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";

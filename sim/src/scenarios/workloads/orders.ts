@@ -1,7 +1,7 @@
 import { table, typed } from "@quorate/app";
 import type { CallOptions } from "@quorate/machine";
 import { type QueueJob, TABLE_KEYSPACES } from "@quorate/sdk";
-import { eventually, PATIENT } from "../../world/patience.ts";
+import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";

@@ -1,4 +1,4 @@
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { attempt, keyTarget, ORDERS, type Workload } from "./workload.ts";
 

@@ -3,7 +3,7 @@ import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import { entryKeyOf, LAYOUT_KEY, recordKeyOf, type Row, type StoredIndex, TABLE_KEYSPACES } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { LiveTableQuery, TablePage, TableQuery } from "@quorate/sdk";
-import { eventually, PATIENT } from "../../world/patience.ts";
+import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";

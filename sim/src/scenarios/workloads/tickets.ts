@@ -1,5 +1,5 @@
 import type { CallOptions } from "@quorate/machine";
-import { PATIENT } from "../../world/patience.ts";
+import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { attempt, keyTarget, ORDERS, type Workload } from "./workload.ts";

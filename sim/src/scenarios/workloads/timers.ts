@@ -1,6 +1,6 @@
 import { operation } from "@quorate/kv";
 import { type CallOptions, fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
-import { eventually, PATIENT, type PromisedTime } from "../../world/patience.ts";
+import { eventually, PATIENT, type PromisedTime } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";

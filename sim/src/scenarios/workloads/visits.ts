@@ -1,5 +1,5 @@
 import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
-import { eventually, PATIENT } from "../../world/patience.ts";
+import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { drawNames, roomTarget, succeeds, type Workload } from "./workload.ts";

@@ -1,5 +1,5 @@
 import type { Keyspace, KeyspaceWatchEvent } from "@quorate/kv";
-import { eventually } from "../../world/patience.ts";
+import { eventually } from "../../facts/patience.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { attempt, startsWith } from "./workload.ts";

@@ -100,7 +100,7 @@ export function tableError(
   return new QuorateError(code, "not-applied", `${namePlace(table.name, tenant, recordKey)}: ${what}.`, detail);
 }
 
-/** The code of a warning is `QUORATE_TABLE_` and its topic. */
+/** The code of a warning ends with its topic. */
 type Topic = "KEY_TYPE" | "VALUE_TYPE" | "CURSOR" | "PUT" | "GAP";
 
 /** Warns once for each table and topic. */

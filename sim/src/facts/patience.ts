@@ -2,7 +2,7 @@
  * Tells a cluster that is stuck from one that is slow. Low limits make a run slow on purpose, so once the faults and the
  * load have ended, every check waits by `eventually`, and every call that must succeed is `PATIENT`.
  */
-import type { InvariantId, Report, Violation } from "../facts/catalogue.ts";
+import type { InvariantId, Report, Violation } from "./catalogue.ts";
 
 /**
  * What has not happened after this time never will. It is three times the longest pause before the product retries

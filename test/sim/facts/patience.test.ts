@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Violation } from "../../../sim/src/facts/catalogue.ts";
 import { Coverage } from "../../../sim/src/facts/coverage.ts";
 import { DenseChecker } from "../../../sim/src/invariants/dense.ts";
-import { eventually, STUCK_MS, type Waiter } from "../../../sim/src/world/patience.ts";
+import { eventually, STUCK_MS, type Waiter } from "../../../sim/src/facts/patience.ts";
 
 const SECOND = { ms: 1_000, promise: "it takes a second" };
 
