@@ -16,7 +16,7 @@ const NEEDS_OWN_PROCESS =
 const LONG_FILES = [
   /^compat\/upgrade-/u,
   /^(?:release|crash)\/.*\.slow\./u,
-  /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|shares|shrink|calls))\.slow\./u,
+  /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|scenario|shares|shrink|calls))\.slow\./u,
   /^model\/long\//u,
   /^server\/(?:small-heap|full-memory)\./u,
   /^paxos\/explore\/bugs\./u,
