@@ -220,7 +220,7 @@ test("a command whose lock the cluster confirms no more is ended: SIGTERM first,
   try {
     const env = { QUORATE_ENDPOINTS: cluster.endpoints.join(",") };
     const under = (name: string, script: string): ChildProcess =>
-      spawn(process.execPath, [BIN, "lock", "run", name, "--ttl", "4s", "--", process.execPath, "-e", script], {
+      spawn(process.execPath, [BIN, "lock", "run", name, "--ttl", limitText(4), "--", process.execPath, "-e", script], {
         env: { ...process.env, ...env },
         stdio: ["ignore", "pipe", "pipe"],
       });

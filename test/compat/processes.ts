@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { quorate } from "../quorate/command.ts";
+import { limitMs } from "../real-time.ts";
 import type { Release } from "./releases.ts";
 
 /** The nodes of one cluster as processes. Each may run another release. */
@@ -64,9 +65,9 @@ export class Processes {
   }
 }
 
-/** Polls another process. Fails after two minutes. */
+/** Polls another process. Fails if that takes minutes. */
 export async function until(what: string, isTrue: () => boolean | Promise<boolean>): Promise<void> {
-  const limit = AbortSignal.timeout(120_000);
+  const limit = AbortSignal.timeout(limitMs(120_000));
   while (!(await isTrue())) {
     assert.ok(!limit.aborted, `waited in vain until ${what}`);
     await setTimeout(20, undefined, { ref: false });

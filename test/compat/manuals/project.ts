@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { freePorts, startTestCluster, type TestClusterOptions } from "quorate";
 import { Testbed } from "../../etcd/servers.ts";
 import { BIN, finished } from "../../quorate/command.ts";
+import { limitMs } from "../../real-time.ts";
 import { ROOT } from "../releases.ts";
 import type { Expectation } from "./expectations.ts";
 import { type Program, toJavaScript } from "./programs.ts";
@@ -47,7 +48,7 @@ export class Project {
     const child = this.#bed.start(process.execPath, ["--no-turbo-inlining", "program.mjs", ...(program.args ?? [])], {
       stdio: ["ignore", "pipe", "pipe"],
       env: { PATH: process.env["PATH"], QUORATE_ENDPOINTS: endpoints.join(), QUORATE_TOKEN: token },
-      timeout: 240_000,
+      timeout: limitMs(240_000),
       killSignal: "SIGKILL",
     });
     const ended = finished(child);
