@@ -14,7 +14,7 @@ const NEEDS_OWN_PROCESS =
 
 /** These take minutes. They start first, in this order, so that no core is idle while the last of them ends. */
 const LONG_FILES = [
-  /^compat\/upgrade-/u,
+  /^compat\/(?:upgrade-|last-manual)/u,
   /^(?:release|crash)\/.*\.slow\./u,
   /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|scenario|shares|shrink|calls))\.slow\./u,
   /^model\/long\//u,

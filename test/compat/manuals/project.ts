@@ -18,6 +18,7 @@ export const visits = keyed(fromReducer({ name: "visits", version: 1, initial: 0
 interface Access {
   readonly endpoints: readonly string[];
   readonly token?: string;
+  stop?(): Promise<void>;
 }
 
 export class Project {
@@ -39,7 +40,8 @@ export class Project {
   /** Runs a program, and checks what it prints. */
   async check(program: Program, expected: Expectation): Promise<void> {
     const { prints = program.prints ?? "", isEndless, needs } = expected;
-    const { endpoints, token } = await this.#clusterFor(program, expected);
+    const cluster = await this.#clusterFor(program, expected);
+    const { endpoints, token } = cluster;
     const others = needs === "three clusters" ? await this.#twoMoreClusters() : [];
     const sites = [endpoints, ...others.map((other) => other.endpoints)];
     const source = await this.#adapt(program.source, expected, endpoints[0]!.split("//")[1]!);
@@ -59,6 +61,8 @@ export class Project {
         child.kill();
     });
     const { code, stdout, stderr } = await ended;
+    // An idle node still takes CPU time from the examples that follow.
+    if (needs === "own cluster") await cluster.stop!();
     assert.ok(code === 0 || (isEndless && child.signalCode === "SIGTERM"), `${stdout}${stderr}`);
     if (typeof prints === "string") assert.equal(stdout, prints, stderr);
     else assert.match(stdout, prints);

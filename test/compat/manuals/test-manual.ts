@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EXPECTATIONS } from "./manuals/expectations.ts";
-import { identify, readPrograms } from "./manuals/programs.ts";
-import { Project } from "./manuals/project.ts";
-import { RELEASES, withoutHistory } from "./releases.ts";
+import { type Commit, RELEASES, withoutHistory } from "../releases.ts";
+import { EXPECTATIONS } from "./expectations.ts";
+import { identify, readPrograms } from "./programs.ts";
+import { Project } from "./project.ts";
 
-/** A program that several releases have runs once. */
-const seen = new Set<string>();
-
-for (const commit of RELEASES.toReversed()) {
+/** Runs the examples in the manual of a release, except those that a later one has too. */
+export function testManual(commit: Commit): void {
   test(
     `the examples in the manual of ${commit} work with this release`,
     { skip: withoutHistory(commit) },
     async (t) => {
       const expectations = EXPECTATIONS[commit] ?? {};
+      const later = RELEASES.slice(RELEASES.indexOf(commit) + 1);
+      const seen = new Set(later.flatMap((each) => readPrograms(each).map(identify)));
       const programs = readPrograms(commit).filter((program) => {
         const identity = identify(program);
         return !seen.has(identity) && seen.add(identity);
