@@ -1,5 +1,7 @@
 /** `quorate etcd import` from a real etcd. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { EtcdClient } from "@quorate/etcd/node";
@@ -86,6 +88,14 @@ test("etcd import", { skip: lacks("etcd", "--version") }, async (context) => {
     assert.match((await copy(url, "--prefix", "b/")).stderr, /exceeds 1024 bytes.*"b\/xxx.* 0 keys were copied/u);
     assert.deepEqual(await namesOf(target, "b"), []);
     assert.match((await copy(`http://127.0.0.1:${(await freePorts(1))[0]}`)).stderr, /cannot be read: .*ECONNREFUSED/u);
+  });
+
+  await context.test("an etcd that is slow to answer does not make the cluster count as unreachable", async (t) => {
+    const silent = createServer((socket) => socket.on("error", () => socket.destroy()).resume());
+    t.after(() => void silent.close());
+    await once(silent.listen(0, "127.0.0.1"), "listening");
+    const { stderr } = await copy(`http://127.0.0.1:${(silent.address() as AddressInfo).port}`);
+    assert.match(stderr, /cannot be read/u);
   });
 
   const follow = async (name: string) => {
