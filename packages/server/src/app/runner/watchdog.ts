@@ -12,7 +12,8 @@ const IDLE_LOOKS = 20;
 /** A call that waits takes no CPU time. A busy machine must not be taken for that. */
 const WALL_FACTOR = 10;
 const WALL_MS_MIN = 30_000;
-const STACK_WAIT_MS = 500;
+/** The wait for a stack ends after either time. On a busy machine, the runner needs longer to pause. */
+const STACK_WAIT = { cpuMs: 500, wallMs: 5_000 };
 
 const { limits, cells } = workerData as WatchdogData;
 
@@ -53,7 +54,9 @@ async function readStack(): Promise<readonly Frame[]> {
   const bundles = new Set<string>();
   session.on("Debugger.scriptParsed", ({ params }) => params.url === BUNDLE_NAME && bundles.add(params.scriptId));
   return new Promise((resolve) => {
-    setTimeout(() => resolve([]), STACK_WAIT_MS);
+    const endCpuMs = cpuMs() + STACK_WAIT.cpuMs;
+    setInterval(() => cpuMs() > endCpuMs && resolve([]), LOOK_MS);
+    setTimeout(() => resolve([]), STACK_WAIT.wallMs);
     session.on("Debugger.paused", ({ params }) => {
       const places = params.callFrames.map(({ location }) => location).filter(({ scriptId }) => bundles.has(scriptId));
       resolve(places.map(({ lineNumber, columnNumber = 0 }) => [lineNumber + 1, columnNumber + 1]));
