@@ -157,6 +157,7 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
   },
   "6162fca6": {
     client: { prints: lines(...KEYS, KEY_IS_GONE) },
+    "job-queue 0": MAIL,
   },
   "2783112": {
     "simulate-your-own 0": {
