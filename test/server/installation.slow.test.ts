@@ -9,7 +9,8 @@ import { BIN } from "../quorate/command.ts";
 import { ROOT } from "../runner/find.ts";
 
 const FILES = ["bin/quorate.js", "bin/package.json", "package.json", "dist"];
-const REPLACED = ["node", "bin/quorate.js", "dist/runner/main.js", "dist/page.html"];
+const EXECUTABLE = "../bin/node";
+const REPLACED = [EXECUTABLE, "bin/quorate.js", "dist/runner/main.js", "dist/page.html"];
 
 const counters = room({ name: "counters", state: 0, methods: { add: () => 0, hang: () => 0 } });
 const sourceOf = (step: number) => `import { room } from "quorate";
@@ -22,14 +23,14 @@ test(
     const bed = new Testbed(context);
     const installed = join(bed.folder, "release");
     for (const name of FILES) cpSync(join(ROOT, name), join(installed, name), { recursive: true });
-    cpSync(realpathSync(process.execPath), join(installed, "node"));
-    // Some builds of Node.js find their libraries beside their folder.
+    cpSync(realpathSync(process.execPath), join(installed, EXECUTABLE));
+    // Some builds of Node.js find their libraries by the path of their folder, which must therefore stay.
     symlinkSync(join(realpathSync(process.execPath), "../../lib"), join(bed.folder, "lib"));
     symlinkSync(join(ROOT, "node_modules"), join(installed, "node_modules"));
     const [address, etcd] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
     const limit = "methodMsMax=1000,checkpointEntries=5";
     const flags = toFlags({ cluster: "one", id: 1, peers: `1=${address}`, data: "../data", groups: 1, etcd, limit });
-    const node = bed.start(join(installed, "node"), ["bin/quorate.js", "serve", "--allow-deploy", ...flags], {
+    const node = bed.start(join(installed, EXECUTABLE), ["bin/quorate.js", "serve", "--allow-deploy", ...flags], {
       cwd: installed,
       stdio: ["ignore", "pipe", "ignore"],
     });
@@ -43,6 +44,7 @@ test(
       run("deploy", "app.ts")
     );
 
+    rmSync(join(installed, EXECUTABLE));
     rmSync(installed, { recursive: true });
     await deploy(1);
     assert.equal(await counter.add(), 1);
