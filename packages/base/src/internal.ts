@@ -116,3 +116,6 @@ export { unifyNans } from "./value/unify-nans.ts";
 export { isFirstWarning, warn, warnOfIgnored } from "./warn.ts";
 export { xxh32 } from "./xxh32.ts";
 export { PrefixIndex } from "./prefix-index.ts";
+export { FairQueue } from "./overload/fair-queue.ts";
+export type { QueuedRequestId } from "./overload/queued-request.ts";
+export { type Usage, UsageMeter } from "./overload/usage-meter.ts";

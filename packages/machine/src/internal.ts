@@ -171,3 +171,4 @@ export { SEALED_STATES } from "./rooms/state/state-rules.ts";
 export type { AppliedRoom, LeaderView } from "./rooms/keyed/leader-view.ts";
 export type { Preparing } from "./contract/shardable.ts";
 export type { Wake } from "./contract/wake.ts";
+export { findSettledNumber } from "./session/command.ts";

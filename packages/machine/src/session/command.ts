@@ -170,6 +170,18 @@ export const sessionCommands: {
   },
 };
 
+/** Returns the number of the request that a `settle` asks about; 0 for any other command. */
+export function findSettledNumber(machine: string, command: Uint8Array): number {
+  if (machine !== SESSION_MACHINE) return 0;
+  try {
+    const tuple = commandCodec.decode(command);
+    return tuple[0] === SETTLE ? tuple[1] : 0;
+  } catch {
+    // The log refuses the command when it applies it.
+    return 0;
+  }
+}
+
 /**
  * Encodes and decodes the results of session commands. The decoders throw `TypeError` for invalid
  * bytes.
