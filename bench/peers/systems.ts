@@ -108,28 +108,28 @@ export function findEtcd(folder: string): System | string {
 
 /** Quorate behind etcd's API, under the load of `etcd`. */
 export function faceOf(checkout: string, etcd: System): System {
-  return {
-    loadCommand: etcd.loadCommand,
-    async start(folder) {
-      const addresses = (await quorate.freePorts(6)).map((port) => `127.0.0.1:${port}`);
-      const peers = addresses.splice(3).map((address, index) => `${index + 1}=${address}`);
-      const children = addresses.map((address, index) => {
-        const flags = {
-          cluster: "bench",
-          id: index + 1,
-          data: join(folder, `${index}`),
-          peers,
-          etcd: address,
-          "log-level": "error",
-        };
-        return startServer(process.execPath, [join(checkout, "bin/quorate.js"), "serve"], flags);
-      });
-      return untilHealthy(
-        children,
-        addresses.map((address) => `http://${address}`),
-      );
-    },
-  };
+  return { loadCommand: etcd.loadCommand, start: (folder) => startFace(checkout, folder) };
+}
+
+/** The endpoints are the ports of etcd's API. */
+export async function startFace(checkout: string, folder: string): Promise<Nodes> {
+  const addresses = (await quorate.freePorts(6)).map((port) => `127.0.0.1:${port}`);
+  const peers = addresses.splice(3).map((address, index) => `${index + 1}=${address}`);
+  const children = addresses.map((address, index) => {
+    const flags = {
+      cluster: "bench",
+      id: index + 1,
+      data: join(folder, `${index}`),
+      peers,
+      etcd: address,
+      "log-level": "error",
+    };
+    return startServer(process.execPath, [join(checkout, "bin/quorate.js"), "serve"], flags);
+  });
+  return untilHealthy(
+    children,
+    addresses.map((address) => `http://${address}`),
+  );
 }
 
 function startServer(program: string, args: readonly string[], flags: object): ChildProcess {
@@ -137,7 +137,7 @@ function startServer(program: string, args: readonly string[], flags: object): C
   return spawn(program, all, { stdio: ["ignore", "ignore", "inherit"] });
 }
 
-async function startEtcd(folder: string): Promise<Nodes> {
+export async function startEtcd(folder: string): Promise<Nodes> {
   const urls = (await quorate.freePorts(6)).map((port) => `http://127.0.0.1:${port}`);
   const [clients, peers] = [urls.slice(0, 3), urls.slice(3)];
   const children = clients.map((client, index) => {
