@@ -1,5 +1,6 @@
 // npm run bench -- peers [--rounds N] [--only LOAD,...] [--against CHECKOUT] [--plot FILE.svg] [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- counts [--only CALL,...] [--against CHECKOUT] [--callers N] [--rounds N] [--folder PATH] [--json]
+// npm run bench -- overload [--only put,method,face,etcd] [--loads MULTIPLE,...] [--seconds N] [--connections N] [--plot FILE.svg] [--folder PATH] [--json]
 // npm run bench -- bystanders [--only KIND,...] [--keys N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- large-group [--mebibytes N] [--folder PATH] [--json]
 // npm run bench -- window [--value-bytes N] [--json]
@@ -37,6 +38,7 @@ import { runKeyedLoad } from "./keyed-load.ts";
 import { measureKilledLeader } from "./killed-leader.ts";
 import { measureKills } from "./kills.ts";
 import { measureLargeGroup } from "./large-group.ts";
+import { measureOverload } from "./overload/measure.ts";
 import { pageCost } from "./page-cost.ts";
 import { comparePeers } from "./peers/compare.ts";
 import { measureRanges } from "./ranges.ts";
@@ -66,6 +68,7 @@ const { values, positionals } = parseArgs({
     "repair-after": { type: "string" },
     rtt: { type: "string" },
     "load-seconds": { type: "string" },
+    loads: { type: "string" },
     calls: { type: "string" },
     "cpu-percent": { type: "string" },
     rate: { type: "string" },
@@ -115,6 +118,15 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
     const sizes = { callers: numberOr("callers", 256), waves: numberOr("rounds", 12) };
     return countWork({ folder, operations: values.only?.split(",") ?? COUNTED, ...sizes }, values.against);
   },
+  overload: () =>
+    measureOverload({
+      folder,
+      only: values.only?.split(",") ?? [],
+      loads: (values.loads ?? "0.5,1,3,10").split(",").map(Number),
+      seconds: numberOr("seconds", 18),
+      connections: numberOr("connections", 4),
+      plot: values.plot,
+    }),
   bystanders: () =>
     measureBystanders(folder, values.only?.split(","), numberOr("keys", 100_000), numberOr("seconds", 1)),
   "large-group": () => measureLargeGroup(folder, numberOr("mebibytes", 2_048) * MEBI),
