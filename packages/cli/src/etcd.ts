@@ -108,7 +108,7 @@ async function importFrom(url: string, options: ImportOptions): Promise<void> {
     }
   };
   try {
-    printReport(await withReachedCluster(options, ({ client }) => copy(client)), targets.at(-1)!.isOld, options.json);
+    printReport(await withCluster(options, ({ client }) => copy(client)), targets.at(-1)!.isOld, options.json);
   } catch (error) {
     throw explain(
       error,
@@ -125,7 +125,7 @@ async function exportTo(url: string, options: ExportOptions): Promise<void> {
   const tls = readTls(url, options);
   const switched = awaitSwitch(options);
   const settings = { prefix, overwrites, followsUntil: follow ? switched.signal : undefined };
-  const { keys, written } = await withReachedCluster(options, async ({ kv }) => {
+  const { keys, written } = await withCluster(options, async ({ kv }) => {
     const etcd = await connectToEtcd(url, tls, options);
     const sides = { kv, etcd, reader: new Source(etcd, prefix) };
     return mirrorToEtcd(sides, { ...settings, limit: timeoutOf(options), say: printMessage }).finally(() =>
@@ -142,14 +142,6 @@ async function exportTo(url: string, options: ExportOptions): Promise<void> {
   }
   if (json) printJson({ keys, isEqual: written.length === 0 });
   else if (written.length === 0) print(`${keys} keys copied and compared. Start the clients on etcd now`);
-}
-
-/** The client connects at its first call. If reading etcd came first and took long, the cluster would count as unreachable. */
-function withReachedCluster<T>(options: EtcdOptions, work: Parameters<typeof withCluster<T>>[1]): Promise<T> {
-  return withCluster(options, async (quorate) => {
-    await quorate.kv.range({ prefix: options.prefix }, { ...timeoutOf(options), limit: 1, keysOnly: true });
-    return work(quorate);
-  });
 }
 
 /** With `--follow`, it aborts at Ctrl-C. */

@@ -26,8 +26,7 @@ export interface CommonOptions {
 
 const TIMEOUT_MS = 10_000;
 const REACH_TIMEOUT_MS = 1_500;
-/** A timer of Node with a longer delay fires at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
+const REACH_CHECK_MS = 50;
 
 /**
  * The environment variable with a client's token. There is no command-line option for the token
@@ -208,12 +207,23 @@ export async function withCluster<T>(
   }
 }
 
-/** Rejects if no replica has answered the client within `ms`. Otherwise stays pending. */
+/**
+ * Rejects if the client has tried for `ms` to connect, and no replica has answered. Otherwise stays pending.
+ *
+ * The client connects at its first call, which may come late. Time is counted in checks, because after a stall of this
+ * process a single timer would fire before the client has read the answers that arrived meanwhile.
+ */
 async function rejectIfUnreachable(client: Client, ms: number, signal: AbortSignal): Promise<never> {
-  const hasWorkEnded = await delay(Math.min(ms, TIMER_MS_MAX), false, { signal }).catch(() => true);
-  const endpoints = client.endpoints();
-  if (hasWorkEnded || endpoints.some(({ node }) => node > 0)) return new Promise(() => undefined);
-  const tried = endpoints.map(({ endpoint, why }) => `${endpoint}: ${why === "" ? "no answer" : why}`).join("; ");
+  for (let triedMs = 0; triedMs < ms;) {
+    const hasTried = client.endpoints().some(({ state, why }) => state !== "idle" || why !== "");
+    const hasWorkEnded = await delay(REACH_CHECK_MS, false, { signal }).catch(() => true);
+    if (hasWorkEnded || client.endpoints().some(({ node }) => node > 0)) return new Promise(() => undefined);
+    if (hasTried) triedMs += REACH_CHECK_MS;
+  }
+  const tried = client
+    .endpoints()
+    .map(({ endpoint, why }) => `${endpoint}: ${why === "" ? "no answer" : why}`)
+    .join("; ");
   throw new QuorateError(
     "NO_REPLICA",
     "not-applied",
