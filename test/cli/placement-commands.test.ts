@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isPassingRefusal } from "@quorate/cluster";
 import { MAJORITY, type Members } from "@quorate/paxos";
 import { groupsOf, type PlacementStatus } from "@quorate/placement";
 import { describeState } from "../../packages/cli/src/group.ts";
 import { toNodeRows } from "../../packages/cli/src/node.ts";
 import { withDisk } from "../../packages/cli/src/node-add.ts";
-import { findDependentGroups, findLedGroups } from "../../packages/cli/src/node-leave.ts";
+import { findDependentGroups, findLedGroups, requireRemovable } from "../../packages/cli/src/node-leave.ts";
 import { describeStatus, explainGroup } from "../../packages/cli/src/placement.ts";
 import { ModelCluster } from "../placement/model-cluster.ts";
 
@@ -44,6 +45,14 @@ test("`node list` shows dead and leaving nodes, and those that wait to be added,
     rows.reduce((sum, { leads }) => sum + leads, 0),
     3,
   );
+});
+
+test("a node is not removed while no node reports, because the effect on the groups is unknown", () => {
+  const whole = clusterOf(["", "", "", "", ""], 3).view();
+  requireRemovable({ view: whole, groups: groupsOf(whole) }, 4, true);
+  const view = { ...whole, nodes: whole.nodes.map((node) => ({ ...node, report: null })) };
+  for (const allowsFewer of [false, true])
+    assert.throws(() => requireRemovable({ view, groups: groupsOf(view) }, 4, allowsFewer), isPassingRefusal);
 });
 
 test("the state of a group says what is missing, and how much of a copy has arrived", () => {

@@ -24,6 +24,7 @@ export function drainNode(node: number, options: CommonOptions): Promise<string>
         const message = `node ${node} is no longer drained: its state is ${state}. A restart of the node ends the drain, and so do quorate node add and remove`;
         throw new QuorateError("ABORTED", "unknown", message);
       }
+      if (cluster.groups.length === 0) return { share: 0, text: "no node has reported its groups in time" };
       const led = findLedGroups(cluster.groups, node);
       total = Math.max(total, led.length);
       const progress = measureMoves("leaders", total, led, await explain(quorate, cluster, node, led));
@@ -49,18 +50,10 @@ export function drainNode(node: number, options: CommonOptions): Promise<string>
  */
 export function removeNode(node: number, options: FewerOptions): Promise<string> {
   return withChange(options, "node list", async (quorate) => {
-    const { catalog, view, groups } = await readClusterView(quorate, timeoutOf(options));
-    if (findNode(catalog, node).state !== "removed") {
-      const obstacle = findRemovalObstacle(view, node);
-      if (obstacle !== null) {
-        const error = new QuorateError("BAD_OPTION", "not-applied", `node ${node} cannot be removed. ${obstacle}`);
-        const isSilent = view.nodes.some(
-          (other) => other.node !== node && other.state !== "removed" && other.report === null,
-        );
-        throw isSilent || groups.some(({ leader }) => leader === 0) ? passingRefusal(error) : error;
-      }
-      if (findNode(catalog, node).state !== "leaving" && !options.allowFewer)
-        refuseFewer(findFewerCopies(view, { without: node }), "Add another node first");
+    const before = await readClusterView(quorate, timeoutOf(options));
+    const stateBefore = findNode(before.catalog, node).state;
+    if (stateBefore !== "removed") {
+      requireRemovable(before, node, stateBefore === "leaving" || options.allowFewer);
       await changeNodeState(quorate, node, "leaving", options);
     }
     let total = 0;
@@ -79,6 +72,25 @@ export function removeNode(node: number, options: FewerOptions): Promise<string>
     });
     return `node ${node} has no replicas any more: stop it now`;
   });
+}
+
+/** @throws QuorateError `BAD_OPTION` unless the reports show that the cluster can do without the node. */
+export function requireRemovable(
+  { view, groups }: Pick<ClusterView, "view" | "groups">,
+  node: number,
+  allowsFewer: boolean,
+): void {
+  // The other checks find nothing wrong with groups that they do not see.
+  const obstacle =
+    groups.length === 0 ? "No node has reported its groups in time. Try again." : findRemovalObstacle(view, node);
+  if (obstacle !== null) {
+    const error = new QuorateError("BAD_OPTION", "not-applied", `node ${node} cannot be removed. ${obstacle}`);
+    const isSilent = view.nodes.some(
+      (other) => other.node !== node && other.state !== "removed" && other.report === null,
+    );
+    throw isSilent || groups.some(({ leader }) => leader === 0) ? passingRefusal(error) : error;
+  }
+  if (!allowsFewer) refuseFewer(findFewerCopies(view, { without: node }), "Add another node first");
 }
 
 /** Returns the groups that a node leads, or whose election it may be winning, as after a hand-over to it. */
