@@ -2,7 +2,8 @@
  * Runs the bundled tests, and reports on them. This is a program of its own because Node 24 passes the flags of the
  * runner on to each process with tests, and `--import tsx` would slow all of them down.
  */
-import { readFileSync } from "node:fs";
+import { appendFileSync, readFileSync } from "node:fs";
+import { basename } from "node:path";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
 
@@ -13,8 +14,31 @@ export interface Order {
   readonly refusesSkips: boolean;
 }
 
+/** The error in which Node's runner wraps what a test has thrown, or how its process has ended. */
+interface TestFailure {
+  readonly message: string;
+  readonly failureType?: string;
+  readonly cause?: { readonly message?: string };
+  readonly exitCode?: number | null;
+  readonly signal?: string | null;
+}
+
+const ERROR_LINES_MAX = 5;
+const LINE_LENGTH_MAX = 300;
+
+/** Prints a failure at once, and appends it to the file in `QUORATE_FAILURES`, with which `.ci/run` ends. */
+function announce(what: string, message: string): void {
+  const lines = message.split("\n").filter((line) => line.trim() !== "");
+  const text = [`✖ ${what}`, ...lines.slice(0, ERROR_LINES_MAX).map((line) => `    ${line}`)]
+    .map((line) => `${line.slice(0, LINE_LENGTH_MAX)}\n`)
+    .join("");
+  process.stderr.write(text);
+  const file = process.env["QUORATE_FAILURES"];
+  if (file !== undefined) appendFileSync(file, text);
+}
+
 function fail(message: string): void {
-  console.error(`npm test: ${message}`);
+  announce("npm test", message);
   process.exitCode = 1;
 }
 
@@ -29,9 +53,25 @@ tests.on("test:pass", ({ name, skip }) => {
 tests.on("test:fail", (event) => {
   if (event.todo === undefined || event.todo === false) process.exitCode = 1;
 });
+// The reporter keeps the order of the files, so it holds a failure back until all earlier files have ended.
+tests.on("test:complete", ({ name, file = "", todo, details }) => {
+  if (details.passed || (todo !== undefined && todo !== false)) return;
+  const { failureType, exitCode, signal, cause, message } = details.error as TestFailure;
+  if (failureType === "subtestsFailed") {
+    // Node 24 holds back these events too, except those of whole processes.
+    if (basename(name) === basename(file)) console.error(`✖ tests in ${basename(name)} have failed`);
+    return;
+  }
+  const ending = signal ?? exitCode;
+  const why = ending === undefined ? (cause?.message ?? message) : `the process ended with ${ending}`;
+  announce(`${name} (${basename(file)}, Node ${process.version})`, why);
+});
 const report = tests.compose(new spec());
 report.pipe(process.stdout);
 report.on("end", () => {
   if (passed === 0) fail("no test ran");
-  if (refusesSkips && skipped.length > 0) fail(`these tests were skipped:\n${skipped.join("\n")}`);
+  if (refusesSkips && skipped.length > 0) {
+    console.error(skipped.join("\n"));
+    fail(`${skipped.length} tests were skipped:\n${skipped.join("\n")}`);
+  }
 });
