@@ -14,15 +14,19 @@ const NEEDS_OWN_PROCESS =
 
 /** These take minutes. They start first, in this order, so that no core is idle while the last of them ends. */
 const LONG_FILES = [
+  /^quorate\/deploys\./u,
   /^compat\/(?:upgrade-|last-manual)/u,
   /^(?:release|crash)\/.*\.slow\./u,
   /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|scenario|shares|shrink|calls))\.slow\./u,
+  /^docs\/(?:simulate|site|standby)\.slow\./u,
+  /^compat\/earlier-manuals\./u,
   /^model\/long\//u,
   /^server\/(?:small-heap|full-memory)\./u,
   /^paxos\/explore\/bugs\./u,
   /^placement\/(?:histories|moves)\./u,
   /^cluster\/standby\/(?:interrupted|losses|lost-members|receipts|transactions|two-primaries)\./u,
   /^etcd\/(?:kubernetes|move-in)\./u,
+  /^cli\/(?:cli|lock-run|member|operator-commands)\.slow\./u,
 ];
 
 function nameOf(file: string): string {
