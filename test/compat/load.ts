@@ -5,8 +5,8 @@ import { until } from "./processes.ts";
 import { loadMachines, type Machines, type Release, type Room, type RoomCommand } from "./releases.ts";
 
 const ROOMS = 8;
-/** Without a limit, the fast services would take all CPU time while a node starts. */
-const ROUND_MS_MIN = 40;
+/** A service pauses this long after a round, unless `progress` waits for it. A starting node needs the CPU time. */
+const PAUSE_MS = 1_000;
 const OPTIONS = { timeoutMs: 60_000 };
 
 type Service = "keys" | "locks" | "account" | "rooms" | "jobs" | "transactions";
@@ -33,6 +33,8 @@ export class Load {
   readonly #machines: Machines;
   readonly #shared: Shared;
   readonly #rounds = { keys: 0, locks: 0, account: 0, rooms: 0, jobs: 0, transactions: 0 };
+  /** The rounds for which `progress` waits. */
+  readonly #wanted = { ...this.#rounds };
   readonly #stop = new AbortController();
   readonly #watched: string[] = [];
   readonly #jobsDone = new Set<number>();
@@ -67,9 +69,13 @@ export class Load {
 
   /** Resolves when each service has answered `count` more rounds. */
   async progress(count: number): Promise<void> {
-    const before = Object.values(this.#rounds);
+    const goals = (Object.keys(this.#rounds) as Service[]).map((service) => ({
+      service,
+      rounds: this.#rounds[service] + count,
+    }));
+    for (const { service, rounds } of goals) this.#wanted[service] = Math.max(this.#wanted[service], rounds);
     await until(`the ${this.#name} client makes progress`, () =>
-      Object.values(this.#rounds).every((rounds, index) => rounds >= before[index]! + count),
+      goals.every(({ service, rounds }) => this.#rounds[service] >= rounds),
     );
   }
 
@@ -96,9 +102,16 @@ export class Load {
 
   async #repeat(service: Service, run: (round: number) => Promise<void>): Promise<void> {
     while (!this.#stop.signal.aborted) {
-      await Promise.all([run(this.#rounds[service]), pause(ROUND_MS_MIN)]);
+      await run(this.#rounds[service]);
       this.#rounds[service]++;
+      const endMs = performance.now() + PAUSE_MS;
+      do await pause(20);
+      while (performance.now() < endMs && !this.#isAwaited(service) && !this.#stop.signal.aborted);
     }
+  }
+
+  #isAwaited(service: Service): boolean {
+    return this.#rounds[service] < this.#wanted[service];
   }
 
   async #changeKeys(round: number): Promise<void> {

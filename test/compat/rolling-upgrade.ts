@@ -43,7 +43,8 @@ class Upgrade {
 
   /** Keeps a node down for `rounds` of the load, and starts it with `release`. */
   async replace(id: number, signal: NodeJS.Signals, release: Release, rounds: number): Promise<void> {
-    await this.nodes.stop(id, signal);
+    // The signal comes while the load runs at full speed, so that it meets calls in flight.
+    await Promise.all([this.progress(4), this.progress(1).then(() => this.nodes.stop(id, signal))]);
     await this.progress(rounds);
     await this.nodes.start(id, release);
     await this.nodes.run(release, "member", "wait", String(id), "--timeout", "60s");
