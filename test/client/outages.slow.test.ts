@@ -84,6 +84,22 @@ for (const outageMs of [500, 2000, 15_000]) {
   });
 }
 
+test("a waiter whose grant is not confirmed within the lifetime of its session goes on waiting", async () => {
+  const world = new ServedCluster();
+  const { cluster } = world;
+  world.startAll();
+  const followers = [1, 2, 3].filter((id) => id !== cluster.awaitLeader());
+  const client = world.client({ sessionTtlMs: 1_500 });
+  const held = await world.done(lock(world.client(), cluster.time.clock()).acquire("a lock"));
+  const waiting = lock(client, cluster.time.clock()).acquire("a lock", { timeoutMs: 0 });
+  await world.run(100);
+  await world.done(held.release());
+  for (const id of followers) world.kill(id);
+  await world.run(3_000);
+  for (const id of followers) world.start(id);
+  assert.equal((await world.done(waiting)).state, "held");
+});
+
 for (const fate of ["cut off from the others", "removed from the cluster"]) {
   test(`a watch on a node that is ${fate} goes on at another node`, async () => {
     const world = new ServedCluster();

@@ -234,7 +234,8 @@ async function askForGrant(
   confirmer: ClaimConfirmer,
   signal: AbortSignal,
 ): Promise<Grant | null> {
-  const { statuses, sent: sentAt } = await confirmer.fetchStatuses([acquisition.claim], signal);
+  // Only the caller's own timeout may end an acquisition. After a late answer, `waitUntilHeld` asks again.
+  const { statuses, sent: sentAt } = await confirmer.fetchStatuses([acquisition.claim], { timeoutMs: 0, signal });
   const { state, token } = statuses[0]!;
   if (state === "held") return { token, sentAt };
   if (state === "queued" || state === "delayed") return null;

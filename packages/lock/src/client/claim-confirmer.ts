@@ -1,5 +1,5 @@
 import { type Clock, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
-import type { Caller, SessionLease } from "@quorate/machine";
+import type { Caller, CallOptions, SessionLease } from "@quorate/machine";
 
 import { commandCodec, resultCodec } from "../machine/command.ts";
 import { CONFIRMED_CLAIMS_MAX } from "../machine/limits.ts";
@@ -160,7 +160,11 @@ export class ClaimConfirmer {
 
   async #confirmClaims(heldClaims: readonly ConfirmedClaim[]): Promise<void> {
     const claims = heldClaims.map(({ claim }) => claim);
-    const { statuses, sent } = await this.fetchStatuses(claims, this.lease.ended);
+    // Do not wait longer than `ttlMs`: a later answer would contain an expired confirmation.
+    const { statuses, sent } = await this.fetchStatuses(claims, {
+      timeoutMs: this.lease.ttlMs,
+      signal: this.lease.ended,
+    });
     heldClaims.forEach((one, index) => one.handleStatus(statuses[index]!, sent));
   }
 
@@ -170,12 +174,10 @@ export class ClaimConfirmer {
    */
   async fetchStatuses(
     claims: readonly number[],
-    signal: AbortSignal,
+    options: CallOptions,
   ): Promise<{ readonly statuses: readonly ClaimStatus[]; readonly sent: LeaseTime }> {
     const { caller, lease } = this;
     const sent = lease.clock.read();
-    // Do not wait longer than `ttlMs`: a later answer would contain an expired confirmation.
-    const options = { timeoutMs: lease.ttlMs, signal };
     const reply = await caller.call(LOCK_MACHINE, commandCodec.encode({ kind: "confirm", claims }), options);
     const result = resultCodec.decode(reply.bytes);
     if (result.kind !== "confirmed" || result.statuses.length !== claims.length) {
