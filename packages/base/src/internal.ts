@@ -119,3 +119,4 @@ export { PrefixIndex } from "./prefix-index.ts";
 export { FairQueue } from "./overload/fair-queue.ts";
 export type { QueuedRequestId } from "./overload/queued-request.ts";
 export { type Usage, UsageMeter } from "./overload/usage-meter.ts";
+export { type Ticket, type TicketEnd, TimedWindow, type WindowSettings } from "./overload/timed-window.ts";

@@ -24,6 +24,16 @@ test("a caller with one cheap item waits for at most one turn of each other call
   assert.deepEqual(take(3), ["greedy", "greedy", "polite"]);
 });
 
+test("new callers with cheap items go first, but leave half of the server to the others", () => {
+  const { add, take } = createQueue();
+  for (let caller = 0; caller < 30; caller++) add(caller, 100, 0.1);
+  take(5);
+  add("polite", 1, 0.1);
+  assert.deepEqual(take(1), ["polite"]);
+  const served = Array.from({ length: 200 }, (_, index) => (add(`new ${index}`, 1, 0.1), take(1)[0]));
+  assert.ok(served.filter((key) => typeof key === "number").length >= 95);
+});
+
 test("callers with a backlog get equal shares of the cost", () => {
   const { add, take } = createQueue();
   add("small", 1_000, 0.25);

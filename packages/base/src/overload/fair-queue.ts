@@ -2,6 +2,9 @@
  * Shares a server among callers by deficit round robin. Each key has a queue of its own, its _flow_. The flows take
  * turns. A turn adds 1 to the credit of a flow, which then sends items as long as its credit covers their cost.
  *
+ * A new flow with a cheap item goes first, as in FQ-CoDel, so that a polite caller does not wait for a round of many
+ * greedy ones. Such items get at most half of the server.
+ *
  * With more flows than can get a turn in time, the first one would always be about to give up, and no work would
  * succeed. So once a caller has given up after a long wait for its turn, new flows go first for a while (adaptive LIFO).
  *
@@ -13,25 +16,31 @@ import { RecentMax } from "./recent-max.ts";
 
 /** The queue is crowded if a flow loses an item after this long without a turn. It then stays so for as long. */
 const CROWDED_MS = 1_000;
+const SPARSE_COST_MAX = 1 / 8;
 
 interface Entry<T> {
   readonly item: T;
   readonly addedMs: number;
+  next: Entry<T> | null;
 }
 
 /** The flows form a ring. */
 class Flow<K, T> {
   readonly key: K;
-  readonly entries: Entry<T>[] = [];
+  /** A linked list, because `shift` copies a long array. */
+  first: Entry<T>;
+  last: Entry<T>;
   credit = 1;
   /** When it began, or last sent an item. */
   servedMs: number;
   next: Flow<K, T> = this;
   previous: Flow<K, T> = this;
 
-  constructor(key: K, nowMs: number) {
+  constructor(key: K, entry: Entry<T>) {
     this.key = key;
-    this.servedMs = nowMs;
+    this.first = entry;
+    this.last = entry;
+    this.servedMs = entry.addedMs;
   }
 }
 
@@ -43,6 +52,8 @@ export class FairQueue<K, T> {
   /** The flow whose turn it is. */
   #current: Flow<K, T> | null = null;
   #size = 0;
+  /** The cost that new flows may still send out of turn. The flows in the round earn it. */
+  #headStart = 0;
   #crowdedToMs = -Infinity;
 
   /** @param costOf - a finite number above 0. A cost of 1 takes one turn. */
@@ -58,7 +69,12 @@ export class FairQueue<K, T> {
   /** The longest wait of the items that have left in the last seconds, and of the next one. */
   get delayMs(): number {
     const nowMs = this.#nowMs();
-    return Math.max(this.#waits.read(nowMs), nowMs - (this.#current?.entries[0]!.addedMs ?? nowMs));
+    return Math.max(this.#waits.read(nowMs), nowMs - (this.#current?.first.addedMs ?? nowMs));
+  }
+
+  /** The first item of the flow whose turn it is. */
+  get first(): T | undefined {
+    return this.#current?.first.item;
   }
 
   has(key: K): boolean {
@@ -66,39 +82,61 @@ export class FairQueue<K, T> {
   }
 
   add(key: K, item: T): void {
-    const addedMs = this.#nowMs();
-    const flow = this.#flows.get(key) ?? this.#addFlow(key, addedMs);
-    flow.entries.push({ item, addedMs });
+    const entry = { item, addedMs: this.#nowMs(), next: null };
+    const flow = this.#flows.get(key);
+    if (flow === undefined) this.#addFlow(key, entry);
+    else {
+      flow.last.next = entry;
+      flow.last = entry;
+    }
     this.#size += 1;
   }
 
   /** Removes the next item. The queue must not be empty. */
   take(): T {
-    for (let flow = this.#current; flow !== null; flow = this.#current = flow.next) {
-      const cost = this.#costOf(flow.entries[0]!.item);
+    const item = this.takeIf(null);
+    if (item === undefined) throw new RangeError("the fair queue is empty");
+    return item;
+  }
+
+  /** Like `take`, but the flows that are not ready lose their turns. Returns undefined if none is ready. */
+  takeIf(isReady: ((key: K) => boolean) | null): T | undefined {
+    for (let skipped = 0; skipped < this.#flows.size; this.#current = this.#current!.next) {
+      const flow = this.#current!;
+      if (isReady !== null && !isReady(flow.key)) {
+        skipped += 1;
+        continue;
+      }
+      skipped = 0;
+      const cost = this.#costOf(flow.first.item);
       if (!(cost > 0 && cost < Infinity)) throw new RangeError(`an item of a fair queue has the cost ${cost}`);
       if (cost <= flow.credit) {
         flow.credit -= cost;
+        this.#headStart = Math.min(1, this.#headStart + cost);
         flow.servedMs = this.#nowMs();
-        return this.#removeAt(flow, 0, flow.servedMs);
+        return this.#removeEntry(flow, null, flow.servedMs);
       }
       flow.credit += 1;
     }
-    throw new RangeError("the fair queue is empty");
+    return undefined;
   }
 
   /** Removes the first item of `key` that matches, because its caller has given up. */
   remove(key: K, matches: (item: T) => boolean): T | undefined {
     const flow = this.#flows.get(key);
-    const index = flow?.entries.findIndex(({ item }) => matches(item)) ?? -1;
-    if (flow === undefined || index < 0) return undefined;
+    if (flow === undefined) return undefined;
+    let before: Entry<T> | null = null;
+    for (let entry = flow.first; !matches(entry.item); entry = entry.next) {
+      if (entry.next === null) return undefined;
+      before = entry;
+    }
     const nowMs = this.#nowMs();
     if (nowMs - flow.servedMs > CROWDED_MS) this.#crowdedToMs = nowMs + CROWDED_MS;
-    return this.#removeAt(flow, index, nowMs);
+    return this.#removeEntry(flow, before, nowMs);
   }
 
-  #addFlow(key: K, nowMs: number): Flow<K, T> {
-    const flow = new Flow<K, T>(key, nowMs);
+  #addFlow(key: K, entry: Entry<T>): void {
+    const flow = new Flow(key, entry);
     this.#flows.set(key, flow);
     if (this.#current !== null) {
       flow.next = this.#current;
@@ -106,19 +144,38 @@ export class FairQueue<K, T> {
       flow.previous.next = flow;
       flow.next.previous = flow;
     }
-    if (this.#current === null || nowMs < this.#crowdedToMs) this.#current = flow;
-    return flow;
+    if (this.#current === null) {
+      this.#current = flow;
+      this.#headStart = 0;
+    } else if (entry.addedMs < this.#crowdedToMs || this.#grantHeadStart(flow)) this.#current = flow;
   }
 
-  #removeAt(flow: Flow<K, T>, index: number, nowMs: number): T {
-    const { item, addedMs } = index === 0 ? flow.entries.shift()! : flow.entries.splice(index, 1)[0]!;
+  #grantHeadStart(flow: Flow<K, T>): boolean {
+    const cost = this.#costOf(flow.first.item);
+    if (cost > Math.min(SPARSE_COST_MAX, this.#headStart)) return false;
+    // Taking the item adds its cost again.
+    this.#headStart -= 2 * cost;
+    flow.credit = cost;
+    return true;
+  }
+
+  /** Removes the entry after `before`; the first one if that is null. */
+  #removeEntry(flow: Flow<K, T>, before: Entry<T> | null, nowMs: number): T {
+    const { item, addedMs, next } = before === null ? flow.first : before.next!;
     this.#size -= 1;
     this.#waits.add(nowMs - addedMs, nowMs);
-    if (flow.entries.length > 0) return item;
+    if (before !== null) {
+      before.next = next;
+      if (next === null) flow.last = before;
+    } else if (next !== null) flow.first = next;
+    else this.#removeFlow(flow);
+    return item;
+  }
+
+  #removeFlow(flow: Flow<K, T>): void {
     this.#flows.delete(flow.key);
     flow.previous.next = flow.next;
     flow.next.previous = flow.previous;
     if (this.#current === flow) this.#current = flow.next === flow ? null : flow.next;
-    return item;
   }
 }
