@@ -172,3 +172,4 @@ export type { AppliedRoom, LeaderView } from "./rooms/keyed/leader-view.ts";
 export type { Preparing } from "./contract/shardable.ts";
 export type { Wake } from "./contract/wake.ts";
 export { findSettledNumber } from "./session/command.ts";
+export { isUrgent } from "./compose/urgent.ts";

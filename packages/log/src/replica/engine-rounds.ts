@@ -164,7 +164,7 @@ export class EngineRounds {
   }
 
   #applyAll({ chosen }: Output, nowMs: number): boolean {
-    const { context, engine, applier, queue, fail } = this.#parts;
+    const { context, engine, applier, batcher, queue, fail } = this.#parts;
     queue.add(chosen);
     const beganMs = queue.next === undefined ? nowMs : context.clock.nowMs();
     try {
@@ -176,7 +176,9 @@ export class EngineRounds {
       fail(logCorrupt(`group ${context.group}, slot ${applier.appliedTo + 1}`, 0, thrown.message, thrown));
       return false;
     }
-    applier.msSinceCheckpoint += context.clock.nowMs() - beganMs;
+    const tookMs = context.clock.nowMs() - beganMs;
+    applier.msSinceCheckpoint += tookMs;
+    if (batcher.gate.applyTimes.hasApplied) batcher.gate.applyTimes.learn(tookMs);
     engine.applied(applier.appliedTo);
     return true;
   }

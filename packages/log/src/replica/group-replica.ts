@@ -1,5 +1,12 @@
 import { QuorateError, type RequestId } from "@quorate/base";
-import type { Activation, MachineHistory, ReadLevel, Reply, Watcher } from "@quorate/machine";
+import {
+  type Activation,
+  findSettledNumber,
+  type MachineHistory,
+  type ReadLevel,
+  type Reply,
+  type Watcher,
+} from "@quorate/machine";
 import type {
   DurableState,
   Engine,
@@ -123,6 +130,7 @@ export class GroupReplica implements Replica {
       pending.callbacks.push(done);
       return;
     }
+    if (batcher.gate.heldCount > 0) this.#dropAbandoned(request.session, findSettledNumber(machine, command));
     const error = this.#refusal ?? admission.findRefusal(request, releasedTo, machine, command);
     if (error === null) batcher.add(requests.add(request, releasedTo, machine, command, done));
     else {
@@ -131,6 +139,15 @@ export class GroupReplica implements Replica {
     }
     if (batcher.openBallot === 0 || batcher.isBatchFull) this.#context.wakeForSlot();
     else if (error === null) this.#context.joinWave();
+  }
+
+  /** A client settles a request when its caller has given up. The `settle` will tell whether another copy was applied. */
+  #dropAbandoned(session: number, number: number): void {
+    const { requests, batcher, counters } = this.#parts;
+    const pending = number === 0 ? undefined : requests.find({ session, number });
+    if (pending === undefined || !batcher.gate.drop(pending)) return;
+    counters.add("commands-dropped");
+    requests.refuse(pending, new QuorateError("OVERLOADED", "unknown", "its caller has given up", {}, pending.request));
   }
 
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void {
@@ -223,7 +240,8 @@ export class GroupReplica implements Replica {
   }
 
   status(): ReplicaStatus {
-    return { ...this.state(), counters: replicaCounters(this.#context, this.#parts) };
+    const busiestSessions = this.#parts.batcher.gate.findBusiest();
+    return { ...this.state(), counters: replicaCounters(this.#context, this.#parts), busiestSessions };
   }
 
   /**

@@ -102,7 +102,7 @@ export function createReplicaParts(
   });
   const watches = new Watches(group, limits, callbacks, store);
   const audits = createAudits(context, view, applier, () => repair);
-  const batcher = new Batcher(limits, audits.plan);
+  const batcher = new Batcher(limits, context.clock, audits.plan);
   const reads = createReads(context, view, applier);
   const upgrades = createUpgrades(context, view, applier, () => repair);
   const snapshotRequests = new SnapshotRequests(context);

@@ -40,6 +40,7 @@ export function replicaState(
     snapshotBytes: context.store.bytes,
     waiting: batcher.waitingCount,
     waitingBytes: batcher.waitingBytes,
+    queueMs: batcher.gate.delayMs,
     undecided: batcher.undecidedCount,
     watchers: watches.count,
     machines: composite.machines,

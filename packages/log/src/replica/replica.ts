@@ -65,6 +65,8 @@ export interface ReplicaState {
   readonly waiting: number;
   /** Size of the commands that wait for a batch, in bytes. */
   readonly waitingBytes: number;
+  /** The longest that a command has waited for its turn in the last seconds, in milliseconds. 0 without a backlog. */
+  readonly queueMs?: number;
   /** Number of batches that are proposed, but not applied yet. */
   readonly undecided: number;
   readonly watchers: number;
@@ -104,6 +106,8 @@ export interface ReplicaState {
 export interface ReplicaStatus extends ReplicaState {
   /** How often each event happened, by name. */
   readonly counters: Readonly<Record<string, number>>;
+  /** The sessions that have had most of the turns in the last seconds, with shares from 0 to 1. Empty without a backlog. */
+  readonly busiestSessions?: readonly { readonly key: number; readonly share: number }[];
 }
 
 /**

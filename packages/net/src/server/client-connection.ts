@@ -1,6 +1,6 @@
 import { IdMap, QuorateError } from "@quorate/base";
 import type { ClientFrame, NodeEndpoint, ServerFrame } from "@quorate/client";
-import type { Reply } from "@quorate/machine";
+import { isUrgent, type Reply } from "@quorate/machine";
 import { decodeClientFrames, decodeClientHello, encodeServerFrames, encodeServerHello } from "../codec/index.ts";
 import { CloseCode, checkClientHello, toFailure, toRefusal } from "../handshake.ts";
 import { countRequestBytes } from "../request-bytes.ts";
@@ -24,6 +24,8 @@ const EMPTY_REPLY: Reply = { bytes: new Uint8Array(0), revision: 0, logTimeMs: 0
  * replicas apply each request only once.
  */
 export class ClientConnection {
+  /** The session of the client's last call, by group. */
+  readonly sessions: Map<number, number> = new Map();
   readonly #port: PortContext;
   readonly #socket: Socket;
   readonly #writer: TurnWriter<ServerFrame>;
@@ -282,7 +284,11 @@ export class ClientConnection {
       if (this.#watches.count < limits.watchesMax) return this.#watches.start(frame, replica);
       return this.#refuse(frame, this.#createOverloadError("watches"));
     }
-    if (!this.#hasRoom(bytes)) return this.#refuse(frame, this.#createOverloadError("requests"));
+    // A client's own backlog must not keep out its renewals.
+    const hasRoom =
+      this.#hasRoom(bytes) ||
+      (frame.kind === "call" && isUrgent(frame.machine, frame.command) && this.#hasRoom(bytes, 2));
+    if (!hasRoom) return this.#refuse(frame, this.#createOverloadError("requests"));
     if (frame.kind === "snapshot") return this.#sendSnapshotChunk(frame, replica);
     this.#addInFlight(frame.id, bytes);
     if (frame.kind === "read") return this.#read(frame, replica);
@@ -292,6 +298,7 @@ export class ClientConnection {
     if (frame.kind === "activate") {
       return replica.activate(frame.force, (error) => this.#answer(frame, error, EMPTY_REPLY));
     }
+    this.sessions.set(frame.group, frame.session);
     const request = { session: frame.session, number: frame.number };
     replica.submit(request, frame.releasedTo, frame.machine, frame.command, (error, reply) =>
       this.#answer(frame, error, reply),
@@ -360,11 +367,13 @@ export class ClientConnection {
   /**
    * Returns whether a request of `bytes` bytes may be accepted now. If no other request waits for
    * its reply, the size does not matter.
+   *
+   * @param factor - multiplies the limits.
    */
-  #hasRoom(bytes: number): boolean {
+  #hasRoom(bytes: number, factor: number = 1): boolean {
     const { inFlightMax, inFlightBytesMax } = this.#port.limits;
-    const isWithinByteLimit = this.#inFlightBytes === 0 || this.#inFlightBytes + bytes <= inFlightBytesMax;
-    return this.#inFlight.size < inFlightMax && isWithinByteLimit;
+    const isWithinByteLimit = this.#inFlightBytes === 0 || this.#inFlightBytes + bytes <= factor * inFlightBytesMax;
+    return this.#inFlight.size < factor * inFlightMax && isWithinByteLimit;
   }
 
   #addInFlight(id: number, bytes: number): void {

@@ -104,6 +104,8 @@ export interface ClientPort {
    * @param topic - what the request is about. It defines the bytes of `content` and of the answer.
    */
   askNode(node: number, topic: string, content: Uint8Array, done: Done<Uint8Array>): void;
+  /** Returns the address of the client that calls in a session; empty if it is unknown, or calls through a node. */
+  findAddress?(group: number, session: number): string;
   /** Returns the number of open connections. */
   connections(): number;
   /** Returns the number of requests on all connections that have no answer yet. Watches do not count. */
@@ -205,6 +207,12 @@ class WebSocketClientPort implements ClientPort {
     if (this.#router !== null) return this.#router.askNode(node, topic, content, done);
     const error = new QuorateError("NO_REPLICA", "not-applied", `node ${self} has no links to other nodes`);
     clock.endOfTurn(() => done(error, undefined as never));
+  }
+
+  findAddress(group: number, session: number): string {
+    for (const [connection, address] of this.#connections)
+      if (address !== "" && connection.sessions.get(group) === session) return address;
+    return "";
   }
 
   connections(): number {

@@ -1,7 +1,7 @@
 import { type Clock, type Code, QuorateError, type RequestId } from "@quorate/base";
 import type { ClientFrame, ErrorFrame, Link, ResponseHandler, Route, ServerFrame } from "@quorate/client";
 import type { Done, SnapshotChunk } from "@quorate/log";
-import type { ReadLevel, Reply } from "@quorate/machine";
+import { isUrgent, type ReadLevel, type Reply } from "@quorate/machine";
 import type { Counters } from "../counters.ts";
 import type { NodeLink } from "./node-link.ts";
 import type { ServedReplica, ServedWatcher } from "./port-context.ts";
@@ -75,7 +75,13 @@ export class RoutedReplica implements ServedReplica {
   submit(request: RequestId, releasedTo: number, machine: string, command: Uint8Array, done: Done<Reply>): void {
     if (this.#otherLeader === 0) return this.#replica.submit(request, releasedTo, machine, command, done);
     const call = { kind: "call", ...request, releasedTo, machine, command } as const;
-    this.#passRequest(command.length, request, (id) => ({ ...call, ...this.#route, id }), done);
+    // The bulk data of other clients must not keep out a renewal.
+    this.#passRequest(
+      isUrgent(machine, command) ? 0 : command.length,
+      request,
+      (id) => ({ ...call, ...this.#route, id }),
+      done,
+    );
   }
 
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void {
@@ -151,7 +157,7 @@ export class RoutedReplica implements ServedReplica {
     done: Done<Reply>,
   ): void {
     const leader = this.#context.linkTo(this.#otherLeader);
-    if (leader.unansweredBytes > 0 && leader.unansweredBytes + bytes > UNANSWERED_BYTES_MAX) {
+    if (bytes > 0 && leader.unansweredBytes > 0 && leader.unansweredBytes + bytes > UNANSWERED_BYTES_MAX) {
       return this.#refuse("OVERLOADED", "too many requests wait for replies", done);
     }
     leader.unansweredBytes += bytes;

@@ -7,6 +7,7 @@ import { Batcher, type BatchNotes } from "../../../../packages/log/src/replica/r
 import type { PendingRequest } from "../../../../packages/log/src/replica/requests/pending-requests.ts";
 
 const LIMITS = { ...LOG_LIMITS, batchCommandsMax: 3, batchBytesMax: 10, batchesUndecidedMax: 4 };
+const CLOCK = { nowMs: () => 0 };
 const NEVER = Infinity;
 
 function pending(number: number, bytes: number = 1): PendingRequest {
@@ -18,6 +19,8 @@ function pending(number: number, bytes: number = 1): PendingRequest {
     callbacks: [],
     isProposed: false,
     isSettled: false,
+    isUrgent: false,
+    applyMs: 0,
   };
 }
 
@@ -40,7 +43,7 @@ class Taker {
 
 describe("batcher", () => {
   it("A batch ends before the command that would take it over its bytes; one command is always taken.", () => {
-    const batcher = new Batcher(LIMITS);
+    const batcher = new Batcher(LIMITS, CLOCK);
     const taker = new Taker();
     batcher.startLeading(7, 0, 0, true);
     batcher.add(pending(1, 6));
@@ -56,7 +59,7 @@ describe("batcher", () => {
   });
 
   it("No more batches than the limit are undecided.", () => {
-    const batcher = new Batcher(LIMITS);
+    const batcher = new Batcher(LIMITS, CLOCK);
     const taker = new Taker();
     batcher.startLeading(7, 0, 0, true);
     for (let number = 1; number <= 30; number++) batcher.add(pending(number));
@@ -70,7 +73,7 @@ describe("batcher", () => {
   });
 
   it("What an engine does not take waits on, and was not handed over.", () => {
-    const batcher = new Batcher(LIMITS);
+    const batcher = new Batcher(LIMITS, CLOCK);
     const taker = new Taker();
     batcher.startLeading(7, 0, 0, true);
     const one = pending(1);
@@ -87,7 +90,7 @@ describe("batcher", () => {
   });
 
   it("An activation that the engine refuses is not proposed later, when members may lack the version.", () => {
-    const batcher = new Batcher(LIMITS);
+    const batcher = new Batcher(LIMITS, CLOCK);
     const taker = new Taker();
     batcher.startLeading(7, 0, 0, true);
     batcher.activate([{ machine: "m", version: 2, image: new Uint8Array(0) }]);
@@ -99,7 +102,7 @@ describe("batcher", () => {
   });
 
   it("What waited when an opening ended is stamped for the next one.", () => {
-    const batcher = new Batcher(LIMITS);
+    const batcher = new Batcher(LIMITS, CLOCK);
     const taker = new Taker();
     batcher.startLeading(7, 1_000, 0, true);
     batcher.add(pending(1));
@@ -111,7 +114,7 @@ describe("batcher", () => {
   });
 
   it("The requests of a void batch go first in the next one.", () => {
-    const batcher = new Batcher(LIMITS);
+    const batcher = new Batcher(LIMITS, CLOCK);
     const taker = new Taker();
     batcher.startLeading(7, 0, 0, true);
     for (const number of [1, 2]) batcher.add(pending(number));
@@ -124,7 +127,7 @@ describe("batcher", () => {
   });
 
   it("A clock step that leaves something due is followed by the next one only after a pause.", () => {
-    const batcher = new Batcher(LIMITS);
+    const batcher = new Batcher(LIMITS, CLOCK);
     const taker = new Taker();
     batcher.startLeading(7, 100, 0, true);
     batcher.propose(taker.propose, 50, 150, false);
@@ -141,7 +144,7 @@ const ACTIVATIONS = [{ machine: "m", version: 2, image: new Uint8Array(0) }];
 
 /** A batcher that leads from time 0 on, with commands of these sizes. */
 function leading(sizes: readonly number[] = [], limits = {}, notes?: BatchNotes) {
-  const batcher = new Batcher({ ...LIMITS, ...limits }, notes);
+  const batcher = new Batcher({ ...LIMITS, ...limits }, CLOCK, notes);
   const taker = new Taker();
   batcher.startLeading(7, 0, 0, true);
   for (const [index, bytes] of sizes.entries()) batcher.add(pending(index + 1, bytes));
@@ -152,12 +155,16 @@ function leading(sizes: readonly number[] = [], limits = {}, notes?: BatchNotes)
 
 describe("the size of batches", () => {
   it("A long queue is proposed in order, each command once.", () => {
-    const { taker, propose } = leading(Array(6_000).fill(0), { batchCommandsMax: 1_000, batchesUndecidedMax: 9 });
-    propose();
+    const { batcher, taker, propose } = leading(Array(12_000).fill(0), { batchCommandsMax: 1_000 });
+    while (propose() || batcher.undecidedCount > 0) {
+      batcher.batchApplied(true);
+      batcher.gate.applyTimes.learn(0);
+    }
     assert.deepEqual(
-      taker.taken.map(({ numbers }) => [numbers[0], numbers.length]),
-      [1, 1_001, 2_001, 3_001, 4_001, 5_001].map((first) => [first, 1_000]),
+      taker.taken.flatMap(({ numbers }) => numbers),
+      Array.from({ length: 12_000 }, (_, index) => index + 1),
     );
+    assert.equal(Math.max(...taker.taken.map(({ numbers }) => numbers.length)), 1_000);
   });
 });
 

@@ -1,6 +1,8 @@
+import type { Clock, Ticket } from "@quorate/base";
 import { type Activation, encodeBatch, LogTimeStamper, noteActivation } from "@quorate/machine";
 import type { Ballot, ProposeResult } from "@quorate/paxos";
 import type { LogLimits } from "../../limits.ts";
+import { CommandGate } from "./command-gate.ts";
 import type { PendingRequest } from "./pending-requests.ts";
 
 /**
@@ -30,6 +32,7 @@ const NO_NOTES: BatchNotes = { dueMs: Infinity, peek: () => null, proposed: () =
 interface UndecidedBatch {
   readonly stampMs: number;
   readonly requests: readonly PendingRequest[];
+  readonly ticket: Ticket | null;
 }
 
 /**
@@ -40,7 +43,7 @@ interface UndecidedBatch {
 const CLOCK_STEP_PAUSE_MS = 10;
 
 /**
- * Collects waiting commands into batches and proposes them.
+ * Collects waiting commands into batches and proposes them. A command is _ready_ for a batch once it has passed the gate.
  *
  * Each batch is stamped with log time: the log time at which this node began to accept commands as
  * leader, plus the time since then. So each leadership needs a new `LogTimeStamper` (rule 8).
@@ -50,12 +53,13 @@ const CLOCK_STEP_PAUSE_MS = 10;
  * batch that only advances log time.
  */
 export class Batcher {
+  readonly gate: CommandGate;
   readonly #limits: LogLimits;
   readonly #notes: BatchNotes;
-  #waiting: PendingRequest[] = [];
-  /** Index in `#waiting` of the first command that is not in a batch yet. */
-  #firstWaitingIndex = 0;
-  #waitingBytes = 0;
+  #ready: PendingRequest[] = [];
+  /** Index in `#ready` of the first command that is not in a batch yet. */
+  #firstReadyIndex = 0;
+  #readyBytes = 0;
   #undecided: UndecidedBatch[] = [];
   #openBallot: Ballot = 0;
   #stamper = new LogTimeStamper(0, 0);
@@ -88,7 +92,11 @@ export class Batcher {
    */
   mustSaveSpace = false;
 
-  constructor(limits: LogLimits, notes: BatchNotes = NO_NOTES) {
+  constructor(limits: LogLimits, clock: Pick<Clock, "nowMs">, notes: BatchNotes = NO_NOTES) {
+    this.gate = new CommandGate(limits, clock, (pending) => {
+      this.#ready.push(pending);
+      this.#readyBytes += pending.command.length;
+    });
     this.#notes = notes;
     this.#limits = limits;
   }
@@ -97,13 +105,17 @@ export class Batcher {
     return this.#openBallot;
   }
 
-  /** The number of commands that wait for a batch. */
+  /** The number of commands that wait for a batch, at the gate or behind it. */
   get waitingCount(): number {
-    return this.#waiting.length - this.#firstWaitingIndex;
+    return this.#ready.length - this.#firstReadyIndex + this.gate.heldCount;
   }
 
   get waitingBytes(): number {
-    return this.#waitingBytes;
+    return this.#readyBytes + this.gate.heldBytes;
+  }
+
+  get #readyCount(): number {
+    return this.#ready.length - this.#firstReadyIndex;
   }
 
   /** The number of batches that were proposed and are not applied yet. */
@@ -112,8 +124,7 @@ export class Batcher {
   }
 
   add(pending: PendingRequest): void {
-    this.#waiting.push(pending);
-    this.#waitingBytes += pending.command.length;
+    this.gate.add(pending);
   }
 
   /**
@@ -124,7 +135,7 @@ export class Batcher {
     this.#openBallot = openBallot;
     this.#activations = [];
     this.#hasActiveMachines = hasActiveMachines;
-    this.#undecided = [];
+    this.#forgetUndecided();
     this.#clockStepMs = -Infinity;
     this.#stamper = new LogTimeStamper(logTimeMs, nowMs);
   }
@@ -140,8 +151,12 @@ export class Batcher {
    */
   stopLeading(): void {
     this.#openBallot = 0;
-    this.#undecided = [];
+    this.#forgetUndecided();
     this.#activations = [];
+  }
+
+  #forgetUndecided(): void {
+    for (const { requests, ticket } of this.#undecided.splice(0)) this.gate.endBatch(requests, ticket, "repeated");
   }
 
   /**
@@ -154,11 +169,13 @@ export class Batcher {
 
   /** Removes all waiting commands and returns them, so that the caller can refuse them. */
   removeWaiting(): readonly PendingRequest[] {
-    const dropped = this.#waiting.slice(this.#firstWaitingIndex);
-    this.#waiting = [];
-    this.#firstWaitingIndex = 0;
-    this.#waitingBytes = 0;
-    return dropped;
+    const held = this.gate.removeHeld();
+    const ready = this.#ready.slice(this.#firstReadyIndex);
+    this.#ready = [];
+    this.#firstReadyIndex = 0;
+    this.#readyBytes = 0;
+    this.gate.removeReady(ready);
+    return [...ready, ...held];
   }
 
   /**
@@ -170,7 +187,7 @@ export class Batcher {
   isDue(nowMs: number, dueMs: number): boolean {
     if (this.#activations.length > 0) return true;
     return (
-      this.#hasActiveMachines && (this.waitingCount > 0 || this.#isClockStepDue(nowMs, dueMs) || this.#isNoteDue(nowMs))
+      this.#hasActiveMachines && (this.#readyCount > 0 || this.#isClockStepDue(nowMs, dueMs) || this.#isNoteDue(nowMs))
     );
   }
 
@@ -179,7 +196,7 @@ export class Batcher {
    * Infinity if there is not. `dueMs` as for `isDue`.
    */
   nextDueMs(nowMs: number, dueMs: number): number {
-    if (this.#activations.length > 0 || this.waitingCount > 0) return nowMs;
+    if (this.#activations.length > 0 || this.#readyCount > 0) return nowMs;
     if (this.#openBallot === 0 || !this.#hasActiveMachines) return Infinity;
     const clockStepMs = nowMs + Math.max(0, this.#earliestClockStepMs(dueMs) - this.#stamper.stampMs(nowMs));
     return Math.min(clockStepMs, this.#notes.dueMs);
@@ -213,14 +230,14 @@ export class Batcher {
     let hasProposed = false;
     while (
       !(this.mustWaitForDisk && (isWriting || hasProposed)) &&
-      this.waitingCount > 0 &&
+      this.#readyCount > 0 &&
       this.#undecided.length < (this.mustSaveSpace ? 1 : this.#limits.batchesUndecidedMax)
     ) {
       if ((isWriting || hasProposed) && !this.isBatchFull) break;
       if (!this.#proposeOne(propose, nowMs)) return hasProposed;
       hasProposed = true;
     }
-    if (this.waitingCount === 0 && this.#isNoteDue(nowMs)) return this.#proposeBatch(propose, nowMs, []) || hasProposed;
+    if (this.#readyCount === 0 && this.#isNoteDue(nowMs)) return this.#proposeBatch(propose, nowMs, []) || hasProposed;
     if (hasProposed || !this.#isClockStepDue(nowMs, dueMs) || !this.#proposeEmpty(propose, nowMs, []))
       return hasProposed;
     this.#clockStepMs = this.#stamper.stampMs(nowMs);
@@ -242,16 +259,18 @@ export class Batcher {
     if (tookEffect) {
       // If no version was in force before, this batch has activated the first ones.
       this.#hasActiveMachines = true;
-      return;
+      return this.gate.endBatch(batch.requests, batch.ticket, "answered");
     }
     const requestsToRepeat = batch.requests.filter((pending) => !pending.isSettled);
-    this.#waiting = [...requestsToRepeat, ...this.#waiting.slice(this.#firstWaitingIndex)];
-    this.#firstWaitingIndex = 0;
-    for (const pending of requestsToRepeat) this.#waitingBytes += pending.command.length;
+    this.#ready = [...requestsToRepeat, ...this.#ready.slice(this.#firstReadyIndex)];
+    this.#firstReadyIndex = 0;
+    for (const pending of requestsToRepeat) this.#readyBytes += pending.command.length;
+    this.gate.restore(requestsToRepeat);
+    this.gate.endBatch(batch.requests, batch.ticket, "repeated");
   }
 
   get isBatchFull(): boolean {
-    return this.waitingCount >= this.#limits.batchCommandsMax || this.#waitingBytes >= this.#limits.batchBytesMax;
+    return this.#readyCount >= this.#limits.batchCommandsMax || this.#readyBytes >= this.#limits.batchBytesMax;
   }
 
   /**
@@ -263,7 +282,7 @@ export class Batcher {
    * steps.
    */
   #isClockStepDue(nowMs: number, dueMs: number): boolean {
-    if (this.waitingCount > 0 || this.#stamper.stampMs(nowMs) < this.#earliestClockStepMs(dueMs)) return false;
+    if (this.#readyCount > 0 || this.#stamper.stampMs(nowMs) < this.#earliestClockStepMs(dueMs)) return false;
     const last = this.#undecided.at(-1);
     return last === undefined || last.stampMs < dueMs;
   }
@@ -281,7 +300,7 @@ export class Batcher {
   ): boolean {
     const stampMs = this.#stamper.stampMs(nowMs);
     if (propose(this.#openBallot, encodeBatch(stampMs, [], activations)) !== "taken") return false;
-    this.#undecided.push({ stampMs, requests: [] });
+    this.#undecided.push({ stampMs, requests: [], ticket: null });
     return true;
   }
 
@@ -300,38 +319,41 @@ export class Batcher {
     const batch = encodeBatch(stampMs, requests, note === null ? undefined : [noteActivation(note)]);
     if (propose(this.#openBallot, batch) !== "taken") return false;
     if (note !== null) this.#notes.proposed(nowMs);
-    this.#undecided.push({ stampMs, requests });
+    this.#undecided.push({ stampMs, requests, ticket: this.gate.beginBatch(requests, nowMs) });
     return true;
   }
 
   #proposeOne(propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult, nowMs: number): boolean {
     const requests: PendingRequest[] = [];
+    const skipped: PendingRequest[] = [];
     let bytes = 0;
-    let index = this.#firstWaitingIndex;
-    for (; index < this.#waiting.length; index++) {
-      const pending = this.#waiting[index]!;
+    let index = this.#firstReadyIndex;
+    for (; index < this.#ready.length; index++) {
+      const pending = this.#ready[index]!;
       if (requests.length >= this.#limits.batchCommandsMax) break;
       if (requests.length > 0 && bytes + pending.command.length > this.#limits.batchBytesMax) break;
       const batchBytes = batchBytesAtMost(bytes + pending.command.length, requests.length + 1);
       if (requests.length > 0 && batchBytes > this.entryBytesMax / (this.mustSaveSpace ? 16 : 1)) break;
       bytes += pending.command.length;
       // Skip commands that were settled while they waited: the log already contained another copy.
-      if (!pending.isSettled) requests.push(pending);
+      (pending.isSettled ? skipped : requests).push(pending);
     }
     if (requests.length > 0) {
       if (!this.#proposeBatch(propose, nowMs, requests)) return false;
       for (const pending of requests) pending.isProposed = true;
       this.commandBatchCount += 1;
     }
-    this.#waitingBytes -= bytes;
-    this.#firstWaitingIndex = index;
-    if (this.#firstWaitingIndex === this.#waiting.length) {
-      this.#waiting = [];
-      this.#firstWaitingIndex = 0;
-    } else if (this.#firstWaitingIndex > 4_096 && this.#firstWaitingIndex * 2 > this.#waiting.length) {
-      this.#waiting = this.#waiting.slice(this.#firstWaitingIndex);
-      this.#firstWaitingIndex = 0;
+    this.#readyBytes -= bytes;
+    this.#firstReadyIndex = index;
+    if (this.#firstReadyIndex === this.#ready.length) {
+      this.#ready = [];
+      this.#firstReadyIndex = 0;
+    } else if (this.#firstReadyIndex > 4_096 && this.#firstReadyIndex * 2 > this.#ready.length) {
+      this.#ready = this.#ready.slice(this.#firstReadyIndex);
+      this.#firstReadyIndex = 0;
     }
+    if (skipped.length > 0) this.gate.removeReady(skipped);
+    if (this.gate.heldCount > 0) this.gate.release();
     return true;
   }
 }

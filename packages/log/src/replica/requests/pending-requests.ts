@@ -1,5 +1,5 @@
 import { IdMap, type QuorateError, type RequestId } from "@quorate/base";
-import { type BatchCommand, type Reply, type Settlement, settlementError } from "@quorate/machine";
+import { type BatchCommand, isUrgent, type Reply, type Settlement, settlementError } from "@quorate/machine";
 import type { Done } from "../../disk/disk.ts";
 import type { CallbackQueue } from "../context/callback-queue.ts";
 
@@ -23,6 +23,10 @@ export interface PendingRequest extends BatchCommand {
   isProposed: boolean;
   /** Whether the callbacks were called. */
   isSettled: boolean;
+  /** Whether it takes the urgent lane (see `CommandGate`). */
+  isUrgent: boolean;
+  /** The time that applying it is expected to take. Set by `CommandGate`. */
+  applyMs: number;
 }
 
 /** The pending requests of one session. There is at least one. */
@@ -107,6 +111,8 @@ export class PendingRequests {
       callbacks: [done],
       isProposed: false,
       isSettled: false,
+      isUrgent: isUrgent(machine, command),
+      applyMs: 0,
     };
     if (pendingOfSession === undefined) {
       pendingOfSession = new PendingOfSession();

@@ -1,0 +1,28 @@
+import { machineNameOf } from "../contract/versions.ts";
+import { SESSION_MACHINE } from "../session/command.ts";
+
+/** Enough for the largest `confirm` of locks. */
+const URGENT_BYTES_MAX = 16_384;
+
+/** The first items of the commands' tuples. They are stored in logs, so they never change. */
+const SESSION_CLOSE = 3;
+const LOCK_CONFIRM = 4;
+const LOCK_FORCE = 5;
+const KV_ETCD = 23;
+const ETCD_RENEW = 3;
+
+/**
+ * Whether a command keeps something alive, or is an operator's. It then overtakes the earlier commands of its session,
+ * in the client, in relays and at the leader. A `close` or a `release` must never do so.
+ *
+ * Clients and relays have no state machines, so this looks at the bytes. In CBOR, each of these tuples has a head of one
+ * byte, and a number below 24 is one byte.
+ */
+export function isUrgent(address: string, command: Uint8Array): boolean {
+  if (command.length > URGENT_BYTES_MAX) return false;
+  const kind = command[1];
+  if (address === SESSION_MACHINE) return kind !== SESSION_CLOSE;
+  if (address === "lock") return kind === LOCK_CONFIRM || kind === LOCK_FORCE;
+  if (kind === KV_ETCD && command[3] === ETCD_RENEW) return machineNameOf(address) === "kv";
+  return address.startsWith("quorate.catalog") && machineNameOf(address) === "quorate.catalog";
+}
