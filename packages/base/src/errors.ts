@@ -155,7 +155,7 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
     "Call again later. If the error stays, run quorate status to see which nodes are down or cut off.",
   ],
   OVERLOADED: [
-    "A limit was reached. The message and the detail name it.",
+    "The cluster gets more requests than it can answer in time, or a limit was reached. The message says which.",
     "Call again later, with fewer requests at the same time. If results wait to be released, release them first.",
   ],
   DISK_FULL: [

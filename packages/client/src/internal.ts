@@ -11,3 +11,4 @@ export { hintField, LOCATE_TOPIC, locateCodecs, type LocateRequest } from "./gro
 export type { RangeRouter } from "./groups/range-router.ts";
 export { tryDecode } from "./try-decode.ts";
 export { shareTimeLimit } from "./requests/limit-call.ts";
+export { type OptionsWithOrigin, ORIGIN, type Origin } from "./requests/origin.ts";

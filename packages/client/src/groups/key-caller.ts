@@ -2,6 +2,7 @@ import { argument, type RequestId } from "@quorate/base";
 import type { Caller, CallOptions, ReadOptions, Reply, SessionLease, Settled } from "@quorate/machine";
 import { routingKeyOfRoom } from "@quorate/ranges";
 import { CALLER_ARGUMENTS } from "../arguments.ts";
+import { type OptionsWithOrigin, ORIGIN } from "../requests/origin.ts";
 import type { RangeRouter, SendInRange } from "./range-router.ts";
 
 /** Options of a {@link KeyCaller}. */
@@ -37,12 +38,14 @@ export class KeyCaller implements Caller {
     } catch (error) {
       return Promise.reject(error as Error);
     }
-    return this.#ask(options, (client, _range, remaining) => client.call(machine, command, remaining));
+    return this.#ask(options, (client, _range, remaining) =>
+      client.call(machine, command, this.#withOrigin(remaining)),
+    );
   }
 
   async read(machine: string, query: Uint8Array, options?: ReadOptions): Promise<Reply> {
     argument.checkArguments("read", CALLER_ARGUMENTS.read, [machine, query, options]);
-    return this.#ask(options, (client, _range, remaining) => client.read(machine, query, remaining));
+    return this.#ask(options, (client, _range, remaining) => client.read(machine, query, this.#withOrigin(remaining)));
   }
 
   watch(machine: string, request: (afterRevision: number) => Uint8Array, options?: CallOptions): AsyncIterable<Reply> {
@@ -76,6 +79,11 @@ export class KeyCaller implements Caller {
         range = await router.relocate(machine, this.#routingKey, range, error, refusals, remaining);
       }
     }
+  }
+
+  /** Rooms take turns, so that a busy one does not hold up the client's other rooms. */
+  #withOrigin(options: ReadOptions): ReadOptions & OptionsWithOrigin {
+    return { ...options, [ORIGIN]: { key: this.#options.key } };
   }
 
   #ask<O extends CallOptions, T>(options: O | undefined, send: SendInRange<O, T>): Promise<T> {

@@ -1,54 +1,187 @@
-import type { Request } from "./request.ts";
+/**
+ * Keeps a client's backlog in the client, which knows the deadlines, and not in the queues of the network and the nodes.
+ *
+ * 1. A request is sent if the window has room. One with an origin also needs room in the window of that origin, because
+ *    a busy room must not fill the window that the other rooms keep open.
+ * 2. The others wait, and their origins take turns.
+ * 3. Requests that are slow by themselves may fill the window. So a probe passes a full window now and then, with
+ *    exponential backoff. If it overtakes them, they no longer count.
+ * 4. A request that has too little time left is not sent. If that keeps happening, `Shedding` fails others early, too.
+ *
+ * Invariant: the requests of one origin leave in the order of their arrival. So do all without an origin.
+ */
+import { type Clock, FairQueue, type Ticket, type TicketEnd, TimedWindow, type WindowSettings } from "@quorate/base";
+import type { Origin } from "./origin.ts";
+import { Shedding } from "./shedding.ts";
 
-/** Requests that wait, in the order in which they were added. */
-export class RequestQueue {
-  /** Also contains requests that were removed. They are deleted once they are more than half. */
-  #requests: (Request | undefined)[] = [];
-  /** Index of the first request that waits. */
-  #head = 0;
-  #size = 0;
+/** How long requests may stand in queues outside the client. Those with a short timeout get a third of it. */
+const ALLOWANCE_MS = 300;
+const ALLOWANCE_MS_MIN = 50;
+const TURN = { requests: 16, bytes: 32_768 };
+const LATENCY_MARGIN = 1.25;
+const PROBE_DOUBLINGS_MAX = 5;
 
-  /** Number of requests that wait. */
-  get size(): number {
-    return this.#size;
+/** The open requests of one origin. */
+export interface Flow {
+  readonly key: unknown;
+  /** Null for the requests without an origin. */
+  readonly window: TimedWindow | null;
+  openCount: number;
+}
+
+export interface Queued<R extends Queued<R>> {
+  readonly content: { readonly bytes: Uint8Array };
+  readonly startedMs: number;
+  readonly timeoutMs: number;
+  readonly deadlineMs: number;
+  readonly origin: Origin | undefined;
+  place: Place<R> | null;
+}
+
+/** What a queue knows about one of its requests. */
+export interface Place<R extends Queued<R>> {
+  readonly queue: RequestQueue<R>;
+  readonly flow: Flow;
+  isWaiting: boolean;
+  /** Whether a copy was refused or lost, or had to wait for a connection. */
+  isRepeated: boolean;
+  ticket: Ticket | null;
+  flowTicket: Ticket | null;
+}
+
+export class RequestQueue<R extends Queued<R>> {
+  /** The number of requests that wait. */
+  size = 0;
+  readonly #clock: Pick<Clock, "nowMs">;
+  readonly #settings: WindowSettings;
+  readonly #window: TimedWindow;
+  readonly #waiting: FairQueue<Flow, R>;
+  readonly #plainFlow: Flow = { key: null, window: null, openCount: 0 };
+  readonly #flows = new Map<unknown, Flow>();
+  readonly #shedding = new Shedding();
+  #sentMs = 0;
+  #answeredMs = -Infinity;
+  #probeCount = 0;
+
+  /** @param firstCount - the size of the window before the first answer. */
+  constructor(clock: Pick<Clock, "nowMs">, firstCount: number) {
+    this.#clock = clock;
+    this.#settings = { allowanceMs: ALLOWANCE_MS, countMin: 2, firstCount };
+    this.#window = new TimedWindow(this.#settings);
+    this.#waiting = new FairQueue(
+      ({ content }) => 1 / TURN.requests + content.bytes.length / TURN.bytes,
+      () => clock.nowMs(),
+    );
   }
 
-  get first(): Request | undefined {
-    return this.#requests[this.#head];
+  /** The request that is likely to be sent next. */
+  get first(): R | undefined {
+    return this.#waiting.first;
   }
 
-  add(request: Request): void {
-    this.#requests.push(request);
-    this.#size += 1;
-  }
-
-  removeFirst(): void {
-    this.#requests[this.#head] = undefined;
-    this.#handleRemoval();
+  /** When `take` may return a request although no answer has made room. */
+  get probeAtMs(): number {
+    return this.#sentMs + this.#window.targetMs * 2 ** this.#probeCount;
   }
 
   /**
-   * Removes a request that has ended while it was waiting. Must be called once for each such request.
+   * Returns whether a new request may be sent at once. If it is, call `noteSent`, and otherwise `add`. Call `leave` at
+   * the end of the request.
    */
-  removeEnded(): void {
-    this.#handleRemoval();
+  join(request: R): boolean {
+    const flow = request.origin === undefined ? this.#plainFlow : this.#findFlow(request.origin.key);
+    flow.openCount += 1;
+    request.place = { queue: this, flow, isWaiting: false, isRepeated: false, ticket: null, flowTicket: null };
+    return this.size === 0 && this.#window.hasRoom() && (flow.window === null || flow.window.hasRoom());
   }
 
-  #handleRemoval(): void {
-    this.#size -= 1;
-    const requests = this.#requests;
-    // Usually the only request is removed at once. Setting the length would call into the runtime.
-    if (requests.length === 1) requests.pop();
-    else if (this.#size === 0) requests.length = 0;
-    else if (this.#size * 2 < requests.length) this.#requests = requests.filter(isWaiting);
-    else {
-      while (this.#head < requests.length && !isWaiting(requests[this.#head])) this.#head += 1;
-      return;
+  /** Lets a request wait, for the first time or again. */
+  add(request: R): void {
+    const place = request.place!;
+    place.isWaiting = true;
+    this.#waiting.add(place.flow, request);
+    this.size += 1;
+  }
+
+  /** Removes the next request, if there is room for it. */
+  take(nowMs: number): R | undefined {
+    const isProbe = !this.#window.hasRoom();
+    if (isProbe && nowMs < this.probeAtMs) return undefined;
+    const request = this.#waiting.takeIf(({ window }) => window === null || window.hasRoom());
+    if (request === undefined) return undefined;
+    if (isProbe) this.#probeCount = Math.min(this.#probeCount + 1, PROBE_DOUBLINGS_MAX);
+    request.place!.isWaiting = false;
+    this.size -= 1;
+    return request;
+  }
+
+  /** Whether a request that `take` has returned must fail instead of being sent. */
+  mustShed({ startedMs, timeoutMs, deadlineMs, origin, place }: R, nowMs: number): boolean {
+    if (timeoutMs === 0) return false;
+    const waitedMs = nowMs - startedMs;
+    // After a stall, the last latency says nothing about the next one.
+    const { latestMs, targetMs } = place!.flow.window ?? this.#window;
+    const isLate = deadlineMs - nowMs < Math.min(waitedMs, LATENCY_MARGIN * Math.min(latestMs, targetMs));
+    const isGone = origin?.isGone?.() === true;
+    if (isLate || (isGone && waitedMs > 2 * ALLOWANCE_MS)) this.#shedding.noteMiss(timeoutMs, nowMs);
+    return isLate || isGone || this.#shedding.sheds(timeoutMs, waitedMs, nowMs);
+  }
+
+  /** Must be called at the deadline of a request. Returns whether it has only waited because others came first. */
+  noteExpiry({ startedMs, timeoutMs, place }: R, nowMs: number): boolean {
+    if (!place!.isWaiting || this.#answeredMs < startedMs + timeoutMs / 2) return false;
+    this.#shedding.noteMiss(timeoutMs, nowMs);
+    return true;
+  }
+
+  noteSent({ timeoutMs, content, place }: R, nowMs: number): void {
+    const allowanceMs =
+      timeoutMs === 0 ? ALLOWANCE_MS : Math.min(ALLOWANCE_MS, Math.max(ALLOWANCE_MS_MIN, timeoutMs / 3));
+    place!.ticket = this.#window.send(1, content.bytes.length, nowMs, allowanceMs);
+    place!.flowTicket = place!.flow.window?.send(1, content.bytes.length, nowMs, allowanceMs) ?? null;
+    place!.isRepeated = false;
+    this.#sentMs = nowMs;
+  }
+
+  /** Makes room, because the request has ended, or will wait again. */
+  returnTickets(place: Place<R>, how: TicketEnd): void {
+    const { ticket, flowTicket } = place;
+    if (ticket === null) return;
+    const nowMs = this.#clock.nowMs();
+    this.#window.end(ticket, nowMs, how);
+    if (flowTicket !== null) place.flow.window!.end(flowTicket, nowMs, how);
+    place.ticket = null;
+    if (how !== "answered") return;
+    this.#answeredMs = nowMs;
+    if (this.#probeCount > 0 && nowMs - ticket.sentMs <= this.#window.targetMs) this.#probeCount = 0;
+  }
+
+  /** Keeps the room of a request beyond its end, until the returned function is called. */
+  keepRoom(place: Place<R>): () => void {
+    const kept = { ...place };
+    place.ticket = null;
+    return () => this.returnTickets(kept, kept.isRepeated ? "repeated" : "abandoned");
+  }
+
+  leave(request: R, isAnswered: boolean): void {
+    const place = request.place!;
+    const { flow, isWaiting, isRepeated } = place;
+    const answer = isRepeated ? "repeated" : "answered";
+    this.returnTickets(place, isAnswered ? answer : "abandoned");
+    if (isWaiting) {
+      this.#waiting.remove(flow, (other) => other === request);
+      this.size -= 1;
     }
-    this.#head = 0;
+    if (--flow.openCount === 0 && flow !== this.#plainFlow) this.#flows.delete(flow.key);
+    request.place = null;
   }
-}
 
-function isWaiting(request: Request | undefined): boolean {
-  return request?.isOver === false;
+  #findFlow(key: unknown): Flow {
+    let flow = this.#flows.get(key);
+    if (flow === undefined) {
+      flow = { key, window: new TimedWindow(this.#settings), openCount: 0 };
+      this.#flows.set(key, flow);
+    }
+    return flow;
+  }
 }

@@ -15,6 +15,8 @@ import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { ResponseHandler, Link } from "../connections/link.ts";
 import type { NoAnswerReport } from "../connections/report.ts";
+import type { Origin } from "./origin.ts";
+import type { Place } from "./request-queue.ts";
 import type { Session } from "../sessions/session.ts";
 import { withFullStop } from "../connections/with-full-stop.ts";
 
@@ -108,6 +110,9 @@ export class Request implements ResponseHandler {
   /** The refusal of the last copy, used in the final error; null if it was not refused. */
   refusal: ErrorFrame | null = null;
   isOver = false;
+  origin: Origin | undefined = undefined;
+  /** Null if it passes the windows of the client, as urgent commands do. */
+  place: Place<Request> | null = null;
   /** Earliest time for the next attempt. The pause grows with the number of refusals. */
   notBeforeMs = 0;
   #refusals = 0;

@@ -8,13 +8,14 @@ import {
   QuorateError,
   readReason,
 } from "@quorate/base";
-import { type CallOptions, reasonInMessage, refusedError, type Reply } from "@quorate/machine";
+import { isUrgent, reasonInMessage, refusedError, type Reply } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import { FINAL_CODES, parseCode } from "./final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
 import type { NoAnswerReport } from "../connections/report.ts";
+import { type OptionsWithOrigin, ORIGIN } from "./origin.ts";
 import {
   chooseResponder,
   type OnEnd,
@@ -30,6 +31,9 @@ import type { Settlement } from "./settlement.ts";
 
 /** The pauses of a call whose key is reserved. They stay short, because its claim holds up transactions. */
 const RESERVED_PAUSES = { retryMsMin: 2, retryMsMax: 64 };
+
+/** The reads that may be in flight before the first answer has shown what they cost. */
+const FIRST_READS = 4_096;
 
 /** What `Requests` needs from the other parts of the client. */
 export interface RequestsOptions {
@@ -66,8 +70,12 @@ export class Requests implements RequestOwner {
   readonly #unfinished = new IdMap<Request>();
   #lastSerial = 0;
   /** Calls that wait for a request number. */
-  readonly #unnumbered = new RequestQueue();
-  /** All other requests that wait to be sent: retries, reads, and session commands. */
+  readonly #unnumbered: RequestQueue<Request>;
+  /** Reads that wait for room. Those that any replica may answer must not wait for a group without a leader. */
+  readonly #readQueues = new Map<"leader" | "any", RequestQueue<Request>>();
+  /** The number of reads in these queues. */
+  #queuedReads = 0;
+  /** All other requests that wait to be sent: retries, reads without a connection, and urgent commands. */
   readonly #waiting = new IdMap<Request>();
   /** The bytes of all calls and reads that were recently sent, including retries. */
   readonly #recentBytes = new RecentBytes();
@@ -77,6 +85,7 @@ export class Requests implements RequestOwner {
   constructor(options: RequestsOptions) {
     this.#options = options;
     this.group = options.group;
+    this.#unnumbered = new RequestQueue(options.clock, options.limits.windowMax);
   }
 
   leaseTime(): LeaseTime {
@@ -102,7 +111,7 @@ export class Requests implements RequestOwner {
 
   /** Whether any request waits to be sent. */
   get isWaiting(): boolean {
-    return this.#waiting.size > 0 || this.#unnumbered.size > 0;
+    return this.#waiting.size > 0 || this.#unnumbered.size > 0 || this.#queuedReads > 0;
   }
 
   /**
@@ -117,7 +126,7 @@ export class Requests implements RequestOwner {
   }
 
   /** Starts a call or read of the user. */
-  ask(content: RequestContent, options: CallOptions): Promise<Reply> {
+  ask(content: RequestContent, options: OptionsWithOrigin): Promise<Reply> {
     return new Promise((resolve, reject) => {
       this.#start(content, options, (error, reply) => {
         if (error !== null) reject(error);
@@ -158,6 +167,7 @@ export class Requests implements RequestOwner {
       else this.#trySend(request);
     }
     this.#sendUnnumbered();
+    if (this.#queuedReads > 0) for (const queue of this.#readQueues.values()) this.#sendReads(queue);
     return nextMs;
   }
 
@@ -201,6 +211,7 @@ export class Requests implements RequestOwner {
     const { clock, limits, links, seed, wakeAt } = this.#options;
     const code = parseCode(frame.code);
     if (code !== null && frame.settled) return this.#handleLogRefusal(request, link, code, frame);
+    if (request.place !== null) request.place.isRepeated = true;
     // Without an answer to a settle command, the window would fill up. So session commands are retried.
     const waitsForSpace = code === "DISK_FULL" && request.isInternal;
     if (code !== null && FINAL_CODES.has(code) && !waitsForSpace) return this.#handleFinalRefusal(request, code, frame);
@@ -215,11 +226,12 @@ export class Requests implements RequestOwner {
   }
 
   lost(request: Request): void {
+    if (request.place !== null) request.place.isRepeated = true;
     this.#waiting.set(request.serial, request);
     this.#options.wakeAt(0);
   }
 
-  #start(content: RequestContent, options: CallOptions, onEnd: OnEnd): void {
+  #start(content: RequestContent, options: OptionsWithOrigin, onEnd: OnEnd): void {
     const { clock, limits } = this.#options;
     const { timeoutMs = limits.timeoutMs, signal } = options;
     const request = new Request(this, content, clock.nowMs(), timeoutMs, false, onEnd);
@@ -229,7 +241,8 @@ export class Requests implements RequestOwner {
         null,
       );
     }
-    if (this.#waiting.size + this.#unnumbered.size >= limits.waitingMax) {
+    const mayOvertake = content.kind === "call" && isUrgent(content.machine, content.bytes);
+    if (this.#waiting.size + this.#unnumbered.size + this.#queuedReads >= (mayOvertake ? 2 : 1) * limits.waitingMax) {
       const why = `was not sent: ${limits.waitingMax} others wait in this client`;
       return request.end(requestError(request, "OVERLOADED", "not-applied", why), null);
     }
@@ -239,13 +252,33 @@ export class Requests implements RequestOwner {
       );
     }
     this.#addRequest(request);
-    if (content.kind === "call") {
-      this.#unnumbered.add(request);
-      this.#sendUnnumbered();
-    } else {
+    request.origin = options[ORIGIN];
+    const responder = chooseResponder(content);
+    if (mayOvertake || typeof responder === "number") {
       this.#waiting.set(request.serial, request);
       this.#trySend(request);
+    } else if (content.kind === "call") this.#startCall(request);
+    else this.#startRead(request, responder);
+  }
+
+  #startCall(request: Request): void {
+    const session = this.#unnumbered.join(request) ? this.#options.session() : null;
+    const link = session === null ? null : this.#chooseLinkForNewCall(session);
+    if (link !== null) return this.#sendNewCall(request, session!, link, request.startedMs);
+    this.#unnumbered.add(request);
+    this.#sendUnnumbered();
+  }
+
+  #startRead(request: Request, responder: "leader" | "any"): void {
+    let queue = this.#readQueues.get(responder);
+    if (queue === undefined) {
+      queue = new RequestQueue(this.#options.clock, FIRST_READS);
+      this.#readQueues.set(responder, queue);
     }
+    if (queue.join(request)) return this.#sendNewRead(request, queue, request.startedMs);
+    queue.add(request);
+    this.#queuedReads += 1;
+    this.#sendReads(queue);
   }
 
   #addRequest(request: Request): void {
@@ -259,22 +292,66 @@ export class Requests implements RequestOwner {
   }
 
   #sendUnnumbered(): void {
-    for (let request = this.#unnumbered.first; request !== undefined; request = this.#unnumbered.first) {
+    while (this.#unnumbered.size > 0) {
       const session = this.#options.session();
-      const link = session?.canStartCall === true ? this.#options.links.calls.choose() : null;
-      if (session === null || link === null) {
-        // If the session has too many open calls, schedule nothing: the next reply makes room, and
-        // then the next call is sent.
-        if (session === null || session.canStartCall) this.#retryAfterPause();
-        return;
-      }
-      if (link.isFull) return this.#waitForTurn(link);
-      if (awaitsClusterId(session, link)) return;
-      this.#unnumbered.removeFirst();
-      request.session = session;
-      request.number = session.nextNumber();
-      this.#send(request, link);
+      if (session === null) return this.#retryAfterPause();
+      const link = this.#chooseLinkForNewCall(session);
+      if (link === null) return;
+      const nowMs = this.#options.clock.nowMs();
+      const request = this.#takeNext(this.#unnumbered, nowMs);
+      if (request === undefined) return;
+      if (this.#unnumbered.mustShed(request, nowMs)) this.#shed(request);
+      else this.#sendNewCall(request, session, link, nowMs);
     }
+  }
+
+  #sendReads(queue: RequestQueue<Request>): void {
+    while (queue.size > 0) {
+      const nowMs = this.#options.clock.nowMs();
+      const request = this.#takeNext(queue, nowMs);
+      if (request === undefined) return;
+      this.#queuedReads -= 1;
+      if (queue.mustShed(request, nowMs)) this.#shed(request);
+      else this.#sendNewRead(request, queue, nowMs);
+    }
+  }
+
+  #takeNext(queue: RequestQueue<Request>, nowMs: number): Request | undefined {
+    const request = queue.take(nowMs);
+    if (request === undefined && queue.probeAtMs > nowMs) this.#options.wakeAt(queue.probeAtMs);
+    return request;
+  }
+
+  /** Returns null if no call can be sent now. The next attempt is then planned. */
+  #chooseLinkForNewCall(session: Session): Link | null {
+    // The next reply makes room.
+    if (!session.canStartCall) return null;
+    const link = this.#options.links.calls.choose();
+    if (link === null) this.#retryAfterPause();
+    else if (link.isFull) this.#waitForTurn(link);
+    else if (!awaitsClusterId(session, link)) return link;
+    return null;
+  }
+
+  #sendNewCall(request: Request, session: Session, link: Link, nowMs: number): void {
+    request.session = session;
+    request.number = session.nextNumber();
+    this.#unnumbered.noteSent(request, nowMs);
+    this.#send(request, link);
+  }
+
+  #sendNewRead(request: Request, queue: RequestQueue<Request>, nowMs: number): void {
+    queue.noteSent(request, nowMs);
+    this.#waiting.set(request.serial, request);
+    this.#trySend(request);
+    if (request.link === null && request.place !== null) request.place.isRepeated = true;
+  }
+
+  /** Unlike `#finish`, it does not go on to send others, which would nest once for each request of a backlog. */
+  #shed(request: Request): void {
+    this.#unfinished.delete(request.serial);
+    request.place!.queue.leave(request, false);
+    request.end(overloadError(request, this.group), null);
   }
 
   #send(request: Request, link: Link): void {
@@ -321,6 +398,7 @@ export class Requests implements RequestOwner {
     const { endpoints } = links;
     if (request.isOver) return void this.#waiting.delete(request.serial);
     if (request.content.kind === "call" && request.number === 0) {
+      if (request.place === null) return this.#trySendUrgent(request);
       this.#waiting.delete(request.serial);
       return this.#unnumbered.add(request);
     }
@@ -332,8 +410,21 @@ export class Requests implements RequestOwner {
       const why = `asked for node ${responder}, but the cluster only has ${nameNodes(others)}`;
       return this.#finish(request, requestError(request, "NO_REPLICA", "not-applied", why), null);
     }
-    if (link.isFull && !request.isInternal) return this.#waitForTurn(link);
+    const isUrgentCall = request.place === null && request.content.kind === "call";
+    if (link.isFull && !isUrgentCall) return this.#waitForTurn(link);
     if (request.session !== null && awaitsClusterId(request.session, link)) return;
+    this.#waiting.delete(request.serial);
+    this.#send(request, link);
+  }
+
+  /** Numbers an urgent call of the user. It waits for a session and a connection, but for no other call. */
+  #trySendUrgent(request: Request): void {
+    const session = this.#options.session();
+    const link = session === null ? null : this.#options.links.calls.choose();
+    if (session === null || link === null) return this.#retryAfterPause();
+    if (awaitsClusterId(session, link)) return;
+    request.session = session;
+    request.number = session.nextNumber();
     this.#waiting.delete(request.serial);
     this.#send(request, link);
   }
@@ -356,8 +447,10 @@ export class Requests implements RequestOwner {
     if ((isOverloadRefusal || hasSessionEnded) && !request.isInternal && session !== null) {
       session.markFinished(number);
       request.clearNumber();
+      if (request.place !== null) this.#unnumbered.returnTickets(request.place, "repeated");
       if (readReason(code, frame.message) === "key-reserved") return this.#waitForKey(request, link);
-      this.#unnumbered.add(request);
+      if (request.place === null) this.#waiting.set(request.serial, request);
+      else this.#unnumbered.add(request);
       if (isOverloadRefusal) links.refusals.pauseAt(link, frame);
       return wakeAt(0);
     }
@@ -419,6 +512,8 @@ export class Requests implements RequestOwner {
     let nextMs = Infinity;
     for (const request of this.#unfinished.values()) {
       if (request.deadlineMs > nowMs) nextMs = Math.min(nextMs, request.deadlineMs);
+      else if (request.place?.queue.noteExpiry(request, nowMs) === true)
+        this.#finish(request, overloadError(request, this.group), null);
       else this.#abandon(request, "DEADLINE", `had no answer within ${request.timeoutMs} ms`);
     }
     this.#nextDeadlineMs = nextMs;
@@ -429,17 +524,22 @@ export class Requests implements RequestOwner {
    * unknown only if a copy may have reached the log (rule 24).
    */
   #abandon(request: Request, code: "DEADLINE" | "ABORTED" | "CLOSED" | "SESSION_ENDED", why: string): void {
-    const { session, number, link, content } = request;
+    const { session, number, link, content, place } = request;
     if (chooseResponder(content) === "any" && link !== null) this.#options.links.replicas.preferOthers(link);
     const outcome = request.mayBeApplied ? "unknown" : "not-applied";
     const error =
       code === "DEADLINE"
         ? timeoutError(request, outcome, why, this.#report())
         : requestError(request, code, outcome, why);
-    this.#finish(request, error, null);
     const canAskForOutcome = code === "DEADLINE" || code === "ABORTED";
-    if (outcome === "unknown" && session !== null && canAskForOutcome)
-      this.#options.settle(session, number, () => undefined);
+    if (outcome !== "unknown" || session === null || !canAskForOutcome) return this.#finish(request, error, null);
+    // Otherwise, each timeout would make room for a further call, and add a `settle` to the load.
+    const returnRoom = place?.queue.keepRoom(place);
+    this.#finish(request, error, null);
+    this.#options.settle(session, number, () => {
+      returnRoom?.();
+      if (this.#unnumbered.size > 0) this.#options.wakeAt(0);
+    });
   }
 
   /**
@@ -448,13 +548,26 @@ export class Requests implements RequestOwner {
    */
   #finish(request: Request, error: QuorateError | null, reply: Reply | null): void {
     this.#unfinished.delete(request.serial);
-    const wasWaiting = this.#waiting.delete(request.serial) !== undefined;
+    this.#waiting.delete(request.serial);
     if (request.number > 0 && error?.outcome !== "unknown") request.session?.markFinished(request.number);
-    const wasUnnumbered = !request.isOver && !wasWaiting && request.content.kind === "call" && request.number === 0;
+    const { place } = request;
+    if (place?.isWaiting === true && place.queue !== this.#unnumbered) this.#queuedReads -= 1;
+    place?.queue.leave(request, request.link === null);
     request.end(error, reply);
-    if (wasUnnumbered) this.#unnumbered.removeEnded();
     if (this.#unnumbered.size > 0) this.#sendUnnumbered();
+    if (this.#queuedReads > 0 && place !== null && place.queue !== this.#unnumbered) this.#sendReads(place.queue);
   }
+}
+
+function overloadError(request: Request, group: number): QuorateError {
+  const why = `was not sent: group ${group} gets more requests than it can answer in time`;
+  return requestError(
+    request,
+    "OVERLOADED",
+    "not-applied",
+    why,
+    "Try again later, and send fewer. See: quorate status",
+  );
 }
 
 /** Whether the requests of `session` must wait until the node at `link` has named its cluster. */

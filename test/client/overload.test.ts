@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { kv } from "@quorate/kv";
+import { lock } from "@quorate/lock";
+import { ServedCluster } from "./served-cluster.ts";
+
+const VALUE = new Uint8Array(4_000);
+
+/** A cluster that applies about 100 commands a second. */
+function startSlowCluster() {
+  const world = new ServedCluster({ syncMs: 38, limits: { batchCommandsMax: 4, batchesUndecidedMax: 1 } });
+  world.startAll();
+  world.cluster.awaitLeader();
+  const { time } = world.cluster;
+  /** Returns an object that gets the end and the result of the call. */
+  const track = (call) => {
+    const result = { startMs: time.nowMs, endMs: Infinity, state: "pending" };
+    const end = (state) => Object.assign(result, { endMs: time.nowMs, state });
+    call.then(
+      () => end("done"),
+      ({ code, outcome }) => end(`${code} ${outcome}`),
+    );
+    return result;
+  };
+  /** Makes calls in an open loop. */
+  const offer = async (perSecond, ms, call) => {
+    const results = [];
+    for (const startMs = time.nowMs; time.nowMs < startMs + ms; await world.run(20))
+      while (results.length < ((time.nowMs - startMs) * perSecond) / 1_000) results.push(track(call()));
+    return results;
+  };
+  const awaitAll = (results) => world.run(70_000, () => results.every(({ state }) => state !== "pending"));
+  return { world, time, track, offer, awaitAll };
+}
+
+const statesOf = (results) => [...new Set(results.map(({ state }) => state))].sort((a, b) => a.localeCompare(b));
+const slowestOf = (results) => Math.max(...results.map(({ startMs, endMs }) => endMs - startMs));
+const countDone = (results) => results.filter(({ state }) => state === "done").length;
+
+test("at three times the capacity, work gets done, the surplus fails early, and the backlog ends with the load", async () => {
+  for (const timeoutMs of [400, 4_000]) {
+    const { world, time, offer, awaitAll } = startSlowCluster();
+    const store = kv(world.client());
+    const increment = () => store.increment("count", 1, { timeoutMs });
+    const first = await offer(300, 8_000, increment);
+    const late = await offer(300, 4_000, increment);
+    await offer(30, 1_000, () => store.put("other", "key"));
+    const after = await offer(30, 1_000, increment);
+    await awaitAll([...first, ...late, ...after]);
+
+    assert.deepEqual(statesOf(late), ["done", "OVERLOADED not-applied"]);
+    assert.ok(countDone(late) > 0.8 * 400, `${countDone(late)} calls by ${time.nowMs} ms`);
+    assert.ok(slowestOf(late) < 1_000);
+    assert.ok(slowestOf(after) < 150);
+    const all = [...first, ...late, ...after];
+    const unknown = all.filter(({ state }) => state.endsWith("unknown")).length;
+    const applied = Number((await world.done(store.get("count"))).text);
+    assert.ok(applied >= countDone(all) && applied <= countDone(all) + unknown);
+  }
+});
+
+test("a burst that fits its deadlines succeeds in order, beside impatient calls that are shed", async () => {
+  const { world, track, offer, awaitAll } = startSlowCluster();
+  const store = kv(world.client());
+  const counts = [];
+  const burst = Array.from({ length: 2_000 }, (_, index) =>
+    track(store.increment("count", 1, { timeoutMs: 23_000 }).then(({ value }) => (counts[index] = value))),
+  );
+  const impatient = await offer(5, 5_000, () => store.put("a", "b", { timeoutMs: 1_000 }));
+  await awaitAll([...burst, ...impatient]);
+  assert.deepEqual([statesOf(burst), statesOf(impatient)], [["done"], ["OVERLOADED not-applied"]]);
+  assert.ok(counts.every((count, index) => count === index + 1));
+});
+
+test("a holder keeps its lock beside its own backlog and a change of leader, and a polite client hardly waits", async () => {
+  const { world, time, track, offer, awaitAll } = startSlowCluster();
+  const [greedy, polite] = [world.client(), world.client()];
+  const held = await world.done(lock(greedy, time.clock()).acquire("report"));
+  const backlog = Array.from({ length: 3_000 }, () => track(kv(greedy).put("bulk", VALUE, { timeoutMs: 60_000 })));
+  const before = await offer(2, 12_000, () => kv(polite).put("small", "value"));
+  await awaitAll(before);
+  world.kill(world.cluster.leader());
+  await awaitAll(backlog);
+  assert.deepEqual([held.signal.aborted, statesOf([...backlog, ...before])], [false, ["done"]]);
+  assert.ok(slowestOf(before) < 700, `${slowestOf(before)} ms`);
+});
+
+test("the calls that have waited through an outage are not shed", async () => {
+  const { world, offer, awaitAll } = startSlowCluster();
+  const store = kv(world.client({ sessionTtlMs: 60_000, limits: { windowMax: 20 } }));
+  await world.done(store.put("a", "b"));
+  for (const id of [1, 2]) world.kill(id);
+  const calls = await offer(20, 12_000, () => store.put("a", "b"));
+  for (const id of [1, 2]) world.start(id);
+  await awaitAll(calls);
+  const firstDone = calls.findIndex(({ state }) => state === "done");
+  assert.deepEqual(statesOf(calls.slice(firstDone + 10)), ["done"]);
+});
+
+test("the leader drops the commands of a caller that has given up", async () => {
+  const { world, track, awaitAll } = startSlowCluster();
+  const store = kv(world.client());
+  await world.done(store.put("a", "b"));
+  await awaitAll(Array.from({ length: 250 }, () => track(store.put("bulk", "small", { timeoutMs: 500 }))));
+  await world.run(100);
+  const { counters } = world.cluster.node(world.cluster.leader()).replica.status();
+  assert.ok(counters["commands-dropped"] > 100, `${counters["commands-dropped"]} were dropped`);
+});
