@@ -1,4 +1,5 @@
 /** The interface between the calls and their transports: gRPC, JSON, and the simulator. */
+import type { Origin } from "@quorate/client";
 import type { EtcdError } from "./errors.ts";
 import type { KeyRights } from "./rights.ts";
 import type { Store } from "./store.ts";
@@ -9,6 +10,8 @@ export interface Sender {
   readonly token: string;
   /** Returns the rights of a token, or of the connection's certificate for an empty one. Absent if all may do everything. */
   readonly admit?: ((token: string) => KeyRights | null) | undefined;
+  /** The address and port of the client. Under overload, the writes of different connections take turns. */
+  readonly connection?: string;
   /** The metadata `hasleader`. */
   readonly needsLeader: boolean;
   /** Passes a backup to `write`, in order. Absent if the transport cannot reach the other nodes as a client. */
@@ -33,7 +36,7 @@ export interface Inlet<Request = object> {
 }
 
 /** A call as its implementation sees it. */
-export interface Call<Response = never> {
+export interface Call<Response = never> extends Origin {
   readonly store: Store;
   readonly sender: Sender;
   readonly rights: KeyRights;

@@ -12,6 +12,7 @@ export class Exchange implements Call<object>, Inlet {
   readonly store: Store;
   readonly sender: Sender;
   readonly rights: KeyRights;
+  readonly key: unknown;
   readonly #handler: Handler<"Empty", "Empty">;
   readonly #lasting: Set<Exchange>;
   /** Null once the call has ended. */
@@ -35,6 +36,7 @@ export class Exchange implements Call<object>, Inlet {
     this.#handler = handler;
     this.sender = sender;
     this.rights = rights;
+    this.key = sender.connection;
     this.#outlet = outlet;
     this.#lasting = lasting;
     if (typeof handler === "function") return;
@@ -51,6 +53,10 @@ export class Exchange implements Call<object>, Inlet {
 
   get isEnded(): boolean {
     return this.#outlet === null;
+  }
+
+  isGone(): boolean {
+    return this.isEnded;
   }
 
   get hasRoom(): boolean {

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { QuorateError, type Usage } from "@quorate/base";
 import type { Outlet, Sender } from "./call.ts";
 import { etcdError } from "./errors.ts";
 import { Exchange } from "./exchange.ts";
@@ -25,6 +25,11 @@ export class EtcdFace {
     this.calls.set(method, (this.calls.get(method) ?? 0) + 1);
     const handler = HANDLERS[method] as Handler<"Empty", "Empty">;
     return new Exchange(this.#store, handler, sender, rights, outlet, this.#lasting);
+  }
+
+  /** The connections that have asked for most of the writes in the last seconds. */
+  findBusiest(count: number): readonly Usage<unknown>[] {
+    return this.#store.usage.top(count, this.#store.node.clock.nowMs());
   }
 
   /** Must be called a few times each second. Ends the streams that have lost their token or their leader. */

@@ -6,6 +6,8 @@ const QUEUED_BYTES_MAX = 512 << 20;
 
 /** What a connection needs from its port. */
 interface Surroundings {
+  /** The address and port of the client. */
+  readonly client: string;
   readonly admit: Sender["admit"];
   readonly backUp: Sender["backUp"];
   /** For the requests that have no answer yet. Watches pause while as much waits to be sent. */

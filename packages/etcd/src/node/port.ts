@@ -187,6 +187,7 @@ export class EtcdPort {
   #describe(socket: Socket): Connection {
     const { identify, backUp, face, limits } = this.#options;
     const connection = new Connection({
+      client: `${socket.remoteAddress} port ${socket.remotePort}`,
       admit: identify(socket),
       backUp,
       bytesMax: limits.inFlightBytesMax,

@@ -58,8 +58,7 @@ export abstract class ServedCall implements Outlet {
       try {
         this.#holdReceived(this.#receivedBytes + chunk.length);
         // Once a single request is under way, this error would wrongly say that it is not applied.
-        if ((isEmpty || isStream) && this.#connection.receivedBytes > this.#connection.port.bytesMax)
-          throw etcdError("too many requests");
+        if ((isEmpty || isStream) && this.#isOverLimit()) throw etcdError("too many requests");
         splitter.push(chunk, receive);
         if (isStream) this.#holdReceived(splitter.pendingBytes);
       } catch (error) {
@@ -113,13 +112,20 @@ export abstract class ServedCall implements Outlet {
     try {
       const face = port.face();
       if (face === null) throw ownError("unavailable", "the node does not serve yet");
-      this.#exchange = face.begin(this.method, { token, admit: port.admit, needsLeader, backUp: port.backUp }, this);
+      const sender = { token, admit: port.admit, needsLeader, backUp: port.backUp, connection: port.client };
+      this.#exchange = face.begin(this.method, sender, this);
       if (!isPublic(this.method)) port.establish();
     } catch (error) {
       this.#exchange?.cancel();
       this.end(error instanceof EtcdError ? error : ownError("internal", String(error)));
     }
     return this.#exchange;
+  }
+
+  /** The writes of a connection must not cost it its leases. */
+  #isOverLimit(): boolean {
+    const { receivedBytes, port } = this.#connection;
+    return receivedBytes > (this.method === "LeaseKeepAlive" ? 2 : 1) * port.bytesMax;
   }
 
   #holdReceived(bytes: number): void {
