@@ -41,6 +41,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...unresolvedPeersIn(answers),
         ...clocksAndEffectsIn(answers),
         ...appProblemsIn(answers),
+        ...overloadIn(answers),
       ])
         printMessage(line);
     }
@@ -159,6 +160,16 @@ function appProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
     const lines = appProblems === "" ? [] : String(appProblems).split("\n");
     return (lines.length === 0 && !lostRunners ? [] : [...lines, counts]).map((line) => `node ${node}: ${line}`);
   });
+}
+
+function overloadIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers.flatMap(({ node, overload }) =>
+    overload === undefined
+      ? []
+      : String(overload)
+          .split("\n")
+          .map((line) => `node ${node} is overloaded: ${line}`),
+  );
 }
 
 function unresolvedPeersIn(answers: readonly NodeAnswer[]): readonly string[] {

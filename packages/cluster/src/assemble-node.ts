@@ -31,6 +31,7 @@ import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
 import { NodeStandby } from "./standby/node-standby.ts";
 import { StandbyCheck } from "./standby/standby-check.ts";
+import { overloadFields } from "./overload-status.ts";
 import { statusFields } from "./status-fields.ts";
 import { NodeTransactions } from "./transactions/node-transactions.ts";
 import { describeWaitReason, findObstacle, watchWaitReason } from "./wait-reason.ts";
@@ -213,10 +214,13 @@ export class AssembledNode {
 
   /** Returns the status of the node and, unless `replica` is null, of that replica. */
   status(replica: Replica | null = this.#replica): ReplicaReport {
+    const ofParts = merge(this.#parts.map((part) => part.status?.()));
+    const replicas = replica === null ? [] : [replica, ...this.keyedGroups.replicas];
     const fields = {
       ...this.#options.hooks.moreStatus?.(),
       ...this.keyedGroups.status(),
-      ...merge(this.#parts.map((part) => part.status?.())),
+      ...ofParts,
+      ...overloadFields(replicas, this.clients, ofParts),
       clusterId: this.#host?.status().state === "formed" ? this.#host.timelines!.clusterId.toString(16) : "",
       ...(this.bugs.count === 0 ? {} : { bugs: this.bugs.count, bug: this.bugs.last }),
     };

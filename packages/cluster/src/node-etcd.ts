@@ -4,6 +4,7 @@ import { EtcdFace, type NodeFacts } from "@quorate/etcd";
 import type { Host, Replica } from "@quorate/log";
 import { MemberUrls, URLS_TOPIC } from "./member-urls.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
+import { showUsage } from "./overload-status.ts";
 import { unlessBug } from "./runtime/bugs.ts";
 import type { Duty } from "./runtime/duty.ts";
 import type { NodeContext, NodePart } from "./runtime/node-context.ts";
@@ -69,7 +70,13 @@ export class NodeEtcd implements NodePart {
   }
 
   status(): StatusFields {
-    return this.face === null ? {} : { etcd: this.#options.etcdUrl!(), etcdProblem: this.#duties[0]!.problem };
+    if (this.face === null) return {};
+    const busiestEtcdClients = showUsage(this.face.findBusiest(3), String);
+    return {
+      etcd: this.#options.etcdUrl!(),
+      etcdProblem: this.#duties[0]!.problem,
+      ...(busiestEtcdClients === "" ? {} : { busiestEtcdClients }),
+    };
   }
 
   /** Gives the writes that are under way some time, so that their clients learn the outcome. */

@@ -418,6 +418,7 @@ export class NodeParts {
       transactions: this.#node.transactions,
       effects: this.#node.effects.backlog,
       app: this.#node.runs.health.counts,
+      runnerQueueMs: Number(this.#node.runs.status()["runnerQueueMs"] ?? 0),
       bugs: this.#node.bugs.count,
       clockProblems: this.#node.dates.problemCount,
       wantedVoters: this.#node.keyedGroups.catalog?.sites?.replicas,

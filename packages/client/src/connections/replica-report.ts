@@ -47,6 +47,14 @@ export interface ReplicaReport {
   readonly etcd?: string;
   readonly etcdClients?: number;
   readonly etcdProblem?: string;
+  /** The longest that a command has waited for its turn in the last seconds, in the groups that this node leads. */
+  readonly queueMs?: number;
+  /** Who has had most of the turns in that group, such as `session 7 at 10.0.0.5 93 %`. Missing without a backlog. */
+  readonly busiestClients?: string;
+  /** The same for the connections to etcd's port of this node. */
+  readonly busiestEtcdClients?: string;
+  /** One line for each queue in which requests wait long. Missing if there is none. */
+  readonly overload?: string;
   /** The nodes that this node waits for while the cluster is being formed, separated by spaces. */
   readonly missing: string;
   /** Number of unreadable places that this process has found in the data folder, including repaired ones. */

@@ -27,6 +27,7 @@ export interface MetricSources {
   readonly transactions: Pick<NodeTransactions, "outcomes" | "recovered">;
   readonly effects: { readonly pending: number; readonly failed: number };
   readonly app: { readonly failingTimers: number; readonly slowMethods: number; readonly lostRunners: number };
+  readonly runnerQueueMs: number;
   readonly bugs: number;
   readonly clockProblems: number;
   /** The state of each replica of a keyed group. */
@@ -324,6 +325,21 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "Size of the commands that wait to be proposed, in bytes.",
     read: fromReplica(({ waitingBytes }) => waitingBytes),
+  },
+  {
+    name: "quorate_queue_delay_seconds",
+    type: "gauge",
+    help: "The longest that a request has waited for its turn in the last seconds, by queue: log or runner.",
+    read: ({ replica, keyedReplicas, runnerQueueMs }) => {
+      const logMs = keyedReplicas.reduce(
+        (most, { queueMs = 0 }) => Math.max(most, queueMs),
+        replica?.state().queueMs ?? 0,
+      );
+      return samplesBy("queue", [
+        ["log", logMs / 1_000],
+        ["runner", runnerQueueMs / 1_000],
+      ]);
+    },
   },
   {
     name: "quorate_undecided_batches",

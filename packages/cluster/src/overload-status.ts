@@ -1,0 +1,60 @@
+import type { Usage } from "@quorate/base";
+import type { StatusFields } from "@quorate/client";
+import type { Replica } from "@quorate/log";
+import type { ClientPort } from "@quorate/net";
+
+/** Shorter waits are those of an ordinary burst. */
+const NOTABLE_MS = { log: 100, runner: 500 };
+const ADVICE = 'See "Overload" in docs/operating/failures.md';
+
+/**
+ * Returns how long commands wait at this node, which clients use the time, and a sentence for each queue that is long.
+ *
+ * @param others - the fields of the node's parts, which describe the runners and etcd's port.
+ */
+export function overloadFields(
+  replicas: readonly Replica[],
+  clients: Pick<ClientPort, "findAddress">,
+  others: StatusFields,
+): StatusFields {
+  const lines: string[] = [];
+  let queueMs = 0;
+  let slowest: Replica | null = null;
+  for (const replica of replicas) {
+    const delayMs = Math.round(replica.state().queueMs ?? 0);
+    if (delayMs > queueMs) [queueMs, slowest] = [delayMs, replica];
+  }
+  const busiestClients = slowest === null ? "" : describeSessions(slowest, clients);
+  if (queueMs >= NOTABLE_MS.log) {
+    const users = [
+      describe("clients", busiestClients),
+      describe("clients of etcd's port", others["busiestEtcdClients"]),
+    ];
+    lines.push(`commands wait ${queueMs} ms for the log of group ${slowest!.group}. ${users.join("")}${ADVICE}`);
+  }
+  const runnerMs = Number(others["runnerQueueMs"] ?? 0);
+  if (runnerMs >= NOTABLE_MS.runner) {
+    const users = [describe("methods", others["busiestMethods"]), describe("rooms", others["busiestRooms"])];
+    lines.push(`calls wait ${runnerMs} ms for a runner. ${users.join("")}${ADVICE}`);
+  }
+  return {
+    queueMs,
+    ...(busiestClients === "" ? {} : { busiestClients }),
+    ...(lines.length === 0 ? {} : { overload: lines.join("\n") }),
+  };
+}
+
+export function showUsage<K>(usage: readonly Usage<K>[], name: (key: K) => string): string {
+  return usage.map(({ key, share }) => `${name(key)} ${Math.round(100 * share)} %`).join(", ");
+}
+
+function describeSessions(replica: Replica, clients: Pick<ClientPort, "findAddress">): string {
+  return showUsage(replica.status().busiestSessions ?? [], (session) => {
+    const address = clients.findAddress?.(replica.group, session) ?? "";
+    return address === "" ? `session ${session}` : `session ${session} at ${address}`;
+  });
+}
+
+function describe(what: string, usage: StatusFields[string]): string {
+  return usage === undefined || usage === "" ? "" : `Busiest ${what}: ${usage}. `;
+}
