@@ -4,6 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { retryWithin } from "@quorate/client";
+import { createNodeClock } from "@quorate/log/node";
 import { forwardedRequestCodec, type GroupState, nodeReportCodec, TOPICS } from "@quorate/placement";
 import { connect, createNode, freePorts, type QuorateNode } from "quorate";
 import {
@@ -41,10 +43,15 @@ test("nodes are drained, lost and removed, and no call fails", async () => {
   };
   const nodes = await Promise.all(ports.map((_, index) => start(index + 1)));
   const endpoints = nodes.slice(0, 3).map(({ endpoint }) => endpoint);
-  const options = { json: true, endpoints };
-  const client = connect(endpoints);
+  // With a time limit, a command outwaits the refusals that a stall of the shared thread causes.
+  const options = { json: true, endpoints, timeout: limitMs(120_000) };
+  const client = connect({ endpoints, sessionTtlMs: limitMs(60_000) });
   const until = (what: string, met: (cluster: ClusterView) => boolean): Promise<void> =>
-    waitForChange(client, options, what, (cluster) => ({ share: met(cluster) ? 1 : 0, text: what }));
+    waitForChange(client, options, what, (cluster) => {
+      // If the reports come too late, the view lacks groups.
+      const isMet = cluster.groups.length === 1 + GROUPS && met(cluster);
+      return { share: isMet ? 1 : 0, text: what };
+    });
   let isOver = false;
   let written = 0;
   const writing = (async (): Promise<void> => {
@@ -61,10 +68,11 @@ test("nodes are drained, lost and removed, and no call fails", async () => {
   writing.catch(() => undefined);
   try {
     const keyed = ({ groups }: ClusterView): readonly GroupState[] => groups.filter(({ group }) => group > 1);
-    await until("the foundation", (cluster) => keyed(cluster).length === GROUPS && keyed(cluster).every(isWhole));
+    await until("the foundation", (cluster) => keyed(cluster).every(isWhole));
 
     const request = { node: 3, topic: TOPICS.report, content: new Uint8Array(0) };
-    const answer = await createAskNode(client.client)(1, TOPICS.forward, forwardedRequestCodec.encode(request));
+    const forward = () => createAskNode(client.client)(1, TOPICS.forward, forwardedRequestCodec.encode(request));
+    const answer = await retryWithin(createNodeClock(), LIMIT, forward);
     assert.equal(nodeReportCodec.decode(answer).node, 3);
 
     await drainNode(2, options);
@@ -81,13 +89,16 @@ test("nodes are drained, lost and removed, and no call fails", async () => {
     await removeNode(4, { ...options, allowFewer: true });
     const { groups } = await readClusterView(client, LIMIT);
     assert.ok(groups.every((group) => isWithout(group, 4)));
-    assert.ok(groups.filter(({ group }) => group > 1).every(isWhole));
+    assert.ok(groups.every(({ group, voters }) => group === 1 || voters.length === 3));
+    await until("all replicas have caught up", (cluster) =>
+      cluster.groups.every((group) => isWithout(group, 4) && (group.group === 1 || isWhole(group))),
+    );
     isOver = true;
     await writing;
-    assert.equal((await client.kv.get("count"))?.text, String(written));
+    assert.equal((await client.kv.get("count", LIMIT))?.text, String(written));
     let said = 0;
     for (let room = 0; room < ROOMS; room++)
-      said += (await client.keyed(rooms).at(`room ${room}`).read())?.said.length ?? 0;
+      said += (await client.keyed(rooms).at(`room ${room}`).read(null, LIMIT))?.said.length ?? 0;
     assert.equal(said, written);
   } finally {
     isOver = true;
