@@ -1,6 +1,8 @@
 /** Reads the examples of a release's manual from the git history: all blocks marked `ts` or `js`. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { transformSync } from "esbuild";
 import { ROOT } from "../releases.ts";
 
@@ -22,12 +24,15 @@ export interface Program {
   readonly prints?: string;
 }
 
-export function readPrograms(commit: string): readonly Program[] {
+/** @param commit - null for the files of this checkout. */
+export function readPrograms(commit: string | null): readonly Program[] {
   const git = (...args: string[]): string => execFileSync("git", args, { cwd: ROOT, encoding: "utf8" });
-  const paths = git("grep", "-lE", "^```[tj]s$", commit, "--", "README.md", "docs").trim().split("\n");
+  const paths = git("grep", "-lE", "^```[tj]s$", ...(commit === null ? [] : [commit]), "--", "README.md", "docs")
+    .trim()
+    .split("\n");
   const pages = paths.map((path) => {
-    const text = git("show", path);
-    return { path: path.split(":")[1]!, text, blocks: Array.from(text.matchAll(BLOCK), (match) => match[1]!) };
+    const text = commit === null ? readFileSync(join(ROOT, path), "utf8") : git("show", path);
+    return { path: path.split(":").at(-1)!, text, blocks: Array.from(text.matchAll(BLOCK), (match) => match[1]!) };
   });
   const application = pages.find(({ path }) => path.endsWith("/applications.md"))?.blocks ?? [];
   return pages.flatMap(({ path, text, blocks }): readonly Program[] => {

@@ -49,7 +49,12 @@ export class Project {
     this.#write({ ...program.modules, program: `${globals}\n${source}` });
     const child = this.#bed.start(process.execPath, ["--no-turbo-inlining", "program.mjs", ...(program.args ?? [])], {
       stdio: ["ignore", "pipe", "pipe"],
-      env: { PATH: process.env["PATH"], QUORATE_ENDPOINTS: endpoints.join(), QUORATE_TOKEN: token },
+      env: {
+        PATH: process.env["PATH"],
+        NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
+        QUORATE_ENDPOINTS: endpoints.join(),
+        QUORATE_TOKEN: token,
+      },
       timeout: limitMs(240_000),
       killSignal: "SIGKILL",
     });
