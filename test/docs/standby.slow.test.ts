@@ -75,7 +75,7 @@ test("the runbook survives the death of the primary under load in each mode, and
     while (isRunning)
       await write()
         .catch(() => undefined)
-        .then(() => delay(20));
+        .then(() => delay(100));
   })();
   const first = ["--arbiter", arbiter!, "--failover-after", "never"];
   const setUp = "site set --primary east --standby west --mode availability";

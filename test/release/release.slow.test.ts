@@ -65,13 +65,10 @@ after(async () => {
 
 // First, since the revisions that the guide shows are those of a new cluster.
 testGuides(() => installed);
-testReadme(() => installed);
-testBundler(() => installed);
-testRunbook(() => folder);
-testRooms(() => folder);
-testApplication(() => installed);
 
 describe("the release, installed alone into an empty folder", () => {
+  // An idle cluster would take CPU time from the long tests that follow, and they start their own.
+  after(() => installed.cluster.stop());
   const client = (): string => CLIENT.replace("ENDPOINTS", JSON.stringify(installed.cluster.endpoints));
 
   test("has the manual, and the links of the README and of all pages for users work", () => {
@@ -205,3 +202,9 @@ describe("the release, installed alone into an empty folder", () => {
     );
   });
 });
+
+testReadme(() => installed);
+testBundler(() => installed);
+testRunbook(() => folder);
+testRooms(() => folder);
+testApplication(() => installed);

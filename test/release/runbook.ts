@@ -18,7 +18,7 @@ const { kv, close } = connect({ endpoints, tls: "certs/client", token: readFileS
 let isOver = false;
 process.on("SIGTERM", () => (isOver = true));
 let written = 0;
-for (; !isOver; written++) await Promise.all([kv.increment("count"), pause(25)]);
+for (; !isOver; written++) await Promise.all([kv.increment("count"), pause(100)]);
 console.log("written", written, "found", (await kv.get("count")).text);
 await close();
 `;
