@@ -95,7 +95,7 @@ spec:
               value: 1=quorate-0.quorate:7401,2=quorate-1.quorate:7401,3=quorate-2.quorate:7401
             - { name: QUORATE_ENDPOINTS, value: "quorate-0.quorate:7401,quorate-1.quorate:7401,quorate-2.quorate:7401" }
             - { name: QUORATE_TOKENS, value: /tokens/tokens.json }
-            # At the memory limit, Kubernetes kills the node together with its runners of deployed code. So two
+            # At the memory limit, Kubernetes kills the node together with its runners of deployed code. So three
             # full runners must fit beside the node. For the default of 512 MiB each, raise the limit to 3Gi.
             - { name: QUORATE_LIMIT, value: runnerBytesMax=268435456 }
           ports:

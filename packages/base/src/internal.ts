@@ -118,5 +118,6 @@ export { xxh32 } from "./xxh32.ts";
 export { PrefixIndex } from "./prefix-index.ts";
 export { FairQueue } from "./overload/fair-queue.ts";
 export type { QueuedRequestId } from "./overload/queued-request.ts";
+export { RecentMax } from "./overload/recent-max.ts";
 export { type Usage, UsageMeter } from "./overload/usage-meter.ts";
 export { type Ticket, type TicketEnd, TimedWindow, type WindowSettings } from "./overload/timed-window.ts";

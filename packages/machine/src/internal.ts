@@ -167,6 +167,7 @@ export {
 } from "./contract/rows/stored-rows.ts";
 export { splitImage } from "./compose/split-image.ts";
 export { Later, type Soon, type Take } from "./contract/later.ts";
+export { Reader } from "./contract/reader.ts";
 export { SEALED_STATES } from "./rooms/state/state-rules.ts";
 export type { AppliedRoom, LeaderView } from "./rooms/keyed/leader-view.ts";
 export type { Preparing } from "./contract/shardable.ts";

@@ -103,7 +103,7 @@ const SCENARIO_LIMITS: Table = {
 
 /** The constants of the packages that are a `Knob`. Only scenarios draw them. */
 export const KNOBS: Values = {
-  app: { timerRetryMs: [300, 2_000], guessWeightMax: [0, 1_500] },
+  app: { timerRetryMs: [300, 2_000], guessWeightMax: [0, 1_500], aheadMs: [1, 5], overrunMs: [0] },
   rooms: {
     firingsMax: [1, 2],
     firedMax: [1],

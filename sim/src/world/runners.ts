@@ -136,8 +136,9 @@ class SimulatedRunner {
       this.#busyMs += Math.min(SLOW_CALL_MS, this.#limits.callMs);
     }
     const result = withRoomGlobals(dateMs, random, work);
-    const why = hangsBecause;
-    this.#busyMs += spentMs;
+    const { callMs } = this.#limits;
+    const why = hangsBecause ?? (spentMs > callMs ? `it ran for more than ${callMs} ms` : null);
+    if (why === null) this.#busyMs += spentMs;
     [hangsBecause, spentMs] = [null, 0];
     return why === null ? result : this.#stop(place, why);
   }

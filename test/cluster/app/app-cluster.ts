@@ -1,11 +1,15 @@
 import { appMachine, codeMachine, inProcessRunners, loadApp } from "@quorate/app";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import { loadCode } from "../../../packages/server/src/app/load-code.ts";
+import { simulatedRunners } from "../../../sim/src/world/runners.ts";
 import { startCluster } from "../virtual-cluster.ts";
 import { FakeRunners } from "./fake-runners.ts";
 
-/** Starts a cluster in virtual time that takes deploys: real bundles, or the exports of a module as they are. */
-export async function startApp(t, module, options = {}, machines = []) {
+/**
+ * Starts a cluster in virtual time that takes deploys: real bundles, or the exports of a module as they are. With
+ * `takesTime`, it has the runners of the simulator, in which code can `spend` time.
+ */
+export async function startApp(t, module, { takesTime = false, ...options } = {}, machines = []) {
   const apps = [];
   const load = (code) => (/^\d+$/.test(code) ? apps[Number(code)] : loadCode(code));
   const faults = [];
@@ -15,7 +19,11 @@ export async function startApp(t, module, options = {}, machines = []) {
     hooks: { onMachineFault: (_, { error }) => faults.push(String(error)), onError() {} },
     ...options,
     perNode: (process) => ({
-      machines: [codeMachine(load, runners.of(process.id)), appMachine(), ...machines],
+      machines: [
+        codeMachine(load, takesTime ? simulatedRunners(load) : runners.of(process.id)),
+        appMachine(),
+        ...machines,
+      ],
       ...options.perNode?.(process),
     }),
   });

@@ -8,6 +8,7 @@ import {
   type MachineContext,
   type MachineDefinition,
   notReady,
+  type Reader,
   recordImage,
   recordRestore,
   refuse,
@@ -48,6 +49,8 @@ export interface RoomRead {
   readonly dateMs: number | null;
   /** See `ReadTask`. */
   readonly request: Uint8Array;
+  /** Set later in the same turn, unless it is for a watch or for the node itself. */
+  reader: Reader | null;
 }
 
 /** What a node does for the applications in its logs. The first two are called within a step, and must only set a flag. */
@@ -204,7 +207,10 @@ export class CodeMachine implements StateMachine<CodeShape> {
   read(stored: StoredRoom | null, key: string, name: string, request: Uint8Array): Later<unknown> {
     const { group = MAIN_GROUP, date } = this.#log;
     const dateMs = date?.nowMs ?? null;
-    return laterOf(this.node!.read(group, { deploy: this.#deploy, stored, key, name, dateMs, request }));
+    const read: RoomRead = { deploy: this.#deploy, stored, key, name, dateMs, request, reader: null };
+    const later = laterOf(this.node!.read(group, read));
+    later.onReader = (reader) => void (read.reader = reader);
+    return later;
   }
 
   run<T>(work: (app: AppCode) => T): T {

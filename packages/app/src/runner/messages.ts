@@ -29,10 +29,18 @@ export type ReadTask = readonly [
   request: Uint8Array,
 ];
 
-export type ToRunner =
-  | readonly [kind: "load", code: string, firstStamp: number]
-  /** The slots of `forgotten` are emptied after the tasks. */
-  | readonly [kind: "run", tasks: readonly (CallTask | ReadTask)[], forgotten: readonly number[]];
+export type Batch = readonly [
+  kind: "run",
+  tasks: readonly (CallTask | ReadTask)[],
+  /** These slots are emptied after the tasks. */
+  forgotten: readonly number[],
+  /** No task begins after this time. */
+  msMax: number,
+  /** The indexes of the tasks that may take long or hang, in ascending order. Earlier answers do not wait for them. */
+  longTasks: readonly number[],
+];
+
+export type ToRunner = readonly [kind: "load", code: string, firstStamp: number] | Batch;
 
 /** A timer that was due. `failure` is empty unless it has thrown. */
 export type Firing = readonly [step: number, outcome: Uint8Array, failure: string, isStillDue: boolean];
@@ -52,7 +60,13 @@ export type ReadAnswer = readonly [ending: Ending, value: Uint8Array | string];
 export type FromRunner =
   | readonly [kind: "loaded", manifest: string]
   | readonly [kind: "unloadable", reason: string]
-  | readonly [kind: "answers", answers: readonly (CallAnswer | ReadAnswer)[]]
+  /** `micros` has the time of each task. With `isCutShort`, the rest of the batch has not run, and never will. */
+  | readonly [
+      kind: "answers",
+      answers: readonly (CallAnswer | ReadAnswer)[],
+      micros: readonly number[],
+      isCutShort: boolean,
+    ]
   /** What the code has written to `console`. The key is empty while it loads. */
   | readonly [kind: "log", key: string, text: string];
 

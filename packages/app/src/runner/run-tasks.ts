@@ -5,6 +5,7 @@ import type { AppCall, AppQuery } from "../machines/app-messages.ts";
 import { baseOf, isDue, type StampedRoom } from "../outcomes/outcome.ts";
 import type { AppCode, ShownFields } from "../runtime/contract.ts";
 import type {
+  Batch,
   CallAnswer,
   CallTask,
   Firing,
@@ -18,7 +19,7 @@ import type {
 import { endingOf, RoomCalls, requireDate, withPrototypes } from "./room-calls.ts";
 
 /** Answers wait at most this long for the rest of their batch. */
-const FLUSH_MS = 10;
+export const FLUSH_MS = 10;
 /** The most that can be read in pieces. */
 const ANSWER_BYTES_MAX = 256 << 20;
 
@@ -37,7 +38,7 @@ export function runTasks(host: RunnerHost): (frame: Uint8Array) => void {
   const write = (message: FromRunner): void => host.write(encodeTuple(message));
   return (frame) => {
     const message = decodeTuple(frame) as ToRunner;
-    if (message[0] === "run") return runner!.run(message[1], message[2], write);
+    if (message[0] === "run") return runner!.run(message, write);
     try {
       const app = host.enter({ task: -1, step: 0 }, "", null, () => host.load(message[1]));
       runner = new TaskRunner(host, app, message[2]);
@@ -62,21 +63,32 @@ class TaskRunner {
     this.#calls = new RoomCalls(app, firstStamp, () => host.nowMs());
   }
 
-  run(
-    tasks: readonly (CallTask | ReadTask)[],
-    forgotten: readonly number[],
-    write: (message: FromRunner) => void,
-  ): void {
+  run([, tasks, forgotten, msMax, longTasks]: Batch, write: (message: FromRunner) => void): void {
     const answers: (CallAnswer | ReadAnswer)[] = [];
-    let flushMs = this.#host.nowMs() + FLUSH_MS;
-    for (const task of tasks) {
+    const micros: number[] = [];
+    const lastTask = this.#task + tasks.length;
+    let nowMs = this.#host.nowMs();
+    let flushMs = nowMs + FLUSH_MS;
+    const endMs = nowMs + msMax;
+    let nextLong = 0;
+    for (let index = 0; index < tasks.length && (index === 0 || nowMs <= endMs); index++) {
+      const task = tasks[index]!;
+      const isLong = longTasks[nextLong] === index;
+      if (isLong) nextLong++;
+      if (answers.length > 0 && (isLong || nowMs >= flushMs)) {
+        write(["answers", answers.splice(0), micros.splice(0), false]);
+        nowMs = this.#host.nowMs();
+        flushMs = nowMs + FLUSH_MS;
+      }
+      const beganMs = nowMs;
       this.#task++;
       answers.push(task[0] === "call" ? this.#call(task) : this.#read(task));
-      if (this.#host.nowMs() < flushMs) continue;
-      write(["answers", answers.splice(0)]);
-      flushMs = this.#host.nowMs() + FLUSH_MS;
+      nowMs = this.#host.nowMs();
+      micros.push(Math.round(1_000 * (nowMs - beganMs)));
     }
-    if (answers.length > 0) write(["answers", answers]);
+    const isCutShort = this.#task < lastTask;
+    this.#task = lastTask;
+    write(["answers", answers, micros, isCutShort]);
     for (const slot of forgotten) this.#rooms.delete(slot);
   }
 

@@ -1,4 +1,4 @@
-import { type Clock, decodeTuple, encodeTuple } from "@quorate/base";
+import { type Clock, decodeTuple, encodeTuple, Knob } from "@quorate/base";
 import type { Manifest } from "../runtime/contract.ts";
 import type {
   CallAnswer,
@@ -12,23 +12,29 @@ import type {
   StartRunner,
   ToRunner,
 } from "./messages.ts";
+import { FLUSH_MS } from "./run-tasks.ts";
 
 /** A batch ends with the task that brings it to this size. */
 const BATCH_BYTES = 2 << 20;
+/** A runner hands back the rest of a batch that has taken this much longer than expected (deploy rule 27). */
+const OVERRUN_MS = new Knob("app.overrunMs", 100);
 
 /** Why a task has no answer. */
 export type Loss =
   /** Another task has ended the runner. */
   | { readonly kind: "bystander" }
-  /** It has, or may have. `step` is as in `Place`. */
+  /** The tasks before it took too long. The runner lives on, and has begun neither this task nor any later one. */
+  | { readonly kind: "handed-back" }
+  /** This task has ended the runner, or may have. `step` is as in `Place`. */
   | ({ readonly kind: "stopped"; readonly step: number } & Omit<RunnerEnd, "place">)
-  /** The bundle does not load, or the task has waited too long. */
+  /** The bundle does not load, or the runner was closed. */
   | { readonly kind: "unavailable"; readonly why: string };
 
 export interface Task {
   /** It is read once, when the task is sent. */
   readonly message: CallTask | ReadTask;
-  /** @param tookMs - since its batch was sent. */
+  readonly expectedMs: number;
+  /** @param tookMs - the time of this task alone. */
   answered(answer: CallAnswer | ReadAnswer, tookMs: number): void;
   lost(loss: Loss): void;
 }
@@ -39,8 +45,8 @@ export interface RunnerOptions {
   readonly clock: Clock;
   readonly limits: RunnerLimits;
   readonly firstStamp: number;
-  /** If set, tasks run one at a time, so that each death has a name, and wait at most so many milliseconds. */
-  readonly waitMsMax?: number | undefined;
+  /** If set, tasks run one at a time, so that each death has a name. */
+  readonly runsAlone?: boolean;
   readonly onLog: (key: string, text: string) => void;
   /** Called unless it was closed, or has never loaded. */
   readonly onLost?: (why: string) => void;
@@ -59,13 +65,12 @@ export class Runner {
   readonly #options: RunnerOptions;
   readonly #process: RunnerProcess;
   #onLoaded: ((result: Manifest | string) => void) | null = null;
-  #queued: (readonly [task: Task, sinceMs: number])[] = [];
+  #queued: Task[] = [];
   #forgotten: number[] = [];
   /** The batch under way, how many of its tasks are answered, and the number of its first task. */
   #sent: readonly Task[] = [];
   #answered = 0;
   #firstNumber = 0;
-  #sentMs = 0;
 
   constructor(options: RunnerOptions) {
     const { start, limits, clock, code, firstStamp } = options;
@@ -81,10 +86,14 @@ export class Runner {
     return this.#queued.length === 0 && this.#answered === this.#sent.length && this.#onLoaded === null;
   }
 
+  get callMsMax(): number {
+    return this.#options.limits.callMs;
+  }
+
   /** Must not be called once it has ended. `flush` sends the task. */
-  add(task: Task, nowMs: number, bytes: number = 0): void {
+  add(task: Task, bytes: number = 0): void {
     this.queuedBytes += bytes;
-    this.#queued.push([task, nowMs]);
+    this.#queued.push(task);
   }
 
   /** Empties a slot after the tasks that it has got so far. */
@@ -95,21 +104,24 @@ export class Runner {
   /** Sends the next batch, unless one is under way. */
   flush(): void {
     if (this.#queued.length === 0 || this.#onLoaded !== null || this.#answered < this.#sent.length) return;
-    const { clock, waitMsMax } = this.#options;
-    const nowMs = (this.usedMs = clock.nowMs());
-    const inTime = this.#queued.findIndex(([, sinceMs]) => nowMs - sinceMs <= (waitMsMax ?? Infinity));
-    const late = this.#queued.splice(0, inTime < 0 ? Infinity : inTime);
+    const { clock, runsAlone = false } = this.#options;
+    this.usedMs = clock.nowMs();
     const messages: Task["message"][] = [];
-    const countMax = Math.min(this.#queued.length, waitMsMax === undefined ? Infinity : 1);
+    const countMax = runsAlone ? 1 : this.#queued.length;
     for (let bytes = 0; messages.length < countMax && bytes < BATCH_BYTES; bytes += sizeOf(messages.at(-1)!))
-      messages.push(this.#queued[messages.length]![0].message);
-    const tasks = this.#queued.splice(0, messages.length).map(([task]) => task);
+      messages.push(this.#queued[messages.length]!.message);
+    const tasks = this.#queued.splice(0, messages.length);
     if (this.#queued.length === 0) this.queuedBytes = 0;
     this.#firstNumber += this.#sent.length;
-    [this.#sent, this.#answered, this.#sentMs] = [tasks, 0, nowMs];
+    [this.#sent, this.#answered] = [tasks, 0];
     const forgotten = this.#queued.length === 0 ? this.#forgotten.splice(0) : [];
-    this.#send(["run", messages, forgotten]);
-    for (const [task] of late) task.lost({ kind: "unavailable", why: "too many slow calls are waiting" });
+    let msMax = OVERRUN_MS.value;
+    const longTasks: number[] = [];
+    for (let index = 0; index < tasks.length; index++) {
+      msMax += tasks[index]!.expectedMs;
+      if (tasks[index]!.expectedMs > FLUSH_MS) longTasks.push(index);
+    }
+    this.#send(["run", messages, forgotten, msMax, longTasks]);
   }
 
   close(): void {
@@ -128,10 +140,20 @@ export class Runner {
       this.#onLoaded!(JSON.parse(message[1]) as Manifest);
       this.#onLoaded = null;
     } else {
-      const tookMs = this.#options.clock.nowMs() - this.#sentMs;
-      for (const answer of message[1]) this.#sent[this.#answered++]!.answered(answer, tookMs);
+      const [, answers, micros, isCutShort] = message;
+      for (let index = 0; index < answers.length; index++)
+        this.#sent[this.#answered++]!.answered(answers[index]!, micros[index]! / 1_000);
+      if (isCutShort) this.#handBack();
     }
     this.flush();
+  }
+
+  /** The queued tasks go back too, because they may rely on states that the others should have brought. */
+  #handBack(): void {
+    const tasks = [...this.#sent.slice(this.#answered), ...this.#queued];
+    [this.#answered, this.#queued, this.queuedBytes] = [this.#sent.length, [], 0];
+    this.#options.clock.reached?.("batch-cut-short");
+    for (const task of tasks) task.lost({ kind: "handed-back" });
   }
 
   #noteEnd({ why, place, isCertain }: RunnerEnd): void {
@@ -155,7 +177,7 @@ export class Runner {
 
   /** Returns the tasks without an answer. */
   #end(): readonly Task[] {
-    const tasks = [...this.#sent.slice(this.#answered), ...this.#queued.map(([task]) => task)];
+    const tasks = [...this.#sent.slice(this.#answered), ...this.#queued];
     [this.isEnded, this.#sent, this.#answered, this.#queued] = [true, [], 0, []];
     this.usedMs = this.#options.clock.nowMs();
     this.#process.close();

@@ -132,6 +132,12 @@ export interface ReplicaReport {
   readonly slowMethods?: number;
   /** How many processes that run deployed code were stopped or have died since the node started. */
   readonly lostRunners?: number;
+  /** The longest that a call, timer or query has waited for a runner in the last seconds. Exists only with `allowDeploy`. */
+  readonly runnerQueueMs?: number;
+  /** The rooms that have used most of the runners' time in the last seconds, such as `reports "ann" 93 %`. Missing if none has run. */
+  readonly busiestRooms?: string;
+  /** The same for methods, queries and timers, such as `reports.build 93 %, accounts.add 2 %`. */
+  readonly busiestMethods?: string;
   /** What is wrong with the deployed code on this node, one line for each problem. Missing if there is none. */
   readonly appProblems?: string;
   /** How many bugs of Quorate the process has survived, and the last of them. Both are missing if there was none. */

@@ -1,4 +1,12 @@
-import { type AppCode, type Manifest, type ReadAnswer, Runner, type StartRunner, valueOfRead } from "@quorate/app";
+import {
+  type AppCode,
+  type Loss,
+  type Manifest,
+  type ReadAnswer,
+  Runner,
+  type StartRunner,
+  valueOfRead,
+} from "@quorate/app";
 import { type Clock, encodeCbor } from "@quorate/base";
 import { RUNNER_LIMITS } from "../deploys/runner-pool.ts";
 
@@ -28,7 +36,9 @@ export class LocalRunner {
     const runner = this.#start();
     const message = ["read", 0, stored, 0, key, null, encodeCbor({ shown })] as const;
     const answer = await new Promise((answered, reject) => {
-      runner.add({ message, answered, lost: (loss) => reject(new Error("why" in loss ? loss.why : loss.kind)) }, 0);
+      const lost = (loss: Loss): void => reject(new Error("why" in loss ? loss.why : loss.kind));
+      // Nobody else waits for this runner, so it must hand nothing back.
+      runner.add({ message, expectedMs: Number.MAX_SAFE_INTEGER, answered, lost });
       runner.flush();
     });
     return valueOfRead(answer as ReadAnswer);

@@ -1,14 +1,17 @@
 import { type Loss, nameRoom, splitRoomKey } from "@quorate/app";
 import type { StatusFields } from "@quorate/client";
 import type { NodeContext } from "../runtime/node-context.ts";
-import { FAST_MS_MAX } from "./runner-pool.ts";
+import { FAST_MS_MAX, type Lane } from "./runner-pool.ts";
 
-/** Code stays in the second runner, and in the status, until it has been fine for this long. */
+/** Code stays out of the fast runner, and in the status, until it has been fine for this long. */
 const SLOW_MS = 60_000;
 /** Longer than the pause before a failed timer runs again. */
 const FAILED_TIMER_MS = 150_000;
-/** A function that is slow in so many rooms counts as slow in all. */
-const SLOW_ROOMS_MIN = 3;
+/** A function that is slow in so many rooms is on trial in all others. */
+const TRIAL_ROOMS_MIN = 3;
+/** One whose calls have ended slowly in so many rooms, without a fast call between, needs no further trials. */
+const STREAK_ROOMS_MIN = 10;
+const SLOW_ROOMS_MAX = 1_000;
 /** Work in portions may take long. But a timer that never advances must not fill the log in silence. */
 const ENDLESS_MS = 30_000;
 const TIMERS_MAX = 10_000;
@@ -21,8 +24,10 @@ export interface Attempts {
 }
 
 interface SlowFunction {
-  /** At most `SLOW_ROOMS_MIN`. */
-  readonly keys: Set<string>;
+  /** When it was last slow in each room, the oldest first. */
+  readonly rooms: Map<string, number>;
+  /** See `STREAK_ROOMS_MIN`. */
+  readonly streak: Set<string>;
   lastMs: number;
 }
 
@@ -43,16 +48,22 @@ export class CodeHealth {
     this.#context = context;
   }
 
-  isSlow(key: string, name: string): boolean {
-    if (this.#slow.size === 0) return false;
+  laneOf(key: string, name: string): Lane {
+    if (this.#slow.size === 0) return "fast";
     this.#forgetOld(this.#slow, ({ lastMs }) => lastMs, SLOW_MS);
-    const keys = this.#slow.get(functionOf(key, name))?.keys;
-    return keys !== undefined && (keys.size >= SLOW_ROOMS_MIN || keys.has(key));
+    const slow = this.#slow.get(functionOf(key, name));
+    if (slow === undefined) return "fast";
+    const ageMs = this.#context.clock.nowMs() - (slow.rooms.get(key) ?? -Infinity);
+    if (ageMs < SLOW_MS || slow.streak.size >= STREAK_ROOMS_MIN) return "slow";
+    return slow.rooms.has(key) || slow.rooms.size >= TRIAL_ROOMS_MIN ? "trial" : "fast";
   }
 
-  /** Must be called for each answer of the second runner. */
-  noteTime(key: string, name: string, tookMs: number): void {
-    if (tookMs > FAST_MS_MAX) this.#noteSlow(key, name);
+  /** Must be called for each answer. */
+  noteTime(key: string, name: string, lane: Lane, tookMs: number): void {
+    if (lane === "fast") return;
+    if (lane === "trial" || tookMs <= FAST_MS_MAX) return this.#slow.get(functionOf(key, name))?.streak.clear();
+    const { streak } = this.#noteSlow(key, name);
+    if (streak.size < STREAK_ROOMS_MIN) streak.add(key);
   }
 
   /** Returns whether a call that a runner has stopped gets another attempt. */
@@ -109,20 +120,23 @@ export class CodeHealth {
     const problems = [
       ...(isRecent(this.#unloadable) ? [`the application does not load: ${this.#unloadable.why}`] : []),
       ...timers,
-      ...[...this.#slow].slice(0, 5).map(([name, { keys }]) => describeSlow(name, [...keys][0]!)),
+      ...[...this.#slow].slice(0, 5).map(([name, { rooms }]) => describeSlow(name, [...rooms.keys()].at(-1)!)),
       ...(isRecent(this.#lastLoss) ? [`a runner of the application has ended, because ${this.#lastLoss.why}`] : []),
     ];
     const lines = problems.map((problem) => problem.replaceAll("\n", " "));
     return { ...counts, ...(lines.length === 0 ? {} : { appProblems: lines.join("\n") }) };
   }
 
-  #noteSlow(key: string, name: string): void {
+  #noteSlow(key: string, name: string): SlowFunction {
     const id = functionOf(key, name);
-    const slow = this.#slow.get(id) ?? { keys: new Set(), lastMs: 0 };
+    const slow = this.#slow.get(id) ?? { rooms: new Map(), streak: new Set(), lastMs: 0 };
     if (!this.#slow.delete(id)) this.#warn("method-slow", describeSlow(id, key));
     this.#slow.set(id, slow);
     slow.lastMs = this.#context.clock.nowMs();
-    if (slow.keys.size < SLOW_ROOMS_MIN) slow.keys.add(key);
+    slow.rooms.delete(key);
+    slow.rooms.set(key, slow.lastMs);
+    if (slow.rooms.size > SLOW_ROOMS_MAX) slow.rooms.delete(slow.rooms.keys().next().value!);
+    return slow;
   }
 
   /** @param entries - the oldest first. */
@@ -142,10 +156,10 @@ export class CodeHealth {
   }
 }
 
-function functionOf(key: string, name: string): string {
+export function functionOf(key: string, name: string): string {
   return `${splitRoomKey(key)[0]}.${name}`;
 }
 
 function describeSlow(name: string, key: string): string {
-  return `${name} is slow, as in ${nameRoom(key)}. It needs more than ${FAST_MS_MAX} ms or too much memory, so its calls run one at a time`;
+  return `${name} is slow, as in ${nameRoom(key)}. It needs more than ${FAST_MS_MAX} ms or too much memory, so its calls there run one at a time`;
 }

@@ -4,8 +4,11 @@ import { type Duty, IDLE } from "../runtime/duty.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
 import type { CodeHealth } from "./code-health.ts";
 import { readLeadership } from "./leadership.ts";
+import type { Lane } from "./runner-pool.ts";
 
 const UNDER_WAY_MAX = 1_000;
+/** Timers that may hang must not fill `UNDER_WAY_MAX`. */
+const UNDER_WAY_MAX_BY_LANE = { fast: Infinity, trial: 100, slow: 1 };
 /** The least pause between two looks, and so between two outcomes of a timer that stays due. */
 const SOON_MS = 5;
 /** The date may be set, and the version of the log raised, without a wake. */
@@ -15,9 +18,9 @@ const SKIPPED_PER_MS = 100;
 
 export interface DueTimersContext extends NodeContext {
   readonly health: CodeHealth;
-  /** Whether the room has calls under way. These fire its timer themselves. */
+  /** Whether the timer of the room is under way, or calls that fire it themselves. */
   readonly isBusy: (key: string) => boolean;
-  readonly fire: (key: string, done: (error: QuorateError | null) => void) => void;
+  readonly fire: (key: string, lane: Lane, done: (error: QuorateError | null) => void) => void;
 }
 
 /** Starts the timers of a group when they are due, while this node leads it (deploy rule 19). */
@@ -29,8 +32,7 @@ export class DueTimers {
   /** The date of the first timer that was not due at the last look. */
   #nextDateMs = Infinity;
   #underWay = 0;
-  /** The second runner takes one call at a time. Slow timers would fill its queue, and `UNDER_WAY_MAX`. */
-  #hasSlow = false;
+  readonly #underWayByLane = { fast: 0, trial: 0, slow: 0 };
   #pausedUntilMs = -Infinity;
 
   constructor(context: DueTimersContext, replica: GroupReplica) {
@@ -68,9 +70,9 @@ export class DueTimers {
     const visit = (key: string, dueMs: number, isReserved: boolean): boolean => {
       if (dueMs > dateMs) this.#nextDateMs = dueMs;
       if (dueMs > dateMs || this.#underWay >= UNDER_WAY_MAX) return false;
-      const isSlow = health.isSlow(key, "timer");
-      if (isReserved || isBusy(key) || (isSlow && this.#hasSlow)) skipped++;
-      else this.#fire(key, isSlow);
+      const lane = health.laneOf(key, "timer");
+      if (isReserved || isBusy(key) || this.#underWayByLane[lane] >= UNDER_WAY_MAX_BY_LANE[lane]) skipped++;
+      else this.#fire(key, lane);
       return true;
     };
     this.#inspector.attempt(() => (isComplete = rooms.visitTimers(visit)));
@@ -79,15 +81,15 @@ export class DueTimers {
     return isComplete && untilNextMs === Infinity ? IDLE : Math.min(untilNextMs, LOOK_MS_MAX);
   }
 
-  #fire(key: string, isSlow: boolean): void {
+  #fire(key: string, lane: Lane): void {
     this.#underWay++;
-    this.#hasSlow ||= isSlow;
-    this.#context.fire(key, (error) => {
-      if (isSlow) this.#hasSlow = false;
+    this.#underWayByLane[lane]++;
+    this.#context.fire(key, lane, (error) => {
+      this.#underWayByLane[lane]--;
       // A full disk would refuse all others too.
       if (error !== null && error.reason !== "key-reserved" && error.code !== "WRONG_GROUP")
         this.#pausedUntilMs = this.#context.clock.nowMs() + LOOK_MS_MAX / 4;
-      if (--this.#underWay <= UNDER_WAY_MAX / 2 || isSlow) this.wake();
+      if (--this.#underWay <= UNDER_WAY_MAX / 2 || lane === "slow") this.wake();
     });
   }
 }

@@ -1,3 +1,16 @@
+/**
+ * Runs the calls and timers of deployed rooms for one group, while this node leads it (deploy rules 17 and 18).
+ *
+ * 1. A job waits at the node's gate for its turn.
+ * 2. Once admitted, it is held while it needs the applied state of a room that has outcomes under way, or is on disk.
+ * 3. A runner executes it on the state that the outcomes in flight will produce, and its outcome goes to the log.
+ * 4. If the outcome is stale, or the runner has not answered, the job goes back to the gate.
+ *
+ * Invariants:
+ * - The calls of one session for one room reach a runner in the order of their arrival.
+ * - A job is at the gate or held before its task exists, because later tasks rely on the states that earlier ones bring.
+ * - Safety depends on nothing here. A wrong guess costs only another run.
+ */
 import {
   type CallAnswer,
   encodeFailure,
@@ -14,7 +27,7 @@ import {
   TIMER_RETRY_MS,
   withTimerAt,
 } from "@quorate/app";
-import { QuorateError, type RequestId } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import type { Done, GroupReplica, Inspector } from "@quorate/log";
 import { type AppliedRoom, decodeSealed, type Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
@@ -25,15 +38,19 @@ import type { Call, Calls } from "./find-calls.ts";
 import type { Guess, Guesses } from "./guesses.ts";
 import { type Leadership, readLeadership } from "./leadership.ts";
 import { type Envelope, type KeyedOutcome, OutcomeSender, unsettled } from "./outcome-sender.ts";
-import type { RunnerPool } from "./runner-pool.ts";
+import { Entrant, type RunnerGate } from "./runner-gate.ts";
+import type { Lane, RunnerPool } from "./runner-pool.ts";
 
 /** After so many runs, the client gets the request back, and sends it again after a pause. */
 const RUNS_MAX = 12;
 /** While states of this size wait for a runner, no more are read, and the jobs look again after a pause. */
 const QUEUED = { bytesMax: 8 << 20, pauseMs: 5 };
+/** A session with fewer jobs may exceed the limits of the group, up to double. Others have filled them. */
+const FEW_JOBS = 16;
 
 export interface GroupRunsContext extends NodeContext {
   readonly pool: RunnerPool;
+  readonly gate: RunnerGate;
   readonly guesses: Guesses;
   readonly health: CodeHealth;
   readonly nextNonce: () => number;
@@ -51,8 +68,7 @@ export interface Submission extends Envelope, Calls {
 
 /** A command or a timer, from its arrival until the log has an outcome of it that is not stale. */
 interface Job extends Attempts {
-  /** Its place in the order of arrival. */
-  readonly serial: number;
+  readonly entrant: Entrant;
   /** Null for a timer. */
   readonly submission: Submission | null;
   readonly calls: readonly Call[];
@@ -63,11 +79,21 @@ interface Job extends Attempts {
   runs: number;
   /** Why the last timer that had to go before it was refused. */
   obstacle: QuorateError | null;
+  /** Whether its caller has given up. It does not run again then. */
+  isAbandoned: boolean;
   /** Set for a timer that was stopped. It is moved without running. */
-  readonly failure?: string;
+  failure: string | undefined;
+  /** For a timer: the lane in which `DueTimers` counts it. */
+  firedIn: Lane | null;
 }
 
-/** Replaces the calls in the commands of one group by their outcomes, while this node leads it (deploy rules 17 and 18). */
+interface SessionJobs {
+  /** Names the session at the gate. */
+  readonly caller: string;
+  readonly byNumber: Map<number, Job>;
+  hasEnded: boolean;
+}
+
 export class GroupRuns {
   readonly timers: DueTimers;
   readonly guesses: Map<string, Guess> = new Map();
@@ -77,10 +103,12 @@ export class GroupRuns {
   readonly #served: ServedReplica;
   readonly #inspector: Inspector;
   readonly #sender: OutcomeSender;
-  readonly #byRequest = new Map<string, Job>();
+  readonly #bySession = new Map<number, SessionJobs>();
+  readonly #timerJobs = new Map<string, Job>();
+  /** The jobs that are admitted or held, in the order of their admission. */
   #waiting: Job[] = [];
-  #isSorted = true;
   #lastSerial = 0;
+  #commands = 0;
   #bytes = 0;
   #looksAgain = false;
 
@@ -90,12 +118,14 @@ export class GroupRuns {
     this.#served = served;
     const inspector = (this.#inspector = replica.inspect(() => context.schedule(this)));
     this.#sender = new OutcomeSender({ ...context, served, commandBytesMax: () => inspector.commandBytesMax });
-    const isBusy = (key: string): boolean => (this.guesses.get(key)?.users ?? 0) > 0;
-    const fire = (key: string, done: Done<Reply>): void =>
-      this.#addTimer(key, ++this.#lastSerial, [done], context.health.findEndlessness(key));
+    // A call at the gate does not count, or its caller's backlog would delay the timer.
+    const isBusy = (key: string): boolean => this.#timerJobs.has(key) || (this.guesses.get(key)?.open ?? 0) > 0;
+    const fire = (key: string, lane: Lane, done: Done<Reply>): void =>
+      this.#addTimer(key, lane, [done], context.health.findEndlessness(key));
     this.timers = new DueTimers({ ...context, isBusy, fire }, replica);
-    replica.followLeader(() => {
+    replica.followLeader((leader) => {
       for (const guess of this.guesses.values()) context.guesses.drop(guess);
+      if (leader !== context.node) this.#skipGate();
       // Blocks that a job waits for may never come.
       if (this.#waiting.length > 0) context.schedule(this);
     });
@@ -103,28 +133,43 @@ export class GroupRuns {
 
   submit(submission: Submission, done: Done<Reply>): void {
     const { request, command, calls } = submission;
-    const id = idOf(request);
-    const earlier = this.#byRequest.get(id);
+    const ofSession = this.#bySession.get(request.session) ?? {
+      caller: `session ${this.#group}/${request.session}`,
+      byNumber: new Map<number, Job>(),
+      hasEnded: false,
+    };
+    const earlier = ofSession.byNumber.get(request.number);
     if (earlier !== undefined) return void earlier.callbacks.push(done);
     const { waitingCommandsMax, waitingBytesMax } = this.#inspector.limits;
-    if (this.#byRequest.size >= waitingCommandsMax || this.#bytes >= waitingBytesMax) {
+    const factor = ofSession.byNumber.size < FEW_JOBS ? 2 : 1;
+    if (this.#commands >= factor * waitingCommandsMax || this.#bytes >= factor * waitingBytesMax) {
       const message = `group ${this.#group} has too many calls that wait for their methods. Try again later`;
       const error = new QuorateError("OVERLOADED", "not-applied", message, {}, request);
       return this.#context.clock.endOfTurn(() => done(error, undefined as never));
     }
-    const job = this.#createJob(++this.#lastSerial, submission, calls, [done]);
-    this.#byRequest.set(id, job);
+    const job = this.#createJob(ofSession.caller, submission, calls, [done]);
+    this.#bySession.set(request.session, ofSession);
+    ofSession.byNumber.set(request.number, job);
+    this.#commands++;
     this.#bytes += command.length;
     const mayRun = this.#inspector.composite !== null && command.length <= this.#inspector.commandBytesMax;
-    if (mayRun && submission.mayBeNeedless !== true) this.#enqueue(job);
+    if (mayRun && submission.mayBeNeedless !== true) this.#context.gate.enter(job.entrant);
     else this.#submitAsItIs(job);
   }
 
-  /** Gives the waiting jobs to the runners, as far as their rooms allow. */
+  /** Must be called for a `settle`, with which a client gives up a request (deploy rule 28). */
+  abandon(session: number, number: number): void {
+    const job = this.#bySession.get(session)?.byNumber.get(number);
+    if (job === undefined) return;
+    job.isAbandoned = true;
+    if (job.entrant.state === "waiting") this.#drop(job);
+  }
+
+  /** Gives the admitted jobs to the runners, as far as their rooms allow. */
   dispatch(): void {
+    const { gate } = this.#context;
     const jobs = this.#waiting;
-    if (!this.#isSorted) jobs.sort((one, other) => one.serial - other.serial);
-    [this.#waiting, this.#isSorted] = [[], true];
+    this.#waiting = [];
     const leadership = readLeadership(this.#inspector);
     if (leadership === null) return jobs.forEach((job) => this.#submitAsItIs(job));
     // What uses the log must wait until no reading is under way.
@@ -134,9 +179,14 @@ export class GroupRuns {
       hasBegun = true;
       const held = new Set<Guess>();
       for (const job of jobs) {
+        if (gate.isOvertaking(job.entrant)) {
+          gate.enqueue(job.entrant);
+          continue;
+        }
         const isBehind = held.size > 0 && job.guesses.some((guess) => held.has(guess));
         if (!isBehind && this.#begin(job, leadership, read, afterwards)) continue;
         this.#waiting.push(job);
+        gate.hold(job.entrant);
         for (const guess of job.guesses) held.add(guess);
       }
     };
@@ -145,20 +195,81 @@ export class GroupRuns {
     for (const work of afterwards) work();
   }
 
-  #createJob(serial: number, submission: Submission | null, calls: readonly Call[], callbacks: Done<Reply>[]): Job {
-    const guesses = calls.map(({ key }) => this.#context.guesses.use(this.guesses, key));
-    return { serial, submission, calls, guesses, callbacks, runs: 0, obstacle: null, isSlow: false, deaths: 0 };
+  #createJob(caller: string, submission: Submission | null, calls: readonly Call[], callbacks: Done<Reply>[]): Job {
+    const entrant = new Entrant({
+      caller,
+      serial: ++this.#lastSerial,
+      calls,
+      isRead: false,
+      findLane: () => this.#findLane(job),
+      begin: () => this.#addAdmitted(job),
+    });
+    const job: Job = {
+      entrant,
+      submission,
+      calls,
+      guesses: calls.map(({ key }) => this.#context.guesses.use(this.guesses, key)),
+      callbacks,
+      runs: 0,
+      obstacle: null,
+      isSlow: false,
+      deaths: 0,
+      isAbandoned: false,
+      failure: undefined,
+      firedIn: null,
+    };
+    return job;
   }
 
-  #addTimer(key: string, serial: number, callbacks: Done<Reply>[], failure?: string): void {
-    const job = this.#createJob(serial, null, [{ key, method: "timer", bytes: null }], callbacks);
-    this.#enqueue(failure === undefined ? job : { ...job, failure });
+  #findLane({ isSlow, failure, calls }: Job): Lane {
+    if (isSlow) return "slow";
+    if (failure !== undefined) return "fast";
+    let lane: Lane = "fast";
+    for (const { key, method } of calls) {
+      const ofCall = this.#context.health.laneOf(key, method);
+      if (ofCall === "slow") return ofCall;
+      if (ofCall === "trial") lane = ofCall;
+    }
+    return lane;
   }
 
-  #enqueue(job: Job): void {
-    this.#isSorted &&= (this.#waiting.at(-1)?.serial ?? 0) < job.serial;
+  #addTimer(key: string, firedIn: Lane | null, callbacks: Done<Reply>[], failure?: string): void {
+    const { gate, schedule } = this.#context;
+    const job = this.#createJob(`timers ${this.#group}`, null, [{ key, method: "timer", bytes: null }], callbacks);
+    job.failure = failure;
+    job.firedIn = firedIn;
+    this.#timerJobs.set(key, job);
+    if (failure === undefined) return gate.enter(job.entrant);
+    // It goes first, or a call of the room would fire the timer again.
+    gate.force(job.entrant);
+    this.#waiting.unshift(job);
+    schedule(this);
+  }
+
+  #addAdmitted(job: Job): void {
     this.#waiting.push(job);
     this.#context.schedule(this);
+  }
+
+  /** The clients should learn at once that they must ask another node. */
+  #skipGate(): void {
+    const jobsOfSessions = [...this.#bySession.values()].flatMap(({ byNumber }) => [...byNumber.values()]);
+    for (const job of [...jobsOfSessions, ...this.#timerJobs.values()]) {
+      if (job.entrant.state !== "waiting") continue;
+      this.#context.gate.force(job.entrant);
+      this.#waiting.push(job);
+    }
+    this.#waiting.sort((one, other) => one.entrant.work.serial - other.entrant.work.serial);
+  }
+
+  #sendBack(job: Job): void {
+    if (job.isAbandoned) this.#drop(job);
+    else this.#context.gate.enqueue(job.entrant);
+  }
+
+  /** The outcome is unknown, because another copy may have been applied. The `settle` tells. */
+  #drop(job: Job): void {
+    this.#end(job, new QuorateError("OVERLOADED", "unknown", "the client has given up this call"));
   }
 
   /** Returns false if the job must wait: for outcomes that its rooms have under way, or for the disk. */
@@ -168,10 +279,20 @@ export class GroupRuns {
     read: (key: string) => AppliedRoom | undefined,
     afterwards: (() => void)[],
   ): boolean {
-    const { pool, health, guesses, clock, explainLack } = this.#context;
-    const { submission, calls } = job;
-    job.isSlow ||= job.failure === undefined && calls.some(({ key, method }) => health.isSlow(key, method));
-    const runner = pool.get(leadership.deploy, job.isSlow);
+    const { pool, gate, health, guesses, explainLack } = this.#context;
+    const { submission, calls, entrant } = job;
+    const lane = entrant.state === "held" ? this.#findLane(job) : entrant.lane;
+    if (
+      lane !== "fast" &&
+      job.firedIn !== null &&
+      lane !== job.firedIn &&
+      lane === health.laneOf(calls[0]!.key, "timer")
+    ) {
+      // `DueTimers` fires it again, within the limit of that lane.
+      afterwards.push(() => this.#end(job, null));
+      return true;
+    }
+    const runner = pool.get(leadership.deploy, lane);
     if (runner.isEnded) return afterwards.push(() => this.#end(job, explainLack(runner, runner.failure))) > 0;
     // No outcome would reveal a wrong guess in which the timer has fired.
     const lacksState = (guess: Guess): boolean => submission === null || guess.runner !== runner;
@@ -183,6 +304,8 @@ export class GroupRuns {
       (applied ??= new Map()).set(guess, read(guess.key));
     }
     if (applied !== null && [...applied.values()].includes(undefined)) return false;
+    if (entrant.state === "held") gate.force(entrant);
+    job.isSlow = lane === "slow";
     const steps = job.guesses.map((guess, index): Step => {
       const room = applied?.get(guess);
       guess.open++;
@@ -201,14 +324,12 @@ export class GroupRuns {
     const { deploy, dateMs, resultBytesMax } = leadership;
     const task = {
       message: ["call", deploy.id, dateMs, resultBytesMax, TIMER_RETRY_MS.value, steps] as const,
+      expectedMs: entrant.costMs,
       answered: (answer: unknown, tookMs: number) => this.#submitOutcomes(job, answer as CallAnswer, tookMs),
-      lost: (loss: Loss) => this.#handleLoss(job, loss, runner, leadership),
+      lost: (loss: Loss) =>
+        loss.kind === "handed-back" ? this.#takeBack(job, steps) : this.#handleLoss(job, loss, runner, leadership),
     };
-    runner.add(
-      task,
-      clock.nowMs(),
-      applied === null ? 0 : steps.reduce((sum, step) => sum + (step[1]?.length ?? 0), 0),
-    );
+    runner.add(task, applied === null ? 0 : steps.reduce((sum, step) => sum + (step[1]?.length ?? 0), 0));
     return true;
   }
 
@@ -223,10 +344,11 @@ export class GroupRuns {
   }
 
   #submitOutcomes(job: Job, [firings, outcomes, hasChanged, slots]: CallAnswer, tookMs: number): void {
-    const { guesses, health } = this.#context;
-    const { submission, calls } = job;
+    const { gate, guesses, health } = this.#context;
+    const { submission, calls, entrant } = job;
+    gate.finish(entrant, tookMs);
     for (let step = 0; step < slots.length; step++) guesses.update(job.guesses[step]!, ...slots[step]!);
-    if (job.isSlow) health.noteTime(calls[0]!.key, calls[0]!.method, tookMs);
+    health.noteTime(calls[0]!.key, calls[0]!.method, entrant.lane, tookMs);
     if (submission === null) return this.#submitTimer(job, firings[0]);
     // A full disk takes what frees space, so it must also take the timer that has to go first.
     const freesSpace = firings.length > 0 && outcomes.every((outcome) => outcomeCodec.decode(outcome).growth < 0);
@@ -242,6 +364,7 @@ export class GroupRuns {
   #submitAsItIs(job: Job): void {
     if (job.submission === null) return this.#end(job, null);
     const { request, releasedTo, machine, command } = job.submission;
+    this.#context.gate.leave(job.entrant);
     for (const guess of job.guesses) guess.open++;
     this.#served.submit(request, releasedTo, machine, command, (error, reply) =>
       this.#settle(job, false, error, reply),
@@ -251,13 +374,22 @@ export class GroupRuns {
   #settle(job: Job, hasChanged: boolean, error: QuorateError | null, reply: Reply): void {
     const isStale = error?.code === "TOO_STALE";
     this.#close(job.guesses, isStale || (error !== null && hasChanged));
+    if (error?.code === "SESSION_ENDED") this.#skipRuns(job.submission!.request.session);
     if (!isStale) return this.#end(job, error, reply);
     this.#context.clock.reached?.("outcome-stale");
     this.#runAgain(job);
   }
 
+  /** The log refuses the other calls of a session that has ended, also without their outcomes. */
+  #skipRuns(session: number): void {
+    const ofSession = this.#bySession.get(session)!;
+    if (ofSession.hasEnded) return;
+    ofSession.hasEnded = true;
+    for (const job of ofSession.byNumber.values()) if (job.entrant.state === "waiting") this.#submitAsItIs(job);
+  }
+
   #runAgain(job: Job): void {
-    if (++job.runs < RUNS_MAX && job.obstacle?.code !== "DISK_FULL") return this.#enqueue(job);
+    if (++job.runs < RUNS_MAX && job.obstacle?.code !== "DISK_FULL") return this.#sendBack(job);
     const message = `${nameRoom(job.calls[0]!.key)} has changed each time that its method ran. Try again`;
     this.#end(
       job,
@@ -293,6 +425,7 @@ export class GroupRuns {
   }
 
   #moveTimer(job: Job, state: Uint8Array, { deploy, dateMs }: Leadership): void {
+    this.#context.gate.leave(job.entrant);
     this.#context.guesses.drop(job.guesses[0]!);
     const room = state.length === 0 ? null : (decodeSealed(state) as StampedRoom);
     if (!isDue(room, dateMs)) return this.#submitTimer(job, undefined);
@@ -300,19 +433,27 @@ export class GroupRuns {
     this.#submitTimer(job, [0, encodeFiring(room, moved, { deploy: deploy.id, dateMs }, []), job.failure!, false]);
   }
 
+  /** The runner still has its guesses, except those that the task should have brought. */
+  #takeBack(job: Job, steps: readonly Step[]): void {
+    for (const [index, guess] of job.guesses.entries()) this.#close([guess], steps[index]![1] !== null);
+    this.#sendBack(job);
+  }
+
   #handleLoss(job: Job, loss: Loss, runner: Runner, { deploy, dateMs }: Leadership): void {
-    const { health, explainLack } = this.#context;
+    const { gate, health, explainLack } = this.#context;
     this.#close(job.guesses, true);
     if (loss.kind === "unavailable") return this.#end(job, explainLack(runner, loss.why));
-    if (loss.kind === "bystander") return this.#enqueue(job);
+    if (loss.kind !== "stopped") return this.#sendBack(job);
+    if (loss.isCertain) gate.finish(job.entrant, runner.callMsMax);
+    else gate.leave(job.entrant);
     const { submission } = job;
     const isTimer = loss.step < 0 || submission === null;
     const { key, method } = job.calls[loss.step < 0 ? -1 - loss.step : loss.step]!;
-    if (health.mayRetry(job, loss, key, isTimer ? "timer" : method)) return this.#enqueue(job);
+    if (health.mayRetry(job, loss, key, isTimer ? "timer" : method)) return this.#sendBack(job);
     if (isTimer) {
       this.#addTimer(
         key,
-        job.serial - 1 / 2,
+        null,
         job.callbacks.splice(0, submission === null ? 1 : 0),
         `it was stopped, because ${loss.why}`,
       );
@@ -337,17 +478,18 @@ export class GroupRuns {
 
   #end(job: Job, error: QuorateError | null, reply?: Reply): void {
     const { submission } = job;
+    this.#context.gate.leave(job.entrant);
     if (submission !== null) {
-      this.#byRequest.delete(idOf(submission.request));
+      const { session, number } = submission.request;
+      const { byNumber } = this.#bySession.get(session)!;
+      byNumber.delete(number);
+      if (byNumber.size === 0) this.#bySession.delete(session);
+      this.#commands--;
       this.#bytes -= submission.command.length;
-    }
+    } else if (this.#timerJobs.get(job.calls[0]!.key) === job) this.#timerJobs.delete(job.calls[0]!.key);
     for (const guess of job.guesses) this.#context.guesses.release(guess);
     // The log may have a second copy of an outcome that it has found stale once (rule 24).
     const isUncertain = error !== null && job.runs > 0 && error.detail["revision"] === undefined;
     for (const done of job.callbacks) done(isUncertain ? unsettled(error, "unknown") : error, reply!);
   }
-}
-
-function idOf({ session, number }: RequestId): string {
-  return `${session} ${number}`;
 }

@@ -1,34 +1,30 @@
 import {
   APP_MACHINE,
   type AppNode,
-  baseOf,
   CODE_MACHINE,
   type CodeMachineDefinition,
-  type Loss,
   nameRoom,
-  NO_BYTES,
-  type ReadAnswer,
   type RoomRead,
   type Runner,
-  valueOfRead,
 } from "@quorate/app";
-import { decodeCbor, encodeCbor, QuorateError, weightOf } from "@quorate/base";
+import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import { type GroupReplica, random48Bits, type Replica } from "@quorate/log";
-import { encodeSealed, type MachineFault, TIMER_DUE } from "@quorate/machine";
+import { findSettledNumber, type MachineFault, Reader, TIMER_DUE } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";
-import { type Attempts, CodeHealth } from "./code-health.ts";
+import { CodeHealth } from "./code-health.ts";
 import { findCalls } from "./find-calls.ts";
 import { GroupRuns, type GroupRunsContext } from "./group-runs.ts";
 import { Guesses } from "./guesses.ts";
+import { RoomReads } from "./room-reads.ts";
+import { RunnerGate } from "./runner-gate.ts";
+import { RunnerLoad } from "./runner-load.ts";
 import { RUNNER_LIMITS, type RunnerLimits, RunnerPool } from "./runner-pool.ts";
 
 /** A decoded state takes several times its weight, and a runner also needs memory for its work. */
 const GUESS_SHARE = 1 / 16;
-/** A runner keeps a heavier state for the next read. */
-const KEPT_WEIGHT_MIN = 2_048;
 /** A strong read waits this long for a timer that is due, and asks again so often. */
 const TIMER_WAIT = { totalMs: 1_000, pollMs: 10 };
 const HAND_OVER_PAUSE_MS = 60_000;
@@ -46,6 +42,7 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
   readonly #context: NodeRunsContext;
   /** Null if the node does not allow deploys. */
   readonly #shared: GroupRunsContext | null = null;
+  readonly #reads: RoomReads | null = null;
   readonly #groups = new Map<number, GroupRuns>();
   /** The groups whose jobs may begin at the end of this turn; null if nothing is planned for it. */
   #scheduled: Set<GroupRuns> | null = null;
@@ -70,12 +67,19 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
         onLog,
         onLost: (why) => health.noteLoss(why),
       }),
+      gate: new RunnerGate(context.clock, new RunnerLoad(context), () => this.#schedule()),
       guesses: new Guesses(GUESS_SHARE * limits.runnerBytesMax),
       nextNonce: () => ++nonce,
       schedule: (runs) => this.#schedule().add(runs),
       explainLack: (runner, why) => this.#explainLack(runner, why),
       onTimerFailed: (group, key, reason) => this.#reportFault(group, "advance", key, new Error(reason)),
     };
+    this.#reads = new RoomReads({
+      ...this.#shared,
+      runsOf: (group) => this.#groups.get(group),
+      wake: () => this.#schedule(),
+      onQueryFailed: (group, key, reason) => this.#reportFault(group, "query", key, new Error(reason)),
+    });
   }
 
   serve(replica: Replica, served: ServedReplica): ServedReplica {
@@ -91,6 +95,8 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
     return {
       ...served,
       submit: (request, releasedTo, machine, command, done) => {
+        const settled = findSettledNumber(machine, command);
+        if (settled !== 0) runs.abandon(request.session, settled);
         const found = findCalls(machine, command);
         if (found === "forged") {
           const error = new QuorateError("BAD_COMMAND", "not-applied", "a room takes calls, not their outcomes");
@@ -105,7 +111,7 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
   }
 
   status(): StatusFields {
-    return this.#shared === null ? {} : this.health.status();
+    return this.#shared === null ? {} : { ...this.health.status(), ...this.#shared.gate.status() };
   }
 
   async close(): Promise<void> {
@@ -125,61 +131,8 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
     return this.#shared!.pool.tryToLoad(code);
   }
 
-  async read(group: number, read: RoomRead): Promise<unknown> {
-    const { key, name } = read;
-    const attempts = { isSlow: this.health.isSlow(key, name), deaths: 0 };
-    for (;;) {
-      const runner = this.#shared!.pool.get(read.deploy, attempts.isSlow);
-      if (runner.isEnded) throw this.#explainLack(runner, runner.failure);
-      const result = await this.#ask(runner, group, read, attempts);
-      if (!("kind" in result)) {
-        if (result[0] === "fault") this.#reportFault(group, "query", key, new Error(String(result[1])));
-        return valueOfRead(result);
-      }
-      if (result.kind === "unavailable") throw this.#explainLack(runner, result.why);
-      if (result.kind === "bystander" || this.health.mayRetry(attempts, result, key, name)) continue;
-      const message = `"${name}" of ${nameRoom(key)} was stopped, because ${result.why}`;
-      this.#reportFault(group, "query", key, new Error(message));
-      throw new QuorateError("MACHINE_FAULT", "not-applied", message);
-    }
-  }
-
-  #ask(runner: Runner, group: number, read: RoomRead, { isSlow }: Attempts): Promise<ReadAnswer | Loss> {
-    const { stored, key, name, dateMs, request } = read;
-    const [slot, isKept] = isSlow ? [0, false] : this.#keep(runner, group, read);
-    const encodeState = (): Uint8Array => (stored === null ? NO_BYTES : new Uint8Array(encodeSealed(stored)));
-    this.#schedule();
-    return new Promise((resolve) => {
-      const answered = (answer: unknown, tookMs: number): void => {
-        if (isSlow) this.health.noteTime(key, name, tookMs);
-        resolve(answer as ReadAnswer);
-      };
-      const task = {
-        // Until then, all waiting reads share the state of the replica.
-        get message() {
-          const [state, base] = [isKept ? null : encodeState(), slot === 0 ? 0 : baseOf(stored)];
-          return ["read", slot, state, base, key, dateMs, request] as const;
-        },
-        answered,
-        lost: resolve,
-      };
-      runner.add(task, this.#context.clock.nowMs());
-    });
-  }
-
-  /** Returns the slot in which the runner keeps a large state, and whether it has the state already. */
-  #keep(runner: Runner, group: number, { stored, key }: RoomRead): readonly [slot: number, isKept: boolean] {
-    const [{ guesses }, runs] = [this.#shared!, this.#groups.get(group)];
-    if (runs === undefined || weightOf(stored) < KEPT_WEIGHT_MIN) return [0, false];
-    // While the guess is ahead of the log, reads share a second slot.
-    const guess = guesses.use((runs.guesses.get(key)?.open ?? 0) > 0 ? runs.readStates : runs.guesses, key);
-    const isKept = guess.runner === runner && guess.base === baseOf(stored);
-    if (guess.runner !== runner) guesses.drop(guess);
-    guess.runner = runner;
-    guesses.update(guess, baseOf(stored), weightOf(stored));
-    const { slot } = guess;
-    guesses.release(guess);
-    return [slot, isKept];
+  read(group: number, read: RoomRead): Promise<unknown> {
+    return this.#reads!.read(group, read);
   }
 
   /** A timer may be postponed or stopped, so the read goes ahead after a while. */
@@ -191,13 +144,9 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
       const untilMs = Math.min(endMs, clock.nowMs() + TIMER_WAIT.totalMs);
       if (clock.nowMs() < untilMs)
         return void clock.after(TIMER_WAIT.pollMs, () => this.#readAfterTimer(served, read, untilMs));
-      served.read(
-        level,
-        minRevision,
-        machine,
-        encodeCbor({ ...(decodeCbor(query) as object), ignoresTimer: true }),
-        done,
-      );
+      const despiteTimer = encodeCbor({ ...(decodeCbor(query) as object), ignoresTimer: true });
+      Reader.of(query)?.waitFor(despiteTimer);
+      served.read(level, minRevision, machine, despiteTimer, done);
     });
   }
 
@@ -206,9 +155,18 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
     if (this.#scheduled !== null) return this.#scheduled;
     const groups = (this.#scheduled = new Set<GroupRuns>());
     const { clock, bugs } = this.#context;
+    const dispatch = (): void => {
+      const due = [...groups];
+      groups.clear();
+      for (const runs of due) bugs.guard("runs", () => runs.dispatch());
+    };
     clock.endOfTurn(() => {
+      // A job that has passed the gate in this turn must meet the earlier ones that have come back to it.
+      dispatch();
+      bugs.guard("runs", () => this.#reads!.enterNew());
+      bugs.guard("runs", () => this.#shared!.gate.admit());
       this.#scheduled = null;
-      for (const runs of groups) bugs.guard("runs", () => runs.dispatch());
+      dispatch();
       bugs.guard("runs", () => this.#shared!.pool.flush());
     });
     return groups;

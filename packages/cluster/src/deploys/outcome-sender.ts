@@ -1,5 +1,5 @@
 import { APP_MACHINE, commandOf, NO_BYTES, outcomeCodec } from "@quorate/app";
-import { crc32c, encodeCbor, QuorateError, type RequestId } from "@quorate/base";
+import { crc32c, encodeCbor, type QueuedRequestId, QuorateError, type RequestId } from "@quorate/base";
 import type { Done } from "@quorate/log";
 import type { OutcomePiece, Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
@@ -40,7 +40,7 @@ export class OutcomeSender {
     const { served, bugs, commandBytesMax } = this.#context;
     const command = envelope.rebuild(outcomes.map(([key, outcome]) => commandOf(key, outcome)));
     if (command.length <= commandBytesMax())
-      return served.submit(envelope.request, envelope.releasedTo, envelope.machine, command, done);
+      return served.submit(inLane(envelope.request), envelope.releasedTo, envelope.machine, command, done);
     this.#lastUpload = this.#lastUpload
       .then(() => this.#sendInPieces(envelope, outcomes))
       .then(
@@ -85,7 +85,7 @@ export class OutcomeSender {
   #submit(envelope: Envelope, commands: readonly Uint8Array[]): Promise<Reply> {
     const { request, releasedTo, machine } = envelope;
     return new Promise((resolve, reject) =>
-      this.#context.served.submit(request, releasedTo, machine, envelope.rebuild(commands), (error, reply) =>
+      this.#context.served.submit(inLane(request), releasedTo, machine, envelope.rebuild(commands), (error, reply) =>
         error === null ? resolve(reply) : reject(error),
       ),
     );
@@ -95,6 +95,11 @@ export class OutcomeSender {
     const request = { session: 0, number: this.#context.nextNonce() };
     return { request, releasedTo: 0, machine: APP_MACHINE, rebuild: ([command]) => command! };
   }
+}
+
+/** Outcomes build on each other across sessions, so the log must not reorder them. */
+function inLane({ session, number }: RequestId): QueuedRequestId {
+  return { session, number, lane: "outcomes" };
 }
 
 /** Returns a copy of an error that no client takes for the stored result of its request. */

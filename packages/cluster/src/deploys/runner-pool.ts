@@ -14,7 +14,7 @@ export interface RunnerLimits {
 
 export const RUNNER_LIMITS: RunnerLimits = defaultLimits("runners");
 
-/** A call that needs more CPU time runs again in the second runner (deploy rule 21). */
+/** A call that needs more CPU time runs again in the slow runner (deploy rule 21). */
 export const FAST_MS_MAX = 250;
 const LOAD_MS_MIN = 5_000;
 /** A bundle that has not loaded is tried again after this time. */
@@ -31,10 +31,16 @@ export interface RunnerPoolContext extends NodeContext {
   readonly onLost: (why: string) => void;
 }
 
-interface Bundle {
+/**
+ * Which runner of a bundle takes a call (deploy rule 21). `trial` has the limit of `fast`, and takes the calls of a
+ * function that was slow in other rooms.
+ */
+export type Lane = "fast" | "trial" | "slow";
+
+export const LANES: readonly Lane[] = ["fast", "trial", "slow"];
+
+interface Bundle extends Record<Lane, Runner | null> {
   readonly code: string;
-  fast: Runner | null;
-  slow: Runner | null;
 }
 
 /** Starts and ends the runners of a node. Each bundle gets its own, so that no two share their globals. */
@@ -52,10 +58,10 @@ export class RunnerPool {
   }
 
   /** Returns a runner that has ended only if its bundle does not load, or the node stops. */
-  get(deploy: Deploy, isSlow: boolean): Runner {
+  get(deploy: Deploy, lane: Lane): Runner {
     let bundle = this.#byDeploy.get(deploy);
     if (bundle === undefined) this.#byDeploy.set(deploy, (bundle = this.#find(deploy.code)));
-    return this.#runnerOf(bundle, isSlow ? "slow" : "fast");
+    return this.#runnerOf(bundle, lane);
   }
 
   /** See `AppNode.tryToLoad`. */
@@ -65,14 +71,15 @@ export class RunnerPool {
   }
 
   flush(): void {
-    for (const { fast, slow } of this.#bundles) {
+    for (const { fast, trial, slow } of this.#bundles) {
       fast?.flush();
+      trial?.flush();
       slow?.flush();
     }
   }
 
   close(): void {
-    for (const { fast, slow } of this.#bundles) for (const runner of [fast, slow]) runner?.close();
+    for (const bundle of this.#bundles) for (const lane of LANES) bundle[lane]?.close();
   }
 
   #find(code: string): Bundle {
@@ -80,12 +87,12 @@ export class RunnerPool {
     if (known !== undefined) return known;
     const usedMs = ({ fast }: Bundle): number => fast?.usedMs ?? -1;
     const earlier = this.#bundles.toSorted((one, other) => usedMs(other) - usedMs(one)).slice(EARLIER_BUNDLES_MAX);
-    for (const { fast, slow } of earlier) for (const runner of [fast, slow]) if (runner?.isIdle) runner.close();
-    this.#bundles.push({ code, fast: null, slow: null });
+    for (const bundle of earlier) for (const lane of LANES) if (bundle[lane]?.isIdle) bundle[lane].close();
+    this.#bundles.push({ code, fast: null, trial: null, slow: null });
     return this.#bundles.at(-1)!;
   }
 
-  #runnerOf(bundle: Bundle, lane: "fast" | "slow"): Runner {
+  #runnerOf(bundle: Bundle, lane: Lane): Runner {
     const { clock, seed, signal, limits, start, onLog, onLost } = this.#context;
     const last = bundle[lane];
     if (last !== null && !last.isEnded) return last;
@@ -103,7 +110,7 @@ export class RunnerPool {
         findsLine: lane === "slow",
       },
       firstStamp: random48Bits(seed, `stamps ${++this.#started}`),
-      waitMsMax: lane === "slow" ? 2 * methodMsMax : undefined,
+      runsAlone: lane === "slow",
       onLog,
       onLost,
     }));
@@ -116,7 +123,7 @@ export class RunnerPool {
     const nowMs = this.#context.clock.nowMs();
     const latestMs = Math.max(...this.#bundles.map(({ fast }) => fast?.usedMs ?? -Infinity));
     for (const bundle of this.#bundles) {
-      for (const lane of ["fast", "slow"] as const) {
+      for (const lane of LANES) {
         const runner = bundle[lane];
         const idleMsMax = lane === "fast" && runner?.usedMs === latestMs ? IDLE_MS.latest : IDLE_MS.other;
         if (runner === null || !runner.isIdle || nowMs - runner.usedMs < idleMsMax) continue;
@@ -124,7 +131,7 @@ export class RunnerPool {
         bundle[lane] = null;
       }
     }
-    this.#bundles = this.#bundles.filter(({ fast, slow }) => fast !== null || slow !== null);
+    this.#bundles = this.#bundles.filter((bundle) => LANES.some((lane) => bundle[lane] !== null));
     this.#byDeploy = new WeakMap();
     return this.#bundles.length === 0 ? IDLE : IDLE_MS.other;
   }

@@ -4,6 +4,7 @@ export type WarningKind =
   | "effect-failed"
   | "room-log"
   | "method-slow"
+  | "runner-busy"
   | "runner-lost"
   | "history-shortened"
   | "history-not-shortened"

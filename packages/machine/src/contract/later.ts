@@ -1,3 +1,5 @@
+import type { Reader } from "./reader.ts";
+
 /** Returns a value, or throws its error. */
 export type Take<T> = () => T;
 
@@ -9,10 +11,14 @@ export class Later<T> {
   /** The reader replaces this. */
   onEnd(_take: Take<T>): void {}
 
+  /** The producer may replace this. It is called in the same turn, if a client waits for the answer. */
+  onReader(_reader: Reader): void {}
+
   /** `next` runs when the reader takes the value. */
   map<U>(next: (take: Take<T>) => U): Later<U> {
     const mapped = new Later<U>();
     this.onEnd = (take) => mapped.onEnd(() => next(take));
+    mapped.onReader = (reader) => this.onReader(reader);
     return mapped;
   }
 }
@@ -36,5 +42,8 @@ export function allKnown<T>(values: readonly Soon<T>[]): Soon<readonly T[]> {
     };
     return () => undefined as never;
   });
+  all.onReader = (reader) => {
+    for (const value of values) if (value instanceof Later) value.onReader(reader);
+  };
   return all;
 }

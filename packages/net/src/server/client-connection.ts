@@ -1,6 +1,6 @@
 import { IdMap, QuorateError } from "@quorate/base";
 import type { ClientFrame, NodeEndpoint, ServerFrame } from "@quorate/client";
-import { isUrgent, type Reply } from "@quorate/machine";
+import { isUrgent, Reader, type Reply } from "@quorate/machine";
 import { decodeClientFrames, decodeClientHello, encodeServerFrames, encodeServerHello } from "../codec/index.ts";
 import { CloseCode, checkClientHello, toFailure, toRefusal } from "../handshake.ts";
 import { countRequestBytes } from "../request-bytes.ts";
@@ -12,6 +12,11 @@ import { ClientWatches } from "./client-watches.ts";
 
 type NodeRequestFrame = Extract<ClientFrame, { kind: "node-request" }>;
 type ReadFrame = Extract<RequestFrame, { kind: "read" }>;
+
+/** Only the reads of deployed rooms wait in a queue for long, so no other read pays for a `Reader`. */
+const APP_MACHINE = "quorate.app";
+
+let lastConnectionId = 0;
 
 /** The reply to requests without a result. */
 const EMPTY_REPLY: Reply = { bytes: new Uint8Array(0), revision: 0, logTimeMs: 0 };
@@ -26,6 +31,7 @@ const EMPTY_REPLY: Reply = { bytes: new Uint8Array(0), revision: 0, logTimeMs: 0
 export class ClientConnection {
   /** The session of the client's last call, by group. */
   readonly sessions: Map<number, number> = new Map();
+  readonly #id = ++lastConnectionId;
   readonly #port: PortContext;
   readonly #socket: Socket;
   readonly #writer: TurnWriter<ServerFrame>;
@@ -37,6 +43,8 @@ export class ClientConnection {
   #inFlightBytes = 0;
   /** Ids in `#inFlight` of requests that the client has cancelled. */
   readonly #cancelled = new Set<number>();
+  /** By the id in `#inFlight`. */
+  readonly #readers = new Map<number, Reader>();
   /**
    * Reads whose replies did not fit into the send queue, with the size of each reply. They run
    * again once the send queue is empty.
@@ -248,6 +256,7 @@ export class ClientConnection {
         return this.#watches.extendWindow(frame.id, frame.bytes);
       case "cancel":
         if (this.#inFlight.has(frame.id)) this.#cancelled.add(frame.id);
+        this.#readers.get(frame.id)?.giveUp();
         return this.#watches.close(frame.id);
       case "status":
         return this.#writer.write({ kind: "status", id: frame.id, status: this.#port.status() });
@@ -306,6 +315,11 @@ export class ClientConnection {
   }
 
   #read(frame: ReadFrame, replica: ServedReplica): void {
+    if (frame.machine === APP_MACHINE) {
+      const reader = new Reader(this.#id);
+      reader.waitFor(frame.query);
+      this.#readers.set(frame.id, reader);
+    }
     replica.read(frame.level, frame.minRevision, frame.machine, frame.query, (error, reply) => {
       const isQueueFull = this.#writer.queuedBytes > this.#port.limits.readHighWaterBytes;
       if (error === null && isQueueFull && frame.id !== this.#overdueRead) {
@@ -389,6 +403,7 @@ export class ClientConnection {
     const bytes = this.#inFlight.delete(id);
     if (bytes === undefined) return false;
     this.#inFlightBytes -= bytes;
+    if (this.#readers.size > 0) this.#readers.delete(id);
     return !this.#cancelled.delete(id);
   }
 
@@ -431,6 +446,8 @@ export class ClientConnection {
     this.#inFlight.clear();
     this.#cancelled.clear();
     this.#delayedReads = [];
+    for (const reader of this.#readers.values()) reader.giveUp();
+    this.#readers.clear();
     this.#watches.closeAll();
     this.#port.removeConnection(this);
   }

@@ -1,7 +1,7 @@
 import { type Clock, type Code, QuorateError, type RequestId } from "@quorate/base";
 import type { ClientFrame, ErrorFrame, Link, ResponseHandler, Route, ServerFrame } from "@quorate/client";
 import type { Done, SnapshotChunk } from "@quorate/log";
-import { isUrgent, type ReadLevel, type Reply } from "@quorate/machine";
+import { isUrgent, Reader, type ReadLevel, type Reply } from "@quorate/machine";
 import type { Counters } from "../counters.ts";
 import type { NodeLink } from "./node-link.ts";
 import type { ServedReplica, ServedWatcher } from "./port-context.ts";
@@ -88,7 +88,7 @@ export class RoutedReplica implements ServedReplica {
     this.#replica.read(level, minRevision, machine, query, (error, reply) => {
       if (!this.#canLeaderServe(error)) return done(error, reply);
       const read = { kind: "read", level, minRevision, machine, query } as const;
-      this.#passRequest(query.length, null, (id) => ({ ...read, ...this.#route, id }), done);
+      this.#passRequest(query.length, null, (id) => ({ ...read, ...this.#route, id }), done, Reader.of(query));
     });
   }
 
@@ -155,6 +155,7 @@ export class RoutedReplica implements ServedReplica {
     request: RequestId | null,
     createFrame: (id: number) => ClientFrame,
     done: Done<Reply>,
+    reader?: Reader,
   ): void {
     const leader = this.#context.linkTo(this.#otherLeader);
     if (bytes > 0 && leader.unansweredBytes > 0 && leader.unansweredBytes + bytes > UNANSWERED_BYTES_MAX) {
@@ -172,6 +173,9 @@ export class RoutedReplica implements ServedReplica {
       });
       this.#pendingForwards.add(forwarded);
       forwarded.send(createFrame);
+      reader?.onGiveUp(() => {
+        if (this.#pendingForwards.has(forwarded)) forwarded.end("the client has given up");
+      });
     });
   }
 

@@ -96,6 +96,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "effect-failed": WARNING,
   "room-log": { level: "info", text: ({ what }) => what },
   "method-slow": WARNING,
+  "runner-busy": WARNING,
   "runner-lost": WARNING,
   "history-shortened": WARNING,
   "history-not-shortened": WARNING,

@@ -90,6 +90,8 @@ export type NodeEvent =
   | { readonly kind: "room-log"; readonly what: string }
   /** A function of a deployed room needs so much time or memory that its calls run one at a time. */
   | { readonly kind: "method-slow"; readonly what: string }
+  /** Calls of deployed rooms wait long for their runner. The text names the method and the room that use most of its time. */
+  | { readonly kind: "runner-busy"; readonly what: string }
   /** A process that runs deployed code was stopped, has died, or cannot load it. */
   | { readonly kind: "runner-lost"; readonly what: string }
   /** The date of a group is ahead of the clocks, and stands still. */

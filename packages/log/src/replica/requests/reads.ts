@@ -1,5 +1,13 @@
 import { IdMap, QuorateError, reasonOf } from "@quorate/base";
-import { type Composite, KEY_RESERVED, Later, type ReadLevel, type Reply, ROWS_MISSING } from "@quorate/machine";
+import {
+  type Composite,
+  KEY_RESERVED,
+  Later,
+  Reader,
+  type ReadLevel,
+  type Reply,
+  ROWS_MISSING,
+} from "@quorate/machine";
 import type { Engine, ReadAnswer } from "@quorate/paxos";
 import type { Done } from "../../disk/disk.ts";
 import { noLeader, overloaded, tooStale } from "../../errors.ts";
@@ -331,6 +339,8 @@ export class Reads {
   /** The reply has the revision of the state. With a later one, a transaction would miss a change (rule 37). */
   #replyLater(read: PendingRead, later: Later<Uint8Array>, { revision, logTimeMs }: Composite): void {
     this.#laterReads.add(read);
+    const reader = Reader.of(read.query);
+    if (reader !== undefined) later.onReader(reader);
     later.onEnd = (take) => {
       if (!this.#laterReads.delete(read)) return;
       try {
