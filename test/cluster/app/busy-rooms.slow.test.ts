@@ -32,7 +32,13 @@ async function start(t, options = {}) {
     queries: { search: (c, ms) => (work(c, ms), c.state.count) },
     timer: (c) => (work(c, c.state.timerMs), void (c.state.text = "fired")),
   });
-  const app = await startApp(t, { desks }, { nodes: 1, groups: 1, takesTime: true, ...options });
+  const bells = room({
+    name: "bells",
+    state: { hasRung: false },
+    methods: { set: (c) => c.setTimer(c.dateMs) },
+    timer: (c) => void (c.state.hasRung = true),
+  });
+  const app = await startApp(t, { desks, bells }, { nodes: 1, groups: 1, takesTime: true, ...options });
   const { world, cluster } = app;
   const connect = async () => {
     const q = cluster.connect();
@@ -45,7 +51,7 @@ async function start(t, options = {}) {
     await call();
     assert.ok(world.nowMs - beganMs < msMax, `it took ${world.nowMs - beganMs} ms`);
   };
-  return { ...app, desks, runs, connect, assertPrompt, one: await connect(), other: await connect() };
+  return { ...app, desks, bells, runs, connect, assertPrompt, one: await connect(), other: await connect() };
 }
 
 const times = (count, make) => Array.from({ length: count }, (_, index) => make(index));
@@ -86,6 +92,14 @@ for (const name of ["work", "search"])
     await flood;
   });
 
+test("a flood of a method that has never run loses the early turns that it got as a cheap one", async (t) => {
+  const { one, other, world, assertPrompt } = await start(t);
+  const flood = Promise.all(times(100, (id) => one.at(id).work(150)));
+  await world.sleep(200);
+  await assertPrompt(() => other.at("a").work(150), 1_000);
+  await flood;
+});
+
 test("a client that has filled the group's queue does not get another one refused", async (t) => {
   const { one, other, world, assertPrompt } = await start(t, { limits: { waitingCommandsMax: 20 } });
   const burst = Promise.all(times(40, () => one.at("busy").work(150)));
@@ -120,16 +134,16 @@ test("calls that are held behind a slow call of their room neither block the run
   const hanging = assert.rejects(other.at("held").work(-1), { code: "MACHINE_FAULT" });
   await world.sleep(1_000);
   const burst = Promise.all(times(40, () => one.at("held").workToo(100)));
-  while ((await one.at("held").read()).count < 20) await assertPrompt(() => one.at("b").touch());
+  for (let round = 0; round < 16; round++, await world.sleep(500)) await assertPrompt(() => one.at("b").touch());
   assert.deepEqual(await burst, oneTo(40));
   await hanging;
 });
 
 test("calls that wait keep their order across a deploy, and across a runner that is stopped", async (t) => {
-  const { one, other, desks, deploy, world } = await start(t);
+  const { one, other, desks, bells, deploy, world } = await start(t);
   const burst = Promise.all(times(100, () => one.at("busy").work(20)));
   await world.sleep(200);
-  await deploy({ desks });
+  await deploy({ desks, bells });
   await other.at("slow").work(400);
   assert.deepEqual(await burst, oneTo(100));
 });
@@ -145,6 +159,19 @@ test("calls that wait at a leader that steps down go to the next one, and each i
   assert.equal(leader.assembled.status().runnerQueueMs, 0);
 });
 
+test("a call does not wait for the slow runner of a node that no longer leads", async (t) => {
+  const { one, other, cluster, world, assertPrompt } = await start(t, { nodes: 3 });
+  const leader = await cluster.leader(GROUP);
+  await one.at("slow").work(300);
+  const hanging = assert.rejects(other.at("b").work(-1));
+  await world.sleep(1_000);
+  const call = one.at("slow").work(0);
+  await world.sleep(100);
+  leader.replica(GROUP).transferTo(cluster.others(leader)[0].id, () => {});
+  await assertPrompt(() => call, 1_000);
+  await hanging;
+});
+
 test("a read that has waited does not make a later call of its large room run twice", async (t) => {
   const { one, other, runs } = await start(t);
   await one.at("large").fill();
@@ -155,6 +182,16 @@ test("a read that has waited does not make a later call of its large room run tw
   await reads;
   await other.at("large").work(0);
   assert.equal(runs.length, 12);
+});
+
+test("calls that the runner has handed back run only once", async (t) => {
+  const { one, runs } = await start(t);
+  await Promise.all(times(4, (id) => one.at(id).touch()));
+  await one.at("ends the runner").work(400);
+  await Promise.all(times(200, () => one.at("warm").workToo(0)));
+  runs.length = 0;
+  assert.deepEqual(await Promise.all(times(4, (id) => one.at(id).workToo(150))), [2, 2, 2, 2]);
+  assert.equal(runs.length, 4);
 });
 
 test("reads and calls of large rooms get the right states after the runner has handed them back", async (t) => {
@@ -179,20 +216,25 @@ for (const { name, ms } of [
     assert.ok(runs.length < 10, `${runs.length} have run`);
   });
 
-for (const { what, name, ms, runsMax } of [
-  { what: "reads end with its connection", name: "search", ms: 150, runsMax: 5 },
-  { what: "calls end with its session", name: "work", ms: 1_000, runsMax: 10 },
-])
-  test(`if a client closes, its waiting ${what}`, async (t) => {
-    t.after(lowerKnobs({ "sessions.callTtlMs": 4_000 }));
-    const { one, cluster, world, runs } = await start(t);
-    const all = Promise.allSettled(times(40, () => one.at("busy")[name](ms)));
-    await world.sleep(300);
-    await one.q.close();
-    await all;
-    while (cluster.nodes[0].assembled.status().runnerQueueMs > 0) await world.sleep(1_000);
-    assert.ok(runs.length <= runsMax, `${runs.length} have run`);
-  });
+test("the waiting reads of a connection end with it, so only the copies that its client sends again run", async (t) => {
+  const { one, world, runs } = await start(t);
+  const reads = Promise.all(times(30, () => one.at("busy").search(150)));
+  await world.sleep(300);
+  world.resetConnections(one.q);
+  await reads;
+  assert.ok(runs.length <= 33, `${runs.length} have run`);
+});
+
+test("the waiting calls of a client that has closed end with its session", async (t) => {
+  t.after(lowerKnobs({ "sessions.callTtlMs": 4_000 }));
+  const { one, cluster, world, runs } = await start(t);
+  const calls = Promise.allSettled(times(40, () => one.at("busy").work(1_000)));
+  await world.sleep(300);
+  await one.q.close();
+  await calls;
+  while (cluster.nodes[0].assembled.status().runnerQueueMs > 0) await world.sleep(1_000);
+  assert.ok(runs.length <= 10, `${runs.length} have run`);
+});
 
 for (const name of ["work", "search"])
   test(`${name} that hangs in some rooms delays neither its good calls nor other methods`, async (t) => {
@@ -208,6 +250,25 @@ for (const name of ["work", "search"])
     }
     await Promise.all([first, more]);
   });
+
+test("more timers that hang than may be under way do not stop the timers of other rooms", async (t) => {
+  const { one, bells, world } = await start(t);
+  await Promise.all(times(1_200, (id) => one.at(id).later(-1)));
+  await world.sleep(4_000);
+  const bell = one.q.room(bells).at("a");
+  await bell.set();
+  await world.sleep(1_000);
+  assert.deepEqual(await one.q.room(bells).at("a", { level: "stale" }).read(), { hasRung: true });
+});
+
+test("a method whose time depends on the room is cheap in the other rooms of the same client", async (t) => {
+  const { one, world, assertPrompt } = await start(t);
+  await Promise.all([one.at("busy").work(150), one.at("quiet").work(0)]);
+  const burst = Promise.all(times(40, () => one.at("busy").work(150)));
+  await world.sleep(500);
+  await assertPrompt(() => Promise.all(times(100, () => one.at("quiet").work(0))), 1_000);
+  await burst;
+});
 
 test("a method that is slow in every room stops ending runners", async (t) => {
   const { one, cluster } = await start(t);
