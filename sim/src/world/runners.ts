@@ -5,10 +5,10 @@ import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { withRoomGlobals } from "./room-globals.ts";
 
 export const UNLOADABLE = "a fault keeps it from loading";
-/** Only this reason may fail a healthy call: the second runner of a node has died at least twice (deploy rule 21). */
+/** Only this reason may fail a healthy call: the slow runner of a node has died at least twice (deploy rule 21). */
 export const KILLED_AGAIN = "a fault has killed it again";
 
-/** Longer than the first runner allows. */
+/** Longer than the fast runner allows. */
 const SLOW_CALL_MS = 260;
 const START_MS_MAX = 10;
 /** One call of so many takes up to this time, so that the log overtakes it, and its batch is answered in parts. */
@@ -26,9 +26,9 @@ export class RunnerFaults {
   isUnloadable = false;
   /** When a fault last killed a runner, by the clock of the process. */
   killedMs: number = -Infinity;
-  /** How often a fault has killed the second runner. */
+  /** How often a fault has killed the slow runner. */
   slowKills = 0;
-  /** The room of the call that was too slow, until the second runner has it. */
+  /** The room of the call that was too slow, until the slow runner has it. */
   slowKey: string | null = null;
   readonly living: Set<{ kill(): void }> = new Set();
 }

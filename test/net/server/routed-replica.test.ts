@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { type CallFrame, type ClientFrame, DIRECT_ROUTE, type ServerFrame } from "@quorate/client";
 import type { Relay } from "@quorate/log";
+import { Reader } from "@quorate/machine";
 import { type ClientPort, createClientPort, type NetLimits } from "@quorate/net";
 import type { Listener } from "@quorate/net/node";
 import { decodeServerFrames, encodeClientFrames, encodeClientHello } from "@quorate/net/codec";
@@ -97,6 +98,16 @@ test("an error of the leader comes back with its outcome, its leader, and whethe
     { ...frame, id: 3, code: "BURNT", outcome: "not-applied", settled: true, message: "burnt", leader: 2 },
   ]);
   assert.equal(leader.asked.length, 3);
+});
+
+test("the leader learns that a client has cancelled a read of a room that was passed on", async () => {
+  const { own, leader, send } = await connectBehind();
+  send({ kind: "read", id: 1, ...ON, level: "stale", minRevision: 0, machine: "quorate.app", query: Uint8Array.of(1) });
+  await until(() => own.asked.length === 1);
+  own.asked[0]!.done(new QuorateError("TOO_STALE", "not-applied", "at revision 4"), undefined as never);
+  await until(() => leader.asked.length === 1);
+  send({ kind: "cancel", id: 1 });
+  await until(() => Reader.of(leader.asked[0]!.bytes)!.hasGivenUp);
 });
 
 test("a watch goes to the leader if this replica lags, and its revisions are those of the leader", async () => {

@@ -6,47 +6,46 @@ const CALL_MS_MIN = 0.01;
 const DETAIL_MS_MIN = 1;
 /** The weight of the latest time in a moving average. */
 const LATEST_WEIGHT = 1 / 4;
-const ENTRIES_MAX = 10_000;
+const ENTRIES_MAX = 1_000;
+
+/** Moving averages of one method. */
+interface Times {
+  ms: number;
+  readonly byRoom: Map<string, number>;
+  readonly byCaller: Map<string, number>;
+}
 
 /**
  * Predicts the time of a call. That may depend on the state or on the input, so the recent time of the method in the
  * same room counts first, then that for the same caller, and then that of the method everywhere.
  */
 export class MethodTimes {
-  readonly #byMethod = new Map<string, number>();
-  readonly #byRoom = new Map<string, number>();
-  readonly #byCaller = new Map<string, number>();
+  readonly #byMethod = new Map<string, Times>();
 
   estimate(method: string, key: string, caller: string): number {
-    const ms =
-      findDetail(this.#byRoom, method, key) ?? findDetail(this.#byCaller, method, caller) ?? this.#byMethod.get(method);
-    return Math.max(CALL_MS_MIN, ms ?? UNKNOWN_MS);
+    const times = this.#byMethod.get(method);
+    if (times === undefined) return UNKNOWN_MS;
+    return Math.max(CALL_MS_MIN, times.byRoom.get(key) ?? times.byCaller.get(caller) ?? times.ms);
   }
 
   note(method: string, key: string, caller: string, ms: number): void {
-    const usualMs = addTime(this.#byMethod, method, ms);
-    const isCheap = ms < DETAIL_MS_MIN && usualMs < DETAIL_MS_MIN;
-    noteDetail(this.#byRoom, method, key, ms, isCheap);
-    noteDetail(this.#byCaller, method, caller, ms, isCheap);
+    let times = this.#byMethod.get(method);
+    if (times === undefined)
+      setBounded(this.#byMethod, method, (times = { ms, byRoom: new Map(), byCaller: new Map() }));
+    times.ms += LATEST_WEIGHT * (ms - times.ms);
+    noteDetail(times.byRoom, key, ms, times.ms);
+    noteDetail(times.byCaller, caller, ms, times.ms);
   }
 }
 
-function findDetail(times: ReadonlyMap<string, number>, method: string, detail: string): number | undefined {
-  return times.size === 0 ? undefined : times.get(`${method} ${detail}`);
+function noteDetail(details: Map<string, number>, name: string, ms: number, usualMs: number): void {
+  const earlierMs = details.get(name);
+  const averageMs = earlierMs === undefined ? ms : earlierMs + LATEST_WEIGHT * (ms - earlierMs);
+  if (Math.max(averageMs, usualMs) >= DETAIL_MS_MIN) setBounded(details, name, averageMs);
+  else if (earlierMs !== undefined) details.delete(name);
 }
 
-function noteDetail(times: Map<string, number>, method: string, detail: string, ms: number, isCheap: boolean): void {
-  if (isCheap && times.size === 0) return;
-  const name = `${method} ${detail}`;
-  if (isCheap && !times.has(name)) return;
-  if (addTime(times, name, ms) < DETAIL_MS_MIN && isCheap) times.delete(name);
-}
-
-/** Returns the new average. */
-function addTime(times: Map<string, number>, name: string, ms: number): number {
-  const earlierMs = times.get(name) ?? ms;
-  const averageMs = earlierMs + LATEST_WEIGHT * (ms - earlierMs);
-  times.set(name, averageMs);
-  if (times.size > ENTRIES_MAX) times.delete(times.keys().next().value!);
-  return averageMs;
+function setBounded<T>(entries: Map<string, T>, name: string, value: T): void {
+  entries.set(name, value);
+  if (entries.size > ENTRIES_MAX) entries.delete(entries.keys().next().value!);
 }

@@ -63,16 +63,17 @@ export class RoomReads {
 
   #enter(given: NewRead): void {
     const { gate, health } = this.#context;
-    const { key, name, reader } = given.read;
+    const { group, read, resolve, reject } = given;
+    const { key, name, reader } = read;
     const entrant = new Entrant({
-      caller: reader === null ? "watches" : `connection ${reader.connection}`,
+      caller: reader === null ? "watches" : reader.caller,
       serial: ++this.#lastSerial,
       calls: [{ key, method: name }],
       isRead: true,
       findLane: () => (pending.isSlow ? "slow" : health.laneOf(key, name)),
       begin: () => this.#begin(pending),
     });
-    const pending: PendingRead = { ...given, entrant, isSlow: false, deaths: 0 };
+    const pending: PendingRead = { group, read, resolve, reject, entrant, isSlow: false, deaths: 0 };
     if (reader?.hasGivenUp === true) return this.#drop(pending);
     reader?.onGiveUp(() => {
       if (entrant.state === "waiting") this.#drop(pending);

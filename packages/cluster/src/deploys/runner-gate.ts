@@ -42,6 +42,8 @@ export interface Work {
 /** What the gate knows of a piece of work. Only the gate changes it. */
 export class Entrant {
   readonly work: Work;
+  /** For each call, such as `accounts.add`. */
+  readonly functions: readonly string[];
   state: "outside" | "waiting" | "admitted" | "held" = "outside";
   /** This field and the next are valid while it is admitted. */
   lane: Lane = "fast";
@@ -52,6 +54,7 @@ export class Entrant {
 
   constructor(work: Work) {
     this.work = work;
+    this.functions = work.calls.map(({ key, method }) => functionOf(key, method));
   }
 }
 
@@ -176,8 +179,9 @@ export class RunnerGate {
   /** Like `leave`, for an admitted entrant that has used its runner for `ms`. */
   finish(entrant: Entrant, ms: number): void {
     const { calls, caller } = entrant.work;
-    for (const { key, method } of calls) {
-      const name = functionOf(key, method);
+    for (let index = 0; index < calls.length; index++) {
+      const { key } = calls[index]!;
+      const name = entrant.functions[index]!;
       this.#lanes[entrant.lane].times.note(name, key, caller, ms / calls.length);
       this.#load.noteTime(name, key, ms / calls.length);
     }
@@ -202,7 +206,7 @@ export class RunnerGate {
       if (entrants[0] !== entrant) return;
     }
     // A turn that was given for a cheap call must not serve what has since proved expensive.
-    if (work.findLane() !== lane || this.#estimate(work, lane) / flows.length > 2 * costMs) return this.#giveTurn(flow);
+    if (work.findLane() !== lane || this.#estimateTurn(flow, lane) > 2 * costMs) return this.#giveTurn(flow);
     for (const each of flows) this.#endTurn(each);
     this.leave(entrant);
     this.#count(entrant, lane);
@@ -212,16 +216,24 @@ export class RunnerGate {
   #count(entrant: Entrant, lane: Lane): void {
     entrant.state = "admitted";
     entrant.lane = lane;
-    entrant.costMs = this.#estimate(entrant.work, lane);
+    entrant.costMs = this.#estimate(entrant, lane);
     this.#lanes[lane].admitted++;
     this.#lanes[lane].aheadMs += entrant.costMs;
   }
 
-  #estimate({ calls, caller }: Work, lane: Lane): number {
+  #estimate({ work: { calls, caller }, functions }: Entrant, lane: Lane): number {
+    const { times } = this.#lanes[lane];
     let ms = 0;
-    for (const { key, method } of calls) ms += this.#lanes[lane].times.estimate(functionOf(key, method), key, caller);
+    for (let index = 0; index < calls.length; index++)
+      ms += times.estimate(functions[index]!, calls[index]!.key, caller);
     // Any call there may hang, so each fills the lane.
     return lane === "slow" ? Math.max(ms, AHEAD_MS.value) : ms;
+  }
+
+  /** The flows of a transaction share its cost. */
+  #estimateTurn({ entrants }: Flow, lane: Lane): number {
+    const first = entrants[0]!;
+    return this.#estimate(first, lane) / first.flows.length;
   }
 
   #openFlow(caller: string, room: string): Flow {
@@ -235,12 +247,12 @@ export class RunnerGate {
   #giveTurn(flow: Flow): void {
     const first = flow.entrants[0];
     if (first === undefined) return;
-    const { work, flows } = first;
+    const { work } = first;
     const lane = work.findLane();
     if (flow.turn !== null && flow.lane === lane) return;
     this.#endTurn(flow);
     flow.lane = lane;
-    flow.turn = this.#lanes[lane].turns.add(flow, work.caller, flow.room, this.#estimate(work, lane) / flows.length);
+    flow.turn = this.#lanes[lane].turns.add(flow, work.caller, flow.room, this.#estimateTurn(flow, lane));
   }
 
   /** Otherwise, cheap calls of a method that is expensive for others would each wait as long as an expensive one. */
@@ -249,8 +261,7 @@ export class RunnerGate {
     const oldest: Turn<Flow>[] = [];
     for (const turn of turns.turnsOf(caller)) if (oldest.push(turn) === REVISION.turnsMax) break;
     for (const turn of oldest) {
-      const { work, flows } = turn.owner.entrants[0]!;
-      const costMs = this.#estimate(work, lane) / flows.length;
+      const costMs = this.#estimateTurn(turn.owner, lane);
       if (costMs < turn.costMs) turn.owner.turn = turns.advance(turn, costMs);
     }
   }

@@ -3,7 +3,8 @@ import { RecentMax, type Usage, UsageMeter } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import type { NodeContext } from "../runtime/node-context.ts";
 
-const LONG_WAIT_MS = 500;
+/** A burst that meets the start of a runner may wait for half as long. */
+const LONG_WAIT_MS = 1_000;
 const WARNING_PAUSE_MS = 30_000;
 /** Cheap calls are sampled: the one that completes this much time stands for all since the last. */
 const SAMPLE_MS = 1;

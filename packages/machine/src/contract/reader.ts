@@ -3,12 +3,13 @@ const readers = new WeakMap<Uint8Array, Reader>();
 
 /** The client that waits for one read. Those who queue the read take turns by its connection, and drop it if it gives up. */
 export class Reader {
-  readonly connection: number;
+  /** Names its connection. */
+  readonly caller: string;
   hasGivenUp = false;
   readonly #listeners: (() => void)[] = [];
 
-  constructor(connection: number) {
-    this.connection = connection;
+  constructor(caller: string) {
+    this.caller = caller;
   }
 
   static of(query: Uint8Array): Reader | undefined {

@@ -31,7 +31,7 @@ const EMPTY_REPLY: Reply = { bytes: new Uint8Array(0), revision: 0, logTimeMs: 0
 export class ClientConnection {
   /** The session of the client's last call, by group. */
   readonly sessions: Map<number, number> = new Map();
-  readonly #id = ++lastConnectionId;
+  readonly #name = `connection ${++lastConnectionId}`;
   readonly #port: PortContext;
   readonly #socket: Socket;
   readonly #writer: TurnWriter<ServerFrame>;
@@ -316,7 +316,7 @@ export class ClientConnection {
 
   #read(frame: ReadFrame, replica: ServedReplica): void {
     if (frame.machine === APP_MACHINE) {
-      const reader = new Reader(this.#id);
+      const reader = new Reader(this.#name);
       reader.waitFor(frame.query);
       this.#readers.set(frame.id, reader);
     }

@@ -44,7 +44,7 @@ const marks = markedRoom({ mark: 0 });
 const stuck = stuckRoom({ mark: 0 });
 /** A healthy call takes less, also between sites. */
 const METHOD_MS_MAX = 2_500;
-/** By then, a call that hangs is in the second runner. */
+/** By then, a call that hangs is in the slow runner. */
 const HUNG_MS = 300;
 const RETRIED: PromisedTime = {
   ms: 80_000,
