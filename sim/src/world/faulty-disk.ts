@@ -80,6 +80,7 @@ export class FaultyDisk {
   #shortages = 0;
   /** Number of active faults that stall the disk. */
   #stalls = 0;
+  #writtenBytesPerMs = Infinity;
   /** Operations that wait for the end of the stall, in order. */
   #stalledOperations: (() => void)[] = [];
 
@@ -177,6 +178,14 @@ export class FaultyDisk {
     };
   }
 
+  /** Limits the speed at which each file is written, until the returned function is called. */
+  limitWrites(bytesPerMs: number): () => void {
+    this.#writtenBytesPerMs = bytesPerMs;
+    return () => {
+      this.#writtenBytesPerMs = Infinity;
+    };
+  }
+
   /** Leaves processes without free file descriptors until the returned function is called. */
   lackDescriptors(): () => void {
     this.#shortages += 1;
@@ -258,7 +267,9 @@ export class FaultyDisk {
     const fraction = keyedFraction(world.seed, Purpose.diskDelay, this.#owner.id, ++this.#operations);
     const durationMs = isDurableWhenDone(kind) ? 0.5 + 2.5 * fraction : 0.02 + 0.1 * fraction;
     const begunMs = Math.max(world.time.nowMs, this.#completedMs.get(path) ?? 0);
-    const atMs = begunMs + durationMs;
+    // A write-through is scheduled as one sync, with the size of its write.
+    const writingMs = kind === "write" || kind === "sync" ? bytes / this.#writtenBytesPerMs : 0;
+    const atMs = begunMs + durationMs + writingMs;
     this.#completedMs.set(path, atMs);
     const { observer } = world;
     const isFailing = kind === "sync" && path === this.#failingPath;
