@@ -365,7 +365,9 @@ export class RoomsModel {
   async #awaitRest(): Promise<Past> {
     const { world, cluster } = this.run;
     const isCalm = cluster.nodes.every(({ startCount }) => startCount === 1);
-    const rules = { ...this.#kind, lateMs: isCalm ? LATE_MS : LATE_AFTER_RESTART_MS, gone: this.gone };
+    // A move claims its keys, and may itself wait a second for the claim of a call that has ended.
+    const lateMs = isCalm ? LATE_MS + this.run.longestMoveMs : LATE_AFTER_RESTART_MS;
+    const rules = { ...this.#kind, lateMs, gone: this.gone };
     let [before, pending] = [undefined, ["rest"]];
     for (const endMs = world.nowMs + LATE_AFTER_RESTART_MS; world.nowMs < endMs;) {
       await world.sleep(before === undefined ? REST_MS : REST_MS / 3);
