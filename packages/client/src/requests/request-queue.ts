@@ -6,11 +6,13 @@
  * 2. The others wait, and their origins take turns.
  * 3. Requests that are slow by themselves may fill the window. So a probe passes a full window now and then, with
  *    exponential backoff. If it overtakes them, they no longer count.
- * 4. A request that has too little time left is not sent. If that keeps happening, `Shedding` fails others early, too.
+ * 4. A request that has too little time left is not sent. If that keeps happening, or if new requests keep finding a
+ *    backlog that is far too long for them, `Shedding` fails requests early.
  *
  * Invariant: the requests of one origin leave in the order of their arrival. So do all without an origin.
  */
 import { type Clock, FairQueue, type Ticket, type TicketEnd, TimedWindow, type WindowSettings } from "@quorate/base";
+import { Backlog } from "./backlog.ts";
 import type { Origin } from "./origin.ts";
 import { Shedding } from "./shedding.ts";
 
@@ -19,6 +21,7 @@ const ALLOWANCE_MS = 300;
 const ALLOWANCE_MS_MIN = 50;
 const TURN = { requests: 16, bytes: 32_768 };
 const LATENCY_MARGIN = 1.25;
+const WAIT_MARGIN = 1.5;
 const PROBE_DOUBLINGS_MAX = 5;
 
 /** The open requests of one origin. */
@@ -27,6 +30,8 @@ export interface Flow {
   /** Null for the requests without an origin. */
   readonly window: TimedWindow | null;
   openCount: number;
+  /** Null until a request has to wait. */
+  backlog: Backlog | null;
 }
 
 export interface Queued<R extends Queued<R>> {
@@ -56,7 +61,7 @@ export class RequestQueue<R extends Queued<R>> {
   readonly #settings: WindowSettings;
   readonly #window: TimedWindow;
   readonly #waiting: FairQueue<Flow, R>;
-  readonly #plainFlow: Flow = { key: null, window: null, openCount: 0 };
+  readonly #plainFlow: Flow = { key: null, window: null, openCount: 0, backlog: null };
   readonly #flows = new Map<unknown, Flow>();
   readonly #shedding = new Shedding();
   #sentMs = 0;
@@ -98,6 +103,12 @@ export class RequestQueue<R extends Queued<R>> {
   /** Lets a request wait, for the first time or again. */
   add(request: R): void {
     const place = request.place!;
+    const { timeoutMs } = request;
+    const nowMs = this.#clock.nowMs();
+    const backlog = (place.flow.backlog ??= new Backlog());
+    const isMoving = nowMs - this.#answeredMs < timeoutMs / 2;
+    if (isMoving && backlog.expectedWaitMs > WAIT_MARGIN * timeoutMs) this.#shedding.noteMiss(timeoutMs, nowMs);
+    backlog.add(nowMs);
     place.isWaiting = true;
     this.#waiting.add(place.flow, request);
     this.size += 1;
@@ -111,6 +122,7 @@ export class RequestQueue<R extends Queued<R>> {
     if (request === undefined) return undefined;
     if (isProbe) this.#probeCount = Math.min(this.#probeCount + 1, PROBE_DOUBLINGS_MAX);
     request.place!.isWaiting = false;
+    request.place!.flow.backlog!.take(nowMs);
     this.size -= 1;
     return request;
   }
@@ -170,6 +182,7 @@ export class RequestQueue<R extends Queued<R>> {
     this.returnTickets(place, isAnswered ? answer : "abandoned");
     if (isWaiting) {
       this.#waiting.remove(flow, (other) => other === request);
+      flow.backlog!.remove();
       this.size -= 1;
     }
     if (--flow.openCount === 0 && flow !== this.#plainFlow) this.#flows.delete(flow.key);
@@ -179,7 +192,7 @@ export class RequestQueue<R extends Queued<R>> {
   #findFlow(key: unknown): Flow {
     let flow = this.#flows.get(key);
     if (flow === undefined) {
-      flow = { key, window: new TimedWindow(this.#settings), openCount: 0 };
+      flow = { key, window: new TimedWindow(this.#settings), openCount: 0, backlog: null };
       this.#flows.set(key, flow);
     }
     return flow;

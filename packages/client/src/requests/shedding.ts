@@ -16,7 +16,7 @@ export class Shedding {
   #endMs = -Infinity;
   #isOn = false;
 
-  /** Notes that a request has waited too long to succeed, although others were answered. */
+  /** Notes that a request cannot succeed in time, although others are answered. */
   noteMiss(timeoutMs: number, nowMs: number): void {
     if (nowMs >= this.#endMs || timeoutMs > SIMILAR * this.#timeoutMs) {
       this.#timeoutMs = timeoutMs;
