@@ -83,6 +83,7 @@ import { etcdBugs } from "./240-etcd.ts";
 import { rowBugs } from "./250-rows.ts";
 import { denseBugs } from "./260-dense.ts";
 import { tableBugs } from "./270-tables.ts";
+import { overloadBugs } from "./290-overload.ts";
 import { siteBugs } from "./140-sites.ts";
 import { standbyBugs } from "./150-standby.ts";
 
@@ -174,4 +175,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...rowBugs,
   ...denseBugs,
   ...tableBugs,
+  ...overloadBugs,
 ];

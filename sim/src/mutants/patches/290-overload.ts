@@ -1,0 +1,30 @@
+import type { Mutant } from "../mutant.ts";
+import { bug } from "./220-deploys.ts";
+
+export const overloadBugs: readonly Mutant[] = [
+  bug("290", "overload", ["K12"], "A renewal waits behind the calls of its client.", [
+    "client/src/requests/requests.ts",
+    'const mayOvertake = content.kind === "call" && isUrgent(content.machine, content.bytes);',
+    "const mayOvertake = false;",
+  ]),
+  bug("291", "overload", ["K13"], "The sessions at a leader share one queue.", [
+    "log/src/replica/requests/command-gate.ts",
+    "isSurplus ? -1 - session : (lane ?? session)",
+    "0",
+  ]),
+  bug("292", "overload", ["K14", "K15"], "A client never sheds its backlog.", [
+    "client/src/requests/request-queue.ts",
+    "return isLate || isGone || this.#shedding.sheds(timeoutMs, waitedMs, nowMs);",
+    "return false;",
+  ]),
+  bug("293", "overload", ["K12", "K13", "K14", "K15"], "A client has no window.", [
+    "client/src/requests/request-queue.ts",
+    "place!.ticket = this.#window.send(1, content.bytes.length, nowMs, allowanceMs);",
+    "place!.ticket = this.#window.send(0, 0, nowMs, allowanceMs);",
+  ]),
+  bug("294", "overload", ["K12", "K13"], "A leader has no window.", [
+    "log/src/replica/requests/command-gate.ts",
+    "if (!this.#window.hasRoom(this.#readyCount, this.#readyBytes)) return false;",
+    "",
+  ]),
+];
