@@ -66,11 +66,13 @@ test("the last answer of a lump does not pass for a fast server", () => {
   assert.equal(window.hasRoom(11), false);
 });
 
-test("an answer frees the room of what it has overtaken, but an impatient caller does not", () => {
-  const window = new TimedWindow({ ...SETTINGS, firstCount: 3 });
-  const tickets = Array.from({ length: 4 }, () => window.send(1, 1, 0));
-  window.end(tickets[3], 5, "abandoned");
-  assert.equal(window.hasRoom(), false);
-  window.end(tickets[2], 5, "repeated");
-  assert.equal(window.hasRoom(1), true);
+test("an answer frees the room of much older tickets, but not of those that it has just overtaken", () => {
+  const window = new TimedWindow({ ...SETTINGS, firstCount: 4 });
+  const tickets = [0, 0, 900, 900, 900, 900, 1_000].map((sentMs) => window.send(1, 1, sentMs));
+  window.end(tickets[6], 1_150, "answered");
+  const free = Array.from({ length: 30 }, (_, count) => count).filter((count) => window.hasRoom(count)).length;
+  for (const ticket of tickets.slice(0, 2)) window.end(ticket, 1_150, "answered");
+  assert.equal(window.hasRoom(free), false, "the old ones have freed their room already, and cut nothing");
+  window.end(tickets[2], 1_150, "repeated");
+  assert.equal(window.hasRoom(free), true, "a recent one has kept its room");
 });

@@ -24,19 +24,20 @@ export interface WindowSettings {
   readonly firstCount: number;
 }
 
-/** The place of one request or batch in a window. */
+/** The place of one request or batch in a window. Only the window changes it. */
 export interface Ticket {
   readonly sentMs: number;
   /** Since when the work in flight has been under way: the last answer, or the end of an idle time. */
   readonly busySinceMs: number;
   readonly allowanceMs: number;
-  /** The totals of all that was sent, up to and including this one. */
-  readonly countTo: number;
-  readonly bytesTo: number;
+  readonly ownCount: number;
+  readonly ownBytes: number;
   /** What was in flight, including this one. */
   readonly count: number;
   readonly bytes: number;
   readonly hasFilledWindow: boolean;
+  isCounted: boolean;
+  next: Ticket | null;
 }
 
 /** `repeated`: it was answered, but its time says nothing about a queue. */
@@ -55,11 +56,11 @@ export class TimedWindow {
   /** The fullest of the last answers, if all of them have exceeded the target, and have taken about as long. */
   #slow: { readonly ticket: Ticket; readonly tookMs: number } | null = null;
   #busySinceMs = 0;
-  #openTickets = 0;
-  #sentCount = 0;
-  #sentBytes = 0;
-  #doneCount = 0;
-  #doneBytes = 0;
+  /** The tickets in the order of their sending, from the oldest that counts. */
+  #first: Ticket | null = null;
+  #last: Ticket | null = null;
+  #count = 0;
+  #bytes = 0;
 
   constructor(settings: WindowSettings) {
     this.#settings = settings;
@@ -73,43 +74,58 @@ export class TimedWindow {
 
   /** Whether one more may follow those in flight, and `count` others of `bytes` bytes. */
   hasRoom(count: number = 0, bytes: number = 0): boolean {
-    return (
-      this.#sentCount - this.#doneCount + count < this.#countMax &&
-      this.#sentBytes - this.#doneBytes + bytes < this.#bytesMax
-    );
+    return this.#count + count < this.#countMax && this.#bytes + bytes < this.#bytesMax;
   }
 
   /** `end` must be called once for the ticket. */
   send(ownCount: number, ownBytes: number, sentMs: number, allowanceMs: number = this.#settings.allowanceMs): Ticket {
-    if (this.#sentCount === this.#doneCount) this.#busySinceMs = sentMs;
-    this.#openTickets += 1;
-    const countTo = (this.#sentCount += ownCount);
-    const bytesTo = (this.#sentBytes += ownBytes);
-    const count = countTo - this.#doneCount;
-    const bytes = bytesTo - this.#doneBytes;
-    const hasFilledWindow = count >= this.#countMax || bytes >= this.#bytesMax;
-    return { sentMs, busySinceMs: this.#busySinceMs, allowanceMs, countTo, bytesTo, count, bytes, hasFilledWindow };
+    if (this.#first === null) this.#busySinceMs = sentMs;
+    const count = (this.#count += ownCount);
+    const bytes = (this.#bytes += ownBytes);
+    const ticket = {
+      sentMs,
+      busySinceMs: this.#busySinceMs,
+      allowanceMs,
+      ownCount,
+      ownBytes,
+      count,
+      bytes,
+      hasFilledWindow: count >= this.#countMax || bytes >= this.#bytesMax,
+      isCounted: true,
+      next: null,
+    };
+    if (this.#first === null) this.#first = ticket;
+    else this.#last!.next = ticket;
+    this.#last = ticket;
+    return ticket;
   }
 
-  /**
-   * An answer also frees the room of all earlier tickets: what it has overtaken is slow by itself, and stands in no queue.
-   * A ticket that is abandoned early keeps its room until then, because its work may still be ahead of the others.
-   */
+  /** An answer also frees the room of the tickets that are more than twice as old: they are slow by themselves. */
   end(ticket: Ticket, nowMs: number, how: TicketEnd): void {
+    if (!ticket.isCounted) return;
     const tookMs = nowMs - ticket.sentMs;
-    const targetMs = 2 * (this.#baseMs === Infinity ? 0 : this.#baseMs) + ticket.allowanceMs;
-    const isOver = how !== "abandoned" || tookMs > targetMs;
-    if (isOver && ticket.countTo > this.#doneCount) {
-      this.#busySinceMs = nowMs;
-      this.#doneCount = ticket.countTo;
-      this.#doneBytes = ticket.bytesTo;
-      if (how === "answered") this.#resize(ticket, tookMs, nowMs);
-      // It would have taken even longer, so its time is no base.
-      else if (how === "abandoned") this.#cut(ticket, Math.min(0.5, targetMs / tookMs));
+    const slowBeforeMs = how === "answered" ? ticket.sentMs - tookMs : -Infinity;
+    this.#free(ticket);
+    for (let first = this.#first; first !== null; first = this.#first) {
+      if (first.isCounted && first.sentMs >= slowBeforeMs) break;
+      if (first.isCounted) this.#free(first);
+      this.#first = first.next;
+      first.next = null;
     }
-    if (--this.#openTickets > 0) return;
-    this.#doneCount = this.#sentCount;
-    this.#doneBytes = this.#sentBytes;
+    if (how === "answered") {
+      this.#busySinceMs = nowMs;
+      this.#resize(ticket, tookMs, nowMs);
+    } else if (how === "abandoned") {
+      // It would have taken even longer, so its time is no base.
+      const targetMs = this.targetMs - this.#settings.allowanceMs + ticket.allowanceMs;
+      if (tookMs > targetMs) this.#cut(ticket, Math.min(0.5, targetMs / tookMs));
+    }
+  }
+
+  #free(ticket: Ticket): void {
+    ticket.isCounted = false;
+    this.#count -= ticket.ownCount;
+    this.#bytes -= ticket.ownBytes;
   }
 
   #resize(ticket: Ticket, tookMs: number, nowMs: number): void {
