@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LOG_LIMITS } from "@quorate/log";
+import { sessionCommands } from "@quorate/machine";
 import { CommandGate } from "../../../../packages/log/src/replica/requests/command-gate.ts";
 
 /** `apply` proposes and applies all that is ready, at a cost for each command by machine. */
@@ -9,9 +10,9 @@ function createGate() {
   const ready = [];
   const gate = new CommandGate(LOG_LIMITS, { nowMs: () => time.nowMs }, (pending) => ready.push(pending));
   let number = 0;
-  const add = (count, { session, lane, machine = "costly", isUrgent = false }) =>
+  const add = (count, { session, lane, machine = "costly", isUrgent = false, command = new Uint8Array(9) }) =>
     Array.from({ length: count }, () => {
-      const pending = { request: { session, number: ++number, lane }, machine, command: new Uint8Array(9), isUrgent };
+      const pending = { request: { session, number: ++number, lane }, machine, command, isUrgent };
       gate.add(pending);
       return pending;
     });
@@ -55,6 +56,15 @@ test("a flood of urgent commands delays neither other sessions nor their renewal
   const first = apply().batch;
   assert.ok(first.length < 200);
   assert.ok(others.every((each) => first.includes(each) || ready.includes(each)));
+});
+
+test("a renewal does not wait for the settles of its session", () => {
+  const { ready, add } = createGate();
+  const urgent = { session: 1, machine: "session", isUrgent: true };
+  add(1_000, { session: 1 });
+  add(1_000, { ...urgent, command: sessionCommands.encodeSettle(1) });
+  const [renewal] = add(1, { ...urgent, command: sessionCommands.encodeRenew() });
+  assert.equal(ready.at(-1), renewal);
 });
 
 test("the commands of a lane keep their order across sessions, and none of them is dropped", () => {

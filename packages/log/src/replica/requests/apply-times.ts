@@ -1,9 +1,10 @@
+import { SESSION_MACHINE } from "@quorate/machine";
 import type { PendingRequest } from "./pending-requests.ts";
 
 /** For a machine that has not been measured. */
 const FIRST_MS = 2;
 const MS_MIN = 0.001;
-/** A pause of the process is not the machine's fault, so one measurement raises an estimate at most by this factor. */
+/** A pause of the process is not the machine's fault, so one measurement raises an estimate above `FIRST_MS` at most by this factor. */
 const RISE_MAX = 8;
 /** Clients choose the addresses. */
 const MACHINES_MAX = 1_024;
@@ -20,7 +21,7 @@ export class ApplyTimes {
   #applied: (readonly PendingRequest[])[] = [];
 
   estimate(machine: string): number {
-    return this.#estimates.get(machine) ?? FIRST_MS;
+    return this.#estimates.get(machine) ?? (machine === SESSION_MACHINE ? MS_MIN : FIRST_MS);
   }
 
   noteApplied(requests: readonly PendingRequest[]): void {
@@ -28,22 +29,24 @@ export class ApplyTimes {
     this.hasApplied = true;
   }
 
-  /** Shares the time that the noted batches took among their machines, in proportion to the present estimates. */
+  /** Corrects the estimates by the time that the noted batches took, with normalized least mean squares. */
   learn(tookMs: number): void {
-    const estimates = new Map<string, number>();
-    let expectedMs = 0;
-    for (const requests of this.#applied) {
-      for (const { machine, isUrgent } of requests) {
-        if (isUrgent) continue;
-        const estimateMs = this.#estimates.get(machine) ?? FIRST_MS;
-        estimates.set(machine, estimateMs);
-        expectedMs += estimateMs;
-      }
-    }
+    const counts = new Map<string, number>();
+    for (const requests of this.#applied)
+      for (const { machine, isUrgent } of requests) if (!isUrgent) counts.set(machine, (counts.get(machine) ?? 0) + 1);
     this.#applied = [];
     this.hasApplied = false;
     if (this.#estimates.size >= MACHINES_MAX) this.#estimates.clear();
-    const factor = Math.min(RISE_MAX, tookMs / expectedMs);
-    for (const [machine, estimateMs] of estimates) this.#estimates.set(machine, Math.max(MS_MIN, factor * estimateMs));
+    let errorMs = tookMs;
+    let norm = 0;
+    for (const [machine, count] of counts) {
+      errorMs -= count * this.estimate(machine);
+      norm += count * count;
+    }
+    for (const [machine, count] of counts) {
+      const earlierMs = this.estimate(machine);
+      const correctedMs = Math.min(earlierMs + (errorMs * count) / norm, Math.max(FIRST_MS, RISE_MAX * earlierMs));
+      this.#estimates.set(machine, Math.max(MS_MIN, correctedMs));
+    }
   }
 }

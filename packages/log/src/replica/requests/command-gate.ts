@@ -21,6 +21,7 @@ import {
   type Usage,
   UsageMeter,
 } from "@quorate/base";
+import { findSettledNumber } from "@quorate/machine";
 import type { LogLimits } from "../../limits.ts";
 import { ApplyTimes } from "./apply-times.ts";
 import type { PendingRequest } from "./pending-requests.ts";
@@ -86,7 +87,9 @@ export class CommandGate {
 
   add(pending: PendingRequest): void {
     const { session, lane } = pending.request as QueuedRequestId;
-    const isSurplus = pending.isUrgent && !this.hasUrgentRoom(session);
+    // A burst of timeouts brings as many `settle` commands, which must not use up the room for renewals.
+    const isSurplus =
+      pending.isUrgent && (!this.hasUrgentRoom(session) || findSettledNumber(pending.machine, pending.command) !== 0);
     if (isSurplus) pending.isUrgent = false;
     if (pending.isUrgent || (this.heldCount === 0 && this.#hasRoom())) return this.#pass(pending);
     this.#held.add(isSurplus ? -1 - session : (lane ?? session), pending);
