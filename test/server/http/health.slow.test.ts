@@ -30,8 +30,9 @@ test("a node that has failed tells strangers nothing about its data", async () =
   assert.deepEqual([status, body], [503, "failed: OUT_OF_RESOURCES. Its log says more\n"]);
 });
 
-test("a probe that arrives during an election gets the answer after it", async () => {
+test("a probe waits for the end of an election, and for a follower that is a moment behind", async () => {
   const errors = [{ code: "NO_LEADER" }, null];
+  const looks = [false, true];
   const replica = {
     state: () => ({ role: "follower" }),
     read: (...args: ((error: unknown) => void)[]) => args.at(-1)!(errors.shift()),
@@ -40,7 +41,7 @@ test("a probe that arrives during an election gets the answer after it", async (
     host: () => null,
     replica: () => replica as never,
     groupObstacle: () => "",
-    hasCaughtUp: () => Promise.resolve(true),
+    hasCaughtUp: () => Promise.resolve(looks.shift()),
     lacksMachine: () => false,
     waitsFor: () => "",
   });

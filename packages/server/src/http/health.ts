@@ -9,6 +9,8 @@ import { type HttpPage, plainText } from "./pages.ts";
 /** An election does not make a node unready. Probes give up after 1 s by default, so this is less. */
 const ELECTION_WAIT_MS = 700;
 const PROBE_PAUSE_MS = 25;
+/** The first look sets the goal. While clients write, a healthy follower reaches it a moment later. */
+const CATCH_UP_WAIT_MS = 200;
 
 /** What the health pages need to know about their node. */
 export interface HealthContext {
@@ -69,7 +71,7 @@ export function readinessPage({
       }
       const obstacle = groupObstacle();
       if (obstacle !== "") return plainText(503, `not ready: ${obstacle}`);
-      if (await hasCaughtUp()) return plainText(200, "ok");
+      if ((await hasCaughtUp()) || (await delay(CATCH_UP_WAIT_MS).then(hasCaughtUp))) return plainText(200, "ok");
       const why = lacksMachine()
         ? "it lacks a state machine or a version that the cluster uses. quorate member wait names it"
         : "some replicas still lack data, or cannot vote";
