@@ -59,12 +59,15 @@ test("at three times the capacity, work gets done, the surplus fails early, and 
   }
 });
 
-test("a steep overload is shed long before its first call is late", async () => {
-  const { world, offer, awaitAll } = startSlowCluster();
+test("a steep overload is shed long before its first call is late, but a burst right after it is not", async () => {
+  const { world, track, offer, awaitAll } = startSlowCluster();
   const store = kv(world.client());
   const during = await offer(1_000, 5_000, () => store.put("a", "b"));
   await awaitAll(during);
   assert.ok(slowestOf(during) < 5_000, `${slowestOf(during)} ms`);
+  const burst = Array.from({ length: 300 }, () => track(store.put("a", "b")));
+  await awaitAll(burst);
+  assert.deepEqual(statesOf(burst), ["done"]);
 });
 
 test("a burst that fits its deadlines succeeds in order, beside impatient calls that are shed", async () => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ORIGIN } from "@quorate/client";
+import { lockMachine } from "@quorate/lock";
 import { clientWithSession, NO_BYTES, track } from "./scripted-nodes.ts";
 
 /** Each request carries the first letter of its origin, so that the node can tell them apart. */
@@ -51,3 +52,38 @@ for (const kind of ["call", "read"]) {
     assert.equal(sentBy("busy").length, 41);
   });
 }
+
+test("closing a client sends none of its backlog", async () => {
+  const { clock, client, node } = await clientWithSession();
+  const calls = Array.from({ length: 50 }, () => track(client.call("kv", new Uint8Array(100_000))));
+  const sentCount = node.sent("call").length;
+  void client.close();
+  await clock.settle();
+  assert.equal(node.sent("call").length, sentCount);
+  assert.equal(calls.filter(({ state }) => state === "CLOSED not-applied").length, 50 - sentCount);
+  assert.ok(sentCount < 10);
+});
+
+test("a flood of urgent calls keeps to the window of its session, and takes turns with other calls", async () => {
+  const { clock, client, node } = await clientWithSession();
+  const confirm = lockMachine.codecs.command.encode({ kind: "confirm", claims: [] });
+  for (let count = 0; count < 5_000; count++) track(client.call("lock", confirm));
+  track(client.call("kv", NO_BYTES));
+  assert.ok(node.sent("call").length <= 1_016);
+  for (const frame of node.sent("call").slice(0, 50)) node.reply(frame);
+  await clock.settle();
+  assert.ok(node.sent("call").some(({ machine }) => machine === "kv"));
+});
+
+test("while a full disk refuses the settle of an abandoned call, further calls are sent", async () => {
+  const { clock, client, node } = await clientWithSession({ sessionTtlMs: 600_000 });
+  node.answersPings = true;
+  const inRoom = { timeoutMs: 1_000, [ORIGIN]: { key: "room" } };
+  track(client.call("kv", new Uint8Array(300_000), inRoom));
+  track(client.call("kv", NO_BYTES, { ...inRoom, timeoutMs: 0 }));
+  await clock.pass(1_000);
+  assert.equal(node.sent("call").length, 1);
+  node.refuse(node.last("settle"), "DISK_FULL");
+  await clock.settle();
+  assert.equal(node.sent("call").length, 2);
+});

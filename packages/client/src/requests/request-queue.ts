@@ -97,7 +97,9 @@ export class RequestQueue<R extends Queued<R>> {
     const flow = request.origin === undefined ? this.#plainFlow : this.#findFlow(request.origin.key);
     flow.openCount += 1;
     request.place = { queue: this, flow, isWaiting: false, isRepeated: false, ticket: null, flowTicket: null };
-    return this.size === 0 && this.#window.hasRoom() && (flow.window === null || flow.window.hasRoom());
+    const mayPass = this.size === 0 && this.#window.hasRoom() && (flow.window === null || flow.window.hasRoom());
+    if (mayPass) this.#shedding.stop();
+    return mayPass;
   }
 
   /** Lets a request wait, for the first time or again. */

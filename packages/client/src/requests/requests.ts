@@ -25,7 +25,7 @@ import {
   type RequestOwner,
   timeoutError,
 } from "./request.ts";
-import { RequestQueue } from "./request-queue.ts";
+import { type Place, RequestQueue } from "./request-queue.ts";
 import type { Session } from "../sessions/session.ts";
 import type { Settlement } from "./settlement.ts";
 
@@ -34,6 +34,9 @@ const RESERVED_PAUSES = { retryMsMin: 2, retryMsMax: 64 };
 
 /** The reads that may be in flight before the first answer has shown what they cost. */
 const FIRST_READS = 4_096;
+/** Further urgent calls take turns with the other calls, under an origin of their own. */
+const URGENT_CALLS_MAX = 256;
+const SURPLUS_URGENT = { key: Symbol("urgent") };
 
 /** What `Requests` needs from the other parts of the client. */
 export interface RequestsOptions {
@@ -79,6 +82,11 @@ export class Requests implements RequestOwner {
   readonly #waiting = new IdMap<Request>();
   /** The bytes of all calls and reads that were recently sent, including retries. */
   readonly #recentBytes = new RecentBytes();
+  /** The urgent calls of the user that have passed the queue, and have not ended. */
+  readonly #urgentCalls = new Set<Request>();
+  /** Each returns the room of an abandoned call whose `settle` has no answer yet. */
+  readonly #keptRooms = new Set<() => void>();
+  #isClosed = false;
   #nextDeadlineMs = Infinity;
   #seenRevision = 0;
 
@@ -171,8 +179,9 @@ export class Requests implements RequestOwner {
     return nextMs;
   }
 
-  /** Fails all calls and reads of the user. */
+  /** Fails all calls and reads of the user. The room that they leave is not used. */
   endAll(code: "CLOSED", why: string): void {
+    this.#isClosed = true;
     for (const request of this.#unfinished.values()) if (!request.isInternal) this.#abandon(request, code, why);
   }
 
@@ -257,14 +266,14 @@ export class Requests implements RequestOwner {
     if (mayOvertake || typeof responder === "number") {
       this.#waiting.set(request.serial, request);
       this.#trySend(request);
-    } else if (content.kind === "call") this.#startCall(request);
+    } else if (content.kind === "call") this.#startCall(request, request.startedMs);
     else this.#startRead(request, responder);
   }
 
-  #startCall(request: Request): void {
+  #startCall(request: Request, nowMs: number): void {
     const session = this.#unnumbered.join(request) ? this.#options.session() : null;
     const link = session === null ? null : this.#chooseLinkForNewCall(session);
-    if (link !== null) return this.#sendNewCall(request, session!, link, request.startedMs);
+    if (link !== null) return this.#sendNewCall(request, session!, link, nowMs);
     this.#unnumbered.add(request);
     this.#sendUnnumbered();
   }
@@ -417,12 +426,19 @@ export class Requests implements RequestOwner {
     this.#send(request, link);
   }
 
-  /** Numbers an urgent call of the user. It waits for a session and a connection, but for no other call. */
+  /** Numbers an urgent call of the user. Unless there are too many, it waits for no other call. */
   #trySendUrgent(request: Request): void {
     const session = this.#options.session();
+    this.#urgentCalls.delete(request);
+    if (this.#urgentCalls.size >= URGENT_CALLS_MAX || session?.canStartUrgentCall === false) {
+      this.#waiting.delete(request.serial);
+      request.origin = SURPLUS_URGENT;
+      return this.#startCall(request, this.#options.clock.nowMs());
+    }
     const link = session === null ? null : this.#options.links.calls.choose();
     if (session === null || link === null) return this.#retryAfterPause();
     if (awaitsClusterId(session, link)) return;
+    this.#urgentCalls.add(request);
     request.session = session;
     request.number = session.nextNumber();
     this.#waiting.delete(request.serial);
@@ -467,6 +483,8 @@ export class Requests implements RequestOwner {
   /** A session command may be applied twice. So it gives up its number if that holds back the window. */
   #waitForSpace(request: Request, link: Link, frame: ErrorFrame): void {
     this.#options.links.refusals.noteFullDisk(link, frame);
+    // Otherwise the calls that would free space could wait behind those that were abandoned.
+    for (const returnRoom of this.#keptRooms) returnRoom();
     const { session, number } = request;
     if (session === null) return;
     session.lacksSpace = true;
@@ -534,12 +552,20 @@ export class Requests implements RequestOwner {
     const canAskForOutcome = code === "DEADLINE" || code === "ABORTED";
     if (outcome !== "unknown" || session === null || !canAskForOutcome) return this.#finish(request, error, null);
     // Otherwise, each timeout would make room for a further call, and add a `settle` to the load.
-    const returnRoom = place?.queue.keepRoom(place);
+    const returnRoom = place === null ? (): void => undefined : this.#keepRoom(place);
     this.#finish(request, error, null);
-    this.#options.settle(session, number, () => {
-      returnRoom?.();
+    this.#options.settle(session, number, returnRoom);
+  }
+
+  #keepRoom(place: Place<Request>): () => void {
+    const returnTickets = place.queue.keepRoom(place);
+    const returnRoom = (): void => {
+      this.#keptRooms.delete(returnRoom);
+      returnTickets();
       if (this.#unnumbered.size > 0) this.#options.wakeAt(0);
-    });
+    };
+    this.#keptRooms.add(returnRoom);
+    return returnRoom;
   }
 
   /**
@@ -552,8 +578,10 @@ export class Requests implements RequestOwner {
     if (request.number > 0 && error?.outcome !== "unknown") request.session?.markFinished(request.number);
     const { place } = request;
     if (place?.isWaiting === true && place.queue !== this.#unnumbered) this.#queuedReads -= 1;
-    place?.queue.leave(request, request.link === null);
+    if (place === null) this.#urgentCalls.delete(request);
+    else place.queue.leave(request, request.link === null);
     request.end(error, reply);
+    if (this.#isClosed) return;
     if (this.#unnumbered.size > 0) this.#sendUnnumbered();
     if (this.#queuedReads > 0 && place !== null && place.queue !== this.#unnumbered) this.#sendReads(place.queue);
   }

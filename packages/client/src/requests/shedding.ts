@@ -8,7 +8,7 @@ const SIMILAR = 1.25;
 /**
  * Tells an overload from a burst. A backlog is no overload until requests keep missing their deadlines in it. From then
  * on, requests fail after a short wait, as in CoDel. So those that are sent are fresh, and the backlog ends with the
- * overload. Requests with a longer timeout than the missed ones are spared.
+ * overload. Requests with a longer timeout than the missed ones are spared. Shedding ends when the client has caught up.
  */
 export class Shedding {
   #timeoutMs = 0;
@@ -26,6 +26,11 @@ export class Shedding {
     // After an outage, only the first few requests are late.
     this.#isOn ||= nowMs - this.#firstMissMs >= PATIENCE_SHARE * timeoutMs;
     this.#prolong(nowMs);
+  }
+
+  /** Must be called if a request need not wait. Otherwise, each shed burst would prolong the shedding for the next. */
+  stop(): void {
+    this.#endMs = -Infinity;
   }
 
   /** Returns whether a request that has waited this long is shed. */

@@ -4,6 +4,8 @@ import { LocalLease, type SessionLease } from "@quorate/machine";
 /** With a standby site, the holder of a lock renews while this much of the lifetime is left, to outlast a failover. */
 const FAILOVER_RESERVE_MS = 9_000;
 const RENEWAL_MS_MIN = 1_000;
+/** The log keeps a few more results than the default window has. */
+const URGENT_RESERVE = 16;
 
 /**
  * One session of a client. Assigns request numbers, tracks which outcomes are known, and measures
@@ -76,6 +78,10 @@ export class Session implements SessionLease {
    */
   get canStartCall(): boolean {
     return this.#lastNumber - this.#releasedTo < this.#windowMax;
+  }
+
+  get canStartUrgentCall(): boolean {
+    return this.#lastNumber - this.#releasedTo < this.#windowMax + URGENT_RESERVE;
   }
 
   get hasOpenRequests(): boolean {
