@@ -108,7 +108,7 @@ export const INVARIANTS = {
   E8: "A takeover without a loss, and a restore, change nothing in a state but what is documented.",
   E9: "A replica can read all its rows, unless a fault has damaged its disk.",
   E10: "No missing or damaged block makes a replica renounce a step.",
-  F4: "Under overload, the calls of one client are applied in the order in which it made them.",
+  F4: "Under overload, the calls of one client to one state are applied in the order in which it made them.",
   K8: "Damaged files with rows are repaired while one replica of their group is intact.",
   K9: "In a healed cluster, a node soon keeps its budget for data, or has all rows in memory if it has none.",
   K12: "Under overload, every client keeps its lock and its session, also a greedy one.",

@@ -30,7 +30,7 @@ function refusalOf({
       limits: { waitingCommandsMax: 5, waitingBytesMax: 50 },
     } as never,
     { leader, findLeaderHint: () => leader, membership: { members } } as never,
-    { openBallot: 0, waitingCount: 0, waitingBytes: 0, gate: { heldCount: 0 }, ...batcher } as never,
+    { openBallot: 0, waitingCount: 0, waitingBytes: 0, gate: { mayUseReserve: () => false }, ...batcher } as never,
     { findRefusal: () => null } as never,
     { composite: { needsMemory: () => needsMemory } } as never,
   );

@@ -59,12 +59,19 @@ test("a flood of urgent commands delays neither other sessions nor their renewal
 });
 
 test("a renewal does not wait for the settles of its session", () => {
-  const { ready, add } = createGate();
+  const { gate, ready, add } = createGate();
   const urgent = { session: 1, machine: "session", isUrgent: true };
   add(1_000, { session: 1 });
   add(1_000, { ...urgent, command: sessionCommands.encodeSettle(1) });
   const [renewal] = add(1, { ...urgent, command: sessionCommands.encodeRenew() });
   assert.equal(ready.at(-1), renewal);
+  for (const { session, command, mayUseReserve } of [
+    { session: 1, command: sessionCommands.encodeRenew(), mayUseReserve: true },
+    { session: 1, command: sessionCommands.encodeSettle(2), mayUseReserve: false },
+    { session: 1, command: sessionCommands.encodeClose(), mayUseReserve: false },
+    { session: 2, command: sessionCommands.encodeClose(), mayUseReserve: true },
+  ])
+    assert.equal(gate.mayUseReserve(session, "session", command), mayUseReserve);
 });
 
 test("the commands of a lane keep their order across sessions, and none of them is dropped", () => {

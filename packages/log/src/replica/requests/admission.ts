@@ -1,5 +1,5 @@
 import type { QuorateError, RequestId } from "@quorate/base";
-import { DATE_MACHINE, isUrgent, MACHINE_ADDRESS_LENGTH_MAX } from "@quorate/machine";
+import { DATE_MACHINE, MACHINE_ADDRESS_LENGTH_MAX } from "@quorate/machine";
 import { malformed, noLeader, overloaded, tooLarge } from "../../errors.ts";
 import type { Applier } from "../apply/applier.ts";
 import type { Batcher } from "./batcher.ts";
@@ -51,7 +51,7 @@ export class Admission {
     if (fullDiskRefusal !== null) return fullDiskRefusal;
     const { waitingCount, waitingBytes } = this.#batcher;
     if (waitingCount >= waitingCommandsMax || waitingBytes >= waitingBytesMax) {
-      const room = this.#mayUseReserve(request, machine, command) ? 2 : 1;
+      const room = this.#batcher.gate.mayUseReserve(request.session, machine, command) ? 2 : 1;
       if (waitingCount >= room * waitingCommandsMax)
         return overloaded(group, "waitingCommandsMax", waitingCommandsMax, request);
       if (waitingBytes >= room * waitingBytesMax) return overloaded(group, "waitingBytesMax", waitingBytesMax, request);
@@ -85,13 +85,6 @@ export class Admission {
       if (refusal === null) this.#batcher.add(pending);
       else requests.refuse(pending, refusal);
     }
-  }
-
-  /** Neither what keeps things alive nor a session without a backlog is refused for what others have sent. */
-  #mayUseReserve({ session }: RequestId, machine: string, command: Uint8Array): boolean {
-    const { gate } = this.#batcher;
-    if (isUrgent(machine, command) && gate.hasUrgentRoom(session)) return true;
-    return gate.heldCount > 0 && !gate.holds(session);
   }
 
   /** A full log still has up to half a segment for commands that free space. */

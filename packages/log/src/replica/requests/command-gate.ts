@@ -21,7 +21,7 @@ import {
   type Usage,
   UsageMeter,
 } from "@quorate/base";
-import { findSettledNumber } from "@quorate/machine";
+import { findSettledNumber, isUrgent } from "@quorate/machine";
 import type { LogLimits } from "../../limits.ts";
 import { ApplyTimes } from "./apply-times.ts";
 import type { PendingRequest } from "./pending-requests.ts";
@@ -77,19 +77,15 @@ export class CommandGate {
     return this.#usage.top(BUSIEST_COUNT, this.#clock.nowMs());
   }
 
-  holds(session: number): boolean {
-    return this.#held.has(session);
-  }
-
-  hasUrgentRoom(session: number): boolean {
-    return (this.#urgentCounts.get(session) ?? 0) < URGENT_COMMANDS_MAX;
+  /** Whether a command may exceed the limits of the queue, because other sessions have filled it. */
+  mayUseReserve(session: number, machine: string, command: Uint8Array): boolean {
+    if (!isUrgent(machine, command)) return this.heldCount > 0 && !this.#held.has(session);
+    return this.#takesLane(session, machine, command) || !this.#held.has(-1 - session);
   }
 
   add(pending: PendingRequest): void {
     const { session, lane } = pending.request as QueuedRequestId;
-    // A burst of timeouts brings as many `settle` commands, which must not use up the room for renewals.
-    const isSurplus =
-      pending.isUrgent && (!this.hasUrgentRoom(session) || findSettledNumber(pending.machine, pending.command) !== 0);
+    const isSurplus = pending.isUrgent && !this.#takesLane(session, pending.machine, pending.command);
     if (isSurplus) pending.isUrgent = false;
     if (pending.isUrgent || (this.heldCount === 0 && this.#hasRoom())) return this.#pass(pending);
     this.#held.add(isSurplus ? -1 - session : (lane ?? session), pending);
@@ -130,11 +126,11 @@ export class CommandGate {
 
   /** Must be called once for each batch, when it is applied or forgotten. */
   endBatch(requests: readonly PendingRequest[], ticket: Ticket | null, how: TicketEnd): void {
-    for (const { isUrgent, request, applyMs } of requests) {
-      if (isUrgent) this.#countUrgent(request.session, -1);
+    for (const pending of requests) {
+      if (pending.isUrgent) this.#countUrgent(pending.request.session, -1);
       else {
         this.#passedCount -= 1;
-        this.#passedApplyMs -= applyMs;
+        this.#passedApplyMs -= pending.applyMs;
       }
     }
     if (this.#passedCount < 0) throw new Error("more commands have left the gate than have passed it");
@@ -154,6 +150,11 @@ export class CommandGate {
       this.#usage.add(pending.request.session, this.#countTurns(pending), this.#clock.nowMs());
       this.#pass(pending);
     }
+  }
+
+  /** For an urgent command. Timeouts bring a burst of `settle` commands, which must leave the lane to renewals. */
+  #takesLane(session: number, machine: string, command: Uint8Array): boolean {
+    return (this.#urgentCounts.get(session) ?? 0) < URGENT_COMMANDS_MAX && findSettledNumber(machine, command) === 0;
   }
 
   #hasRoom(): boolean {
@@ -181,8 +182,9 @@ export class CommandGate {
     this.#onReady(pending);
   }
 
-  #count({ isUrgent, request, command, applyMs }: PendingRequest): void {
-    if (isUrgent) return this.#countUrgent(request.session, 1);
+  #count(pending: PendingRequest): void {
+    const { request, command, applyMs } = pending;
+    if (pending.isUrgent) return this.#countUrgent(request.session, 1);
     this.#readyCount += 1;
     this.#readyBytes += command.length;
     this.#passedCount += 1;
@@ -190,10 +192,10 @@ export class CommandGate {
   }
 
   #leaveReady(requests: readonly PendingRequest[]): void {
-    for (const { isUrgent, command } of requests) {
-      if (isUrgent) continue;
+    for (const pending of requests) {
+      if (pending.isUrgent) continue;
       this.#readyCount -= 1;
-      this.#readyBytes -= command.length;
+      this.#readyBytes -= pending.command.length;
     }
   }
 
