@@ -24,6 +24,19 @@ test("a write whose leader dies before it answers is applied once", async (t) =>
   assert.equal((await call(follower, "Range", { key })).kvs[0]!.version, 2);
 });
 
+test("after an outage, the status names the leader as soon as a write has succeeded", async (t) => {
+  const cluster = await startCluster(t, { etcdUrl });
+  const [node, ...others] = cluster.nodes;
+  await call(node, "Put", { key });
+  for (const outageMs of [3_000, 3_170, 3_340]) {
+    for (const other of others) other.kill();
+    await cluster.world.sleep(outageMs);
+    await Promise.all(others.map((other) => other.start()));
+    await call(node, "Put", { key });
+    assert.notEqual((await call(node, "Status", {})).leader, 0);
+  }
+});
+
 test("a range has the keys of one revision, whatever is written or compacted between its pages", async (t) => {
   const services = [kvMachine({ pageBytesMax: 1 }), lockMachine] as never;
   const node = await (await startCluster(t, { nodes: 1, etcdUrl, services })).leader();

@@ -31,6 +31,8 @@ export async function status({ store }: Call): Promise<Sent<"StatusResponse">> {
   const { revision, bytes, isFull } = await store.status("session");
   const { node, replica } = store.node;
   const lacksSpace = isFull || (await store.node.describeNode(node)).isFull;
+  // The last probe may be older than the leader, which may already have taken writes of this client.
+  if (store.isLeaderless && replica.state().leader !== 0) await store.probe();
   const state = replica.state();
   const leader = store.isLeaderless ? 0 : state.leader;
   // Clients divide by the size.
