@@ -58,6 +58,13 @@ test("a slow first answer does not allow a long queue for ever", () => {
   assert.ok(between(100_000, 120_000).slowestMs < 500);
 });
 
+test("an answer that has overtaken many others does not pass for their delivery", () => {
+  const window = new TimedWindow({ ...SETTINGS, firstCount: 20 });
+  const tickets = Array.from({ length: 20 }, () => window.send(1, 1, 0));
+  window.end(tickets[19], 10, "answered");
+  assert.equal(window.hasRoom(1), false);
+});
+
 test("the last answer of a lump does not pass for a fast server", () => {
   const window = new TimedWindow({ ...SETTINGS, firstCount: 10 });
   window.end(window.send(1, 1, 0), 1, "answered");

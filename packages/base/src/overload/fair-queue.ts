@@ -66,6 +66,10 @@ export class FairQueue<K, T> {
     return this.#size;
   }
 
+  get flowCount(): number {
+    return this.#flows.size;
+  }
+
   /** The longest wait of the items that have left in the last seconds, and of the next one. */
   get delayMs(): number {
     const nowMs = this.#nowMs();

@@ -1,20 +1,20 @@
 /**
  * Bounds the work in flight by time, so that a backlog waits in front of the window, where it can be ordered or dropped.
  *
- * The _base_ is the latency without a queue, and the _target_ is twice the base plus an allowance. Each answer scales the
- * window to the commands and bytes that would have taken the target.
+ * The _base_ is the latency without a queue, and the _target_ is twice the base plus an allowance. Each answer measures
+ * the delivery rate, as in BBR: what was answered while it was in flight. The window is what that rate delivers in the target.
  *
  * A slower disk or a more distant leader raises the latency too, but a smaller window does not help against that. So:
- * 1. If half as much in flight takes about as long, that latency becomes the base, and the cut is undone.
+ * 1. If half as much is delivered in about the same time, that latency becomes the base, and the window gets its size back.
  * 2. If the smallest window is too slow, the base rises so that the window can grow.
- * 3. While the window is full and the latency above the base, a high base decays. So a wrong estimate cannot keep a standing queue.
+ * 3. While the window is full and the latency above the base, a high base decays. So a wrong base cannot keep a long queue.
  */
 
 const BYTES_MIN = 64 << 10;
 const FIRST_BYTES = 256 << 10;
 const GROWTH_MAX = 4;
 /** Of the base, in each round trip. */
-const DECAY = 0.9;
+const DECAY = 0.75;
 /** A latency above this share of another one is about as long. */
 const SIMILAR = 0.75;
 
@@ -30,11 +30,13 @@ export interface Ticket {
   /** Since when the work in flight has been under way: the last answer, or the end of an idle time. */
   readonly busySinceMs: number;
   readonly allowanceMs: number;
-  readonly ownCount: number;
-  readonly ownBytes: number;
-  /** What was in flight, including this one. */
   readonly count: number;
   readonly bytes: number;
+  /** The totals of all that was answered before it was sent. */
+  readonly countBefore: number;
+  readonly bytesBefore: number;
+  /** Whether no less could have been in flight. */
+  readonly isMinimal: boolean;
   readonly hasFilledWindow: boolean;
   isCounted: boolean;
   next: Ticket | null;
@@ -42,6 +44,13 @@ export interface Ticket {
 
 /** `repeated`: it was answered, but its time says nothing about a queue. */
 export type TicketEnd = "answered" | "repeated" | "abandoned";
+
+/** What was delivered while one ticket was in flight. */
+interface Sample {
+  readonly count: number;
+  readonly bytes: number;
+  readonly tookMs: number;
+}
 
 export class TimedWindow {
   /** The latency of the last answer. */
@@ -53,14 +62,16 @@ export class TimedWindow {
   /** The base decays to the least latency, or to the allowance if that is less. */
   #baseMsMin: number;
   #decayAtMs = 0;
-  /** The fullest of the last answers, if all of them have exceeded the target, and have taken about as long. */
-  #slow: { readonly ticket: Ticket; readonly tookMs: number } | null = null;
+  /** The fullest of the last samples, if all of them have exceeded the target, and have taken about as long. */
+  #slow: Sample | null = null;
   #busySinceMs = 0;
   /** The tickets in the order of their sending, from the oldest that counts. */
   #first: Ticket | null = null;
   #last: Ticket | null = null;
   #count = 0;
   #bytes = 0;
+  #answeredCount = 0;
+  #answeredBytes = 0;
 
   constructor(settings: WindowSettings) {
     this.#settings = settings;
@@ -78,19 +89,20 @@ export class TimedWindow {
   }
 
   /** `end` must be called once for the ticket. */
-  send(ownCount: number, ownBytes: number, sentMs: number, allowanceMs: number = this.#settings.allowanceMs): Ticket {
+  send(count: number, bytes: number, sentMs: number, allowanceMs: number = this.#settings.allowanceMs): Ticket {
     if (this.#first === null) this.#busySinceMs = sentMs;
-    const count = (this.#count += ownCount);
-    const bytes = (this.#bytes += ownBytes);
+    this.#count += count;
+    this.#bytes += bytes;
     const ticket = {
       sentMs,
       busySinceMs: this.#busySinceMs,
       allowanceMs,
-      ownCount,
-      ownBytes,
       count,
       bytes,
-      hasFilledWindow: count >= this.#countMax || bytes >= this.#bytesMax,
+      countBefore: this.#answeredCount,
+      bytesBefore: this.#answeredBytes,
+      isMinimal: this.#count === 1 || (this.#count <= this.#settings.countMin && this.#bytes <= BYTES_MIN),
+      hasFilledWindow: this.#count >= this.#countMax || this.#bytes >= this.#bytesMax,
       isCounted: true,
       next: null,
     };
@@ -100,11 +112,17 @@ export class TimedWindow {
     return ticket;
   }
 
-  /** An answer also frees the room of the tickets that are more than twice as old: they are slow by themselves. */
+  /** A quick answer also frees the room of the tickets that are more than twice as old: they are slow by themselves. */
   end(ticket: Ticket, nowMs: number, how: TicketEnd): void {
+    if (how !== "abandoned") {
+      this.#answeredCount += ticket.count;
+      this.#answeredBytes += ticket.bytes;
+      this.#busySinceMs = nowMs;
+    }
     if (!ticket.isCounted) return;
     const tookMs = nowMs - ticket.sentMs;
-    const slowBeforeMs = how === "answered" ? ticket.sentMs - tookMs : -Infinity;
+    const isQuick = how === "answered" && tookMs <= 2 * this.#baseMsMin + this.#settings.allowanceMs;
+    const slowBeforeMs = isQuick ? ticket.sentMs - tookMs : -Infinity;
     this.#free(ticket);
     for (let first = this.#first; first !== null; first = this.#first) {
       if (first.isCounted && first.sentMs >= slowBeforeMs) break;
@@ -112,23 +130,24 @@ export class TimedWindow {
       this.#first = first.next;
       first.next = null;
     }
-    if (how === "answered") {
-      this.#busySinceMs = nowMs;
-      this.#resize(ticket, tookMs, nowMs);
-    } else if (how === "abandoned") {
+    const count = this.#answeredCount - ticket.countBefore;
+    const sample = { count, bytes: this.#answeredBytes - ticket.bytesBefore, tookMs };
+    if (how === "answered") this.#resize(ticket, sample, nowMs);
+    else if (how === "abandoned") {
       // It would have taken even longer, so its time is no base.
       const targetMs = this.targetMs - this.#settings.allowanceMs + ticket.allowanceMs;
-      if (tookMs > targetMs) this.#cut(ticket, Math.min(0.5, targetMs / tookMs));
+      if (tookMs > targetMs) this.#cut(sample, Math.min(0.5, targetMs / tookMs));
     }
   }
 
   #free(ticket: Ticket): void {
     ticket.isCounted = false;
-    this.#count -= ticket.ownCount;
-    this.#bytes -= ticket.ownBytes;
+    this.#count -= ticket.count;
+    this.#bytes -= ticket.bytes;
   }
 
-  #resize(ticket: Ticket, tookMs: number, nowMs: number): void {
+  #resize(ticket: Ticket, sample: Sample, nowMs: number): void {
+    const { tookMs } = sample;
     this.latestMs = tookMs;
     this.#baseMsMin = Math.min(this.#baseMsMin, tookMs);
     this.#baseMs = Math.min(this.#baseMs, tookMs);
@@ -137,33 +156,31 @@ export class TimedWindow {
       this.#decayAtMs = nowMs + tookMs;
     }
     if (tookMs <= 2 * this.#baseMs + ticket.allowanceMs) this.#slow = null;
-    else this.#explainDelay(ticket, tookMs);
+    else this.#explainDelay(ticket, sample);
     const targetMs = 2 * this.#baseMs + ticket.allowanceMs;
-    if (tookMs > targetMs) return this.#cut(ticket, targetMs / tookMs);
+    if (tookMs > targetMs) return this.#cut(sample, targetMs / tookMs);
     // Answers come in lumps. The last one of a lump seems fast, because the work before it had begun earlier.
     const factor = Math.min(GROWTH_MAX, targetMs / (nowMs - ticket.busySinceMs));
-    this.#countMax = Math.max(this.#countMax, ticket.count * factor);
-    this.#bytesMax = Math.max(this.#bytesMax, ticket.bytes * factor);
+    this.#countMax = Math.max(this.#countMax, sample.count * factor);
+    this.#bytesMax = Math.max(this.#bytesMax, sample.bytes * factor);
   }
 
-  #cut(ticket: Ticket, factor: number): void {
-    this.#countMax = Math.max(this.#settings.countMin, ticket.count * factor);
-    this.#bytesMax = Math.max(BYTES_MIN, ticket.bytes * factor);
+  #cut({ count, bytes }: Sample, factor: number): void {
+    this.#countMax = Math.max(this.#settings.countMin, count * factor);
+    this.#bytesMax = Math.max(BYTES_MIN, bytes * factor);
   }
 
   /** Raises the base if no queue has caused the delay. */
-  #explainDelay(ticket: Ticket, tookMs: number): void {
+  #explainDelay({ isMinimal }: Ticket, sample: Sample): void {
     const slow = this.#slow;
+    const { count, bytes, tookMs } = sample;
     const isSimilar = slow !== null && tookMs >= SIMILAR * slow.tookMs && SIMILAR * tookMs <= slow.tookMs;
-    if (isSimilar && 2 * ticket.count <= slow.ticket.count && 2 * ticket.bytes <= slow.ticket.bytes) {
+    if (isSimilar && 2 * count <= slow.count && 2 * bytes <= slow.bytes) {
       this.#baseMs = tookMs;
-      this.#countMax = Math.max(this.#countMax, slow.ticket.count);
-      this.#bytesMax = Math.max(this.#bytesMax, slow.ticket.bytes);
+      this.#countMax = Math.max(this.#countMax, slow.count);
+      this.#bytesMax = Math.max(this.#bytesMax, slow.bytes);
       this.#slow = null;
-    } else if (ticket.count === 1 || (ticket.count <= this.#settings.countMin && ticket.bytes <= BYTES_MIN)) {
-      this.#baseMs = tookMs / 2;
-    } else if (!isSimilar || ticket.count > slow.ticket.count) {
-      this.#slow = { ticket, tookMs };
-    }
+    } else if (isMinimal) this.#baseMs = tookMs / 2;
+    else if (!isSimilar || count > slow.count) this.#slow = sample;
   }
 }
