@@ -1,14 +1,14 @@
-// The application of `bench overload`: a method whose CPU time its caller chooses.
+// The application of `bench overload`: a method whose time its caller chooses.
 import { room } from "quorate";
 
-export const hashes = room({
-  name: "hashes",
-  state: { hash: 1 },
+export const orders = room({
+  name: "orders",
+  state: { count: 0 },
   methods: {
-    mix(c, rounds: number) {
-      let { hash } = c.state;
-      for (let round = 0; round < rounds; round++) hash = (Math.imul(hash ^ (hash >>> 15), 0x2c1b3c6d) + round) | 0;
-      c.state.hash = hash;
+    /** It blocks its runner without computing. Three computing runners would take a small machine away from its nodes. */
+    add(c, ms: number) {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+      c.state.count += 1;
     },
   },
 });

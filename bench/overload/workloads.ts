@@ -14,7 +14,7 @@ import { grpcPathOf } from "../../packages/etcd/src/node/grpc.ts";
 import { encodeFrame } from "../../packages/etcd/src/node/protobuf.ts";
 import { THIS_CHECKOUT } from "../checkout.ts";
 import { type Nodes, startEtcd, startFace } from "../peers/systems.ts";
-import { hashes } from "./app.ts";
+import { orders } from "./app.ts";
 import { GrpcCaller } from "./grpc-caller.ts";
 import { type Call, SUCCESS } from "./open-loop.ts";
 
@@ -24,7 +24,7 @@ const TTL_SECONDS = 10;
 /** The greedy calls take turns with so many keys or rooms. */
 const KEYS = 64;
 const PUT_BYTES = 128 * 1_024;
-const METHOD_ROUNDS = 2_000_000;
+const METHOD_MS = 10;
 /**
  * The most puts that etcd allows in a transaction. A large value would do as well, but etcd reads all requests into
  * memory, and its history would reach its quota within a minute.
@@ -66,16 +66,16 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     connectPolite: (endpoints, name) => holdLock(endpoints, name, (q) => q.kv.put("polite", "value")),
   },
   method: {
-    label: "a costly method of a room",
+    label: `a method of ${METHOD_MS} ms`,
     start: (folder) => startTestCluster({ folder, app: new URL("app.ts", import.meta.url) }),
     connectGreedy: async (endpoints) =>
       clientOf(connect(endpoints), (q, index) =>
         q
-          .room(hashes)
+          .room(orders)
           .at(`room-${index % KEYS}`)
-          .mix(METHOD_ROUNDS),
+          .add(METHOD_MS),
       ),
-    connectPolite: (endpoints, name) => holdLock(endpoints, name, (q) => q.room(hashes).at("polite").mix(1)),
+    connectPolite: (endpoints, name) => holdLock(endpoints, name, (q) => q.room(orders).at("polite").add(0)),
   },
   face: {
     label: `${TRANSACTION.puts} puts through etcd's API`,
