@@ -93,7 +93,7 @@ groups:
         expr: avg_over_time(quorate_queue_delay_seconds[1m]) > 0.1
         for: 2m
         annotations:
-          summary: Requests wait for the {{ $labels.queue }}, and clients may get OVERLOADED. "quorate status" names the clients, rooms and methods that use the time.
+          summary: Requests wait in the queue "{{ $labels.queue }}", and clients may get OVERLOADED. "quorate status" names the clients, rooms and methods that use the time.
       - alert: QuorateRefusesRequests
         expr: rate(quorate_requests_refused_total{code!~"NO_LEADER|NOT_FORMED|REFUSED|WRONG_GROUP"}[5m]) > 0
         for: 5m

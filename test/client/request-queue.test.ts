@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ORIGIN } from "@quorate/client";
 import { lockMachine } from "@quorate/lock";
+import { ORIGIN } from "../../packages/client/src/requests/origin.ts";
 import { clientWithSession, NO_BYTES, track } from "./scripted-nodes.ts";
 
 /** Each request carries the first letter of its origin, so that the node can tell them apart. */
 async function start(kind) {
   const { clock, client, node } = await clientWithSession({ sessionTtlMs: 600_000 });
   node.answersPings = true;
-  const ask = (key, options = {}, origin = { key }) =>
-    track(client[kind]("kv", Uint8Array.of(key.charCodeAt(0)), { timeoutMs: 60_000, ...options, [ORIGIN]: origin }));
+  const ask = (key, options = {}) =>
+    track(client[kind]("kv", Uint8Array.of(key.charCodeAt(0)), { timeoutMs: 60_000, ...options, [ORIGIN]: { key } }));
   const sentBy = (key) => node.sent(kind).filter((frame) => (frame.command ?? frame.query)[0] === key.charCodeAt(0));
   /** Sends 40 requests, and answers the first 10 so slowly that the windows shrink. */
   const congest = async (key) => {
@@ -43,12 +43,11 @@ for (const kind of ["call", "read"]) {
     await congest("busy");
     const controller = new AbortController();
     const aborted = ask("busy", { signal: controller.signal });
-    const gone = ask("busy", {}, { key: "busy", isGone: () => true });
     ask("busy");
     controller.abort();
     for (const frame of sentBy("busy").slice(10)) node.reply(frame, NO_BYTES);
     await clock.settle();
-    assert.deepEqual([aborted.state, gone.state], ["ABORTED not-applied", "OVERLOADED not-applied"]);
+    assert.equal(aborted.state, "ABORTED not-applied");
     assert.equal(sentBy("busy").length, 41);
   });
 }

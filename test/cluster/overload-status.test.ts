@@ -15,10 +15,17 @@ test("the status names the group with the longest wait, and who uses its time", 
     { key: 9, share: 0.04 },
   ];
   const replicas = [replicaOf(1, 120), replicaOf(3, 310.2, sessions)];
-  const { queueMs, overload } = overloadFields(replicas, clients, { runnerQueueMs: 900, busiestMethods: "a.b 99 %" });
-  const [log, runner] = overload.split("\n");
+  const others = {
+    runnerQueueMs: 900,
+    busiestMethods: "a.b 99 %",
+    etcdQueueMs: 700,
+    busiestEtcdClients: "::1 port 5 99 %",
+  };
+  const { queueMs, overload } = overloadFields(replicas, clients, others);
+  const [log, etcd, runner] = overload.split("\n");
   assert.equal(queueMs, 310);
   assert.match(log, /310 ms for the log of group 3\. Busiest clients: session 7 at 10\.0\.0\.5 96 %, session 9 4 %/);
+  assert.match(etcd, /700 ms at etcd's port\. Busiest clients: ::1 port 5 99 %/);
   assert.match(runner, /900 ms for a runner\. Busiest methods: a\.b 99 %\. See/);
 });
 

@@ -11,4 +11,5 @@ export { hintField, LOCATE_TOPIC, locateCodecs, type LocateRequest } from "./gro
 export type { RangeRouter } from "./groups/range-router.ts";
 export { tryDecode } from "./try-decode.ts";
 export { shareTimeLimit } from "./requests/limit-call.ts";
-export { type OptionsWithOrigin, ORIGIN, type Origin } from "./requests/origin.ts";
+export type { Origin } from "./requests/origin.ts";
+export { type Place, RequestQueue } from "./requests/request-queue.ts";

@@ -71,10 +71,13 @@ export class NodeEtcd implements NodePart {
 
   status(): StatusFields {
     if (this.face === null) return {};
-    const busiestEtcdClients = showUsage(this.face.findBusiest(3), String);
+    const { reads, writes } = this.face.intakes;
+    const slower = reads.delayMs > writes.delayMs ? reads : writes;
+    const busiestEtcdClients = showUsage(slower.findBusiest(3), String);
     return {
       etcd: this.#options.etcdUrl!(),
       etcdProblem: this.#duties[0]!.problem,
+      etcdQueueMs: Math.round(slower.delayMs),
       ...(busiestEtcdClients === "" ? {} : { busiestEtcdClients }),
     };
   }

@@ -4,7 +4,7 @@ import type { Replica } from "@quorate/log";
 import type { ClientPort } from "@quorate/net";
 
 /** Shorter waits are those of an ordinary burst. */
-const NOTABLE_MS = { log: 100, runner: 500 };
+const NOTABLE_MS = { log: 100, etcd: 500, runner: 500 };
 const ADVICE = 'See "Overload" in docs/operating/failures.md';
 
 /**
@@ -26,12 +26,14 @@ export function overloadFields(
   }
   const busiestClients = slowest === null ? "" : describeSessions(slowest, clients);
   if (queueMs >= NOTABLE_MS.log) {
-    const users = [
-      describe("clients", busiestClients),
-      describe("clients of etcd's port", others["busiestEtcdClients"]),
-    ];
-    lines.push(`commands wait ${queueMs} ms for the log of group ${slowest!.group}. ${users.join("")}${ADVICE}`);
+    const users = describe("clients", busiestClients);
+    lines.push(`commands wait ${queueMs} ms for the log of group ${slowest!.group}. ${users}${ADVICE}`);
   }
+  const etcdMs = Number(others["etcdQueueMs"] ?? 0);
+  if (etcdMs >= NOTABLE_MS.etcd)
+    lines.push(
+      `requests wait ${etcdMs} ms at etcd's port. ${describe("clients", others["busiestEtcdClients"])}${ADVICE}`,
+    );
   const runnerMs = Number(others["runnerQueueMs"] ?? 0);
   if (runnerMs >= NOTABLE_MS.runner) {
     const users = [describe("methods", others["busiestMethods"]), describe("rooms", others["busiestRooms"])];

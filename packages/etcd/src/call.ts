@@ -1,5 +1,4 @@
 /** The interface between the calls and their transports: gRPC, JSON, and the simulator. */
-import type { Origin } from "@quorate/client";
 import type { EtcdError } from "./errors.ts";
 import type { KeyRights } from "./rights.ts";
 import type { Store } from "./store.ts";
@@ -10,7 +9,7 @@ export interface Sender {
   readonly token: string;
   /** Returns the rights of a token, or of the connection's certificate for an empty one. Absent if all may do everything. */
   readonly admit?: ((token: string) => KeyRights | null) | undefined;
-  /** The address and port of the client. Under overload, the writes of different connections take turns. */
+  /** The address and port of the client. Under overload, connections take turns. */
   readonly connection?: string;
   /** The metadata `hasleader`. */
   readonly needsLeader: boolean;
@@ -36,7 +35,7 @@ export interface Inlet<Request = object> {
 }
 
 /** A call as its implementation sees it. */
-export interface Call<Response = never> extends Origin {
+export interface Call<Response = never> {
   readonly store: Store;
   readonly sender: Sender;
   readonly rights: KeyRights;

@@ -1,5 +1,6 @@
 import type { Call, Inlet, Outlet, Sender } from "./call.ts";
 import { EtcdError, etcdError, fromQuorateError, ownError } from "./errors.ts";
+import { type Intake, IntakeEntry } from "./intake.ts";
 import type { Handler } from "./methods.ts";
 import type { KeyRights } from "./rights.ts";
 import type { Store } from "./store.ts";
@@ -12,9 +13,10 @@ export class Exchange implements Call<object>, Inlet {
   readonly store: Store;
   readonly sender: Sender;
   readonly rights: KeyRights;
-  readonly key: unknown;
   readonly #handler: Handler<"Empty", "Empty">;
   readonly #lasting: Set<Exchange>;
+  readonly #intake: Intake | null;
+  #entry: IntakeEntry | null = null;
   /** Null once the call has ended. */
   #outlet: Outlet | null;
   #stream: Inlet | null = null;
@@ -22,8 +24,13 @@ export class Exchange implements Call<object>, Inlet {
   #queue: Promise<void> | null = null;
   #waitingCount = 0;
   #hasRequest = false;
+  /** A handler keeps its room in the intake until it has ended, even if the client has gone. */
+  #isRunning = false;
 
-  /** @param lasting - has the call from the time that it asks for its `signal`, as all do that may last. */
+  /**
+   * @param lasting - has the call from the time that it asks for its `signal`, as all do that may last.
+   * @param intake - where its request waits under overload; null if it never does.
+   */
   constructor(
     store: Store,
     handler: Handler<"Empty", "Empty">,
@@ -31,14 +38,15 @@ export class Exchange implements Call<object>, Inlet {
     rights: KeyRights,
     outlet: Outlet,
     lasting: Set<Exchange>,
+    intake: Intake | null,
   ) {
     this.store = store;
     this.#handler = handler;
     this.sender = sender;
     this.rights = rights;
-    this.key = sender.connection;
     this.#outlet = outlet;
     this.#lasting = lasting;
+    this.#intake = intake;
     if (typeof handler === "function") return;
     lasting.add(this);
     this.#stream = handler.stream(this);
@@ -55,12 +63,25 @@ export class Exchange implements Call<object>, Inlet {
     return this.#outlet === null;
   }
 
-  isGone(): boolean {
-    return this.isEnded;
-  }
-
   get hasRoom(): boolean {
     return this.#outlet?.hasRoom ?? false;
+  }
+
+  /** Like `receive`, but the request may have to wait for its turn, and is decoded only then. */
+  receiveEncoded(bytes: Uint8Array, decode: () => object): void {
+    if (this.#intake === null || this.#outlet === null) return this.receive(decode());
+    if (this.#entry !== null) throw secondRequestError();
+    const begin = (): void => {
+      try {
+        this.receive(decode());
+      } catch (error) {
+        this.end(error);
+      }
+    };
+    const refuse = (): void => this.end(etcdError("too many requests"));
+    const applicant = { client: this.sender.connection ?? "", bytes, begin, refuse };
+    this.#entry = new IntakeEntry(applicant, this.store.node.clock.nowMs());
+    this.#intake.enter(this.#entry);
   }
 
   receive(request: object): void {
@@ -68,12 +89,19 @@ export class Exchange implements Call<object>, Inlet {
     const handler = this.#handler;
     try {
       if (typeof handler !== "function") return this.#stream!.receive(request);
-      if (this.#hasRequest) throw ownError("internal", "this method takes one request, and the first may be applied");
+      if (this.#hasRequest) throw secondRequestError();
       this.#hasRequest = true;
       handler(this, request).then(
-        (response) => this.#answer(response),
-        (error: unknown) => this.end(error),
+        (response) => {
+          this.#leaveIntake(true);
+          this.#answer(response);
+        },
+        (error: unknown) => {
+          this.#leaveIntake(false);
+          this.end(error);
+        },
       );
+      this.#isRunning = true;
     } catch (error) {
       this.end(error);
     }
@@ -81,7 +109,8 @@ export class Exchange implements Call<object>, Inlet {
 
   finish(): void {
     if (this.#stream !== null) this.#stream.finish();
-    else if (!this.#hasRequest) this.end(ownError("invalidArgument", "the call has no request"));
+    else if (!this.#hasRequest && this.#entry === null)
+      this.end(ownError("invalidArgument", "the call has no request"));
   }
 
   drained(): void {
@@ -109,6 +138,7 @@ export class Exchange implements Call<object>, Inlet {
   /** Ends the call without a word to the client, which has gone. */
   cancel(): void {
     this.#outlet = null;
+    if (!this.#isRunning) this.#leaveIntake(false);
     if (this.#stream !== null || this.#ending !== null) this.#lasting.delete(this);
     this.#ending?.abort(ownError("unavailable", "the call has ended"));
   }
@@ -123,6 +153,10 @@ export class Exchange implements Call<object>, Inlet {
       .catch((error: unknown) => this.end(error));
   }
 
+  #leaveIntake(hasSucceeded: boolean): void {
+    if (this.#entry !== null && this.#entry.place !== null) this.#intake!.leave(this.#entry, hasSucceeded);
+  }
+
   /** Without `check`: a client repeats a call after those errors, and this one has taken effect. */
   #answer(response: object): void {
     try {
@@ -132,6 +166,10 @@ export class Exchange implements Call<object>, Inlet {
       this.end(error);
     }
   }
+}
+
+function secondRequestError(): EtcdError {
+  return ownError("internal", "this method takes one request, and the first may be applied");
 }
 
 function toEtcdError(store: Store, error: unknown): EtcdError {

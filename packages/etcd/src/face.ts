@@ -1,7 +1,8 @@
-import { QuorateError, type Usage } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import type { Outlet, Sender } from "./call.ts";
 import { etcdError } from "./errors.ts";
 import { Exchange } from "./exchange.ts";
+import { Intake } from "./intake.ts";
 import { type Handler, HANDLERS, isPublic, type MethodName } from "./methods.ts";
 import { ALL_KEYS, type KeyRights, NO_KEYS } from "./rights.ts";
 import { type FaceNode, Store } from "./store.ts";
@@ -10,12 +11,15 @@ import { type FaceNode, Store } from "./store.ts";
 export class EtcdFace {
   /** The number of calls so far. */
   readonly calls: Map<MethodName, number> = new Map();
+  /** Reads have their own, so that those which need no leader do not wait for writes that do. */
+  readonly intakes: { readonly reads: Intake; readonly writes: Intake };
   readonly #store: Store;
   readonly #lasting = new Set<Exchange>();
   #isClosed = false;
 
   constructor(node: FaceNode) {
     this.#store = new Store(node);
+    this.intakes = { reads: new Intake(node.clock), writes: new Intake(node.clock) };
   }
 
   /** @throws EtcdError if the sender is not admitted, or the node stops. */
@@ -24,12 +28,13 @@ export class EtcdFace {
     const rights = isPublic(method) ? NO_KEYS : admit(sender);
     this.calls.set(method, (this.calls.get(method) ?? 0) + 1);
     const handler = HANDLERS[method] as Handler<"Empty", "Empty">;
-    return new Exchange(this.#store, handler, sender, rights, outlet, this.#lasting);
+    return new Exchange(this.#store, handler, sender, rights, outlet, this.#lasting, this.#intakeOf(method));
   }
 
-  /** The connections that have asked for most of the writes in the last seconds. */
-  findBusiest(count: number): readonly Usage<unknown>[] {
-    return this.#store.usage.top(count, this.#store.node.clock.nowMs());
+  /** The other methods keep things alive, are an operator's, or wait for as long as a lock is held. */
+  #intakeOf(method: MethodName): Intake | null {
+    if (method === "Range") return this.intakes.reads;
+    return method === "Put" || method === "Txn" || method === "DeleteRange" ? this.intakes.writes : null;
   }
 
   /** Must be called a few times each second. Ends the streams that have lost their token or their leader. */

@@ -1,5 +1,5 @@
-import { type Clock, QuorateError, UsageMeter } from "@quorate/base";
-import { type OptionsWithOrigin, ORIGIN, type Origin, pause } from "@quorate/client";
+import { type Clock, QuorateError } from "@quorate/base";
+import { pause } from "@quorate/client";
 import {
   ETCD_IMPORTS_SINCE,
   ETCD_SINCE,
@@ -16,19 +16,17 @@ import {
   type WatchRequest,
 } from "@quorate/kv";
 import type { Replica } from "@quorate/log";
-import type { Reply, Watcher } from "@quorate/machine";
+import type { CallOptions, Reply, Watcher } from "@quorate/machine";
 import { etcdError, fromRefusal } from "./errors.ts";
 import type { Sent } from "./messages.ts";
 
 /** The same as etcd's default. */
-const TIMEOUT_MS = 7_000;
+const TIME_LIMIT = { timeoutMs: 7_000 };
 /** A read then fails, so that its client can ask another node within the 5 s that `etcdctl` allows. */
 const READ_WAIT_MS = 4_000;
 const RETRY_MS = 25;
 /** For the commands under way, including those whose clients have given up. */
 const PENDING_BYTES_MAX = 256 << 20;
-/** A command costs about as much as this many further bytes. */
-const COMMAND_BYTES = 2_048;
 const WATCH_TURN_MS = 10;
 /** Most elections are shorter. */
 const LEADERLESS_MS = 1_000;
@@ -48,7 +46,7 @@ export interface FaceNode {
   /** That of the main group. */
   readonly replica: Replica;
   /** Has the main group apply a command once, under whichever leader. */
-  call(machine: string, command: Uint8Array, options: OptionsWithOrigin): Promise<Reply>;
+  call(machine: string, command: Uint8Array, options: CallOptions): Promise<Reply>;
   /** See `Bugs.triage`. */
   triage(error: unknown): QuorateError;
   describeNode(node: number): Promise<NodeFacts>;
@@ -65,8 +63,6 @@ export interface NodeFacts {
 /** The key-value store as one node reaches it: writes go to the leader, reads and watches to the local replica. */
 export class Store {
   readonly node: FaceNode;
-  /** The size of the writes that each connection asks for. */
-  readonly usage: UsageMeter<unknown> = new UsageMeter();
   /** Whether `#seenRevision` includes the `open` of this cluster. Earlier revisions may mislead clients. */
   #isOpen = false;
   /** The size of the ranges that are being put together from pages. */
@@ -139,24 +135,20 @@ export class Store {
     this.#owesResume = false;
   }
 
-  /** @param origin - lets the commands of different connections take turns. */
-  async tryCommand(command: EtcdCommand, origin?: Origin): Promise<EtcdDone | EtcdRefusal> {
+  async tryCommand(command: EtcdCommand): Promise<EtcdDone | EtcdRefusal> {
     if (!this.#isOpen && command.kind !== "open") await this.open();
     if (this.#pendingBytes > PENDING_BYTES_MAX && command.kind !== "renew") throw etcdError("too many requests");
     const bytes = etcdCodecs.command.encode(command);
-    // A command that begins after its client has gone cleans up, and must not be dropped.
-    const options = { timeoutMs: TIMEOUT_MS, [ORIGIN]: origin?.isGone?.() === true ? undefined : origin };
-    if (origin?.key !== undefined) this.usage.add(origin.key, COMMAND_BYTES + bytes.length, this.node.clock.nowMs());
     this.#pendingBytes += bytes.length;
     try {
-      return this.#decode(await this.node.call(etcdAddressOf(command), bytes, options));
+      return this.#decode(await this.node.call(etcdAddressOf(command), bytes, TIME_LIMIT));
     } finally {
       this.#pendingBytes -= bytes.length;
     }
   }
 
-  async command<Kind extends EtcdDone["kind"]>(command: EtcdCommand, origin?: Origin): Promise<DoneOf<Kind>> {
-    return unlessRefused<Kind>(await this.tryCommand(command, origin));
+  async command<Kind extends EtcdDone["kind"]>(command: EtcdCommand): Promise<DoneOf<Kind>> {
+    return unlessRefused<Kind>(await this.tryCommand(command));
   }
 
   query<Kind extends EtcdDone["kind"]>(query: EtcdQuery, level: Level): Promise<DoneOf<Kind>> {

@@ -419,6 +419,7 @@ export class NodeParts {
       effects: this.#node.effects.backlog,
       app: this.#node.runs.health.counts,
       runnerQueueMs: Number(this.#node.runs.status()["runnerQueueMs"] ?? 0),
+      etcdQueueMs: Number(this.#node.etcd.status()["etcdQueueMs"] ?? 0),
       bugs: this.#node.bugs.count,
       clockProblems: this.#node.dates.problemCount,
       wantedVoters: this.#node.keyedGroups.catalog?.sites?.replicas,

@@ -51,7 +51,8 @@ export interface ReplicaReport {
   readonly queueMs?: number;
   /** Who has had most of the turns in that group, such as `session 7 at 10.0.0.5 93 %`. Missing without a backlog. */
   readonly busiestClients?: string;
-  /** The same for the connections to etcd's port of this node. */
+  /** The same two figures for the requests and connections at etcd's port of this node. */
+  readonly etcdQueueMs?: number;
   readonly busiestEtcdClients?: string;
   /** One line for each queue in which requests wait long. Missing if there is none. */
   readonly overload?: string;

@@ -4,8 +4,6 @@ import type { CallOptions } from "@quorate/machine";
 export interface Origin {
   /** Such as the key of a room, or a connection to etcd's port. Requests with equal keys keep their order. */
   readonly key: unknown;
-  /** Whether nobody waits for the answer any more. */
-  isGone?(): boolean;
 }
 
 /** A symbol, because this option is not for users. */

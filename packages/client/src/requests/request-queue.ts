@@ -22,6 +22,8 @@ const ALLOWANCE_MS_MIN = 50;
 const TURN = { requests: 16, bytes: 32_768 };
 const LATENCY_MARGIN = 1.25;
 const WAIT_MARGIN = 1.5;
+/** An origin is not shed while it has fewer open requests than this share of the average backlog. */
+const POLITE_SHARE = 1 / 4;
 const PROBE_DOUBLINGS_MAX = 5;
 
 /** The open requests of one origin. */
@@ -68,10 +70,9 @@ export class RequestQueue<R extends Queued<R>> {
   #answeredMs = -Infinity;
   #probeCount = 0;
 
-  /** @param firstCount - the size of the window before the first answer. */
-  constructor(clock: Pick<Clock, "nowMs">, firstCount: number) {
+  constructor(clock: Pick<Clock, "nowMs">, { firstCount, countMin = 2 }: { firstCount: number; countMin?: number }) {
     this.#clock = clock;
-    this.#settings = { allowanceMs: ALLOWANCE_MS, countMin: 2, firstCount };
+    this.#settings = { allowanceMs: ALLOWANCE_MS, countMin, firstCount };
     this.#window = new TimedWindow(this.#settings);
     this.#waiting = new FairQueue(
       ({ content }) => 1 / TURN.requests + content.bytes.length / TURN.bytes,
@@ -82,6 +83,11 @@ export class RequestQueue<R extends Queued<R>> {
   /** The request that is likely to be sent next. */
   get first(): R | undefined {
     return this.#waiting.first;
+  }
+
+  /** How long requests have recently waited here. */
+  get delayMs(): number {
+    return this.#waiting.delayMs;
   }
 
   /** When `take` may return a request although no answer has made room. */
@@ -130,15 +136,16 @@ export class RequestQueue<R extends Queued<R>> {
   }
 
   /** Whether a request that `take` has returned must fail instead of being sent. */
-  mustShed({ startedMs, timeoutMs, deadlineMs, origin, place }: R, nowMs: number): boolean {
+  mustShed({ startedMs, timeoutMs, deadlineMs, place }: R, nowMs: number): boolean {
     if (timeoutMs === 0) return false;
     const waitedMs = nowMs - startedMs;
     // After a stall, the last latency says nothing about the next one.
     const { latestMs, targetMs } = place!.flow.window ?? this.#window;
     const isLate = deadlineMs - nowMs < Math.min(waitedMs, LATENCY_MARGIN * Math.min(latestMs, targetMs));
-    const isGone = origin?.isGone?.() === true;
-    if (isLate || (isGone && waitedMs > 2 * ALLOWANCE_MS)) this.#shedding.noteMiss(timeoutMs, nowMs);
-    return isLate || isGone || this.#shedding.sheds(timeoutMs, waitedMs, nowMs);
+    if (isLate) this.#shedding.noteMiss(timeoutMs, nowMs);
+    // After a stall, the requests of a polite origin have waited too.
+    const isPolite = POLITE_SHARE * this.size > place!.flow.openCount * this.#waiting.flowCount;
+    return isLate || (!isPolite && this.#shedding.sheds(timeoutMs, waitedMs, nowMs));
   }
 
   /** Must be called at the deadline of a request. Returns whether it has only waited because others came first. */
@@ -146,6 +153,11 @@ export class RequestQueue<R extends Queued<R>> {
     if (!place!.isWaiting || this.#answeredMs < startedMs + timeoutMs / 2) return false;
     this.#shedding.noteMiss(timeoutMs, nowMs);
     return true;
+  }
+
+  /** For a waiting request whose caller has given up at a deadline of its own. */
+  noteGone({ startedMs, timeoutMs }: R, nowMs: number): void {
+    if (nowMs - startedMs > 2 * ALLOWANCE_MS && this.#answeredMs > startedMs) this.#shedding.noteMiss(timeoutMs, nowMs);
   }
 
   noteSent({ timeoutMs, content, place }: R, nowMs: number): void {

@@ -93,7 +93,7 @@ export class Requests implements RequestOwner {
   constructor(options: RequestsOptions) {
     this.#options = options;
     this.group = options.group;
-    this.#unnumbered = new RequestQueue(options.clock, options.limits.windowMax);
+    this.#unnumbered = new RequestQueue(options.clock, { firstCount: options.limits.windowMax });
   }
 
   leaseTime(): LeaseTime {
@@ -281,7 +281,7 @@ export class Requests implements RequestOwner {
   #startRead(request: Request, responder: "leader" | "any"): void {
     let queue = this.#readQueues.get(responder);
     if (queue === undefined) {
-      queue = new RequestQueue(this.#options.clock, FIRST_READS);
+      queue = new RequestQueue(this.#options.clock, { firstCount: FIRST_READS });
       this.#readQueues.set(responder, queue);
     }
     if (queue.join(request)) return this.#sendNewRead(request, queue, request.startedMs);

@@ -40,7 +40,7 @@ export async function deleteRange(call: Call, request: Received<"DeleteRequest">
   const { store, rights } = call;
   const operation = toDelete(request);
   if (!allows(rights, operation)) throw etcdError("permission denied");
-  const result = await store.tryCommand({ kind: "write", operation, scope: rights.write }, call);
+  const result = await store.tryCommand({ kind: "write", operation, scope: rights.write });
   if (result.kind !== "refused" || result.code !== "RESULT_TOO_LARGE")
     return toResponse(store, operation, unlessRefused<"delete">(result)).response_delete_range!;
   // The old values exceed what the log keeps as a result, so they come from the history.
@@ -89,7 +89,7 @@ function run<O extends EtcdOperation>(call: Call, operation: O, level: Level = "
   if (!allows(rights, operation)) throw etcdError("permission denied");
   const done = onlyReads(operation)
     ? read(call, operation, level)
-    : store.command({ kind: "write", operation, scope: rights.write }, call);
+    : store.command({ kind: "write", operation, scope: rights.write });
   return done as Promise<DoneOf<O>>;
 }
 

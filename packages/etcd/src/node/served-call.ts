@@ -51,7 +51,7 @@ export abstract class ServedCall implements Outlet {
     let isEmpty = true;
     const receive = (bytes: Buffer): void => {
       isEmpty = false;
-      if (this.#exchange !== null) exchange.receive(this.decode(bytes));
+      if (this.#exchange !== null) exchange.receiveEncoded(bytes, () => this.decode(bytes));
     };
     input.on("data", (chunk: Buffer) => {
       if (this.#exchange === null) return;

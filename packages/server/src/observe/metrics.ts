@@ -28,6 +28,7 @@ export interface MetricSources {
   readonly effects: { readonly pending: number; readonly failed: number };
   readonly app: { readonly failingTimers: number; readonly slowMethods: number; readonly lostRunners: number };
   readonly runnerQueueMs: number;
+  readonly etcdQueueMs: number;
   readonly bugs: number;
   readonly clockProblems: number;
   /** The state of each replica of a keyed group. */
@@ -329,8 +330,8 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_queue_delay_seconds",
     type: "gauge",
-    help: "The longest that a request has waited for its turn in the last seconds, by queue: log or runner.",
-    read: ({ replica, keyedReplicas, runnerQueueMs }) => {
+    help: "The longest that a request has waited for its turn in the last seconds, by queue: log, runner or etcd.",
+    read: ({ replica, keyedReplicas, runnerQueueMs, etcdQueueMs }) => {
       const logMs = keyedReplicas.reduce(
         (most, { queueMs = 0 }) => Math.max(most, queueMs),
         replica?.state().queueMs ?? 0,
@@ -338,6 +339,7 @@ export const METRICS: readonly Metric[] = [
       return samplesBy("queue", [
         ["log", logMs / 1_000],
         ["runner", runnerQueueMs / 1_000],
+        ["etcd", etcdQueueMs / 1_000],
       ]);
     },
   },

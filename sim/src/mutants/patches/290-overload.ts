@@ -14,7 +14,7 @@ export const overloadBugs: readonly Mutant[] = [
   ]),
   bug("292", "overload", ["K14", "K15"], "A client never sheds its backlog.", [
     "client/src/requests/request-queue.ts",
-    "return isLate || isGone || this.#shedding.sheds(timeoutMs, waitedMs, nowMs);",
+    "return isLate || (!isPolite && this.#shedding.sheds(timeoutMs, waitedMs, nowMs));",
     "return false;",
   ]),
   bug("293", "overload", ["K12", "K13", "K14", "K15"], "A client has no window.", [
