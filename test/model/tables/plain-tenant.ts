@@ -50,10 +50,9 @@ export function commit(tenants: Record<string, Tenant>, release: number, parts, 
   for (const [place] of parts) drafts.set(place, draftOf(release, viewOf(place, release, tenants[place].records)));
   for (const [place, draft] of drafts) {
     draft.number = tenants[place].number;
-    draft.skips = mayBecomeTakenKey(
-      draft,
-      parts.filter(([each]) => each === place).map(([, operation]) => operation),
-    );
+    const operations = parts.filter(([each]) => each === place).map(([, operation]) => operation);
+    const numbers = real?.answers?.filter((_, at) => parts[at][0] === place && parts[at][1][0] === "nextNumber") ?? [];
+    draft.skips = throws ? hasThrownInTrial(draft, operations, numbers) : mayBecomeTakenKey(draft, operations);
   }
   const answers = parts.map(([place, [name, ...parameters]], index) => {
     const answer = OPERATIONS[name](drafts.get(place), ...parameters);
@@ -90,6 +89,11 @@ export function read(records: Records, release: number, [name, ...parameters]): 
 
 function draftOf(release: number, before: Records): Draft {
   return { release, before, records: new Map(before), number: 0, skips: false, written: new Set(), errors: [] };
+}
+
+/** A function that throws never reaches the commit. It skips only in the trial that follows the use of a taken key. */
+function hasThrownInTrial({ number }: Draft, operations, numbers: readonly number[]): boolean {
+  return operations.length > numbers.length && numbers.some((each, index) => each !== number + 1 + index);
 }
 
 /** No drawn key comes from a number. So numbers have gaps only if one that no write follows may be a taken key. */
