@@ -65,6 +65,20 @@ test("an answer that has overtaken many others does not pass for their delivery"
   assert.equal(window.hasRoom(1), false);
 });
 
+test("a server that answers a whole window at once keeps a short queue", () => {
+  const window = new TimedWindow(SETTINGS);
+  window.end(window.send(1, 1, 0), 5, "answered");
+  const lumpsMs = [];
+  for (let nowMs = 5; lumpsMs.length < 30;) {
+    const tickets = [];
+    while (window.hasRoom()) tickets.push(window.send(1, 1, nowMs));
+    lumpsMs.push(tickets.length * (lumpsMs.length % 2 === 0 ? 5 : 6));
+    nowMs += lumpsMs.at(-1);
+    for (const ticket of tickets) window.end(ticket, nowMs, "answered");
+  }
+  assert.ok(Math.max(...lumpsMs.slice(1)) < 250, lumpsMs.join());
+});
+
 test("the last answer of a lump does not pass for a fast server", () => {
   const window = new TimedWindow({ ...SETTINGS, firstCount: 10 });
   window.end(window.send(1, 1, 0), 1, "answered");

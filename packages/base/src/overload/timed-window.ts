@@ -5,7 +5,7 @@
  * the delivery rate, as in BBR: what was answered while it was in flight. The window is what that rate delivers in the target.
  *
  * A slower disk or a more distant leader raises the latency too, but a smaller window does not help against that. So:
- * 1. If half as much is delivered in about the same time, that latency becomes the base, and the window gets its size back.
+ * 1. If a window of half the size takes about as long, that latency becomes the base, and the window gets its size back.
  * 2. If the smallest window is too slow, the base rises so that the window can grow.
  * 3. While the window is full and the latency above the base, a high base decays. So a wrong base cannot keep a long queue.
  */
@@ -35,6 +35,9 @@ export interface Ticket {
   /** The totals of all that was answered before it was sent. */
   readonly countBefore: number;
   readonly bytesBefore: number;
+  /** The size of the window when it was sent. */
+  readonly countMax: number;
+  readonly bytesMax: number;
   /** Whether no less could have been in flight. */
   readonly isMinimal: boolean;
   readonly hasFilledWindow: boolean;
@@ -101,6 +104,8 @@ export class TimedWindow {
       bytes,
       countBefore: this.#answeredCount,
       bytesBefore: this.#answeredBytes,
+      countMax: this.#countMax,
+      bytesMax: this.#bytesMax,
       isMinimal: this.#count === 1 || (this.#count <= this.#settings.countMin && this.#bytes <= BYTES_MIN),
       hasFilledWindow: this.#count >= this.#countMax || this.#bytes >= this.#bytesMax,
       isCounted: true,
@@ -158,9 +163,9 @@ export class TimedWindow {
     if (tookMs <= 2 * this.#baseMs + ticket.allowanceMs) this.#slow = null;
     else this.#explainDelay(ticket, sample);
     const targetMs = 2 * this.#baseMs + ticket.allowanceMs;
-    if (tookMs > targetMs) return this.#cut(sample, targetMs / tookMs);
     // Answers come in lumps. The last one of a lump seems fast, because the work before it had begun earlier.
     const factor = Math.min(GROWTH_MAX, targetMs / (nowMs - ticket.busySinceMs));
+    if (tookMs > targetMs) return this.#cut(sample, factor);
     this.#countMax = Math.max(this.#countMax, sample.count * factor);
     this.#bytesMax = Math.max(this.#bytesMax, sample.bytes * factor);
   }
@@ -170,17 +175,17 @@ export class TimedWindow {
     this.#bytesMax = Math.max(BYTES_MIN, bytes * factor);
   }
 
-  /** Raises the base if no queue has caused the delay. */
-  #explainDelay({ isMinimal }: Ticket, sample: Sample): void {
+  /** Raises the base if no queue has caused the delay. The first answer of a lump has waited for those sent after it. */
+  #explainDelay({ countMax, bytesMax, isMinimal }: Ticket, sample: Sample): void {
     const slow = this.#slow;
-    const { count, bytes, tookMs } = sample;
+    const { count, tookMs } = sample;
     const isSimilar = slow !== null && tookMs >= SIMILAR * slow.tookMs && SIMILAR * tookMs <= slow.tookMs;
-    if (isSimilar && 2 * count <= slow.count && 2 * bytes <= slow.bytes) {
+    if (isSimilar && (2 * countMax <= slow.count || 2 * bytesMax <= slow.bytes)) {
       this.#baseMs = tookMs;
       this.#countMax = Math.max(this.#countMax, slow.count);
       this.#bytesMax = Math.max(this.#bytesMax, slow.bytes);
       this.#slow = null;
-    } else if (isMinimal) this.#baseMs = tookMs / 2;
+    } else if (isMinimal && this.#count < this.#settings.countMin && this.#bytes < BYTES_MIN) this.#baseMs = tookMs / 2;
     else if (!isSimilar || count > slow.count) this.#slow = sample;
   }
 }
