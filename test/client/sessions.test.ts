@@ -239,3 +239,14 @@ test("settle fails if the node denies the query", async () => {
   await clock.settle();
   assert.ok(result.error instanceof QuorateError);
 });
+
+test("a session of calls has one renewal under way, and asks for a longer life after it has expired under them", () => {
+  const { sessions, sent, kinds, open, advance } = setUp(false);
+  const session = open();
+  session.nextNumber();
+  for (let count = 0; count < 3; count++) advance(TTL_MS / 3);
+  assert.equal(kinds(), "open renew");
+  sessions.handleSessionEnd(session);
+  sessions.sessionForCalls();
+  assert.deepEqual([sent.at(-1).kind, sent.at(-1).ttlMs], ["open", 2 * TTL_MS]);
+});

@@ -46,11 +46,14 @@ interface SessionWaiter {
 
 /**
  * Maximum number of unanswered renewals. A second renewal is sent because the first may be lost
- * without an error.
+ * without an error. A session that only calls renew has one: it holds nothing, and behind a long queue, two would
+ * only take the place of its calls.
  */
 const UNANSWERED_RENEWALS_MAX = 2;
 /** Pause after the log refused to open a session, in milliseconds. */
 const REOPEN_PAUSE_MS = 200;
+/** See `#ttlFactor`. */
+const TTL_FACTOR_MAX = 64;
 /** The ids of this many earlier sessions are remembered. */
 const USED_IDS_MAX = 16;
 const NO_REPORT: NoAnswerReport = { code: null, words: "", detail: {} };
@@ -88,6 +91,11 @@ export class Sessions {
   #renewalSent: LeaseTime;
   /** Number of renewals without a reply. */
   #unansweredRenewals = 0;
+  /**
+   * Doubles whenever a session that only calls renew has expired under its calls. Their queue is then longer than its
+   * lifetime, and more openings and renewals would only add to it.
+   */
+  #ttlFactor = 1;
   #closed = false;
 
   constructor(options: SessionsOptions) {
@@ -124,6 +132,7 @@ export class Sessions {
       // The last call was so long ago that the session may have expired. Open a new one
       // immediately, instead of asking the log about the old one first. This is safe, because such
       // a session holds neither locks nor ephemeral keys.
+      if (session.hasOpenRequests) this.#askForLongerLife();
       this.#lapsed = session;
       this.#current = null;
       this.#unansweredRenewals = 0;
@@ -184,6 +193,7 @@ export class Sessions {
   handleSessionEnd(session: Session): void {
     session.end();
     if (this.#current !== session) return;
+    this.#askForLongerLife();
     this.#current = null;
     this.#unansweredRenewals = 0;
     this.#options.wakeAt(0);
@@ -254,6 +264,10 @@ export class Sessions {
     for (const waiter of [...this.#waiting]) waiter.reject(error);
   }
 
+  #askForLongerLife(): void {
+    if (!this.#options.endsWithClient) this.#ttlFactor = Math.min(2 * this.#ttlFactor, TTL_FACTOR_MAX);
+  }
+
   #isAlive(): boolean {
     return this.#callLease !== null && this.#callLease.remainingMs() > 0;
   }
@@ -281,16 +295,22 @@ export class Sessions {
     // clients.
     const number = keyedInteger(seed, this.#openAttempts);
     let isOver = false;
-    const request = send(null, number, sessionCommands.encodeOpen({ ttlMs }), 0, (error, reply) => {
-      isOver = true;
-      const opening = this.#openingRequest;
-      this.#openingRequest = null;
-      if (this.#closed) return;
-      if (reply !== null && opening !== null && this.#adopt(reply, opening)) return;
-      this.#nextOpenMs = clock.nowMs() + REOPEN_PAUSE_MS;
-      if (error?.code === "DENIED") this.#rejectAll(error);
-      wakeAt(this.#nextOpenMs);
-    });
+    const request = send(
+      null,
+      number,
+      sessionCommands.encodeOpen({ ttlMs: this.#ttlFactor * ttlMs }),
+      0,
+      (error, reply) => {
+        isOver = true;
+        const opening = this.#openingRequest;
+        this.#openingRequest = null;
+        if (this.#closed) return;
+        if (reply !== null && opening !== null && this.#adopt(reply, opening)) return;
+        this.#nextOpenMs = clock.nowMs() + REOPEN_PAUSE_MS;
+        if (error?.code === "DENIED") this.#rejectAll(error);
+        wakeAt(this.#nextOpenMs);
+      },
+    );
     if (!isOver) this.#openingRequest = request;
   }
 
@@ -322,7 +342,8 @@ export class Sessions {
   }
 
   #renew(session: Session): void {
-    if (this.#unansweredRenewals >= UNANSWERED_RENEWALS_MAX || session.isOver) return;
+    const unansweredMax = this.#options.endsWithClient ? UNANSWERED_RENEWALS_MAX : 1;
+    if (this.#unansweredRenewals >= unansweredMax || session.isOver) return;
     this.#unansweredRenewals += 1;
     this.#renewalSent = this.#leaseClock.read();
     const { send, wakeAt } = this.#options;
