@@ -49,3 +49,15 @@ test("A transfer whose chunks wait for a busy link is not restarted for a newer 
   }
   assert.equal(pair.installed[0]?.slot, 9);
 });
+
+test("a transfer whose round trip is longer than the first retry is not restarted for newer snapshots", () => {
+  const pair = new TransferPair();
+  pair.write(9, 20_000);
+  pair.bytesPerMs = 4;
+  for (let ms = 0; ms < 15_000 && pair.installed.length === 0; ms += 10) {
+    if (ms % 1_000 === 990) pair.write(10 + ms, 20_000);
+    pair.sender.offer(1, 2);
+    pair.turns.advance(10);
+  }
+  assert.equal(pair.installed[0]?.slot, 9);
+});

@@ -100,7 +100,9 @@ class ChunkSender implements SnapshotSender {
     const head = snapshots.latest(group);
     const transfer = this.#transfers.get(transferName(group, to));
     if (this.#isClosed || head === null) return;
-    if (transfer !== undefined && (transfer.isBusy || clock.nowMs() - transfer.activeMs < 2 * limits.retryMs)) return;
+    // The offer of a newer snapshot restarts the transfer, so a peer that is only slow to answer must not get one.
+    const quietMs = 2 * Math.max(limits.retryMs, transfer?.window.roundMs ?? 0);
+    if (transfer !== undefined && (transfer.isBusy || clock.nowMs() - transfer.activeMs < quietMs)) return;
     const bytesTotal = snapshots.fileBytes(group);
     send(group, to, { kind: "snapshot-chunk", slot: head.slot, position: 0, bytesTotal, checksum: 0, bytes: NO_BYTES });
   }

@@ -42,6 +42,11 @@ export class SendWindow {
     return this.#inFlight.length < this.#size;
   }
 
+  /** How long the last acknowledgement took; 0 before the first. */
+  get roundMs(): number {
+    return this.#roundMs;
+  }
+
   /** Notes a piece that began at `position`. */
   onSent(end: number, nowMs: number): void {
     this.#inFlight.push({ end, sentMs: this.#firstSentMs ?? nowMs, isAlone: this.#size === 1 });
