@@ -35,7 +35,7 @@ export interface Ticket {
   /** The totals of all that was answered before it was sent. */
   readonly countBefore: number;
   readonly bytesBefore: number;
-  /** The size of the window when it was sent. */
+  /** The size of the window when it was sent, or what was in flight before it, if that was more. */
   readonly countMax: number;
   readonly bytesMax: number;
   /** Whether no less could have been in flight. */
@@ -104,8 +104,8 @@ export class TimedWindow {
       bytes,
       countBefore: this.#answeredCount,
       bytesBefore: this.#answeredBytes,
-      countMax: this.#countMax,
-      bytesMax: this.#bytesMax,
+      countMax: Math.max(this.#countMax, this.#count - count),
+      bytesMax: Math.max(this.#bytesMax, this.#bytes - bytes),
       isMinimal: this.#count === 1 || (this.#count <= this.#settings.countMin && this.#bytes <= BYTES_MIN),
       hasFilledWindow: this.#count >= this.#countMax || this.#bytes >= this.#bytesMax,
       isCounted: true,
