@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { isPassingRefusal } from "@quorate/cluster";
 import { MAJORITY, type Members } from "@quorate/paxos";
 import { groupsOf, type PlacementStatus } from "@quorate/placement";
+import { refuseFewerCopies } from "../../packages/cli/src/change.ts";
 import { describeState } from "../../packages/cli/src/group.ts";
 import { toNodeRows } from "../../packages/cli/src/node.ts";
 import { withDisk } from "../../packages/cli/src/node-add.ts";
@@ -47,12 +48,13 @@ test("`node list` shows dead and leaving nodes, and those that wait to be added,
   );
 });
 
-test("a node is not removed while no node reports, because the effect on the groups is unknown", () => {
+test("neither nodes nor replicas are removed while no node reports, because the effect on the groups is unknown", () => {
   const whole = clusterOf(["", "", "", "", ""], 3).view();
   requireRemovable({ view: whole, groups: groupsOf(whole) }, 4, true);
   const view = { ...whole, nodes: whole.nodes.map((node) => ({ ...node, report: null })) };
   for (const allowsFewer of [false, true])
     assert.throws(() => requireRemovable({ view, groups: groupsOf(view) }, 4, allowsFewer), isPassingRefusal);
+  assert.throws(() => refuseFewerCopies(view, { replicas: 1 }, "Keep them"), isPassingRefusal);
 });
 
 test("the state of a group says what is missing, and how much of a copy has arrived", () => {

@@ -2,8 +2,9 @@ import { Option } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { retryWithin } from "@quorate/client";
-import { isPassingRefusal } from "@quorate/cluster";
+import { isPassingRefusal, passingRefusal } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
+import { findFewerCopies, groupsOf, type View } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "./options.ts";
 import { printMessage } from "./output.ts";
@@ -25,6 +26,15 @@ export function refuseFewer(fewer: string | null, saferStep: string): void {
   if (fewer === null) return;
   const message = `nothing was changed. ${fewer}. ${saferStep}, or confirm with --allow-fewer`;
   throw new QuorateError("BAD_OPTION", "not-applied", message);
+}
+
+/** Refuses a change after which the cluster would survive fewer failures, or if no report shows the groups. */
+export function refuseFewerCopies(view: View, change: Parameters<typeof findFewerCopies>[1], saferStep: string): void {
+  if (groupsOf(view).length === 0) {
+    const message = "nothing was changed. No node has reported its groups in time. Try again";
+    throw passingRefusal(new QuorateError("BAD_OPTION", "not-applied", message));
+  }
+  refuseFewer(findFewerCopies(view, change), saferStep);
 }
 
 /**

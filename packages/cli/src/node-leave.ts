@@ -1,8 +1,8 @@
 import { QuorateError, readNotedNodes } from "@quorate/base";
-import { findFewerCopies, findRemovalObstacle, type GroupState, type Note, showNote } from "@quorate/placement";
+import { findRemovalObstacle, type GroupState, type Note, showNote } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 import { type ClusterView, findNode, groupsOn, passingRefusal, readClusterView } from "@quorate/cluster";
-import { type FewerOptions, refuseFewer, withChange } from "./change.ts";
+import { type FewerOptions, refuseFewerCopies, withChange } from "./change.ts";
 import { changeNodeState, type ChangeProgress, waitForChange } from "./node-state.ts";
 import { type CommonOptions, timeoutOf } from "./options.ts";
 import { readPlacementStatus } from "./placement.ts";
@@ -90,7 +90,7 @@ export function requireRemovable(
     );
     throw isSilent || groups.some(({ leader }) => leader === 0) ? passingRefusal(error) : error;
   }
-  if (!allowsFewer) refuseFewer(findFewerCopies(view, { without: node }), "Add another node first");
+  if (!allowsFewer) refuseFewerCopies(view, { without: node }, "Add another node first");
 }
 
 /** Returns the groups that a node leads, or whose election it may be winning, as after a hand-over to it. */

@@ -4,8 +4,8 @@ import type { Command } from "commander";
 
 import type { SiteSettings, StandbySettings } from "@quorate/catalog";
 import { changeSiteSettings, readClusterView } from "@quorate/cluster";
-import { findFewerCopies, REPLICAS } from "@quorate/placement";
-import { allowFewerOption, type FewerOptions, refuseFewer, withChange } from "./change.ts";
+import { REPLICAS } from "@quorate/placement";
+import { allowFewerOption, type FewerOptions, refuseFewerCopies, withChange } from "./change.ts";
 import { timeoutOf } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 import { leadersOption, replicasOption } from "./site-options.ts";
@@ -42,7 +42,7 @@ export function addSiteSet(command: Command): void {
         const { view } = await readClusterView(quorate, timeoutOf(options));
         const { replicas } = change;
         if (replicas !== undefined && replicas !== view.sites?.replicas && !options.allowFewer)
-          refuseFewer(findFewerCopies(view, { replicas }), "Leave out --replicas");
+          refuseFewerCopies(view, { replicas }, "Leave out --replicas");
         return [view.sites ?? {}, await changeSiteSettings(quorate, change, timeoutOf(options))] as const;
       });
       if (options.json) printJson(settings);
@@ -56,9 +56,9 @@ async function setStandby(change: Partial<StandbySettings> | null, options: Fewe
     const { view } = await readClusterView(quorate, timeoutOf(options));
     const { primary, standby } = change ?? {};
     if (!options.allowFewer && view.standby !== undefined && change === null)
-      refuseFewer(findFewerCopies(view, { roles: null }), "Keep the standby");
+      refuseFewerCopies(view, { roles: null }, "Keep the standby");
     if (!options.allowFewer && view.standby === undefined && primary !== undefined && standby !== undefined)
-      refuseFewer(findFewerCopies(view, { roles: { primary, standby } }), `Add nodes in site ${primary} first`);
+      refuseFewerCopies(view, { roles: { primary, standby } }, `Add nodes in site ${primary} first`);
     const operator = operatorOf(quorate, { timeout: timeoutOf(options).timeoutMs });
     const after = await (change === null ? operator.remove().then(() => null) : operator.set(change));
     return [view.standby ?? null, after] as const;

@@ -12,9 +12,9 @@ import {
 } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { STANDBY_MODES } from "@quorate/paxos";
-import { describeStandby, findFewerCopies, type StandbyStatus } from "@quorate/placement";
+import { describeStandby, type StandbyStatus } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
-import { allowFewerOption, type FewerOptions, refuseFewer, withChange } from "./change.ts";
+import { allowFewerOption, type FewerOptions, refuseFewerCopies, withChange } from "./change.ts";
 import { describeReport } from "./loss-report.ts";
 import { type CommonOptions, durationWithWarning, parseDurationMs, parseEndpoints, timeoutOf } from "./options.ts";
 import { print, printJson, printMessage, printTable } from "./output.ts";
@@ -91,7 +91,7 @@ export function addSiteSwitchover(command: Command): void {
         const { view } = await readClusterView(quorate, timeoutOf({ timeout: TIMEOUT_MS, ...options }));
         if (site === view.standby?.standby && !options.allowFewer) {
           const roles = { primary: site, standby: view.standby.primary };
-          refuseFewer(findFewerCopies(view, { roles }), `Add nodes in site ${site} first`);
+          refuseFewerCopies(view, { roles }, `Add nodes in site ${site} first`);
         }
         return operatorOf(quorate, options).switchOver(site);
       });
