@@ -5,10 +5,10 @@ import { sessionCommands } from "@quorate/machine";
 import { CommandGate } from "../../../../packages/log/src/replica/requests/command-gate.ts";
 
 /** `apply` proposes and applies all that is ready, at a cost for each command by machine. */
-function createGate() {
+function createGate(limits = LOG_LIMITS) {
   const time = { nowMs: 0 };
   const ready = [];
-  const gate = new CommandGate(LOG_LIMITS, { nowMs: () => time.nowMs }, (pending) => ready.push(pending));
+  const gate = new CommandGate(limits, { nowMs: () => time.nowMs }, (pending) => ready.push(pending));
   let number = 0;
   const add = (count, { session, lane, machine = "costly", isUrgent = false, command = new Uint8Array(9) }) =>
     Array.from({ length: count }, () => {
@@ -47,6 +47,12 @@ test("beside a backlog, a renewal is ready at once, and a polite command after o
   apply();
   assert.ok(ready.includes(polite));
   assert.deepEqual([gate.findBusiest()[0].key, gate.delayMs > 100], [1, true]);
+});
+
+test("with batches of 0 bytes, the commands pass one at a time", () => {
+  const { add, apply } = createGate({ ...LOG_LIMITS, batchBytesMax: 0 });
+  const [first, second] = add(2, { session: 1 });
+  assert.deepEqual([apply().batch, apply().batch], [[first], [second]]);
 });
 
 test("a flood of urgent commands delays neither other sessions nor their renewals", () => {

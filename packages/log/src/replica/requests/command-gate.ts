@@ -159,7 +159,9 @@ export class CommandGate {
 
   #hasRoom(): boolean {
     const { batchCommandsMax, batchBytesMax } = this.#limits;
-    if (this.#readyCount >= batchCommandsMax || this.#readyBytes >= batchBytesMax) return false;
+    const isBatchFull = this.#readyCount >= batchCommandsMax || this.#readyBytes >= batchBytesMax;
+    // A limit of 0 bytes gives each command a batch of its own.
+    if (isBatchFull && this.#readyCount > 0) return false;
     if (!this.#window.hasRoom(this.#readyCount, this.#readyBytes)) return false;
     const applyMs = this.#passedApplyMs;
     return applyMs < WINDOW.allowanceMs || applyMs < Math.min(this.#window.targetMs, APPLY_MS_MAX);
