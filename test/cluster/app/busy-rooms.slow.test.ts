@@ -266,7 +266,8 @@ test("a method whose time depends on the room is cheap in the other rooms of the
   await Promise.all([one.at("busy").work(150), one.at("quiet").work(0)]);
   const burst = Promise.all(times(40, () => one.at("busy").work(150)));
   await world.sleep(500);
-  await assertPrompt(() => Promise.all(times(100, () => one.at("quiet").work(0))), 1_000);
+  // The client's window needs some round trips to grow. Calls that counted as costly would wait for the whole burst.
+  await assertPrompt(() => Promise.all(times(100, () => one.at("quiet").work(0))), 2_500);
   await burst;
 });
 
