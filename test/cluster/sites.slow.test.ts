@@ -135,7 +135,8 @@ test("a distant node catches up while the leader fills its window", async (t) =>
     for (; isWriting; await world.sleep(1)) writes.push(operator.kv.put("key", "value"));
   })();
   behind.kill();
-  await world.sleep(1_500);
+  const killedAt = leader.replica()!.state().chosenTo;
+  await world.until(() => leader.replica()!.state().chosenTo > killedAt + 600);
   await behind.start();
   const lag = (): number => leader.replica()!.state().chosenTo - behind.replica()!.state().chosenTo;
   assert.ok(lag() > 500, `the node lacks only ${lag()} slots`);

@@ -30,6 +30,8 @@ describe("a replicated log of three nodes", () => {
   it("What waited while the disk was busy goes as one batch.", () => {
     const cluster = started({ syncMs: 10 });
     const client = cluster.client().open();
+    // The leader is cautious with a machine whose cost it does not know.
+    client.appended("first");
     const before = cluster.node(cluster.leader()).replica!.status().counters["batches"]!;
     const outcomes = Array.from({ length: 200 }, (_, index) => client.append(`w${index}`));
     cluster.time.until("all are appended", () => outcomes.every((outcome) => outcome.reply !== null));
