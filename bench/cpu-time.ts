@@ -22,6 +22,12 @@ export function familyCpuMicros(pid: number): number | null {
   return own === null ? null : [...children].reduce((sum, child) => sum + (familyCpuMicros(Number(child)) ?? 0), own);
 }
 
+/** Returns how many bytes a process has written to disks so far; null as for `cpuMicros`. */
+export function writtenBytes(pid: number): number | null {
+  const bytes = readProc(`${pid}/io`)?.match(/^write_bytes: (\d+)$/mu)?.[1];
+  return bytes === undefined ? null : Number(bytes);
+}
+
 /** Fields 14 and 15 are the user time and the system time, 16 and 17 those of the children that have ended. */
 function sumOfFields(pid: number, numbers: readonly number[]): number | null {
   const stat = readProc(`${pid}/stat`);

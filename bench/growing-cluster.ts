@@ -13,7 +13,8 @@ export interface GrowingClusterOptions {
   readonly folder: string;
   /** Number of nodes at the beginning. */
   readonly nodes: number;
-  readonly groups: number;
+  /** By default, the number of groups follows that of the nodes. */
+  readonly groups?: number;
   /** How long a node must be silent before the others make its replicas again. */
   readonly repairAfterSeconds: number;
   readonly limits?: Readonly<Record<string, number>>;
@@ -55,6 +56,10 @@ export class GrowingCluster {
   /** The ids of all nodes that run. */
   get nodes(): readonly number[] {
     return [...this.#processes.keys()];
+  }
+
+  get pids(): readonly number[] {
+    return [...this.#processes.values()].map(({ pid }) => pid);
   }
 
   get endpoints(): readonly string[] {
@@ -104,13 +109,14 @@ export class GrowingCluster {
   async #startNode(node: number, lastPeer: number, more: readonly string[]): Promise<void> {
     const { groups, repairAfterSeconds, limits = {} } = this.#options;
     const limitFlags = Object.entries(limits).map(([name, value]) => `--limit=${name}=${value}`);
+    const groupFlags = groups === undefined ? [] : ["--groups", String(groups)];
     const started = new NodeProcess({
       cluster: "bench",
       node,
       folder: this.#folder,
       peers: new Map(Array.from({ length: lastPeer }, (_, index) => [index + 1, this.#addressOf(index + 1)])),
       machines: [KEYED_VALUES_FILE],
-      arguments: ["--groups", String(groups), "--repair-after", `${repairAfterSeconds}s`, ...limitFlags, ...more],
+      arguments: [...groupFlags, "--repair-after", `${repairAfterSeconds}s`, ...limitFlags, ...more],
     });
     this.#processes.set(node, started);
     await started.untilServing();

@@ -3,6 +3,7 @@
 // npm run bench -- overload [--only put,method,face,etcd] [--loads MULTIPLE,...] [--seconds N] [--connections N] [--plot FILE.svg] [--folder PATH] [--json]
 // npm run bench -- bystanders [--only KIND,...] [--keys N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- large-group [--mebibytes N] [--folder PATH] [--json]
+// npm run bench -- grow [--mebibytes N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- window [--value-bytes N] [--json]
 // npm run bench -- put|get|lock [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--one-node] [--folder PATH] [--json]
 // npm run bench -- call [--groups N] [--keys N] [--kill] [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--folder PATH] [--json]
@@ -32,6 +33,7 @@ import { runLoad } from "./cluster-load.ts";
 import { COUNTED, countWork } from "./counts.ts";
 import { measureDisk } from "./disk/acceptance.ts";
 import { measureDrains } from "./drain.ts";
+import { measureGrowth } from "./grow.ts";
 import { measureIdleGroups } from "./idle-groups.ts";
 import { measureJoins } from "./join.ts";
 import { runKeyedLoad } from "./keyed-load.ts";
@@ -130,6 +132,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   bystanders: () =>
     measureBystanders(folder, values.only?.split(","), numberOr("keys", 100_000), numberOr("seconds", 1)),
   "large-group": () => measureLargeGroup(folder, numberOr("mebibytes", 2_048) * MEBI),
+  grow: () => measureGrowth(folder, numberOr("mebibytes", 1_024) * MEBI, valueBytes),
   window: () => ({ valueBytes, lines: windowLines(valueBytes) }),
   put: () => runLoad({ name: "put", ...loadSizes(), oneNode }),
   get: () => runLoad({ name: "get", ...loadSizes(), oneNode }),

@@ -1,0 +1,174 @@
+/**
+ * Measures what it costs to grow a cluster from three nodes to six, against a copy of as many bytes. Linux only.
+ *
+ * 1. One node gets rooms and records, half of the bytes each.
+ * 2. Two nodes join, and receive snapshots. That is the copy.
+ * 3. Under a light load, three more join, until nothing moves any more.
+ *
+ * The cost of the load is measured after step 3, and subtracted.
+ */
+import { RangeOperator } from "@quorate/cluster";
+import { createNodeClock } from "@quorate/log/node";
+import { bytesOf, REPLICAS } from "@quorate/placement";
+import { connect, type Quorate } from "quorate";
+import { Load, pause } from "../packages/cli/src/load.ts";
+import { familyCpuMicros, writtenBytes } from "./cpu-time.ts";
+import { GrowingCluster } from "./growing-cluster.ts";
+import { areWhole, bytesByNode, nodesOf, waitForGroups } from "./keyed-groups.ts";
+import { keyedValues } from "./keyed-values.ts";
+import { secondsSince } from "./seconds-since.ts";
+
+const MIB = 1 << 20;
+const TENANTS = 64;
+const FILLERS = 1_024;
+const LOAD = { callers: 16, intervalMs: 320 };
+/** Longer than a round of the controllers. */
+const QUIET_SECONDS = 15;
+const REST_MS = 10_000;
+
+/** Rooms have even numbers, and records odd ones. */
+class Items {
+  readonly count: number;
+  readonly #quorate: Quorate;
+  readonly #valueBytes: number;
+
+  constructor(quorate: Quorate, bytes: number, valueBytes: number) {
+    this.count = Math.ceil(bytes / valueBytes);
+    this.#quorate = quorate;
+    this.#valueBytes = valueBytes;
+  }
+
+  async fill(): Promise<void> {
+    let next = 0;
+    const repeat = async (): Promise<void> => {
+      while (next < this.count) await this.#write(next++, { timeoutMs: 0 });
+    };
+    await Promise.all(Array.from({ length: FILLERS }, repeat));
+  }
+
+  /** Reads an item, which must have its value, and writes it again. */
+  async use(item: number): Promise<void> {
+    const value =
+      item % 2 === 0 ? await this.#room(item).read(null) : (await this.#tenant(item).get(`record-${item}`))?.text;
+    if (value !== this.#valueOf(item)) throw new Error(`item ${item} has lost its value`);
+    await this.#write(item, {});
+  }
+
+  #write(item: number, options: { timeoutMs?: number }): Promise<unknown> {
+    const value = this.#valueOf(item);
+    return item % 2 === 0
+      ? this.#room(item).call(value, options)
+      : this.#tenant(item).put(`record-${item}`, value, options);
+  }
+
+  #valueOf(item: number): string {
+    return `${item} `.padEnd(this.#valueBytes, "x");
+  }
+
+  #room(item: number) {
+    return this.#quorate.keyed(keyedValues).at(`room-${item}`);
+  }
+
+  #tenant(item: number) {
+    return this.#quorate.tenants("records").at(`tenant-${(item >> 1) % TENANTS}`);
+  }
+}
+
+interface Cost {
+  readonly seconds: number;
+  /** Of all nodes. */
+  readonly cpuSeconds: number;
+  readonly writtenMiB: readonly number[];
+}
+
+async function measureCost(cluster: GrowingCluster, work: () => Promise<unknown>): Promise<Cost> {
+  const readCpu = (): number => sum(cluster.pids.map((pid) => familyCpuMicros(pid)!));
+  const [startedMs, cpuBefore, writtenBefore] = [performance.now(), readCpu(), cluster.pids.map(writtenBytes)];
+  await work();
+  return {
+    seconds: secondsSince(startedMs),
+    cpuSeconds: (readCpu() - cpuBefore) / 1e6,
+    writtenMiB: cluster.pids.map((pid, index) => (writtenBytes(pid)! - (writtenBefore[index] ?? 0)) / MIB),
+  };
+}
+
+/** Resolves once there are several groups, and no range or replica has moved for a while. */
+async function waitForRest(quorate: Quorate, operator: RangeOperator): Promise<void> {
+  let [places, changedMs] = ["", performance.now()];
+  for (;;) {
+    const [keyed, { catalog }] = await Promise.all([waitForGroups(quorate, () => true), operator.read()]);
+    const moves = catalog.ranges?.moves ?? [];
+    const now = [
+      ...keyed.groups.map((group) => `group ${group.group} on ${nodesOf(group).join()}`),
+      ...moves.map(({ from, to, bytes }) => `${Math.round(bytes / MIB)} MiB move from ${from} to ${to}`),
+    ].join("; ");
+    if (now !== places) process.stderr.write(`${Math.round(performance.now() / 1_000)} s: ${now}\n`);
+    const isSettled = moves.length === 0 && keyed.groups.length > 1 && areWhole(keyed, keyed.groups.length);
+    if (now !== places || !isSettled) [places, changedMs] = [now, performance.now()];
+    else if (secondsSince(changedMs) > QUIET_SECONDS) return;
+    await pause(1_000);
+  }
+}
+
+export async function measureGrowth(folder: string, bytes: number, valueBytes: number): Promise<object> {
+  const limits = { splitAfterMs: 5_000 };
+  await using cluster = await GrowingCluster.start({ folder, nodes: 1, repairAfterSeconds: 1, limits });
+  await using quorate = connect(cluster.endpoints);
+  const operator = new RangeOperator(quorate as never, { clock: createNodeClock(), timeoutMs: 60_000 });
+  const add = async (count: number): Promise<void> => {
+    for (let added = 0; added < count; added++) await cluster.add();
+  };
+  const items = new Items(quorate, bytes, valueBytes);
+  await items.fill();
+  await pause(REST_MS);
+  const copy = await measureCost(cluster, async () => {
+    await add(2);
+    await waitForGroups(quorate, (keyed) => areWhole(keyed, keyed.groups.length));
+  });
+  const use = (caller: number, index: number): Promise<void> =>
+    items.use(((index * LOAD.callers + caller) * 7_919) % items.count);
+  const load = new Load(LOAD.callers, use, LOAD.intervalMs);
+  const growing = measureCost(cluster, () => add(3).then(() => waitForRest(quorate, operator)));
+  const [growth, calls] = await Promise.all([growing, load.measure(growing)]);
+  const before = await operator.read();
+  const rest = await measureCost(cluster, () => pause(REST_MS));
+  const [after, keyed] = await Promise.all([operator.read(), waitForGroups(quorate, () => true)]);
+  await load.stop();
+  if (calls.failed > 0) throw new Error(`${calls.failed} calls failed`, { cause: calls.firstError });
+
+  const byNode = (amounts: readonly number[]): readonly number[] => {
+    const sums = bytesByNode(keyed, new Map(after.groups.map(({ group }, index) => [group, amounts[index]!])));
+    return cluster.nodes.map((node) => sums.get(node) ?? 0);
+  };
+  const dataMiB = byNode(after.groups.map((group) => bytesOf(group) / MIB));
+  const commands = byNode(after.groups.map(({ revision }, index) => revision - before.groups[index]!.revision));
+  const totalMiB = sum(dataMiB) / REPLICAS;
+  const movedMiB = sum(dataMiB.slice(3)) / REPLICAS;
+  const restShare = growth.seconds / rest.seconds;
+  const cpuSeconds = growth.cpuSeconds - restShare * rest.cpuSeconds;
+  const copyCpuSeconds = (copy.cpuSeconds * REPLICAS * movedMiB) / (2 * totalMiB);
+  const writtenMiB = growth.writtenMiB.map((written, index) => written - restShare * rest.writtenMiB[index]!);
+  return {
+    dataMiB: Math.round(totalMiB),
+    movedMiB: Math.round(movedMiB),
+    seconds: Math.round(growth.seconds - QUIET_SECONDS),
+    slowestCallMs: Math.round(calls.percentileMs(100)),
+    cpuSeconds: { growth: round(cpuSeconds), copy: round(copyCpuSeconds), load: round(restShare * rest.cpuSeconds) },
+    cpuToCopy: round(cpuSeconds / copyCpuSeconds),
+    writtenToMoved: writtenMiB.map((written) => round(written / movedMiB)).join(" "),
+    dataPercentOfMean: inPercentOfMean(dataMiB),
+    callsPercentOfMean: inPercentOfMean(commands),
+  };
+}
+
+function inPercentOfMean(amounts: readonly number[]): string {
+  return amounts.map((amount) => Math.round((100 * amount * amounts.length) / sum(amounts))).join(" ");
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0);
+}
+
+function round(value: number): number {
+  return Number(value.toFixed(1));
+}
