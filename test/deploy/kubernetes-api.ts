@@ -52,6 +52,9 @@ export async function startApi(bed: Testbed, storeFlags: Record<string, unknown>
   let server: ChildProcess;
   const startServer = async (ofStore: Record<string, unknown>): Promise<void> => {
     server = start("kube-apiserver", { ...ofStore, ...flags });
+    bed.requireAlive(server);
+    // Until it is ready, the server ends itself if its store is away for some seconds.
+    await bed.until(() => bed.run("kubectl", [...access, "get", "--raw", "/readyz"]));
     await bed.until(() => bed.run("kubectl", [...access, "get", "namespace", "default"]));
   };
   await startServer(storeFlags);

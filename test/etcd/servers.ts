@@ -36,6 +36,7 @@ export class Testbed {
   restartEtcd = (): Promise<void> => Promise.reject(new Error("no etcd was started"));
   readonly #log = openSync(join(this.folder, "log"), "a");
   readonly #cleanUps: (() => unknown)[] = [() => rmSync(this.folder, { recursive: true })];
+  #death: Error | null = null;
 
   constructor(scope: { after(cleanUp: () => Promise<void>): void }) {
     scope.after(async () => {
@@ -62,12 +63,22 @@ export class Testbed {
     return stdout;
   }
 
+  /** Makes `until` fail at once if the program ends before it is killed. */
+  requireAlive(child: ChildProcess): void {
+    child.once("exit", (code, signal) => {
+      if (child.killed) return;
+      const lastLines = this.readLog().trimEnd().split("\n").slice(-3).join("\n");
+      this.#death = new Error(`${child.spawnfile} has ended (${signal ?? code}):\n${lastLines}`);
+    });
+  }
+
   /** Repeats `attempt` until it does not throw. */
   async until<T>(attempt: () => Promise<T>): Promise<T> {
     for (const patience = AbortSignal.timeout(limitMs(180_000)); ; await delay(100)) {
       try {
         return await attempt();
       } catch (cause) {
+        if (this.#death !== null) throw this.#death;
         if (patience.aborted) throw new Error(this.readLog().slice(-6_000), { cause });
       }
     }
