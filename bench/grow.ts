@@ -88,7 +88,7 @@ async function measureCost(cluster: GrowingCluster, work: () => Promise<unknown>
   return {
     seconds: secondsSince(startedMs),
     cpuSeconds: (readCpu() - cpuBefore) / 1e6,
-    writtenMiB: cluster.pids.map((pid, index) => (writtenBytes(pid)! - (writtenBefore[index] ?? 0)) / MIB),
+    writtenMiB: cluster.pids.map((pid, index) => (writtenBytes(pid)! - writtenBefore[index]!) / MIB),
   };
 }
 
@@ -115,20 +115,22 @@ export async function measureGrowth(folder: string, bytes: number, valueBytes: n
   await using cluster = await GrowingCluster.start({ folder, nodes: 1, repairAfterSeconds: 1, limits });
   await using quorate = connect(cluster.endpoints);
   const operator = new RangeOperator(quorate as never, { clock: createNodeClock(), timeoutMs: 60_000 });
-  const add = async (count: number): Promise<void> => {
-    for (let added = 0; added < count; added++) await cluster.add();
+  const measureJoin = async (count: number, wait: () => Promise<unknown>): Promise<Cost> => {
+    for (let started = 0; started < count; started++) await cluster.startSpare();
+    return measureCost(cluster, async () => {
+      for (const node of cluster.nodes.slice(-count)) await cluster.admit(node);
+      await wait();
+    });
   };
   const items = new Items(quorate, bytes, valueBytes);
   await items.fill();
   await pause(REST_MS);
-  const copy = await measureCost(cluster, async () => {
-    await add(2);
-    await waitForGroups(quorate, (keyed) => areWhole(keyed, keyed.groups.length));
-  });
+  const copy = await measureJoin(2, () => waitForGroups(quorate, (keyed) => areWhole(keyed, keyed.groups.length)));
+  await pause(REST_MS);
   const use = (caller: number, index: number): Promise<void> =>
     items.use(((index * LOAD.callers + caller) * 7_919) % items.count);
   const load = new Load(LOAD.callers, use, LOAD.intervalMs);
-  const growing = measureCost(cluster, () => add(3).then(() => waitForRest(quorate, operator)));
+  const growing = measureJoin(3, () => waitForRest(quorate, operator));
   const [growth, calls] = await Promise.all([growing, load.measure(growing)]);
   const before = await operator.read();
   const rest = await measureCost(cluster, () => pause(REST_MS));

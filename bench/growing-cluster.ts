@@ -68,10 +68,20 @@ export class GrowingCluster {
 
   /** Starts another node, and lets it hold replicas. */
   async add(): Promise<number> {
+    const node = await this.startSpare();
+    await this.admit(node);
+    return node;
+  }
+
+  /** Starts another node, which holds no replicas before `admit`. */
+  async startSpare(): Promise<number> {
     const node = Math.max(...this.nodes) + 1;
     await this.#startNode(node, node, ["--join"]);
-    await this.run("node", "add", String(node), "--timeout", "60s");
     return node;
+  }
+
+  admit(node: number): Promise<void> {
+    return this.run("node", "add", String(node), "--timeout", "60s");
   }
 
   /** Stops a node cleanly, and starts it again. */
