@@ -14,6 +14,7 @@ const START_MS_MAX = 10;
 /** One call of so many takes up to this time, so that the log overtakes it, and its batch is answered in parts. */
 const LONG_CALL = { oneIn: 8, msMax: 15 };
 const CALL_MS_MAX = 0.3;
+const PULSE_MS = 1_000;
 const STOPPED = new Error("the runner has ended");
 
 /** `killed` names no call, and `full` names one without being certain. */
@@ -30,7 +31,7 @@ export class RunnerFaults {
   slowKills = 0;
   /** The room of the call that was too slow, until the slow runner has it. */
   slowKey: string | null = null;
-  readonly living: Set<{ kill(): void }> = new Set();
+  readonly living: Set<{ kill(): void; freeze(): void }> = new Set();
 }
 
 const FAULTS = new WeakMap<Clock, RunnerFaults>();
@@ -72,6 +73,7 @@ class SimulatedRunner {
   #writtenMs = 0;
   #isEnded = false;
   #isClosed = false;
+  #isFrozen = false;
 
   constructor(load: LoadCode, ...[limits, listener, clock]: Parameters<StartRunner>) {
     this.#limits = limits;
@@ -109,6 +111,11 @@ class SimulatedRunner {
     const isAgain = this.#isSecond && ++this.#faults.slowKills > 1;
     this.#faults.killedMs = this.#clock.nowMs();
     this.#end({ why: isAgain ? KILLED_AGAIN : "a fault has killed it", place, isCertain: false });
+  }
+
+  /** The process stands still for good, with its watchdog. */
+  freeze(): void {
+    this.#isFrozen = this.#isEnded = true;
   }
 
   get #isSecond(): boolean {
@@ -155,14 +162,18 @@ class SimulatedRunner {
   }
 
   #write(arrive: () => void): void {
-    if (this.#pipe.push([this.#busyMs - this.#writtenMs, arrive]) === 1) this.#deliver();
+    const wasEmpty = this.#pipe.length === 0;
+    for (; this.#busyMs - this.#writtenMs > PULSE_MS; this.#writtenMs += PULSE_MS)
+      this.#pipe.push([PULSE_MS, () => this.#listener.pulsed()]);
+    this.#pipe.push([this.#busyMs - this.#writtenMs, arrive]);
+    if (wasEmpty) this.#deliver();
     this.#writtenMs = this.#busyMs;
   }
 
   #deliver(): void {
     const [ms, arrive] = this.#pipe[0]!;
     this.#clock.after(ms, () => {
-      if (this.#isClosed) return;
+      if (this.#isClosed || this.#isFrozen) return;
       this.#pipe.shift();
       if (this.#pipe.length > 0) this.#deliver();
       arrive();

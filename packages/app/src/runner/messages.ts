@@ -99,6 +99,8 @@ export interface RunnerLimits {
 
 export interface RunnerListener {
   received(frame: Uint8Array): void;
+  /** Called about once a second during long work, to show that the process runs. */
+  pulsed(): void;
   /** Called once, unless the process was closed before. */
   ended(end: RunnerEnd): void;
 }

@@ -21,7 +21,7 @@ const OVERRUN_MS = new Knob("app.overrunMs", 100);
 
 /** Why a task has no answer. */
 export type Loss =
-  /** Another task has ended the runner. */
+  /** Another task has ended the runner, or its process stood still. */
   | { readonly kind: "bystander" }
   /** The tasks before it took too long. The runner lives on, and has begun neither this task nor any later one. */
   | { readonly kind: "handed-back" }
@@ -62,6 +62,8 @@ export class Runner {
   usedMs: number;
   /** What `add` was told since the queue was last empty. */
   queuedBytes = 0;
+  /** Counts the frames and pulses of the process. */
+  signsOfLife = 0;
   readonly #options: RunnerOptions;
   readonly #process: RunnerProcess;
   #onLoaded: ((result: Manifest | string) => void) | null = null;
@@ -78,12 +80,17 @@ export class Runner {
     this.usedMs = clock.nowMs();
     this.loaded = new Promise((resolve) => (this.#onLoaded = resolve));
     const received = (frame: Uint8Array): void => this.#receive(decodeTuple(frame) as FromRunner);
-    this.#process = start(limits, { received, ended: (end) => this.#noteEnd(end) }, clock);
+    const pulsed = (): void => void this.signsOfLife++;
+    this.#process = start(limits, { received, pulsed, ended: (end) => this.#noteEnd(end) }, clock);
     this.#send(["load", code, firstStamp]);
   }
 
   get isIdle(): boolean {
     return this.#queued.length === 0 && this.#answered === this.#sent.length && this.#onLoaded === null;
+  }
+
+  get isLoading(): boolean {
+    return this.#onLoaded !== null;
   }
 
   get callMsMax(): number {
@@ -128,12 +135,20 @@ export class Runner {
     this.#fail("its runner was closed");
   }
 
+  /** Ends a runner without blaming any of its tasks. Must not be called once it has ended. */
+  abandon(why: string): void {
+    if (this.isLoading) return this.#fail(`its runner was stopped, because ${why}`);
+    this.#options.onLost?.(why);
+    for (const task of this.#end()) task.lost({ kind: "bystander" });
+  }
+
   #send(message: ToRunner): void {
     this.#process.send(encodeTuple(message));
   }
 
   #receive(message: FromRunner): void {
     if (this.isEnded) return;
+    this.signsOfLife++;
     if (message[0] === "log") return this.#options.onLog(message[1], message[2]);
     if (message[0] === "unloadable") return this.#fail(message[1]);
     if (message[0] === "loaded") {

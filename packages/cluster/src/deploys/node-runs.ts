@@ -66,6 +66,7 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
         start: code.startRunner,
         onLog,
         onLost: (why) => health.noteLoss(why),
+        onStallsRecur: () => this.#handOver(),
       }),
       gate: new RunnerGate(context.clock, new RunnerLoad(context), () => this.#schedule()),
       guesses: new Guesses(GUESS_SHARE * limits.runnerBytesMax),
@@ -174,15 +175,19 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
 
   /** A bundle that does not load is no result, because it may load on another node (deploy rule 24). */
   #explainLack({ failure }: Runner, why: string): QuorateError {
-    const { node, clock, signal, bugs, replicas, handOver } = this.#context;
+    const { node, signal } = this.#context;
     if (failure !== "" && !signal.aborted) {
       this.health.noteUnloadable(failure);
-      if (clock.nowMs() >= this.#handedOverMs + HAND_OVER_PAUSE_MS) {
-        this.#handedOverMs = clock.nowMs();
-        bugs.guard("runs", () => handOver(replicas().filter(({ group }) => group !== MAIN_GROUP)));
-      }
+      this.#handOver();
     }
     return new QuorateError("OVERLOADED", "not-applied", `node ${node} cannot run the application now: ${why}`);
+  }
+
+  #handOver(): void {
+    const { clock, bugs, replicas, handOver } = this.#context;
+    if (clock.nowMs() < this.#handedOverMs + HAND_OVER_PAUSE_MS) return;
+    this.#handedOverMs = clock.nowMs();
+    bugs.guard("runs", () => handOver(replicas().filter(({ group }) => group !== MAIN_GROUP)));
   }
 
   #reportFault(group: number, during: MachineFault["during"], key: string, error: Error): void {

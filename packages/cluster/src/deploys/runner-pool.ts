@@ -3,6 +3,7 @@ import { defaultLimits } from "@quorate/base";
 import { random48Bits } from "@quorate/log";
 import { type Duty, IDLE } from "../runtime/duty.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
+import { RunnerStalls, STALL_CHECK_MS } from "./runner-stalls.ts";
 
 /** Limits of the processes that run deployed code. */
 export interface RunnerLimits {
@@ -29,6 +30,8 @@ export interface RunnerPoolContext extends NodeContext {
   readonly start: StartRunner;
   readonly onLog: (key: string, text: string) => void;
   readonly onLost: (why: string) => void;
+  /** Called if the replacement of a stalled runner has stalled too. */
+  readonly onStallsRecur: () => void;
 }
 
 /**
@@ -47,6 +50,8 @@ interface Bundle extends Record<Lane, Runner | null> {
 export class RunnerPool {
   readonly #context: RunnerPoolContext;
   readonly #duty: Duty;
+  readonly #stalls: RunnerStalls;
+  readonly #stallDuty: Duty;
   #bundles: Bundle[] = [];
   /** Comparing two long texts for each call would be slow. */
   #byDeploy = new WeakMap<Deploy, Bundle>();
@@ -55,6 +60,8 @@ export class RunnerPool {
   constructor(context: RunnerPoolContext) {
     this.#context = context;
     this.#duty = context.duty("runners", { round: () => this.#closeIdle(), wakeMs: IDLE_MS.other });
+    this.#stalls = new RunnerStalls(context.clock, context.onStallsRecur);
+    this.#stallDuty = context.duty("stalled runners", { round: () => this.#replaceStalled(), wakeMs: STALL_CHECK_MS });
   }
 
   /** Returns a runner that has ended only if its bundle does not load, or the node stops. */
@@ -116,7 +123,14 @@ export class RunnerPool {
     }));
     if (signal.aborted) runner.close();
     this.#duty.start();
+    this.#stalls.watch(runner);
+    this.#stallDuty.start();
     return runner;
+  }
+
+  #replaceStalled(): number {
+    this.#stalls.check();
+    return this.#stalls.hasRunners ? STALL_CHECK_MS : IDLE;
   }
 
   #closeIdle(): number {

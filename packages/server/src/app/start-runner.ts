@@ -41,7 +41,11 @@ export const startRunner: StartRunner = (limits, listener, clock) => {
   );
   let [stderr, verdict] = ["", ""];
   errors?.on("data", (text) => (stderr = (stderr + String(text)).slice(0, STDERR_LENGTH_MAX)));
-  verdicts?.on("data", (text) => (verdict += String(text)));
+  verdicts?.on("data", (text) => {
+    // The spaces before a verdict are the pulses of the watchdog.
+    verdict = (verdict + String(text)).trimStart();
+    listener.pulsed();
+  });
   frames?.on(
     "data",
     splitFrames((frame) => (isOver ? undefined : listener.received(frame))),

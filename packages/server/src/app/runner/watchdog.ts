@@ -9,6 +9,8 @@ import { CELLS, type WatchdogData } from "./progress.ts";
 const LOOK_MS = 50;
 /** After so many looks without work, it sleeps until the runner wakes it. */
 const IDLE_LOOKS = 20;
+/** It sends a pulse after so many looks at running code. */
+const PULSE_LOOKS = 20;
 /** A call that waits takes no CPU time. A busy machine must not be taken for that. */
 const WALL_FACTOR = 10;
 const WALL_MS_MIN = 30_000;
@@ -22,6 +24,19 @@ function cpuMs(): number {
   return (user + system) / 1_000;
 }
 
+let busyLooks = 0;
+
+/** Without pulses, the node would take a long call for a process that stands still. */
+function noteBusyLook(): void {
+  if (++busyLooks % PULSE_LOOKS !== 0) return;
+  try {
+    writeSync(VERDICT_FD, " ");
+  } catch {
+    // The node is gone.
+    process.kill(process.pid, "SIGKILL");
+  }
+}
+
 function watch(): RunnerEnd {
   for (let [turn, looks, beganMs] = [0, 0, 0]; ; looks++) {
     Atomics.wait(cells, CELLS.nap, 0, LOOK_MS);
@@ -31,6 +46,7 @@ function watch(): RunnerEnd {
       if (looks >= IDLE_LOOKS) sleepDuring(turn);
       continue;
     }
+    noteBusyLook();
     const place = { task: cells[CELLS.task]!, step: cells[CELLS.step]! };
     const msMax = place.task < 0 ? limits.loadMs : limits.callMs;
     const isLate = cpuMs() - beganMs > msMax || looks * LOOK_MS > Math.max(WALL_MS_MIN, WALL_FACTOR * msMax);
@@ -56,6 +72,7 @@ async function readStack(): Promise<readonly Frame[]> {
   return new Promise((resolve) => {
     const endCpuMs = cpuMs() + STACK_WAIT.cpuMs;
     setInterval(() => cpuMs() > endCpuMs && resolve([]), LOOK_MS);
+    setInterval(noteBusyLook, LOOK_MS);
     setTimeout(() => resolve([]), STACK_WAIT.wallMs);
     session.on("Debugger.paused", ({ params }) => {
       const places = params.callFrames.map(({ location }) => location).filter(({ scriptId }) => bundles.has(scriptId));
