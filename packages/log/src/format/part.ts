@@ -9,7 +9,7 @@ import type { Reads } from "./file-reads.ts";
 import { Block, readUint32, writeUint32 } from "./block.ts";
 
 /** The size of the part (u64), the size of its footer, and the checksum of the footer and these 12 bytes. */
-const TRAILER_BYTES = 16;
+export const TRAILER_BYTES = 16;
 /** The position in the part (u48), the length and the checksum of a block. */
 const POINTER_BYTES = 14;
 /** Most footers are read together with their trailer. */
