@@ -116,9 +116,18 @@ async function save(file: string, options: SaveOptions): Promise<void> {
     allowDeploy: options.allowDeploy,
     skippedSteps: skipStep,
   });
-  const { incompleteGroups, missingGroups, failedSteps, damage } = saved;
-  if (json) return printJson({ ...snapshotToJson(file, saved), incompleteGroups, missingGroups, failedSteps, damage });
+  const { incompleteGroups, missingGroups, failedSteps, damage, corrections } = saved;
+  if (json)
+    return printJson({
+      ...snapshotToJson(file, saved),
+      incompleteGroups,
+      missingGroups,
+      failedSteps,
+      damage,
+      corrections,
+    });
   print(`saved ${describeSnapshot(saved)}`);
+  for (const place of corrections ?? []) printMessage(`corrected a flipped bit in ${place}`);
   const warnings = folderWarnings(saved);
   for (const line of warnings) printMessage(line);
   if (warnings.length === 0) print("The file has everything that the cluster has acknowledged.");
@@ -208,7 +217,7 @@ function folderWarnings({ incompleteGroups, missingGroups, failedSteps, damage =
     warnings.push(
       `UNSAFE: the folders have no intact data of these groups: ${missingGroups.join(", ")}. If you restore a cluster from this file, the keys of keyed state machines in these groups are LOST`,
     );
-  return [...damage, ...warnings];
+  return [...damage.map((loss) => `UNSAFE: ${loss}`), ...warnings];
 }
 
 function describeSnapshot({ note, head, keyedGroups, missing }: SavedCluster): string {

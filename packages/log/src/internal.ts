@@ -6,7 +6,13 @@ export { checkBatchFits } from "./host/host-options.ts";
 export { type LoadedIdentity, loadIdentity, incarnationOf } from "./host/identity.ts";
 export { beginRestore, restoredHead, type RestoredFolder, type RestoreOptions } from "./host/restore-folder.ts";
 export { type GroupCopy } from "./inspect/merge-copies.ts";
-export { openSalvage, salvageGroup, type Salvaged, type SalvagedFolder } from "./inspect/salvage.ts";
+export {
+  type CorrectedFolder,
+  correctFolder,
+  type PartialFolder,
+  readPartialFolder,
+} from "./inspect/damaged-folders.ts";
+export { findLastSlot, openSalvage, salvageGroup, type Salvaged, type SalvagedFolder } from "./inspect/salvage.ts";
 export { encodeSavedNote, readSavedNotes, readSavedSnapshot, type SavedPart } from "./store/saved-snapshot.ts";
 export { snapshotParts } from "./store/snapshot-file.ts";
 export { checkWholeSnapshot } from "./format/whole-snapshot.ts";

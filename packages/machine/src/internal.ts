@@ -165,6 +165,8 @@ export {
   ROWS_MISSING,
   UnreadableRows,
 } from "./contract/rows/stored-rows.ts";
+export { beginWithoutRows, type DamagedImage, refillRows, restoreWithoutRows } from "./compose/damaged-image.ts";
+export type { RowRefill } from "./contract/rows/row-machine.ts";
 export { splitImage } from "./compose/split-image.ts";
 export { Later, type Soon, type Take } from "./contract/later.ts";
 export { Reader } from "./contract/reader.ts";

@@ -34,6 +34,8 @@ export interface Mend {
 /** By table: which of its guesses is right. */
 export type Choices = ReadonlyMap<string, number>;
 
+type KeySpan = Omit<Hole, "filter">;
+
 /** Null stands for no row. */
 type Value = Uint8Array | null;
 
@@ -56,18 +58,48 @@ export function toleratingDamage(read: ReadFile): ReadFile {
 export function* chooseGuesses(mend: Mend, cluster: string): Reads<Choices> {
   const choices = new Map<string, number>();
   yield* readImage(mend.files[0]!, cluster, () => undefined);
-  for (const [table, { totals }] of mend.files[0]!.parts[0]!.tables) {
-    const known = noRows();
-    const guessed: RowTotals[] = [noRows()];
-    const holes = yield* walkTable(mend, table, (key, found) => {
-      if (Array.isArray(found)) found.forEach((value, at) => count((guessed[at] ??= noRows()), key, value));
-      else count(known, key, found);
-    });
-    const choice = guessed.findIndex((rest) => addUpTo(totals, known, rest));
-    if (choice < 0) throw unknownRows(mend, table, totals.count - known.count, holes);
+  for (const table of mend.files[0]!.parts[0]!.tables.keys()) {
+    const { choice, unknownCount, holes } = yield* tryGuesses(mend, table);
+    if (choice === null) throw unknownRows(mend, table, unknownCount, holes);
     choices.set(table, choice);
   }
   return choices;
+}
+
+/** `choice` is the guess that gives the totals of the table; null if none does. */
+function* tryGuesses(
+  mend: Mend,
+  table: string,
+): Reads<{ choice: number | null; unknownCount: number; holes: KeySpan[] }> {
+  const { totals } = mend.files[0]!.parts[0]!.tables.get(table)!;
+  const known = noRows();
+  const guessed: RowTotals[] = [noRows()];
+  const holes = yield* walkTable(mend, table, (key, found) => {
+    if (Array.isArray(found)) found.forEach((value, at) => count((guessed[at] ??= noRows()), key, value));
+    else count(known, key, found);
+  });
+  const choice = guessed.findIndex((rest) => addUpTo(totals, known, rest));
+  return { choice: choice < 0 ? null : choice, unknownCount: totals.count - known.count, holes };
+}
+
+/**
+ * Visits the rows of the right guess, or else of the likeliest. In the second case, it returns the spans in which rows
+ * may be missing, and the number of guessed rows.
+ */
+export function* readLikeliestRows(
+  mend: Mend,
+  table: string,
+  visit: (key: Uint8Array, value: Uint8Array) => void,
+): Reads<{ holes: readonly KeySpan[]; guessCount: number }> {
+  const { choice, holes } = yield* tryGuesses(mend, table);
+  let guessCount = 0;
+  yield* walkTable(mend, table, (key, found) => {
+    const value = Array.isArray(found) ? (found[choice ?? 0] as Value) : found;
+    if (value === null) return;
+    if (Array.isArray(found)) guessCount++;
+    visit(key, value);
+  });
+  return choice === null ? { holes, guessCount } : { holes: [], guessCount: 0 };
 }
 
 /**
@@ -101,19 +133,19 @@ export function* writeMended(mend: Mend, choices: Choices | null, cluster: strin
   return yield* endPart(newest.path, footer, output);
 }
 
-/** Returns the span of all holes; null if there is none. It reads donors only there, and holds a stretch of each part. */
-function* walkTable({ files, donors }: Mend, table: string, visit: Visit): Reads<Omit<Hole, "filter"> | null> {
+/** Returns the spans of the holes, in order. It reads donors only there, and holds a stretch of each part. */
+function* walkTable({ files, donors }: Mend, table: string, visit: Visit): Reads<KeySpan[]> {
   const own = files.flatMap(({ parts }) => parts.map((part) => new PartWalk(part, table, true)));
   const views = listViews(donors, table, files[0]!.head.slot);
   // Each part is the newest of one view.
   const lent = views.map((walks) => walks[0]!);
-  let span: Omit<Hole, "filter"> | null = null;
+  const spans: KeySpan[] = [];
   for (let bound: Value = null; ;) {
     for (const walk of own) yield* walk.moveAbove(bound);
     let key = findFirstKey(own, null);
     const hole = findFirstHole(own);
     if (hole !== null && (key === null || isAbove(key, hole.after))) {
-      span = span === null ? hole : { after: span.after, last: isAbove(hole.last, span.last) ? hole.last : span.last };
+      addSpan(spans, hole);
       const after = hole.after !== null && isAbove(hole.after, bound) ? hole.after : bound;
       for (const walk of lent) yield* walk.moveAbove(after);
       key = findFirstKey(lent, key);
@@ -122,11 +154,18 @@ function* walkTable({ files, donors }: Mend, table: string, visit: Visit): Reads
         continue;
       }
     }
-    if (key === null) return span;
+    if (key === null) return spans;
     const { value, isKnown } = lookUp(own, key);
     visit(key, isKnown ? value : guess(views, key, value));
     bound = key;
   }
+}
+
+/** Joins `span` with the last one if they touch. It must not begin before that. */
+function addSpan(spans: KeySpan[], span: KeySpan): void {
+  const previous = spans.at(-1);
+  if (previous === undefined || (span.after !== null && isAbove(span.after, previous.last))) spans.push(span);
+  else if (isAbove(span.last, previous.last)) spans[spans.length - 1] = { after: previous.after, last: span.last };
 }
 
 /**
@@ -184,7 +223,8 @@ function addUpTo(totals: RowTotals, one: RowTotals, other: RowTotals): boolean {
   return isSameSize && (one.sum + other.sum) >>> 0 === totals.sum;
 }
 
-function unknownRows({ files }: Mend, table: string, rows: number, span: Omit<Hole, "filter"> | null): QuorateError {
+function unknownRows({ files }: Mend, table: string, rows: number, holes: readonly KeySpan[]): QuorateError {
+  const span = holes.length === 0 ? null : { after: holes[0]!.after, last: holes.at(-1)!.last };
   const [{ head }] = files as [SnapshotFile];
   const show = (key: Uint8Array): string => JSON.stringify(decodeRowKey(key).slice(0, SHOWN_CHARACTERS_MAX));
   const keys =

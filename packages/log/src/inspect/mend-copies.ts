@@ -12,6 +12,7 @@ import { ImageReader } from "../store/image-reader.ts";
 import { SNAPSHOT_DEFAULTS } from "../store/limits.ts";
 import type { Snapshot } from "../store/snapshot-chain.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
+import { type ReadableState, readReadableState } from "./readable-rows.ts";
 
 const { chunkBytes } = SNAPSHOT_DEFAULTS;
 
@@ -37,34 +38,49 @@ export function readMended(
   push: Push,
   done: Done,
 ): void {
-  const mender = new CopyMender([damaged, ...others], options);
-  runReads(mender.readFirst(push), toleratingDamage(mender.read), done);
+  const { files, read } = joinCopies([damaged, ...others]);
+  runReads(new CopyMender(files, options).readFirst(push), read, done);
+}
+
+/** Reads what is left of `damaged` if it cannot be mended. */
+export function readUnmended(
+  damaged: StoredCopy,
+  others: readonly StoredCopy[],
+  cluster: string,
+  blank: Composite,
+  done: Done<ReadableState>,
+): void {
+  const { files, read } = joinCopies([damaged, ...others]);
+  runReads(readReadableState({ files: files[0]!, donors: files.slice(1).map(toRowCopy) }, cluster, blank), read, done);
+}
+
+/** Returns the files of each copy, under paths that begin with its number, and a function that reads these paths. */
+function joinCopies(copies: readonly StoredCopy[]): { files: (readonly SnapshotFile[])[]; read: ReadFile } {
+  const files = copies.map(({ snapshot }, index) =>
+    snapshot.files.map((file) => {
+      const path = `${index}:${file.path}`;
+      return { ...file, path, parts: file.parts.map((part) => ({ ...part, path })) };
+    }),
+  );
+  const read: ReadFile = (wanted, done) => {
+    const [index, path] = wanted.path.split(":");
+    readerOf(copies[Number(index)]!.disk)({ ...wanted, path: path! }, done);
+  };
+  return { files, read: toleratingDamage(read) };
 }
 
 class CopyMender {
-  readonly #disks: readonly Disk[];
-  /** The files of each copy. Their paths begin with its number. */
+  /** The files of each copy. */
   readonly #copies: readonly (readonly SnapshotFile[])[];
   readonly #options: MendCopiesOptions;
   /** The parts that exist only in memory, by path. */
   readonly #written = new Map<string, Uint8Array>();
   #writtenCount = 0;
 
-  constructor(copies: readonly StoredCopy[], options: MendCopiesOptions) {
-    this.#disks = copies.map(({ disk }) => disk);
-    this.#copies = copies.map(({ snapshot }, index) =>
-      snapshot.files.map((file) => {
-        const path = `${index}:${file.path}`;
-        return { ...file, path, parts: file.parts.map((part) => ({ ...part, path })) };
-      }),
-    );
+  constructor(copies: readonly (readonly SnapshotFile[])[], options: MendCopiesOptions) {
+    this.#copies = copies;
     this.#options = options;
   }
-
-  readonly read: ReadFile = (wanted, done) => {
-    const [index, path] = wanted.path.split(":");
-    readerOf(this.#disks[Number(index)]!)({ ...wanted, path: path! }, done);
-  };
 
   *readFirst(push: Push): Reads<void> {
     const { cluster } = this.#options;

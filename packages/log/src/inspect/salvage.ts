@@ -135,8 +135,7 @@ export function salvageGroup(
   onUnmended: (error: QuorateError) => void = () => undefined,
 ): void {
   const copies = folders.map((folder) => folder.find(group));
-  const slotOf = (folder: SalvagedFolder): number => folder.find(group).snapshot?.slot ?? 0;
-  const newestFirst = [...folders].sort((one, other) => slotOf(other) - slotOf(one));
+  const newestFirst = sortNewestFirst(folders, group);
   const agreedSteps = folders.flatMap((folder) => folder.findSkipped?.(group) ?? []);
   const skips: Skips = { steps: [...skippedSteps, ...agreedSteps], failed: [] };
   const mend: MendFolder = (folder, push, mendDone) => {
@@ -178,8 +177,18 @@ type MendFolder = (
   done: (head: SnapshotHead | null) => void,
 ) => void;
 
+export function sortNewestFirst(folders: readonly SalvagedFolder[], group: number): SalvagedFolder[] {
+  const slotOf = (folder: SalvagedFolder): number => folder.find(group).snapshot?.slot ?? 0;
+  return folders.toSorted((one, other) => slotOf(other) - slotOf(one));
+}
+
+/** `folder` must come from `openSalvage`. */
+export function diskOf(folder: SalvagedFolder): Disk {
+  return filesOfFolders.get(folder)!.disk;
+}
+
 /** Returns nothing unless the folder has a snapshot with rows. */
-function findStoredCopy(folder: SalvagedFolder, group: number): StoredCopy[] {
+export function findStoredCopy(folder: SalvagedFolder, group: number): StoredCopy[] {
   const files = filesOfFolders.get(folder);
   const snapshot = files?.snapshots.newest(group);
   return snapshot?.hasRows === true ? [{ disk: files!.disk, snapshot }] : [];
@@ -297,7 +306,7 @@ function findMemberships(copies: readonly GroupCopy[], firstMembers: Identity["m
 }
 
 /** Returns the last slot of which a copy has an entry. */
-function findLastSlot(copy: GroupCopy): number {
+export function findLastSlot(copy: GroupCopy): number {
   const lastVote: Entry | undefined = copy.durable.accepted.at(-1);
   return Math.max(copy.hasLeft ? 0 : findChosenTo(copy), lastVote?.slot ?? 0);
 }

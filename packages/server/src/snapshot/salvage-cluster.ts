@@ -18,14 +18,13 @@ import {
 } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { createEmptyGroup } from "./empty-group.ts";
+import { Rescue, type Rescued, type RescueReports } from "./rescue.ts";
 import { promiseOf, type SnapshotWriter, type WriteSnapshot } from "./saved-snapshots.ts";
 import type { SaveFoldersOptions } from "./snapshot-options.ts";
 
-interface SalvageOptions extends Pick<SaveFoldersOptions, "skippedSteps"> {
+interface SalvageOptions extends Pick<SaveFoldersOptions, "skippedSteps">, RescueReports {
   readonly machines: readonly MachineDefinition<Shape>[];
   readonly savedAt: string;
-  /** Gets what is unreadable in the snapshots of a group that is missing or incomplete. */
-  readonly onDamage?: (what: string) => void;
 }
 
 /** The other lists are those of `SavedFolders`. They are complete once all snapshots are written. */
@@ -39,9 +38,10 @@ interface SalvagePlan {
 /** Plans the file of `saveFolders`. Returns null if no folder has intact data of the main group. */
 export async function planSalvage(
   folders: readonly SalvagedFolder[],
-  { machines, skippedSteps = [], savedAt, onDamage }: SalvageOptions,
+  { machines, skippedSteps = [], savedAt, ...reports }: SalvageOptions,
 ): Promise<SalvagePlan | null> {
   const groupMachines = new GroupMachines({ machines, skippedRequests: [], onFault: () => undefined });
+  const rescue = new Rescue(folders, reports);
   const incompleteGroups: number[] = [];
   const missingGroups: number[] = [];
   const failedSteps: string[] = [];
@@ -49,23 +49,14 @@ export async function planSalvage(
     group: number,
     composite: Composite,
     firstMembers: readonly FormedMember[],
-  ): Promise<Salvaged | null> => {
-    const unmended = new Set<string>();
-    const salvaged = await promiseOf<Salvaged | null>((done) =>
-      salvageGroup(
-        folders,
-        group,
-        composite,
-        firstMembers,
-        done,
-        skippedSteps.filter((step) => step.group === group),
-        ({ message }) => unmended.add(message),
-      ),
+  ): Promise<Rescued | null> => {
+    const skipped = skippedSteps.filter((step) => step.group === group);
+    const salvaged = await rescue.readGroup(group, composite, (from) =>
+      promiseOf((done) => salvageGroup(from, group, composite, firstMembers, done, skipped)),
     );
     failedSteps.push(...(salvaged?.failedSteps ?? []));
     if (salvaged === null) missingGroups.push(group);
     else if (!salvaged.isComplete) incompleteGroups.push(group);
-    if (salvaged?.isComplete !== true) for (const what of unmended) onDamage?.(what);
     return salvaged;
   };
   const main = await readGroup(MAIN_GROUP, groupMachines.composeMainGroup(), folders[0]!.identity.members);
@@ -95,14 +86,14 @@ export async function planSalvage(
  * Lets a keyed group wait until the restored cluster has compared all groups. A complete group waits, too:
  * another one may have lost the end of a move or a transaction in which it took part.
  */
-function closeForRepair(state: Salvaged, salvaged: Salvaged | null, main: Composite): Salvaged {
+function closeForRepair(state: Salvaged, salvaged: Rescued | null, main: Composite): Salvaged {
   const { composite, head } = state;
   const canMove =
     (main.versions.get(catalogMachine.name) ?? 0) >= 2 &&
     (composite.versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
   if (!canMove) return state;
   closeOffline(composite, {
-    lastRevision: salvaged?.head.revision ?? 0,
+    lastRevision: salvaged === null || salvaged.hasLostImage === true ? 0 : salvaged.head.revision,
     mayLackEntries: salvaged?.isComplete !== true,
   });
   return { ...state, head: { ...head, revision: composite.revision, digest: composite.digest } };

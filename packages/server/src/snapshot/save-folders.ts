@@ -25,8 +25,10 @@ export interface SavedFolders extends SavedCluster {
   readonly missingGroups: readonly number[];
   /** Describes the steps that were left out because they failed, for example for lack of stack. */
   readonly failedSteps: readonly string[];
-  /** Describes the rows without an intact copy, for which a group is missing or incomplete. Absent if there are none. */
+  /** Describes the rows and entries that were lost to damage. Absent if there are none. */
   readonly damage?: readonly string[];
+  /** The places of flipped bits that were corrected by their checksums. Absent if there are none. */
+  readonly corrections?: readonly string[];
 }
 
 /**
@@ -52,16 +54,23 @@ export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFol
   const { data, file, skippedSteps = [] } = options;
   const machines = machinesOfNode(options);
   const damage: string[] = [];
+  const corrections: string[] = [];
   const plan = await planSalvage(await openFolders(data), {
     machines,
     skippedSteps,
     savedAt: new Date().toISOString(),
     onDamage: (what) => damage.push(what),
+    onCorrection: (where) => corrections.push(where),
   });
   if (plan === null) throw createMissingMainGroupError(data);
   const { snapshots, ...findings } = plan;
   const saved = toSavedCluster(await writeSavedFile(file, snapshots));
-  return { ...saved, ...findings, ...(damage.length > 0 ? { damage } : {}) };
+  return {
+    ...saved,
+    ...findings,
+    ...(damage.length > 0 ? { damage } : {}),
+    ...(corrections.length > 0 ? { corrections } : {}),
+  };
 }
 
 /** Opens the folders, and checks that they belong to the same cluster. */

@@ -116,7 +116,14 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     this.#watches = new Watches(history, limits.progressIntervalRevisions);
     this.#kv = new KvMachine(store, history, limits, context, this.#step, this.#watches);
     const tables = (this.#tables = new TableKeeper(this.#step));
-    this.rows = describeRows({ store, limits, tables, shardable: this, reservedKeys: () => this.#reservedKeys() });
+    this.rows = describeRows({
+      store,
+      history,
+      limits,
+      tables,
+      shardable: this,
+      reservedKeys: () => this.#reservedKeys(),
+    });
     history.limitsHeldBytes = () => store.rows!.isApart;
   }
 

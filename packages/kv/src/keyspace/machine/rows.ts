@@ -1,15 +1,18 @@
 import type { DueTable, RowMachine, Shardable } from "@quorate/machine";
 import { type Command, FLAG_COUNT_ONLY, FLAG_KEYS_ONLY, type KeyRange } from "../../machine/command.ts";
+import type { History } from "../../machine/history.ts";
 import type { KvLimits } from "../../machine/limits.ts";
 import { type Bounds, boundsAfter, isDescending, toBounds } from "../../machine/range.ts";
 import type { Store } from "../../machine/store.ts";
 import type { TableKeeper } from "../tables/table-keeper.ts";
 import { asKvCommand, keyspaceCodecs, type KeyspaceShape } from "./messages.ts";
+import { refillKeys } from "./refill.ts";
 import { decodeStates } from "./state-lists.ts";
 
 /** What {@link describeRows} needs from the keyspace machine. */
 export interface KeyspaceParts {
   readonly store: Store;
+  readonly history: History;
   readonly limits: KvLimits;
   readonly tables: TableKeeper;
   readonly shardable: Pick<Shardable<KeyspaceShape>, "measure">;
@@ -20,7 +23,7 @@ export interface KeyspaceParts {
 type Read = string | { readonly bounds: Bounds; readonly descending: boolean; readonly keysMax: number };
 
 /** Tells the log which rows the steps of a keyspace read. */
-export function describeRows({ store, limits, tables, shardable, reservedKeys }: KeyspaceParts): RowMachine {
+export function describeRows({ store, history, limits, tables, shardable, reservedKeys }: KeyspaceParts): RowMachine {
   const [rows, expiry] = [store.rows!, store.expiry as DueTable];
   const prefetch = (read: Read): void => {
     if (rows.isWhole) return;
@@ -48,6 +51,7 @@ export function describeRows({ store, limits, tables, shardable, reservedKeys }:
   };
   return {
     tables: { keys: rows, expiry: expiry.rows },
+    refill: () => refillKeys(store, history, tables),
     prefetchDue: (logTimeMs) => expiry.prefetch(logTimeMs, limits.expiriesMax, prefetch, reservedKeys()),
     prefetchCommand,
     prefetchSpan: (bounds, keysMax) => prefetch({ bounds, descending: false, keysMax }),

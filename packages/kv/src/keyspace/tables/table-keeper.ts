@@ -1,5 +1,5 @@
 import { type Access, findRefusal, type MachineContext, refuse } from "@quorate/machine";
-import { type Span, spanOfKey } from "@quorate/ranges";
+import { ALL_KEYS, type Span, spanOfKey } from "@quorate/ranges";
 import type { Delete, Put } from "../../machine/command.ts";
 import { type KeyState, nullIfDeleted } from "../../machine/key-state.ts";
 import type { Step } from "../../machine/step.ts";
@@ -11,6 +11,7 @@ import {
   decodeLayout,
   decodeRecord,
   encodeRecord,
+  entriesOf,
   entryKeyOf,
   fieldOf,
   isKeptUp,
@@ -152,6 +153,32 @@ export class TableKeeper {
     });
   }
 
+  /** Makes the entries agree with the records after a salvage has lost rows. Returns the number of dropped entries. */
+  rebuildEntries(): number {
+    const store = this.#store;
+    const wanted = new Map<string, KeyState>();
+    const tenants = new Set<Tenant>();
+    for (const state of store.statesIn(ALL_KEYS, "", false)) {
+      const tenant = isOfTable(state) ? this.#tenantOfRecord(prefixOf(state.key) + RECORDS) : null;
+      if (tenant === null) continue;
+      tenants.add(tenant);
+      const recordKey = state.key.slice(tenant.prefix.length);
+      const row = recordKey.startsWith(RECORDS) ? rowOf(state) : null;
+      for (const index of tenant.indexes) {
+        const entry = oldEntryKeyOf(index, recordKey, row);
+        const key = tenant.prefix + entry;
+        if (entry !== null) wanted.set(key, { ...state, key, value: encodeKey(recordKey) });
+      }
+    }
+    const dangling = [...tenants]
+      .flatMap(({ prefix, indexes }) => indexes.map((index) => prefixSpan(prefix + entriesOf(index))))
+      .flatMap((span) => [...store.statesIn(span, "", false)])
+      .filter(({ key }) => !wanted.has(key));
+    for (const { key } of dangling) store.delete(key);
+    for (const [key, entry] of wanted) if (store.get(key) === null) store.put(entry);
+    return dangling.length;
+  }
+
   get #isInForce(): boolean {
     return (this.#context.logVersion ?? TABLES_SINCE) >= TABLES_SINCE;
   }
@@ -241,6 +268,18 @@ export class TableKeeper {
   }
 }
 
+/** Names a routing key for an operator. */
+export function describeKey(key: string): string {
+  const prefix = prefixOf(key);
+  const rest = key.slice(prefix.length);
+  return prefix !== "" && rest.startsWith(RECORDS) ? nameRecord(prefix, rest) : JSON.stringify(key);
+}
+
+function nameRecord(prefix: string, recordKey: string): string {
+  const [, keyspace, tenant] = prefix.split("/");
+  return namePlace(keyspace!.slice(TABLE_KEYSPACES.length), tenant!, recordKey);
+}
+
 function isOfTable({ key }: Pick<KeyState, "key">): boolean {
   return key.startsWith(TABLE_KEYSPACES, POSITION_LENGTH);
 }
@@ -268,8 +307,7 @@ function orRefuse<T>(tenant: Tenant, recordKey: string, encode: () => T): T {
 }
 
 function refuseRecord({ prefix }: Tenant, recordKey: string, why: string): never {
-  const [, keyspace, tenant] = prefix.split("/");
-  return refuse(`${namePlace(keyspace!.slice(TABLE_KEYSPACES.length), tenant!, recordKey)}: ${why}`);
+  return refuse(`${nameRecord(prefix, recordKey)}: ${why}`);
 }
 
 /** `TextEncoder` gives each result a buffer of its own, outside of the heap. */

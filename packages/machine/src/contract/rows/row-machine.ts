@@ -14,6 +14,8 @@ export interface RowMachine {
   readonly tables: Readonly<Record<string, RowTable>>;
   /** Called when the tables of a restored machine have their rows. */
   onRestored?(): void;
+  /** For a salvage, on a machine with empty tables. It gets the rows of its first table, and derives the others. */
+  refill?(): RowRefill;
   /** Called about once a second. Frees what has not been used for a while. */
   sweep?(): void;
   /** For the clock step at `logTimeMs`, when the date is at most `dateMs`, and for the next `dueMs`. */
@@ -30,6 +32,15 @@ export interface RowMachine {
   estimate(span: Span, keysMax: number, bytesMax: number): { keys: number; bytes: number; end: string };
   /** How many keys one query may pass to `estimate` in all. */
   estimatedKeysMax(): number;
+}
+
+/** Takes the rows of a table of which some may be lost. */
+export interface RowRefill {
+  add(key: string, row: Uint8Array): void;
+  /** Returns how many rows are accounted for: those that were added, and those that the machine could derive. */
+  end(hasHoles: boolean): number;
+  /** Names a key for an operator. */
+  describe(key: string): string;
 }
 
 /** The state of a log at one moment, for a checkpoint. */

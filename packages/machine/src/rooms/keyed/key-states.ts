@@ -1,5 +1,6 @@
 import { compareKeys, createSortedMap, Knob, type SortedMap } from "@quorate/base";
 import { DueTable } from "../../contract/rows/due-table.ts";
+import type { RowRefill } from "../../contract/rows/row-machine.ts";
 import { RowTable } from "../../contract/rows/row-table.ts";
 import { isDate } from "../../system/date/due-dates.ts";
 import { PositionIndex } from "./position-index.ts";
@@ -107,6 +108,21 @@ export class KeyStates<State> {
   restorePinned(key: string, facts: KeyFacts, bytes: Uint8Array): void {
     this.cells.restore(key, facts, bytes);
     this.#indexSessions(key, NO_SESSIONS, facts.sessions);
+  }
+
+  /** See `RowMachine.refill`. The image has brought the keys with sessions, so any other session is gone. */
+  refill(): RowRefill {
+    this.size = 0;
+    this.versions.clear();
+    for (const key of [...this.pinned.keys()]) this.#index(key, this.cells.get(key)!);
+    return {
+      add: (key, row) => {
+        const [facts, state] = decodeRoomRow(row);
+        if (this.cells.get(key) === undefined) this.restore(key, { ...facts, sessions: NO_SESSIONS }, state);
+      },
+      end: () => this.size,
+      describe: (key) => `room ${JSON.stringify(key)}`,
+    };
   }
 
   /** Like `restore`, for a key that may be stored. */

@@ -125,6 +125,7 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
     return {
       tables: { rooms: states.rows, timers: states.timers.rows, dates: states.dates.rows },
       onRestored: () => this.#rooms.requireUpgrades(),
+      refill: () => states.refill(),
       sweep: () => {
         states.slice.sweep();
         if (!states.rows.isWhole) states.byPosition.sweep();
