@@ -1,6 +1,6 @@
 import type { Entry, Learn, Supply } from "@quorate/paxos";
 import type { LogLimits } from "../limits.ts";
-import { SendWindow } from "../transport/send-window.ts";
+import { ENTRY_WINDOW, SendWindow } from "../transport/send-window.ts";
 import type { GroupLog } from "../wal/group-log.ts";
 import type { MembershipHistory } from "./engine/membership-history.ts";
 
@@ -28,9 +28,6 @@ export interface EntrySupplierContext {
   offerSnapshot(to: number): void;
   wake(): void;
 }
-
-/** A peer repeats its request with each heartbeat, also while the entries are on their way. */
-const PATIENCE_MS_MAX = 1_000;
 
 /** The entries that one peer gets. */
 interface Stream {
@@ -64,7 +61,7 @@ export class EntrySupplier {
   /** Handles a peer's request for entries. The peer repeats it until it has them. */
   supply({ to, slotFrom, slotTo }: Supply): void {
     const stream = this.#streams.get(to) ?? {
-      window: new SendWindow(this.#context.limits.supplyBytesPerTurn, PATIENCE_MS_MAX),
+      window: new SendWindow(ENTRY_WINDOW),
       slotTo,
       isReading: false,
     };
@@ -98,8 +95,9 @@ export class EntrySupplier {
         return this.#offerSnapshot(to);
       }
       if (entries.length === 0) return this.#offerSnapshot(to);
+      const bytes = entries.reduce((sum, entry) => sum + entry.bytes.length, 0);
       // The peer may have requested other entries meanwhile.
-      if (window.position === slotFrom) window.onSent(slotFrom + entries.length, this.#context.nowMs());
+      if (window.position === slotFrom) window.onSent(slotFrom + entries.length, bytes, this.#context.nowMs());
       this.#readyToSend.push({ to, entries });
       this.#context.wake();
     });

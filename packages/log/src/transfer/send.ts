@@ -1,6 +1,6 @@
 import { type Clock, crc32c, type QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
-import { SendWindow } from "../transport/send-window.ts";
+import { SendWindow, SNAPSHOT_WINDOW } from "../transport/send-window.ts";
 import type { SnapshotChunk, SnapshotWanted } from "../transport/transport.ts";
 import type { BackupReader } from "../store/backup-reader.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
@@ -138,7 +138,7 @@ class ChunkSender implements SnapshotSender {
         transfer.activeMs = clock.nowMs();
         // The peer may have requested another position meanwhile.
         if (window.position === position) {
-          window.onSent(position + chunk.bytes.length, transfer.activeMs);
+          window.onSent(position + chunk.bytes.length, chunk.bytes.length, transfer.activeMs);
           this.#options.send(group, to, chunk);
         }
         if (this.#transfers.get(transferName(group, to)) === transfer) this.#sendNextChunk(group, to, transfer);
@@ -215,7 +215,7 @@ class ChunkSender implements SnapshotSender {
     const transfer: Transfer = {
       slot,
       pin: this.#options.snapshots.pin(group, slot, "transfer"),
-      window: new SendWindow(this.#options.limits.chunkBytes),
+      window: new SendWindow(SNAPSHOT_WINDOW),
       chunkSize: new ChunkSize(this.#options.limits.chunkBytes),
       bytesTotal: null,
       activeMs: nowMs,
