@@ -72,16 +72,18 @@ test("if a node that only relays falls silent, calls and watches go on at anothe
   assert.equal((await world.done(kv(client).get("count")))?.text, "1");
 });
 
-test("a call stays at a leader that the other nodes still hear", async () => {
+test("a call stays for a second at a silent leader that the other nodes still hear, and is then relayed", async () => {
   const world = new KeyedCluster();
   world.startWithLeaders();
   const leader = world.leaderOf(2);
   const client = world.client({ endpoints: [`ws://node-${leader}`] });
   await world.done(write(world, client, 2));
   world.dark.add(leader);
-  void write(world, client, 2).catch(() => undefined);
-  await world.run(2_000);
+  const written = write(world, client, 2);
+  await world.run(950);
   assert.equal(world.counter("requests-passed-on"), 0);
+  await world.done(written);
+  assert.equal(world.counter("requests-passed-on"), 1);
   assert.equal(client.endpoints().find(({ node }) => node === leader)!.state, "open");
 });
 

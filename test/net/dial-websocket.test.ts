@@ -48,6 +48,36 @@ const makes: readonly [string, (cluster: string) => Dial][] = [
 ];
 
 for (const [platform, make] of makes) {
+  test(`from ${platform}: a long reply shows progress before it is whole`, async () => {
+    const { endpoint } = await serve();
+    const query = Uint8Array.from({ length: 500_000 }, (_, index) => index % 251);
+    let parts = 0;
+    const reply = await new Promise<Uint8Array>((resolve, reject) => {
+      const connection = make("c")(endpoint, {
+        opened: () =>
+          connection.send({
+            kind: "read",
+            id: 1,
+            group: 1,
+            passOn: false,
+            level: "stale",
+            minRevision: 0,
+            machine: "kv",
+            query,
+          }),
+        receiving: () => (parts += 1),
+        received(frame) {
+          if (frame.kind !== "reply") return;
+          connection.close();
+          resolve(frame.bytes);
+        },
+        closed: reject,
+      });
+    });
+    assert.ok(parts > 0);
+    assert.ok(Buffer.from(query).equals(reply));
+  });
+
   test(`from ${platform}: what was sent before the connection opened is answered once it is`, async () => {
     const { endpoint } = await serve();
     const { seen, connection } = dialled(make("c"), endpoint);

@@ -1,4 +1,5 @@
 import { SUB_PROTOCOL } from "./codec/index.ts";
+import { PartJoiner, PARTS_PROTOCOL } from "./message-parts.ts";
 import { fitReason, type OpenSocket, type Socket, type SocketEvents } from "./socket.ts";
 
 /** The part of a browser's `WebSocket` that this package uses. */
@@ -37,7 +38,7 @@ export function browserSocket(make?: PlatformSocketConstructor): OpenSocket {
     const WebSocketConstructor = make ?? page.WebSocket;
     if (WebSocketConstructor === undefined)
       throw new Error("this platform has no WebSocket: hand one to browserSocket()");
-    const open = (to: SocketEvents): Socket => wrap(new WebSocketConstructor(url, [SUB_PROTOCOL]), to);
+    const open = (to: SocketEvents): Socket => wrap(new WebSocketConstructor(url, [SUB_PROTOCOL, PARTS_PROTOCOL]), to);
     return page.location !== undefined && url.startsWith("wss:") ? openWithTls(url, open, events) : open(events);
   };
 }
@@ -56,6 +57,7 @@ function openWithTls(url: string, open: (events: SocketEvents) => Socket, events
     },
     message: (bytes) => events.message(bytes),
     alive: () => events.alive(),
+    receiving: () => events.receiving?.(),
     drained: () => events.drained(),
     closed(end) {
       if (!mayRetry) return events.closed(end);
@@ -96,13 +98,14 @@ function wrap(socket: PlatformSocket, events: SocketEvents): Socket {
     // Browsers do not say why a connection failed, so `refused` is always false.
     events.closed({ code, reason, refused: false });
   };
+  const joiner = new PartJoiner(events);
   socket.binaryType = "arraybuffer";
   socket.onopen = () => events.opened();
   socket.onmessage = ({ data }) => {
     if (hasEnded) return;
     events.alive();
-    if (data instanceof ArrayBuffer) events.message(new Uint8Array(data));
-    else socket.close(4000, "frames are binary");
+    if (!(data instanceof ArrayBuffer)) socket.close(4000, "frames are binary");
+    else if (!joiner.add(new Uint8Array(data))) socket.close(4000, "a message in parts has a wrong length");
   };
   // Ignore this event: it has no details, and a `close` event always follows.
   socket.onerror = () => undefined;

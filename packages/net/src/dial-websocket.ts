@@ -81,6 +81,9 @@ class DialledConnection implements Connection {
         },
         message: (bytes) => this.#receive(bytes),
         alive: () => undefined,
+        receiving: () => {
+          if (this.#writer !== null && !this.#isEnded) this.#events.receiving?.();
+        },
         drained: () => undefined,
         closed: (why) => this.#fail(toConnectionEnd(why)),
       });

@@ -17,6 +17,8 @@ export interface SocketEvents {
   message(bytes: Uint8Array): void;
   /** The other side showed that it is alive, by a message or a pong. */
   alive(): void;
+  /** Bytes of a message have arrived, but not its end. */
+  receiving?(): void;
   /** Everything that was sent has been passed to the network. */
   drained(): void;
   closed(end: SocketEnd): void;

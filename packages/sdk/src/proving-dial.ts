@@ -59,6 +59,7 @@ export function createProvingDial(dial: Dial): Dial {
     let nextId = REPEATED_ID_MIN;
     const connection = dial(endpoint, {
       opened: (hello) => events.opened(hello),
+      receiving: () => events.receiving?.(),
       closed: (end) => events.closed(end),
       received(frame) {
         const id = "id" in frame ? frame.id : 0;

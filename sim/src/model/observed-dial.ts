@@ -23,6 +23,7 @@ export function withRefusalObserver(dial: Dial, observe: (call: CallFrame, refus
     };
     return withFrameObserver(dial, noteCall)(endpoint, {
       opened: (hello) => events.opened(hello),
+      receiving: () => events.receiving?.(),
       received: (frame) => {
         const call = frame.kind === "reply" || frame.kind === "error" ? calls.get(frame.id) : undefined;
         if (call !== undefined) {

@@ -71,6 +71,8 @@ export class SimulatedNetwork {
   readonly #addedLatencies = new Map<number, number[]>();
   /** Bandwidth of the ends that have a limit, in bytes per millisecond. */
   readonly #bandwidthLimits = new Map<number, number>();
+  /** The same for single directions of links. */
+  readonly #directionLimits = new Map<number, number>();
   /** Ends whose machines have no power. */
   readonly #withoutPower = new Set<number>();
   /** When the connection of each pair of nodes last broke. */
@@ -262,7 +264,17 @@ export class SimulatedNetwork {
     };
   }
 
+  /** Like `limitBandwidth`, for one direction between two ends. It overrides the limits of the ends. */
+  limitDirection(from: number, to: number, bytesPerMs: number): () => void {
+    this.#directionLimits.set(linkIdOf(from, to), bytesPerMs);
+    return () => {
+      this.#directionLimits.delete(linkIdOf(from, to));
+    };
+  }
+
   #bandwidth(from: number, to: number): number {
+    const limit = this.#directionLimits.get(linkIdOf(from, to));
+    if (limit !== undefined) return limit;
     if (this.#bandwidthLimits.size === 0) return Infinity;
     return Math.min(this.#bandwidthLimits.get(from) ?? Infinity, this.#bandwidthLimits.get(to) ?? Infinity);
   }

@@ -14,6 +14,7 @@ export function observedTransport(
     announce: (sender, announcement) => transport.announce(sender, announcement),
     endTurn: () => transport.endTurn(),
     queuedBytes: (node) => transport.queuedBytes(node),
+    onSlowFrame: (advanced) => transport.onSlowFrame?.(advanced),
     describeOtherClusters: () => transport.describeOtherClusters?.() ?? [],
     open: (receive, refused) => transport.open(receive, refused),
     close: () => transport.close(),

@@ -6,8 +6,10 @@ export interface Direction {
   /**
    * Sends this many bytes, and calls `arrive` when they have arrived. Everything arrives in the
    * order in which it was sent. If the bytes are lost permanently, `arrive` is never called.
+   *
+   * @param advance - called from time to time while the bytes arrive, if that takes long.
    */
-  carry(bytes: number, arrive: () => void): void;
+  carry(bytes: number, arrive: () => void, advance?: () => void): void;
 }
 
 /** The process at one end of a connection. */
@@ -190,7 +192,13 @@ class SimulatedSocket implements Socket {
 
   #transmit({ bytes, arrive }: Outgoing): void {
     this.#crossingBytes += bytes;
-    this.#direction.carry(bytes, arrive);
+    this.#direction.carry(bytes, arrive, () => this.#otherEnd!.#partArrived());
+  }
+
+  #partArrived(): void {
+    this.#enter(() => {
+      if (this.#state === "open") this.#events.receiving?.();
+    });
   }
 
   /**

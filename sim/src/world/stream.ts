@@ -7,6 +7,8 @@ import type { VirtualTime } from "./virtual-time.ts";
  */
 const RESEND_MS_MIN = 200;
 const RESEND_MS_MAX = 120_000;
+/** The receiver of a long message sees a part of it at this interval. */
+const PART_MS = 50;
 
 /** The network conditions of one direction of a connection. */
 export interface StreamConditions {
@@ -48,13 +50,20 @@ export class Stream implements Direction {
     this.#conditions = conditions;
   }
 
-  carry(bytes: number, arrive: () => void): void {
+  carry(bytes: number, arrive: () => void, advance?: () => void): void {
     if (!this.#conditions.isPowered()) return;
-    this.#lastByteSentMs = Math.max(this.#lastByteSentMs, this.#time.nowMs) + bytes / this.#conditions.bandwidth();
-    this.#lastArrivalMs = Math.max(
-      this.#lastArrivalMs,
-      this.#lastByteSentMs + this.#conditions.latencyMs(++this.#count),
-    );
+    const firstByteSentMs = Math.max(this.#lastByteSentMs, this.#time.nowMs);
+    const latencyMs = this.#conditions.latencyMs(++this.#count);
+    this.#lastByteSentMs = firstByteSentMs + bytes / this.#conditions.bandwidth();
+    if (advance !== undefined) {
+      for (let sentMs = firstByteSentMs + PART_MS; sentMs < this.#lastByteSentMs; sentMs += PART_MS)
+        this.#schedule(sentMs + latencyMs, advance);
+    }
+    this.#schedule(this.#lastByteSentMs + latencyMs, arrive);
+  }
+
+  #schedule(atMs: number, arrive: () => void): void {
+    this.#lastArrivalMs = Math.max(this.#lastArrivalMs, atMs);
     this.#queue.push(arrive);
     this.#time.at(this.#lastArrivalMs, this.#messageDue);
   }

@@ -56,6 +56,7 @@ export class Traffic {
       send: (group, sender, nodes, message) => transport.send(group, sender, nodes, message),
       endTurn: () => transport.endTurn(),
       queuedBytes: (node) => transport.queuedBytes(node),
+      onSlowFrame: (advanced) => transport.onSlowFrame?.(advanced),
       describeOtherClusters: () => transport.describeOtherClusters?.() ?? [],
       open: (receive, refused) =>
         transport.open((sender, group, original) => {
@@ -75,6 +76,7 @@ export class Traffic {
       let isOpen = true;
       const connection = dial(endpoint, {
         opened: (hello) => events.opened(hello),
+        receiving: () => events.receiving?.(),
         received: (original) => {
           if (this.#rules.size === 0) return events.received(original);
           const frame = structuredClone(original);

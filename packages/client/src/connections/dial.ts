@@ -31,6 +31,8 @@ export interface ConnectionEnd {
 export interface ConnectionEvents {
   opened(hello: ServerHello): void;
   received(frame: ServerFrame): void;
+  /** Bytes of a frame have arrived, but not its end. Without this event, a slow reply looks like silence. */
+  receiving?(): void;
   closed(end: ConnectionEnd): void;
 }
 

@@ -11,17 +11,24 @@ import type {
 } from "./dial.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
+import { RenewalLane } from "./renewal-lane.ts";
 
 /**
  * While bytes wait to be sent, a connection may be silent for this many times longer. Many platforms
  * report that a message was sent only when all of it was. At 5 Mbit/s, 4 MiB take 7 seconds.
  */
 const SENDING_FACTOR = 2;
+/** A command of this size may hold up a slow connection. */
+const LARGE_COMMAND_BYTES = 16 * 1024;
 
 /** Receives the answer to one request, or the events of one watch. */
 export interface ResponseHandler {
   /** Whether this is a watch. It may get no frame for a long time, because there are no events. */
   readonly isWatch?: boolean;
+  /** Whether the request is a renewal, or another call that may overtake those of its session (see `RenewalLane`). */
+  readonly isUrgent?: boolean;
+  /** Called when a second copy of an urgent call is sent. A refusal then no longer proves that the call was not applied. */
+  copied?(): void;
   /**
    * Returns whether the request leaves a silent replica for another one. If so, it is cancelled, and
    * `lost` follows. By default, it stays.
@@ -114,6 +121,14 @@ export class Link {
   readonly #handlers = new IdMap<ResponseHandler>();
   #connection: Connection | null = null;
   #nextId = 1;
+  readonly #renewalLane: RenewalLane;
+  /** The id of the last large call; 0 once the node has answered it or a later request. */
+  #uploadId = 0;
+  /** Whether a part of a frame has arrived since the last check for silence. */
+  #isDownloading = false;
+  /** The value of `#nextId` at the last check for silence, and when a check last found it changed. */
+  #checkedNextId = 0;
+  #lastAskedAtMs = 0;
   /** The node names its cluster before its first leaders and its first pong, unless its release is too old. */
   #introduction: "missing" | "requested" | "received" = "missing";
   /**
@@ -172,6 +187,14 @@ export class Link {
     this.index = options.index;
     this.node = options.node;
     this.#options = options;
+    this.#renewalLane = new RenewalLane({
+      endpoint: options.endpoint,
+      dial: options.dial,
+      lateMs: options.limits.pingMs / 2,
+      expected: () => ({ clusterId: this.clusterId, timeline: this.timeline?.number ?? null }),
+      copied: (id) => this.#handlers.get(id)?.copied?.(),
+      answered: (reply) => this.#removeHandler(reply.id)?.received(reply, this),
+    });
   }
 
   get isOpen(): boolean {
@@ -202,6 +225,22 @@ export class Link {
    */
   get isSilent(): boolean {
     return this.#lastCheckedAtMs >= this.silentFromMs;
+  }
+
+  /**
+   * Whether the silence is too long for a node that works. Nodes of older releases send nothing while a large call
+   * arrives, so that gets more time.
+   */
+  get seemsCutOff(): boolean {
+    const graceMs = this.#uploadId === 0 ? 0 : 2 * this.#options.limits.pingMs;
+    return this.#lastCheckedAtMs >= this.silentFromMs + graceMs;
+  }
+
+  /** Whether the network seems to keep this client from the node. Other nodes may still reach it. */
+  get isUnreachable(): boolean {
+    if (this.isOpen) return this.isBypassed && this.isOverdue;
+    if (this.why !== "") return this.clientRefusal === "";
+    return this.state === "dialling" && !this.isDialledWithin(this.#options.limits.hedgeMs);
   }
 
   /** From this time on, a check finds the connection silent. Infinity if no reply is due. */
@@ -258,6 +297,7 @@ export class Link {
         this.#roundTripMs = (this.openedMs - this.dialledAtMs) / 2;
         this.#lastReceivedAtMs = this.openedMs;
         this.#lastCheckedAtMs = this.openedMs;
+        this.#lastAskedAtMs = this.openedMs;
         this.#lastQueuedBytes = 0;
         this.#reportsProgress = false;
         this.#lastUsedMs = this.openedMs;
@@ -270,10 +310,7 @@ export class Link {
       received: (frame) => {
         if (this.#connection !== connection) return;
         const handler = this.#takeHandler(frame);
-        this.#hasReceived = true;
-        this.#unansweredSinceMs = this.#dueReplies > 0 ? clock.nowMs() : Infinity;
-        this.suspectedAtMs = Infinity;
-        if (this.#probedMs !== Infinity) this.#endProbe();
+        this.#noteSignOfLife();
         if (frame.kind === "pong" || frame.kind === "leaders") this.#introduction = "received";
         if (frame.kind === "pong") ponged?.(this);
         if (frame.kind === "cluster") return void (this.clusterId = frame.clusterId);
@@ -286,11 +323,23 @@ export class Link {
         }
         handler?.received(frame, this);
       },
+      receiving: () => {
+        if (this.#connection !== connection) return;
+        this.#isDownloading = true;
+        this.#noteSignOfLife();
+      },
       closed: ({ code, why }) => {
         if (this.#connection === connection) this.#end(code, why);
       },
     });
     this.#connection = connection;
+  }
+
+  #noteSignOfLife(): void {
+    this.#hasReceived = true;
+    this.#unansweredSinceMs = this.#dueReplies > 0 ? this.#options.clock.nowMs() : Infinity;
+    this.suspectedAtMs = Infinity;
+    if (this.#probedMs !== Infinity) this.#endProbe();
   }
 
   /**
@@ -309,7 +358,10 @@ export class Link {
     }
     this.#handlers.set(id, handler);
     if (handler.isWatch !== true) this.#dueReplies += 1;
-    this.#connection?.send(createFrame(id));
+    const frame = createFrame(id);
+    if (frame.kind === "call" && frame.command.length >= LARGE_COMMAND_BYTES) this.#uploadId = id;
+    if (handler.isUrgent === true) this.#renewalLane.add(frame, this.#options.clock.nowMs());
+    this.#connection?.send(frame);
     return id;
   }
 
@@ -347,12 +399,14 @@ export class Link {
   /** Returns the handler of a frame, if there is one. Removes it if the frame is the last for it. */
   #takeHandler(frame: ServerFrame): ResponseHandler | undefined {
     if (!("id" in frame)) return undefined;
+    if (frame.id >= this.#uploadId) this.#uploadId = 0;
     return frame.kind === "event" ? this.#handlers.get(frame.id) : this.#removeHandler(frame.id);
   }
 
   #removeHandler(id: number): ResponseHandler | undefined {
     const handler = this.#handlers.delete(id);
     if (handler !== undefined && handler.isWatch !== true) this.#dueReplies -= 1;
+    if (handler?.isUrgent === true) this.#renewalLane.remove(id);
     return handler;
   }
 
@@ -476,6 +530,17 @@ export class Link {
     if (isDue) return this.fail(`silent for ${Math.round(silentMs)} ms`);
     this.#wasPinged = silentMs >= pingAfterMs;
     if (this.#wasPinged) this.ping();
+    this.#keepAlive(nowMs);
+  }
+
+  /** While much data travels, the node must neither end the session, nor close the connection of a client that only listens. */
+  #keepAlive(nowMs: number): void {
+    if (this.#isDownloading || this.#uploadId !== 0) this.#renewalLane.openIfLate(nowMs);
+    this.#isDownloading = false;
+    const hasAsked = this.#checkedNextId !== this.#nextId;
+    this.#checkedNextId = this.#nextId;
+    if (hasAsked) this.#lastAskedAtMs = nowMs;
+    else if (nowMs - this.#lastAskedAtMs >= 2 * this.#options.limits.silenceMs) this.ping();
   }
 
   /**
@@ -503,6 +568,8 @@ export class Link {
 
   #forgetConnection(): void {
     this.#connection = null;
+    this.#renewalLane.clear();
+    this.#uploadId = 0;
     this.leaders = null;
     this.state = "idle";
     this.isLeft = false;

@@ -15,6 +15,9 @@ export interface OverdueLinksOptions {
  * Silence alone is no reason to move: the network may be slow, or the leader busy, and sending
  * everything again would only add load. So the client pings other nodes, which report the leaders.
  * It bypasses the silent node once another node answers, and names it as the leader of no group.
+ *
+ * If the others still hear the node after a second of silence, only the path from this client is
+ * broken. The client then bypasses it too, and the others relay its calls.
  */
 export class OverdueLinks {
   readonly #options: OverdueLinksOptions;
@@ -51,7 +54,7 @@ export class OverdueLinks {
     this.#isUnanswered = false;
     if (leaders === null) return;
     for (const link of this.#options.links)
-      if (isUndecided(link) && ![...leaders.values()].includes(link.node)) link.bypass();
+      if (isUndecided(link) && (link.seemsCutOff || ![...leaders.values()].includes(link.node))) link.bypass();
   }
 }
 

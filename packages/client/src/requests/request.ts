@@ -8,7 +8,7 @@ import {
   type RequestId,
   SETTLE_HINT,
 } from "@quorate/base";
-import type { ReadLevel, Reply } from "@quorate/machine";
+import { isUrgent, type ReadLevel, type Reply } from "@quorate/machine";
 import type { ClientFrame, ErrorFrame, ServerFrame } from "../connections/dial.ts";
 import { parseCode } from "./final-codes.ts";
 import { choosePauseMs } from "../keyed-random.ts";
@@ -72,7 +72,7 @@ export function createRequestId(group: number, session: number, number: number):
 /**
  * One call or read until it is answered. It may be sent several times, for example after a lost
  * connection. All copies of a call have the same request number, so the log applies only one. At
- * most one copy waits for a reply at a time.
+ * most one copy waits for a reply at a time, except in the `RenewalLane`.
  */
 export class Request implements ResponseHandler {
   readonly content: RequestContent;
@@ -109,6 +109,7 @@ export class Request implements ResponseHandler {
   link: Link | null = null;
   /** The refusal of the last copy, used in the final error; null if it was not refused. */
   refusal: ErrorFrame | null = null;
+  isUrgent = false;
   isOver = false;
   origin: Origin | undefined = undefined;
   /** Null if it passes the windows of the client, as urgent commands do. */
@@ -157,6 +158,7 @@ export class Request implements ResponseHandler {
   send(link: Link, minRevision: number): void {
     this.link = link;
     this.refusal = null;
+    this.isUrgent = this.place === null && this.session !== null && isUrgent(this.content.machine, this.content.bytes);
     if (this.isInternal) this.firstSent ??= this.#owner.leaseTime();
     // A read for one particular node must be answered by that node, so it is not passed on.
     const passOn = this.#owner.passesOn(link) && typeof chooseResponder(this.content) !== "number";
@@ -188,6 +190,10 @@ export class Request implements ResponseHandler {
       link.fail(`answered a ${this.content.kind} with a ${frame.kind}`);
       this.#owner.lost(this);
     }
+  }
+
+  copied(): void {
+    this.isOutcomeUnknown = true;
   }
 
   lost(): void {

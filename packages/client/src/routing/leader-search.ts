@@ -20,6 +20,9 @@ export interface LeaderSearchOptions {
  * call, and usually names the leader. If it names none, the client tries the next replica after a
  * pause, which grows with each refusal.
  *
+ * While the client cannot reach the leader that a replica reports, that replica relays the calls, and
+ * the client dials the leader in the background. Once that succeeds, the next refusal leads it there.
+ *
  * Unlike `ReportedLeader`, this also works with older releases, whose nodes do not report leaders.
  */
 export class LeaderSearch implements CallLinks {
@@ -39,7 +42,10 @@ export class LeaderSearch implements CallLinks {
     const { endpoints, refusals, hedgeMs } = this.#options;
     if (endpoints.isClosed || refusals.isPaused) return null;
     const { current } = endpoints;
-    if (current.isUsable) return current;
+    if (current.isUsable) {
+      if (!this.#options.staysAtOneNode) this.#redialLeaderOf(current);
+      return current;
+    }
     current.dialIfDue();
     // Give this replica a moment to answer before trying others.
     if (current.isDialledWithin(hedgeMs)) return null;
@@ -61,13 +67,26 @@ export class LeaderSearch implements CallLinks {
   }
 
   passesOn(link: Link): boolean {
-    return this.#options.staysAtOneNode && link.leaders !== null;
+    if (this.#options.staysAtOneNode) return link.leaders !== null;
+    const leader = otherLeaderOf(link);
+    if (leader === 0) return false;
+    const { endpoints } = this.#options;
+    const leaderLink = endpoints.findLinkOfNode(leader);
+    if (leaderLink !== null) return leaderLink.isUnreachable;
+    // Without its address, the leader can only be at an endpoint that has never answered.
+    return endpoints.links.every((other) => other.node !== 0 || other.isUnreachable);
+  }
+
+  #redialLeaderOf(link: Link): void {
+    const leader = otherLeaderOf(link);
+    if (leader !== 0 && this.passesOn(link)) this.#options.endpoints.linkToNode(leader);
   }
 
   handleRefusal(link: Link, refusal: ErrorFrame): void {
     const { endpoints, refusals } = this.#options;
     const mayBeElection = refusals.lastedMs < TRY_OTHERS_AFTER_MS;
-    if (link === endpoints.current && this.passesOn(link) && mayBeElection) return refusals.pauseAt(link, refusal);
+    const staysHere = this.#options.staysAtOneNode && this.passesOn(link);
+    if (link === endpoints.current && staysHere && mayBeElection) return refusals.pauseAt(link, refusal);
     const { leader } = refusal;
     refusals.setReason(link, describeRefusal(refusal));
     if (link !== endpoints.current) return;
@@ -112,4 +131,10 @@ export class LeaderSearch implements CallLinks {
   #findUntriedLink(): Link | null {
     return this.#options.endpoints.links.find((link) => link.isUsable && !this.#tried.has(link)) ?? null;
   }
+}
+
+/** Returns the leader of the main group that the node at `link` reports; 0 if it reports none, or itself. */
+function otherLeaderOf({ leaders, node }: Link): number {
+  const leader = leaders?.get(1) ?? 0;
+  return leader === node ? 0 : leader;
 }

@@ -286,6 +286,8 @@ export interface Transport {
   queuedBytes(node: number): number;
   /** Returns a sentence for each node that was refused recently, because it has announced another `clusterId`. */
   describeOtherClusters?(): readonly string[];
+  /** Calls `advanced` whenever more bytes arrive of a frame that takes long. All other messages of `node` wait behind it. */
+  onSlowFrame?(advanced: (node: number) => void): void;
   /**
    * Starts the transport.
    *

@@ -28,6 +28,7 @@ export function requireNodeCertificate(
         else socket.close(CloseCode.denied, refusal);
       },
       alive: () => events.alive(),
+      receiving: () => events.receiving?.(),
       drained: () => events.drained(),
       closed: (end) => events.closed(refusal === "" ? end : { ...end, reason: refusal }),
     });

@@ -80,6 +80,7 @@ function copyEvents(events: SocketEvents): SocketEvents {
     opened: () => events.opened(),
     message: (bytes) => events.message(bytes),
     alive: () => events.alive(),
+    receiving: () => events.receiving?.(),
     drained: () => events.drained(),
     closed: (end) => events.closed(end),
   };

@@ -96,6 +96,7 @@ class ShapedSocket implements Socket {
           incoming.add(() => events.message(copy));
         },
         alive: () => incoming.add(() => events.alive()),
+        receiving: () => incoming.add(() => events.receiving?.()),
         drained: () => void (this.#isEnded || events.drained()),
         closed: (end) => incoming.add(() => this.#end(end)),
       });

@@ -1,4 +1,5 @@
 import type { LookupFunction } from "node:net";
+import type { Readable } from "node:stream";
 import type { PeerCertificate } from "node:tls";
 import { WebSocket } from "ws";
 import { SUB_PROTOCOL } from "../codec/tags.ts";
@@ -97,16 +98,32 @@ function isRefused(error: SystemError | null): boolean {
   return error.code === "ECONNREFUSED";
 }
 
-/** Wraps a socket of the `ws` package, dialled or accepted, as a {@link Socket}. */
-export function wrapNodeSocket(socket: WebSocket, events: SocketEvents): Socket {
+/**
+ * Wraps a socket of the `ws` package, dialled or accepted, as a {@link Socket}.
+ *
+ * @param accepted - the connection under an accepted socket. Without it, that socket never reports `receiving`.
+ */
+export function wrapNodeSocket(socket: WebSocket, events: SocketEvents, accepted?: Readable): Socket {
   let failure: SystemError | null = null;
+  let hasChunkEndedFrame = false;
+  const noteFrame = (): void => {
+    hasChunkEndedFrame = true;
+    events.alive();
+  };
+  // `ws` has added its listener first, so it has parsed the chunk by now.
+  const noteChunk = (): void => {
+    if (!hasChunkEndedFrame && socket.readyState === WebSocket.OPEN) events.receiving?.();
+    hasChunkEndedFrame = false;
+  };
+  accepted?.on("data", noteChunk);
+  socket.on("upgrade", ({ socket: dialled }) => socket.once("open", () => dialled.on("data", noteChunk)));
   socket.binaryType = "nodebuffer";
   socket.on("open", () => events.opened());
-  socket.on("pong", () => events.alive());
-  socket.on("ping", () => events.alive());
+  socket.on("pong", noteFrame);
+  socket.on("ping", noteFrame);
   socket.on("message", (data, isBinary) => {
     if (socket.readyState !== WebSocket.OPEN) return;
-    events.alive();
+    noteFrame();
     if (isBinary && data instanceof Uint8Array) events.message(data);
     else socket.close(4000, "frames are binary");
   });

@@ -5,6 +5,7 @@ import { SUB_PROTOCOL } from "../codec/index.ts";
 import type { Counters } from "../counters.ts";
 import { CLIENT_PATH } from "../dial-websocket.ts";
 import type { NetLimits } from "../limits.ts";
+import { PARTS_PROTOCOL, sendInParts } from "../message-parts.ts";
 import { PEER_PATH } from "../peers/peer-transport.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
 import { requireNodeCertificate } from "./certified-peer.ts";
@@ -31,6 +32,10 @@ interface UpgradeRefusal {
   readonly status: string;
   readonly counter: string;
   readonly reason: string;
+}
+
+function offers(headers: IncomingMessage["headers"], protocol: string): boolean {
+  return (headers["sec-websocket-protocol"] ?? "").split(",").some((name) => name.trim() === protocol);
 }
 
 /**
@@ -78,12 +83,15 @@ export class WebSocketUpgrades {
       stream.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n${reason}\n`);
     } else if (path === PEER_PATH) {
       this.#peerSocketServer.handleUpgrade(request, stream, head, (socket) => {
-        const open = (events: SocketEvents): Socket => wrapNodeSocket(socket, events);
+        const open = (events: SocketEvents): Socket => wrapNodeSocket(socket, events, stream);
         this.#options.peers!.accept(owner === undefined ? open : requireNodeCertificate(open, () => owner));
       });
     } else {
       this.#clientSocketServer.handleUpgrade(request, stream, head, (socket) => {
-        const open = (events: SocketEvents): Socket => wrapNodeSocket(socket, events);
+        const open = (events: SocketEvents): Socket => {
+          const whole = wrapNodeSocket(socket, events, stream);
+          return offers(request.headers, PARTS_PROTOCOL) ? sendInParts(whole) : whole;
+        };
         this.#options.clients!.accept(this.#guard(open, request, owner ?? null), toCountedAddress(request.socket));
       });
     }
@@ -107,8 +115,7 @@ export class WebSocketUpgrades {
   ): UpgradeRefusal | null {
     const { peers, clients, origins = [] } = this.#options;
     const { origin, host } = headers;
-    const offered = (headers["sec-websocket-protocol"] ?? "").split(",").map((name) => name.trim());
-    if (!offered.includes(SUB_PROTOCOL)) {
+    if (!offers(headers, SUB_PROTOCOL)) {
       return {
         status: "400 Bad Request",
         counter: "refused-wrong-protocol",

@@ -21,6 +21,9 @@ const NOT_A_MEMBER = "is not a member of the cluster, and does not call";
 /** A refused process tries again much sooner, so after this time it has probably stopped. */
 const RIVAL_MS = 10_000;
 
+/** A frame that arrives for longer than this is reported as slow. */
+const SLOW_FRAME_MS = 100;
+
 /** Options of a {@link PeerLink}. */
 export interface PeerLinkOptions {
   readonly self: OwnIdentity;
@@ -51,6 +54,8 @@ export interface PeerLinkOptions {
    */
   setExpected(isExpected: boolean): void;
   receive(messages: readonly ReceivedMessage[]): void;
+  /** See `Transport.onSlowFrame`. */
+  slowFrameAdvanced?(): void;
   /**
    * Called when no process listens at the peer's address any more, although the link has been open
    * before. The process of the peer has then ended, so a new leader can be elected sooner if the
@@ -85,6 +90,8 @@ export class PeerLink {
   /** When another disk of the peer was last refused. */
   #rivalMs = -Infinity;
   #lastHeardMs = 0;
+  /** When the first and the last bytes of an incomplete frame arrived; null between frames. */
+  #arriving: { readonly firstMs: number; lastMs: number } | null = null;
   #cancelPause: (() => void) | null = null;
   /** The short connection on which this node asks the peer to dial it. */
   #dialRequest: Socket | null = null;
@@ -268,6 +275,7 @@ export class PeerLink {
       opened: () => socketEvents().opened(),
       message: (bytes) => socketEvents().message(bytes),
       alive: () => socketEvents().alive(),
+      receiving: () => socketEvents().receiving?.(),
       drained: () => socketEvents().drained(),
       closed: (end) => socketEvents().closed(end),
     });
@@ -287,6 +295,7 @@ export class PeerLink {
       },
       message: (bytes) => {
         if (!isCurrent()) return;
+        this.#arriving = null;
         let messages: readonly ReceivedMessage[];
         try {
           if (!this.#isOpen) {
@@ -303,12 +312,22 @@ export class PeerLink {
       alive: () => {
         this.#lastHeardMs = this.#options.clock.nowMs();
       },
+      receiving: () => {
+        if (isCurrent() && this.#isOpen) this.#handlePart();
+      },
       drained: () => undefined,
       closed: (end: SocketEnd) => {
         if (isCurrent())
           this.#handleLoss(end.reason === "" ? `connection ended (${end.code})` : end.reason, end.refused);
       },
     };
+  }
+
+  #handlePart(): void {
+    const nowMs = this.#options.clock.nowMs();
+    this.#arriving ??= { firstMs: nowMs, lastMs: nowMs };
+    this.#arriving.lastMs = nowMs;
+    if (nowMs - this.#arriving.firstMs >= SLOW_FRAME_MS) this.#options.slowFrameAdvanced?.();
   }
 
   #handleHello(hello: PeerHello): void {
@@ -444,14 +463,15 @@ export class PeerLink {
     this.#cancelSilenceCheck?.();
     this.#lastHeardMs = clock.nowMs();
     const checkSilence = (): void => {
-      const silentMs = clock.nowMs() - this.#lastHeardMs;
+      const silentMs = clock.nowMs() - Math.max(this.#lastHeardMs, this.#arriving?.lastMs ?? -Infinity);
       if (silentMs >= (this.#isOpen ? limits.peerSilenceMs : limits.helloMs)) {
         counters.add("links-silent");
         const socket = this.#socket;
         this.#handleLoss("silent for too long", false);
         return socket?.terminate();
       }
-      if (this.#isOpen && silentMs >= limits.pingMs) this.#socket?.ping();
+      // The sender of a long frame needs these pings, because its own wait behind the frame.
+      if (this.#isOpen && clock.nowMs() - this.#lastHeardMs >= limits.pingMs) this.#socket?.ping();
       this.#cancelSilenceCheck = clock.after(limits.pingMs, checkSilence);
     };
     this.#cancelSilenceCheck = clock.after(limits.pingMs, checkSilence);

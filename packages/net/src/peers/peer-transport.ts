@@ -124,6 +124,7 @@ class WebSocketTransport implements PeerTransport {
   readonly #socketsWithoutHello = new Set<Socket>();
   #receive: ((from: Sender, group: number, message: PeerMessage) => void) | null = null;
   #refused: ((node: number) => void) | null = null;
+  #slowFrameAdvanced: ((node: number) => void) | null = null;
   #isClosed = false;
   // The last sender and group, and the item that names them. Most turns have only one sender, so
   // its item is encoded once.
@@ -173,6 +174,7 @@ class WebSocketTransport implements PeerTransport {
         isMember: () => isMember(peer),
         setExpected: (isExpected) => this.#addresses.setListed(peer, isExpected),
         receive: (messages) => this.#dispatch(messages),
+        slowFrameAdvanced: () => this.#slowFrameAdvanced?.(peer),
         refused: () => {
           this.#counters.add("redials-refused");
           this.#refused?.(peer);
@@ -212,6 +214,10 @@ class WebSocketTransport implements PeerTransport {
     this.#greeting = [encodeSender(0, sender), encodePeerMessage({ ...announcement, addresses })];
     const frame = joinItems(this.#greeting);
     for (const { link } of this.#peers.values()) link.announce(frame);
+  }
+
+  onSlowFrame(advanced: (node: number) => void): void {
+    this.#slowFrameAdvanced = advanced;
   }
 
   describeOtherClusters(): readonly string[] {
@@ -327,6 +333,7 @@ class WebSocketTransport implements PeerTransport {
         linkEvents = link.adoptConnection(socket, hello, bytes);
       },
       alive: () => linkEvents?.alive(),
+      receiving: () => linkEvents?.receiving?.(),
       drained: () => linkEvents?.drained(),
       closed: (end) => {
         cancelHelloTimeout();

@@ -16,6 +16,9 @@ type ReadFrame = Extract<RequestFrame, { kind: "read" }>;
 /** Only the reads of deployed rooms wait in a queue for long, so no other read pays for a `Reader`. */
 const APP_MACHINE = "quorate.app";
 
+/** While a message of a client is arriving, the client gets a sign of life at this interval. */
+const RECEIPT_MS = 250;
+
 let lastConnectionId = 0;
 
 /** The reply to requests without a result. */
@@ -68,6 +71,8 @@ export class ClientConnection {
   #refusedOpening = 0;
   #isClosed = false;
   #lastHeardMs: number;
+  /** When the next sign of life is due; Infinity while no message is arriving. */
+  #receiptDueMs = Infinity;
 
   constructor(
     port: PortContext,
@@ -84,6 +89,7 @@ export class ClientConnection {
       alive: () => {
         this.#lastHeardMs = this.#port.clock.nowMs();
       },
+      receiving: () => this.#handlePart(),
       drained: () => {
         this.#resumeReads();
         this.#watches.resume();
@@ -179,7 +185,22 @@ export class ClientConnection {
     this.#watches.endGroup(group, latestStartMs, why);
   }
 
+  /**
+   * The pings of the client wait behind its message, and buffers hide from it whether that advances. So the node repeats
+   * the endpoints, which clients of every release take as a sign of life.
+   */
+  #handlePart(): void {
+    if (!this.#hasReceivedHello) return;
+    const nowMs = this.#port.clock.nowMs();
+    this.#lastHeardMs = nowMs;
+    if (this.#receiptDueMs === Infinity) this.#receiptDueMs = nowMs + RECEIPT_MS;
+    if (nowMs < this.#receiptDueMs) return;
+    this.#receiptDueMs = nowMs + RECEIPT_MS;
+    this.#writer.write({ kind: "endpoints", endpoints: toEndpoints(this.#sentEndpoints) });
+  }
+
   #receive(bytes: Uint8Array): void {
+    this.#receiptDueMs = Infinity;
     if (this.#isClosed) return;
     let frames: readonly ClientFrame[];
     try {

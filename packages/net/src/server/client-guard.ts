@@ -104,6 +104,7 @@ class ClientGuard {
         if (allowed !== null) events.message(allowed);
       },
       alive: () => events.alive(),
+      receiving: () => events.receiving?.(),
       drained: () => events.drained(),
       closed: (end) => {
         this.#isClosed = true;

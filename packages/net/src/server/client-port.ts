@@ -93,6 +93,8 @@ export interface ClientPort {
   acceptNode(make: (events: SocketEvents) => Socket): void;
   /** Handles a relay message from another node. */
   receiveRelay(node: number, message: Relay): void;
+  /** Keeps the relayed connections with `node` alive (see `Transport.onSlowFrame`). */
+  noteSlowFrame?(node: number): void;
   /**
    * Sends a request to a node itself, over the link between the nodes. This node answers its own
    * requests with `answerNodeRequest`. Calls `done` once, in a later turn.
@@ -207,6 +209,10 @@ class WebSocketClientPort implements ClientPort {
     if (this.#router !== null) return this.#router.askNode(node, topic, content, done);
     const error = new QuorateError("NO_REPLICA", "not-applied", `node ${self} has no links to other nodes`);
     clock.endOfTurn(() => done(error, undefined as never));
+  }
+
+  noteSlowFrame(node: number): void {
+    this.#router?.noteSlowFrame(node);
   }
 
   findAddress(group: number, session: number): string {

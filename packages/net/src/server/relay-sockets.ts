@@ -84,6 +84,11 @@ export class RelaySockets {
     if (number !== 0) this.#send(node, { kind: "relay", to: from, from: to, number: 0, bytes: NO_BYTES });
   }
 
+  /** A long frame of `node` is arriving. The next message of each connection is in it, or behind it. */
+  noteSlowFrame(node: number): void {
+    for (const socket of this.#sockets.values()) if (socket.node === node) socket.noteSlowFrame();
+  }
+
   #accept(node: number, message: Relay): void {
     let socket: RelaySocket | null = null;
     this.#options.accept((events) => (socket = this.#add(node, message.from, events)));
@@ -166,6 +171,10 @@ class RelaySocket implements Socket {
     observer?.delivered(this.id, from, bytes);
     events.alive();
     events.message(bytes);
+  }
+
+  noteSlowFrame(): void {
+    this.#options.events.receiving?.();
   }
 
   send(message: Uint8Array): void {

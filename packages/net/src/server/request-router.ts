@@ -81,6 +81,10 @@ export class RequestRouter {
     });
   }
 
+  noteSlowFrame(from: number): void {
+    this.#sockets.noteSlowFrame(from);
+  }
+
   receive(from: number, message: Relay): void {
     this.#sockets.receive(from, message);
   }

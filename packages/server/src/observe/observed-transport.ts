@@ -52,6 +52,10 @@ export class ObservedTransport implements Transport {
     return this.#transport.queuedBytes(node);
   }
 
+  onSlowFrame(advanced: (node: number) => void): void {
+    this.#transport.onSlowFrame?.(advanced);
+  }
+
   describeOtherClusters(): readonly string[] {
     return this.#transport.describeOtherClusters?.() ?? [];
   }
