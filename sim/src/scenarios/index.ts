@@ -1,4 +1,5 @@
 import { halts } from "./halts/scenario.ts";
+import { links } from "./links/scenario.ts";
 import { losses } from "./losses/scenario.ts";
 import { oldLogs } from "./old-logs/scenario.ts";
 import { oneSite } from "./one-site/scenario.ts";
@@ -19,6 +20,7 @@ export const SCENARIOS: readonly Scenario[] = [
   leaderless,
   oldLogs,
   overload,
+  links,
 ];
 
 export function findScenario(name: string): Scenario {

@@ -83,6 +83,7 @@ import { etcdBugs } from "./240-etcd.ts";
 import { rowBugs } from "./250-rows.ts";
 import { denseBugs } from "./260-dense.ts";
 import { tableBugs } from "./270-tables.ts";
+import { linkBugs } from "./330-links.ts";
 import { overloadBugs } from "./290-overload.ts";
 import { siteBugs } from "./140-sites.ts";
 import { standbyBugs } from "./150-standby.ts";
@@ -176,4 +177,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...denseBugs,
   ...tableBugs,
   ...overloadBugs,
+  ...linkBugs,
 ];
