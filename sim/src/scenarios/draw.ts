@@ -13,10 +13,12 @@ import { sample } from "./workloads/workload.ts";
 
 /** One of this many seeds of a campaign is a scenario. It costs as much as about three runs with models. */
 const SCENARIO_EVERY = 3;
-/** One of this many seeds is an overload, in place of a run with models. It lasts long, so it takes no turn with the others. */
-const OVERLOAD_EVERY = 60;
-/** Likewise for slow and partial links. */
-const LINKS_EVERY = 60;
+/**
+ * These scenarios last long, so they take no turns with the others. Each gets one of `RARE_EVERY` seeds, in place of a
+ * run with models: the one with this remainder.
+ */
+const RARE_SCENARIOS: Readonly<Record<string, number>> = { links: 28, overload: 58 };
+const RARE_EVERY = 60;
 /** No scenario has faults for longer. */
 const FAULT_SECONDS = 10;
 /** These kinds act only on messages that nodes pass as objects. */
@@ -54,8 +56,8 @@ export interface ScenarioCase {
 
 /** Returns the plan of a seed in a campaign of everything; null if it is a run with models. */
 export function planOf(seed: number): Plan | null {
-  if (seed % OVERLOAD_EVERY === OVERLOAD_EVERY - 2) return namedPlanOf("overload", Math.floor(seed / OVERLOAD_EVERY));
-  if (seed % LINKS_EVERY === LINKS_EVERY / 2 - 2) return namedPlanOf("links", Math.floor(seed / LINKS_EVERY));
+  for (const [name, remainder] of Object.entries(RARE_SCENARIOS))
+    if (seed % RARE_EVERY === remainder) return namedPlanOf(name, Math.floor(seed / RARE_EVERY));
   return seed % SCENARIO_EVERY === SCENARIO_EVERY - 1 ? planAt(Math.floor(seed / SCENARIO_EVERY)) : null;
 }
 
@@ -63,7 +65,7 @@ export function planOf(seed: number): Plan | null {
 export function namedPlanOf(name: string, seed: number): Plan {
   if (Object.hasOwn(CHOICES, name))
     return { scenario: "one-site", workloads: CHOICES[name]!(new Random(seed, "workloads")), turn: seed };
-  if (name === "overload" || name === "links") return { scenario: name, workloads: [], turn: seed };
+  if (Object.hasOwn(RARE_SCENARIOS, name)) return { scenario: name, workloads: [], turn: seed };
   const places = TURNS.flatMap(({ scenario }, place) => (scenario === name ? [place] : []));
   return planAt(Math.floor(seed / places.length) * TURNS.length + places[seed % places.length]!);
 }
