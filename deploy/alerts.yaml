@@ -44,6 +44,16 @@ groups:
         for: 10m
         annotations:
           summary: The disk of this node is slow. Writes wait for the disks of a majority.
+      - alert: QuorateDiskIsStalled
+        expr: quorate_disk_stalled == 1
+        for: 30s
+        annotations:
+          summary: The disk of this node completes no writes, so its groups lack a copy. Check the disk, or replace the node.
+      - alert: QuorateNodeAvoidsLeading
+        expr: quorate_avoids_leading == 1
+        for: 5m
+        annotations:
+          summary: The node is much slower than its peers, or cannot run the application. "quorate status" says which.
       - alert: QuorateLeaderChangesOften
         expr: increase(quorate_leader_changes_total[15m]) > 5
         annotations:

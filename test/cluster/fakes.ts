@@ -20,12 +20,13 @@ import {
 } from "@quorate/machine";
 import { MAJORITY } from "@quorate/paxos";
 import { KEYSPACE_MACHINE } from "@quorate/ranges";
-import { NO_MEMBERSHIP } from "@quorate/placement";
+import { healthReportCodec, NO_MEMBERSHIP, TOPICS } from "@quorate/placement";
 import { DISK_TOPIC, diskCodecs, type DiskReport } from "../../packages/cluster/src/groups/disk-survey.ts";
 import { Bugs } from "../../packages/cluster/src/runtime/bugs.ts";
 import { createNodeContext } from "../../packages/cluster/src/runtime/node-context.ts";
 import { rangesAnswers } from "../../packages/machine/src/system/transactions/queries.ts";
 import { VirtualTime } from "../../sim/src/world/virtual-time.ts";
+import { HEALTHY } from "../placement/healthy.ts";
 
 const TIMERS_MAX = 1_000;
 const POLL_MS_MAX = 250;
@@ -275,11 +276,12 @@ export function fakeCluster(nodes: readonly number[] = [1, 2, 3]) {
     read: (query, options) => script.answer({ kind: "catalog", query, ...options }),
     call: async (command) => ({ kind: "ranges", refusal: "", revision: 1, ...(await script.answer(command)) }),
   };
-  /** Unless a test says otherwise, all disks can vote in a new group. */
-  const ask = async (at: number, kind: string, content: Uint8Array) =>
-    kind === DISK_TOPIC && script.on[kind] === undefined
-      ? diskCodecs.report.encode(diskReportOf(at))
-      : script.answer({ kind, at, content });
+  /** Unless a test says otherwise, all nodes are healthy, and all disks can vote in a new group. */
+  const ask = async (at: number, kind: string, content: Uint8Array) => {
+    if (kind === DISK_TOPIC && script.on[kind] === undefined) return diskCodecs.report.encode(diskReportOf(at));
+    if (kind === TOPICS.health && script.on[kind] === undefined) return healthReportCodec.encode(HEALTHY);
+    return script.answer({ kind, at, content });
+  };
   const client = {
     ...callerOf(1),
     groups: { router, callerOf: () => callerOf(9) },

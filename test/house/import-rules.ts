@@ -262,7 +262,19 @@ function above(base: readonly string[], arrows: Record<string, readonly string[]
  */
 const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   machine: layers("contract", "session", "system", "rooms", "compose", "suite"),
-  cluster: layers("runtime", "groups", "standby", "dates", "deploys", "effects", "transactions", "ranges", "admin", ""),
+  cluster: layers(
+    "runtime",
+    "health",
+    "groups",
+    "standby",
+    "dates",
+    "deploys",
+    "effects",
+    "transactions",
+    "ranges",
+    "admin",
+    "",
+  ),
   log: {
     "": [],
     disk: [""],

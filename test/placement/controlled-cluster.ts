@@ -3,6 +3,7 @@ import { QuorateError } from "@quorate/base";
 import type { CatalogState } from "@quorate/catalog";
 import type { HeldLock } from "@quorate/lock";
 import {
+  healthReportCodec,
   type AskNode,
   briefReportRequestCodec,
   type ControllerClient,
@@ -16,6 +17,7 @@ import {
 import { TestTime } from "../log/test-time.ts";
 import { ModelCluster, type ModelNode, type ModelOptions } from "./model-cluster.ts";
 import { runController, type RunningController } from "./run-controller.ts";
+import { HEALTHY } from "./healthy.ts";
 
 /** A model cluster with the real controllers on its nodes, in virtual time. */
 export class ControlledCluster {
@@ -117,6 +119,7 @@ export class ControlledCluster {
       const request = forwardedRequestCodec.decode(content);
       return this.#ask(node, request.node, request.topic, request.content);
     }
+    if (topic === TOPICS.health) return Promise.resolve(healthReportCodec.encode(HEALTHY));
     const step = stepCodec.decode(content);
     if (step.leader !== node || !this.model.apply(step)) return Promise.reject(new Error("refused"));
     return Promise.resolve(new Uint8Array(0));

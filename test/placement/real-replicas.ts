@@ -5,6 +5,7 @@ import { initialMembers, type Replica } from "@quorate/log";
 import { compose } from "@quorate/machine";
 import type { Members } from "@quorate/paxos";
 import {
+  healthReportCodec,
   type AskNode,
   startStep,
   type ControllerClient,
@@ -19,6 +20,7 @@ import {
 import { count, GroupClient } from "../log/host/group-client.ts";
 import { MemoryCluster } from "../log/memory-cluster.ts";
 import { runController, type RunningController } from "./run-controller.ts";
+import { HEALTHY } from "./healthy.ts";
 
 const FIRST_KEYED_GROUP = 2;
 
@@ -174,6 +176,7 @@ export class RealReplicas {
     const node = this.nodes.get(id);
     if (node === undefined) return Promise.reject(new Error(`node ${id} does not answer`));
     if (topic === TOPICS.report) return Promise.resolve(nodeReportCodec.encode(node.reporter.report()));
+    if (topic === TOPICS.health) return Promise.resolve(healthReportCodec.encode(HEALTHY));
     const step = stepCodec.decode(content);
     const replica = step.group === 1 ? this.cluster.node(id).replica! : node.replicas.get(step.group)!;
     return new Promise((resolve, reject) => {

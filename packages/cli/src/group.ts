@@ -142,9 +142,10 @@ export function describeState({ leader, voters, nonVoters, wantedVoters }: Group
   const missing = voters.filter(({ health }) => health !== "running").map(({ member }) => member.node);
   const copies = [...voters, ...nonVoters]
     .filter(({ health, hasCaughtUp }) => health === "running" && !hasCaughtUp)
-    .map(
-      ({ member, arriving }) =>
-        `node ${member.node} gets its data${arriving[1] > 0 ? ` (${showShare(arriving)})` : ""}`,
+    .map(({ member, arriving, isDiskStalled }) =>
+      isDiskStalled
+        ? `the disk of node ${member.node} is stalled`
+        : `node ${member.node} gets its data${arriving[1] > 0 ? ` (${showShare(arriving)})` : ""}`,
     );
   const words = [
     ...(leader === 0 ? ["no leader"] : []),
@@ -155,7 +156,8 @@ export function describeState({ leader, voters, nonVoters, wantedVoters }: Group
   return words.length === 0 ? "ok" : words.join("; ");
 }
 
-function describeMember({ health, hasCaughtUp, arriving, isLeaving }: MemberState): string {
+function describeMember({ health, hasCaughtUp, arriving, isLeaving, isDiskStalled }: MemberState): string {
+  if (isDiskStalled) return "its disk is stalled";
   const state =
     health === "lost"
       ? "lost"

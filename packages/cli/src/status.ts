@@ -36,6 +36,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...backgroundProblemsIn(answers),
         ...lostVotesIn(answers),
         ...diskProblemsIn(answers),
+        ...slowNodesIn(answers),
         ...memoryProblemsIn(answers),
         ...missingCopiesIn(answers),
         ...unresolvedPeersIn(answers),
@@ -183,8 +184,11 @@ function unresolvedPeersIn(answers: readonly NodeAnswer[]): readonly string[] {
 }
 
 function diskProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
-  return answers.flatMap(({ node, diskFull, checkpointError = "", damagedPlaces = 0, damage }) => [
+  return answers.flatMap(({ node, diskFull, diskStalled, checkpointError = "", damagedPlaces = 0, damage }) => [
     ...(diskFull === 1 ? [`the disk of node ${node} is full: free some space, or delete data`] : []),
+    ...(diskStalled === 1
+      ? [`the disk of node ${node} has completed no write for more than 5 s, so its groups lack a copy. Check the disk`]
+      : []),
     ...(checkpointError === "" ? [] : [`node ${node} cannot save a checkpoint: ${checkpointError}`]),
     ...(damagedPlaces === 0
       ? []
@@ -192,6 +196,12 @@ function diskProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
           `node ${node} has found damage since its start (places: ${damagedPlaces}), first in ${damage}. Check its disk`,
         ]),
   ]);
+}
+
+function slowNodesIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers.flatMap(({ node, avoidsLeading }) =>
+    avoidsLeading === undefined ? [] : [`node ${node} avoids leading, because ${avoidsLeading}`],
+  );
 }
 
 function memoryProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {

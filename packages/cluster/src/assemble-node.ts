@@ -14,6 +14,7 @@ import { NodeEffects } from "./effects/node-effects.ts";
 import { GroupMachines } from "./groups/group-machines.ts";
 import { groupTopics } from "./groups/group-topics.ts";
 import { KeyedGroups } from "./groups/keyed-groups.ts";
+import { NodeHealth } from "./health/node-health.ts";
 import { NodeEtcd } from "./node-etcd.ts";
 import { NodePlacement } from "./node-placement.ts";
 import { handOverAll } from "./hand-over.ts";
@@ -60,6 +61,7 @@ export class AssembledNode {
   readonly transactions: NodeTransactions;
   readonly dates: NodeDates;
   readonly effects: NodeEffects;
+  readonly health: NodeHealth;
   readonly runs: NodeRuns;
   readonly standby: NodeStandby;
   readonly etcd: NodeEtcd;
@@ -116,12 +118,9 @@ export class AssembledNode {
       hooks.onMachineFault?.(group, fault);
       this.#machineErrors.add(group, fault);
     };
-    const runs = (this.runs = new NodeRuns({
-      ...context,
-      limits: options.runnerLimits ?? {},
-      onFault,
-      handOver: (replicas) => handOverAll(clock, options.id, replicas, options.hostLimits.protocol.electionTimeoutMs),
-    }));
+    const { cpuMs = (): number => 0 } = options;
+    this.health = new NodeHealth({ ...context, cpuMs, catalog: () => this.keyedGroups.catalog });
+    const runs = (this.runs = this.#createRuns(onFault));
     this.machines = this.#createMachines(deploys, onFault);
     this.#historyTrimmer = new HistoryTrimmer(context);
     this.keyedGroups = this.#createKeyedGroups();
@@ -140,6 +139,7 @@ export class AssembledNode {
       runs,
       this.transactions.heldResolves,
       this.placement,
+      this.health,
       this.standby,
       standbyCheck,
       deploys,
@@ -250,6 +250,11 @@ export class AssembledNode {
     return describeWaitReason(this.#host, this.#options.join);
   }
 
+  /** Describes why a node that has started cannot serve all requests now; empty if it can. */
+  whyNotReady(): string {
+    return this.health.whyNotReady || this.runs.health.whyNotReady || this.keyedGroups.whyNotReady;
+  }
+
   /** Whether its start waits for other nodes or for the system. */
   isBlocked(): boolean {
     return this.#host !== null && findObstacle(this.#host, this.#options.join) !== null;
@@ -300,6 +305,15 @@ export class AssembledNode {
       clock,
       limits: portLimits,
     });
+  }
+
+  #createRuns(onFault: (group: number, fault: MachineFault) => void): NodeRuns {
+    const { id, clock, runnerLimits: limits = {}, hostLimits } = this.#options;
+    const handOver = (replicas: readonly Replica[]): Promise<void> => {
+      this.health.avoidLeading("it could not run the application");
+      return handOverAll(clock, id, replicas, hostLimits.protocol.electionTimeoutMs);
+    };
+    return new NodeRuns({ ...this.#context, limits, onFault, handOver });
   }
 
   #createMachines(deploys: NodeDeploys, onFault: (group: number, fault: MachineFault) => void): GroupMachines {

@@ -61,6 +61,8 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly runnerLimits?: Partial<RunnerLimits>;
   /** Returns for how many milliseconds the process has been busy. Without it, no group splits by load. */
   readonly busyMs?: () => number;
+  /** Returns the CPU time of the process, which tells a busy node from a starved one. The default returns 0. */
+  readonly cpuMs?: () => number;
   readonly hooks: NodeHooks;
 }
 

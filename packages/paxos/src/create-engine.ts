@@ -353,6 +353,10 @@ class PaxosEngine implements Engine, EngineActions {
     return this.leadership?.leads ? measureVoterLag(this.core) : 0;
   }
 
+  get waitsForDisk(): boolean {
+    return !this.core.durability.isAllDurable;
+  }
+
   get durableTo(): number {
     const { durability, learner } = this.core;
     return durability.isAllDurable ? learner.chosenTo : durability.durable.chosenTo;

@@ -191,9 +191,11 @@ export interface Engine {
   campaignNow(): void;
   /**
    * How many chosen slots the slowest voter lacks, for status output. Infinity if a voter does not
-   * follow this leader now, for example because its node is dead. 0 if this node does not lead.
+   * follow this leader now, for example because its node is dead or its disk hangs. 0 if this node does not lead.
    */
   readonly voterLag: number;
+  /** Whether some records are not durable yet, for status output. */
+  readonly waitsForDisk?: boolean;
   /** This node's disk has the entries of all chosen slots up to this one, for status output. */
   readonly durableTo: number;
   /** The highest slot above chosenTo in which this node has a readable batch; 0 if there is none. */

@@ -28,6 +28,9 @@ export interface Peer {
   acceptedTo: number;
   /** The peer knows that all slots up to here are chosen, and has them on disk. */
   chosenTo: number;
+  /** The last `chosenTo` with which a heartbeat found the peer behind, and when one first did; −1 if none has. */
+  behindAt: number;
+  behindSinceMs: number;
   /** When the peer last responded in this node's ballot. −Infinity means not yet. */
   answeredMs: number;
   /** When the peer last reported a new vote in this node's ballot. −Infinity means not yet. */
@@ -160,6 +163,7 @@ export class Peers {
   resetProgress(acceptedTo: number): void {
     for (const peer of this.sortedPeers) {
       peer.acceptedTo = acceptedTo;
+      peer.behindAt = -1;
       peer.answeredMs = -Infinity;
       peer.votedMs = -Infinity;
       peer.answeredRound = 0;
@@ -189,6 +193,8 @@ function newPeer(node: number, incarnation: number): Peer {
     refusedLife: -1,
     acceptedTo: 0,
     chosenTo: 0,
+    behindAt: -1,
+    behindSinceMs: 0,
     answeredMs: -Infinity,
     votedMs: -Infinity,
     answeredRound: 0,

@@ -22,6 +22,8 @@ export interface MemberState {
   readonly health: "running" | "silent" | "lost";
   /** Whether its replica runs, and has nearly all entries that the leader has. */
   readonly hasCaughtUp: boolean;
+  /** See `HealthReport.isDiskStalled`. */
+  readonly isDiskStalled?: true;
   /** See `GroupReport.arriving`. */
   readonly arriving: GroupReport["arriving"];
   /** Whether an operator removes its node, so that the replica must move to another one. */
@@ -171,10 +173,13 @@ function readMember(
   const state = nodes.stateOf(member);
   const arriving = isRunning ? replica.arriving : ([0, 0] as const);
   const knowsRole = isRunning && replica.role !== "fetching" && replica.role !== "removed";
+  const isDiskStalled = node?.health?.isDiskStalled === true;
   return {
     member,
     health: isLost ? "lost" : isRunning ? "running" : "silent",
-    hasCaughtUp: canVote && knowsRole && arriving[1] === 0 && chosenTo - replica.chosenTo < LAG_SLOTS_MAX,
+    ...(isDiskStalled ? { isDiskStalled } : {}),
+    hasCaughtUp:
+      !isDiskStalled && canVote && knowsRole && arriving[1] === 0 && chosenTo - replica.chosenTo < LAG_SLOTS_MAX,
     arriving,
     isLeaving: state === "leaving" || state === "removed",
   };

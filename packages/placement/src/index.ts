@@ -5,11 +5,13 @@ export {
   PlacementController,
 } from "./controller/controller.ts";
 export { type AskNode, type CatalogClient, readView, TOPICS } from "./controller/read-cluster.ts";
+export { addHealth, askHealth } from "./controller/read-health.ts";
 export { readSiteStatus, readStandbyReports, readStandbyStatus } from "./controller/read-sites.ts";
 export { RoundTripMeter } from "./controller/round-trip-meter.ts";
 export { type GroupState, groupsOf, lacksVoters, type MemberState } from "./groups.ts";
 export { LAG_SLOTS_MAX, REPLICAS } from "./limits.ts";
 export { forwardedRequestCodec } from "./messages/forwarded-request.ts";
+export { healthReportCodec } from "./messages/node-health.ts";
 export { nodeReportCodec } from "./messages/node-report.ts";
 export { roundTripCodecs } from "./messages/round-trips.ts";
 export { type StepStatus, explainedGroupCodec, type PlacementStatus, placementStatusCodec } from "./messages/status.ts";
@@ -27,6 +29,7 @@ export { Links } from "./sites/links.ts";
 export { type SiteLink, type SiteState, type SiteStatus, siteStatusOf } from "./sites/site-status.ts";
 export {
   type GroupReport,
+  type HealthReport,
   NO_MEMBERSHIP,
   type NodeReport,
   type Note,

@@ -91,6 +91,11 @@ export class Nodes {
     return this.find(node)?.report?.diskFull === true;
   }
 
+  /** See `HealthReport.avoidsLeading`. */
+  avoidsLeading(node: number): boolean {
+    return this.find(node)?.health?.avoidsLeading === true;
+  }
+
   /** Returns the zone of a node. A node without a zone counts as a zone of its own. */
   zoneOf(node: number): string | number {
     const found = this.find(node);
@@ -119,7 +124,8 @@ export class Nodes {
   }
 
   /** Returns whether a node is available, or will be once it has run for `stableAfterMs`. */
-  isHealthy({ incarnation, state, report }: ViewedNode): boolean {
+  isHealthy({ incarnation, state, report, health }: ViewedNode): boolean {
+    if (health?.isDiskStalled === true) return false;
     return state === "up" && report !== null && report.incarnation === incarnation && !report.diskFull;
   }
 }

@@ -67,9 +67,23 @@ export interface NodeReport {
   readonly groups: readonly GroupReport[];
 }
 
+/** How well a node makes progress, by its own measurement. */
+export interface HealthReport {
+  /** The share of the last ten seconds in which its event loop was paused, whether by work or by the system. */
+  readonly pausedShare: number;
+  /** Its CPU time as a share of the same seconds; at most 1. */
+  readonly cpuShare: number;
+  /** Whether its disk has work, and has completed no write for several seconds. */
+  readonly isDiskStalled: boolean;
+  /** Whether it should lead only groups that no other node can lead. */
+  readonly avoidsLeading: boolean;
+}
+
 /** A node in the catalog, with its report; null if it did not answer. */
 export interface ViewedNode extends CatalogNode {
   readonly report: NodeReport | null;
+  /** Absent if the node was not asked, or has not answered. It then counts as healthy. */
+  readonly health?: HealthReport;
   /**
    * For how long the controller has asked this node in vain, directly and through other nodes. In
    * milliseconds; the default is 0.

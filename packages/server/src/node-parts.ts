@@ -271,6 +271,7 @@ export class NodeParts {
       rangeLimits: limits,
       runnerLimits: limits,
       busyMs: () => performance.eventLoopUtilization().active,
+      cpuMs: measureCpuMs,
       portLimits: connectionLimits(this.#options, this.#settings),
       hooks: this.#createHooks(),
     });
@@ -390,7 +391,7 @@ export class NodeParts {
       host: () => this.#node.host,
       replica: () => this.#node.replica,
       waitsFor: () => this.#node.waitsFor(),
-      groupObstacle: () => this.#node.keyedGroups.whyNotReady,
+      groupObstacle: () => this.#node.whyNotReady(),
       hasCaughtUp: () => this.#node.placement.hasCaughtUp(),
       lacksMachine: () => this.#node.placement.lacksMachine,
       status: () => this.status(this.#node.replica),
@@ -420,10 +421,17 @@ export class NodeParts {
       app: this.#node.runs.health.counts,
       runnerQueueMs: Number(this.#node.runs.status()["runnerQueueMs"] ?? 0),
       etcdQueueMs: Number(this.#node.etcd.status()["etcdQueueMs"] ?? 0),
+      health: this.#node.health.report,
+      isMember: (node) => this.#node.mustReach(node),
       bugs: this.#node.bugs.count,
       clockProblems: this.#node.dates.problemCount,
       wantedVoters: this.#node.keyedGroups.catalog?.sites?.replicas,
       keyedReplicas: this.#node.keyedGroups.replicas.map((replica) => replica.state()),
     };
   }
+}
+
+function measureCpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
 }

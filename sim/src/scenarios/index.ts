@@ -1,5 +1,6 @@
 import { halts } from "./halts/scenario.ts";
 import { links } from "./links/scenario.ts";
+import { health } from "./health/scenario.ts";
 import { losses } from "./losses/scenario.ts";
 import { oldLogs } from "./old-logs/scenario.ts";
 import { oneSite } from "./one-site/scenario.ts";
@@ -19,6 +20,7 @@ export const SCENARIOS: readonly Scenario[] = [
   halts,
   leaderless,
   oldLogs,
+  health,
   overload,
   links,
 ];

@@ -8,6 +8,8 @@ const DRIFT_MAX = 0.02;
 
 /** The clocks of one machine. They have their own rate and outlive the machine's processes. */
 export class MachineClocks {
+  /** The CPU time that the machine has used. Ordinary steps take none. */
+  cpuMs = 0;
   readonly #time: VirtualTime;
   /** Reading of the monotonic clock when the rate was last set, at the true time `#baseTrueMs`. */
   #baseMs: number;
@@ -93,6 +95,7 @@ export class MachineClocks {
   /** Lets the current step take `ms` milliseconds longer, as a slow state machine does. */
   spend(ms: number): void {
     this.#aheadMs += ms;
+    this.cpuMs += ms;
   }
 
   /**

@@ -92,6 +92,7 @@ export class NodeProcess {
       skippedRequests: [],
       upgradesAutomatically: true,
       portLimits: {},
+      cpuMs: () => process.clocks.cpuMs,
       ...options,
       hostLimits: withDataOnDisk(hostLimits, () => dataBytesMaxOf(world.seed, address, world.nowMs)),
       hooks: this.#createHooks(),

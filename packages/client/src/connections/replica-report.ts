@@ -34,6 +34,10 @@ export interface ReplicaReport {
   readonly checkpointBytes?: number;
   /** 1 while writes wait for disk space; else 0. */
   readonly diskFull: number;
+  /** 1 if the disk has work, and has completed no write for 5 s; otherwise absent. */
+  readonly diskStalled?: number;
+  /** Why the node leaves leading to its peers; absent if it does not. */
+  readonly avoidsLeading?: string;
   /** `low`: the node uses 60 % of `memoryBytesMax`. `full`: 75 %, so writes that need memory are refused unless the others are a quorum. */
   readonly memory?: "ok" | "low" | "full";
   /** While the memory is full: the number of groups in which the node takes no entries, and so falls behind. */

@@ -42,6 +42,7 @@ export class CodeHealth {
   readonly #dueTimers = new Map<string, { readonly sinceMs: number; readonly atMs: number }>();
   #lastLoss = { why: "", atMs: -Infinity };
   #unloadable = { why: "", atMs: -Infinity };
+  #recurringStallMs = -Infinity;
   readonly #warnedMs = new Map<string, number>();
 
   constructor(context: NodeContext) {
@@ -78,6 +79,16 @@ export class CodeHealth {
     this.lostRunners++;
     this.#lastLoss = { why, atMs: this.#context.clock.nowMs() };
     this.#warn("runner-lost", `a runner of the application has ended, because ${why}. Its other calls run again`);
+  }
+
+  noteRecurringStall(): void {
+    this.#recurringStallMs = this.#context.clock.nowMs();
+  }
+
+  /** Faults of the code do not count. They would make all nodes unready, and so block the deploy of a correction. */
+  get whyNotReady(): string {
+    const isRecent = this.#context.clock.nowMs() - this.#recurringStallMs < SLOW_MS;
+    return isRecent ? "its runners stand still again and again" : "";
   }
 
   noteUnloadable(why: string): void {

@@ -66,7 +66,10 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
         start: code.startRunner,
         onLog,
         onLost: (why) => health.noteLoss(why),
-        onStallsRecur: () => this.#handOver(),
+        onStallsRecur: () => {
+          health.noteRecurringStall();
+          this.#handOver();
+        },
       }),
       gate: new RunnerGate(context.clock, new RunnerLoad(context), () => this.#schedule()),
       guesses: new Guesses(GUESS_SHARE * limits.runnerBytesMax),

@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { type CatalogNode, catalogMachine, type CatalogState } from "@quorate/catalog";
 import type { Client } from "@quorate/client";
-import { type AskNode, type GroupState, groupsOf, readView, type View } from "@quorate/placement";
+import { addHealth, type AskNode, type GroupState, groupsOf, readView, type View } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 
 /** The state of the cluster: the catalog, and the reports of all nodes. */
@@ -25,7 +25,8 @@ export async function readClusterView(quorate: Quorate, limit: { readonly timeou
 
 /** Asks all nodes for their reports. Nodes that do not answer have none. */
 export async function addReports(quorate: Quorate, catalog: CatalogState): Promise<ClusterView> {
-  const view = await readView(catalog, createAskNode(quorate.client));
+  const ask = createAskNode(quorate.client);
+  const view = await addHealth(await readView(catalog, ask), ask);
   return { catalog, view, groups: groupsOf(view) };
 }
 

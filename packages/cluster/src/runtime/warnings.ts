@@ -6,6 +6,7 @@ export type WarningKind =
   | "method-slow"
   | "runner-busy"
   | "runner-lost"
+  | "avoids-leading"
   | "history-shortened"
   | "history-not-shortened"
   | "replay-unchecked"

@@ -47,6 +47,10 @@ export interface HostStatus {
   /** Bytes that the log takes on disk, without preallocated space. */
   readonly walBytesWritten: number;
   readonly diskFull: boolean;
+  /** Whether a replica has records that are not durable yet, although the disk has space. */
+  readonly waitsForDisk?: boolean;
+  /** The sum of the notable delays of the host's ticks, during which the event loop was busy or did not run. */
+  readonly pausedMs?: number;
   /** See `HostOptions.isMemoryFull`. */
   readonly memoryFull: boolean;
   /** The number of groups whose replicas take no entries. See `HostOptions.memoryShortage`. */

@@ -37,6 +37,9 @@ import { Upkeep } from "./upkeep/upkeep.ts";
 import type { LogLimits } from "../limits.ts";
 import { entryBytesMax, type WalLimits } from "../wal/limits.ts";
 
+/** Shorter delays of a tick are the jitter of timers. */
+const PAUSE_MS_MIN = 10;
+
 /**
  * Starts a host and returns it immediately. In later turns, the host claims its data folder, reads
  * its log and forms or joins its cluster.
@@ -72,6 +75,8 @@ class RunningHost implements Host {
   /** Whether the last announcement is outdated. */
   #mustAnnounce = false;
   #isMemoryFull = false;
+  #tickDueMs = 0;
+  #pausedMs = 0;
   #cancelTick: () => void = () => undefined;
 
   constructor(given: HostOptions) {
@@ -125,6 +130,8 @@ class RunningHost implements Host {
       walBytes: wal?.bytes ?? 0,
       walBytesWritten: wal?.bytesWritten ?? 0,
       diskFull: wal?.isDiskFull ?? false,
+      waitsForDisk: !this.#isDiskFull() && [...this.#replicas()].some((one) => one.waitsForDisk),
+      pausedMs: this.#pausedMs,
       memoryFull: this.#isMemoryFull,
       ...(this.#isMemoryFull
         ? { groupsPausedForMemory: [...this.#replicas()].filter((one) => one.isPaused).length }
@@ -243,10 +250,13 @@ class RunningHost implements Host {
   // ── turns ──
 
   #scheduleTick(): void {
+    this.#tickDueMs = this.#clock.nowMs() + this.#options.limits.tickMs;
     this.#cancelTick = this.#clock.after(this.#options.limits.tickMs, this.#onTick);
   }
 
   readonly #onTick = (): void => {
+    const lateMs = this.#clock.nowMs() - this.#tickDueMs;
+    if (lateMs >= PAUSE_MS_MIN) this.#pausedMs += lateMs;
     this.#scheduleTick();
     this.#checkSpace();
     this.#parts?.upkeep.tick();

@@ -108,6 +108,10 @@ export class GroupReplica implements Replica {
     return this.#failure === null ? (this.#engine.aheadBytes ?? 0) : 0;
   }
 
+  get waitsForDisk(): boolean {
+    return this.#failure === null && this.#engine.waitsForDisk === true;
+  }
+
   /** See `MemoryPause.isOn`. */
   get isPaused(): boolean {
     return this.#parts.memoryPause.isOn;

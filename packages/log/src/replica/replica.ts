@@ -48,7 +48,7 @@ export interface ReplicaState {
   readonly leadingMs: number;
   /**
    * How many chosen slots the slowest voter lacks; Infinity if a voter does not follow this leader
-   * now, for example because its node is down. 0 if this node does not lead.
+   * now, for example because its node is down or its disk hangs. 0 if this node does not lead.
    */
   readonly voterLag: number;
   /** How far the standby replicas have come; null if this node does not lead, or the group has none. */

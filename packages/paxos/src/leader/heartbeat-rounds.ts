@@ -4,6 +4,7 @@ import { must } from "../invariants.ts";
 import { isLeaseLengthDurable, recordLongerLease } from "../reads/lease-length.ts";
 import { usableMs } from "../reads/lease.ts";
 import type { Member } from "../membership/members.ts";
+import { noteVotersBehind } from "../membership/settled-members.ts";
 import type { HeartbeatAnswer } from "../message.ts";
 import type { Peer } from "../peers.ts";
 import type { WaitingRead } from "../reads/read-index.ts";
@@ -83,6 +84,7 @@ export class HeartbeatRounds {
     accepts.announcedTo = core.learner.chosenTo;
     this.round++;
     if (core.nowMs >= this.dueMs) {
+      noteVotersBehind(core);
       this.timerRound = this.round;
       this.dueMs = core.nowMs + core.config.heartbeatMs;
     }

@@ -4,6 +4,9 @@ import type { Core } from "../core.ts";
 import type { Member } from "./members.ts";
 import type { Peer } from "../peers.ts";
 
+/** A voter is stuck if it lacks chosen slots, and has stored none of them for this long. */
+const STUCK_MS = 5_000;
+
 /**
  * What a leader must send to the other members if it has nothing else to do (rule 27):
  *
@@ -42,16 +45,28 @@ export function findMembersNeed(core: Core, accepts: AcceptPhase, silentMsMax: n
 
 /**
  * Returns how many chosen slots the slowest voter lacks; Infinity if a voter does not follow the
- * leader now, for example because its node is dead.
+ * leader now, for example because its node is dead or its disk hangs.
  */
 export function measureVoterLag(core: Core): number {
   const { membership, chosenTo } = core.learner;
   const lags = membership.members.voters.map((voter) => {
     const peer = findPeer(core, voter);
     if (peer === null) return 0;
+    if (peer.behindAt === peer.chosenTo && core.nowMs - peer.behindSinceMs > STUCK_MS) return Infinity;
     return peer.isAlive && peer.isFollowing ? chosenTo - peer.chosenTo : Infinity;
   });
   return Math.max(0, ...lags);
+}
+
+/** Must be called with each periodic heartbeat. The leader sends these as long as any member does not vote. */
+export function noteVotersBehind(core: Core): void {
+  const { membership, chosenTo } = core.learner;
+  for (const voter of membership.members.voters) {
+    const peer = findPeer(core, voter);
+    if (peer === null || peer.chosenTo >= chosenTo || peer.behindAt === peer.chosenTo) continue;
+    peer.behindAt = peer.chosenTo;
+    peer.behindSinceMs = core.nowMs;
+  }
 }
 
 /** Whether `peer` lacks so many chosen entries that it cannot vote for new ones yet. */

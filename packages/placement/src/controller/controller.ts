@@ -8,10 +8,11 @@ import type { StepStatus, PlacementStatus } from "../messages/status.ts";
 import { stepCodec } from "../messages/step.ts";
 import { plan } from "../plan.ts";
 import { findEmptiedNodes } from "../removal.ts";
-import type { Plan, Step } from "../view.ts";
+import type { Plan, Step, View } from "../view.ts";
 import { NodeRequests } from "./node-requests.ts";
 import { PlanPause } from "./plan-pause.ts";
 import { type AskNode, type CatalogClient, TOPICS } from "./read-cluster.ts";
+import { addHealth } from "./read-health.ts";
 
 /** Only the controller that holds this lock plans and sends steps. */
 export const CONTROLLER_LOCK = "quorate/placement";
@@ -178,7 +179,7 @@ export class PlacementController {
     if (await pause.lasts(clock.nowMs(), () => catalogClient.read("without-groups", STALE_READ))) return;
     const catalog = await catalogClient.read(null, TIME_LIMIT);
     const view = await requests.readView(catalog, repairAfterMs);
-    const { steps: plannedSteps, notes } = plan(view);
+    const { steps: plannedSteps, notes } = await planWithHealth(view, requests.ask);
     const nowMs = clock.nowMs();
     const steps = plannedSteps.map((step): SentStep => ({ step, sentMs: nowMs, refusal: NO_ANSWER }));
     pause.afterPlan(nowMs, catalog, view, steps.length > 0);
@@ -216,6 +217,14 @@ export class PlacementController {
     // its quorum.
     await control?.client.close();
   }
+}
+
+/** Bad health only rules steps out, so the nodes are not asked for it while nothing would move. */
+async function planWithHealth(view: View, ask: AskNode): Promise<Plan> {
+  const draft = plan(view);
+  if (draft.steps.length === 0) return draft;
+  const judged = await addHealth(view, ask);
+  return judged.nodes.some(({ health }) => health?.avoidsLeading || health?.isDiskStalled) ? plan(judged) : draft;
 }
 
 /** Returns whether replicas or leaders may have to move in this cluster. */

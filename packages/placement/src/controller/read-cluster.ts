@@ -10,6 +10,7 @@ const EMPTY: Uint8Array = new Uint8Array(0);
  * The topics of the node requests of this package:
  *
  * - `report`: returns the report of the node (`nodeReportCodec`).
+ * - `health`: returns how well the node makes progress (`healthReportCodec`).
  * - `step`: lets the node start a step, as the leader of a group (`stepCodec`).
  * - `placement`: returns the status of the node's controller (`placementStatusCodec`).
  * - `forward`: sends a request to another node, and returns its answer (`forwardedRequestCodec`). So
@@ -20,6 +21,7 @@ const EMPTY: Uint8Array = new Uint8Array(0);
  */
 export const TOPICS = {
   report: "report",
+  health: "health",
   step: "step",
   placement: "placement",
   forward: "forward",

@@ -34,6 +34,7 @@ function balanceAmong(draft: PlanDraft, nodes: readonly number[]): void {
   );
   balance(draft.leading, nodes, (from, to, gap) => {
     if (!draft.available.some(({ node }) => node === to)) return false;
+    if (draft.nodes.avoidsLeading(to)) return false;
     const groups = (byLeader.get(from) ?? []).filter(
       (group) =>
         !draft.hasStep(group) &&

@@ -47,6 +47,7 @@ export function moveLeadersToSites(draft: PlanDraft): void {
 function mayTakeOver({ nodes }: PlanDraft, { leader, leadingMs }: GroupState, successor: number): boolean {
   const node = nodes.find(successor);
   if (node === undefined || !nodes.isInLeaderSite(successor) || !nodes.isHealthy(node)) return false;
+  if (nodes.avoidsLeading(successor)) return false;
   const waitMs = Math.min(nodes.stableAfterMs, (nodes.find(leader)?.report?.upMs ?? Infinity) / 2);
   return Math.min(node.report!.upMs, leadingMs) >= waitMs;
 }

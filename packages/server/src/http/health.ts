@@ -23,7 +23,7 @@ export interface HealthContext {
   readonly replica: () => Replica | null;
   /** Describes why the node does not serve yet. */
   readonly waitsFor: () => string;
-  /** Returns why a replica of a keyed group on this node does not serve; empty if all do. */
+  /** Returns why this node cannot serve one of its groups, for example with a stalled disk; empty if it can. */
   readonly groupObstacle: () => string;
   /** Returns whether this node has caught up since its start (see `CatchUp`). */
   readonly hasCaughtUp: () => Promise<boolean>;

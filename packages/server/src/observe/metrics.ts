@@ -1,7 +1,7 @@
 import { RELEASE } from "@quorate/base";
 import type { Host, HostStatus, Replica, ReplicaState } from "@quorate/log";
 import type { ClientPort, PeerTransport } from "@quorate/net";
-import { findGroupsLackingVoters, LAG_SLOTS_MAX } from "@quorate/placement";
+import { findGroupsLackingVoters, type HealthReport, LAG_SLOTS_MAX } from "@quorate/placement";
 import type { GroupCounts, RangeCounts, NodeTransactions } from "@quorate/cluster";
 import type { MemoryGuard } from "../memory-guard.ts";
 import { BUCKET_BOUNDS_MS, type Histogram } from "./histogram.ts";
@@ -29,6 +29,9 @@ export interface MetricSources {
   readonly app: { readonly failingTimers: number; readonly slowMethods: number; readonly lostRunners: number };
   readonly runnerQueueMs: number;
   readonly etcdQueueMs: number;
+  readonly health: HealthReport;
+  /** See `PeerTransportOptions.isMember`. */
+  readonly isMember: (node: number) => boolean;
   readonly bugs: number;
   readonly clockProblems: number;
   /** The state of each replica of a keyed group. */
@@ -63,6 +66,15 @@ const flagSample = (value: boolean): readonly Sample[] => singleSample(value ? 1
 
 function samplesBy(label: string, values: Iterable<readonly [string | number, number]>): readonly Sample[] {
   return [...values].map(([name, value]) => ({ labels: { [label]: name }, value }));
+}
+
+/** Leaves out removed nodes, whose last values would keep alerts firing. */
+function samplesByPeer(
+  isMember: MetricSources["isMember"],
+  values: readonly (readonly [peer: number, value: number])[],
+): readonly Sample[] {
+  const ofMembers = values.filter(([peer]) => isMember(peer));
+  return samplesBy("peer", ofMembers);
 }
 
 /** Returns the samples of a histogram, in seconds. */
@@ -287,10 +299,10 @@ export const METRICS: readonly Metric[] = [
     name: "quorate_peer_lag_slots",
     type: "gauge",
     help: "Number of chosen slots that a peer has not yet reported as applied. Peers report about once a second.",
-    read: ({ observation, replica }) => {
+    read: ({ observation, replica, isMember }) => {
       const chosenTo = replica?.state().chosenTo ?? 0;
-      return samplesBy(
-        "peer",
+      return samplesByPeer(
+        isMember,
         [...observation.peersApplied].map(([peer, slot]) => [peer, Math.max(0, chosenTo - slot)] as const),
       );
     },
@@ -299,9 +311,9 @@ export const METRICS: readonly Metric[] = [
     name: "quorate_peer_connected",
     type: "gauge",
     help: "1 if the link to a peer is open, otherwise 0.",
-    read: ({ transport }) =>
-      samplesBy(
-        "peer",
+    read: ({ transport, isMember }) =>
+      samplesByPeer(
+        isMember,
         transport.status().map(({ node, state }) => [node, state === "open" ? 1 : 0] as const),
       ),
   },
@@ -309,9 +321,9 @@ export const METRICS: readonly Metric[] = [
     name: "quorate_peer_queue_bytes",
     type: "gauge",
     help: "Bytes that wait to be sent to a peer.",
-    read: ({ transport }) =>
-      samplesBy(
-        "peer",
+    read: ({ transport, isMember }) =>
+      samplesByPeer(
+        isMember,
         transport.status().map(({ node, queuedBytes }) => [node, queuedBytes] as const),
       ),
   },
@@ -366,6 +378,24 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "1 if the disk has no space for the log, so that the node refuses writes, otherwise 0.",
     read: ({ host }) => flagSample(host.status().diskFull),
+  },
+  {
+    name: "quorate_disk_stalled",
+    type: "gauge",
+    help: "1 if the log has records to write, and the disk has completed no write for 5 s, otherwise 0.",
+    read: ({ health }) => flagSample(health.isDiskStalled),
+  },
+  {
+    name: "quorate_paused_ratio",
+    type: "gauge",
+    help: "Share of the last 10 s in which the event loop was paused for 10 ms or more, by work or by the system.",
+    read: ({ health }) => singleSample(health.pausedShare),
+  },
+  {
+    name: "quorate_avoids_leading",
+    type: "gauge",
+    help: "1 if this node has recently been much slower than its peers, or unable to run the application, otherwise 0.",
+    read: ({ health }) => flagSample(health.avoidsLeading),
   },
   {
     name: "quorate_data_bytes",

@@ -92,6 +92,8 @@ export type NodeEvent =
   | { readonly kind: "method-slow"; readonly what: string }
   /** Calls of deployed rooms wait long for their runner. The text names the method and the room that use most of its time. */
   | { readonly kind: "runner-busy"; readonly what: string }
+  /** The node is much slower than its peers, or cannot run the application, so it leaves leading to them. */
+  | { readonly kind: "avoids-leading"; readonly what: string }
   /** A process that runs deployed code was stopped, has died, or cannot load it. */
   | { readonly kind: "runner-lost"; readonly what: string }
   /** The date of a group is ahead of the clocks, and stands still. */

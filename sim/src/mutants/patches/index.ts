@@ -85,6 +85,7 @@ import { denseBugs } from "./260-dense.ts";
 import { tableBugs } from "./270-tables.ts";
 import { linkBugs } from "./330-links.ts";
 import { overloadBugs } from "./290-overload.ts";
+import { healthBugs } from "./320-health.ts";
 import { siteBugs } from "./140-sites.ts";
 import { standbyBugs } from "./150-standby.ts";
 
@@ -178,4 +179,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...tableBugs,
   ...overloadBugs,
   ...linkBugs,
+  ...healthBugs,
 ];

@@ -1,0 +1,23 @@
+import { QuorateError } from "@quorate/base";
+import { healthReportCodec } from "../messages/node-health.ts";
+import type { HealthReport, View, ViewedNode } from "../view.ts";
+import { type AskNode, TOPICS } from "./read-cluster.ts";
+
+/** Returns null if the node does not answer, or runs a release that does not know the request. */
+export async function askHealth(ask: AskNode, node: number): Promise<HealthReport | null> {
+  try {
+    return healthReportCodec.decode(await ask(node, TOPICS.health, new Uint8Array(0)));
+  } catch (error) {
+    if (error instanceof QuorateError) return null;
+    throw error;
+  }
+}
+
+/** Returns the view with `ViewedNode.health` for the nodes that have reported. */
+export async function addHealth(view: View, ask: AskNode): Promise<View> {
+  const addTo = async (node: ViewedNode): Promise<ViewedNode> => {
+    const health = node.report === null ? null : await askHealth(ask, node.node);
+    return health === null ? node : { ...node, health };
+  };
+  return { ...view, nodes: await Promise.all(view.nodes.map(addTo)) };
+}

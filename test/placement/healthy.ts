@@ -1,0 +1,3 @@
+import type { HealthReport } from "@quorate/placement";
+
+export const HEALTHY: HealthReport = { pausedShare: 0, cpuShare: 0, isDiskStalled: false, avoidsLeading: false };
