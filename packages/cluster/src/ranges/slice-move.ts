@@ -1,3 +1,19 @@
+/**
+ * Moves the first slice of a span to another group, by a two-phase commit whose coordinator is the target.
+ *
+ * 1. The source measures where the slice ends: at its size limit, or before a room that sessions keep in place.
+ * 2. The source reserves the slice. Calls to its keys wait from here on.
+ * 3. This node reads the export from the source. It uploads all pieces but the last to the target.
+ * 4. The target imports the slice with the last piece. That entry is the commit.
+ * 5. The source resolves its intent: it deletes the keys, and keeps a forward to the target.
+ *
+ * Invariants:
+ * - A slice is a prefix of its span, and not empty, so each commit makes progress.
+ * - The target gets exactly the bytes of one export, which a checksum verifies.
+ * - Once the import may have been applied, only the target's verdict releases the reservation (rule 35).
+ * - The revision of the import is above that of the reservation (rule 39).
+ * - Safety depends on no state here. If this node stops, the clean-up of both groups finishes the attempt.
+ */
 import { crc32c, Knob, QuorateError } from "@quorate/base";
 import {
   type Abort,
@@ -63,7 +79,6 @@ export interface MoveContext extends AttemptContext {
   readonly endsSessions: boolean;
 }
 
-/** Moves the first slice of a span to another group, which is the coordinator. */
 export class SliceMove {
   readonly #context: MoveContext;
   readonly #request: MoveRequest;

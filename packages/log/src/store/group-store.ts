@@ -1,5 +1,21 @@
+/**
+ * Ties the state of a replica to its files. A snapshot is both the checkpoint of the state, and an LSM tree with the rows
+ * that are not in memory. The state is _cold_ while there are such rows.
+ *
+ * 1. `restore` reads the newest snapshot into a new state. The rows of a large one stay on disk.
+ * 2. `open` or `use` makes that the replica's state, and pins the files from which it reads.
+ * 3. `capture` freezes the changed rows, and `save` merges them with the newest files. The state then reads from the result.
+ * 4. If a file is damaged, a state with all rows in memory detaches from its files. A cold one needs a repair.
+ *
+ * Invariants:
+ * - The files from which the state reads are pinned, and no pinned file is removed (asserted in `Snapshots`).
+ * - A state without files has all its rows in memory.
+ * - Changed rows are saved only on top of the files to which they belong. Otherwise the checkpoint fails.
+ * - A capture is saved or released only once.
+ */
 import { type Clock, Knob, QuorateError } from "@quorate/base";
 import type { Composite, Image, LogRows } from "@quorate/machine";
+import { must } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { unreadableImage } from "../errors.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
@@ -68,10 +84,6 @@ export interface Capture {
   release(): void;
 }
 
-/**
- * All that a replica knows of its files. A snapshot is both the checkpoint of the state, and the place of the rows that
- * are not in memory. The state is _cold_ while there are such rows.
- */
 export class GroupStore {
   readonly backups: BackupPins;
   readonly prefetcher: Prefetcher = new Prefetcher(this);
@@ -201,6 +213,7 @@ export class GroupStore {
   }
 
   #readFrom(files: SnapshotRows | null): void {
+    must(files !== null || this.#composite!.rows?.isWhole !== false, "a state without files has all rows in memory");
     this.#files?.forgetBlocks(files);
     this.#files = files;
     if (files !== null) files.onFailure = (error) => this.reportDamage(files.snapshot, error);
@@ -218,15 +231,23 @@ export class GroupStore {
   capture(head: SnapshotHead, mayDetach: boolean = false): Capture {
     const { rows } = this;
     const { image, imageFor } = rows === null ? captureImage(this.#composite!) : this.#captureRows(rows, mayDetach);
+    let isUsed = false;
+    const markUsed = (): void => {
+      must(!isUsed, "a capture is saved or released only once");
+      isUsed = true;
+    };
     return {
       head,
-      save: (options, done) =>
+      save: (options, done) => {
+        markUsed();
         this.#node.snapshots.write(head, imageFor(options), (error) => {
           if (error === null) this.durableTo = Math.max(this.durableTo, head.slot);
           done(error, undefined);
           this.backups.settle(head.slot);
-        }),
+        });
+      },
       release: () => {
+        markUsed();
         image.release();
         this.backups.settle(head.slot);
       },

@@ -7,8 +7,9 @@ export const trimmedTooSoon: readonly Mutant[] = [
     patches: [
       {
         file: "packages/log/src/replica/checkpoints/checkpoints.ts",
-        anchor: "    this.writingTo = slot;\n",
-        replacement: "    this.writingTo = slot;\n    retention.trim(slot, membership);\n",
+        anchor: '    this.#enter({ kind: "writing", slot, onWritten: null });\n',
+        replacement:
+          '    this.#enter({ kind: "writing", slot, onWritten: null });\n    retention.trim(slot, membership);\n',
       },
       {
         file: "packages/log/src/replica/context/log-retention.ts",

@@ -1,5 +1,21 @@
+/**
+ * Saves the state of a replica in checkpoints, and replaces it by snapshots from peers.
+ *
+ * 1. A checkpoint becomes due by a limit of the group or by a request, and waits in the node's queue.
+ * 2. A turn captures the state, unless a backup has frozen one. The replica keeps applying entries.
+ * 3. The store writes the capture. Once that is durable, the log is trimmed.
+ * 4. The next turn tells the engine. After a failure, it schedules a retry.
+ *
+ * A snapshot from a peer is already durable when it arrives. It is read into a new state, which a turn then installs.
+ *
+ * Invariants:
+ * - One operation runs at a time: a checkpoint, a mend or an installation (`TRANSITIONS`).
+ * - A state that is torn or may be wrong is never captured.
+ * - The log keeps every entry above the newest durable snapshot (asserted in `LogRetention`).
+ * - An installation never takes the state back to an earlier slot (asserted in `Applier`).
+ */
 import type { QuorateError } from "@quorate/base";
-import type { DurableState, Engine } from "@quorate/paxos";
+import { type DurableState, type Engine, must } from "@quorate/paxos";
 import { checkpointAborted, mendAborted } from "../../errors.ts";
 import type { Capture, Restored } from "../../store/group-store.ts";
 import type { SnapshotHead } from "../../wal/group-log.ts";
@@ -26,6 +42,39 @@ interface CapturedState {
   readonly formats: string;
 }
 
+type Operation =
+  | { readonly kind: "idle" }
+  /** A checkpoint or a mend writes the snapshot of `slot`. A replica that closes waits for `onWritten`. */
+  | { readonly kind: "writing"; readonly slot: number; onWritten: (() => void) | null }
+  /** The write has succeeded or failed, and the next turn handles the result. */
+  | { readonly kind: "written" }
+  | { readonly kind: "installing" };
+
+const TRANSITIONS: Readonly<Record<Operation["kind"], readonly Operation["kind"][]>> = {
+  idle: ["writing", "installing"],
+  writing: ["written"],
+  // A closed replica gets no more turns, so its last checkpoint follows directly.
+  written: ["idle", "writing"],
+  installing: ["idle"],
+};
+
+/** The work that waits for an operation. */
+interface Pending {
+  /** The reason of the first `request` since the last checkpoint began. */
+  reason: CheckpointReason | null;
+  /** Whether the plan has asked for a full checkpoint, and none has succeeded since. */
+  dropsDeadData: boolean;
+  /** A state that a backup has frozen. */
+  frozen: CapturedState | null;
+  /** A snapshot from a peer that arrived during another operation. */
+  snapshot: SnapshotHead | null;
+}
+
+interface Failure {
+  readonly error: QuorateError;
+  readonly retryAtMs: number;
+}
+
 /** What `Checkpoints` needs from its replica. */
 export interface CheckpointParts {
   readonly context: ReplicaContext;
@@ -46,37 +95,16 @@ export interface CheckpointParts {
   fail(error: QuorateError): void;
 }
 
-/**
- * Saves the state of a replica in checkpoints, and replaces the state by snapshots from peers. Only
- * one of these operations runs at a time.
- */
 export class Checkpoints {
   readonly #parts: CheckpointParts;
-  /** A state that a backup has frozen, until its checkpoint begins. */
-  #frozen: CapturedState | null = null;
-  #isSaving = false;
-  /** Called when the checkpoint in progress has ended, because `saveFinal` may wait for it. */
-  #onWritten: (() => void) | null = null;
-  /**
-   * The time at which a checkpoint in progress is aborted; Infinity until the replica is closed.
-   */
+  #operation: Operation = { kind: "idle" };
+  readonly #pending: Pending = { reason: null, dropsDeadData: false, frozen: null, snapshot: null };
+  /** Null unless the last checkpoint failed. */
+  #failure: Failure | null = null;
+  /** The time at which a checkpoint in progress is aborted; Infinity until the replica is closed. */
   #abortAtMs = Infinity;
-  #isInstalling = false;
-  /** The reason of the first `request` since the last checkpoint began; null if there was none. */
-  #requestedFor: CheckpointReason | null = null;
-  /** Whether the plan has asked for a full checkpoint, and none has succeeded since. */
-  #dropsDeadData = false;
-  /** After a failed checkpoint: when the next attempt may start. */
-  #notBeforeMs = 0;
   /** The slot of the last applied membership change. */
   #membersSlot: number;
-  /** A received snapshot that is installed once the operation in progress has ended. */
-  #arrivedSnapshot: SnapshotHead | null = null;
-  /**
-   * While a checkpoint is being written to disk: the last slot that it covers. Otherwise null.
-   * `#isSaving` stays true for longer, until the next turn has handled the result.
-   */
-  writingTo: number | null = null;
   /** The last slot that the newest durable checkpoint covers. */
   savedTo: number;
   /** The slot of the snapshot that the state was restored from. This process did not apply the entries up to it. */
@@ -87,8 +115,6 @@ export class Checkpoints {
   #skippedSlot = 0;
   /** `Composite.describeFormats` at the newest checkpoint. */
   #savedFormats: string;
-  /** Why the last checkpoint failed; null if it succeeded. */
-  error: QuorateError | null = null;
 
   constructor(parts: CheckpointParts, { base, memberships }: DurableState) {
     this.#parts = parts;
@@ -100,6 +126,40 @@ export class Checkpoints {
     this.chosenAbove = Math.max(parts.context.log.findChosenAbove(this.restoredTo), Math.min(this.restoredTo, 1));
   }
 
+  /** The last slot of the snapshot that is being written; null if there is none. */
+  get writingTo(): number | null {
+    return this.#operation.kind === "writing" ? this.#operation.slot : null;
+  }
+
+  /** Why the last checkpoint failed; null if it succeeded. */
+  get error(): QuorateError | null {
+    return this.#failure?.error ?? null;
+  }
+
+  get #isIdle(): boolean {
+    return this.#operation.kind === "idle";
+  }
+
+  #enter(next: Operation): void {
+    const { kind } = this.#operation;
+    must(TRANSITIONS[kind].includes(next.kind), `checkpoints do not go from ${kind} to ${next.kind}`);
+    this.#operation = next;
+  }
+
+  /** @param report - runs before a closing replica continues, which may begin its last checkpoint. */
+  #endWrite(report: () => void): void {
+    const operation = this.#operation;
+    must(operation.kind === "writing", "a write of a snapshot ends once");
+    this.#enter({ kind: "written" });
+    report();
+    operation.onWritten?.();
+  }
+
+  #afterWrite(done: () => void): void {
+    if (this.#operation.kind === "writing") this.#operation.onWritten = done;
+    else done();
+  }
+
   /** Notes that a membership change was applied at `slot`. */
   membersApplied(slot: number): void {
     this.#membersSlot = slot;
@@ -109,13 +169,13 @@ export class Checkpoints {
   request(slot: number, why: CheckpointReason): void {
     if (slot > this.#parts.applier.appliedTo) return;
     if (why === "skip") this.#skippedSlot = slot;
-    this.#requestedFor ??= why;
-    this.#dropsDeadData ||= why === "dead-data";
+    this.#pending.reason ??= why;
+    this.#pending.dropsDeadData ||= why === "dead-data";
     this.#parts.context.wake();
   }
 
   get isRequested(): boolean {
-    return this.#requestedFor !== null;
+    return this.#pending.reason !== null;
   }
 
   /**
@@ -129,17 +189,16 @@ export class Checkpoints {
 
   /** The same as `dueMs`, but without regard to other groups. */
   get #startMs(): number {
-    return this.#isSaving || this.#isInstalling || this.#findReason() === null || this.#parts.isSuspect()
-      ? Infinity
-      : this.#notBeforeMs;
+    if (!this.#isIdle || this.#findReason() === null || this.#parts.isSuspect()) return Infinity;
+    return this.#failure?.retryAtMs ?? 0;
   }
 
   /** Returns null if no checkpoint is needed. The plan of the host would come too late for the limits of one group. */
   #findReason(): CheckpointReason | null {
     const { context, applier, snapshotRequests } = this.#parts;
     const { entriesSinceCheckpoint: entries, bytesSinceCheckpoint: bytes, composite } = applier;
-    if (this.#frozen !== null) return "backup";
-    if (this.#requestedFor !== null || entries === 0) return this.#requestedFor;
+    if (this.#pending.frozen !== null) return "backup";
+    if (this.#pending.reason !== null || entries === 0) return this.#pending.reason;
     if (entries >= context.limits.checkpointEntries) return "entries";
     // A large state is not rewritten after a few changes. A higher limit would save writes, but the next start must
     // have memory for the state and for all these entries.
@@ -151,23 +210,22 @@ export class Checkpoints {
   turn(nowMs: number): void {
     const { context } = this.#parts;
     const { checkpointQueue, group } = context;
-    if (this.#frozen !== null && !this.#isSaving) this.#dropIfCovered(this.#frozen);
-    const head = nowMs >= this.#startMs ? (this.#frozen?.capture.head ?? this.#createHead()) : null;
+    if (this.#pending.frozen !== null && this.#isIdle) this.#dropIfCovered(this.#pending.frozen);
+    const head = nowMs >= this.#startMs ? (this.#pending.frozen?.capture.head ?? this.#createHead()) : null;
     if (head === null) return this.#stopWaiting();
     if (!checkpointQueue.enter(group)) return;
-    this.#isSaving = true;
     this.#parts.counters.add(`checkpoints-for-${this.error === null ? this.#findReason() : "retry"}`);
-    const isForBackup = this.#frozen !== null;
-    const state = this.#frozen ?? this.#begin(head, true);
-    this.#frozen = null;
+    const isForBackup = this.#pending.frozen !== null;
+    const state = this.#pending.frozen ?? this.#begin(head, true);
+    this.#pending.frozen = null;
     this.#write(state, isForBackup, (error) => this.#parts.inbox.add(() => this.#handleSaved(head, error)));
   }
 
   /** Makes the present state the next checkpoint, and returns its slot; null if that is not possible now. */
   freeze(): number | null {
-    const head = this.#frozen === null && !this.isInstalling ? this.#createHead() : null;
+    const head = this.#pending.frozen === null && !this.isInstalling ? this.#createHead() : null;
     if (head === null) return null;
-    this.#frozen = this.#begin(head);
+    this.#pending.frozen = this.#begin(head);
     this.#parts.context.store.backups.expect(head.slot);
     return head.slot;
   }
@@ -182,20 +240,15 @@ export class Checkpoints {
   mend(isRight: boolean, mend: (findAbort: () => QuorateError | null, done: () => void) => void): boolean {
     const { context, applier, inbox, counters } = this.#parts;
     const { group, store } = context;
-    if (this.#isSaving || this.isInstalling || !store.isOnNewest) return false;
-    this.#isSaving = true;
-    this.writingTo = applier.appliedTo;
+    if (!this.#isIdle || this.isInstalling || !store.isOnNewest) return false;
+    this.#enter({ kind: "writing", slot: applier.appliedTo, onWritten: null });
     const findAbort = (): QuorateError | null =>
-      inbox.isClosed || this.#arrivedSnapshot !== null ? mendAborted(group) : null;
-    const end = (): void => {
-      const onWritten = this.#onWritten;
-      this.writingTo = this.#onWritten = null;
-      inbox.add(() => {
-        this.#isSaving = false;
-        this.#installNext();
-      });
-      onWritten?.();
+      inbox.isClosed || this.#pending.snapshot !== null ? mendAborted(group) : null;
+    const handleMended = (): void => {
+      this.#enter({ kind: "idle" });
+      this.#installNext();
     };
+    const end = (): void => this.#endWrite(() => inbox.add(handleMended));
     const head = isRight && applier.appliedTo > store.head!.slot ? this.#describeState() : null;
     if (head === null) mend(findAbort, end);
     else {
@@ -214,14 +267,14 @@ export class Checkpoints {
   /** A checkpoint of the same slot, or a snapshot from a peer, may have come first. */
   #dropIfCovered({ capture }: CapturedState): void {
     if ((this.#parts.context.store.head?.slot ?? 0) < capture.head.slot) return;
-    this.#frozen = null;
+    this.#pending.frozen = null;
     capture.release();
   }
 
   /** @param isAlone - whether no earlier capture waits for its checkpoint. */
   #begin(head: SnapshotHead, isAlone: boolean = false): CapturedState {
     const { context, applier } = this.#parts;
-    this.#requestedFor = null;
+    this.#pending.reason = null;
     applier.entriesSinceCheckpoint = 0;
     applier.bytesSinceCheckpoint = 0;
     applier.msSinceCheckpoint = 0;
@@ -231,6 +284,7 @@ export class Checkpoints {
 
   #capture(head: SnapshotHead, isAlone: boolean = false): CapturedState {
     const { context, applier } = this.#parts;
+    must(!this.#parts.isSuspect(), "a suspect state is not saved");
     const capture = context.store.capture(head, isAlone && context.pressure().hasSpareMemory);
     return { capture, formats: applier.composite.describeFormats() };
   }
@@ -238,8 +292,8 @@ export class Checkpoints {
   /** Must be called when the replica ends. */
   close(): void {
     this.#stopWaiting();
-    this.#frozen?.capture.release();
-    this.#frozen = null;
+    this.#pending.frozen?.capture.release();
+    this.#pending.frozen = null;
   }
 
   /** Lets other groups take their checkpoints, if this one was waiting to begin its own. */
@@ -260,8 +314,7 @@ export class Checkpoints {
     const { clock, retention } = this.#parts.context;
     this.#abortAtMs = clock.nowMs() + msMax;
     retention.restarts(clock.nowMs());
-    if (this.writingTo !== null) this.#onWritten = () => this.#saveLast(done);
-    else this.#saveLast(done);
+    this.#afterWrite(() => this.#saveLast(done));
   }
 
   /**
@@ -270,17 +323,17 @@ export class Checkpoints {
    */
   abort(done: () => void): void {
     this.#abortAtMs = -Infinity;
-    if (this.writingTo !== null) this.#onWritten = done;
-    else done();
+    this.#afterWrite(done);
   }
 
   #saveLast(done: () => void): void {
     const { context, applier } = this.#parts;
     const savedTo = context.store.head?.slot ?? 0;
-    const head = this.#isWorthSaving(applier.appliedTo - savedTo) && !this.#isInstalling ? this.#createHead() : null;
+    if (this.#operation.kind === "installing") return done();
+    const head = this.#isWorthSaving(applier.appliedTo - savedTo) ? this.#createHead() : null;
     if (head === null) return done();
     this.#write(this.#capture(head), true, (error) => {
-      this.error = error;
+      this.#noteResult(error);
       done();
     });
   }
@@ -305,20 +358,16 @@ export class Checkpoints {
       if (clock.nowMs() >= this.#abortAtMs) throw checkpointAborted(group);
     };
     const end = (error: QuorateError | null): void => {
-      this.writingTo = null;
       checkpointQueue.leave(group);
       if (error === null) this.#savedFormats = formats;
-      const onWritten = this.#onWritten;
-      this.#onWritten = null;
-      done(error);
-      onWritten?.();
+      this.#endWrite(() => done(error));
     };
-    this.writingTo = slot;
+    this.#enter({ kind: "writing", slot, onWritten: null });
     log.vouchFor(Math.max(this.chosenAbove, this.#skippedSlot) + 1, slot);
     const options = {
       isStopping: this.#abortAtMs < Infinity,
       isDiskFull: isDiskFull(),
-      dropsDeadData: this.#dropsDeadData,
+      dropsDeadData: this.#pending.dropsDeadData,
       // An exhausted log takes no more deletes until it is trimmed.
       isUrgent: isAwaited || directory.ownAnnouncement.logExhausted === true,
     };
@@ -341,21 +390,21 @@ export class Checkpoints {
    * snapshot, the peer might delete some of these entries.
    */
   get isInstalling(): boolean {
-    return this.#isInstalling || this.#arrivedSnapshot !== null;
+    return this.#operation.kind === "installing" || this.#pending.snapshot !== null;
   }
 
   /** Replaces the state by a snapshot that was received completely and is durable on this disk. */
   install(head: SnapshotHead): void {
     const { context, inbox, applier, counters } = this.#parts;
     if (head.slot <= applier.appliedTo || inbox.isClosed) return;
-    if (this.#isInstalling || this.#isSaving) {
-      this.#arrivedSnapshot = head;
+    if (!this.#isIdle) {
+      this.#pending.snapshot = head;
       return;
     }
-    this.#isInstalling = true;
+    this.#enter({ kind: "installing" });
     context.store.restore(applier.composite, (outcome) => {
       inbox.add(() => {
-        this.#isInstalling = false;
+        this.#enter({ kind: "idle" });
         // The log may have brought the same entries during the read.
         const isAhead = outcome.kind !== "none" && outcome.head.slot > applier.appliedTo;
         if (outcome.kind === "restored") {
@@ -385,7 +434,7 @@ export class Checkpoints {
     this.chosenAbove = head.slot;
     this.savedTo = head.slot;
     // No retry would clear it: nothing is left to save.
-    this.error = null;
+    this.#failure = null;
     this.#savedFormats = composite.describeFormats();
     counters.add("snapshots-installed");
     context.observer?.installed(head, composite, engine);
@@ -394,18 +443,18 @@ export class Checkpoints {
   }
 
   #installNext(): void {
-    const head = this.#arrivedSnapshot;
-    this.#arrivedSnapshot = null;
+    const head = this.#pending.snapshot;
+    this.#pending.snapshot = null;
     if (head !== null) this.install(head);
   }
 
   #handleSaved(head: SnapshotHead, error: QuorateError | null): void {
     const { context, engine, applier, snapshotRequests, counters } = this.#parts;
-    this.#isSaving = false;
-    this.error = error;
+    this.#enter({ kind: "idle" });
+    this.#noteResult(error);
     this.#installNext();
     if (error === null) {
-      this.#dropsDeadData = false;
+      this.#pending.dropsDeadData = false;
       this.savedTo = Math.max(this.savedTo, head.slot);
       engine.checkpointed(head.slot);
       context.observer?.checkpointed(head);
@@ -418,7 +467,11 @@ export class Checkpoints {
     // `checkpointRetryMs`. The log keeps its entries until a checkpoint succeeds.
     counters.add(`checkpoint-failed-${error.code}`);
     applier.entriesSinceCheckpoint += context.limits.checkpointEntries;
-    this.#notBeforeMs = context.clock.nowMs() + context.limits.checkpointRetryMs;
+  }
+
+  #noteResult(error: QuorateError | null): void {
+    const { clock, limits } = this.#parts.context;
+    this.#failure = error === null ? null : { error, retryAtMs: clock.nowMs() + limits.checkpointRetryMs };
   }
 
   /**
