@@ -169,3 +169,18 @@ test("a transaction in one group is counted, and its refusal names its part", as
   assert.deepEqual(Object.fromEntries(outcomes), { committed: 1, unmet: 1 });
   assert.equal(await a.read(), 1);
 });
+
+test("the group for new nodes begins on them, also if the first group began on fewer nodes than it has now", async (t) => {
+  const options = { nodes: 1, groups: undefined, rangeLimits: FAST, repairAfterMs: 5_000 };
+  const { cluster, quorate, operator, eventually } = await startRanges(t, options);
+  await quorate.keyed(counter).at("a").call(1);
+  while (cluster.nodes.length < 3) await cluster.join();
+  await eventually(async () => cluster.node(1).replica(2).state().membership.members.voters.length === 3);
+  while (cluster.nodes.length < 6) await cluster.join();
+  await eventually(async () => (await countUsed(operator)) === 2);
+  const { firstMembers } = (await operator.read()).catalog.groups[1];
+  assert.deepEqual(
+    firstMembers.map(({ node }) => node),
+    [4, 5, 6],
+  );
+});

@@ -1,5 +1,13 @@
 import { QuorateError } from "@quorate/base";
-import { type CatalogState, type MachineRange, mayMove, type MoveOrder, rangesOf } from "@quorate/catalog";
+import {
+  type CatalogNode,
+  type CatalogState,
+  chooseFirstMembers,
+  type MachineRange,
+  mayMove,
+  type MoveOrder,
+  rangesOf,
+} from "@quorate/catalog";
 import {
   type AskNode,
   bytesOf,
@@ -7,12 +15,15 @@ import {
   chooseMachines,
   chooseMiddlePosition,
   type GroupRanges,
+  groupsOf,
   RANGE_TOPICS,
   rangeCodecs,
   type RangeReport,
+  readView,
   type Segment,
   type SizedRange,
   type SurveyRequest,
+  type View,
   weightOf,
 } from "@quorate/placement";
 import {
@@ -21,6 +32,7 @@ import {
   intersect,
   IntervalMap,
   KEYSPACE_MACHINE,
+  MAIN_GROUP,
   overlaps,
   ROUTING_END,
   type Span,
@@ -217,6 +229,32 @@ export async function addEmptyGroups(
   limit: { readonly timeoutMs: number },
 ): Promise<void> {
   const answering = reports.map(({ node }) => node);
-  const nodes = (await DiskSurvey.take(ask, answering)).chooseNodes(catalog, catalog.nodes).map(({ node }) => node);
+  const [disks, placement] = await Promise.all([
+    DiskSurvey.take(ask, answering),
+    readView({ nodes: catalog.nodes.filter(({ node }) => answering.includes(node)) }, ask),
+  ]);
+  const candidates = disks.chooseNodes(catalog, catalog.nodes);
+  const nodes = keepLeastUsed(catalog, placement, candidates, count).map(({ node }) => node);
   await changeRanges(quorate, { kind: "add-groups", count, existing: catalog.groups.length, nodes, isKept }, limit);
+}
+
+/**
+ * Narrows the candidates for `count` new groups to those with the fewest replicas. The catalog knows only where each
+ * group began. It could choose nodes that have received replicas since, and the data would then move a second time.
+ */
+function keepLeastUsed(
+  { standby }: CatalogState,
+  placement: View,
+  candidates: readonly CatalogNode[],
+  count: number,
+): readonly CatalogNode[] {
+  const existing = groupsOf(placement)
+    .filter(({ group }) => group !== MAIN_GROUP)
+    .map(({ membership }) => ({ firstMembers: membership.members.voters }));
+  if (existing.length === 0) return candidates;
+  const voting = candidates.filter(({ site }) => standby === undefined || site === standby.primary);
+  const chosen = chooseFirstMembers(voting, count, existing).flatMap(({ firstMembers }) => firstMembers);
+  return candidates.filter(
+    (candidate) => !voting.includes(candidate) || chosen.some(({ node }) => node === candidate.node),
+  );
 }
