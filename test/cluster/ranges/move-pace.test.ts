@@ -14,7 +14,7 @@ test("a move takes large slices without a rest, unless clients write or slices a
     [20, 20, 20, 300, 150].map((tookMs) => slice(4, 2, tookMs)),
     [256, 512, 1024, 1024, 512].map((size) => [size, 0]),
   );
-  assert.deepEqual(slice(4, 50, 20), [256, 10]);
+  assert.deepEqual(slice(4, 100, 20), [256, 10]);
   assert.deepEqual(slice(50, 2, 160), [256, 80]);
   assert.deepEqual(slice(4, 2_000, 160), [1_000, 80], "a saturated source gives more");
   const [size, restMs] = slice(4, 90_000, 900);
@@ -64,4 +64,24 @@ test("slices also grow on a node where even the smallest takes seconds", () => {
     return sliceBytes >> 10;
   });
   assert.deepEqual(sizesKib, [256, 512, 1_024, 2_048]);
+});
+
+test("neither a light load nor long round trips keep slices small, but a heavy load or a narrow link does", () => {
+  for (const { what, commandsPerSecond, fixedMs, msPerMib, slices } of [
+    { what: "a light load", commandsPerSecond: 300, fixedMs: 40, msPerMib: 40, slices: 66 },
+    { what: "distant sites", commandsPerSecond: 0, fixedMs: 300, msPerMib: 40, slices: 66 },
+    { what: "a heavy load", commandsPerSecond: 5_000, fixedMs: 40, msPerMib: 40, slices: 256 },
+    { what: "a narrow link", commandsPerSecond: 0, fixedMs: 40, msPerMib: 4_000, slices: 256 },
+  ]) {
+    const pace = new MovePace(50);
+    let [count, commands] = [0, 0];
+    for (let movedMib = 0; movedMib < 64; count++) {
+      pace.noteLoad({ onNode: commands, atSource: commands, bytes: 0 });
+      const sliceMib = pace.sliceBytes / (1 << 20);
+      const tookMs = fixedMs + msPerMib * sliceMib;
+      commands += Math.round((commandsPerSecond * (tookMs + pace.endSlice(tookMs))) / 1_000);
+      movedMib += sliceMib;
+    }
+    assert.equal(count, slices, what);
+  }
 });

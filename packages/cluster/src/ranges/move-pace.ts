@@ -2,9 +2,13 @@ import { PATIENCE_MS_MIN } from "@quorate/machine";
 import { SLICE_BYTES } from "./slice-move.ts";
 
 /** Its export still fits into one command. */
-const IDLE_SLICE_BYTES_MAX = 1 << 20;
+const CALM_SLICE_BYTES_MAX = 1 << 20;
 /** A slice grows only if it took less than half of this time, and shrinks if it took longer. */
 const SLICE_MS_MAX = 200;
+/** Round trips and syncs take their time at any size. So a slice may also take this many times as long as the fastest. */
+const SLOWDOWN_MAX = 4;
+/** Up to this rate, few calls wait for a large slice. Each slice costs about ten requests, whatever its size. */
+const CALM_COMMANDS_PER_MS = 0.5;
 /** A slice causes some commands itself, and sessions are renewed. */
 const IDLE_COMMANDS_MAX = 8;
 /**
@@ -35,11 +39,15 @@ export class MovePace {
   readonly #restPercent: number;
   #last: MoveLoad | null = null;
   #isIdle = false;
+  /** Whether the load is light enough for slices to grow. */
+  #isCalm = false;
+  #lastTookMs = 0;
+  #leastTookMs = Infinity;
   #bytesForCommands = SLICE_BYTES;
   #bytesForGrowth = 0;
   /** The largest slice that is likely to move within `HOLD_MS`, or twice the time of the fastest. */
   #bytesInTime = SLICE_BYTES;
-  #fastestMs = Infinity;
+  #leastHeldMs = Infinity;
   #heldMs = 0;
   /** Rises while slices run out of time. Each miss halves the next slice, and doubles the time of an attempt. */
   misses = 0;
@@ -63,9 +71,11 @@ export class MovePace {
     this.#last = load;
     if (last === null) return;
     const atSource = load.atSource - last.atSource;
-    this.#isIdle = Math.max(load.onNode - last.onNode, atSource) <= IDLE_COMMANDS_MAX;
+    const commands = Math.max(load.onNode - last.onNode, atSource);
+    this.#isIdle = commands <= IDLE_COMMANDS_MAX;
+    this.#isCalm = commands <= IDLE_COMMANDS_MAX + CALM_COMMANDS_PER_MS * Math.min(HOLD_MS, this.#lastTookMs);
     const fairBytes = Math.min(BUSY_SLICE_BYTES_MAX, atSource * BYTES_PER_COMMAND);
-    if (!this.#isIdle) this.#bytesForCommands = Math.max(SLICE_BYTES, fairBytes);
+    if (!this.#isCalm) this.#bytesForCommands = Math.max(SLICE_BYTES, fairBytes);
     // Writers that have waited for the last slice hide their demand.
     const wantedBytes = Math.max(Math.floor(0.8 * this.#bytesForGrowth), GROWTH_FACTOR * (load.bytes - last.bytes));
     this.#bytesForGrowth = Math.min(GROWING_SLICE_BYTES_MAX, wantedBytes);
@@ -78,20 +88,27 @@ export class MovePace {
   /** Must be called when a slice has moved. The wait for its reservation does not count, because it delays no writer. */
   noteHeld(heldMs: number): void {
     this.#heldMs = heldMs;
-    this.#fastestMs = Math.min(this.#fastestMs, heldMs);
+    this.#leastHeldMs = Math.min(this.#leastHeldMs, heldMs);
     // On a busy node even a small slice takes long, because its steps queue. Many of them would delay writers more.
-    const allowedMs = Math.max(HOLD_MS, 2 * this.#fastestMs);
+    const allowedMs = Math.max(HOLD_MS, 2 * this.#leastHeldMs);
     this.#bytesInTime = Math.floor(this.sliceBytes * Math.min(4, allowedMs / Math.max(1, heldMs)));
   }
 
   /** Returns the rest after a slice, in milliseconds. */
   endSlice(tookMs: number): number {
     if (this.misses > 0 && 4 * tookMs < PATIENCE_MS_MIN * 2 ** this.misses) this.misses--;
-    const bytes = this.#bytesForCommands;
-    if (this.#isIdle && tookMs > SLICE_MS_MAX) this.#bytesForCommands = Math.max(SLICE_BYTES, bytes / 2);
-    if (this.#isIdle && 2 * tookMs < SLICE_MS_MAX) this.#bytesForCommands = Math.min(IDLE_SLICE_BYTES_MAX, 2 * bytes);
+    this.#lastTookMs = tookMs;
+    this.#leastTookMs = Math.min(this.#leastTookMs, tookMs);
+    if (this.#isCalm) this.#resize(tookMs);
     const restMs = (tookMs * this.#restPercent) / 100;
     if (this.#heldMs > HOLD_MS) return Math.min(HOLD_MS, restMs);
     return this.#isIdle || this.#bytesForGrowth > SLICE_BYTES ? 0 : Math.min(REST_MS_MAX, restMs);
+  }
+
+  #resize(tookMs: number): void {
+    const bytes = this.#bytesForCommands;
+    const allowedMs = Math.min(HOLD_MS, Math.max(SLICE_MS_MAX, SLOWDOWN_MAX * this.#leastTookMs));
+    if (tookMs > allowedMs) this.#bytesForCommands = Math.max(SLICE_BYTES, Math.floor(bytes / 2));
+    else if (2 * tookMs < allowedMs) this.#bytesForCommands = Math.min(CALM_SLICE_BYTES_MAX, 2 * bytes);
   }
 }
