@@ -2,10 +2,11 @@
  * Measures what it costs to grow a cluster from three nodes to six, against a copy of as many bytes. Linux only.
  *
  * 1. One node gets rooms and records, half of the bytes each.
- * 2. Two nodes join, and receive snapshots. That is the copy.
+ * 2. Two nodes join, receive snapshots, and load their rows into memory. That is the copy.
  * 3. Under a light load, three more join, until nothing moves any more.
  *
- * The cost of the load is measured after step 3, and subtracted.
+ * After steps 2 and 3, the cluster's cost at rest is measured and subtracted. Sizes count only the values, without keys
+ * or other overhead. Splits by size and by load are off, so that each byte moves at most once.
  */
 import { RangeOperator } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
@@ -21,7 +22,7 @@ import { secondsSince } from "./seconds-since.ts";
 const MIB = 1 << 20;
 const TENANTS = 64;
 const FILLERS = 1_024;
-const LOAD = { callers: 16, intervalMs: 320 };
+const LOAD = { callers: 4, intervalMs: 500 };
 /** Longer than a round of the controllers. */
 const QUIET_SECONDS = 15;
 const REST_MS = 10_000;
@@ -110,9 +111,20 @@ async function waitForRest(quorate: Quorate, operator: RangeOperator): Promise<v
   }
 }
 
+/** Resolves once a node has all its rows in memory. */
+async function waitForRows(endpoint: string): Promise<void> {
+  for (;;) {
+    const metrics = await (await fetch(`http://${endpoint}/metrics`)).text();
+    const coldGroups = /^quorate_cold_groups\S* (\d+)$/mu.exec(metrics)?.[1];
+    if (coldGroups === undefined) throw new Error(`${endpoint} does not report quorate_cold_groups`);
+    if (coldGroups === "0") return;
+    await pause(1_000);
+  }
+}
+
 export async function measureGrowth(folder: string, bytes: number, valueBytes: number): Promise<object> {
-  const limits = { splitAfterMs: 5_000 };
-  await using cluster = await GrowingCluster.start({ folder, nodes: 1, repairAfterSeconds: 1, limits });
+  const limits = { splitBytes: 2 ** 40, splitBusyPercent: 100, splitAfterMs: 5_000 };
+  await using cluster = await GrowingCluster.start({ folder, nodes: 1, repairAfterSeconds: 30, limits });
   await using quorate = connect(cluster.endpoints);
   const operator = new RangeOperator(quorate as never, { clock: createNodeClock(), timeoutMs: 60_000 });
   const measureJoin = async (count: number, wait: () => Promise<unknown>): Promise<Cost> => {
@@ -125,8 +137,12 @@ export async function measureGrowth(folder: string, bytes: number, valueBytes: n
   const items = new Items(quorate, bytes, valueBytes);
   await items.fill();
   await pause(REST_MS);
-  const copy = await measureJoin(2, () => waitForGroups(quorate, (keyed) => areWhole(keyed, keyed.groups.length)));
+  const copy = await measureJoin(2, async () => {
+    await waitForGroups(quorate, (keyed) => areWhole(keyed, keyed.groups.length));
+    for (const endpoint of cluster.endpoints) await waitForRows(endpoint);
+  });
   await pause(REST_MS);
+  const idle = await measureCost(cluster, () => pause(REST_MS));
   const use = (caller: number, index: number): Promise<void> =>
     items.use(((index * LOAD.callers + caller) * 7_919) % items.count);
   const load = new Load(LOAD.callers, use, LOAD.intervalMs);
@@ -144,11 +160,12 @@ export async function measureGrowth(folder: string, bytes: number, valueBytes: n
   };
   const dataMiB = byNode(after.groups.map((group) => bytesOf(group) / MIB));
   const commands = byNode(after.groups.map(({ revision }, index) => revision - before.groups[index]!.revision));
-  const totalMiB = sum(dataMiB) / REPLICAS;
-  const movedMiB = sum(dataMiB.slice(3)) / REPLICAS;
+  const totalMiB = bytes / MIB;
+  const movedMiB = (totalMiB * sum(dataMiB.slice(3))) / sum(dataMiB);
   const restShare = growth.seconds / rest.seconds;
   const cpuSeconds = growth.cpuSeconds - restShare * rest.cpuSeconds;
-  const copyCpuSeconds = (copy.cpuSeconds * REPLICAS * movedMiB) / (2 * totalMiB);
+  const twoCopiesCpuSeconds = copy.cpuSeconds - (copy.seconds / idle.seconds) * idle.cpuSeconds;
+  const copyCpuSeconds = (twoCopiesCpuSeconds * REPLICAS * movedMiB) / (2 * totalMiB);
   const writtenMiB = growth.writtenMiB.map((written, index) => written - restShare * rest.writtenMiB[index]!);
   return {
     dataMiB: Math.round(totalMiB),
