@@ -5,8 +5,8 @@
  * 2. Two nodes join, receive snapshots, and load their rows into memory. That is the copy.
  * 3. Under a light load, three more join, until nothing moves any more.
  *
- * After steps 2 and 3, the cluster's cost at rest is measured and subtracted. Sizes count only the values, without keys
- * or other overhead. Splits by size and by load are off, so that each byte moves at most once.
+ * Steps 2 and 3 each end with a rest, so that late checkpoints count. Their net CPU time leaves out what the cluster uses
+ * at rest. Sizes count only the values, without keys or other overhead. Splits by size and by load are off.
  */
 import { RangeOperator } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
@@ -26,6 +26,8 @@ const LOAD = { callers: 4, intervalMs: 500 };
 /** Longer than a round of the controllers. */
 const QUIET_SECONDS = 15;
 const REST_MS = 10_000;
+const RESTS = 4;
+const POLL_MS = 3_000;
 
 /** Rooms have even numbers, and records odd ones. */
 class Items {
@@ -76,9 +78,11 @@ class Items {
 }
 
 interface Cost {
+  /** Without the rest. */
   readonly seconds: number;
   /** Of all nodes. */
   readonly cpuSeconds: number;
+  readonly netCpuSeconds: number;
   readonly writtenMiB: readonly number[];
 }
 
@@ -86,9 +90,19 @@ async function measureCost(cluster: GrowingCluster, work: () => Promise<unknown>
   const readCpu = (): number => sum(cluster.pids.map((pid) => familyCpuMicros(pid)!));
   const [startedMs, cpuBefore, writtenBefore] = [performance.now(), readCpu(), cluster.pids.map(writtenBytes)];
   await work();
+  const seconds = secondsSince(startedMs);
+  // A checkpoint may run during some of the rests, so the cheapest counts.
+  let restingCores = Infinity;
+  for (let count = 0; count < RESTS; count++) {
+    const [restStartedMs, cpuBeforeRest] = [performance.now(), readCpu()];
+    await pause(REST_MS);
+    restingCores = Math.min(restingCores, (readCpu() - cpuBeforeRest) / 1e6 / secondsSince(restStartedMs));
+  }
+  const cpuSeconds = (readCpu() - cpuBefore) / 1e6;
   return {
-    seconds: secondsSince(startedMs),
-    cpuSeconds: (readCpu() - cpuBefore) / 1e6,
+    seconds,
+    cpuSeconds,
+    netCpuSeconds: cpuSeconds - restingCores * secondsSince(startedMs),
     writtenMiB: cluster.pids.map((pid, index) => (writtenBytes(pid)! - writtenBefore[index]!) / MIB),
   };
 }
@@ -107,7 +121,16 @@ async function waitForRest(quorate: Quorate, operator: RangeOperator): Promise<v
     const isSettled = moves.length === 0 && keyed.groups.length > 1 && areWhole(keyed, keyed.groups.length);
     if (now !== places || !isSettled) [places, changedMs] = [now, performance.now()];
     else if (secondsSince(changedMs) > QUIET_SECONDS) return;
-    await pause(1_000);
+    await pause(POLL_MS);
+  }
+}
+
+/** Resolves once a node without load has stopped writing. */
+async function waitForCheckpoints(pid: number): Promise<void> {
+  for (;;) {
+    const before = writtenBytes(pid)!;
+    await pause(REST_MS);
+    if (writtenBytes(pid)! - before < MIB) return;
   }
 }
 
@@ -118,7 +141,7 @@ async function waitForRows(endpoint: string): Promise<void> {
     const coldGroups = /^quorate_cold_groups\S* (\d+)$/mu.exec(metrics)?.[1];
     if (coldGroups === undefined) throw new Error(`${endpoint} does not report quorate_cold_groups`);
     if (coldGroups === "0") return;
-    await pause(1_000);
+    await pause(POLL_MS);
   }
 }
 
@@ -136,20 +159,18 @@ export async function measureGrowth(folder: string, bytes: number, valueBytes: n
   };
   const items = new Items(quorate, bytes, valueBytes);
   await items.fill();
-  await pause(REST_MS);
+  await waitForCheckpoints(cluster.pids[0]!);
   const copy = await measureJoin(2, async () => {
     await waitForGroups(quorate, (keyed) => areWhole(keyed, keyed.groups.length));
     for (const endpoint of cluster.endpoints) await waitForRows(endpoint);
   });
-  await pause(REST_MS);
-  const idle = await measureCost(cluster, () => pause(REST_MS));
   const use = (caller: number, index: number): Promise<void> =>
     items.use(((index * LOAD.callers + caller) * 7_919) % items.count);
   const load = new Load(LOAD.callers, use, LOAD.intervalMs);
   const growing = measureJoin(3, () => waitForRest(quorate, operator));
   const [growth, calls] = await Promise.all([growing, load.measure(growing)]);
   const before = await operator.read();
-  const rest = await measureCost(cluster, () => pause(REST_MS));
+  await pause(RESTS * REST_MS);
   const [after, keyed] = await Promise.all([operator.read(), waitForGroups(quorate, () => true)]);
   await load.stop();
   if (calls.failed > 0) throw new Error(`${calls.failed} calls failed`, { cause: calls.firstError });
@@ -162,19 +183,17 @@ export async function measureGrowth(folder: string, bytes: number, valueBytes: n
   const commands = byNode(after.groups.map(({ revision }, index) => revision - before.groups[index]!.revision));
   const totalMiB = bytes / MIB;
   const movedMiB = (totalMiB * sum(dataMiB.slice(3))) / sum(dataMiB);
-  const restShare = growth.seconds / rest.seconds;
-  const cpuSeconds = growth.cpuSeconds - restShare * rest.cpuSeconds;
-  const twoCopiesCpuSeconds = copy.cpuSeconds - (copy.seconds / idle.seconds) * idle.cpuSeconds;
-  const copyCpuSeconds = (twoCopiesCpuSeconds * REPLICAS * movedMiB) / (2 * totalMiB);
-  const writtenMiB = growth.writtenMiB.map((written, index) => written - restShare * rest.writtenMiB[index]!);
+  // The copy has made two replicas of all data.
+  const copyShare = (REPLICAS * movedMiB) / (2 * totalMiB);
   return {
     dataMiB: Math.round(totalMiB),
     movedMiB: Math.round(movedMiB),
     seconds: Math.round(growth.seconds - QUIET_SECONDS),
     slowestCallMs: Math.round(calls.percentileMs(100)),
-    cpuSeconds: { growth: round(cpuSeconds), copy: round(copyCpuSeconds), load: round(restShare * rest.cpuSeconds) },
-    cpuToCopy: round(cpuSeconds / copyCpuSeconds),
-    writtenToMoved: writtenMiB.map((written) => round(written / movedMiB)).join(" "),
+    cpuSeconds: { growth: round(growth.cpuSeconds), copy: round(copyShare * copy.cpuSeconds) },
+    netCpuSeconds: { growth: round(growth.netCpuSeconds), copy: round(copyShare * copy.netCpuSeconds) },
+    netCpuToCopy: round(growth.netCpuSeconds / (copyShare * copy.netCpuSeconds)),
+    writtenToMoved: growth.writtenMiB.map((written) => round(written / movedMiB)).join(" "),
     dataPercentOfMean: inPercentOfMean(dataMiB),
     callsPercentOfMean: inPercentOfMean(commands),
   };
