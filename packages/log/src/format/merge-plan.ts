@@ -47,6 +47,9 @@ export function planMerge(
   // Rows that were changed or deleted since the last checkpoint are dead in the files, so only the unchanged ones live.
   const liveBytes = sum(tables, ({ unchanged }) => unchanged.bytes);
   if (liveBytes < (1 - DEAD_SHARE_MAX.value) * sum(files, rowBytesOf)) return files.length;
+  // The target of a move doubles between two checkpoints, so each would rewrite all that has arrived, and free nothing.
+  const hasRoom = sum(files, ({ length }) => length) < FILES_MAX.value;
+  if (hasRoom && tables.some(({ hasImported }) => hasImported === true)) return 0;
   // Each part has an image, of which only the newest counts.
   let bytes = files[0]![0]!.imageEnd + sum(tables, ({ changedBytes }) => changedBytes);
   let count = 0;

@@ -76,7 +76,10 @@ export class ComposedRows implements LogRows {
   capture(mayDetach: boolean): RowCapture {
     const changeCount = this.#changeCount;
     const rowCount = this.tables.reduce((sum, { memory }) => sum + memory.keys().size, 0);
-    const isDetached = mayDetach && this.isWhole && changeCount - this.#capturedChanges >= REWRITTEN_SHARE * rowCount;
+    const hasManyChanges = changeCount - this.#capturedChanges >= REWRITTEN_SHARE * rowCount;
+    // Imported rows replace none, so the files stay useful.
+    const hasImported = this.tables.some((table) => table.hasImported);
+    const isDetached = mayDetach && this.isWhole && hasManyChanges && !hasImported;
     this.#capturedChanges = changeCount;
     if (isDetached) this.detach();
     const image = this.#imageWithoutRows();

@@ -200,3 +200,15 @@ test("a node rewrites a large state to shorten its start, but only once it is qu
   assert.deepEqual([actionsIn(10, KIB * KIB), actionsIn(10, -KIB)], [[], []]);
   assert.deepEqual([actionsIn(1, KIB), actionsIn(10, KIB)], [[], ["replay-quiet"]]);
 });
+
+test("a node is not quiet while small entries change many rows, as at the source of a move", () => {
+  const { replica, actionsIn } = createUpkeep({ bytes: 10, snapshotBytes: 500 * KIB * KIB });
+  const table = { changeCount: 0 };
+  Object.assign(replica, { replayBytes: 300 * KIB * KIB, isServing: false });
+  replica.store.rows = { tables: [table] };
+  for (let second = 0; second < 10; second++) {
+    table.changeCount += 1_000;
+    assert.deepEqual(actionsIn(1, KIB), []);
+  }
+  assert.deepEqual(actionsIn(10, KIB), ["replay-quiet"]);
+});

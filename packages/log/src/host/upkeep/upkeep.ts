@@ -33,6 +33,8 @@ const FULL_CHECKPOINT_MS = 5_000;
 const ENTRY_REQUEST_MS = 10_000;
 /** A node is quiet once the entries to replay have grown by at most so many bytes in several seconds in a row. */
 const QUIET_BYTES_MAX = 64 * 1024;
+/** Nor may more rows change. The source of a move deletes a whole slice with one small entry. */
+const QUIET_CHANGES_MAX = 256;
 const QUIET_SECONDS = 3;
 
 const NO_TABLES: readonly RowTable[] = [];
@@ -94,6 +96,7 @@ export class Upkeep {
   #nextEntryRequestMs = -Infinity;
   #fullCheckpointMs = Infinity;
   #lastReplayBytes = 0;
+  #lastChangeCount = 0;
   #quietSeconds = 0;
 
   constructor(context: UpkeepContext) {
@@ -171,17 +174,24 @@ export class Upkeep {
     const groups = Array.from(replicas.values(), (replica) =>
       factsOf(replica, pinnedSlots.get(replica.group), replica.isServing ? replica.store.spaceUse : NO_SPACE_USE),
     );
-    const bytes = sum(groups, ({ replayBytes }) => replayBytes);
-    // If the sum has fallen, a checkpoint has begun, which hides the growth.
-    const isQuiet = bytes >= this.#lastReplayBytes && bytes - this.#lastReplayBytes <= QUIET_BYTES_MAX;
-    this.#quietSeconds = isQuiet ? this.#quietSeconds + 1 : 0;
-    this.#lastReplayBytes = bytes;
+    this.#countQuietSecond(groups);
     this.#request("second", groups);
     if (nowMs < this.#nextEntryRequestMs) return;
     for (const group of planEntries(this.#nodeFacts, groups)) {
       this.#nextEntryRequestMs = nowMs + ENTRY_REQUEST_MS;
       options.onEntryNeeded?.(group);
     }
+  }
+
+  #countQuietSecond(groups: readonly GroupFacts[]): void {
+    const bytes = sum(groups, ({ replayBytes }) => replayBytes);
+    const changeCount = sum([...this.#context.replicas.values()].flatMap(tablesOf), (table) => table.changeCount);
+    // If the sum has fallen, a checkpoint has begun, which hides the growth.
+    const isLogQuiet = bytes >= this.#lastReplayBytes && bytes - this.#lastReplayBytes <= QUIET_BYTES_MAX;
+    const isQuiet = isLogQuiet && changeCount - this.#lastChangeCount <= QUIET_CHANGES_MAX;
+    this.#quietSeconds = isQuiet ? this.#quietSeconds + 1 : 0;
+    this.#lastReplayBytes = bytes;
+    this.#lastChangeCount = changeCount;
   }
 
   #checkMemory(nowMs: number): void {

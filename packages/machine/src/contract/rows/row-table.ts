@@ -46,6 +46,8 @@ export class RowTable {
   readonly memory: RowMemory;
   /** The number of calls of `noteChange`. */
   changeCount = 0;
+  /** Whether a move has imported a slice since the last capture. */
+  hasImported = false;
   #files: RowFiles | null = null;
   /** The epoch of the last change of each key. Null stands for all rows, so a table without checkpoints pays nothing. */
   #changed: SortedMap<string, number> | null = null;
@@ -317,7 +319,9 @@ export class RowTable {
       this.#savedEpoch = epoch;
       this.#markFrom = "";
     };
-    return { ...this.freeze(), onSaved };
+    const { hasImported } = this;
+    this.hasImported = false;
+    return { ...this.freeze(), hasImported, onSaved };
   }
 
   /** Counts rows as unchanged that the files have by now, so that they may leave memory. Returns the work, in bytes. */

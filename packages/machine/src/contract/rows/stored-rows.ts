@@ -68,6 +68,8 @@ export interface FrozenTable {
   readonly unchanged: Readonly<RowTotals>;
   /** An estimate of the size of `changes`. */
   readonly changedBytes: number;
+  /** Whether the changes include a slice that a move has imported. */
+  readonly hasImported?: boolean;
   /** In ascending order. Null deletes the row. Each value is valid until the next one, or the next step. */
   changes(): Iterable<readonly [key: string, value: Uint8Array | null]>;
   release(): void;

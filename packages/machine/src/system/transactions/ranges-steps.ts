@@ -262,6 +262,7 @@ export class RangesStep {
       this.#host.reportFault(calls.current, this.#request, error);
       throw new Aborted({ ...abortFor("MACHINE_FAULT"), thrown: reasonOf(error) });
     }
+    for (const table of Object.values(active.shardable!.rows?.tables ?? {})) table.hasImported = true;
     this.#state.ownership.set(machine, span, null);
   }
 
