@@ -27,7 +27,8 @@ export class RareEvents extends IgnoringObserver {
     if (votes.length > 0) this.met("promise with votes");
   }
 
-  override output(_node: number, { reads }: Output, clockMs: number): void {
+  override output(_node: number, { reads, records }: Output, clockMs: number): void {
+    if (records.some((record) => "regainedAt" in record)) this.met("regained vote");
     for (const { bound, validUntilMs } of reads)
       if (bound >= 0 && validUntilMs > clockMs) this.met(validUntilMs === Infinity ? "read confirmed" : "lease read");
   }

@@ -22,7 +22,7 @@ export const setups: fc.Arbitrary<Setup> = fc.record({
  * How often each operation occurs. Harmless ones come first, because fast-check shrinks towards the
  * first.
  */
-const weights: Record<Step["operation"], number> = {
+const weights: Partial<Record<Step["operation"], number>> = {
   flow: 30,
   tick: 8,
   deliver: 30,

@@ -1,7 +1,7 @@
 import { ENGINE_DEFAULTS, type Members, MAJORITY } from "@quorate/paxos";
 import { member } from "./nodes.ts";
 import { Lab } from "./lab.ts";
-import type { LabNode } from "./lab-node.ts";
+import type { Flying, LabNode } from "./lab-node.ts";
 import { RareEvents } from "./rare-events.ts";
 import { Trace } from "./trace.ts";
 
@@ -22,6 +22,8 @@ export interface Setup {
   readonly windowSlots: number;
   /** Whether records on the disk of node 1 may become unreadable. */
   readonly damages: boolean;
+  /** Whether any node may lose its promise. The group then keeps at least three voters. */
+  readonly forgets?: boolean;
   /** Whether removed replicas delete their data, and return with a snapshot of another node. */
   readonly leaves: boolean;
   readonly seed: number;
@@ -48,7 +50,23 @@ export const OPERATIONS = [
   "damage",
   "wipe",
   "rival",
+  "starve",
+  "confide",
+  "solicit",
+  "forget",
 ] as const;
+
+/** The kinds of messages that the operation `starve` holds back. */
+const HELD_KINDS: readonly (readonly string[])[] = [
+  [],
+  ["accept"],
+  ["accept"],
+  ["learn", "snapshot"],
+  ["accept", "learn", "snapshot"],
+  ["promise"],
+  ["pre-vote-answer"],
+  ["read-bound"],
+];
 
 /**
  * One step of a schedule. Its numbers are taken modulo the number of choices, so every step stays
@@ -183,6 +201,14 @@ export class World extends Lab {
         return;
       case "rival":
         return this.rival(node, b, c);
+      case "starve":
+        return this.starve([50, 200, 800][a % 3]!, HELD_KINDS[b % HELD_KINDS.length]!, c);
+      case "confide":
+        return this.confide(node, b, c);
+      case "solicit":
+        return this.solicit(node, this.nodes[b % this.nodes.length]!, c);
+      case "forget":
+        return this.forget(node);
       case "damage":
         return this.damageFirst(b, c);
       case "wipe":
@@ -289,6 +315,65 @@ export class World extends Lab {
     for (const one of this.nodes) if (hears(one.id) || luck % 2 === 0) this.sync(one, Infinity);
   }
 
+  /**
+   * Lets all run at full speed, which a vote recovery needs, but holds back some kinds of messages. `luck` may stall the
+   * leader's disk, and decides whether those messages are lost or late.
+   */
+  private starve(ms: number, kinds: readonly string[], luck: number): void {
+    const stalled = luck % 3 === 0 ? this.leader : null;
+    const held: Flying[] = [];
+    for (let passed = 0; passed < ms; passed += 25) {
+      this.pass(25);
+      for (let hops = 0; hops < 8; hops++) {
+        for (const node of this.nodes) if (node !== stalled) this.sync(node, Infinity);
+        held.push(...this.pick(({ message }) => kinds.includes(message.kind)));
+        this.deliver(() => true);
+      }
+    }
+    if (luck % 2 === 0) this.wire.push(...held);
+  }
+
+  /** The leader proposes to just enough nodes, so that the entry depends on the vote of `node`, which may then lose it. */
+  private confide(node: LabNode, syncLuck: number, lossLuck: number): void {
+    const { leader } = this;
+    if (leader === null) return;
+    const others = this.voters().filter((one) => one !== leader && one !== node);
+    const hearers = [node, ...others.slice(0, Math.floor(others.length / 2))];
+    this.proposeNext(leader);
+    for (const flying of this.pick(({ message }) => message.kind === "accept"))
+      if (hearers.some(({ id }) => id === flying.to)) this.arrive(flying);
+    for (const one of hearers) this.sync(one, Infinity);
+    if (syncLuck % 2 === 0) this.sync(leader, Infinity);
+    this.deliver(({ to }) => to === leader.id);
+    if (lossLuck % 4 > 0) this.forget(node);
+  }
+
+  /** A candidate gets the promise of `node` alone, for a ballot far above the others. Then `node` may lose it. */
+  private solicit(node: LabNode, candidate: LabNode, luck: number): void {
+    if (!candidate.up) return;
+    for (let round = 0; round <= luck % 7; round++) this.turn(candidate, () => candidate.engine.campaignNow());
+    this.sync(candidate, Infinity);
+    for (const flying of this.pick(({ from }) => from.node === candidate.id))
+      if (flying.to === node.id) this.arrive(flying);
+    this.sync(node, Infinity);
+    this.deliver(({ from, to }) => from.node === node.id && to === candidate.id);
+    if (luck % 2 === 0) this.isolate(candidate.id);
+    if (luck % 3 > 0) this.forget(node);
+  }
+
+  /** Restarts a node without its promise and its undecided votes, unless the others could then lack a quorum. */
+  private forget(node: LabNode): void {
+    const { forgets, voters, spare } = this.setup;
+    const abstaining = this.nodes.filter((one) => one === node || one.durable.promisedLost).length;
+    const votersMin = spare > 0 ? 3 : voters;
+    if (forgets !== true || node.hasLeft || 2 * abstaining >= votersMin) return;
+    if (abstaining > 1) this.rare.met("two lost promises");
+    if (node.durable.promisedLost) this.rare.met("promise lost again");
+    if (node.openBallot > 0) this.rare.met("promise lost by a leader");
+    this.losePromise(node);
+    this.restart(node);
+  }
+
   private proposeNext(node: LabNode): string {
     return this.propose(node, node.openBallot, `b${++this.batches}`)[0]!;
   }
@@ -318,6 +403,7 @@ export class World extends Lab {
   private change(node: LabNode, which: number, more: number): void {
     const ids = this.nodes.map((one) => one.id);
     const voters = ids.filter((id) => keyed(which, id) % 2 === 0);
+    if (this.setup.forgets === true && (voters.length < 3 || this.setup.spare === 0)) return;
     if (voters.length === 0) voters.push(ids[which % ids.length]!);
     const leaseMs = more % 4 === 0 ? [0, 100, 250][which % 3]! : this.setup.leaseMs;
     const target = membersOf(voters, leaseMs);

@@ -400,6 +400,9 @@ export class Ghost extends IgnoringObserver {
     node.regained.push({ slot, ballot: node.promised });
     const owed = this.#hasRunningCandidate(node, node.everPromised) ? node.everPromised : votedBallot;
     node.everPromised = Math.max(owed, Math.min(node.everPromised, node.promised));
+    // No survey can find a ballot whose prepare has reached nobody. It has no proposals, so the node may use it again.
+    for (const own of this.ballots.values())
+      if (own.node === node.id && own.ballot > node.promised && own.startSlot === 0) own.isUsed = false;
   }
 
   /** Whether the process that has prepared `ballot` still runs, on another voter of the members that `node` knows. */
