@@ -15,16 +15,16 @@ async function start(t: TestContext) {
   const writeAll = (text: string) => Promise.all([q.kv.put("key", text), ...rooms.map((room) => room.call(text))]);
   await writeAll("first");
 
-  /** Kills the node, and overwrites a block that is newer than all records of the keyed groups. */
+  /** Kills the node, and overwrites the end of its log, which no witness follows. */
   const loseBlock = async (node: VirtualNode): Promise<void> => {
     const marker = `block of node ${node.id}`;
-    for (let count = 0; count < 40; count++) await q.kv.put("filler", count === 20 ? marker : "x".repeat(200));
+    for (let count = 0; count < 40; count++) await q.kv.put("filler", count === 36 ? marker : "x".repeat(200));
     node.kill();
     cluster.observer.diskDamaged(node.id);
     const { memory } = node.disk;
     const path = memory.paths().find((each) => Buffer.from(memory.bytes(each)).includes(marker))!;
     const position = Buffer.from(memory.bytes(path)).indexOf(marker);
-    memory.overwrite(path, position - (position % 4_096), new Uint8Array(4_096).fill(0xa5));
+    memory.overwrite(path, position - (position % 4_096), new Uint8Array(4 * 4_096).fill(0xa5));
   };
   return { cluster, world: cluster.world, writeAll, loseBlock };
 }
@@ -50,7 +50,7 @@ test("a node that has lost its promises abstains until it has heard from every o
   away.kill();
   await damaged.start();
   await world.sleep(20_000);
-  assert.deepEqual(abstainsIn(damaged), [2, 3]);
+  assert.deepEqual(abstainsIn(damaged), [1, 2, 3]);
   await away.start();
   await world.until(() => abstainsIn(damaged).length === 0);
   await writeAll("with all nodes");
@@ -68,7 +68,7 @@ test("a node that has lost its promises abstains until the upgrade of the cluste
   };
   await damaged.start();
   await world.sleep(5_000);
-  assert.deepEqual(abstainsIn(damaged), [2, 3]);
+  assert.deepEqual(abstainsIn(damaged), [1, 2, 3]);
   GroupReplica.prototype.state = state;
   await world.until(() => abstainsIn(damaged).length === 0);
 });

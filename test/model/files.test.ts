@@ -178,6 +178,7 @@ testModel("the files of a group keep its rows for all their readers, and go when
     "the copy of a group is interrupted",
     "a replica comes back after its files have gone",
     "a file with rows rots",
+    "two logs lose a block while a group is idle",
     "a move ends during a backup",
     "a backup outlasts a restart",
     "a group goes on while its frozen snapshot is read",

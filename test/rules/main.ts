@@ -29,7 +29,7 @@ function passes(test: string, patches: readonly Patch[]): Promise<boolean> {
     const child = spawn(process.execPath, ["--test-reporter=tap", ...nodeArguments(test)], {
       cwd: folder,
       stdio: ["ignore", "pipe", "ignore"],
-      env: { ...process.env, SCHEDULES_FAST: "1" },
+      env: { ...process.env, SCHEDULES_FAST: "1", MODEL_SHRINK: "0" },
       timeout: TEST_MS_MAX,
     });
     let said = "";

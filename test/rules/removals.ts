@@ -1,5 +1,6 @@
 import { BEHIND } from "./behind.ts";
 import { BIRTH } from "./birth.ts";
+import { DAMAGE } from "./damage.ts";
 import { ENGINE } from "./engine.ts";
 import { FAULTY_MACHINES } from "./faults.ts";
 import { IDLE_GROUPS } from "./idle-groups.ts";
@@ -15,5 +16,6 @@ export const REMOVALS: readonly Removal[] = [
   ...FAULTY_MACHINES,
   ...ROWS,
   ...BIRTH,
+  ...DAMAGE,
   ...BEHIND,
 ].sort((one, other) => one.rule - other.rule);

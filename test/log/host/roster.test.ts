@@ -22,7 +22,8 @@ function startDamaged(spoil: (disk: MemoryDisk) => void = () => undefined): Lone
   const first = new LoneHost();
   first.open(2, { members });
   first.clock.advance(2_000);
-  const second = first.restart();
+  // After a start with any damage, no witness covers the earlier records.
+  const second = first.restart((disk) => disk.flipBit(SEGMENT, 0, 0));
   const { walBytesWritten } = first.host.status();
   second.open(3, { members });
   second.clock.advance(2_000);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { getUnitHeader } from "../../../packages/log/src/wal/format.ts";
 import { GroupCommit } from "../../../packages/log/src/wal/group-commit.ts";
+import { LastWrites } from "../../../packages/log/src/wal/last-writes.ts";
 import { Turns } from "../turns.ts";
 import { accepted, promised, SMALL } from "./logs.ts";
 import { keyOf, prepare } from "./segments.ts";
@@ -49,6 +50,8 @@ function setUp({ sectors = 15, spares = 2, isDiskFull = false } = {}) {
     position: 504,
     unit: 0,
     oldestSegment: () => 1,
+    lastWrites: new LastWrites(1),
+    isShared: () => false,
     onRolled: () => undefined,
     onFailed: () => events.push("failed"),
   });

@@ -26,13 +26,13 @@ export class Process {
   readonly opened: OpenedWal;
   readonly failures: QuorateError[] = [];
 
-  constructor(disk: MemoryDisk | null = null, limits: WalLimits = SMALL, cluster: string = CLUSTER) {
+  constructor(disk: MemoryDisk | null = null, limits: WalLimits = SMALL, cluster: string = CLUSTER, open = openWal) {
     this.turns = new Turns();
     const { later: runLater } = this.turns;
     this.disk = disk === null ? new MemoryDisk({ runLater }) : disk.copy(runLater);
     this.disk.kill();
     this.opened = this.turns.finish<OpenedWal>((done) => {
-      openWal(
+      open(
         {
           disk: this.disk,
           clock: this.turns,
@@ -61,6 +61,17 @@ export class Process {
     return this.turns.finish<readonly Entry[]>((done) => {
       this.opened.wal.group(group).entries(slotFrom, slotTo, bytesMax, done);
     });
+  }
+
+  /** Scrubs the whole log, and returns the files in which it has found new damage. */
+  scrub(): string[] {
+    const files: string[] = [];
+    const scrub = this.opened.wal.beginScrub(({ file }) => files.push(file));
+    do {
+      scrub.step();
+      this.turns.run();
+    } while (!scrub.isDone);
+    return files;
   }
 
   /** Cuts the power, and starts the next process on the same disk. */

@@ -301,10 +301,13 @@ test("an entry that was learned in a higher ballot than was promised counts as p
 test("a group that is born after a loss is not touched by it", () => {
   const log = new Process();
   log.write(1, promised(B1), accepted(1, B1));
-  log.disk.overwrite(FIRST, 512, new Uint8Array(512).fill(0xaa));
   log.write(1, accepted(2, B1));
-  log.write(7, promised(B2));
-  const { groups, initialState } = log.crash(LOSE_ALL).opened;
+  // After a start with any damage, no witness covers the earlier records.
+  log.disk.flipBit(FIRST, 0, 0);
+  const next = log.crash(LOSE_ALL);
+  next.disk.overwrite(FIRST, 512, new Uint8Array(512).fill(0xaa));
+  next.write(7, promised(B2));
+  const { groups, initialState } = next.crash(LOSE_ALL).opened;
   assert.equal(initialState.promisedLost, true);
   assert.equal(groups.get(7)!.durable.promisedLost, false);
   assert.equal(groups.get(7)!.durable.promised, B2);

@@ -16,6 +16,7 @@ function setUp(spares = 1) {
     limits: SMALL,
     spares: Array.from({ length: spares }, () => ({})),
     numberLast: 8,
+    isDamaged: () => false,
     onReady: () => events.push(supply.isDiskFull ? "full" : "ready"),
     onFailed: () => events.push("failed"),
   });

@@ -7,8 +7,9 @@ import { writeBackup } from "../../../sim/src/clients/backup-file.ts";
 import type { VirtualClient, VirtualNode } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "../harness/run.ts";
 import type { Copies } from "./copies.ts";
+import { LogRot } from "./log-rot.ts";
 import { GROUPS, LIMITS, type Nodes } from "./nodes.ts";
-import { NAMES, PATIENT, type Rows, type StoreName, type Value } from "./rows.ts";
+import { checkScan, NAMES, PATIENT, type Rows, type StoreName, type Value } from "./rows.ts";
 import { isSnapshot } from "./watched-disk.ts";
 
 const HEALING_MS = 20_000;
@@ -55,6 +56,7 @@ export class AtRest {
     if (rotting !== undefined) await this.#checkScrubbing(rotting);
     if (all.length === 1) await this.#checkRepairFromMemory(all[0]!);
     else if (rot !== undefined) await this.#checkMending(rot);
+    if (rot === undefined) await this.#checkLogRot();
     await Promise.all(all.map((node) => node.stop()));
     for (const [node, { openFiles }] of this.#nodes.disks) {
       assert.deepEqual(pathsOf(openFiles), [], `node ${node.id} has stopped with open files`);
@@ -206,6 +208,31 @@ export class AtRest {
     disarm();
     await restarted;
     await this.#untilWell();
+  }
+
+  /** Bad blocks in the logs stop no group whose data is whole, and do not stay. */
+  async #checkLogRot(): Promise<void> {
+    const rot = new LogRot(this.#run, this.#nodes, this.#client, this.#run.world.seed);
+    if (this.#nodes.all.length > 1) {
+      await rot.hitBusyGroup();
+      await this.#checkPowerCut();
+    }
+    rot.hitAll();
+    await this.#eventually(() => rot.assertIsGone());
+    await this.#checkPowerCut();
+  }
+
+  async #checkPowerCut(): Promise<void> {
+    await this.#run.restart(0, "all", "power", 20);
+    await this.#eventually(() => {
+      const hasLeader = (group: number) => this.#nodes.all.some((node) => node.replica(group)?.state().openBallot);
+      for (const group of GROUPS) assert.ok(hasLeader(group), `group ${group} gets no leader after a power cut`);
+    });
+    await this.#untilWell();
+    for (const store of ["kv", "keyspace", "rooms"] as const)
+      await this.#nodes.despiteFaults(() =>
+        checkScan("after a power cut", this.#client, store, this.#rows.beginRead()),
+      );
   }
 
   /** A node must repair a row that nobody reads. */

@@ -88,6 +88,6 @@ function createRetention(
     store,
     totalSnapshotBytes: context.wholeSnapshotBytes,
     isDiskFull: () => wal.isDiskFull || context.space.isLogTooLong,
-    awaitedMembers: () => (context.pressure().mayHoldEntries ? otherMembers() : []),
+    awaitedMembers: () => (context.pressure().mayHoldEntries && !wal.hasDamagedSegment ? otherMembers() : []),
   });
 }

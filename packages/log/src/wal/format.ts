@@ -313,6 +313,8 @@ export function getUnitHeader(
 /**
  * Writes a seal, which fills one sector, at index `at`. It has as many copies of its header as fit,
  * so that it survives damage to some of them.
+ *
+ * @param unitBytes - the length in its header. Readers skip that much, although only one sector is written.
  */
 export function putSeal(
   bytes: Uint8Array,
@@ -321,8 +323,9 @@ export function putSeal(
   offset: number,
   unit: number,
   oldestSegment: number,
+  unitBytes: number = UNIT_HEADER_BYTES,
 ): void {
-  const header = { unit, bytes: UNIT_HEADER_BYTES, recordCount: 0, isSeal: true, oldestSegment };
+  const header = { unit, bytes: unitBytes, recordCount: 0, isSeal: true, oldestSegment };
   bytes.fill(0, at, at + CONTENT_BYTES);
   for (let copy = 0; copy < SEAL_COPIES; copy++)
     putUnitHeader(bytes, at + copy * UNIT_HEADER_BYTES, key, offset, header);

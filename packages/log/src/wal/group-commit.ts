@@ -1,11 +1,31 @@
+/**
+ * Writes the records of all groups, one write unit at a time. A record passes these stages:
+ *
+ * 1. `append`: it waits for the end of the turn, or for the unit that is being written.
+ * 2. `#fillNextUnit`: it is encoded into the next unit, while the disk still writes the last one.
+ * 3. `#writeUnit`: the unit gets a witness if one is due, and is written in one operation, which ends when it is durable.
+ * 4. `#committed`: the index stores the positions of the records, the next unit starts, and then the callers of
+ *    `append` are notified.
+ *
+ * At the end of a segment, `#roll` continues in the next one. If there is no space for another segment, `#waitForSpace`
+ * keeps entries back until `segmentSupplyChanged`. After the last unit, an idle log writes a seal (`#seal`).
+ *
+ * Invariants, by which recovery tells a torn write from corruption (torn-or-corrupt.ts):
+ * - A unit is written only when the one before it is durable. So a later unit proves that the earlier one was synced.
+ * - A unit takes whole sectors of one segment. So no write touches a sector that was synced.
+ * - The log moves on only to a later segment, and only if the next unit does not fit in the current one.
+ */
 import type { Clock, QuorateError } from "@quorate/base";
+import { must } from "@quorate/paxos";
 import { alignUp, CONTENT_BYTES } from "./format.ts";
+import type { LastWrites } from "./last-writes.ts";
 import type { WalLimits } from "./limits.ts";
-import type { RecordToWrite, StoredRecord } from "./record-codec.ts";
+import { prepareRecord, type RecordToWrite, type StoredRecord } from "./record-codec.ts";
 import { contentBytesOf, fileOffset } from "./sector-stamp.ts";
 import { FIRST_UNIT_OFFSET, type Segment, type SegmentSupply } from "./segment.ts";
 import type { IndexedEntry } from "./slot-index.ts";
 import { UnitBuffer } from "./unit-buffer.ts";
+import { logSectorOf } from "./witness.ts";
 
 /** What {@link GroupCommit} needs from the log of one group. */
 export interface CommitListener {
@@ -50,27 +70,14 @@ export interface GroupCommitOptions {
   readonly unit: number;
   /** Returns the number of the oldest segment that is still needed. */
   readonly oldestSegment: () => number;
-  /** Called when the log continues in another segment. */
-  readonly onRolled: (segment: Segment) => void;
+  readonly lastWrites: LastWrites;
+  /** Whether the log has several groups. A single group needs no witness: all later records are its own. */
+  readonly isShared: () => boolean;
+  /** Called when the log continues in another segment, with the end of the units in the previous one. */
+  readonly onRolled: (segment: Segment, previous: Segment, previousEnd: number) => void;
   readonly onFailed: (error: QuorateError) => void;
 }
 
-/**
- * Writes the records of all groups, one write unit at a time. A record passes these stages:
- *
- * 1. `append`: it waits for the end of the turn, or for the unit that is being written.
- * 2. `#fillNextUnit`: it is encoded into the next unit, while the disk still writes the last one.
- * 3. `#writeUnit`: the unit is written in one operation, which ends when it is durable.
- * 4. `#committed`: the index stores the positions of the records, the next unit starts, and then
- *    the callers of `append` are notified.
- *
- * At the end of a segment, `#roll` continues in the next one. If there is no space for another
- * segment, `#waitForSpace` keeps entries back until `segmentSupplyChanged`. After the last unit, an
- * idle log writes a seal (`#seal`).
- *
- * A unit is written only when the one before it is durable. So a later unit proves that the earlier
- * one was synced (torn-or-corrupt.ts).
- */
 export class GroupCommit {
   readonly #options: GroupCommitOptions;
   /** The next unit, as far as it is encoded. */
@@ -95,6 +102,7 @@ export class GroupCommit {
   #waitsForSpace = false;
   #isScheduled = false;
   #isClosed = false;
+  #segmentToLeave = 0;
   #isLastUnitSeal = false;
   /** When the last sync ended. */
   #syncedMs = 0;
@@ -183,6 +191,12 @@ export class GroupCommit {
     this.#schedule();
   }
 
+  /** Ends the current segment early, as soon as another one is ready besides the reserve. */
+  leaveCurrent(): void {
+    this.#segmentToLeave = this.#current.number;
+    this.#schedule();
+  }
+
   /** See `Wal.afterWrite`. */
   afterWrite(written: () => void): boolean {
     if (this.#isWriting) this.#afterWrite = written;
@@ -211,6 +225,7 @@ export class GroupCommit {
   /** Writes the next unit. If no record waits, writes or schedules a seal (`#seal`), if needed. */
   #writeNext(): void {
     if (this.#isWriting || this.#isClosed) return;
+    if (this.#current.number === this.#segmentToLeave && this.#options.supply.hasNext) return this.#leaveSegment();
     if (this.#waiting.length === 0) {
       if (this.#onOldestRecorded.length > 0) this.#seal(() => this.#writeNext());
       else if (this.#onFlushed !== null) this.#finishFlush();
@@ -279,11 +294,29 @@ export class GroupCommit {
     return true;
   }
 
+  /** Moves on from a damaged segment, so that it can be removed. A seal first takes up the rest of it. */
+  #leaveSegment(): void {
+    const { key, contentBytes } = this.#current;
+    const restBytes = contentBytes - this.#position;
+    if (restBytes <= 0) {
+      this.#continueIn(this.#options.supply.nextSegment(false)!);
+      // The last seal may be in the bad block, so the new segment needs its own.
+      this.#isLastUnitSeal = false;
+      return this.#writeNext();
+    }
+    const seal = this.#nextUnit.seal(key, this.#position, this.#lastUnit + 1, this.#options.oldestSegment(), restBytes);
+    this.#writeThrough(seal, () => this.#writeNext(), restBytes);
+  }
+
   #continueIn(segment: Segment): void {
+    const previous = this.#current;
+    const previousEnd = this.#position;
+    must(segment.number > previous.number, "the log continues in a later segment");
+    must(this.#isNextUnitFull || previousEnd >= previous.contentBytes, "the log leaves a segment only when it is full");
     this.#current = segment;
     this.#position = FIRST_UNIT_OFFSET;
     this.#begin(this.#position);
-    this.#options.onRolled(segment);
+    this.#options.onRolled(segment, previous, previousEnd);
   }
 
   #waitForSpace(waiting: WaitingRecord): void {
@@ -300,15 +333,33 @@ export class GroupCommit {
     }
     const segment = this.#current;
     this.#isLastUnitSeal = false;
+    this.#addWitness(records);
     const bytes = this.#nextUnit.finish(this.#lastUnit + 1, this.#options.oldestSegment());
     this.#writeThrough(bytes, () => this.#committed(segment, records, offsets));
+  }
+
+  /** Ends the next unit, which has `records`, with a witness if one is due (rule 59). Returns whether it has. */
+  #addWitness(records: readonly WaitingRecord[]): boolean {
+    const { lastWrites, isShared } = this.#options;
+    if (!isShared()) return false;
+    const sector = logSectorOf(this.#current.number, this.#position);
+    const witness = lastWrites.takeWitness(sector, this.#nextUnit.payloadBytesLeft);
+    if (witness === null) return false;
+    // Older releases apply the summary of this record, so it repeats that of the record before it.
+    const { group, summary } = records.findLast(({ toWrite }) => toWrite !== null)?.toWrite ?? lastWrites.newest!;
+    const record = prepareRecord(group, { kind: "promised", ballot: summary.promised, witness }, true, summary);
+    const offset = this.#nextUnit.add(record);
+    must(offset > 0, "a witness fits in the room that it was given");
+    return true;
   }
 
   #committed(segment: Segment, records: readonly WaitingRecord[], offsets: readonly number[]): void {
     for (let index = 0; index < records.length; index++) {
       const waitingRecord = records[index]!;
-      if (waitingRecord.record !== null)
-        waitingRecord.listener.onCommitted(waitingRecord, segment.number, offsets[index]!);
+      const { toWrite } = waitingRecord;
+      if (toWrite === null) continue;
+      this.#options.lastWrites.note(toWrite.group, logSectorOf(segment.number, offsets[index]!), toWrite.summary);
+      waitingRecord.listener.onCommitted(waitingRecord, segment.number, offsets[index]!);
     }
     const unit = this.#lastUnit;
     this.#writeNext();
@@ -321,9 +372,12 @@ export class GroupCommit {
    * has its full size: some file systems need free space even to overwrite a file. After any other
    * error, the log stops.
    */
-  #writeThrough(bytes: Uint8Array, synced: () => void): void {
+  #writeThrough(bytes: Uint8Array, synced: () => void, unitBytes: number = contentBytesOf(bytes.length)): void {
+    const endPosition = this.#position + unitBytes;
+    must(!this.#isWriting, "a unit is written only when the one before it is durable");
+    must(unitBytes % CONTENT_BYTES === 0, "a unit takes whole sectors");
+    must(endPosition <= this.#current.contentBytes, "a unit lies in one segment");
     this.#isWriting = true;
-    const endPosition = this.#position + contentBytesOf(bytes.length);
     const onOldestRecorded = this.#onOldestRecorded;
     this.#onOldestRecorded = [];
     const write = (): void => this.#current.file.writeThrough(fileOffset(this.#position), bytes, written);
@@ -367,7 +421,8 @@ export class GroupCommit {
 
   /**
    * Writes a seal, an empty unit that proves that the last unit was synced. If no segment has room
-   * for it, the first unit of the next segment will be the proof.
+   * for it, the first unit of the next segment will be the proof. If a witness is due, a unit with
+   * only that takes the place of the seal.
    */
   #seal(sealed: () => void): void {
     if (this.#position + CONTENT_BYTES > this.#current.contentBytes) {
@@ -380,11 +435,12 @@ export class GroupCommit {
       this.#continueIn(next);
     }
     this.#isLastUnitSeal = true;
-    const { key } = this.#current;
-    this.#writeThrough(
-      this.#nextUnit.seal(key, this.#position, this.#lastUnit + 1, this.#options.oldestSegment()),
-      sealed,
-    );
+    const unit = this.#lastUnit + 1;
+    const oldestSegment = this.#options.oldestSegment();
+    const bytes = this.#addWitness([])
+      ? this.#nextUnit.finish(unit, oldestSegment)
+      : this.#nextUnit.seal(this.#current.key, this.#position, unit, oldestSegment);
+    this.#writeThrough(bytes, sealed);
   }
 
   #finishFlush(): void {

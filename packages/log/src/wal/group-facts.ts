@@ -1,8 +1,25 @@
-import type { DurableState, Entry, MembershipEpoch, HeardPeer } from "@quorate/paxos";
+/**
+ * Folds the records of one group into its durable state, except the votes: the promised ballot, the memberships and the
+ * faulty slots. It also knows the segment of each fact, which must be copied before that segment is removed.
+ *
+ * 1. `applyRecord` takes each durable record in log order, from recovery and then from the running log.
+ * 2. A record that is lost but still identified costs only its own content (`noteLostRecord`).
+ * 3. Damage of unknown content puts the promise and all unchosen votes in doubt (`noteUnknownLoss`).
+ * 4. The group's next record restores the promise, and bounds the faulty slots (`applySummary`). A witness does the same,
+ *    or shows that the group has lost nothing (`applyWitness`). Without either, the promise is lost.
+ * 5. `toDurable` returns the state from which the engine starts.
+ *
+ * Invariants:
+ * - Votes in doubt become faulty slots before an engine starts, unless a witness has cleared them.
+ * - The engine gets no vote for a faulty slot that is known to be chosen, because it may predate the chosen entry.
+ * - The promised ballot is at least that of the last `promised` record, so a copy never lowers it.
+ */
+import { type DurableState, type Entry, type MembershipEpoch, type HeardPeer, must } from "@quorate/paxos";
 import { RecordType } from "./format.ts";
 import { type LostRecord, type GroupSummary, type StoredRecord, type TrimRecord } from "./record-codec.ts";
 import { FAULTY_SLOTS_MAX } from "./record-payload.ts";
 import type { SlotIndex } from "./slot-index.ts";
+import type { LastWrite } from "./witness.ts";
 
 /** A durable fact: its record, and the segment that contains the record. */
 export interface PlacedFact {
@@ -10,11 +27,15 @@ export interface PlacedFact {
   readonly segment: number;
 }
 
-/**
- * The durable facts of one group, except its votes: for example its promised ballot, its
- * memberships and its damaged slots. Recovery collects them in log order. The segment of each fact
- * is stored too, because the fact must be appended again before that segment is removed.
- */
+/** Damage that may have had records of a group, and the facts to restore if it had none. */
+interface Doubt {
+  /** Where the first damage since the group's last readable record begins; see `logSectorOf`. */
+  readonly fromSector: number;
+  readonly lostAbove: number;
+  readonly hasLeft: boolean;
+  readonly isLossUnrecorded: boolean;
+}
+
 export class GroupFacts {
   /** Facts by kind, except memberships, which are in `#membershipFacts` by slot. */
   readonly #facts = new Map<StoredRecord["kind"], PlacedFact>();
@@ -56,10 +77,10 @@ export class GroupFacts {
   #heardPeers: readonly HeardPeer[] = [];
   #trim: TrimRecord | null = null;
   /**
-   * Whether the record of the promised ballot may be lost. The next readable record of the group
+   * Set if the record of the promised ballot may be lost. The next readable record of the group
    * ends this doubt, because every record repeats the promised ballot.
    */
-  #isPromiseInDoubt = false;
+  #doubt: Doubt | null = null;
   /** Whether the promised ballot counts as lost until a record says that the node has regained its vote. */
   #isPromiseCertainlyLost = false;
   /** Whether too many slots are damaged to mark them. They may be chosen, so a regained vote does not end this. */
@@ -85,7 +106,7 @@ export class GroupFacts {
    * Whether the promised ballot may be lost. If so, the node abstains.
    */
   get promisedLost(): boolean {
-    return this.#isPromiseCertainlyLost || this.#isPromiseInDoubt || this.#hasUnmarkedFaults;
+    return this.#isPromiseCertainlyLost || this.#doubt !== null || this.#hasUnmarkedFaults;
   }
 
   get promised(): number {
@@ -154,9 +175,29 @@ export class GroupFacts {
   applySummary({ promised, promisedLost, slotLast }: GroupSummary): void {
     this.#promised = Math.max(this.#promised, promised);
     this.#slotLast = Math.max(this.#slotLast, slotLast);
-    this.#isPromiseInDoubt = false;
+    this.#doubt = null;
     if (promisedLost) this.#isPromiseCertainlyLost = true;
     this.#markLostVotes(slotLast);
+  }
+
+  get isInDoubt(): boolean {
+    return this.#doubt !== null;
+  }
+
+  /**
+   * Applies a witness that follows all damage so far (rule 59).
+   *
+   * @param last - its line for this group. Without one, the group has no record from `fromSector` on.
+   */
+  applyWitness(fromSector: number, last: LastWrite | undefined): void {
+    const doubt = this.#doubt;
+    if (doubt === null) return;
+    if (last === undefined && fromSector > doubt.fromSector) return;
+    if (last !== undefined && last.sector >= doubt.fromSector) return this.applySummary(last.summary);
+    this.#doubt = null;
+    this.#lostAbove = doubt.lostAbove;
+    this.hasLeft = doubt.hasLeft;
+    this.#isLossUnrecorded = doubt.isLossUnrecorded;
   }
 
   /**
@@ -312,10 +353,13 @@ export class GroupFacts {
   /**
    * Notes the loss of unknown records. They may include the promised ballot, and any vote in a slot
    * that was not known to be chosen.
+   *
+   * @param fromSector - where the damage begins; 0 if that is unknown.
    */
-  noteUnknownLoss(): void {
+  noteUnknownLoss(fromSector: number = 0): void {
+    const { hasLeft, isLossUnrecorded } = this;
+    this.#doubt ??= { fromSector, lostAbove: this.#lostAbove, hasLeft, isLossUnrecorded };
     this.#isLossUnrecorded = true;
-    this.#isPromiseInDoubt = true;
     this.hasLeft = false;
     this.#doubtUnchosenVotes();
   }
@@ -338,6 +382,7 @@ export class GroupFacts {
    * because these votes may be in the segment.
    */
   factsIn(segment: number): StoredRecord[] {
+    must(this.#promised >= this.#lastPromisedRecord, "a copy of the promise never lowers it");
     const records: StoredRecord[] = [];
     for (const fact of this.#facts.values()) {
       if (fact.segment !== segment || fact.record.kind === "promised") continue;
@@ -358,6 +403,7 @@ export class GroupFacts {
    * @param coveredTo - the last slot that a snapshot on this disk covers.
    */
   toDurable(index: SlotIndex, coveredTo: number, unit: number): DurableState {
+    must(this.#lostAbove === Number.POSITIVE_INFINITY, "votes in doubt are marked as faulty before an engine starts");
     const base = Math.max(this.#base, coveredTo);
     const memberships: MembershipEpoch[] = this.#trim === null ? [] : [this.#trim.membership];
     for (const { record } of this.#membershipFacts.values())
@@ -372,6 +418,7 @@ export class GroupFacts {
     let firstUnrecordedChangeSlot = Number.POSITIVE_INFINITY;
     for (const { slot, entry } of index.values()) {
       if (slot <= base || entry === null) continue;
+      must(slot > knownChosenTo || !this.#faulty.has(slot), "a faulty slot that is chosen shows no older vote");
       accepted.push(entry);
       if (entry.kind === "members" && slot > membershipsKnownTo)
         firstUnrecordedChangeSlot = Math.min(firstUnrecordedChangeSlot, slot);

@@ -1,5 +1,6 @@
 import type { DurableState, DurableRecord, Entry, MembershipEpoch, OrderState } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
+import type { WalFault } from "./recovered.ts";
 
 /** A group whose entries prevent the removal of a segment. */
 export interface PinningGroup {
@@ -56,6 +57,12 @@ export interface GroupLog {
   readonly slotFirst: number;
 }
 
+/** One pass that checks the log, a chunk at each step. */
+export interface Scrub {
+  readonly isDone: boolean;
+  step(): void;
+}
+
 /** The write-ahead log that all groups of the process share. */
 export interface Wal {
   /** Returns the log of `group`, and creates it if recovery found none. */
@@ -79,6 +86,13 @@ export interface Wal {
    * (`WalLimits.liveFractionMax`).
    */
   freeOldestSegment(): void;
+  /**
+   * Begins a check of all durable units. The log stops writing to a segment that this or recovery finds damaged, and
+   * deletes it once no group needs it (rule 58). `report` gets the damage that recovery has not reported.
+   */
+  beginScrub(report: (fault: WalFault) => void): Scrub;
+  /** Whether such a segment is still in use. Checkpoints of the pinning groups end that. */
+  readonly hasDamagedSegment: boolean;
   /**
    * Calls `written` when the write in progress is durable, instead of the callback of an earlier call.
    * Returns false if no write is in progress.

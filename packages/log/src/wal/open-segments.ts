@@ -3,7 +3,7 @@ import type { Done } from "../disk/disk.ts";
 import { logCorrupt } from "../errors.ts";
 import { RECORD_HEADER_BYTES, segmentPath } from "./format.ts";
 import { getRecord, recordBytesOf } from "./record-codec.ts";
-import { fileOffset } from "./sector-stamp.ts";
+import { fileOffset, type SegmentContent } from "./sector-stamp.ts";
 import { readContent, type Segment } from "./segment.ts";
 import type { IndexedEntry } from "./slot-index.ts";
 
@@ -84,9 +84,7 @@ export class OpenSegments {
       if (segment === undefined) return done(null, entries.slice(0, first) as Entry[]);
       const last = this.#findSpanEnd(wanted, entries, first);
       const end = wanted[last]!.offset + recordBytesOf(wanted[last]!.payloadBytes);
-      this.#readers.set(number, (this.#readers.get(number) ?? 0) + 1);
-      readContent(segment, offset, end, (error, found) => {
-        this.#releaseReader(number);
+      this.readPart(segment, offset, end, (error, found) => {
         if (error !== null) return done(error, []);
         for (let index = first; index <= last; index++) {
           const place = wanted[index]!;
@@ -102,6 +100,16 @@ export class OpenSegments {
       });
     };
     next(0);
+  }
+
+  /** Reads from a segment in use. Its file stays open until the read has ended. */
+  readPart(segment: Segment, from: number, end: number, done: Done<SegmentContent>): void {
+    const { number } = segment;
+    this.#readers.set(number, (this.#readers.get(number) ?? 0) + 1);
+    readContent(segment, from, end, (error, content) => {
+      this.#releaseReader(number);
+      done(error, content);
+    });
   }
 
   /** Returns the index of the last entry that can be fetched in the same read as `first`. */

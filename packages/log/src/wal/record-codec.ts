@@ -28,6 +28,7 @@ import {
   encodePeers,
   encodeSlots,
 } from "./record-payload.ts";
+import { decodeWitness, encodeWitness, type Witness } from "./witness.ts";
 
 /**
  * This record says that the log no longer needs the entries of the slots up to `base`. `membership`
@@ -72,11 +73,20 @@ export interface VouchRecord {
   readonly vouchedFrom: number;
 }
 
+/** Carries a witness. To a release that knows none, it is a copy of a promise that the log has anyway. */
+export interface WitnessRecord {
+  readonly kind: "promised";
+  readonly ballot: number;
+  readonly witness: Witness;
+}
+
 /** Every record that the log can store. */
-export type StoredRecord = DurableRecord | VouchRecord | TrimRecord | PromisedLostRecord | BornRecord;
+export type StoredRecord = DurableRecord | VouchRecord | WitnessRecord | TrimRecord | PromisedLostRecord | BornRecord;
 
 /** A reader ignores a `vouchedFrom` of any other version. */
 const VOUCH_VERSION = 1;
+/** A reader ignores a witness of any other version. */
+const WITNESS_VERSION = 1;
 
 const KINDS: readonly EntryKind[] = ["batch", "noop", "members"];
 
@@ -143,6 +153,8 @@ export function payloadOf(record: StoredRecord): Uint8Array {
       return encodePeers(record.peers);
     case "lease":
       return encodeLease(record);
+    case "promised":
+      return "witness" in record ? encodeWitness(record.witness) : NO_BYTES;
     default:
       return NO_BYTES;
   }
@@ -203,11 +215,16 @@ export function prepareRecord(
     entryKind: entry === null ? 0 : KINDS.indexOf(entry.kind),
     subject: subjectOf(record),
     ballot: vouchedFrom ?? ballotOfRecord(record),
-    origin: entry?.origin ?? (vouchedFrom === undefined ? 0 : VOUCH_VERSION),
+    origin: entry?.origin ?? versionOf(record),
     summary,
     payload,
     payloadChecksum: xxh32(payload),
   };
+}
+
+function versionOf(record: StoredRecord): number {
+  if ("vouchedFrom" in record) return VOUCH_VERSION;
+  return "witness" in record ? WITNESS_VERSION : 0;
 }
 
 /**
@@ -333,8 +350,11 @@ export function getRecord(segment: Uint8Array, key: SegmentKey, offset: number, 
 
 function decodeRecord(type: number, flags: number, entry: Entry): StoredRecord | null {
   switch (type) {
-    case RecordType.promised:
-      return { kind: "promised", ballot: entry.ballot };
+    case RecordType.promised: {
+      const { ballot, origin, bytes } = entry;
+      const witness = origin === WITNESS_VERSION ? decodeWitness(bytes) : null;
+      return witness === null ? { kind: "promised", ballot } : { kind: "promised", ballot, witness };
+    }
     case RecordType.accepted:
       return { kind: "accepted", entry };
     case RecordType.members: {

@@ -1,11 +1,13 @@
 import { RECORD_HEADER_BYTES, RecordType, segmentPath } from "./format.ts";
 import { GroupFacts } from "./group-facts.ts";
+import { LastWrites } from "./last-writes.ts";
 import type { FoundRecord } from "./record-codec.ts";
 import type { RecoveredPart, Recovery, RecoveryOptions, WalFault } from "./recovered.ts";
 import { fileOffset } from "./sector-stamp.ts";
 import type { Segment } from "./segment.ts";
 import { SlotIndex } from "./slot-index.ts";
 import type { UnitContent } from "./unit-reader.ts";
+import { logSectorOf, type Witness } from "./witness.ts";
 
 /**
  * Collects what recovery reads about each group, and notes which records of the group are lost. Add
@@ -15,7 +17,14 @@ export class RecoveredGroups {
   readonly faults: WalFault[] = [];
   readonly #coveredTo: RecoveryOptions["coveredTo"];
   readonly #parts = new Map<number, RecoveredPart>();
-  #mayMissGroups = false;
+  /** Includes all groups that are in doubt, so that a witness need not visit the others. */
+  readonly #doubted = new Map<number, GroupFacts>();
+  /** Complete only if there are no faults. */
+  readonly lastWrites: LastWrites = new LastWrites(logSectorOf(1, 0));
+  /** The sector in which the latest damaged part begins; 0 for missing segments before the first one. */
+  #damageFrom = 0;
+  /** Likewise for the first damage that may have had records of unknown groups; null if witnesses have named them all. */
+  #unknownFrom: number | null = null;
   /** Total size in bytes of the damaged places that may have had records of unknown groups. */
   #unreadableBytes = 0;
 
@@ -28,7 +37,8 @@ export class RecoveredGroups {
    * Notes that a damaged part of the log begins. Must be called before the records of that part are
    * added.
    */
-  beginDamagedPart(): void {
+  beginDamagedPart(segment: number, offset: number): void {
+    this.#damageFrom = logSectorOf(segment, offset);
     for (const part of this.#parts.values()) part.facts.beginDamagedPart();
   }
 
@@ -40,7 +50,10 @@ export class RecoveredGroups {
    */
   add(segment: Segment, unit: number, content: UnitContent, bytes: number = 0): void {
     const file = segmentPath(segment.number);
-    for (const foundRecord of content.found) this.#addRecord(segment, foundRecord);
+    // A witness describes only what precedes its unit. Amid a gap, further records may be lost behind that.
+    const last = content.found.at(-1)?.record;
+    if (unit > 0 && last !== undefined && "witness" in last) this.#applyWitness(last.witness);
+    for (const found of content.found) if (!("witness" in found.record)) this.#addRecord(segment, found);
     for (const lostRecord of content.lost)
       this.#partOf(lostRecord.group, lostRecord.type === RecordType.born).facts.noteLostRecord(lostRecord);
     if (content.mayMissMore) {
@@ -57,9 +70,9 @@ export class RecoveredGroups {
   /** Notes that records of unknown groups may be lost, because `bytes` bytes cannot be read. */
   noteUnreadableBytes(fault: WalFault, bytes: number): void {
     this.faults.push(fault);
-    this.#mayMissGroups = true;
+    this.#unknownFrom ??= this.#damageFrom;
     this.#unreadableBytes += bytes;
-    for (const part of this.#parts.values()) part.facts.noteUnknownLoss();
+    for (const [group, { facts }] of this.#parts) this.#doubt(group, facts, this.#damageFrom);
   }
 
   /**
@@ -70,7 +83,7 @@ export class RecoveredGroups {
     openSlots,
     roster = null,
   }: RecoveryOptions): Pick<Recovery, "parts" | "faults" | "hasLostRecords" | "mayMissGroups" | "slotsBeyondLast"> {
-    const hasLostRecords = this.#mayMissGroups;
+    const hasLostRecords = this.#unknownFrom !== null;
     // A listed group without a readable record may have lost them all. Any other has never run here (rule 59).
     if (hasLostRecords) for (const group of roster ?? []) this.#partOf(group, false);
     const mayMissGroups = hasLostRecords && roster === null;
@@ -81,7 +94,26 @@ export class RecoveredGroups {
     return { parts: this.#parts, faults: this.faults, hasLostRecords, mayMissGroups, slotsBeyondLast };
   }
 
+  #doubt(group: number, facts: GroupFacts, fromSector: number): void {
+    facts.noteUnknownLoss(fromSector);
+    this.#doubted.set(group, facts);
+  }
+
+  #applyWitness({ fromSector, writes }: Witness): void {
+    const unknownFrom = this.#unknownFrom;
+    if (unknownFrom === null) return;
+    // The damage may have had all records that a group has written so far.
+    for (const { group, sector } of writes) if (sector >= unknownFrom) this.#partOf(group, false);
+    const byGroup = new Map(writes.map((write) => [write.group, write]));
+    for (const [group, facts] of this.#doubted) {
+      facts.applyWitness(fromSector, byGroup.get(group));
+      if (!facts.isInDoubt) this.#doubted.delete(group);
+    }
+    if (fromSector <= unknownFrom) this.#unknownFrom = null;
+  }
+
   #addRecord(segment: Segment, found: FoundRecord): void {
+    this.lastWrites.note(found.group, logSectorOf(segment.number, found.offset), found.summary);
     const part = this.#partOf(found.group, found.record.kind === "born");
     part.facts.applySummary(found.summary);
     part.facts.applyRecord(found.record, found.moved, segment.number);
@@ -110,7 +142,7 @@ export class RecoveredGroups {
     if (existingPart !== undefined) return existingPart;
     const part = { facts: new GroupFacts(), index: new SlotIndex(), coveredTo: this.#coveredTo(group) };
     this.#parts.set(group, part);
-    if (this.#mayMissGroups && !born) part.facts.noteUnknownLoss();
+    if (this.#unknownFrom !== null && !born) this.#doubt(group, part.facts, this.#unknownFrom);
     return part;
   }
 }

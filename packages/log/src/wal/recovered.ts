@@ -1,5 +1,6 @@
 import type { Disk } from "../disk/disk.ts";
 import type { GroupFacts } from "./group-facts.ts";
+import type { LastWrites } from "./last-writes.ts";
 import type { Segment } from "./segment.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
@@ -60,6 +61,10 @@ export interface Recovery {
   readonly slotsBeyondLast: number;
   /** The segments in use, in ascending order. The log continues in the last one. */
   readonly segments: readonly Segment[];
+  /** The end of the last unit with an intact header, by the number of its segment. */
+  readonly ends: ReadonlyMap<number, number>;
+  /** The last record of each group; `null` if damage may hide one. */
+  readonly lastWrites: LastWrites | null;
   /** Unused segments, in ascending order. */
   readonly spares: readonly Segment[];
   /** Offset of the next write unit in the last of `segments`. */

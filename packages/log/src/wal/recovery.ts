@@ -1,4 +1,19 @@
+/**
+ * Reads the log at a start, and finds out what each group has stored and what it may have lost.
+ *
+ * 1. The first pass (`#open`) finds the write units with intact headers. Until it meets damage, it also replays them.
+ * 2. `#plan` turns each gap in their numbers into a loss, and classifies the end of the log as clean, torn (never
+ *    synced) or corrupt (synced, and damaged later).
+ * 3. The second pass (`#replay`) hands the remaining records and losses to `RecoveredGroups`.
+ * 4. It also erases a torn end, and writes the last unit again, which may have been only in the page cache.
+ *
+ * Invariants:
+ * - Each segment is replayed exactly once, in log order. So a witness meets all damage that precedes it.
+ * - Only the end of the log is cut off: no unit is replayed after a torn one.
+ * - Nothing is erased from a corrupt end, so a second crash cannot hide the loss before it is recorded.
+ */
 import type { QuorateError } from "@quorate/base";
+import { must } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { diskFailed } from "../disk/disk-errors.ts";
 import { runInOrder } from "../disk/in-turn.ts";
@@ -29,11 +44,7 @@ import { RecoveredGroups } from "./recovered-groups.ts";
 import { classifyEnd, isTorn, type LogEnd, type LogTail } from "./torn-or-corrupt.ts";
 import { findIntactRecords, findUnits, type FoundUnit, readUnit, readWithoutHeader } from "./unit-reader.ts";
 
-/**
- * Reads all segments and repairs the end of the log. Classifies damage as torn (the write was never
- * completed) or corrupt (the data was synced, and damaged later). Everything that it returns is
- * synced.
- */
+/** Reads all segments and repairs the end of the log. Everything that it returns is synced. */
 export function recover(options: RecoveryOptions, done: Done<Recovery>): void {
   new Recoverer(options, done, true).run(0);
 }
@@ -89,7 +100,7 @@ class Recoverer {
   #replaysEarly: boolean;
   /** The segment that the first pass has read last, while `#replaysEarly` is true. */
   #lastRead: { readonly segment: Segment; readonly content: SegmentContent } | null = null;
-  /** The first pass has replayed this many of `#segments`. */
+  /** This many of `#segments` are replayed. */
   #replayedCount = 0;
 
   constructor(options: RecoveryOptions, done: Done<Recovery>, replaysEarly: boolean) {
@@ -304,6 +315,8 @@ class Recoverer {
 
   /** Second pass: replays the records of a segment in log order, then repairs the segment. */
   #replay(segment: Segment, next: Done): void {
+    must(segment === this.#segments[this.#replayedCount], "segments are replayed once, in log order");
+    this.#replayedCount += 1;
     const steps = this.#steps.get(segment.number)!;
     this.#reader.read(segment, this.#firstSegmentNumber, (readError, content) => {
       if (readError !== null) return next(readError, undefined);
@@ -314,7 +327,10 @@ class Recoverer {
         else if (step.kind === "tail") this.#replayTail(segment, content, step.tail, cutOff);
         else if (this.#replayUnit(segment, content, step, cutOff) && step.isLast) unitToRewrite = step.unit;
       }
-      if (this.#end.state === "corrupt" && !this.#isTornUnitCut) return next(null, undefined);
+      if (this.#end.state === "corrupt" && !this.#isTornUnitCut) {
+        must(cutOff.length === 0, "nothing is erased from a corrupt end");
+        return next(null, undefined);
+      }
       const isHeaderDamaged = this.#segmentsWithDamagedHeader.has(segment.number);
       repairSegment(segment, content, { cutOff, unitToRewrite, isHeaderDamaged }, next);
     });
@@ -330,6 +346,7 @@ class Recoverer {
     step: { readonly unit: FoundUnit; readonly isLast: boolean },
     cutOff: { from: number; end: number }[],
   ): boolean {
+    must(!this.#isTornUnitCut, "no unit is replayed after a torn one");
     const { unit } = step;
     const content = readUnit(segmentContent, unit);
     if (content.damage.length > 0 && step.isLast && this.#isLastWithUnits(segment)) {
@@ -341,7 +358,7 @@ class Recoverer {
         return false;
       }
     }
-    if (content.damage.length > 0) this.#groups.beginDamagedPart();
+    if (content.damage.length > 0) this.#groups.beginDamagedPart(segment.number, unit.offset);
     this.#groups.add(segment, unit.header.unit, content, unit.header.bytes);
     return true;
   }
@@ -355,7 +372,7 @@ class Recoverer {
 
   #replayGapPart(segment: Segment, content: SegmentContent, part: RecoveryStep & { readonly kind: "gap-part" }): void {
     const { from, end, gap } = part;
-    if (part.isFirst) this.#groups.beginDamagedPart();
+    if (part.isFirst) this.#groups.beginDamagedPart(segment.number, from);
     const headerless = gap.unitsMissing === 1 ? readWithoutHeader(content, from, end) : null;
     if (headerless !== null) {
       gap.isReadable = true;
@@ -386,7 +403,7 @@ class Recoverer {
     }
     const { resumesAt, unitsMax, isInFirstTail } = this.#end;
     const [first] = this.#tails as readonly [LogTail];
-    if (segment.number === first.segment) this.#groups.beginDamagedPart();
+    if (segment.number === first.segment) this.#groups.beginDamagedPart(segment.number, from);
     if (segment.number > resumesAt.segment) return;
     const headerless = isInFirstTail ? readWithoutHeader(content, from, resumesAt.offset) : null;
     if (headerless !== null) {
@@ -406,10 +423,13 @@ class Recoverer {
   }
 
   #finish(): void {
+    must(this.#replayedCount === this.#segments.length, "every segment is replayed");
     this.#done(null, {
       ...this.#groups.finish(this.#options),
       segments: this.#segments.slice(0, this.#currentIndex + 1),
       spares: this.#segments.slice(this.#currentIndex + 1),
+      ends: new Map(Array.from(this.#units, ([number, units]) => [number, units.at(-1)?.end ?? FIRST_UNIT_OFFSET])),
+      lastWrites: this.#groups.faults.length === 0 ? this.#groups.lastWrites : null,
       position: this.#position,
       lastUnitNumber: this.#lastUnitNumber,
     });

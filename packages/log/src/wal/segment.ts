@@ -79,6 +79,8 @@ export interface SegmentSupplyOptions {
   readonly spares: readonly Segment[];
   /** Number of the last existing segment. */
   readonly numberLast: number;
+  /** Whether the file of a segment may have a bad block, so that it must not be reused. */
+  readonly isDamaged: (segment: number) => boolean;
   /** Called when a segment was created, and when the disk is too full to create one. */
   readonly onReady: () => void;
   /** Called when creating a segment failed for any other reason than a full disk. */
@@ -112,6 +114,11 @@ export class SegmentSupply {
   /** Whether spare segments are missing, and the last attempt to create one failed because the disk is full. */
   get isDiskFull(): boolean {
     return this.#isDiskFull;
+  }
+
+  /** Whether a segment is ready besides the reserve. */
+  get hasNext(): boolean {
+    return this.#spares.length >= SPARE_SEGMENTS;
   }
 
   /** Segments that are created but not yet in use. */
@@ -155,7 +162,8 @@ export class SegmentSupply {
     if (this.#segmentToRecycle !== null) {
       const { segment, done } = this.#segmentToRecycle;
       this.#segmentToRecycle = null;
-      if (this.#spares.length >= SPARE_SEGMENTS + limits.recycledMax || segment.bytes !== limits.segmentBytes) {
+      const isReusable = segment.bytes === limits.segmentBytes && !this.#options.isDamaged(segment.number);
+      if (this.#spares.length >= SPARE_SEGMENTS + limits.recycledMax || !isReusable) {
         disk.remove(segmentPath(segment.number), (error) => {
           done(error, undefined);
           // If the disk was full, no retry is scheduled yet.

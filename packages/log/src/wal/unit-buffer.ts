@@ -72,12 +72,18 @@ export class UnitBuffer {
     this.#putZeros(UNIT_HEADER_BYTES);
   }
 
+  /** The greatest payload that another record can have; negative if none fits. */
+  get payloadBytesLeft(): number {
+    const directoryBytes = (this.#recordCount + 1) * DIRECTORY_LINE_BYTES;
+    const recordsBytes = this.#length - UNIT_HEADER_BYTES + RECORD_HEADER_BYTES;
+    return this.#bytesMax - recordsBytes - directoryBytes - UNIT_OVERHEAD_BYTES;
+  }
+
   /** Adds a record. Returns its offset in the segment, or -1 if the unit has no room for it. */
   add(record: RecordToWrite): number {
     const { payload } = record;
     const bytes = recordBytesOf(payload.length);
-    const directoryBytes = (this.#recordCount + 1) * DIRECTORY_LINE_BYTES;
-    if (this.#length - UNIT_HEADER_BYTES + bytes + directoryBytes + UNIT_OVERHEAD_BYTES > this.#bytesMax) return -1;
+    if (bytes - RECORD_HEADER_BYTES > this.payloadBytesLeft) return -1;
     const offset = this.#from + this.#length;
     putRecordHeader(this.#recordHeader, this.#recordHeaderView, this.#key, offset, record);
     this.#appendBytes(this.#recordHeader);
@@ -105,10 +111,10 @@ export class UnitBuffer {
     return this.#padLastSector();
   }
 
-  /** Returns the bytes of a seal, which is a unit without records. */
-  seal(key: SegmentKey, from: number, unit: number, oldestSegment: number): Uint8Array {
+  /** Returns the bytes of a seal, which is a unit without records. See {@link putSeal}. */
+  seal(key: SegmentKey, from: number, unit: number, oldestSegment: number, unitBytes?: number): Uint8Array {
     this.begin(key, from, CONTENT_BYTES);
-    putSeal(this.#buffer, 0, key, from, unit, oldestSegment);
+    putSeal(this.#buffer, 0, key, from, unit, oldestSegment, unitBytes);
     this.#length = CONTENT_BYTES;
     this.#stamp(0);
     return this.#padLastSector();

@@ -6,9 +6,11 @@ import { EntryCache } from "./entry-cache.ts";
 import { segmentPath } from "./format.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { GroupFacts } from "./group-facts.ts";
-import type { GroupLog, RecoveredGroup, Wal } from "./group-log.ts";
+import type { GroupLog, RecoveredGroup, Scrub, Wal } from "./group-log.ts";
 import { GroupPart, type SharedLog } from "./group-part.ts";
+import { LastWrites } from "./last-writes.ts";
 import { entryBytesMax } from "./limits.ts";
+import { LogScrub, type WrittenSegment } from "./log-scrub.ts";
 import { OpenSegments } from "./open-segments.ts";
 import type { RecoveredPart, Recovery, WalFault } from "./recovered.ts";
 import { recoverWithRetries, type RetryOptions } from "./recovery-attempts.ts";
@@ -17,6 +19,7 @@ import { FIRST_UNIT_OFFSET, createSegment, type Segment, SegmentSupply } from ".
 import { SlotIndex } from "./slot-index.ts";
 import { type PinningGroup } from "./group-log.ts";
 import { Trimmer } from "./trim.ts";
+import { logSectorOf } from "./witness.ts";
 import { WriteBacklog } from "./write-backlog.ts";
 
 /** Options of {@link openWal}. The caller must have locked the data folder. */
@@ -129,6 +132,10 @@ class SharedWal implements Wal {
   readonly #shared: SharedLog;
   readonly #cache: EntryCache;
   readonly #recovery: Recovery;
+  /** Where the units of each segment end, except in the current one. */
+  readonly #ends: Map<number, number>;
+  /** This segment is damaged, so it must go, and all older ones before it. */
+  #retiredTo = 0;
   #isClosed = false;
   /** Callback of the `close` in progress; `null` if there is none. */
   #onClosed: Done | null = null;
@@ -138,6 +145,7 @@ class SharedWal implements Wal {
     const onFailed = (error: QuorateError): void => this.#fail(error);
     this.#options = options;
     this.#recovery = recovery;
+    this.#ends = new Map(recovery.ends);
     this.#segments = new OpenSegments(recovery.segments);
     this.#cache = new EntryCache(limits.cacheBytesMax);
     const current = recovery.segments.at(-1)!;
@@ -148,6 +156,7 @@ class SharedWal implements Wal {
       limits,
       spares: recovery.spares,
       numberLast: recovery.spares.at(-1)?.number ?? current.number,
+      isDamaged: (segment) => segment <= this.#retiredTo || this.#wasDamagedAtStart(segment),
       onReady: () => this.#commit.segmentSupplyChanged(),
       onFailed,
     });
@@ -160,7 +169,12 @@ class SharedWal implements Wal {
       position: recovery.position,
       unit: recovery.lastUnitNumber,
       oldestSegment: () => this.#segments.oldest,
-      onRolled: (segment) => this.#segmentStarted(segment),
+      lastWrites: recovery.lastWrites ?? new LastWrites(logSectorOf(current.number, recovery.position)),
+      isShared: () => this.#parts.size > 1,
+      onRolled: (segment, previous, previousEnd) => {
+        this.#ends.set(previous.number, previousEnd);
+        this.#segmentStarted(segment);
+      },
       onFailed,
     });
     this.#trimmer = new Trimmer({
@@ -168,7 +182,10 @@ class SharedWal implements Wal {
       segments: this.#segments,
       parts: this.#parts,
       recordOldestSegment: (recorded) => this.#commit.recordOldestSegment(recorded),
-      recycle: (segment, done) => this.#supply.recycle(segment, done),
+      recycle: (segment, done) => {
+        this.#ends.delete(segment.number);
+        this.#supply.recycle(segment, done);
+      },
       onFailed,
     });
     this.#shared = {
@@ -211,6 +228,35 @@ class SharedWal implements Wal {
 
   freeOldestSegment(): void {
     this.#trimmer.freeOldest();
+  }
+
+  beginScrub(report: (fault: WalFault) => void): Scrub {
+    const { current, position } = this.#commit;
+    const written: WrittenSegment[] = [];
+    for (const segment of this.#segments.values()) {
+      const { number } = segment;
+      if (this.#wasDamagedAtStart(number)) this.#retire(number);
+      if (number <= this.#retiredTo) continue;
+      written.push({ segment, end: segment === current ? position : this.#ends.get(number)! });
+    }
+    return new LogScrub(this.#segments, written, (number, fault) => {
+      if (this.#isClosed) return;
+      report(fault);
+      this.#retire(number);
+    });
+  }
+
+  get hasDamagedSegment(): boolean {
+    return this.#segments.oldest <= this.#retiredTo;
+  }
+
+  #retire(segment: number): void {
+    this.#retiredTo = Math.max(this.#retiredTo, segment);
+    if (segment === this.#commit.current.number) this.#commit.leaveCurrent();
+  }
+
+  #wasDamagedAtStart(segment: number): boolean {
+    return this.#recovery.faults.some(({ file }) => file === segmentPath(segment));
   }
 
   afterWrite(written: () => void): boolean {

@@ -2,7 +2,7 @@ import { type Clock, Knob } from "@quorate/base";
 import type { GroupReplica } from "../../replica/group-replica.ts";
 
 /** Each snapshot is read once in this time: a week. */
-const PERIOD_MS = new Knob("rows.scrubMs", 7 * 24 * 3_600_000);
+export const SCRUB_PERIOD_MS: Knob = new Knob("rows.scrubMs", 7 * 24 * 3_600_000);
 /** A node that is restarted every day checks a snapshot all the same, and rounds of many groups do not drift. */
 const PAUSE_MS_MAX = 6 * 3_600_000;
 
@@ -33,7 +33,7 @@ export class Scrubber {
   #takeNext(): GroupReplica | undefined {
     const { size } = this.#replicas;
     const nowMs = this.#clock.nowMs();
-    if (size === 0 || nowMs - this.#lastMs < Math.min(PAUSE_MS_MAX, PERIOD_MS.value / size)) return undefined;
+    if (size === 0 || nowMs - this.#lastMs < Math.min(PAUSE_MS_MAX, SCRUB_PERIOD_MS.value / size)) return undefined;
     this.#lastMs = nowMs;
     return [...this.#replicas.values()][this.#turn++ % size];
   }

@@ -9,6 +9,7 @@ import type { Wal } from "../../wal/group-log.ts";
 import type { DiskSpace } from "./disk-space.ts";
 import { Eviction, markSaved } from "./eviction.ts";
 import { limitHistories, type ShortenHistory } from "./history-limit.ts";
+import { LogScrubber } from "./log-scrubber.ts";
 import { OldestSegment } from "./oldest-segment.ts";
 import {
   fitsInMemory,
@@ -79,6 +80,7 @@ export class Upkeep {
   readonly #context: UpkeepContext;
   readonly #eviction = new Eviction();
   readonly #oldestSegment: OldestSegment;
+  readonly #logScrubber: LogScrubber;
   #pressure: Pressure = {
     hasSpareMemory: false,
     isSavingBehind: false,
@@ -102,6 +104,7 @@ export class Upkeep {
   constructor(context: UpkeepContext) {
     const { options, wal, replicas } = context;
     this.#context = context;
+    this.#logScrubber = new LogScrubber(options.clock, wal, (fault) => context.nodeStore.snapshots.faults.push(fault));
     this.#oldestSegment = new OldestSegment(
       wal,
       (group) => replicas.get(group)?.failure === null,
@@ -133,6 +136,7 @@ export class Upkeep {
   tick(): void {
     const nowMs = this.#context.options.clock.nowMs();
     this.#checkFullDisk(nowMs);
+    this.#logScrubber.tick();
     this.#checkLog(nowMs);
     if (nowMs >= this.#nextSecondMs) this.#checkGroups(nowMs);
     if (nowMs >= this.#nextRoundMs) this.#checkMemory(nowMs);
@@ -153,7 +157,8 @@ export class Upkeep {
     const { options, wal, space, replicas } = this.#context;
     // With a target below the cost, a large state would be written again and again to remove a little of the log.
     const isOverTarget = wal.bytes > options.limits.logBytesMax && wal.bytes > this.checkpointCost;
-    if (!isOverTarget && !wal.isDiskFull && !space.isLogTooLong) return this.#oldestSegment.logIsShort(nowMs);
+    const mustShrink = isOverTarget || wal.isDiskFull || space.isLogTooLong || wal.hasDamagedSegment;
+    if (!mustShrink) return this.#oldestSegment.logIsShort(nowMs);
     const pinningGroups = wal.findPinningGroups();
     if (pinningGroups.length === 0) return;
     this.#oldestSegment.logIsLong(pinningGroups, nowMs);

@@ -1,0 +1,57 @@
+import type { Removal } from "./removal.ts";
+import { removal } from "./rows.ts";
+
+const SCHEDULES = "test/paxos/lost-promises.slow.test.ts";
+const FILES = "test/model/files.test.ts";
+const LOG = "test/log/wal/damage-model.slow.test.ts";
+const VOTE_RECOVERY = "paxos/src/acceptor/vote-recovery.ts";
+
+/** Removals of the rules for a damaged log. A random model must find each. */
+export const DAMAGE: readonly Removal[] = [
+  removal(5, "a node regains its vote before it has learned what its lost votes chose", SCHEDULES, [
+    VOTE_RECOVERY,
+    "survey.bound >= 0 && learner.chosenTo >= survey.bound",
+    "survey.bound >= 0",
+  ]),
+  removal(5, "a node regains its vote after the first survey", SCHEDULES, [
+    VOTE_RECOVERY,
+    "if (this.lostBallotMax !== null) return",
+    "if (survey.number > 0) return",
+  ]),
+  removal(5, "a node regains its vote without a new promise", SCHEDULES, [
+    VOTE_RECOVERY,
+    "acceptor.regainVote(this.highestPromised)",
+    "acceptor.regainVote(NO_BALLOT)",
+  ]),
+  removal(5, "the answers of a majority end a survey", SCHEDULES, [
+    VOTE_RECOVERY,
+    "if (silent.length > 0)",
+    "if (!quorum.isPrepareQuorum(survey.answered))",
+  ]),
+  removal(58, "the log is not scrubbed", FILES, [
+    "log/src/host/upkeep/upkeep.ts",
+    "this.#logScrubber.tick();",
+    "void this.#logScrubber;",
+  ]),
+  removal(58, "a damaged segment stays while the log writes to it", LOG, [
+    "log/src/wal/wal.ts",
+    "segment === this.#commit.current.number",
+    "segment > this.#commit.current.number",
+  ]),
+  removal(59, "the log writes no witnesses", FILES, ["log/src/wal/wal.ts", "this.#parts.size > 1", "false"]),
+  removal(59, "a witness clears a group whose last record is in the first lost sector", LOG, [
+    "log/src/wal/group-facts.ts",
+    "last.sector >= doubt.fromSector",
+    "last.sector > doubt.fromSector",
+  ]),
+  removal(59, "a witness clears groups of damage that is older than it knows", LOG, [
+    "log/src/wal/group-facts.ts",
+    "fromSector > doubt.fromSector",
+    "fromSector < 0",
+  ]),
+  removal(59, "a process testifies to a log that it could not read", LOG, [
+    "log/src/wal/recovery.ts",
+    "this.#groups.faults.length === 0 ? this.#groups.lastWrites : null",
+    "this.#groups.lastWrites",
+  ]),
+];
