@@ -42,7 +42,10 @@ function start(node: 1 | 2, settings: object = {}) {
     host: {
       leaders: () => new Map(world.hasLeader ? [[MAIN_GROUP, 1]] : []),
       status: () => ({ silences: known.silences }),
-      timelines: { yieldTo: (number: number) => known.actions.push(`yield to ${number}`) },
+      timelines: {
+        current: { number: 1, isOpen: true },
+        yieldTo: (number: number) => known.actions.push(`yield to ${number}`),
+      },
     },
     pauseMs: () => 500,
     changeCatalog: async ({ kind, id }) => known.actions.push(`${kind} ${id}`),
@@ -188,6 +191,14 @@ test("a node stops for a newer timeline at the arbiter that is open, or accepts 
     await pass(1);
     assert.deepEqual(known.actions, actions);
   }
+});
+
+test("a node reads the catalog's arbiter while the members of its new timeline name none (standby rule 20)", async () => {
+  const { known, state, pass } = start(1, { arbiter: "arbiter:7401" });
+  Object.assign(state.membership.members, { standby: undefined, timeline: 1 });
+  known.record.timeline = { number: 2 };
+  await pass(1);
+  assert.deepEqual(known.actions, ["yield to 2"]);
 });
 
 test("only the open leader adopts a new record, and only of the arbiter in the settings (standby rule 3)", async () => {

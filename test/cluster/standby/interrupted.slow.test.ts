@@ -138,7 +138,7 @@ test("a failover is not replaced by itself after the other site has taken over",
   await assert.rejects(sites.connect(two).kv.put("second primary", ""), { code: "NO_LEADER" });
 });
 
-test("the arbiter learns of a replacement once it is open, in a form that every release reads", async (t) => {
+test("the arbiter learns of a replacement that opens, in a form that every release reads", async (t) => {
   const { sites, world, west, command } = await startUntil(t, "detached");
   west[2]!.losePower();
   assert.equal((await command).timeline, 2);
@@ -159,4 +159,14 @@ test("a node stops if the failover that it wanted to replace has opened without 
   await late.assembled.standby.topics[STANDBY_TOPICS.detach]!(decisionCodec.encode(second));
   mend();
   await world.until(() => sites.superseded.has(late), 20_000);
+});
+
+test("a replacement whose arbiter falls silent before the claim opens only by force, and loses nothing", async (t) => {
+  const { sites, world, west, ledger, command } = await startUntil(t, "detached");
+  west[2]!.losePower();
+  await world.until(() => west[0]!.assembled.host!.timelines!.current.number === 2);
+  world.cut(west, sites.arbiter);
+  assert.match((await command).message, /the arbiter .* does not answer.* --force/);
+  assert.deepEqual((await failOver(sites, { isForced: true })).losses, []);
+  await assertNothingLost(sites, ledger);
 });

@@ -65,11 +65,14 @@ for (const fate of ["empty", "from a backup"]) {
     world.cut(east, west);
     const mend = world.cut(east, sites.arbiter);
     assert.deepEqual((await failOver(sites, { isForced: true })).losses, []);
+    const mendWest = world.cut(west, sites.arbiter);
     if (fate === "empty") sites.arbiter[0]!.wipe();
     await (fate === "empty" ? sites.arbiter[0]!.start() : restore(arbiterCluster!, backup));
     mend();
     await assert.rejects(client.kv.put("after", "", { timeoutMs: 15_000 }), { code: "DEADLINE" });
     assert.match(`${east[0]!.assembled.status().standbyProblem}`, /has lost its data/);
+    mendWest();
+    await world.until(() => sites.superseded.has(east[0]!), 20_000);
   });
 }
 

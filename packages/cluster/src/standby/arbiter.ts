@@ -3,6 +3,7 @@ import { nameArbiter } from "@quorate/catalog";
 import { operation } from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
 import { FIRST_TIMELINE, isSameTimeline } from "@quorate/log";
+import { must } from "@quorate/paxos";
 import { type Quorate, voidFromOf } from "@quorate/sdk";
 import { type ArbiterRecord, arbiterRecordCodec, type GroupMark, type TimelineId } from "./messages.ts";
 
@@ -91,12 +92,15 @@ export class Arbiter {
     throw new QuorateError("OVERLOADED", "not-applied", `other nodes keep changing the key ${this.#name}`);
   }
 
-  /** Returns the lock of a site if it is free. Safety does not depend on it, so it has no delay. */
-  async tryLock(site: string): Promise<HeldLock | null> {
-    const { lock } = this.#quorate;
-    const name = `${this.#name}/${site}`;
-    const { occupantCount } = await lock.describe(name, TIME_LIMIT);
-    return occupantCount > 0 ? null : lock.tryAcquire(name, { ...TIME_LIMIT, delayMs: 0 });
+  /** Returns the lock of a site or a timeline if it is free. It only shows who is alive, so it has no delay. */
+  async tryLock(name: string): Promise<HeldLock | null> {
+    if (await this.isLocked(name)) return null;
+    return this.#quorate.lock.tryAcquire(`${this.#name}/${name}`, { ...TIME_LIMIT, delayMs: 0 });
+  }
+
+  async isLocked(name: string): Promise<boolean> {
+    const { occupantCount } = await this.#quorate.lock.describe(`${this.#name}/${name}`, TIME_LIMIT);
+    return occupantCount > 0;
   }
 
   close(): Promise<void> {
@@ -149,6 +153,16 @@ export class Arbiter {
     const id = `${this.#node}-${Math.floor(this.#clock.wallMs()).toString(36)}`;
     return { id, voidFrom: 0, timeline: FIRST_TIMELINE, decision: null, marks: [] };
   }
+}
+
+export async function release(held: HeldLock): Promise<void> {
+  if (!held.signal.aborted) await held.release();
+}
+
+/** Returns `record` with a timeline that opens, or is open. Nodes of older ones stop when they read it. */
+export function withTimeline(record: ArbiterRecord, { number, id }: TimelineId): ArbiterRecord {
+  must(number >= record.timeline.number, "the timeline at the arbiter never goes back");
+  return { ...record, timeline: { number, id }, decision: null, marks: [] };
 }
 
 /** Returns `record` with those of `marks` that it may take (standby rule 3); null if there are none. */

@@ -1,9 +1,26 @@
+/**
+ * Decides on a failover to this node's site, for an operator or automatically (standby rules 6, 15 and 16).
+ *
+ * 1. Survey the site: the timeline of each node, and what its replicas have. The newest logs are the base.
+ * 2. Read the arbiter's record, which has the marks and shows a failover of the other site.
+ * 3. Continue an unfinished failover if it can still open. Otherwise draft a decision, which lists the unfinished ones.
+ * 4. Judge the draft by the surveys. A dry run, or a loss without consent, ends here and has changed nothing.
+ * 5. Store a first failover at the arbiter by compare-and-set; a conflict repeats steps 3 and 4. A replacement is
+ *    recorded later, by its claim.
+ * 6. Hand the decision to `NodeFailover`. It judges again by durable reports, because surveys can be stale.
+ *
+ * Invariants:
+ * - The participants are a majority of the site, and include this node. So any two decisions of a site share a node.
+ * - A new number is above the base, the arbiter's timeline and each listed failover.
+ * - Only a decision that the arbiter stores has marks, because only that write keeps them from changing.
+ */
 import { nameNodes, QuorateError } from "@quorate/base";
 import { addressesOfArbiter, type CatalogState, isSameDisk, PARTICIPANTS_MAX } from "@quorate/catalog";
 import { pause } from "@quorate/client";
 import { isSameTimeline } from "@quorate/log";
 import { must } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
+import { explainOvertaken, judgeClaim } from "./claim.ts";
 import { refusal, type StandbyContext } from "./context.ts";
 import { findOldestTimeline, listEarlier } from "./earlier-failovers.ts";
 import { type GroupVerdict, judge, limitParticipants, mayOpen } from "./judge.ts";
@@ -109,6 +126,7 @@ export async function replaceFailover(
   const request = { acceptsLoss: false, isForced: false, isDryRun: false, lockPauseMs };
   const { decision, verdicts, isNew } = await decide(context, site, request);
   if (!isNew) return;
+  if (decision.isRetry && decision.earlier !== undefined) throw refusal(explainOvertaken(site.site));
   const loss = verdicts.find(({ needsConsent }) => needsConsent);
   if (loss !== undefined)
     throw refusal(
@@ -133,8 +151,8 @@ async function decide(context: StandbyContext, site: SiteSurvey, request: Failov
   const change = (record: ArbiterRecord | null): ArbiterRecord | null => {
     proposal = propose(context, site, request, record === null ? "" : context.arbiter(arbiter).nameOf(record), record);
     const { decision, verdicts, isNew } = proposal;
+    if (isNew) checkDecision(decision, context.node, site, record);
     if (record === null || !isNew || decision.earlier !== undefined || !mayBegin(verdicts, request)) return null;
-    must(decision.number > record.timeline.number, "a failover raises the timeline at the arbiter");
     return { ...record, timeline: timelineOf(decision), decision, marks: [] };
   };
   const wasForced = unfinished && [unfinished, ...(unfinished.earlier ?? [])].every((each) => each.arbiter === "");
@@ -143,6 +161,18 @@ async function decide(context: StandbyContext, site: SiteSurvey, request: Failov
     change(null);
   else await context.arbiter(arbiter).update(change);
   return proposal!;
+}
+
+function checkDecision(decision: Decision, self: number, { size }: SiteSurvey, record: ArbiterRecord | null): void {
+  const { number, base, participants, earlier, marks } = decision;
+  const hasSelf = participants.some(({ node }) => node === self);
+  must(hasSelf && 2 * participants.length > size, "a majority of the site takes part, with the node that decides");
+  const known = [base, record?.timeline ?? base, ...(earlier ?? [])];
+  must(
+    known.every((timeline) => timeline.number < number),
+    "a failover has a higher number than all that it knows",
+  );
+  must(marks.length === 0 || (record !== null && earlier === undefined), "only a stored decision has marks");
 }
 
 async function isAnswering(
@@ -214,7 +244,8 @@ function propose(
   const { site, catalog, size, surveys, failures, base } = siteSurvey;
   const recorded = record !== null && record.timeline.number > base.number ? record.decision : null;
   const unfinished = findUnfinished(siteSurvey, recorded);
-  const continued = unfinished === undefined ? null : continueDecision(context, unfinished, siteSurvey, request);
+  const isViable = unfinished !== undefined && !isBlocked(unfinished, base, record, request);
+  const continued = isViable ? continueDecision(context, unfinished, siteSurvey, request) : null;
   if (continued !== null) return continued;
   const earlier =
     unfinished !== undefined && surveys.every(({ opened }) => opened !== undefined)
@@ -253,6 +284,18 @@ function propose(
   const verdicts = judge(decision, nodes);
   if (unfinished === undefined && !isOtherTimeline) refuseNeedless(context, siteSurvey, request, verdicts);
   return { decision, verdicts, isNew: true };
+}
+
+/** Whether `decision` cannot claim its timeline, but a new one could (standby rule 19). */
+function isBlocked(
+  decision: Decision,
+  base: TimelineId,
+  record: ArbiterRecord | null,
+  { isForced }: FailoverRequest,
+): boolean {
+  if (decision.earlier === undefined || decision.number === base.number) return false;
+  const verdict = judgeClaim(decision, record);
+  return verdict === "overtaken" || (verdict === "unknown" && isForced);
 }
 
 /** Returns null if a participant of `decision` is missing, or has entered another timeline. */

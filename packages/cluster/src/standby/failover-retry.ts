@@ -1,7 +1,6 @@
 import type { Duty } from "../runtime/duty.ts";
 import type { StandbyContext } from "./context.ts";
 import { replaceFailover } from "./decide.ts";
-import type { ArbiterRecord, TimelineId } from "./messages.ts";
 import type { NodeFailover } from "./node-failover.ts";
 
 /** A participant that restarts within this time stays one. Whoever is left out needs an empty folder. */
@@ -17,8 +16,6 @@ export class FailoverRetry {
   readonly #failover: NodeFailover;
   /** Null while this node waits for no failover. */
   #wait: { readonly timeline: number; readonly sinceMs: number } | null = null;
-  /** The last timeline that this process has told the arbiter of. */
-  #toldOf = 0;
 
   constructor(context: StandbyContext, failover: NodeFailover) {
     this.#context = context;
@@ -30,8 +27,6 @@ export class FailoverRetry {
   async #round(): Promise<void> {
     const { node, clock } = this.#context;
     const { timeline, detached } = this.#failover;
-    if (timeline.isOpen && timeline.number > this.#toldOf && detached?.decision.earlier !== undefined)
-      this.duty.spawn("arbiter", () => this.#tellArbiter(timeline));
     if (detached === null || (timeline.isOpen && !this.#hasGroupBefore(timeline.number))) {
       this.#wait = null;
       return;
@@ -40,15 +35,6 @@ export class FailoverRetry {
     const rank = detached.decision.participants.findIndex((each) => each.node === node);
     if (clock.nowMs() - this.#wait.sinceMs >= STALLED_MS + rank * STAGGER_MS)
       await replaceFailover(this.#context, this.#failover, detached.decision.lockPauseMs);
-  }
-
-  /** Stops the old primary, and gives any later failover a higher number. */
-  async #tellArbiter({ number, id }: TimelineId): Promise<void> {
-    const { arbiter = "" } = (await this.#context.readCatalog()).standby ?? {};
-    const raise = (record: ArbiterRecord): ArbiterRecord | null =>
-      record.timeline.number < number ? { ...record, timeline: { number, id }, decision: null, marks: [] } : null;
-    if (arbiter !== "") await this.#context.arbiter(arbiter).update(raise);
-    this.#toldOf = number;
   }
 
   /** Whether a group has neither a leader nor the members of `timeline`. */

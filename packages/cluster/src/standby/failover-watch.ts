@@ -5,10 +5,11 @@ import type { Replica } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { unlessBug } from "../runtime/bugs.ts";
 import type { Duty } from "../runtime/duty.ts";
-import type { Arbiter } from "./arbiter.ts";
+import { type Arbiter, release } from "./arbiter.ts";
 import { refusal, silenceOf, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
 import type { NodeFailover } from "./node-failover.ts";
+import { TimelineKeeper } from "./timeline-keeper.ts";
 
 /** A voter keeps the lock for this long without a leader, so that an election does not free it. */
 const LEADERLESS_MS_MAX = 3_000;
@@ -28,16 +29,20 @@ export class FailoverWatch {
   readonly duty: Duty;
   readonly #context: StandbyContext;
   readonly #failover: NodeFailover;
+  readonly #keeper: TimelineKeeper;
   /** The lock of this node's site. */
   #lock: { readonly held: HeldLock; readonly arbiter: Arbiter } | null = null;
   /** For each group without a leader, when it last had one. */
   #ledMs: ReadonlyMap<number, number> = new Map();
   #tickMs: number;
   #checkMs = -Infinity;
+  /** Spares a cluster that has removed its standby a read of the catalog in each round. */
+  #timelineWithoutArbiter = 0;
 
   constructor(context: StandbyContext, failover: NodeFailover) {
     this.#context = context;
     this.#failover = failover;
+    this.#keeper = new TimelineKeeper(context);
     this.#tickMs = context.clock.nowMs();
     const onProblem = (problem: string): void => context.warn("failover-impossible", problem);
     this.duty = context.duty("failover watch", { round: () => this.#round(), onProblem });
@@ -46,7 +51,7 @@ export class FailoverWatch {
   /** Keeps the time without a leader even while the arbiter is slow. */
   #round(): number {
     const { main, host, clock, replicas } = this.#context;
-    const { role, leader, membership } = main.state();
+    const { role, leader } = main.state();
     const isVoter = role === "leader" || role === "follower";
     const led = new Set(host.leaders().keys());
     // A leader that waits for the standby is not open, so only its voters know of it.
@@ -54,15 +59,32 @@ export class FailoverWatch {
     const leaderless = replicas().filter(({ group }) => !led.has(group));
     this.#ledMs = new Map(leaderless.map(({ group }) => [group, this.#ledMs.get(group) ?? this.#tickMs]));
     this.#tickMs = clock.nowMs();
-    const name = this.#failover.timeline.isOpen ? (membership.members.standby?.arbiter ?? "") : "";
-    this.duty.spawn("arbiter", () => this.#act(name, isVoter));
+    this.duty.spawn("arbiter", () => this.#act(isVoter));
     return this.#context.pauseMs();
   }
 
-  async #act(name: string, isVoter: boolean): Promise<void> {
+  /** Returns null while the node pauses, or if the cluster has no arbiter. */
+  async #findArbiter(): Promise<Arbiter | null> {
+    const { main, replicas, readCatalog } = this.#context;
+    const { isOpen, number, takeover } = this.#failover.timeline;
+    if (!isOpen) return null;
+    const { standby } = main.state().membership.members;
+    if (standby !== undefined) return standby.arbiter === "" ? null : this.#context.arbiter(standby.arbiter);
+    // The first members of a timeline name no arbiter, and serve before the controller adds it (standby rule 20).
+    const tookPart = takeover !== null && this.#failover.detached !== null;
+    if (!tookPart || this.#timelineWithoutArbiter === number) return null;
+    if (replicas().every((replica) => replica.state().membership.members.timeline !== number)) return null;
+    const { arbiter = "" } = (await readCatalog()).standby ?? {};
+    if (arbiter !== "") return this.#context.arbiter(arbiter);
+    this.#timelineWithoutArbiter = number;
+    return null;
+  }
+
+  async #act(isVoter: boolean): Promise<void> {
     const { node, main, clock, readCatalog, replicas } = this.#context;
-    if (name === "") return this.#unlock();
-    const arbiter = this.#context.arbiter(name);
+    const arbiter = await this.#findArbiter();
+    await this.#keeper.releaseStaleLock(arbiter);
+    if (arbiter === null) return this.#unlock();
     const { nodes, standby: settings } = await readCatalog();
     const siteOf = (id: number): string | undefined =>
       nodes.find((each) => each.node === id && each.state !== "removed")?.site;
@@ -79,7 +101,7 @@ export class FailoverWatch {
       const held = await this.#use(arbiter, arbiter.tryLock(site));
       this.#lock = held === null ? null : { held, arbiter };
     }
-    if (isCheckDue) await this.#checkRecord(arbiter, settings);
+    if (isCheckDue || this.#keeper.lacksLock) await this.#checkRecord(arbiter, settings);
     // In mode `performance`, a failover may always lose writes, which only an operator can accept.
     const { failoverAfterMs, mode, primary, standby } = settings;
     if (failoverAfterMs === 0 || mode === "performance" || !this.#failover.timeline.isOpen) return;
@@ -102,8 +124,8 @@ export class FailoverWatch {
   }
 
   /**
-   * Joins a decision whose maker has crashed, stops a node that was replaced (standby rule 11), and lets the cluster
-   * adopt a new record (standby rule 3).
+   * Joins a decision whose maker has crashed, stops a node that was replaced (standby rule 11), brings the record
+   * up to date (rules 20 and 21), and lets the cluster adopt a new one (rule 3).
    */
   async #checkRecord(arbiter: Arbiter, settings: StandbySettings): Promise<void> {
     const { node, host, main, clock, changeCatalog } = this.#context;
@@ -114,7 +136,10 @@ export class FailoverWatch {
       // Marks replace the decision once it is open. A decision without a loss may never open, and this node may then
       // have the only copy. It need not stop for that one: rule 1 keeps it from serving.
       else if (decision === null || decision.acceptsLoss) host.timelines!.yieldTo(timeline.number);
-    } else if (main.state().openBallot !== 0 && settings.arbiter === arbiter.addresses && settings.arbiterId !== id)
+      return;
+    }
+    await this.#use(arbiter, this.#keeper.reconcile(arbiter, timeline));
+    if (main.state().openBallot !== 0 && settings.arbiter === arbiter.addresses && settings.arbiterId !== id)
       await changeCatalog({ kind: "adopt-arbiter", id });
   }
 
@@ -134,8 +159,4 @@ export class FailoverWatch {
       throw new QuorateError(code, outcome, `the arbiter ${addresses} does not answer: ${message}`);
     });
   }
-}
-
-async function release(held: HeldLock): Promise<void> {
-  if (!held.signal.aborted) await held.release();
 }

@@ -1,8 +1,27 @@
+/**
+ * Takes this node through a failover that has been decided (standby rules 7 to 9, and 19).
+ *
+ * 1. Detach: the node stores the decision in its identity, which pauses its replicas.
+ * 2. Report: once their state is durable, it stores what they have.
+ * 3. Collect: it sends the decision to all participants, until each answers with its report.
+ * 4. Judge: the reports give each group's voters and losses. A loss waits for an operator's consent.
+ * 5. Claim: if the failover replaces another one, the node makes it the arbiter's timeline.
+ * 6. Open: it stores the verdicts, and its replicas elect leaders.
+ *
+ * A restart continues after the last stored step. A later decision can arrive at any `await`, and begins at step 1.
+ *
+ * Invariants:
+ * - The timeline's number never falls, and the node enters at most one timeline per number.
+ * - A stored report never changes, so all participants reach the same verdicts.
+ * - The node opens a timeline only after it has reported in it, and an open timeline never changes.
+ * - Every group has a voter, and every voter is a participant.
+ */
 import { nameNodes, QuorateError } from "@quorate/base";
 import { isSameDisk } from "@quorate/catalog";
 import { isSameTimeline, type Timeline } from "@quorate/log";
 import { must } from "@quorate/paxos";
 import { type Duty, IDLE } from "../runtime/duty.ts";
+import { claimTimeline } from "./claim.ts";
 import { refusal, silenceOf, type StandbyContext } from "./context.ts";
 import { type GroupVerdict, judge, mayOpen } from "./judge.ts";
 import {
@@ -22,7 +41,6 @@ const BACKOFF = { firstMs: 20, mostMs: 500 };
 /** For this long after it could not store a step, a node counts as missing, so that the others go on without it. */
 const UNFIT_MS = 2_000;
 
-/** This node's part in a failover: it detaches, reports what it has, and opens (standby rules 7 to 9). */
 export class NodeFailover {
   /** Continues the failover, if there is one, until its timeline is open. */
   readonly duty: Duty;
@@ -141,9 +159,11 @@ export class NodeFailover {
       const read = await this.#readHoldings();
       if (!read.isSettled) return "its replicas have not come to rest";
       // The report must be durable: after a restart, the others may have judged by it.
-      await this.#change((timeline, detached) =>
-        isCurrent(timeline) ? withNotes(timeline, { ...detached!, holdings: read.holdings }) : null,
-      );
+      await this.#change((timeline, detached) => {
+        if (!isCurrent(timeline)) return null;
+        must(detached!.holdings === null, "a stored report never changes");
+        return withNotes(timeline, { ...detached!, holdings: read.holdings });
+      });
       return "";
     }
     const verdicts = await this.collect(decision);
@@ -157,6 +177,14 @@ export class NodeFailover {
       verdicts.every(({ voters }) => voters.length > 0),
       "every group has a voter after a failover",
     );
+    must(
+      verdicts.every(({ voters }) =>
+        voters.every((voter) => decision.participants.some((each) => isSameDisk(each, voter))),
+      ),
+      "only participants are voters after a failover",
+    );
+    const obstacle = decision.earlier === undefined ? "" : await claimTimeline(this.#context, decision);
+    if (obstacle !== "") return obstacle;
     const start = { revision: decision.revision, isLossy, lockPauseMs: decision.lockPauseMs };
     const groups = verdicts.map(({ group, voters, end, lacksStandby, emptyAt }) => ({
       group,
@@ -205,6 +233,7 @@ export class NodeFailover {
       const isUnfinished = isSameTimeline(next, this.timeline) && !this.timeline.isOpen;
       must(isUnfinished || next.number > this.timeline.number, "a node neither changes an open timeline nor goes back");
       must(isUnfinished || !next.isOpen, "a node detaches before it opens a timeline");
+      must(!next.isOpen || this.detached!.holdings !== null, "a node reports before it opens a timeline");
       return new Promise<void>((resolve, reject) =>
         this.#context.host.timelines!.enter(next, (error) => {
           this.#failure = error === null ? null : { error, atMs: this.#context.clock.nowMs() };
