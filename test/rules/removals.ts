@@ -7,6 +7,7 @@ import { IDLE_GROUPS } from "./idle-groups.ts";
 import type { Removal } from "./removal.ts";
 import { ROWS } from "./rows.ts";
 import { SESSIONS } from "./sessions.ts";
+import { STANDBY } from "./standby.ts";
 
 /** All removals, sorted by rule. */
 export const REMOVALS: readonly Removal[] = [
@@ -15,6 +16,7 @@ export const REMOVALS: readonly Removal[] = [
   ...IDLE_GROUPS,
   ...FAULTY_MACHINES,
   ...ROWS,
+  ...STANDBY,
   ...BIRTH,
   ...DAMAGE,
   ...BEHIND,

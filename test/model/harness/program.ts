@@ -30,6 +30,8 @@ export interface ProgramShape {
   readonly commands: Commands;
   /** The default is 160. */
   readonly stepsMax?: number;
+  /** The default is 0. No failure shrinks below it. */
+  readonly stepsMin?: number;
   /** The sizes of the cluster. By default, one run of four has three nodes, and the others one. */
   readonly nodes?: readonly number[];
   /** Whether the programs have no faults. */
@@ -61,13 +63,13 @@ export const FAULTS: Commands = {
 };
 
 export function programsOf(shape: ProgramShape) {
-  const { commands, stepsMax = 160, nodes = [1, 1, 1, 3], limits = {}, isCalm = false } = shape;
+  const { commands, stepsMin = 0, stepsMax = 160, nodes = [1, 1, 1, 3], limits = {}, isCalm = false } = shape;
   const step = fc.oneof(
     { weight: 100 - FAULT_SHARE, arbitrary: stepsOf(commands) },
     { weight: isCalm ? 0 : FAULT_SHARE, arbitrary: stepsOf(FAULTS) },
   );
   return fc.record<Program>({
-    steps: fc.array(step, { maxLength: stepsMax, size: "max" }),
+    steps: fc.array(step, { minLength: stepsMin, maxLength: stepsMax, size: "max" }),
     limits: limitsOf({ ...Object.fromEntries(ALL_LOW_VALUES), ...SESSION_LIMITS, ...limits }),
     nodes: fc.constantFrom(...nodes),
     callers: fc.integer({ min: 1, max: CALLERS_MAX }),

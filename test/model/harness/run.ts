@@ -53,7 +53,17 @@ export interface Model {
   end(): Promise<void> | void;
 }
 
+/** A cluster with its surroundings, such as a second site and an arbiter. */
+interface Layout {
+  readonly cluster: VirtualCluster;
+  start(): Promise<unknown>;
+}
+
 export interface Component {
+  /** The default is true. A twin follows one log, so it cannot judge a group whose log forks in a failover. */
+  readonly hasTwins?: boolean;
+  /** Replaces the plain cluster. */
+  layout?(world: VirtualWorld, nodes: number): Layout;
   /** Called before the nodes start, to configure them. `start` gets the result. */
   prepare?(run: Run): unknown;
   start(run: Run, prepared: unknown): Model | Promise<Model>;
@@ -76,6 +86,7 @@ const LIMIT_MS = 600_000;
 export class Run {
   readonly world: VirtualWorld;
   readonly cluster: VirtualCluster;
+  readonly layout: Layout | undefined;
   /** Whether only one step runs at a time. The answers must then not depend on limits, faults or delays. */
   readonly isSerial: boolean;
   /** Whether the program has any fault. Without one, a model can demand tight times. */
@@ -107,7 +118,9 @@ export class Run {
     this.hit = conditions.beginRun();
     this.world = new VirtualWorld({ seed: program.seed, limitMs: LIMIT_MS });
     this.world.lowLimits = program.limits;
-    this.cluster = new VirtualCluster(this.world, { nodes: program.nodes, ...component.cluster });
+    this.layout = component.layout?.(this.world, program.nodes);
+    this.cluster =
+      this.layout?.cluster ?? new VirtualCluster(this.world, { nodes: program.nodes, ...component.cluster });
   }
 
   /** Returns the answers of the commands, in the order of the steps. */
@@ -153,9 +166,9 @@ export class Run {
   async #runSteps(): Promise<void> {
     const { callers, steps } = this.#program;
     const prepared = this.#component.prepare?.(this);
-    this.#addTwins();
+    if (this.#component.hasTwins !== false) this.#addTwins();
     if (this.#component.agesMs !== undefined) await this.#ageGroups(this.#component.agesMs);
-    await this.cluster.start();
+    await (this.layout ?? this.cluster).start();
     while (this.callers.length < callers) this.callers.push(new Caller(this.connect()));
     this.#model = await this.#component.start(this, prepared);
     for (const step of steps) {

@@ -1,4 +1,5 @@
 import "./long.ts";
 import "../files.test.ts";
 import "../keyspaces.test.ts";
+import "../standby.test.ts";
 import "../transactions.test.ts";
