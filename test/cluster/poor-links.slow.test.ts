@@ -40,6 +40,38 @@ for (const staysAtOneNode of [false, true]) {
   });
 }
 
+test("when a client returns to the leader, its calls do not overtake the relayed ones", async (t) => {
+  const cluster = await startCluster(t);
+  const { world } = cluster;
+  const client = cluster.connect();
+  const leader = await cluster.leader();
+  await client.kv.put("key", "direct");
+  world.delay(leader, cluster.others(leader), 60);
+  const heal = world.cut(client, leader);
+  await client.kv.put("key", "relayed");
+  heal();
+  const calls = world.record(({ kind, from, frame }) => kind === "request" && from === client && frame.kind === "call");
+  const puts = [];
+  for (; puts.length < 150; await world.sleep(20)) puts.push(client.kv.put("key", "next"));
+  const revisions = (await Promise.all(puts)).map(({ revision }) => revision);
+  assert.ok(
+    revisions.every((revision, index) => index === 0 || revision > revisions[index - 1]),
+    "in order",
+  );
+  assert.ok(calls.packets[0].to !== leader, "the first call is relayed");
+  assert.ok(calls.packets.at(-1).to === leader, "the last one is not");
+});
+
+test("the death of the leader is no reason for a relay", async (t) => {
+  const cluster = await startCluster(t);
+  const client = cluster.connect();
+  await client.kv.put("key", "before");
+  const relayed = cluster.world.record(({ from, frame }) => from === client && frame.passOn === true);
+  (await cluster.leader()).kill();
+  await client.kv.put("key", "after");
+  assert.equal(relayed.packets.length, 0);
+});
+
 test("a client finds the one follower that reaches the leader", async (t) => {
   const cluster = await startCluster(t);
   const leader = await cluster.leader();

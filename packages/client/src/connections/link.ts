@@ -20,6 +20,8 @@ import { RenewalLane } from "./renewal-lane.ts";
 const SENDING_FACTOR = 2;
 /** A command of this size may hold up a slow connection. */
 const LARGE_COMMAND_BYTES = 16 * 1024;
+/** After a leader has stopped, other nodes may still report it for this long. */
+const STALE_REPORT_MS = 1500;
 
 /** Receives the answer to one request, or the events of one watch. */
 export interface ResponseHandler {
@@ -27,6 +29,8 @@ export interface ResponseHandler {
   readonly isWatch?: boolean;
   /** Whether the request is a renewal, or another call that may overtake those of its session (see `RenewalLane`). */
   readonly isUrgent?: boolean;
+  /** Whether the request is a call to the main group that the node may relay. */
+  readonly isRelayedMainCall?: boolean;
   /** Called when a second copy of an urgent call is sent. A refusal then no longer proves that the call was not applied. */
   copied?(): void;
   /**
@@ -136,6 +140,8 @@ export class Link {
    * replica without a leader.
    */
   #failures = 0;
+  /** From this time on, the failures since the last open connection make the node `isUnreachable`. */
+  #unreachableFromMs = Infinity;
   /** When the present connection was opened. */
   openedMs = 0;
   /** When the connection was last found in use. */
@@ -239,8 +245,12 @@ export class Link {
   /** Whether the network seems to keep this client from the node. Other nodes may still reach it. */
   get isUnreachable(): boolean {
     if (this.isOpen) return this.isBypassed && this.isOverdue;
-    if (this.why !== "") return this.clientRefusal === "";
+    if (this.why !== "") return this.clientRefusal === "" && this.#options.clock.nowMs() >= this.#unreachableFromMs;
     return this.state === "dialling" && !this.isDialledWithin(this.#options.limits.hedgeMs);
+  }
+
+  get hasRelayedMainCalls(): boolean {
+    return this.#handlers.values().some((handler) => handler.isRelayedMainCall === true);
   }
 
   /** From this time on, a check finds the connection silent. Infinity if no reply is due. */
@@ -288,6 +298,7 @@ export class Link {
         this.state = "open";
         this.node = hello.node;
         this.why = "";
+        this.#unreachableFromMs = Infinity;
         this.timeline = null;
         this.clusterId = null;
         this.addresses = hello.endpoints;
@@ -597,6 +608,7 @@ export class Link {
     const worked =
       this.state === "open" && nowMs - this.openedMs >= limits.pingMs && this.leaderlessSinceMs === Infinity;
     if (worked) this.#failures = 0;
+    this.#unreachableFromMs = Math.min(this.#unreachableFromMs, this.isUnreachable ? nowMs : nowMs + STALE_REPORT_MS);
     this.#forgetConnection();
     this.why = why;
     this.clientRefusal = code;

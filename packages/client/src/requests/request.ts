@@ -110,6 +110,7 @@ export class Request implements ResponseHandler {
   /** The refusal of the last copy, used in the final error; null if it was not refused. */
   refusal: ErrorFrame | null = null;
   isUrgent = false;
+  isRelayedMainCall = false;
   isOver = false;
   origin: Origin | undefined = undefined;
   /** Null if it passes the windows of the client, as urgent commands do. */
@@ -162,6 +163,7 @@ export class Request implements ResponseHandler {
     if (this.isInternal) this.firstSent ??= this.#owner.leaseTime();
     // A read for one particular node must be answered by that node, so it is not passed on.
     const passOn = this.#owner.passesOn(link) && typeof chooseResponder(this.content) !== "number";
+    this.isRelayedMainCall = passOn && this.content.kind === "call" && this.#owner.group === 1;
     this.#frameId = link.ask((id) => this.#createFrame(id, passOn, minRevision), this);
   }
 

@@ -37,7 +37,7 @@ export function createGroupLinks(group: number, options: GroupLinksOptions): Gro
   const refusals = new Refusals(clock, seed, limits);
   const calls =
     group === 1
-      ? new LeaderSearch({ endpoints, refusals, hedgeMs, staysAtOneNode })
+      ? new LeaderSearch({ clock, endpoints, refusals, hedgeMs, staysAtOneNode })
       : new ReportedLeader({ group, clock, endpoints, refusals, hedgeMs, staysAtOneNode });
   const replicas = new ReplicaChoice({ clock, seed, limits, endpoints, refusals, listLinks: () => calls.listOpen() });
   return { endpoints, refusals, calls, replicas };

@@ -1,3 +1,4 @@
+import type { Clock } from "@quorate/base";
 import type { CallLinks } from "./call-links.ts";
 import type { ErrorFrame } from "../connections/dial.ts";
 import type { Endpoints } from "../connections/endpoints.ts";
@@ -5,8 +6,12 @@ import { TRY_OTHERS_AFTER_MS } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
 import { describeRefusal, type Refusals } from "../requests/refusals.ts";
 
+/** New calls wait for the relayed ones at most `msMax`. If that is not enough, the relay serves for `retryMs` more. */
+const DRAIN = { pollMs: 5, msMax: 1_000, retryMs: 4_000 };
+
 /** Options of a {@link LeaderSearch}. */
 export interface LeaderSearchOptions {
+  readonly clock: Clock;
   readonly endpoints: Endpoints;
   readonly refusals: Refusals;
   /** If a dialled endpoint has not answered within this time, others are tried. */
@@ -21,7 +26,8 @@ export interface LeaderSearchOptions {
  * pause, which grows with each refusal.
  *
  * While the client cannot reach the leader that a replica reports, that replica relays the calls, and
- * the client dials the leader in the background. Once that succeeds, the next refusal leads it there.
+ * the client dials the leader in the background. Once that succeeds, new calls wait for the relayed
+ * ones, which they would otherwise overtake, and then go to the leader.
  *
  * Unlike `ReportedLeader`, this also works with older releases, whose nodes do not report leaders.
  */
@@ -32,6 +38,8 @@ export class LeaderSearch implements CallLinks {
    * tries one replica after the other. The round ends when all were tried, or when one has replied.
    */
   readonly #tried = new Set<Link>();
+  /** The replica that relays the calls, and since when it is no longer needed. */
+  #relay: { readonly link: Link; needlessSinceMs: number } | null = null;
 
   constructor(options: LeaderSearchOptions) {
     this.#options = options;
@@ -42,10 +50,7 @@ export class LeaderSearch implements CallLinks {
     const { endpoints, refusals, hedgeMs } = this.#options;
     if (endpoints.isClosed || refusals.isPaused) return null;
     const { current } = endpoints;
-    if (current.isUsable) {
-      if (!this.#options.staysAtOneNode) this.#redialLeaderOf(current);
-      return current;
-    }
+    if (current.isUsable) return this.#options.staysAtOneNode ? current : this.#chooseFrom(current);
     current.dialIfDue();
     // Give this replica a moment to answer before trying others.
     if (current.isDialledWithin(hedgeMs)) return null;
@@ -67,7 +72,11 @@ export class LeaderSearch implements CallLinks {
   }
 
   passesOn(link: Link): boolean {
-    if (this.#options.staysAtOneNode) return link.leaders !== null;
+    if (link.leaders === null) return false;
+    return this.#options.staysAtOneNode || link === this.#relay?.link || this.#needsRelay(link);
+  }
+
+  #needsRelay(link: Link): boolean {
     const leader = otherLeaderOf(link);
     if (leader === 0) return false;
     const { endpoints } = this.#options;
@@ -77,9 +86,27 @@ export class LeaderSearch implements CallLinks {
     return endpoints.links.every((other) => other.node !== 0 || other.isUnreachable);
   }
 
-  #redialLeaderOf(link: Link): void {
-    const leader = otherLeaderOf(link);
-    if (leader !== 0 && this.passesOn(link)) this.#options.endpoints.linkToNode(leader);
+  /** Begins and ends the use of `current` as a relay. Returns null while its calls drain. */
+  #chooseFrom(current: Link): Link | null {
+    const { clock, endpoints, refusals } = this.#options;
+    const leader = otherLeaderOf(current);
+    if (this.#needsRelay(current)) this.#relay = { link: current, needlessSinceMs: Infinity };
+    else if (leader === 0 || this.#relay?.link !== current) this.#relay = null;
+    const relay = this.#relay;
+    if (relay === null) return current;
+    const leaderLink = endpoints.linkToNode(leader);
+    if (leaderLink?.isUsable !== true) return current;
+    if (!current.hasRelayedMainCalls) {
+      this.#relay = null;
+      endpoints.current = leaderLink;
+      return leaderLink;
+    }
+    const nowMs = clock.nowMs();
+    relay.needlessSinceMs = Math.min(relay.needlessSinceMs, nowMs);
+    const drainedMs = (nowMs - relay.needlessSinceMs) % (DRAIN.msMax + DRAIN.retryMs);
+    if (drainedMs >= DRAIN.msMax) return current;
+    refusals.pausedToMs = nowMs + DRAIN.pollMs;
+    return null;
   }
 
   handleRefusal(link: Link, refusal: ErrorFrame): void {

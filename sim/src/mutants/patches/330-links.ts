@@ -17,8 +17,8 @@ export const linkBugs: readonly Mutant[] = [
   ]),
   bug("332", "links", ["K16"], "A client never returns from a relay to the leader.", [
     LEADER_SEARCH,
-    "if (!this.#options.staysAtOneNode) this.#redialLeaderOf(current);",
-    "",
+    "const leaderLink = endpoints.linkToNode(leader);",
+    "const leaderLink = endpoints.findLinkOfNode(leader);",
   ]),
   bug("333", "links", ["K17"], "Only whole replies are signs of life.", [
     "net/src/dial-websocket.ts",
