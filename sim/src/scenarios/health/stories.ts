@@ -32,6 +32,9 @@ async function starveLeader(stage: Stage): Promise<void> {
 }
 
 async function freezeRunners(stage: Stage): Promise<void> {
+  // Otherwise the placement might move the room's group between the two stalls.
+  await stage.cluster.world.sleep(BALANCE_MS);
+  await stage.callRoom();
   const leader = await stage.findRoomLeader();
   for (const limitMs of [STALL_MS, 2 * STALL_MS]) {
     for (const runner of runnerFaultsOf(leader.process!.clock).living) runner.freeze();
