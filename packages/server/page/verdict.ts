@@ -90,6 +90,8 @@ function findProblems(id: number, report: Readonly<Record<string, string | numbe
   const problems: string[] = [];
   if (report["diskFull"] === 1)
     problems.push(`Node ${id}: the disk is full. Free some space; writes resume by themselves.`);
+  if (report["diskStalled"] === 1) problems.push(`Node ${id}: the disk completes no writes. Check or replace it.`);
+  if (report["avoidsLeading"]) problems.push(`Node ${id} avoids leading, because ${report["avoidsLeading"]}.`);
   if (report["memory"] === "low") problems.push(`Node ${id}: memory is running low.`);
   if (report["memory"] === "full")
     problems.push(`Node ${id}: the memory is full. Give it more, or delete data that stays in memory.`);

@@ -83,3 +83,12 @@ test("the verdict is not good on a node that has found damage", () => {
   assert.equal(mood, "warn");
   assert.deepEqual(problems, ["Node 2 has found damage since its start, first in a.snap at offset 8. Check its disk."]);
 });
+
+test("the verdict names a stalled disk, and a node that avoids leading", () => {
+  const { mood, problems } = judgeNodes(3, [{}, { diskStalled: 1 }, { avoidsLeading: "it is slow" }]);
+  assert.equal(mood, "warn");
+  assert.deepEqual(problems, [
+    "Node 2: the disk completes no writes. Check or replace it.",
+    "Node 3 avoids leading, because it is slow.",
+  ]);
+});
