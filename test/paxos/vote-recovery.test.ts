@@ -97,3 +97,14 @@ test("a node does not depose the leader while another voter's faulty slot would 
   lab.run(3_000);
   assert.equal(damaged.durable.promisedLost, false);
 });
+
+test("a candidate does not count a promise that answers an earlier prepare of its ballot, from a higher slot", () => {
+  const lab = labOf(majorityOf(1, 2, 3));
+  const candidate = lab.node(1);
+  lab.turn(candidate, () => candidate.engine.campaignNow());
+  for (const flying of lab.pick(({ message }) => message.kind === "prepare"))
+    lab.arrive({ ...flying, message: { ...flying.message, slotFrom: 2 } });
+  lab.settle();
+  assert.equal(candidate.openBallot, 0);
+  assert.equal(lab.elect().id, candidate.id);
+});

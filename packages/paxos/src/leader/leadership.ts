@@ -77,6 +77,10 @@ export class Leadership {
   // ── phase 1 ──
 
   onPromise(peer: Peer, page: PromiseMessage): void {
+    // After a lost promise, this may answer the prepare of an earlier process, which knew more chosen slots (rule 5).
+    const isFirstPage = this.prepare.firstSlotOfNextPage(peer.node, peer.incarnation) === 0;
+    if (isFirstPage && page.slotFrom > Math.max(this.core.learner.chosenTo, page.chosenTo) + 1)
+      return this.core.ignore(peer.node, page.kind, "not asked for");
     // Ignore late promises. Otherwise, the leader would have to propose their entries again.
     const nextPageSlot = this.hasPromises ? -1 : this.prepare.merge(peer.node, peer.incarnation, page);
     if (nextPageSlot < 0) return this.core.ignore(peer.node, page.kind, "already known");
