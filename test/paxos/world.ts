@@ -322,15 +322,28 @@ export class World extends Lab {
   private starve(ms: number, kinds: readonly string[], luck: number): void {
     const stalled = luck % 3 === 0 ? this.leader : null;
     const held: Flying[] = [];
+    const abstaining = this.nodes.filter(({ durable }) => durable.promisedLost);
     for (let passed = 0; passed < ms; passed += 25) {
       this.pass(25);
       for (let hops = 0; hops < 8; hops++) {
         for (const node of this.nodes) if (node !== stalled) this.sync(node, Infinity);
+        const regained = abstaining.find(({ durable }) => !durable.promisedLost);
+        if (regained !== undefined && luck % 5 > 0) return this.ambush(regained, luck);
         held.push(...this.pick(({ message }) => kinds.includes(message.kind)));
         this.deliver(() => true);
       }
     }
     if (luck % 2 === 0) this.wire.push(...held);
+  }
+
+  /** Relies on a node at the moment at which it has regained its vote, before later messages can make up for a mistake. */
+  private ambush(node: LabNode, luck: number): void {
+    const { leader } = this;
+    if (leader !== null) this.sync(leader, Infinity);
+    // At a start, the judge compares the disk with all that the node has promised, and with all chosen entries.
+    if (luck % 7 > 1) return this.restart(node);
+    if (leader !== null) this.isolate(leader.id);
+    this.rival(node, luck, luck);
   }
 
   /** The leader proposes to just enough nodes, so that the entry depends on the vote of `node`, which may then lose it. */
@@ -357,8 +370,13 @@ export class World extends Lab {
       if (flying.to === node.id) this.arrive(flying);
     this.sync(node, Infinity);
     this.deliver(({ from, to }) => from.node === node.id && to === candidate.id);
-    if (luck % 2 === 0) this.isolate(candidate.id);
     if (luck % 3 > 0) this.forget(node);
+    if (luck % 2 === 0) return;
+    // The others go on without the candidate for long enough that a careless recovery would end.
+    this.cuts.clear();
+    this.isolate(candidate.id);
+    this.starve(1_500, [], luck);
+    this.cuts.clear();
   }
 
   /** Restarts a node without its promise and its undecided votes, unless the others could then lack a quorum. */

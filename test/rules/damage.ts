@@ -6,7 +6,7 @@ const FILES = "test/model/files.test.ts";
 const LOG = "test/log/wal/damage-model.slow.test.ts";
 const VOTE_RECOVERY = "paxos/src/acceptor/vote-recovery.ts";
 
-/** Removals of the rules for a damaged log. A random model must find each. */
+/** Removals of the rules for a damaged log. */
 export const DAMAGE: readonly Removal[] = [
   removal(5, "a node regains its vote before it has learned what its lost votes chose", SCHEDULES, [
     VOTE_RECOVERY,
@@ -18,10 +18,10 @@ export const DAMAGE: readonly Removal[] = [
     "if (this.lostBallotMax !== null) return",
     "if (survey.number > 0) return",
   ]),
-  removal(5, "a node regains its vote without a new promise", SCHEDULES, [
-    VOTE_RECOVERY,
-    "acceptor.regainVote(this.highestPromised)",
-    "acceptor.regainVote(NO_BALLOT)",
+  removal(5, "a candidate counts a promise that leaves out its first slots", "test/paxos/vote-recovery.test.ts", [
+    "paxos/src/leader/leadership.ts",
+    "isFirstPage && page.slotFrom > this.core.learner.chosenTo + 1",
+    "isFirstPage && page.slotFrom < 0",
   ]),
   removal(5, "the answers of a majority end a survey", SCHEDULES, [
     VOTE_RECOVERY,
@@ -49,7 +49,7 @@ export const DAMAGE: readonly Removal[] = [
     "fromSector > doubt.fromSector",
     "fromSector < 0",
   ]),
-  removal(59, "a process testifies to a log that it could not read", LOG, [
+  removal(59, "a process testifies to a log that it could not read", "test/log/host/roster.test.ts", [
     "log/src/wal/recovery.ts",
     "this.#groups.faults.length === 0 ? this.#groups.lastWrites : null",
     "this.#groups.lastWrites",

@@ -73,6 +73,13 @@ class Model {
     );
   }
 
+  /** Few witnesses lie between the damage and the next start, and those of the next process follow at once. */
+  rotAndRestart(back: number, size: number): void {
+    this.rot(back, size);
+    this.restart();
+    this.restart();
+  }
+
   /** After a scrub, and the checkpoints that it causes, the next start finds no damage. */
   scrub(): void {
     const { wal } = this.#log.opened;
@@ -110,7 +117,7 @@ class Model {
   }
 }
 
-const WEIGHTS = { vote: 30, promise: 14, trim: 2, idle: 3, rot: 3, restart: 3, scrub: 1 };
+const WEIGHTS = { vote: 30, promise: 14, trim: 2, idle: 3, rot: 3, rotAndRestart: 1, restart: 3, scrub: 1 };
 const commands = fc.tuple(
   fc.constantFrom(...Object.entries(WEIGHTS).flatMap(([name, weight]) => Array<string>(weight).fill(name))),
   fc.nat(1_000),
