@@ -20,7 +20,7 @@ export const DAMAGE: readonly Removal[] = [
   ]),
   removal(5, "a candidate counts a promise that leaves out its first slots", "test/paxos/vote-recovery.test.ts", [
     "paxos/src/leader/leadership.ts",
-    "isFirstPage && page.slotFrom > this.core.learner.chosenTo + 1",
+    "isFirstPage && page.slotFrom > Math.max(this.core.learner.chosenTo, page.chosenTo) + 1",
     "isFirstPage && page.slotFrom < 0",
   ]),
   removal(5, "the answers of a majority end a survey", SCHEDULES, [

@@ -13,6 +13,8 @@ import { checkScan, NAMES, PATIENT, type Rows, type StoreName, type Value } from
 import { isSnapshot } from "./watched-disk.ts";
 
 const HEALING_MS = 20_000;
+/** The pause between two scrubs in virtual time, and time for both. */
+const LOG_SCRUB_MS = 4_000;
 
 export interface RotEverywhere {
   /** Chooses the rows. */
@@ -218,6 +220,7 @@ export class AtRest {
       await this.#checkPowerCut();
     }
     rot.hitAll();
+    await this.#eventually(() => rot.assertIsFound(), LOG_SCRUB_MS);
     await this.#eventually(() => rot.assertIsGone());
     await this.#checkPowerCut();
   }
@@ -256,13 +259,13 @@ export class AtRest {
     await this.#untilWell();
   }
 
-  async #eventually(check: () => unknown): Promise<void> {
+  async #eventually(check: () => unknown, limitMs = HEALING_MS): Promise<void> {
     const { world } = this.#run;
     for (let waitedMs = 0, pauseMs = 20; ; waitedMs += pauseMs, pauseMs *= 1.5) {
       try {
         return void (await check());
       } catch (error) {
-        if (waitedMs > HEALING_MS) throw error;
+        if (waitedMs > limitMs) throw error;
       }
       await world.sleep(pauseMs);
     }

@@ -53,6 +53,18 @@ export class LogRot {
     }
   }
 
+  /** The log also turns over by itself, so that `assertIsGone` alone would hold without any scrub. */
+  assertIsFound(): void {
+    for (const { node, path } of this.#spoiled) {
+      // The log does not read a segment that must go anyway, because a later one is damaged.
+      const isFound = this.#nodes
+        .host(node)!
+        .status()
+        .faults.some(({ file }) => file.endsWith(".seg") && file >= path);
+      assert.ok(isFound || !node.disk.memory.paths().includes(path), `node ${node.id} misses a bad block in ${path}`);
+    }
+  }
+
   assertIsGone(): void {
     for (const { node, path } of this.#spoiled)
       assert.ok(!node.disk.memory.paths().includes(path), `node ${node.id} keeps a bad block in ${path}`);
