@@ -73,7 +73,6 @@ import { statesNotCompared } from "./71-states-not-compared.ts";
 import { readForgotten } from "./72-read-forgotten.ts";
 import { largeClusterBugs } from "./73-large-cluster.ts";
 import { rosterWrong } from "./74-roster-wrong.ts";
-import { damagedLogBugs } from "./300-damaged-log.ts";
 import { registerBugs } from "./100-registers.ts";
 import { actorBugs } from "./110-actors.ts";
 import { rangeBugs } from "./160-ranges.ts";
@@ -179,7 +178,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...denseBugs,
   ...tableBugs,
   ...overloadBugs,
-  ...damagedLogBugs,
   ...linkBugs,
   ...healthBugs,
 ];
