@@ -44,13 +44,13 @@ export type {
   Transport,
 } from "./transport/transport.ts";
 export type { SnapshotHead } from "./wal/group-log.ts";
+export type { GroupSummary } from "./wal/group-summary.ts";
 export {
   type FoundRecord,
   type StoredRecord,
   type BornRecord,
   type PromisedLostRecord,
   type VouchRecord,
-  type GroupSummary,
   type TrimRecord,
 } from "./wal/record-codec.ts";
 export { type WrittenRecords } from "./wal/written-records.ts";

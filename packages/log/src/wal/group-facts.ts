@@ -16,7 +16,8 @@
  */
 import { type DurableState, type Entry, type MembershipEpoch, type HeardPeer, must } from "@quorate/paxos";
 import { RecordType } from "./format.ts";
-import { type LostRecord, type GroupSummary, type StoredRecord, type TrimRecord } from "./record-codec.ts";
+import type { GroupSummary } from "./group-summary.ts";
+import { type LostRecord, type StoredRecord, type TrimRecord } from "./record-codec.ts";
 import { FAULTY_SLOTS_MAX } from "./record-payload.ts";
 import type { SlotIndex } from "./slot-index.ts";
 import type { LastWrite } from "./witness.ts";

@@ -6,7 +6,8 @@ import type { CommitListener, GroupCommit, WaitingRecord } from "./group-commit.
 import type { GroupFacts } from "./group-facts.ts";
 import type { GroupLog } from "./group-log.ts";
 import type { OpenSegments } from "./open-segments.ts";
-import { prepareRecord, type GroupSummary, type RecordToWrite, type StoredRecord } from "./record-codec.ts";
+import type { GroupSummary } from "./group-summary.ts";
+import { prepareRecord, type RecordToWrite, type StoredRecord } from "./record-codec.ts";
 import type { IndexedEntry, SlotIndex } from "./slot-index.ts";
 import type { WriteBacklog } from "./write-backlog.ts";
 

@@ -1,6 +1,6 @@
 import { must } from "@quorate/paxos";
 import { BLOCK_BYTES, SECTOR_BYTES } from "../disk/sector.ts";
-import type { GroupSummary } from "./record-codec.ts";
+import type { GroupSummary } from "./group-summary.ts";
 import { type LastWrite, type Witness, WITNESS_HEAD_BYTES, WITNESS_LINE_BYTES } from "./witness.ts";
 
 const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;

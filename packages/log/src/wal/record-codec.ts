@@ -18,6 +18,7 @@ import {
   type SegmentKey,
   viewOf,
 } from "./format.ts";
+import type { GroupSummary } from "./group-summary.ts";
 import {
   decodeEpoch,
   decodeLease,
@@ -93,22 +94,6 @@ const KINDS: readonly EntryKind[] = ["batch", "noop", "members"];
 /** Returns the number that stands for the record's kind on disk. */
 export function typeOf(record: StoredRecord): RecordTypeNumber {
   return record.kind === "promised-lost" ? RecordType.promisedLost : RecordType[record.kind];
-}
-
-/**
- * Facts about the group, which every record repeats. So if a record is lost, each later one still
- * has the promised ballot, and the highest slot for which a vote may be lost.
- */
-export interface GroupSummary {
-  /** The promised ballot. */
-  readonly promised: number;
-  /**
-   * Whether this node may have promised a higher ballot in this group, but the record of that
-   * promise is lost. If so, the node abstains (rule 5).
-   */
-  readonly promisedLost: boolean;
-  /** The highest slot that was voted for, learned or found damaged. 0 means none. */
-  readonly slotLast: number;
 }
 
 /**

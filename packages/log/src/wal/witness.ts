@@ -3,7 +3,7 @@
  * written nothing since would have to assume that it has lost a promise there.
  */
 import { CONTENT_BYTES, dataViewOf, getUint64, setUint64 } from "./format.ts";
-import type { GroupSummary } from "./record-codec.ts";
+import type { GroupSummary } from "./group-summary.ts";
 
 /** A segment is smaller than 2 GiB. */
 const SEGMENT_SECTORS_MAX = 2 ** 22;
