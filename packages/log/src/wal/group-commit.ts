@@ -20,7 +20,7 @@ import { must } from "@quorate/paxos";
 import { alignUp, CONTENT_BYTES } from "./format.ts";
 import type { LastWrites } from "./last-writes.ts";
 import type { WalLimits } from "./limits.ts";
-import { prepareRecord, type RecordToWrite, type StoredRecord } from "./record-codec.ts";
+import { prepareRecord, type RecordToWrite, type StoredRecord, type WitnessRecord } from "./record-codec.ts";
 import { contentBytesOf, fileOffset } from "./sector-stamp.ts";
 import { FIRST_UNIT_OFFSET, type Segment, type SegmentSupply } from "./segment.ts";
 import type { IndexedEntry } from "./slot-index.ts";
@@ -347,8 +347,8 @@ export class GroupCommit {
     if (witness === null) return false;
     // Older releases apply the summary of this record, so it repeats that of the record before it.
     const { group, summary } = records.findLast(({ toWrite }) => toWrite !== null)?.toWrite ?? lastWrites.newest!;
-    const record = prepareRecord(group, { kind: "promised", ballot: summary.promised, witness }, true, summary);
-    const offset = this.#nextUnit.add(record);
+    const record: WitnessRecord = { kind: "promised", ballot: summary.promised, witness };
+    const offset = this.#nextUnit.add(prepareRecord(group, record, true, summary));
     must(offset > 0, "a witness fits in the room that it was given");
     return true;
   }

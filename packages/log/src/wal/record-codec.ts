@@ -81,8 +81,12 @@ export interface WitnessRecord {
   readonly witness: Witness;
 }
 
+export function isWitness(record: StoredRecord): record is WitnessRecord {
+  return "witness" in record;
+}
+
 /** Every record that the log can store. */
-export type StoredRecord = DurableRecord | VouchRecord | WitnessRecord | TrimRecord | PromisedLostRecord | BornRecord;
+export type StoredRecord = DurableRecord | VouchRecord | TrimRecord | PromisedLostRecord | BornRecord;
 
 /** A reader ignores a `vouchedFrom` of any other version. */
 const VOUCH_VERSION = 1;
@@ -139,7 +143,7 @@ export function payloadOf(record: StoredRecord): Uint8Array {
     case "lease":
       return encodeLease(record);
     case "promised":
-      return "witness" in record ? encodeWitness(record.witness) : NO_BYTES;
+      return isWitness(record) ? encodeWitness(record.witness) : NO_BYTES;
     default:
       return NO_BYTES;
   }
@@ -209,7 +213,7 @@ export function prepareRecord(
 
 function versionOf(record: StoredRecord): number {
   if ("vouchedFrom" in record) return VOUCH_VERSION;
-  return "witness" in record ? WITNESS_VERSION : 0;
+  return isWitness(record) ? WITNESS_VERSION : 0;
 }
 
 /**
@@ -333,7 +337,7 @@ export function getRecord(segment: Uint8Array, key: SegmentKey, offset: number, 
   return { state: "whole", found: { group, moved: (flags & FLAG_MOVED) !== 0, offset, bytes, record, summary } };
 }
 
-function decodeRecord(type: number, flags: number, entry: Entry): StoredRecord | null {
+function decodeRecord(type: number, flags: number, entry: Entry): StoredRecord | WitnessRecord | null {
   switch (type) {
     case RecordType.promised: {
       const { ballot, origin, bytes } = entry;

@@ -1,7 +1,7 @@
 import { RECORD_HEADER_BYTES, RecordType, segmentPath } from "./format.ts";
 import { GroupFacts } from "./group-facts.ts";
 import { LastWrites } from "./last-writes.ts";
-import type { FoundRecord } from "./record-codec.ts";
+import { type FoundRecord, isWitness } from "./record-codec.ts";
 import type { RecoveredPart, Recovery, RecoveryOptions, WalFault } from "./recovered.ts";
 import { fileOffset } from "./sector-stamp.ts";
 import type { Segment } from "./segment.ts";
@@ -52,8 +52,8 @@ export class RecoveredGroups {
     const file = segmentPath(segment.number);
     // A witness describes only what precedes its unit. Amid a gap, further records may be lost behind that.
     const last = content.found.at(-1)?.record;
-    if (unit > 0 && last !== undefined && "witness" in last) this.#applyWitness(last.witness);
-    for (const found of content.found) if (!("witness" in found.record)) this.#addRecord(segment, found);
+    if (unit > 0 && last !== undefined && isWitness(last)) this.#applyWitness(last.witness);
+    for (const found of content.found) if (!isWitness(found.record)) this.#addRecord(segment, found);
     for (const lostRecord of content.lost)
       this.#partOf(lostRecord.group, lostRecord.type === RecordType.born).facts.noteLostRecord(lostRecord);
     if (content.mayMissMore) {
