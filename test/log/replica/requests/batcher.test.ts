@@ -154,6 +154,15 @@ function leading(sizes: readonly number[] = [], limits = {}, notes?: BatchNotes)
 }
 
 describe("the size of batches", () => {
+  it("Commands wait for a slow disk only while the followers have a batch to decide.", () => {
+    const { batcher, propose } = leading([1]);
+    propose();
+    batcher.add(pending(2, 1));
+    assert.equal(propose(100, NEVER, true), false);
+    batcher.batchApplied(true);
+    assert.equal(propose(100, NEVER, true), true);
+  });
+
   it("A long queue is proposed in order, each command once.", () => {
     const { batcher, taker, propose } = leading(Array(12_000).fill(0), { batchCommandsMax: 1_000 });
     while (propose() || batcher.undecidedCount > 0) {
@@ -209,7 +218,7 @@ describe("the queue of a batcher", () => {
 describe("empty batches", () => {
   it("A clock step is needed unless a command waits, or an undecided batch has reached its time.", () => {
     const { batcher, propose } = leading([1]);
-    assert.equal(propose(10, 10, true), false);
+    assert.equal(propose(1, 1, true), false);
     propose(10);
     assert.deepEqual([batcher.isDue(20, 10), batcher.isDue(20, 11)], [false, true]);
   });

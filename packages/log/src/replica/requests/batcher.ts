@@ -42,6 +42,9 @@ interface UndecidedBatch {
  */
 const CLOCK_STEP_PAUSE_MS = 10;
 
+/** If the followers have chosen all batches, commands wait at most this long for the disk of the leader. */
+const OWN_DISK_WAIT_MS = 10;
+
 /**
  * Collects waiting commands into batches and proposes them. A command is _ready_ for a batch once it has passed the gate.
  *
@@ -49,8 +52,9 @@ const CLOCK_STEP_PAUSE_MS = 10;
  * leader, plus the time since then. So each leadership needs a new `LogTimeStamper` (rule 8).
  *
  * A batch never waits for a timer: it contains the commands that arrived while the disk was busy
- * with the previous batch. If no commands wait, the batcher may propose a clock step: an empty
- * batch that only advances log time.
+ * with the previous batch. If that disk is much slower than a quorum of the followers, these set
+ * the pace instead. If no commands wait, the batcher may propose a clock step: an empty batch that
+ * only advances log time.
  */
 export class Batcher {
   readonly gate: CommandGate;
@@ -72,6 +76,8 @@ export class Batcher {
   #hasActiveMachines = false;
   /** Log time of the last clock step in this ballot; -Infinity if there was none. */
   #clockStepMs = -Infinity;
+  /** When the disk was last seen without a record of this replica to write. */
+  #diskIdleMs = 0;
   /** The number of batches with commands that were proposed so far. */
   commandBatchCount = 0;
   clockSteps = 0;
@@ -209,7 +215,7 @@ export class Batcher {
    * - a clock step (an empty batch that only advances log time), if log time has reached `dueMs`
    *
    * @param isWriting - whether the disk is busy with a record of this replica. If so, commands are
-   * proposed only in full batches.
+   * proposed only in full batches, unless the followers have outrun it.
    * @returns whether the engine accepted something.
    */
   propose(
@@ -218,6 +224,7 @@ export class Batcher {
     dueMs: number,
     isWriting: boolean,
   ): boolean {
+    if (!isWriting) this.#diskIdleMs = nowMs;
     if (this.#openBallot === 0) return false;
     if (this.#activations.length > 0) {
       const activations = this.#activations;
@@ -227,13 +234,15 @@ export class Batcher {
       return this.#proposeEmpty(propose, nowMs, activations);
     }
     if (!this.#hasActiveMachines) return false;
+    const isOutrun = this.#undecided.length === 0 && nowMs - this.#diskIdleMs >= OWN_DISK_WAIT_MS;
+    const waitsForDisk = isWriting && !isOutrun;
     let hasProposed = false;
     while (
       !(this.mustWaitForDisk && (isWriting || hasProposed)) &&
       this.#readyCount > 0 &&
       this.#undecided.length < (this.mustSaveSpace ? 1 : this.#limits.batchesUndecidedMax)
     ) {
-      if ((isWriting || hasProposed) && !this.isBatchFull) break;
+      if ((waitsForDisk || hasProposed) && !this.isBatchFull) break;
       if (!this.#proposeOne(propose, nowMs)) return hasProposed;
       hasProposed = true;
     }
