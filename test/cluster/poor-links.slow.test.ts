@@ -131,8 +131,15 @@ test("a follower relays and stores a value that takes 6 s on its link to the lea
   await cluster.world.until(() => appliedTo(relay) >= slot, 8_000);
 });
 
-for (const { what, roundTripMs, jitterMs, engineLimits } of [
+for (const { what, roundTripMs, jitterMs, engineLimits, limits = {} } of [
   { what: "300 ms away", roundTripMs: 300, jitterMs: 0, engineLimits: {} },
+  {
+    what: "whose disk takes one entry at a time",
+    roundTripMs: 300,
+    jitterMs: 0,
+    engineLimits: {},
+    limits: { unwrittenBytesMax: 1 },
+  },
   { what: "on a link with jitter", roundTripMs: 300, jitterMs: 100, engineLimits: {} },
   {
     what: "600 ms away, with one entry in each message",
@@ -144,7 +151,7 @@ for (const { what, roundTripMs, jitterMs, engineLimits } of [
   test(`a follower ${what} fetches 200 entries within 25 round trips`, async (t) => {
     const cluster = await startCluster(t, {
       electionTimeoutMs: 2 * roundTripMs,
-      limits: { supplyBytesPerTurn: 1 },
+      limits: { supplyBytesPerTurn: 1, ...limits },
       engineLimits,
     });
     const leader = await cluster.leader();

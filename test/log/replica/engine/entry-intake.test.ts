@@ -44,3 +44,16 @@ test("the last request that had to wait for the disk is sent once, as soon as th
   intake.resumeFetch();
   assert.deepEqual(sent, [2]);
 });
+
+test("a backlog that begins amid the answers to a fetch drops only large ones", () => {
+  let isBehind = false;
+  const never = () => false;
+  const intake = new EntryIntake({ hasWriteBacklog: () => isBehind, isLogNearlyFull: never, isPaused: never });
+  const reasonOf = (kind, bytes) =>
+    intake.findDropReason({ kind, entries: [entryOf(1, { bytes: new Uint8Array(bytes) })] } as never);
+  intake.sendFetch(0, () => undefined);
+  isBehind = true;
+  assert.equal(reasonOf("accept", 100), "entries-above-backlog");
+  assert.equal(reasonOf("learn", 100), null);
+  assert.equal(reasonOf("learn", 1 << 20), "entries-above-backlog");
+});

@@ -13,6 +13,12 @@ export interface IntakeLimits extends Pick<ReplicaContext, "isLogNearlyFull" | "
 }
 
 /**
+ * So many bytes in answer to a fetch are taken despite a backlog. The first entries of a burst may cause one
+ * themselves, and dropping the others would cost a far follower several round trips and its window.
+ */
+const FETCH_CREDIT_BYTES = 64 * 1024;
+
+/**
  * Decides whether this node can store more entries from its peers. If it cannot, it drops them, and
  * requests them again later. Messages without commands, such as heartbeats and promises, always
  * pass.
@@ -20,6 +26,7 @@ export interface IntakeLimits extends Pick<ReplicaContext, "isLogNearlyFull" | "
 export class EntryIntake {
   readonly #log: IntakeLimits;
   #lastFetchMs = -Infinity;
+  #creditBytes = 0;
   /** Sends the request that waits for the disk; null if there is none. */
   #heldFetch: (() => void) | null = null;
 
@@ -40,7 +47,9 @@ export class EntryIntake {
   findDropReason(message: Message): `entries-${"above-backlog" | "without-space" | "without-memory"}` | null {
     if (message.kind !== "accept" && message.kind !== "learn") return null;
     const isBatch = ({ kind }: Entry): boolean => kind === "batch";
-    if (this.#log.hasWriteBacklog() && message.entries.some(isBatch)) return "entries-above-backlog";
+    const meetsBacklog = this.#log.hasWriteBacklog() && message.entries.some(isBatch);
+    if (meetsBacklog && !(message.kind === "learn" && this.#takeCredit(message.entries)))
+      return "entries-above-backlog";
     const lacksMemory = this.#log.isPaused() || (message.kind === "accept" && this.#log.isTooFarAhead());
     if (lacksMemory && message.entries.some(isBatch)) return "entries-without-memory";
     if (!this.#log.isLogNearlyFull()) return null;
@@ -48,6 +57,11 @@ export class EntryIntake {
     // commands until they are chosen.
     const isNew = message.kind === "learn" ? () => true : ({ origin }: Entry) => origin === message.ballot;
     return message.entries.some((entry) => isBatch(entry) && isNew(entry)) ? "entries-without-space" : null;
+  }
+
+  #takeCredit(entries: readonly Entry[]): boolean {
+    for (const { bytes } of entries) this.#creditBytes -= bytes.length;
+    return this.#creditBytes > 0;
   }
 
   /**
@@ -59,6 +73,7 @@ export class EntryIntake {
     if (this.#log.isLogNearlyFull() && nowMs - this.#lastFetchMs < FETCH_INTERVAL_MS) return;
     this.#heldFetch = () => {
       this.#lastFetchMs = nowMs;
+      this.#creditBytes = FETCH_CREDIT_BYTES;
       send();
     };
     this.resumeFetch();
