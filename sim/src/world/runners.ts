@@ -125,7 +125,9 @@ class SimulatedRunner {
   #enter<T>(place: Place, key: string, dateMs: number | null, work: () => T): T {
     const faults = this.#faults;
     let count = 0;
-    const random = (): number => keyedFraction(this.#seed!, Purpose.runner, place.task, place.step, count++);
+    // A timer must draw other numbers than the call that follows it.
+    const stepKey = place.inTimer ? -1 - place.step : place.step;
+    const random = (): number => keyedFraction(this.#seed!, Purpose.runner, place.task, stepKey, count++);
     const msMax = place.task < 0 ? START_MS_MAX : random() * LONG_CALL.oneIn < 1 ? LONG_CALL.msMax : CALL_MS_MAX;
     this.#busyMs += random() * msMax;
     const mishap = random() < 0.5 && place.task >= 0 ? faults.mishap : null;

@@ -74,8 +74,10 @@ export type FromRunner =
 export interface Place {
   /** Counts the tasks of the runner from 0; −1 while it loads. */
   readonly task: number;
-  /** The index of a call; −1 − index for the timer of its room. */
+  /** The index of a call in its task. */
   readonly step: number;
+  /** Whether the timer of the call's room runs, and not the call itself. */
+  readonly inTimer: boolean;
 }
 
 export interface RunnerEnd {

@@ -97,17 +97,21 @@ export class RoomCalls {
     precedesCall: boolean,
   ): { readonly next: StampedRoom | null; readonly outcome: Uint8Array; readonly failure: string } {
     const endMs = precedesCall ? Infinity : this.#nowMs() + FIRING_MS_MAX;
-    let [next, effects, failure]: [StampedRoom | null, Outcome["effects"], string] = [room, NO_EFFECTS, ""];
+    let next: StampedRoom | null = room;
+    let effects = NO_EFFECTS;
+    let failure = "";
     for (let count = 0; isDue(next, limits.dateMs) && count < FIRINGS_MAX; count++) {
       try {
         const [fired, , more] = this.#run(key, next, null, undefined, limits);
         if (fired === next) throw new TypeError("the timer has changed nothing, and has set the same date again");
         if (effects.length + more.length > CALL_EFFECTS_MAX) break;
-        [next, effects] = [fired, [...effects, ...more]];
+        next = fired;
+        effects = [...effects, ...more];
       } catch (error) {
         // The earlier firings are kept. The next attempt meets the error first.
         if (count > 0) break;
-        [next, failure] = [withTimerAt(room, limits.dateMs! + limits.timerRetryMs, ++this.#stamp), reasonOf(error)];
+        next = withTimerAt(room, limits.dateMs! + limits.timerRetryMs, ++this.#stamp);
+        failure = reasonOf(error);
       }
       if (this.#nowMs() >= endMs) break;
     }
@@ -176,7 +180,8 @@ export function requireDate(dateMs: number | null): number {
 }
 
 export function endingOf(error: unknown): readonly [ending: Ending, reason: string] {
-  const [refusal, lack] = [findRefusal(error), findUnreadiness(error)];
+  const refusal = findRefusal(error);
+  const lack = findUnreadiness(error);
   if (refusal !== null) return ["refusal", refusal];
   if (lack !== null) return ["not-ready", lack];
   // The code can throw anything, also an object on which `instanceof` throws.

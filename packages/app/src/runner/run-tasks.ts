@@ -1,4 +1,17 @@
-/** The work of a runner, from frames to frames. It has no I/O, so the simulator runs it too. */
+/**
+ * The work of a runner: it executes deployed code for the node, and answers with outcomes. It has no I/O, so the
+ * simulator runs it too.
+ *
+ * 1. The first frame brings the bundle. Each later one is a batch of tasks, which run in order.
+ * 2. A task brings the states of its rooms, unless the runner has cached them under their slot numbers.
+ * 3. For a command, the due timers of its rooms fire first. Its calls then run, each on the result of the one before.
+ * 4. Answers are sent in groups. If the batch overruns its time, the remaining tasks go back to the node.
+ *
+ * Invariants:
+ * - If a call fails, the cache keeps no change of the other calls of its command. It keeps those of the timers.
+ * - A read uses a cached state only if that is the state which the log has applied.
+ * - Code of the application runs only inside `RunnerHost.enter`, so that the watchdog can name the call that hangs.
+ */
 import { decodeCbor, decodeTuple, encodeCbor, encodeTuple, reasonOf, weightOf } from "@quorate/base";
 import { decodeSealed, SEALED_STATES } from "@quorate/machine";
 import type { AppCall, AppQuery } from "../machines/app-messages.ts";
@@ -40,7 +53,7 @@ export function runTasks(host: RunnerHost): (frame: Uint8Array) => void {
     const message = decodeTuple(frame) as ToRunner;
     if (message[0] === "run") return runner!.run(message, write);
     try {
-      const app = host.enter({ task: -1, step: 0 }, "", null, () => host.load(message[1]));
+      const app = host.enter({ task: -1, step: 0, inTimer: false }, "", null, () => host.load(message[1]));
       runner = new TaskRunner(host, app, message[2]);
       write(["loaded", JSON.stringify(app.manifest)]);
     } catch (error) {
@@ -100,9 +113,10 @@ class TaskRunner {
     const firings: Firing[] = [];
     for (let step = 0; step < steps.length; step++) {
       const [slot, state, , skipsTimer] = steps[step]!;
-      const [room, key] = [this.#load(slot, state), commands[step]![0]];
+      const room = this.#load(slot, state);
+      const key = commands[step]![0];
       if (skipsTimer || !isDue(room, dateMs) || firings.some(([other]) => steps[other]![0] === slot)) continue;
-      const place = { task: this.#task, step: -1 - step };
+      const place = { task: this.#task, step, inTimer: true };
       const { next, outcome, failure } = this.#host.enter(place, key, dateMs, () =>
         this.#calls.fire(key, room, setting, commands[step]![1] !== null),
       );
@@ -112,10 +126,11 @@ class TaskRunner {
     const outcomes: Uint8Array[] = [];
     let undo: (readonly [slot: number, room: StampedRoom | null])[] = [];
     for (let step = 0; step < steps.length; step++) {
-      const [slot, [key, call]] = [steps[step]![0], commands[step]!];
+      const slot = steps[step]![0];
+      const [key, call] = commands[step]!;
       if (call === null) continue;
       const room = this.#load(slot, null);
-      const place = { task: this.#task, step };
+      const place = { task: this.#task, step, inTimer: false };
       const { next, outcome } = this.#host.enter(place, key, dateMs, () => this.#calls.call(key, room, call, setting));
       outcomes.push(outcome);
       if (next === undefined) {
@@ -143,7 +158,7 @@ class TaskRunner {
         return requireDate(dateMs);
       },
     };
-    return this.#host.enter({ task: this.#task, step: 0 }, key, dateMs, () => {
+    return this.#host.enter({ task: this.#task, step: 0, inTimer: false }, key, dateMs, () => {
       try {
         const loan = SEALED_STATES.lend(room, "small");
         const value =

@@ -4,6 +4,7 @@ import type {
   CallAnswer,
   CallTask,
   FromRunner,
+  Place,
   ReadAnswer,
   ReadTask,
   RunnerEnd,
@@ -25,8 +26,8 @@ export type Loss =
   | { readonly kind: "bystander" }
   /** The tasks before it took too long. The runner lives on, and has begun neither this task nor any later one. */
   | { readonly kind: "handed-back" }
-  /** This task has ended the runner, or may have. `step` is as in `Place`. */
-  | ({ readonly kind: "stopped"; readonly step: number } & Omit<RunnerEnd, "place">)
+  /** This task has ended the runner, or may have. */
+  | ({ readonly kind: "stopped" } & Omit<Place, "task"> & Omit<RunnerEnd, "place">)
   /** The bundle does not load, or the runner was closed. */
   | { readonly kind: "unavailable"; readonly why: string };
 
@@ -115,12 +116,17 @@ export class Runner {
     this.usedMs = clock.nowMs();
     const messages: Task["message"][] = [];
     const countMax = runsAlone ? 1 : this.#queued.length;
-    for (let bytes = 0; messages.length < countMax && bytes < BATCH_BYTES; bytes += sizeOf(messages.at(-1)!))
-      messages.push(this.#queued[messages.length]!.message);
+    let bytes = 0;
+    while (messages.length < countMax && bytes < BATCH_BYTES) {
+      const { message } = this.#queued[messages.length]!;
+      messages.push(message);
+      bytes += sizeOf(message);
+    }
     const tasks = this.#queued.splice(0, messages.length);
     if (this.#queued.length === 0) this.queuedBytes = 0;
     this.#firstNumber += this.#sent.length;
-    [this.#sent, this.#answered] = [tasks, 0];
+    this.#sent = tasks;
+    this.#answered = 0;
     const forgotten = this.#queued.length === 0 ? this.#forgotten.splice(0) : [];
     let msMax = OVERRUN_MS.value;
     const longTasks: number[] = [];
@@ -166,7 +172,9 @@ export class Runner {
   /** The queued tasks go back too, because they may rely on states that the others should have brought. */
   #handBack(): void {
     const tasks = [...this.#sent.slice(this.#answered), ...this.#queued];
-    [this.#answered, this.#queued, this.queuedBytes] = [this.#sent.length, [], 0];
+    this.#answered = this.#sent.length;
+    this.#queued = [];
+    this.queuedBytes = 0;
     this.#options.clock.reached?.("batch-cut-short");
     for (const task of tasks) task.lost({ kind: "handed-back" });
   }
@@ -175,10 +183,12 @@ export class Runner {
     if (this.#onLoaded !== null) return this.#fail(`it was stopped, because ${why}`);
     if (this.isEnded) return;
     this.#options.onLost?.(why);
-    const [first, unanswered] = [this.#firstNumber + this.#answered, this.#sent.length - this.#answered];
+    const first = this.#firstNumber + this.#answered;
+    const unanswered = this.#sent.length - this.#answered;
+    const { step, inTimer } = place ?? { step: 0, inTimer: false };
     for (const [index, task] of this.#end().entries()) {
       const isSuspect = place === null ? index < unanswered : place.task === first + index;
-      task.lost(isSuspect ? { kind: "stopped", step: place?.step ?? 0, why, isCertain } : { kind: "bystander" });
+      task.lost(isSuspect ? { kind: "stopped", step, inTimer, why, isCertain } : { kind: "bystander" });
     }
   }
 
@@ -193,7 +203,10 @@ export class Runner {
   /** Returns the tasks without an answer. */
   #end(): readonly Task[] {
     const tasks = [...this.#sent.slice(this.#answered), ...this.#queued];
-    [this.isEnded, this.#sent, this.#answered, this.#queued] = [true, [], 0, []];
+    this.isEnded = true;
+    this.#sent = [];
+    this.#answered = 0;
+    this.#queued = [];
     this.usedMs = this.#options.clock.nowMs();
     this.#process.close();
     return tasks;

@@ -279,29 +279,31 @@ export class GroupRuns {
     read: (key: string) => AppliedRoom | undefined,
     afterwards: (() => void)[],
   ): boolean {
-    const { pool, gate, health, guesses, explainLack } = this.#context;
+    const { pool, gate, guesses, explainLack } = this.#context;
     const { submission, calls, entrant } = job;
     const lane = entrant.state === "held" ? this.#findLane(job) : entrant.lane;
-    if (
-      lane !== "fast" &&
-      job.firedIn !== null &&
-      lane !== job.firedIn &&
-      lane === health.laneOf(calls[0]!.key, "timer")
-    ) {
+    if (job.firedIn !== null && this.#hasTimerChangedLane(job, lane)) {
       // `DueTimers` fires it again, within the limit of that lane.
       afterwards.push(() => this.#end(job, null));
       return true;
     }
     const runner = pool.get(leadership.deploy, lane);
-    if (runner.isEnded) return afterwards.push(() => this.#end(job, explainLack(runner, runner.failure))) > 0;
+    if (runner.isEnded) {
+      afterwards.push(() => this.#end(job, explainLack(runner, runner.failure)));
+      return true;
+    }
     // No outcome would reveal a wrong guess in which the timer has fired.
     const lacksState = (guess: Guess): boolean => submission === null || guess.runner !== runner;
     let applied = null as Map<Guess, AppliedRoom | undefined> | null;
     for (const guess of job.guesses) {
       if (!lacksState(guess)) continue;
       if (guess.open > 0) return false;
-      if (runner.queuedBytes > QUEUED.bytesMax) return this.#lookAgain();
-      (applied ??= new Map()).set(guess, read(guess.key));
+      if (runner.queuedBytes > QUEUED.bytesMax) {
+        this.#lookAgain();
+        return false;
+      }
+      applied ??= new Map();
+      applied.set(guess, read(guess.key));
     }
     if (applied !== null && [...applied.values()].includes(undefined)) return false;
     if (entrant.state === "held") gate.force(entrant);
@@ -313,14 +315,14 @@ export class GroupRuns {
       guess.runner = runner;
       // The timer may be waiting for this delivery.
       const skipsTimer = room?.isPostponed === true && submission?.isDelivery === true;
-      return [
-        guess.slot,
-        room === undefined ? null : (room.bytes ?? NO_BYTES),
-        calls[index]!.bytes ?? guess.key,
-        skipsTimer,
-      ];
+      const state = room === undefined ? null : (room.bytes ?? NO_BYTES);
+      return [guess.slot, state, calls[index]!.bytes ?? guess.key, skipsTimer];
     });
-    if (job.failure !== undefined) return afterwards.push(() => this.#moveTimer(job, steps[0]![1]!, leadership)) > 0;
+    if (job.failure !== undefined) {
+      const [, state] = steps[0]!;
+      afterwards.push(() => this.#moveTimer(job, state!, leadership));
+      return true;
+    }
     const { deploy, dateMs, resultBytesMax } = leadership;
     const task = {
       message: ["call", deploy.id, dateMs, resultBytesMax, TIMER_RETRY_MS.value, steps] as const,
@@ -333,14 +335,18 @@ export class GroupRuns {
     return true;
   }
 
-  #lookAgain(): false {
-    if (this.#looksAgain) return false;
+  /** Whether a timer has been found slow since it was fired, and now belongs in `lane`. */
+  #hasTimerChangedLane({ firedIn, calls }: Job, lane: Lane): boolean {
+    return lane !== "fast" && lane !== firedIn && lane === this.#context.health.laneOf(calls[0]!.key, "timer");
+  }
+
+  #lookAgain(): void {
+    if (this.#looksAgain) return;
     this.#looksAgain = true;
     this.#context.clock.after(QUEUED.pauseMs, () => {
       this.#looksAgain = false;
       this.#context.schedule(this);
     });
-    return false;
   }
 
   #submitOutcomes(job: Job, [firings, outcomes, hasChanged, slots]: CallAnswer, tookMs: number): void {
@@ -447,18 +453,21 @@ export class GroupRuns {
     if (loss.isCertain) gate.finish(job.entrant, runner.callMsMax);
     else gate.leave(job.entrant);
     const { submission } = job;
-    const isTimer = loss.step < 0 || submission === null;
-    const { key, method } = job.calls[loss.step < 0 ? -1 - loss.step : loss.step]!;
+    const isTimer = loss.inTimer || submission === null;
+    const { key, method } = job.calls[loss.step]!;
     if (health.mayRetry(job, loss, key, isTimer ? "timer" : method)) return this.#sendBack(job);
     if (isTimer) {
-      this.#addTimer(
-        key,
-        null,
-        job.callbacks.splice(0, submission === null ? 1 : 0),
-        `it was stopped, because ${loss.why}`,
-      );
-      [job.isSlow, job.deaths] = [false, 0];
-      return submission === null ? this.#end(job, null) : this.#runAgain(job);
+      const failure = `it was stopped, because ${loss.why}`;
+      if (submission === null) {
+        // The job that moves the timer takes over the callback of `DueTimers`.
+        this.#addTimer(key, null, job.callbacks.splice(0, 1), failure);
+        return this.#end(job, null);
+      }
+      this.#addTimer(key, null, [], failure);
+      // The call was not to blame.
+      job.isSlow = false;
+      job.deaths = 0;
+      return this.#runAgain(job);
     }
     // It goes through the log, or the client would repeat it at each node.
     const reason = `"${method}" of ${nameRoom(key)} was stopped, because ${loss.why}`;

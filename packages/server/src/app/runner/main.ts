@@ -82,12 +82,13 @@ const receive = runTasks({
   load,
   write,
   nowMs: () => performance.now(),
-  enter({ task, step }, key, dateMs, work) {
+  enter({ task, step, inTimer }, key, dateMs, work) {
     now.key = key;
     now.dateMs = dateMs;
     now.logLines = 0;
     cells[CELLS.task] = task;
     cells[CELLS.step] = step;
+    cells[CELLS.inTimer] = inTimer ? 1 : 0;
     Atomics.add(cells, CELLS.turn, 1);
     if (Atomics.load(cells, CELLS.alarm) === 1) Atomics.notify(cells, CELLS.turn);
     try {

@@ -47,7 +47,7 @@ function watch(): RunnerEnd {
       continue;
     }
     noteBusyLook();
-    const place = { task: cells[CELLS.task]!, step: cells[CELLS.step]! };
+    const place = { task: cells[CELLS.task]!, step: cells[CELLS.step]!, inTimer: cells[CELLS.inTimer] === 1 };
     const msMax = place.task < 0 ? limits.loadMs : limits.callMs;
     const isLate = cpuMs() - beganMs > msMax || looks * LOOK_MS > Math.max(WALL_MS_MIN, WALL_FACTOR * msMax);
     const isLarge = process.memoryUsage.rss() > limits.bytesMax;
