@@ -1,3 +1,20 @@
+/**
+ * Gets a replica going again that cannot apply its next entry (rules 28, 29, 57 and 58).
+ *
+ * 1. A turn that finds an obstacle begins a `Wait`. The replica asks its peers for their progress, with backoff.
+ * 2. The remedy depends on the obstacle:
+ *    - A step has failed: take the snapshot of a peer that has applied it, or skip it once all members agree.
+ *    - The state differs from that of the majority: take the snapshot of a peer whose state an audit has confirmed.
+ *    - Rows are damaged: take the snapshot of any intact peer. Without one, mend the files and replay the log.
+ *    - Descriptors or memory were short: rebuild the state from the own files and log.
+ * 3. Meanwhile the replica halts: it refuses requests with the reason, and steps down if a peer can serve.
+ * 4. The wait ends when the obstacle is gone, or the replica has reached a later slot.
+ *
+ * Invariants:
+ * - A halted replica still votes, so its peers keep their quorum.
+ * - No peer that reports a divergence or damage is asked for its snapshot.
+ * - A rebuilt state is used only if the replica still needs it, and has applied nothing since the rebuild began.
+ */
 import type { QuorateError } from "@quorate/base";
 import { type CallFailure, readWholeImage } from "@quorate/machine";
 import type { Engine, Entry, Member, Members, Sender } from "@quorate/paxos";
@@ -93,11 +110,6 @@ class Wait {
   };
 }
 
-/**
- * Gets a replica going again that cannot apply its next entry (rules 28 and 29): by a skip on which
- * all members agree, by a snapshot from a peer, or by another attempt. Meanwhile the replica still
- * votes, so that its peers keep their quorum.
- */
 export class Repair {
   readonly #parts: RepairParts;
   readonly #firstImage: Uint8Array | null;

@@ -1,3 +1,22 @@
+/**
+ * Applies one group's part of a two-phase commit, for a transaction or for the move of a slice of keys.
+ *
+ * 1. `reserve` runs the parts at a participant, and stores their changes in an intent, which locks their keys.
+ *    `reserve-slice` locks the keys that are to move.
+ * 2. `decide` runs the coordinator's own parts, commits, and stores the outcome. For a move, the target is the
+ *    coordinator, and `import` is the commit.
+ * 3. `resolve` applies or drops an intent. A participant that has not heard the outcome gets it by `inquire`.
+ * 4. `forget` deletes the outcome once all participants have resolved.
+ *
+ * `apply` is the whole of a transaction that has only one group. `pause` and `resume` enclose a backup, and `close` and
+ * `repair` the recovery from lost log entries.
+ *
+ * Invariants:
+ * - Aborts are presumed, not stored. So once `inquire` has found no outcome, that attempt never commits (rule 35).
+ * - While a backup pauses the group, it commits nothing that involves other groups, and forgets no outcome (rule 43).
+ * - A closed group keeps its intents and outcomes until the repair (rule 44).
+ * - The revisions of a key keep growing when it moves (rule 39).
+ */
 import { concatenate, Knob, reasonOf, type RequestId } from "@quorate/base";
 import { findUnreadiness } from "../../contract/refuse.ts";
 import { intersect, overlaps } from "@quorate/ranges";
