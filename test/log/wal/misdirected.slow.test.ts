@@ -181,9 +181,9 @@ test("a stray far ahead of the log, and later a torn last unit: that is cut, and
 
 test("a stray that lies in a file when that is used again as another segment is old there", () => {
   const { log, writes } = written([1_900, 1_900, 1_900, 1_900, 1_900, 1_900]);
-  // Write the first vote over the units of the first segment, from the first one on.
-  const stray = misdirect(log.disk, writes[1]!, FIRST, SECTOR_BYTES);
-  const log2 = new Process(stray);
+  const log2 = new Process(log.disk);
+  // Write the first vote over the units of the first segment. A start would find that, and not reuse the file.
+  log2.disk.overwrite(FIRST, 0, misdirect(log2.disk, writes[1]!, FIRST, SECTOR_BYTES).bytes(FIRST));
   for (let slot = 7; slot < 12; slot++) log2.write(1, accepted(slot, B1, textOf(slot, 100)));
   log2.opened.wal.group(1).trim(11, FORMED);
   log2.turns.run();
