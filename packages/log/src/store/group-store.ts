@@ -127,6 +127,11 @@ export class GroupStore {
     return this.#deadData.measure(this.#composite!, snapshot);
   }
 
+  /** An estimate of what a full checkpoint would write, also before the first one. The state must have `rows`. */
+  get liveBytes(): number {
+    return this.#deadData.measureLive(this.#composite!);
+  }
+
   /** The tables of the state; null if it stays in memory. */
   get rows(): LogRows | null {
     return this.#node.blocks.canReadNow ? (this.#composite?.rows ?? null) : null;
@@ -260,7 +265,7 @@ export class GroupStore {
     if (isComplete && this.#files !== null) this.#readFrom(null);
     const isCurrent = (): boolean => this.rows === rows && capture.isCurrent();
     const calibrate = this.#deadData.calibrate(this.#composite!);
-    const liveBytes = this.#deadData.measureLive(this.#composite!);
+    const { liveBytes } = this;
     const onSaved = (snapshot: Snapshot): void => {
       calibrate(snapshot);
       if (!isCurrent()) return;

@@ -42,6 +42,9 @@ interface CapturedState {
   readonly formats: string;
 }
 
+/** A log with this many times the bytes of the live data has much that was deleted or replaced. */
+const DEAD_LOG_FACTOR = 1.5;
+
 type Operation =
   | { readonly kind: "idle" }
   /** A checkpoint or a mend writes the snapshot of `slot`. A replica that closes waits for `onWritten`. */
@@ -369,7 +372,7 @@ export class Checkpoints {
       isDiskFull: isDiskFull(),
       dropsDeadData: this.#pending.dropsDeadData,
       // An exhausted log takes no more deletes until it is trimmed.
-      isUrgent: isAwaited || directory.ownAnnouncement.logExhausted === true,
+      isUrgent: isAwaited || directory.ownAnnouncement.logExhausted === true || this.#relievesFullDisk,
     };
     capture.save({ ...options, check }, (error) => {
       // Only now: even after a power loss, there must be a complete snapshot, and the log must have every entry above it.
@@ -467,6 +470,12 @@ export class Checkpoints {
     // `checkpointRetryMs`. The log keeps its entries until a checkpoint succeeds.
     counters.add(`checkpoint-failed-${error.code}`);
     applier.entriesSinceCheckpoint += context.limits.checkpointEntries;
+  }
+
+  /** Whether the disk is full, and a checkpoint frees clearly more of the log than all live data of the group takes. */
+  get #relievesFullDisk(): boolean {
+    const { log, store, isDiskFull } = this.#parts.context;
+    return isDiskFull() && store.rows !== null && log.liveBytes > DEAD_LOG_FACTOR * store.liveBytes;
   }
 
   #noteResult(error: QuorateError | null): void {
