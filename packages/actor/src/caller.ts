@@ -1,4 +1,14 @@
-import { type Clock, type Code, decodeCbor, forwardAbort, Knob, QuorateError, reasonOf, xxh32 } from "@quorate/base";
+import {
+  type Clock,
+  type Code,
+  decodeCbor,
+  forwardAbort,
+  Knob,
+  nextBackoffMs,
+  QuorateError,
+  reasonOf,
+  xxh32,
+} from "@quorate/base";
 import { choosePauseMs, limitWait, pause } from "@quorate/client";
 import { type CallOptions, refusedError } from "@quorate/machine";
 import { type AnyActor, encodeValue, nameActor, storedKeyOf } from "./definition.ts";
@@ -193,7 +203,7 @@ export class ActorCaller {
     try {
       const sending = Promise.resolve(call.send(url, request, attempt.signal));
       const reply = await limitWait(clock, attemptMs, attempt.signal, sending, (code) => {
-        if (code === "DEADLINE") call.attemptMs *= 2;
+        if (code === "DEADLINE") call.attemptMs = nextBackoffMs(call.attemptMs);
         attempt.abort();
         return new Error("no reply");
       });

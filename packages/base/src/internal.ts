@@ -1,6 +1,7 @@
 /** What the other packages of the workspace use. Users get some of it from `quorate/machine`. */
 export * as argument from "./arguments.ts";
 export { type ArgumentRule, type Signature } from "./arguments.ts";
+export { backoffMs, nextBackoffMs } from "./backoff.ts";
 export { encodeAnswer, encodeWithin } from "./bounded-encoding.ts";
 export {
   type Check,

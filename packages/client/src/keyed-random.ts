@@ -1,3 +1,5 @@
+import { backoffMs } from "@quorate/base";
+
 /**
  * Returns a pseudo-random number from 0 (inclusive) to 1 (exclusive) that depends only on the seed
  * and the keys. The same arguments always give the same number, however many numbers were drawn
@@ -47,6 +49,6 @@ export function choosePauseMs(
   seed: number,
   ...keys: readonly number[]
 ): number {
-  const fullMs = Math.min(msMax, msMin * 2 ** Math.min(attempt, 30));
+  const fullMs = backoffMs(msMin, Math.min(attempt, 30), msMax);
   return fullMs * (0.5 + keyedFraction(seed, attempt, ...keys) / 2);
 }

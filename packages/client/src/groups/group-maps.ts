@@ -1,4 +1,4 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, nextBackoffMs, QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import { type GroupMap, laterMap, POSITIONS } from "@quorate/ranges";
 import { FINAL_CODES } from "../requests/final-codes.ts";
@@ -121,7 +121,7 @@ export class GroupMaps {
     this.#isAsking = true;
     for (let timeoutMs = ASK_TIMEOUT_MS; this.#waiters.size > 0;) {
       const silence = await this.#askForMap(timeoutMs);
-      if (silence?.code === "DEADLINE") timeoutMs *= 2;
+      if (silence?.code === "DEADLINE") timeoutMs = nextBackoffMs(timeoutMs);
       if (silence !== null) for (const waiter of this.#waiters) waiter.unknown = null;
       if (this.#map === null) await this.#askMainGroup(silence);
       for (const waiter of [...this.#waiters]) {

@@ -1,4 +1,4 @@
-import { type Clock, type Code, QuorateError } from "@quorate/base";
+import { backoffMs, type Clock, type Code, nextBackoffMs, QuorateError } from "@quorate/base";
 import type { Caller, CallOptions } from "@quorate/machine";
 import { type GroupMap, hasKey, hintsOfMap, KEYSPACE_MACHINE, type RangeHint, type Span } from "@quorate/ranges";
 import { limitCall, shareTimeLimit } from "../requests/limit-call.ts";
@@ -203,7 +203,7 @@ export class RangeRouter {
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         if (FINAL.has(error.code)) throw notFound(machine, error);
-        if (clock.nowMs() + 1 >= beganMs + lookupMs) lookupMs *= 2;
+        if (clock.nowMs() + 1 >= beganMs + lookupMs) lookupMs = nextBackoffMs(lookupMs);
         if (clock.nowMs() + pauseMsAfter(tries) >= endMs) {
           if (timeoutMs < LOOKUP_TIMEOUT_MS) this.#askForLaterCalls(machine, key);
           throw notFound(machine, error);
@@ -251,7 +251,7 @@ export class RangeRouter {
 }
 
 function pauseMsAfter(tries: number): number {
-  return Math.min(PAUSE_MS_MAX, 2 ** (tries + 1));
+  return backoffMs(2, tries, PAUSE_MS_MAX);
 }
 
 function notFound(machine: string, cause: QuorateError): QuorateError {

@@ -1,4 +1,4 @@
-import { type Clock, type Code, QuorateError } from "@quorate/base";
+import { type Clock, type Code, nextBackoffMs, QuorateError } from "@quorate/base";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
 import { CLIENT_LIMITS } from "../limits.ts";
 import { pause } from "./limit-wait.ts";
@@ -47,7 +47,7 @@ export async function retryWithin<T>(
       if (failure === undefined || (error.code !== "DEADLINE" && leftMs() > 0)) failure = error;
     }
     // A node may give up shortly before its sender does.
-    if (clock.nowMs() - beganMs > attemptMs / 2) attemptMs = Math.min(2 * attemptMs, ATTEMPT_MS_MAX);
+    if (clock.nowMs() - beganMs > attemptMs / 2) attemptMs = nextBackoffMs(attemptMs, ATTEMPT_MS_MAX);
     if (leftMs() > 0) await pause(clock, Math.min(PAUSE_MS, leftMs()), options.signal);
     if (leftMs() <= 0) throw failure;
   }

@@ -7,7 +7,7 @@
  * Time is counted in checks, so that a pause of the node or of the whole machine does not count.
  */
 import type { Runner } from "@quorate/app";
-import type { Clock } from "@quorate/base";
+import { backoffMs, type Clock } from "@quorate/base";
 
 export const STALL_CHECK_MS = 1_000;
 /** A process that starts has no watchdog yet, and on a busy machine its start takes seconds. */
@@ -47,7 +47,7 @@ export class RunnerStalls {
   /** Must be called every `STALL_CHECK_MS` while it has runners. */
   check(): void {
     if (this.#clock.nowMs() - this.#lastStallMs > RECURRENCE_MS) this.#stallsInRow = 0;
-    const patience = 2 ** Math.min(this.#stallsInRow, DOUBLINGS_MAX);
+    const doublings = Math.min(this.#stallsInRow, DOUBLINGS_MAX);
     for (const [runner, watched] of this.#watched) {
       if (runner.isEnded) {
         this.#watched.delete(runner);
@@ -56,14 +56,15 @@ export class RunnerStalls {
       const isSilent = !runner.isIdle && runner.signsOfLife === watched.signsOfLife;
       watched.signsOfLife = runner.signsOfLife;
       watched.silentChecks = isSilent ? watched.silentChecks + 1 : 0;
-      const checksMax = patience * SILENT_CHECKS_MAX[runner.isLoading ? "loading" : "loaded"];
-      if (watched.silentChecks > checksMax) this.#replace(runner, watched, checksMax);
+      const firstLimitMs = SILENT_CHECKS_MAX[runner.isLoading ? "loading" : "loaded"] * STALL_CHECK_MS;
+      const limitMs = backoffMs(firstLimitMs, doublings);
+      if (watched.silentChecks * STALL_CHECK_MS > limitMs) this.#replace(runner, watched, limitMs);
     }
   }
 
-  #replace(runner: Runner, { startedMs }: Watched, checks: number): void {
+  #replace(runner: Runner, { startedMs }: Watched, limitMs: number): void {
     this.#clock.reached?.("runner-stalled");
-    runner.abandon(`its process stood still for ${(checks * STALL_CHECK_MS) / 1_000} s`);
+    runner.abandon(`its process stood still for ${limitMs / 1_000} s`);
     // One event may have stopped all runners of the node.
     if (this.#stallsInRow > 0 && startedMs < this.#lastStallMs) return;
     this.#lastStallMs = this.#clock.nowMs();

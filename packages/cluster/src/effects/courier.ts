@@ -1,5 +1,5 @@
 import { APP_MACHINE } from "@quorate/app";
-import { type Code, decodeCbor, Knob, QuorateError } from "@quorate/base";
+import { backoffMs, type Code, decodeCbor, Knob, QuorateError } from "@quorate/base";
 import { pause, routerOf } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
@@ -301,8 +301,8 @@ function failureOf(
   if (mustWait(outcome)) {
     // An exchange that is stuck in many channels makes only about one attempt per millisecond.
     const crowdMs = Math.min(failedCount, Math.ceil(backlog?.exchangeSize ?? 0));
-    return { id, reason, pauseMs: Math.max(crowdMs, Math.min(UNREACHED_PAUSE_MS_MAX, LATER_MS * 2 ** failures)) };
+    return { id, reason, pauseMs: Math.max(crowdMs, backoffMs(LATER_MS, failures, UNREACHED_PAUSE_MS_MAX)) };
   }
   const pauseMsMax = REFUSALS.has(outcome.code) ? REFUSED_PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
-  return { id, reason, pauseMs: Math.min(pauseMsMax, PAUSE_MS_MIN * 2 ** failures) };
+  return { id, reason, pauseMs: backoffMs(PAUSE_MS_MIN, failures, pauseMsMax) };
 }

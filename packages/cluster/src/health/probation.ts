@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/base";
+import { type Clock, nextBackoffMs } from "@quorate/base";
 
 const FIRST_MS = 120_000;
 const LONGEST_MS = 3_600_000;
@@ -26,7 +26,7 @@ export class Probation {
   noteFault(reason: string): void {
     const nowMs = this.#clock.nowMs();
     if (nowMs >= this.#endMs + LONGEST_MS) this.#lengthMs = FIRST_MS;
-    else if (nowMs >= this.#endMs) this.#lengthMs = Math.min(LONGEST_MS, 2 * this.#lengthMs);
+    else if (nowMs >= this.#endMs) this.#lengthMs = nextBackoffMs(this.#lengthMs, LONGEST_MS);
     this.#endMs = nowMs + this.#lengthMs;
     this.#reason = reason;
   }

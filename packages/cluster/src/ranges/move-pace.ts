@@ -1,3 +1,4 @@
+import { backoffMs } from "@quorate/base";
 import { PATIENCE_MS_MIN } from "@quorate/machine";
 import { SLICE_BYTES } from "./slice-move.ts";
 
@@ -96,7 +97,7 @@ export class MovePace {
 
   /** Returns the rest after a slice, in milliseconds. */
   endSlice(tookMs: number): number {
-    if (this.misses > 0 && 4 * tookMs < PATIENCE_MS_MIN * 2 ** this.misses) this.misses--;
+    if (this.misses > 0 && 4 * tookMs < backoffMs(PATIENCE_MS_MIN, this.misses)) this.misses--;
     this.#lastTookMs = tookMs;
     this.#leastTookMs = Math.min(this.#leastTookMs, tookMs);
     if (this.#isCalm) this.#resize(tookMs);

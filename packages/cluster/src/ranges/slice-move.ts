@@ -14,7 +14,7 @@
  * - The revision of the import is above that of the reservation (rule 39).
  * - Safety depends on no state here. If this node stops, the clean-up of both groups finishes the attempt.
  */
-import { crc32c, Knob, QuorateError } from "@quorate/base";
+import { backoffMs, crc32c, Knob, QuorateError } from "@quorate/base";
 import {
   type Abort,
   type Attempt,
@@ -105,7 +105,7 @@ export class SliceMove {
     const { cause } = result.abort;
     // After `pinned`, a session has arrived since the measurement.
     const mayRetry = cause === "blocked" || cause === "pinned" || (cause === "late" && ++this.#misses <= MISSES_MAX);
-    return mayRetry && tries < TRIES_MAX ? { kind: "conflict", pauseMs: Math.min(PAUSE_MS_MAX, 2 ** tries) } : result;
+    return mayRetry && tries < TRIES_MAX ? { kind: "conflict", pauseMs: backoffMs(1, tries, PAUSE_MS_MAX) } : result;
   }
 
   async #try(claimant: Claimant | null): Promise<MoveResult> {
@@ -122,9 +122,10 @@ export class SliceMove {
       return { kind: "aborted", abort: { cause: "pinned", part: 0, reason: "" }, pinned };
     const slice = { machine, span: { from: span.from, end: pinned?.from ?? report.end } };
     must(span.from < slice.span.end && slice.span.end <= span.end, "a slice is a part of its span, and not empty");
-    const patienceMs = Math.min(
+    const patienceMs = backoffMs(
+      PATIENCE_MS_MIN + Math.ceil(report.bytes / BYTES_PER_MS),
+      this.#misses,
       PATIENCE_MS_MAX,
-      (PATIENCE_MS_MIN + Math.ceil(report.bytes / BYTES_PER_MS)) * 2 ** this.#misses,
     );
     const attempt = {
       id: createId(),

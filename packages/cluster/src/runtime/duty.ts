@@ -1,4 +1,4 @@
-import { type Clock, onAbort } from "@quorate/base";
+import { backoffMs, type Clock, onAbort } from "@quorate/base";
 import { pause } from "@quorate/client";
 import type { Bugs } from "./bugs.ts";
 
@@ -150,7 +150,7 @@ export class Duty {
     } catch (error) {
       this.#roundProblem = this.#explain(error);
       // A round that wakes its own duty and then fails must not spin.
-      pauseMs = Math.min(backoff.mostMs, backoff.firstMs * 2 ** (running.isWoken ? 0 : this.#failures++));
+      pauseMs = backoffMs(backoff.firstMs, running.isWoken ? 0 : this.#failures++, backoff.mostMs);
     }
     this.#running = null;
     this.#schedule(pauseMs);

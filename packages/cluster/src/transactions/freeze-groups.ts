@@ -1,4 +1,4 @@
-import { type Clock, type Code, QuorateError } from "@quorate/base";
+import { backoffMs, type Clock, type Code, QuorateError } from "@quorate/base";
 import { pause as sleep } from "@quorate/client";
 import { PATIENCE_MS_MAX, type RangesCommand } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
@@ -52,7 +52,7 @@ export async function freezeGroups(
   // This changes nothing, but finds each leader and opens a session while no transaction waits for that.
   await Promise.all(groups.map((group) => send(quorate, group, { kind: "resume", id }, timeoutMs)));
   const neededMs = Math.max(PAUSE_MS_MIN, Math.ceil(PAUSE_ROUNDS * (clock.nowMs() - beganMs)));
-  const ttlMs = Math.min(PATIENCE_MS_MAX, neededMs * 2 ** misses);
+  const ttlMs = backoffMs(neededMs, misses, PATIENCE_MS_MAX);
   const pause = (group: number): Promise<boolean> => send(quorate, group, { kind: "pause", id, ttlMs }, ttlMs);
   const resume = (group: number): Promise<boolean> => send(quorate, group, { kind: "resume", id }, ttlMs);
   const resumeInTime = async (group: number): Promise<void> => {

@@ -1,4 +1,4 @@
-import type { Clock, QuorateError } from "@quorate/base";
+import { type Clock, nextBackoffMs, type QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "./disk.ts";
 
 /** The first and the longest delay between two attempts. */
@@ -120,7 +120,7 @@ export class RetryingDisk implements Disk {
         };
         const cancel = this.#clock.after(pauseMs, () => {
           this.#waiting.delete(operation);
-          attempt(Math.min(pauseMs * 2, RETRY_MS_MAX));
+          attempt(nextBackoffMs(pauseMs, RETRY_MS_MAX));
         });
         this.#waiting.add(operation);
       });

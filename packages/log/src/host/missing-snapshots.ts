@@ -1,3 +1,4 @@
+import { nextBackoffMs } from "@quorate/base";
 import { PROBE_TIMEOUTS, type Sender } from "@quorate/paxos";
 import type { SnapshotReceiver } from "../transfer/receive.ts";
 import type { SnapshotChunk, Transport } from "../transport/transport.ts";
@@ -141,7 +142,7 @@ export class MissingSnapshots {
       const recipients = this.#findRecipients(missing, nowMs);
       if (recipients.length === 0) continue;
       missing.lastRequestMs = nowMs;
-      missing.waitMs = Math.min(2 * waitMs, RETRY_MS_MAX);
+      missing.waitMs = nextBackoffMs(waitMs, RETRY_MS_MAX);
       transport.send(group, sender(), recipients, { kind: "snapshot-wanted", slot, position: 0 });
     }
   }

@@ -1,3 +1,5 @@
+import { nextBackoffMs } from "@quorate/base";
+
 /** After repeated shortages, a node waits at most this many times as long as after the first one. */
 const WAIT_FACTOR_MAX = 64;
 
@@ -28,7 +30,7 @@ export class SpaceShortage {
     if (lastMs > this.#lastMs) {
       const isRepeated = lastMs - this.#endMs < this.#waitMs;
       if (!isRepeated) this.#waitMs = this.#firstWaitMs;
-      else if (lastMs >= this.#endMs) this.#waitMs = Math.min(2 * this.#waitMs, WAIT_FACTOR_MAX * this.#firstWaitMs);
+      else if (lastMs >= this.#endMs) this.#waitMs = nextBackoffMs(this.#waitMs, WAIT_FACTOR_MAX * this.#firstWaitMs);
       this.#lastMs = lastMs;
       this.#endMs = lastMs + this.#waitMs;
     }

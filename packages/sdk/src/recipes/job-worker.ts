@@ -1,4 +1,4 @@
-import { describeThrown, forwardAbort, Knob, onAbort, QuorateError, waitBriefly, warn } from "@quorate/base";
+import { backoffMs, describeThrown, forwardAbort, Knob, onAbort, QuorateError, waitBriefly, warn } from "@quorate/base";
 import {
   compare,
   type FollowedMap,
@@ -286,7 +286,7 @@ export class JobWorker<T> {
   }
 
   async #recordFailure(claim: Claim, error: Error, isFinal: boolean): Promise<void> {
-    const ttlMs = Math.min(this.#options.retryMs * 2 ** (claim.attempt - 1), RETRY_MS_MAX);
+    const ttlMs = backoffMs(this.#options.retryMs, claim.attempt - 1, RETRY_MS_MAX);
     const [keys, { name, attempt, localLease }] = [this.#keys, claim];
     // The count of attempts is gone if the job was cancelled meanwhile.
     const isCurrent = [compare.value(keys.attemptsKey(name), "=", String(attempt))];

@@ -1,3 +1,4 @@
+import { nextBackoffMs } from "@quorate/base";
 import {
   compare,
   type Condition,
@@ -55,7 +56,7 @@ export class RateGrants {
       const granted = Math.min(wanted(), free);
       if (!(granted > 0)) return { granted: 0, revision };
       const isStored = await this.#store(turns!.entries[0], revision, granted, free - granted);
-      const spreadMs = isStored ? this.#spreadMs / 2 : Math.max(SPREAD_MS_MIN, this.#spreadMs * 2);
+      const spreadMs = isStored ? this.#spreadMs / 2 : Math.max(SPREAD_MS_MIN, nextBackoffMs(this.#spreadMs));
       this.#spreadMs = Math.min(spreadMs, SPREAD_MS_MAX, this.#periodMs);
       if (isStored) return { granted, revision };
     }

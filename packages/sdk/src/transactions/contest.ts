@@ -1,4 +1,4 @@
-import { type Clock, isThenable, QuorateError } from "@quorate/base";
+import { backoffMs, type Clock, isThenable, nextBackoffMs, QuorateError } from "@quorate/base";
 import { keyedFraction, limitWait, pause, type RangeRouter } from "@quorate/client";
 import {
   type Abort,
@@ -130,12 +130,12 @@ export class Contest {
     this.#conflicts += Number(isConflict(abort));
     this.#lastAbort = abort;
     if (abort.cause === "late" || abort.cause === "silent")
-      this.patienceMs = Math.min(PATIENCE_MS_MAX, 2 * this.patienceMs);
+      this.patienceMs = nextBackoffMs(this.patienceMs, PATIENCE_MS_MAX);
     const { timeoutMs = 0, signal } = this.remaining();
     const stuckMs = Math.min(STUCK_PAUSE_MS_MAX, this.#measureObstacle(abort) / 2, (timeoutMs || Infinity) / 2);
     // An abort without a reason names no holder to wait for, as in a paused group.
     const waitsInQueue = this.claim.isQueued && isConflict(abort) && (abort.cause !== "blocked" || abort.reason !== "");
-    const boundMs = Math.max(waitsInQueue ? 0 : Math.min(PAUSE_MS_MAX, 2 ** this.#tries), stuckMs);
+    const boundMs = Math.max(waitsInQueue ? 0 : backoffMs(1, this.#tries, PAUSE_MS_MAX), stuckMs);
     const pauseMs = boundMs * keyedFraction(this.#seed, this.#tries);
     // A try without time to finish would end with an unknown outcome.
     if (timeoutMs > 0 && timeoutMs <= pauseMs + PAUSE_MS_MAX) throw this.#timeError("Nothing was applied.");

@@ -1,3 +1,4 @@
+import { nextBackoffMs } from "@quorate/base";
 import { CallFailure, type Composite, SESSION_MACHINE, UnreadableRows } from "@quorate/machine";
 import { type Entry, type MembershipEpoch, nodeOf } from "@quorate/paxos";
 import type { Applier } from "./applier.ts";
@@ -210,7 +211,7 @@ export class ApplyQueue {
 
   #noteFailure(entry: Entry, failure: CallFailure, nowMs: number): void {
     const isRepeated = this.#parts.health.failure?.call.index === failure.call.index;
-    this.#retryMs = isRepeated ? Math.min(2 * this.#retryMs, RETRY_MS_MAX) : RETRY_MS_MIN;
+    this.#retryMs = isRepeated ? nextBackoffMs(this.#retryMs, RETRY_MS_MAX) : RETRY_MS_MIN;
     this.retryAtMs = nowMs + this.#retryMs;
     this.#parts.health.stepStopped(failure);
     this.#parts.agreement.noteFailure(entry, failure, this.isTracked);

@@ -15,7 +15,7 @@
  * - No peer that reports a divergence or damage is asked for its snapshot.
  * - A rebuilt state is used only if the replica still needs it, and has applied nothing since the rebuild began.
  */
-import type { QuorateError } from "@quorate/base";
+import { nextBackoffMs, type QuorateError } from "@quorate/base";
 import { type CallFailure, readWholeImage } from "@quorate/machine";
 import type { Engine, Entry, Member, Members, Sender } from "@quorate/paxos";
 import type { StoredState } from "../../store/group-store.ts";
@@ -341,7 +341,7 @@ export class Repair {
     if (nowMs < wait.askAtMs && wait.toldRulings === agreement.durableRulings) return;
     wait.toldRulings = agreement.durableRulings;
     wait.askAtMs = nowMs + wait.askMs;
-    wait.askMs = Math.min(2 * wait.askMs, ASK_MS_MAX);
+    wait.askMs = nextBackoffMs(wait.askMs, ASK_MS_MAX);
     const { voters, nonVoters } = this.#membersAtNext;
     const witnesses = [...voters, ...nonVoters].map(({ node }) => node).filter((node) => node !== context.node);
     // A replica that joins may know only members that have left since.
@@ -523,7 +523,7 @@ export class Repair {
     const nowMs = context.clock.nowMs();
     const restMs = Math.min(REST_FACTOR * (nowMs - beganMs), health.state.kind === "damaged" ? REST_MS_MAX : 0);
     this.#rebuildError = error;
-    this.#rebuildRetryMs = error === null ? ASK_MS_MIN : Math.min(2 * this.#rebuildRetryMs, REBUILD_RETRY_MS_MAX);
+    this.#rebuildRetryMs = error === null ? ASK_MS_MIN : nextBackoffMs(this.#rebuildRetryMs, REBUILD_RETRY_MS_MAX);
     this.#rebuildAtMs = error === null ? 0 : nowMs + Math.max(this.#rebuildRetryMs, restMs);
     if (error !== null && this.#wait !== null) this.#wait.failedRebuilds++;
     if (error !== null) return health.state.kind === "starved" ? this.rowsLost(error) : undefined;
