@@ -88,6 +88,13 @@ export {
   type SplitReason,
 } from "./reasons.ts";
 export { RELEASE } from "./release.ts";
+export {
+  describeRequest,
+  describeSettlement,
+  describeUnknownSession,
+  removeRequestIds,
+  replaceMachineName,
+} from "./request-words.ts";
 export { isResourceFailure, outOfResources, resourceFailure } from "./resource-failure.ts";
 export { sameBytes } from "./same-bytes.ts";
 export { type DueKey, DueKeys } from "./sorted/due-keys.ts";

@@ -1,5 +1,5 @@
 /**
- * The only place that reads the words of a message.
+ * The only place that derives the `reason` of an error from the words of its message.
  *
  * Logs store and checksum refusals as words, and frames have no room for a further field: an older peer would close
  * the connection. So the words are how a reason is encoded, and every release looks for them. Never change them.

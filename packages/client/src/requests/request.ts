@@ -1,8 +1,8 @@
 import {
   type Code,
+  describeRequest,
   type Detail,
   type LeaseTime,
-  nameRequest,
   type Outcome,
   QuorateError,
   type RequestId,
@@ -235,8 +235,7 @@ export class Request implements ResponseHandler {
   /** Describes the request for error messages. */
   describe(): string {
     const { kind, machine } = this.content;
-    const { id } = this;
-    return `${kind === "call" ? "The call to" : "The read from"} "${machine}"${id === null ? "" : ` (request ${nameRequest(id)})`}`;
+    return describeRequest(kind, machine, this.id);
   }
 
   #createFrame(id: number, passOn: boolean, minRevision: number): ClientFrame {

@@ -9,14 +9,13 @@ import {
 } from "@quorate/catalog";
 import { routerOf } from "@quorate/client";
 import { findLastKeys } from "@quorate/kv";
-import { ROWS_MISSING } from "@quorate/machine";
 import type { MoveProgress, RangeLimits } from "@quorate/placement";
 import { intersect, KEYSPACE_MACHINE, META_KEYS, overlaps, RANGES_MAX, type Span } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { type Duty, IDLE } from "../runtime/duty.ts";
 import { changeRanges, queryGroup } from "../runtime/group-calls.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
-import type { AttemptCalls } from "../transactions/attempt-calls.ts";
+import { type AttemptCalls, isCausedByMissingRows } from "../transactions/attempt-calls.ts";
 import { MovePace } from "./move-pace.ts";
 import { type MoveRequest, type MoveResult, SLICE_BYTES, type SliceMove } from "./slice-move.ts";
 
@@ -129,7 +128,7 @@ export class Mover {
       return result.pauseMs;
     }
     // The source goes on where it has stopped, so a slow disk delays the move, but must not end it.
-    if (result.kind === "aborted" && result.abort.reason.includes(ROWS_MISSING.message)) {
+    if (result.kind === "aborted" && isCausedByMissingRows(result.abort)) {
       run.progressMs = clock.nowMs();
       return 0;
     }

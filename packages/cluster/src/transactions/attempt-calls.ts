@@ -13,6 +13,7 @@ import {
   type RangesQuery,
   type RangesResult,
   readAbort,
+  ROWS_MISSING,
   type Verdict,
 } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
@@ -145,4 +146,9 @@ export function abortOf(error: unknown, group: number, part: number): Abort {
   // A group that nodes of two releases have begun gets `quorate.ranges` after the upgrade.
   const code = error.code === "UNKNOWN_MACHINE" ? "NOT_ACTIVE" : error.code;
   return readAbort(error) ?? { cause: FINAL_CODES.has(code) ? code : "silent", part, reason };
+}
+
+/** Whether `abortOf` has made `abort` from `ROWS_MISSING`. Only the words tell it from other `OVERLOADED` errors. */
+export function isCausedByMissingRows({ reason }: Abort): boolean {
+  return reason.includes(ROWS_MISSING.message);
 }

@@ -5,7 +5,7 @@ const REASON = Symbol.for("quorate.refusal");
 const LACK = Symbol.for("quorate.not-ready");
 const REASON_LENGTH_MAX = 1_000;
 /** In the message of a `REFUSED` error, the reason follows these words. Error frames carry no `detail`. */
-export const REFUSAL_MARK = "the machine refused it: ";
+const REFUSAL_MARK = "the machine refused it: ";
 
 /**
  * Ends a method or `apply` without changing the state. A call then fails with `REFUSED`, and a transaction aborts.
@@ -72,7 +72,12 @@ export function refusedError(
   return new QuorateError("REFUSED", outcome, `${start}${subject} was refused.`, { ...detail, reason }, request);
 }
 
-/** Returns the reason in the message with which a node reports a refusal. */
+/** Returns the words with which a node reports a refusal. They must end the message. */
+export function describeRefusal(reason: string): string {
+  return REFUSAL_MARK + reason;
+}
+
+/** Returns the reason that `describeRefusal` has put into a message. */
 export function reasonInMessage(message: string): string {
   return message.slice(message.indexOf(REFUSAL_MARK) + REFUSAL_MARK.length);
 }

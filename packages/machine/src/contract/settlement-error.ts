@@ -1,6 +1,6 @@
-import { codeEntry, nameRequest, type Outcome, QuorateError, type RequestId } from "@quorate/base";
+import { codeEntry, describeSettlement, type Outcome, QuorateError, type RequestId } from "@quorate/base";
 import type { Settlement } from "./composite.ts";
-import { REFUSAL_MARK } from "./refuse.ts";
+import { describeRefusal } from "./refuse.ts";
 
 /**
  * Returns the error that the caller gets for `settlement`, or null if the settlement is a result.
@@ -18,11 +18,11 @@ export function settlementError(request: RequestId, settlement: Settlement): Quo
   const { meaning, action } = codeEntry(error);
   const what = new TextDecoder().decode(bytes);
   const advice = reason === undefined ? `${what === "" ? meaning : `${what}.`} To do: ${action}` : `${what}: ${reason}`;
-  const words = error === "REFUSED" ? REFUSAL_MARK + what + (reason ?? "") : advice;
+  const words = error === "REFUSED" ? describeRefusal(what + (reason ?? "")) : advice;
   return new QuorateError(
     error,
     outcomeOf(request, settlement),
-    `Request ${nameRequest(request)}: ${words}`,
+    describeSettlement(request, words),
     { session: request.session, number: request.number, revision },
     request,
   );

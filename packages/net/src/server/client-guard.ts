@@ -1,3 +1,4 @@
+import { describeUnknownSession } from "@quorate/base";
 import type { CallFrame, ClientFrame, ErrorFrame, ServerFrame } from "@quorate/client";
 import { SESSION_MACHINE, sessionCommands, sessionResults } from "@quorate/machine";
 import {
@@ -338,7 +339,7 @@ class ClientGuard {
     const openingError = this.#openingErrors.get(group);
     if (openingError !== undefined) return this.#refuse({ id, ...openingError });
     this.#options.counters.add("refused-sessions");
-    const why = `session ${session} has ended, or this client did not open it`;
+    const why = describeUnknownSession(session);
     this.#refuse({ id, code: "SESSION_ENDED", outcome: "unknown", message: why, settled: true });
   }
 

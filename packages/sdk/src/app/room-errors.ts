@@ -1,21 +1,10 @@
 /** Users know rooms by name. They know neither the machine that has them all, nor sessions and request numbers. */
 import { APP_MACHINE, JOB_ROOMS, nameRoom, splitRoomKey } from "@quorate/app";
-import { QuorateError } from "@quorate/base";
+import { describeRequest, QuorateError, removeRequestIds, replaceMachineName } from "@quorate/base";
 import { COMMIT_ADDRESS } from "@quorate/machine";
 
 const NO_APPLICATION =
   "The cluster has no application. Start all nodes with --allow-deploy, and run: quorate deploy FILE";
-
-// Nodes of all releases write these words, and logs store some of them, so only the client can replace them.
-const REQUEST = String.raw`\d+ of session \d+(?: of group \d+)?`;
-const REQUEST_NUMBERS = new RegExp(String.raw` \(request ${REQUEST}\)|(?<=: )Request ${REQUEST}: `, "gu");
-const SETTLED_REQUEST = new RegExp(`^Request ${REQUEST}(?=: )`, "u");
-const SESSION = /session \d+(?= has ended, or this client)/gu;
-const COMMIT_CALL = `The call to "${COMMIT_ADDRESS}"`;
-const MACHINE = new RegExp(
-  String.raw`(?:(?:the )?(?:state )?[mM]achine |(?<=The (?:call to|read from|watch of) |groups of ))"${APP_MACHINE}"`,
-  "gu",
-);
 
 /** Like `nameRoom`. A key without an id stands for all rooms of a name, and a room that adds a job for its queue. */
 export function nameTarget(key: string): string {
@@ -45,15 +34,17 @@ export function inUsersWords(error: unknown, key: string | null): unknown {
   const { code, outcome, detail, request, reason, cause } = error;
   // A refusal begins with the user's own words.
   const own = code === "REFUSED" && error.message.startsWith(`${detail["reason"]}`) ? `${detail["reason"]}` : "";
-  const rest = error.message
-    .slice(own.length)
-    .replace(REQUEST_NUMBERS, "")
-    .replace(SETTLED_REQUEST, () => (key === null ? "The transaction" : `The call to ${nameTarget(key)}`))
-    .replace(SESSION, "the session")
-    .replace(COMMIT_CALL, "The transaction")
-    .replace(MACHINE, () => (key === null ? "the application" : nameTarget(key)));
+  const rest = replaceInternalNames(error.message.slice(own.length), key);
   const message = reason === "no-application" ? NO_APPLICATION : own + rest;
   if (message === error.message) return error;
   // The constructor reads the reason from the words.
   return Object.assign(new QuorateError(code, outcome, message, detail, request, cause), { reason });
+}
+
+function replaceInternalNames(message: string, key: string | null): string {
+  const subject = (): string => (key === null ? "The transaction" : `The call to ${nameTarget(key)}`);
+  const target = (): string => (key === null ? "the application" : nameTarget(key));
+  const withoutIds = removeRequestIds(message, subject);
+  const withoutCommit = withoutIds.replace(describeRequest("call", COMMIT_ADDRESS), "The transaction");
+  return replaceMachineName(withoutCommit, APP_MACHINE, target);
 }
