@@ -73,12 +73,12 @@ export class LeaderSearch implements CallLinks {
 
   passesOn(link: Link): boolean {
     if (link.leaders === null) return false;
-    return this.#options.staysAtOneNode || link === this.#relay?.link || this.#needsRelay(link);
+    if (this.#options.staysAtOneNode || link === this.#relay?.link) return true;
+    const leader = otherLeaderOf(link);
+    return leader !== 0 && this.#isUnreachable(leader);
   }
 
-  #needsRelay(link: Link): boolean {
-    const leader = otherLeaderOf(link);
-    if (leader === 0) return false;
+  #isUnreachable(leader: number): boolean {
     const { endpoints } = this.#options;
     const leaderLink = endpoints.findLinkOfNode(leader);
     if (leaderLink !== null) return leaderLink.isUnreachable;
@@ -90,8 +90,9 @@ export class LeaderSearch implements CallLinks {
   #chooseFrom(current: Link): Link | null {
     const { clock, endpoints, refusals } = this.#options;
     const leader = otherLeaderOf(current);
-    if (this.#needsRelay(current)) this.#relay = { link: current, needlessSinceMs: Infinity };
-    else if (leader === 0 || this.#relay?.link !== current) this.#relay = null;
+    if (leader === 0) this.#relay = null;
+    else if (this.#isUnreachable(leader)) this.#relay = { link: current, needlessSinceMs: Infinity };
+    else if (this.#relay?.link !== current) this.#relay = null;
     const relay = this.#relay;
     if (relay === null) return current;
     const leaderLink = endpoints.linkToNode(leader);
