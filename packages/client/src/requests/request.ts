@@ -1,3 +1,21 @@
+/**
+ * One call or read of a client, across all its retries. It tracks whether the command may have been applied. Its owner,
+ * `Requests`, decides when and where to send it.
+ *
+ * 1. The owner gives a call a session and a request number. A read needs neither.
+ * 2. `send` puts one copy of the request on a connection.
+ * 3. That copy is answered, refused, or lost with its connection. The owner then ends the request or retries it.
+ * 4. `end` gives the caller the reply or the error. A deadline or an abort signal may cause this at any step.
+ *
+ * Invariants:
+ * - The caller is answered once. A reply that arrives after `end` is ignored.
+ * - Copies of a user's call have the same request number, so the log applies at most one. The call gets a new number
+ *   only if the log can never apply it under the old one.
+ * - At most one copy waits for a reply at a time, except in the `RenewalLane`.
+ * - If the outcome of one copy is unknown, `mayBeApplied` stays true for that number, even if a later copy is refused
+ *   (rule 24).
+ * - The lifetime of a session counts from the first copy of its command, never from a retry (rule 25).
+ */
 import {
   type Code,
   describeRequest,
@@ -69,11 +87,6 @@ export function createRequestId(group: number, session: number, number: number):
   return group === 1 ? { session, number } : { session, number, group };
 }
 
-/**
- * One call or read until it is answered. It may be sent several times, for example after a lost
- * connection. All copies of a call have the same request number, so the log applies only one. At
- * most one copy waits for a reply at a time, except in the `RenewalLane`.
- */
 export class Request implements ResponseHandler {
   readonly content: RequestContent;
   readonly deadlineMs: number;
@@ -222,6 +235,7 @@ export class Request implements ResponseHandler {
    * log can never apply the command under the old number.
    */
   clearNumber(): void {
+    if (this.link !== null) throw requestError(this, "ASSERTION", "unknown", "must keep its number while in flight");
     this.session = null;
     this.number = 0;
     this.isOutcomeUnknown = false;

@@ -1,3 +1,21 @@
+/**
+ * Runs one attempt of a transaction as a two-phase commit, and answers the client. It runs on the leader of the
+ * coordinator, which is the first group of the transaction. The other groups are the participants.
+ *
+ * 1. Prepare: it sends `reserve` to all participants in parallel. Each stores an intent and votes, or aborts.
+ * 2. Decide: it submits `decide` to the coordinator's log, with the coordinator's own parts and the votes or the abort.
+ *    Applying that command is the commit point. A transaction within one group needs only this step.
+ * 3. It answers the client without waiting for the participants to learn the decision. `CleanUp` delivers a commit to
+ *    them. After an abort, the driver releases their intents itself.
+ *
+ * Invariants:
+ * - An attempt commits only with the vote of every participant. A silent one aborts it, but may still get an intent.
+ * - `decide` carries the client's request id, even for an abort. So at most one attempt of a call commits, and a
+ *   retried call gets the stored result (rule 32).
+ * - The driver releases intents only if its `decide` can never commit. A timeout does not prove that (rule 33).
+ * - The client is answered once.
+ * - The driver has no durable state. If it dies, the clean-up finishes the attempt from what the logs contain.
+ */
 import type { Code, QuorateError } from "@quorate/base";
 import type { Done } from "@quorate/log";
 import {
@@ -51,7 +69,6 @@ interface Reservations {
   abort: Abort | null;
 }
 
-/** Runs one attempt of a transaction on the leader of its coordinator, and answers the client. */
 export class Driver {
   readonly #context: DriverContext;
   readonly #attempt: Attempt;

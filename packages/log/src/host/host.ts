@@ -1,6 +1,25 @@
+/**
+ * Runs all replicas of one node. They share its data folder, WAL, transport and timer.
+ *
+ * 1. `starting`: the host claims the data folder and reads the WAL. It then creates its parts and opens the transport.
+ * 2. `running`: messages, finished writes, callers and a periodic tick schedule turns. Each turn:
+ *    - reads the clock, goes on forming or joining the cluster, and announces changes of this node to its peers;
+ *    - opens the requested groups;
+ *    - runs a turn of each replica that was woken or is due;
+ *    - sends the node's heartbeats, flushes the transport, and finally runs the queued callbacks.
+ * 3. `failed` or `closed`: all replicas end, and waiting callers are refused. A normal close saves final checkpoints.
+ *
+ * Invariants:
+ * - A host starts once. After it has failed or was closed, it handles no message and runs no turn of a replica.
+ * - A turn reads the clock after its messages have arrived, and before it sends any. Leases rely on this.
+ * - No group opens before the node has formed or joined its cluster.
+ * - A broken invariant, or any failure of the main group, stops the node. Errors that concern only one other group
+ *   stop only its replica (`stopsOnlyGroup`).
+ * - A host that fails with an open WAL keeps its claim on the folder until it is closed: writes may be in flight.
+ */
 import { type Clock, QuorateError } from "@quorate/base";
 import type { Composite } from "@quorate/machine";
-import { InvariantError, type Sender } from "@quorate/paxos";
+import { InvariantError, must, type Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { RetryingDisk } from "../disk/retrying-disk.ts";
 import { assertionFailed, closed, oldCopy } from "../errors.ts";
@@ -52,10 +71,6 @@ export function createHost(options: HostOptions): Host {
   return host;
 }
 
-/**
- * Opens the data folder, then runs turns. In each turn, the groups and the other parts of the host
- * handle the input that has arrived.
- */
 class RunningHost implements Host {
   readonly #options: HostOptions;
   readonly #clock: Clock;
@@ -209,6 +224,7 @@ class RunningHost implements Host {
 
   #startRunning(folder: OpenedFolder): void {
     const { transport } = this.#options;
+    must(this.#parts === null, "a host starts once");
     this.#parts = this.#createParts(folder);
     this.#parts.idleTimes.load();
     this.#state = "running";

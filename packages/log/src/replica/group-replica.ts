@@ -1,3 +1,24 @@
+/**
+ * One node's replica of one group. It connects the Paxos engine to the WAL, the state machines and the callers.
+ *
+ * Requests and messages only queue their input and wake the host. The host then calls `turn`, which:
+ * 1. gives the engine the time, the writes that have become durable, and the queued messages;
+ * 2. proposes batches, carries out the engine's writes and sends, and applies the chosen entries (`rounds.run`);
+ * 3. does the upkeep (upgrades, audits, repair, log retention, checkpoints), and answers reads and watches;
+ * 4. notes when the next turn is due.
+ * A short turn, which only moves slots forward, skips the engine's timers. It also skips step 3 unless an entry was
+ * chosen or applied, or the leadership has changed.
+ *
+ * While `Repair` halts the replica, it refuses requests, but still votes and may recover.
+ * After `end`, it takes no further turn.
+ *
+ * Invariants:
+ * - The engine gets the time before the messages that arrived up to that time. Leases rely on this.
+ * - A repeated request joins the pending one with the same id, and is not queued again.
+ * - No read is answered from a state that contains only a part of an entry.
+ * - A replica that halts or ends refuses all waiting requests. The outcome of those that it has proposed is `unknown`.
+ * - The final checkpoint is taken only after a normal close, never after a failure.
+ */
 import { QuorateError, type RequestId } from "@quorate/base";
 import {
   type Activation,
@@ -36,10 +57,7 @@ import { findUpkeepMs } from "./next-turn.ts";
 
 const NO_ACTIVATIONS: readonly Activation[] = [];
 
-/**
- * Implements {@link Replica}, and adds the methods that the host calls. Most methods only queue
- * their input; `turn` then processes all of it.
- */
+/** Implements {@link Replica}, and adds the methods that the host calls. */
 export class GroupReplica implements Replica {
   /** See `ReplicaOptions.emptyAt`. */
   emptyAt: number = 0;

@@ -1,3 +1,21 @@
+/**
+ * The Multi-Paxos proposer for one ballot of this node, from `prepare` until the node resigns.
+ *
+ * 1. Phase 1: the node promises the ballot itself, collects the promises of a prepare quorum, and learns the slots that
+ *    they report as chosen. It then leads.
+ * 2. Recovery: it proposes again each entry that an earlier ballot may have chosen, and fills the gaps with no-ops.
+ * 3. Once those entries are chosen and applied, the leader opens: it accepts batches, reads and membership changes.
+ * 4. Phase 2: it gives each batch the next slot, counts the votes, and marks the slots as chosen in order.
+ * 5. It resigns if it meets a higher ballot, loses its quorum or a required standby, has a stalled disk, is removed,
+ *    or hands over. The engine then drops this object.
+ *
+ * Invariants (the rules are in docs/internals/protocol-paxos.md):
+ * - The ballot belongs to this node, exceeds all that it has promised before, and is never resumed (rule 3).
+ * - A slot is proposed only if promises of a quorum of the membership in force cover it (rules 7 and 11).
+ * - The leader counts a slot as chosen only with durable votes of an accept quorum in exactly this ballot (rule 16).
+ * - Nothing is proposed while a membership change is in flight (rule 10).
+ * - An open leader learns no slot from another node: it has counted every slot since it opened (rule 8).
+ */
 import { AcceptPhase, votersWithVote } from "./accept-phase.ts";
 import { type Ballot, isOwner } from "../ballot.ts";
 import type { Core } from "../core.ts";
@@ -20,13 +38,6 @@ import { type StandbyProgress, StandbyWait, type SyncMark } from "../standby/sta
 import { unlessAfterLoss } from "../standby/lost-entries.ts";
 import { firstMembers, type Takeover } from "../standby/takeover.ts";
 
-/**
- * One ballot of this node, from `prepare` until the node resigns. First, the node again proposes
- * every entry that an earlier ballot may have chosen. Then it opens: it accepts new batches, and
- * counts the votes for them.
- *
- * A node never resumes a ballot (rule 3). When this object is dropped, its ballot is over.
- */
 export class Leadership {
   readonly ballot: Ballot;
   /** Null during phase 1, while the node collects promises. */

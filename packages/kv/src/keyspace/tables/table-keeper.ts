@@ -1,3 +1,23 @@
+/**
+ * Maintains the secondary indexes of tables inside the state machine, whoever writes a record (table rules 1 to 5).
+ * A tenant's records, its index entries and its layout, which lists its indexes, are all keys under one prefix.
+ *
+ * 1. `plan` turns a command for one record into a put or a delete. Transactions and raw writes skip this step.
+ * 2. After the writes, `keepIndexes` validates each changed record, and replaces its old index entries with new ones.
+ * 3. It checks the unique indexes last, so that two records can swap their values.
+ * 4. It returns the further keys that it has used, and any refusal. The caller checks those keys against the intents of
+ *    transactions first, and undoes all changes after a conflict or a refusal.
+ *
+ * This covers a tenant that lies wholly in this group and has at most `INDEXES_MAX` indexes. For any other tenant, the
+ * transactions of its clients maintain the entries.
+ *
+ * Invariants:
+ * - A record and its index entries change in the same step, or not at all.
+ * - No write of a record adds a duplicate to a unique index that is filled.
+ * - An entry that the client's transaction has already written is not written again.
+ * - Below log version `TABLES_SINCE`, `keepIndexes` changes nothing, so old logs replay to the same state.
+ * - Raw writes can damage layouts and entries. So bad stored data is refused or ignored, and never fails an assertion.
+ */
 import { type Access, findRefusal, type MachineContext, refuse } from "@quorate/machine";
 import { ALL_KEYS, type Span, spanOfKey } from "@quorate/ranges";
 import type { Delete, Put } from "../../machine/command.ts";
@@ -61,7 +81,6 @@ interface Claimed {
   readonly span: Span;
 }
 
-/** Keeps up the indexes of tables, whoever writes a record (table rules 1 to 5). */
 export class TableKeeper {
   readonly #step: Step;
   readonly #store: Store;

@@ -1,6 +1,22 @@
+/**
+ * Holds a replica's chosen entries until they may be applied, and applies them to the state machines.
+ *
+ * 1. `add` appends the entries that the engine reports as chosen.
+ * 2. `run` applies them until the next one has an `Obstacle`. It prefetches the rows that a batch needs from disk.
+ * 3. If a call fails, for example for lack of memory, its entry stays first in the queue. The call is retried with
+ *    backoff, or skipped once the members agree on that (`SkipAgreement`). `Repair` handles obstacles that last.
+ * 4. An entry leaves the queue when it is applied, or when an installed snapshot covers it.
+ *
+ * Invariants:
+ * - Entries are applied in slot order, without gaps. `Applier` asserts this.
+ * - No replica may complete a call that the others skip. So only a member may be the first to run a batch, and only if
+ *   its disk will show after a crash that it may have done so (rule 28). `#mayRun` has the exceptions.
+ * - Nothing is applied to a broken state. A torn state, which contains a part of an entry, can only resume that entry.
+ * - `bytes` is the total size of the waiting entries.
+ */
 import { nextBackoffMs } from "@quorate/base";
 import { CallFailure, type Composite, SESSION_MACHINE, UnreadableRows } from "@quorate/machine";
-import { type Entry, type MembershipEpoch, nodeOf } from "@quorate/paxos";
+import { type Entry, type MembershipEpoch, must, nodeOf } from "@quorate/paxos";
 import type { Applier } from "./applier.ts";
 import type { Health } from "./health.ts";
 import type { MembershipHistory } from "../engine/membership-history.ts";
@@ -41,7 +57,6 @@ export interface ApplyQueueParts {
   onJoined(slot: number): void;
 }
 
-/** Keeps the chosen entries until they may be applied, and applies them. */
 export class ApplyQueue {
   readonly #parts: ApplyQueueParts;
   #entries: Entry[] = [];
@@ -166,6 +181,7 @@ export class ApplyQueue {
   /** Must be called after a snapshot has replaced the state. */
   snapshotInstalled(): void {
     this.#dropApplied();
+    must(this.next !== undefined || this.bytes === 0, "an empty apply queue counts no bytes");
   }
 
   /** Whether this replica is a member of the group at the slot of `entry`. */

@@ -17,7 +17,7 @@
  */
 import { nextBackoffMs, type QuorateError } from "@quorate/base";
 import { type CallFailure, readWholeImage } from "@quorate/machine";
-import type { Engine, Entry, Member, Members, Sender } from "@quorate/paxos";
+import { type Engine, type Entry, type Member, type Members, must, type Sender } from "@quorate/paxos";
 import type { StoredState } from "../../store/group-store.ts";
 import type { Pin } from "../../store/snapshot-chain.ts";
 import type { FaultMessage, Progress } from "../../transport/fault-messages.ts";
@@ -466,7 +466,8 @@ export class Repair {
     if (stored !== null && stored.slot > wait.appliedTo) checkpoints.install(stored);
     else {
       // The first request makes the peer take a checkpoint, and a later one gets it.
-      const { from } = sources[Math.floor((wait.wantCount - 1) / 8) % sources.length]!;
+      const { from, progress } = sources[Math.floor((wait.wantCount - 1) / 8) % sources.length]!;
+      must(progress.divergedAt === 0, "no diverged or damaged peer is asked for its snapshot");
       context.send(context.sender(), [from.node], { kind: "snapshot-wanted", slot: wait.appliedTo + 1, position: 0 });
     }
     return true;
@@ -483,7 +484,7 @@ export class Repair {
     const finish = (error: QuorateError | null, rebuilt?: StoredState & Pin): void =>
       inbox.add(() => {
         this.#isRebuilding = false;
-        if (isWanted()) this.#finishRebuild(error, rebuilt!, nowMs);
+        if (isWanted()) this.#finishRebuild(error, rebuilt!, slotTo, nowMs);
         rebuilt?.release();
       });
     const begin = (error: QuorateError | null): void => {
@@ -518,7 +519,7 @@ export class Repair {
     if (!hasBegun) done(damage);
   }
 
-  #finishRebuild(error: QuorateError | null, rebuilt: StoredState, beganMs: number): void {
+  #finishRebuild(error: QuorateError | null, rebuilt: StoredState, slotTo: number, beganMs: number): void {
     const { context, applier, health, audits, watches, checkpoints, counters } = this.#parts;
     const nowMs = context.clock.nowMs();
     const restMs = Math.min(REST_FACTOR * (nowMs - beganMs), health.state.kind === "damaged" ? REST_MS_MAX : 0);
@@ -527,6 +528,8 @@ export class Repair {
     this.#rebuildAtMs = error === null ? 0 : nowMs + Math.max(this.#rebuildRetryMs, restMs);
     if (error !== null && this.#wait !== null) this.#wait.failedRebuilds++;
     if (error !== null) return health.state.kind === "starved" ? this.rowsLost(error) : undefined;
+    must(health.isTorn || health.lacksRows, "a rebuilt state replaces only one that is torn or lacks rows");
+    must(applier.appliedTo === slotTo, "a rebuilt state ends at the last applied slot");
     // A mend may have saved the state, but has not trimmed the log.
     if (health.lacksRows && (context.store.head?.slot ?? 0) > checkpoints.savedTo)
       checkpoints.request(applier.appliedTo, "damage");
