@@ -5,7 +5,7 @@ import { SNAPSHOT_DEFAULTS } from "../store/limits.ts";
 import { correctDisk } from "./corrected-disk.ts";
 import { readUnmended } from "./mend-copies.ts";
 import type { ReadableState } from "./readable-rows.ts";
-import { diskOf, findStoredCopy, openSalvage, type SalvagedFolder, sortNewestFirst } from "./salvage.ts";
+import { findDisk, findStoredCopy, openSalvage, type SalvagedFolder, sortNewestFirst } from "./salvage.ts";
 
 export interface CorrectedFolder {
   readonly folder: SalvagedFolder;
@@ -13,10 +13,12 @@ export interface CorrectedFolder {
   readonly places: readonly string[];
 }
 
-/** Opens a folder again, with its flipped bits corrected. */
+/** Opens a folder again, with its flipped bits corrected. A folder whose disk is unknown stays as it is. */
 export function correctFolder(folder: SalvagedFolder, done: Done<CorrectedFolder>): void {
   const { cluster, node } = folder.identity;
-  correctDisk(diskOf(folder), cluster, (error, { disk, corrections }) => {
+  const original = findDisk(folder);
+  if (original === undefined) return done(null, { folder, places: [] });
+  correctDisk(original, cluster, (error, { disk, corrections }) => {
     const places = [...corrections].flatMap(([path, bytes]) =>
       [...bytes.keys()].map((offset) => `${path} of node ${node}, at offset ${offset}`),
     );

@@ -182,9 +182,9 @@ export function sortNewestFirst(folders: readonly SalvagedFolder[], group: numbe
   return folders.toSorted((one, other) => slotOf(other) - slotOf(one));
 }
 
-/** `folder` must come from `openSalvage`. */
-export function diskOf(folder: SalvagedFolder): Disk {
-  return filesOfFolders.get(folder)!.disk;
+/** Returns undefined unless `folder` comes from `openSalvage`. */
+export function findDisk(folder: SalvagedFolder): Disk | undefined {
+  return filesOfFolders.get(folder)?.disk;
 }
 
 /** Returns nothing unless the folder has a snapshot with rows. */
