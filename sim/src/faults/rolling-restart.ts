@@ -36,7 +36,10 @@ function restartInTurn({ nodes, time }: VirtualCluster, fault: Fault, end: (node
     time.after(index * stepMs, () => {
       if (isOver) return;
       end(node);
-      time.after(stepMs / 2, () => node.supervisor.start());
+      time.after(stepMs / 2, () => {
+        // After the faults, a node outside the core must stay down.
+        if (!isOver) node.supervisor.start();
+      });
     });
   }
   return () => {

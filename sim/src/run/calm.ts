@@ -66,11 +66,12 @@ export function isMember(node: VirtualNode, { currentMembers }: ModelGroup["memb
 
 /** Describes the state of a node in each group, for reports. */
 export function describeNode({ groups }: ModelCluster, node: VirtualNode): string {
-  const states = groups.map(({ id }) => {
+  const states = groups.map(({ id, members }) => {
     const state = node.replicaOf(id)?.state();
     const where = groups.length === 1 ? "" : `in group ${id}, `;
+    if (node.process === null) return `${where}node ${node.id} is down`;
     if (state === undefined)
-      return `${where}node ${node.id} ${node.process === null ? "is down" : "does not serve yet"}`;
+      return `${where}node ${node.id} ${isMember(node, members) ? "does not serve yet" : "is not a member"}`;
     const { role, leader, ballot, openBallot, chosenTo, appliedTo } = state;
     return (
       `${where}node ${node.id} is ${role}, leader ${leader}, ballot ${ballot}, open in ${openBallot}, ` +

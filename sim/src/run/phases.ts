@@ -391,6 +391,7 @@ export class Phases {
       const links = client.endpoints().map(({ endpoint, state, why }) => `${endpoint} ${state} ${why}`);
       return `client ${id} waits (${links.join(", ")})`;
     });
-    return `${what}: ${[nodes, ...waitingClients].join("; ")}`;
+    const core = `the core has the nodes ${this.#core.map(({ id }) => id).join(", ")}`;
+    return `${what}: ${[core, nodes, ...waitingClients].join("; ")}`;
   }
 }
