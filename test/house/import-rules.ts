@@ -261,7 +261,7 @@ function above(base: readonly string[], arrows: Record<string, readonly string[]
  * the folder `""`. A subfolder that is not listed belongs to its parent.
  */
 const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
-  machine: layers("contract", "session", "system", "rooms", "compose", "suite"),
+  machine: layers("rows", "contract", "session", "system", "rooms", "compose", "suite"),
   cluster: layers(
     "runtime",
     "health",
@@ -383,7 +383,7 @@ function refusalInside(roomName: string, file: string, specifier: string): strin
   if (target.startsWith("..")) return `${specifier} leaves the package`;
   const from = layerOf(roomName, file);
   const to = layerOf(roomName, target);
-  const isEntry = file === "index.ts" || file === "internal.ts";
+  const isEntry = ["index.ts", "internal.ts", "legacy-exports.ts"].includes(file);
   if (from === to || isEntry) {
     return isEntry && roomName === "log" && to === "node" ? "only its own entry leads to node/" : null;
   }

@@ -1,6 +1,6 @@
 import type { Removal } from "./removal.ts";
 
-const TABLE = "machine/src/contract/rows/row-table.ts";
+const TABLE = "machine/src/rows/row-table.ts";
 const MODEL = "test/log/rows/model.slow.test.ts";
 const MEND = "test/log/rows/mend.slow.test.ts";
 const COMPOSITE = "test/log/rows/composite.slow.test.ts";

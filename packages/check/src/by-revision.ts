@@ -4,7 +4,7 @@ import { assignSeenWrites, collectSeenWrites, type PendingWrite, type SeenWrite 
 import { type PlacedOperation, Timeline } from "./by-revision/timeline.ts";
 import { WriteRevisions } from "./by-revision/write-revisions.ts";
 import { CheckError } from "./errors.ts";
-import { type OldRevisionedOperation, toRevisionedOperation } from "./first-release.ts";
+import { type OldRevisionedOperation, toRevisionedOperation } from "./legacy/first-release.ts";
 import type { RevisionedOperation } from "./revisioned-operation.ts";
 import type { Verdict } from "./verdict.ts";
 

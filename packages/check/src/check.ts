@@ -1,7 +1,7 @@
 import { Budget, runInTurns, STEPS_MAX_DEFAULT } from "./budget.ts";
 import { CheckError } from "./errors.ts";
 import { type FirstBadEvent, firstBadEventOfKey } from "./first-bad-event.ts";
-import { type OldModel, toModel } from "./first-release.ts";
+import { type OldModel, toModel } from "./legacy/first-release.ts";
 import { type History, partitionByKey } from "./history.ts";
 import type { Model } from "./models/model.ts";
 import type { Operation } from "./operation.ts";

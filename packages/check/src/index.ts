@@ -19,16 +19,5 @@ export type { RevisionedOperation, ObservationKind } from "./revisioned-operatio
 export type { Verdict } from "./verdict.ts";
 export type { Witness } from "./witness.ts";
 export type { CycleType, KeyAnomalyType } from "./list-append/anomaly.ts";
-
-// Internals that earlier releases exported. The packages get them from internal.ts.
-export {
-  /** @deprecated Internal. */
-  showValue,
-} from "./operation.ts";
-
-// Names of the first release.
-export {
-  /** @deprecated Use `ObservationKind`. */
-  type ObservationKind as Sight,
-} from "./revisioned-operation.ts";
-export type { OldModel, OldRevisionedOperation } from "./first-release.ts";
+export type { OldModel, OldRevisionedOperation } from "./legacy/first-release.ts";
+export * from "./legacy-exports.ts";

@@ -29,43 +29,4 @@ export { KV_LIMITS, type KvLimits } from "./machine/limits.ts";
 export { KV_NAME } from "./machine/machine.ts";
 export { kvMachine } from "./store-machine.ts";
 export type { WithType } from "./client/type-alias.ts";
-
-// Internals that earlier releases exported. The packages get them from internal.ts.
-export {
-  /** @deprecated Internal. */
-  textOfValue,
-} from "./client/entry.ts";
-export {
-  /** @deprecated Internal. */
-  KV_VERSION,
-} from "./store-machine.ts";
-export {
-  /** @deprecated Internal. */
-  type refused,
-  /** @deprecated Internal. */
-  type FLAG_PREVIOUS,
-  /** @deprecated Internal. */
-  type FLAG_EPHEMERAL,
-  /** @deprecated Internal. */
-  type FLAG_KEEP_VALUE,
-  /** @deprecated Internal. */
-  type FLAG_KEEP_LIFETIME,
-  /** @deprecated Internal. */
-  type FLAG_DESCENDING,
-  /** @deprecated Internal. */
-  type FLAG_KEYS_ONLY,
-  /** @deprecated Internal. */
-  type FLAG_COUNT_ONLY,
-  /** @deprecated Internal. */
-  type FLAG_NO_PUTS,
-  /** @deprecated Internal. */
-  type FLAG_NO_DELETES,
-  /** @deprecated Internal. */
-  type PUT_DONE,
-} from "./machine/command.ts";
-
-// Names of the first release.
-export {
-  /** @deprecated Use `WriteResult`. */
-  type WriteResult as Written,
-} from "./client/kv.ts";
+export * from "./legacy-exports.ts";

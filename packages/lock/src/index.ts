@@ -17,15 +17,4 @@ export type {
   LockWatch,
 } from "./machine/query.ts";
 export type { ClaimStatus } from "./machine/status.ts";
-
-// Internals that earlier releases exported. The packages get them from internal.ts.
-export {
-  /** @deprecated Internal. */
-  JEOPARDY_FRACTION,
-} from "./client/held-lock.ts";
-
-// Names of the first release.
-export {
-  /** @deprecated Internal. */
-  JEOPARDY_FRACTION as JEOPARDY_PART,
-} from "./client/held-lock.ts";
+export * from "./legacy-exports.ts";

@@ -10,11 +10,16 @@ export {
 } from "./contract/batch.ts";
 export { KEY_LENGTH_MAX, KEY_LIST_MAX, TIMER_DUE } from "./rooms/keyed/definition.ts";
 export { LogTimeStamper, nextLogTimeMs } from "./contract/log-time.ts";
-export { type OwnedPositions, RANGES_MACHINE, rangesMachine, type RangesShape } from "./system/ranges-machine.ts";
+export {
+  type OwnedPositions,
+  RANGES_MACHINE,
+  rangesMachine,
+  type RangesShape,
+} from "./system/transactions/ranges-machine.ts";
 export { changeReducerState } from "./compose/change-state.ts";
 export { lostImage, machinesInImage, raiseRevision } from "./compose/raise-revision.ts";
 export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.ts";
-export { LOSSLESS_JOBS_SINCE, OUTCOMES_SINCE, SESSION_MACHINE } from "./session/command.ts";
+export { SESSION_MACHINE } from "./session/command.ts";
 export { type ListedSession, SESSION_LIST_MAX, sessionListQuery } from "./session/query.ts";
 export { settlementError } from "./contract/settlement-error.ts";
 export { MACHINE_NAME_LENGTH_MAX, machineNameOf } from "./contract/versions.ts";
@@ -44,7 +49,6 @@ export {
   type Abort,
   type AbortCause,
   type Attempt,
-  APPLY_SINCE,
   ATTEMPTS_SINCE,
   type Claimant,
   COMMIT_ADDRESS,
@@ -154,19 +158,13 @@ export {
 export type { RestartTimers, StoppedTimersAnswer } from "./rooms/keyed/definition.ts";
 export { addressOf } from "./contract/versions.ts";
 export { hookedKeyed } from "./rooms/keyed/keyed.ts";
-export { DueTable } from "./contract/rows/due-table.ts";
-export { countRow, decodeRowKey, encodeRowKey, noRows, type RowTotals } from "./contract/rows/row-bytes.ts";
-export { type LogRows, type RowCapture, type RowMachine } from "./contract/rows/row-machine.ts";
-export { RowTable } from "./contract/rows/row-table.ts";
-export {
-  type FrozenTable,
-  type Row,
-  type RowFiles,
-  ROWS_MISSING,
-  UnreadableRows,
-} from "./contract/rows/stored-rows.ts";
+export { DueTable } from "./rows/due-table.ts";
+export { countRow, decodeRowKey, encodeRowKey, noRows, type RowTotals } from "./rows/row-bytes.ts";
+export { type LogRows, type RowCapture, type RowMachine } from "./rows/row-machine.ts";
+export { RowTable } from "./rows/row-table.ts";
+export { type FrozenTable, type Row, type RowFiles, ROWS_MISSING, UnreadableRows } from "./rows/stored-rows.ts";
 export { beginWithoutRows, type DamagedImage, refillRows, restoreWithoutRows } from "./compose/damaged-image.ts";
-export type { RowRefill } from "./contract/rows/row-machine.ts";
+export type { RowRefill } from "./rows/row-machine.ts";
 export { splitImage } from "./compose/split-image.ts";
 export { Later, type Soon, type Take } from "./contract/later.ts";
 export { Reader } from "./contract/reader.ts";
@@ -176,3 +174,4 @@ export type { Preparing } from "./contract/shardable.ts";
 export type { Wake } from "./contract/wake.ts";
 export { findSettledNumber } from "./session/command.ts";
 export { isUrgent } from "./compose/urgent.ts";
+export { rulesOf } from "./contract/log-rules.ts";

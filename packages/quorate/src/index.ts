@@ -24,11 +24,6 @@ export { freePorts } from "./free-ports.ts";
 export { startTestCluster, type TestCluster } from "./test-cluster.ts";
 export type { TestClusterOptions } from "./test-cluster-options.ts";
 
-// Names of the first release.
-export { saveFolder, type SaveFolderOptions } from "./save-folder.ts";
-export {
-  /** @deprecated A restore raises the revision by more than this: read `RestoredCluster.revision`. */
-  REVISION_JUMP,
-} from "@quorate/server";
 export type { MemoryUse } from "@quorate/server";
 export type { MemoryLimits, RangeLimits, RunnerLimits } from "@quorate/server";
+export * from "./legacy-exports.ts";

@@ -1,12 +1,4 @@
-import {
-  APPLY_SINCE,
-  type Composite,
-  machineNameOf,
-  machinesOf,
-  type Part,
-  RANGES_ADDRESS,
-  rangesCommands,
-} from "@quorate/machine";
+import { type Composite, machineNameOf, machinesOf, type Part, RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { commandsOf } from "../ghost/value.ts";
 import { Checker } from "./checker.ts";
@@ -25,7 +17,7 @@ export class LoneTransactionChecker extends Checker {
       const step = rangesCommands.decode(command);
       if (step.kind !== "apply") continue;
       const where = `in slot ${entry.slot}, at node ${node}, a transaction in one group commits`;
-      if (machinesOf(composite).logVersion < APPLY_SINCE)
+      if (!machinesOf(composite).rules.appliesLoneTransactions)
         this.report("V6", `${where} before all nodes know its command`);
       for (const part of step.parts) {
         const holder = findHolder(composite, part, settlement.revision);

@@ -10,10 +10,10 @@ import {
   type LeaderCommands,
   type MachineContext,
   notReady,
-  OUTCOMES_SINCE,
   type ReducerDefinition,
   type Room,
   type RoomView,
+  rulesOf,
   type Soon,
   STALE,
 } from "@quorate/machine";
@@ -67,8 +67,8 @@ export function appMachine(): AppMachineDefinition {
   } as unknown as AppMachineDefinition;
 }
 
-function takesOutcomes({ logVersion = OUTCOMES_SINCE }: MachineContext): boolean {
-  return logVersion >= OUTCOMES_SINCE;
+function takesOutcomes({ logVersion }: MachineContext): boolean {
+  return rulesOf(logVersion).leaderRunsCode;
 }
 
 function isOutcome(command: unknown): command is Outcome | UploadedOutcome {

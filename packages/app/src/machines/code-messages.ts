@@ -13,7 +13,6 @@ import {
   unionField,
   type VersionedField,
 } from "@quorate/base";
-import { OUTCOMES_SINCE } from "@quorate/machine";
 
 export const CODE_MACHINE = "quorate.code";
 export const APP_MACHINE = "quorate.app";
@@ -65,7 +64,7 @@ export interface CodeShape {
 const id = checkInt(0, Number.MAX_SAFE_INTEGER);
 const text = checkText(CODE_BYTES_MAX);
 const fields = { id, code: text, about: text };
-const sent = { ...fields, needsRunner: laterField({ log: OUTCOMES_SINCE }, checkBoolean) };
+const sent = { ...fields, needsRunner: laterField({ log: 6 }, checkBoolean) };
 
 export const codeCommands: VersionedField<CodeCommand, "log"> = commandUnion<CodeCommand, "log">({
   deploy: { number: 1, since: { log: 1 }, fields: sent },

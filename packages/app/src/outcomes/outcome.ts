@@ -17,7 +17,7 @@ import {
   weightOf,
   xxh32,
 } from "@quorate/base";
-import { decodeSealed, encodeSealed, SEALED_STATES, OUTCOMES_SINCE } from "@quorate/machine";
+import { decodeSealed, encodeSealed, SEALED_STATES } from "@quorate/machine";
 import type { StoredRoom } from "../runtime/contract.ts";
 import { applyPatch, diff } from "./patch.ts";
 
@@ -66,7 +66,7 @@ export const outcomeKinds: VersionedField<Outcome | UploadedOutcome, "log"> = co
 >({
   outcome: {
     number: 1,
-    since: { log: OUTCOMES_SINCE },
+    since: { log: 6 },
     fields: {
       ...head,
       base: checkNullable(checkInt(-Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)),
@@ -78,7 +78,7 @@ export const outcomeKinds: VersionedField<Outcome | UploadedOutcome, "log"> = co
       effects: checkList(checkTuple(anyText, anyText, anyBytes), Infinity),
     },
   },
-  uploaded: { number: 2, since: { log: OUTCOMES_SINCE }, fields: { ...head, id: natural, checksum: natural } },
+  uploaded: { number: 2, since: { log: 6 }, fields: { ...head, id: natural, checksum: natural } },
 });
 
 export const outcomeCodec: Codec<Outcome | UploadedOutcome> = messageCodec(outcomeKinds);

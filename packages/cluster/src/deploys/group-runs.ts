@@ -366,7 +366,7 @@ export class GroupRuns {
     this.#sender.send(submission, keyed, (error, reply) => this.#settle(job, hasChanged, error, reply));
   }
 
-  /** A follower refuses it. A log below `OUTCOMES_SINCE` runs it. Any other answers what needs no outcome, or finds it stale. */
+  /** A follower refuses it. A log without `leaderRunsCode` runs it. Any other answers what needs no outcome, or finds it stale. */
   #submitAsItIs(job: Job): void {
     if (job.submission === null) return this.#end(job, null);
     const { request, releasedTo, machine, command } = job.submission;

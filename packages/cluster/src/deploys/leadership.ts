@@ -1,6 +1,6 @@
 import { type Deploy, findCode, roomsOf } from "@quorate/app";
 import type { Inspector } from "@quorate/log";
-import { type LeaderView, machinesOf, OUTCOMES_SINCE } from "@quorate/machine";
+import { type LeaderView, machinesOf } from "@quorate/machine";
 
 /** What a leader needs to run the code of a group, at one moment. */
 export interface Leadership {
@@ -17,7 +17,7 @@ export function readLeadership(inspector: Inspector): Leadership | null {
   if (composite === null) return null;
   const log = machinesOf(composite);
   const [deploy, rooms] = [findCode(log)?.deploy, roomsOf(log)];
-  if (log.logVersion < OUTCOMES_SINCE || deploy === undefined || deploy.id === 0 || rooms === undefined) return null;
+  if (!log.rules.leaderRunsCode || deploy === undefined || deploy.id === 0 || rooms === undefined) return null;
   const dateMs = log.date?.dateAt!(Math.max(inspector.logTimeMs, composite.logTimeMs)) ?? null;
   return { deploy, dateMs, resultBytesMax: log.resultBytesMax, rooms };
 }

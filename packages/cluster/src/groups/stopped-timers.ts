@@ -16,7 +16,6 @@ import type { GroupReplica, Inspector, Replica } from "@quorate/log";
 import {
   type Caller,
   KEY_LIST_MAX,
-  LOSSLESS_JOBS_SINCE,
   machinesOf,
   needsOf,
   type RestartTimers,
@@ -81,7 +80,7 @@ export class StoppedTimers implements NodePart {
   async #advance(group: number, { inspector: { composite }, cursors }: Pass): Promise<number> {
     if (composite === null || composite.versions.size === 0) return CHECK_MS;
     const log = machinesOf(composite);
-    if (log.logVersion < LOSSLESS_JOBS_SINCE) return CHECK_MS;
+    if (!log.rules.refusesLossyJobs) return CHECK_MS;
     const [machine, after = ""] = [...cursors].find(([name]) => log.find(name) !== undefined) ?? [];
     if (!log.hasLeftStrictJobs || machine === undefined) {
       this.#passes.delete(group);

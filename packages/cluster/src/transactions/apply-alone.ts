@@ -1,12 +1,12 @@
 /** A transaction in one group is one command, and needs no driver (rule 64). */
 import type { Done, GroupReplica } from "@quorate/log";
-import { APPLY_SINCE, machinesOf, readAbort, type Reply } from "@quorate/machine";
+import { machinesOf, readAbort, type Reply } from "@quorate/machine";
 import { abortReply, type Commit, type DriverContext, type Submit } from "./driver.ts";
 
 /** Returns the test whether this node leads, and every replica of the group knows `apply`. */
 export function createApplyTest(replica: GroupReplica): () => boolean {
   const inspector = replica.inspect(() => undefined);
-  return () => inspector.composite !== null && machinesOf(inspector.composite).logVersion >= APPLY_SINCE;
+  return () => inspector.composite !== null && machinesOf(inspector.composite).rules.appliesLoneTransactions;
 }
 
 export function applyAlone(

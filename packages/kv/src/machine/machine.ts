@@ -1,5 +1,13 @@
 import { QuorateError } from "@quorate/base";
-import type { At, Image, MachineContext, StateHistory, StateMachine, Watcher } from "@quorate/machine";
+import {
+  type At,
+  type Image,
+  type MachineContext,
+  rulesOf,
+  type StateHistory,
+  type StateMachine,
+  type Watcher,
+} from "@quorate/machine";
 import {
   type Answer,
   type ChangeCause,
@@ -48,12 +56,6 @@ export function checkSizes({ valueBytesMax, keyBytesMax, pageBytesMax }: KvLimit
     { bytesNeeded, resultBytesMax },
   );
 }
-
-/**
- * The first log version in which clock steps complete a compaction. Earlier, only later writes do,
- * and those may be refused until the compaction has freed memory.
- */
-const COMPACTS_BY_CLOCK_SINCE = 3;
 
 /** The keyspace machine also applies its commands and answers its queries by this class. */
 export class KvMachine implements StateMachine<KvShape> {
@@ -162,8 +164,7 @@ export class KvMachine implements StateMachine<KvShape> {
   }
 
   #compactionDueMs(): number {
-    const { logVersion = COMPACTS_BY_CLOCK_SINCE } = this.#context;
-    return logVersion < COMPACTS_BY_CLOCK_SINCE ? Infinity : this.#history.compactionDueMs;
+    return rulesOf(this.#context.logVersion).compactsByClock ? this.#history.compactionDueMs : Infinity;
   }
 
   #status(): Answer {

@@ -7,6 +7,7 @@ import {
   reasonOf,
   type RequestId,
 } from "@quorate/base";
+import { rulesOf } from "../contract/log-rules.ts";
 import { ActiveMachines, type ActiveMachine } from "../system/active-machines.ts";
 import { answerQuery, openWatch } from "./answers.ts";
 import { type Activation, type BatchCommand, decodeBatch } from "../contract/batch.ts";
@@ -18,10 +19,10 @@ import { DATE_MACHINE } from "../system/date/date-machine.ts";
 import { checkDefinitions } from "./definitions.ts";
 import { digestReply, digestStep } from "../contract/digest.ts";
 import { EFFECTS_MACHINE, type EffectsCommand } from "../system/effects/messages.ts";
-import { OldLog } from "./first-release/log.ts";
+import { OldLog } from "./legacy/log.ts";
 import { ComposedRows } from "./log-rows.ts";
-import type { LogRows } from "../contract/rows/row-machine.ts";
-import { type RowFiles, ROWS_MISSING } from "../contract/rows/stored-rows.ts";
+import type { LogRows } from "../rows/row-machine.ts";
+import { type RowFiles, ROWS_MISSING } from "../rows/stored-rows.ts";
 import { nextLogTimeMs } from "../contract/log-time.ts";
 import {
   type BatchPlace,
@@ -38,14 +39,7 @@ import type { StepHost } from "../system/transactions/staging.ts";
 import { findRefusal, findUnreadiness, STALE } from "../contract/refuse.ts";
 import { listSessions } from "../session/query.ts";
 import { applySessionCommand } from "../session/apply-command.ts";
-import {
-  ADVANCES_FOR_COMMANDS_SINCE,
-  OUTCOMES_SINCE,
-  SESSION_MACHINE,
-  STRICT_JOBS_VERSION,
-  sessionCommands,
-  sessionResults,
-} from "../session/command.ts";
+import { SESSION_MACHINE, sessionCommands, sessionResults } from "../session/command.ts";
 import { decodeRequest } from "../contract/refusals.ts";
 import { sessionLimits } from "../session/limits.ts";
 import { type Session, SessionTable } from "../session/table.ts";
@@ -56,10 +50,6 @@ import { machineNameOf, machineVersionOf } from "../contract/versions.ts";
 const EMPTY: Uint8Array = new Uint8Array(0);
 const NOWHERE: BatchPlace = { slot: 0, skipped: [] };
 const SKIPPED = "the command was skipped";
-/** The first log version in which `StateMachine.upgrade` gets its input. Older programs ignore it. */
-const UPGRADE_INPUT_SINCE = 3;
-/** The first log version that knows `refuse`. Before, it is an exception like any other. */
-const REFUSES_SINCE = 3;
 
 /** A machine made by `fromReducer`. */
 interface RestartableTimer {
@@ -439,13 +429,13 @@ class ComposedMachine implements Composite {
       restore?.push(image.slice());
       return restore?.end();
     }
-    const hasInput = image.length > 0 && this.#activeMachines.logVersion >= UPGRADE_INPUT_SINCE;
+    const hasInput = image.length > 0 && this.#activeMachines.rules.upgradesGetInput;
     for (let next = versionInForce + 1; next <= version; next++) {
       // If the upgrade is skipped, the older version stays in force.
       if (!this.#begin(machine, "upgrade")) return this.#noteFault(machine, "upgrade", skippedCall());
       this.#upgrade(machine, next, hasInput && next === version ? image.slice() : undefined);
     }
-    if (machine === SESSION_MACHINE && versionInForce === STRICT_JOBS_VERSION && version > versionInForce)
+    if (machine === SESSION_MACHINE && rulesOf(versionInForce).refusesChangedJobs && version > versionInForce)
       this.#restartTimers();
   }
 
@@ -527,7 +517,7 @@ class ComposedMachine implements Composite {
    */
   #advanceFor(active: ActiveMachine, command: unknown): void {
     if (active.machine.advanceFor === undefined || !this.#isDue(active)) return;
-    if (this.versions.get(SESSION_MACHINE)! < ADVANCES_FOR_COMMANDS_SINCE) return;
+    if (!this.#activeMachines.rules.advancesForCommands) return;
     if (!this.#readsAsDue(active, () => active.machine.dueMsFor?.(command) ?? Infinity)) return;
     this.revision++;
     this.#runCatching(active, "advance", () =>
@@ -558,11 +548,7 @@ class ComposedMachine implements Composite {
   #openSession({ request, machine, command }: BatchCommand): Settlement {
     if (machine === DATE_MACHINE && this.#activeMachines.date !== null) return this.#setDate(request, command);
     const active = this.#activeMachines.find(machine);
-    if (
-      active !== undefined &&
-      "needsNoSession" in active.definition &&
-      this.#activeMachines.logVersion >= OUTCOMES_SINCE
-    )
+    if (active !== undefined && "needsNoSession" in active.definition && this.#activeMachines.rules.leaderRunsCode)
       return this.#checkAndApply(active, request, command);
     if (!this.versions.has(SESSION_MACHINE)) return this.#refusedSettlement("UNKNOWN_MACHINE", "the log has not begun");
     const requestedTtlMs = machine === SESSION_MACHINE ? openingTtlMs(command) : -1;
@@ -623,7 +609,7 @@ class ComposedMachine implements Composite {
     const active = this.#activeMachines.find(machine) ?? this.#activeMachines.find(machineNameOf(machine));
     if (active === undefined) return this.#refusedSettlement("UNKNOWN_MACHINE");
     if (machineVersionOf(machine) > active.version) return this.#refuseVersion(active, machine);
-    if (this.#table.isOverloaded(session, this.#activeMachines.logVersion >= OUTCOMES_SINCE ? request.number : 0)) {
+    if (this.#table.isOverloaded(session, this.#activeMachines.rules.admitsOldestRequest ? request.number : 0)) {
       const endedSessions = this.#table.endLargest();
       if (endedSessions.length > 0) this.revision++;
       this.#notifyOfEndedSessions(endedSessions);
@@ -683,7 +669,7 @@ class ComposedMachine implements Composite {
     } catch (error) {
       if (error === STALE) return this.#refusedSettlement("TOO_STALE");
       if (error === KEY_RESERVED) return this.#refusedSettlement("OVERLOADED", RESERVED_WORDS);
-      if (this.#activeMachines.logVersion >= REFUSES_SINCE) {
+      if (this.#activeMachines.rules.machinesMayRefuse) {
         const [reason, lack] = [findRefusal(error), findUnreadiness(error)];
         if (reason !== null) return this.#refusedSettlement("REFUSED", reason);
         if (lack !== null) return this.#refusedSettlement("NOT_ACTIVE", lack);

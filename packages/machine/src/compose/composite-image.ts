@@ -19,7 +19,7 @@ import {
   tupleCodec,
 } from "@quorate/base";
 import type { ActiveMachines } from "../system/active-machines.ts";
-import type { OldLog } from "./first-release/log.ts";
+import type { OldLog } from "./legacy/log.ts";
 import { corruptImage, recordImage, recordRestore } from "../contract/record-image.ts";
 import { SESSION_MACHINE } from "../session/command.ts";
 import { SESSION_LIMITS, type SessionLimits } from "../session/limits.ts";
@@ -27,7 +27,7 @@ import { unencodableState } from "../contract/refusals.ts";
 import type { Session, SessionTable } from "../session/table.ts";
 import type { Image, Restore } from "../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX, VERSION_MAX } from "../contract/versions.ts";
-import type { RowTable } from "../contract/rows/row-table.ts";
+import type { RowTable } from "../rows/row-table.ts";
 import { encodeRowRecords, RowRecordReader } from "./row-records.ts";
 
 /**

@@ -3,8 +3,8 @@
  * name, the key and the value of each row in ascending order, and an empty record.
  */
 import { corruptImage } from "../contract/record-image.ts";
-import { decodeRowKey, encodeRowKey } from "../contract/rows/row-bytes.ts";
-import type { Row } from "../contract/rows/stored-rows.ts";
+import { decodeRowKey, encodeRowKey } from "../rows/row-bytes.ts";
+import type { Row } from "../rows/stored-rows.ts";
 
 export const END_OF_TABLE: Uint8Array = new Uint8Array(0);
 

@@ -1,7 +1,7 @@
 import { recordImage, recordRestore } from "../contract/record-image.ts";
-import { noRows } from "../contract/rows/row-bytes.ts";
-import type { RowCapture } from "../contract/rows/row-machine.ts";
-import type { FrozenTable, Row } from "../contract/rows/stored-rows.ts";
+import { noRows } from "../rows/row-bytes.ts";
+import type { RowCapture } from "../rows/row-machine.ts";
+import type { FrozenTable, Row } from "../rows/stored-rows.ts";
 import type { Image } from "../contract/state-machine.ts";
 import { outlineRecords } from "./composite-image.ts";
 import { RowRecordReader } from "./row-records.ts";

@@ -1,8 +1,8 @@
 import type { Code, RequestId } from "@quorate/base";
 import type { Activation } from "./batch.ts";
 import type { BatchPlace } from "./machine-calls.ts";
-import type { LogRows, RowSums } from "./rows/row-machine.ts";
-import type { RowFiles } from "./rows/stored-rows.ts";
+import type { LogRows, RowSums } from "../rows/row-machine.ts";
+import type { RowFiles } from "../rows/stored-rows.ts";
 import type { Image, Restore, StateHistory, Watcher } from "./state-machine.ts";
 
 /**

@@ -1,5 +1,5 @@
 import { describeThrown, isResourceFailure, nameRequest, QuorateError, type RequestId } from "@quorate/base";
-import { type RowFiles, UnreadableRows } from "./rows/stored-rows.ts";
+import { type RowFiles, UnreadableRows } from "../rows/stored-rows.ts";
 
 /** The functions of a machine that a log calls. */
 export const CALL_KINDS = [

@@ -1,5 +1,5 @@
 import type { Span } from "@quorate/ranges";
-import type { RowMachine } from "./rows/row-machine.ts";
+import type { RowMachine } from "../rows/row-machine.ts";
 import type { At, Shape } from "./shape.ts";
 
 /** Routing keys that a command uses. */

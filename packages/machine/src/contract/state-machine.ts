@@ -171,7 +171,7 @@ export interface MachineContext {
    */
   readonly resultBytesMax: number;
   /**
-   * The version of the log's own rules that is in force (see `SESSION_SUPPORT`). It can rise between
+   * The version of the log's own rules that is in force. It can rise between
    * two steps. If it is absent, the newest rules apply.
    */
   readonly logVersion?: number;

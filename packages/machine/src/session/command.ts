@@ -9,33 +9,12 @@ import {
   tupleCodec,
 } from "@quorate/base";
 import type { Settlement, SupportedMachine } from "../contract/composite.ts";
+import { LOG_VERSION_MAX } from "../contract/log-rules.ts";
 
 /** The reserved machine name for session commands in a batch. No state machine may use it. */
 export const SESSION_MACHINE = "session";
-/**
- * The versions of the machine "session" that this program supports. Every log has this machine, so
- * its version also defines the layout of the image of all machines, and when the log calls them.
- *
- * - 1: The first version.
- * - 2: The log calls `StateMachine.advanceFor` before a command.
- * - 3: States of reducers keep shared references and cannot change in place. Late timers fire again.
- *   Clock steps complete a compaction of the key-value store.
- * - 4: Keyspaces take `compact`, and rooms are imported in pieces. A parameter of a reducer with a literal
- *   default gets no `room`.
- * - 5: In keyed groups, the images of rooms and keyspaces leave their rows out, which may be on disk. Audits
- *   compare sums of them. Replaced values count against the limit of the history of keyspaces.
- * - 6: No step runs deployed code. The leader runs it, and the log stores the outcome. Keyspaces keep the
- *   indexes of tables. A session whose results are at their limit still takes its oldest open request.
- *   `room.addJob` refuses what JSON would change.
- * - 7: `room.addJob` refuses only what would lose data. Timers that were off at the end of version 6 start again.
- */
-export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 7 };
-/** The first version of "session" in which the log calls `StateMachine.advanceFor`. */
-export const ADVANCES_FOR_COMMANDS_SINCE = 2;
-export const OUTCOMES_SINCE = 6;
-/** The only version in which `room.addJob` refuses values that lose no data, such as an instance of a plain class. */
-export const STRICT_JOBS_VERSION = 6;
-export const LOSSLESS_JOBS_SINCE = 7;
+/** Every log has this machine, so its version selects the rules of the log (`log-rules.ts`) and the layout of its image. */
+export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: LOG_VERSION_MAX };
 
 /** Kinds of commands: the first item of their tuples. */
 const OPEN = 1;

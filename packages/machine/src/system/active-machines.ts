@@ -1,14 +1,14 @@
 import { type QuorateError, refuseAsync } from "@quorate/base";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { SupportedMachine } from "../contract/composite.ts";
+import { type LogRules, rulesOf } from "../contract/log-rules.ts";
 import { DATE_MACHINE } from "./date/date-machine.ts";
 import type { LogDate } from "./date/due-dates.ts";
 import type { EffectsMachine } from "./effects/effects-machine.ts";
 import { EFFECTS_MACHINE } from "./effects/messages.ts";
 import { RANGES_MACHINE } from "./transactions/commands.ts";
 import type { RangesState } from "./transactions/ranges-state.ts";
-import { ROWS_SINCE } from "../contract/rows/row-machine.ts";
-import type { RowTable } from "../contract/rows/row-table.ts";
+import type { RowTable } from "../rows/row-table.ts";
 import type { Shardable } from "../contract/shardable.ts";
 import { readWholeImage } from "../contract/record-image.ts";
 import { noMachine, unusableMachine } from "../contract/refusals.ts";
@@ -71,6 +71,7 @@ export class ActiveMachines implements MachineContext {
   readonly versions: ReadonlyMap<string, number>;
   /** That of "session", which each command needs several times. */
   logVersion: number = SESSION_SUPPORT.versionMax;
+  rules: LogRules = rulesOf(this.logVersion);
   /** The machines, in the order in which they handle clock steps and ended sessions. */
   readonly all: ActiveMachine[] = [];
   /** The tables whose rows are apart from the images of their machines, in the order of `all`. */
@@ -91,7 +92,7 @@ export class ActiveMachines implements MachineContext {
   locksFromMs = 0;
   /** Whether a failover or a restore has lost the whole log, and there has been no machine to tell yet. */
   hasLostAll = false;
-  /** Whether this process has applied the upgrade from `STRICT_JOBS_VERSION`. No image has this, so no step may read it. */
+  /** Whether this process has applied the upgrade that ends `refusesChangedJobs`. No image has this, so no step may read it. */
   hasLeftStrictJobs = false;
   readonly #definitions: ReadonlyMap<string, MachineDefinition<Shape>>;
   readonly #versions = new Map<string, number>();
@@ -113,7 +114,9 @@ export class ActiveMachines implements MachineContext {
 
   #setVersion(name: string, version: number): void {
     this.#versions.set(name, version);
-    if (name === SESSION_MACHINE) this.logVersion = version;
+    if (name !== SESSION_MACHINE) return;
+    this.logVersion = version;
+    this.rules = rulesOf(version);
   }
 
   find(name: string): ActiveMachine | undefined {
@@ -230,7 +233,7 @@ export class ActiveMachines implements MachineContext {
   }
 
   #setRowsApart(): void {
-    if (this.group === MAIN_GROUP || (this.versions.get(SESSION_MACHINE) ?? 0) < ROWS_SINCE) return;
+    if (this.group === MAIN_GROUP || !rulesOf(this.versions.get(SESSION_MACHINE) ?? 0).keepsRowsApart) return;
     for (const { definition, shardable } of this.all) {
       for (const [name, table] of Object.entries(shardable?.rows?.tables ?? {})) {
         if (table.isApart) continue;

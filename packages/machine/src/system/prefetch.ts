@@ -1,6 +1,6 @@
 import { concatenate } from "@quorate/base";
 import type { BatchCommand } from "../contract/batch.ts";
-import type { RowMachine } from "../contract/rows/row-machine.ts";
+import type { RowMachine } from "../rows/row-machine.ts";
 import { machineNameOf } from "../contract/versions.ts";
 import type { ActiveMachines } from "./active-machines.ts";
 import { DATE_MACHINE, dateMachine } from "./date/date-machine.ts";

@@ -8,7 +8,7 @@ export const rowBugs: readonly Mutant[] = [
     "if (value !== null) writer.add(key, value);",
   ]),
   bug("251", "workloads", ["D3", "D5", "E6"], "A row leaves the memory before a file has its last change.", [
-    "machine/src/contract/rows/row-table.ts",
+    "machine/src/rows/row-table.ts",
     "if (this.#hasChanged(key) || !this.memory.evict(key)) continue;",
     "if (!this.memory.evict(key)) continue;",
   ]),

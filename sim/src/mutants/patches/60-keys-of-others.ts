@@ -6,7 +6,7 @@ export const keysOfOthers: readonly Mutant[] = [
     what: "A group accepts commands for keys that belong to other groups.",
     patches: [
       {
-        file: "packages/machine/src/system/ranges-machine.ts",
+        file: "packages/machine/src/system/transactions/ranges-machine.ts",
         anchor: "return this.#owned.some(([from, end]) => from <= position && position < end);",
         replacement: "return this.#owned.length > 0 || position < 0;",
       },

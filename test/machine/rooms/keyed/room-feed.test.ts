@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { decodeCbor } from "@quorate/base";
 import { fromReducer, keyed } from "@quorate/machine";
 import { positionOf, POSITIONS } from "@quorate/ranges";
-import { RowTable } from "../../../../packages/machine/src/contract/rows/row-table.ts";
+import { RowTable } from "../../../../packages/machine/src/rows/row-table.ts";
 import { RoomFeed } from "../../../../packages/machine/src/rooms/keyed/room-feed.ts";
 import { Group, recorder, sliceOf } from "../../keyed-group.ts";
 

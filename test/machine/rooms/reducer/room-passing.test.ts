@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runInThisContext } from "node:vm";
 import { compose, fromReducer, keyed } from "@quorate/machine";
-import { readRoomParameter } from "../../../../packages/machine/src/rooms/reducer/room-parameter.ts";
+import { readRoomParameter } from "../../../../packages/machine/src/rooms/legacy/room-parameter.ts";
 import { KINDS, OneReducer } from "../../one-reducer.ts";
 
 /** The bundler of the tests must not rewrite these functions. */

@@ -26,7 +26,7 @@ import {
   type TransactionOperation,
   type WatchRequest,
 } from "../../machine/command.ts";
-import { type RecordCommand, toOperation, TABLES_SINCE } from "../tables/record-command.ts";
+import { type RecordCommand, toOperation } from "../tables/record-command.ts";
 
 /** Reads the keys from `from` up to `end`, as far as the group serves them. So a scan goes on while keys move. */
 export interface PageQuery {
@@ -112,7 +112,7 @@ function checkedCodec<All, Supported extends All>(
 export const keyspaceCommands: VersionedField<RecordCommand, "log"> = commandUnion<RecordCommand, "log">({
   record: {
     number: OWN_KIND,
-    since: { log: TABLES_SINCE },
+    since: { log: 6 },
     fields: {
       key: text,
       action: nameField({ put: 0, insert: 1, update: 2, delete: 3 }),

@@ -15,9 +15,6 @@ export interface RecordCommand {
   readonly unique: readonly (readonly string[])[];
 }
 
-/** The first log version that takes this command, and in which replicas keep the indexes. */
-export const TABLES_SINCE = 6;
-
 /** Returns the operation that writes the record, if `value` is what the command makes of it. */
 export function toOperation({ key, action, value }: RecordCommand): Put | Delete {
   if (action !== "delete") return { kind: "put", key, value, flags: 0, ttlMs: 0 };

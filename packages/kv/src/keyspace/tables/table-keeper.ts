@@ -15,10 +15,10 @@
  * - A record and its index entries change in the same step, or not at all.
  * - No write of a record adds a duplicate to a unique index that is filled.
  * - An entry that the client's transaction has already written is not written again.
- * - Below log version `TABLES_SINCE`, `keepIndexes` changes nothing, so old logs replay to the same state.
+ * - In a log without the rule `keepsIndexes`, `keepIndexes` changes nothing, so old logs replay to the same state.
  * - Raw writes can damage layouts and entries. So bad stored data is refused or ignored, and never fails an assertion.
  */
-import { type Access, findRefusal, type MachineContext, refuse } from "@quorate/machine";
+import { type Access, findRefusal, type MachineContext, refuse, rulesOf } from "@quorate/machine";
 import { ALL_KEYS, type Span, spanOfKey } from "@quorate/ranges";
 import type { Delete, Put } from "../../machine/command.ts";
 import { type KeyState, nullIfDeleted } from "../../machine/key-state.ts";
@@ -47,7 +47,7 @@ import {
   uniquePartOf,
   withChanges,
 } from "./layout.ts";
-import { type RecordCommand, TABLES_SINCE, toOperation } from "./record-command.ts";
+import { type RecordCommand, toOperation } from "./record-command.ts";
 import { describeDuplicate, namePlace } from "./words.ts";
 
 /** The length of the position at the start of a routing key, with its slash. */
@@ -199,7 +199,7 @@ export class TableKeeper {
   }
 
   get #isInForce(): boolean {
-    return (this.#context.logVersion ?? TABLES_SINCE) >= TABLES_SINCE;
+    return rulesOf(this.#context.logVersion).keepsIndexes;
   }
 
   #updatedRow({ key, value, migration }: RecordCommand): Row | null {

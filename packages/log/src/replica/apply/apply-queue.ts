@@ -15,7 +15,7 @@
  * - `bytes` is the total size of the waiting entries.
  */
 import { nextBackoffMs } from "@quorate/base";
-import { CallFailure, type Composite, SESSION_MACHINE, UnreadableRows } from "@quorate/machine";
+import { CallFailure, type Composite, rulesOf, SESSION_MACHINE, UnreadableRows } from "@quorate/machine";
 import { type Entry, type MembershipEpoch, must, nodeOf } from "@quorate/paxos";
 import type { Applier } from "./applier.ts";
 import type { Health } from "./health.ts";
@@ -24,8 +24,6 @@ import type { OutputDispatcher } from "../engine/output-dispatcher.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 import type { SkipAgreement } from "./skip-agreement.ts";
 
-/** From this version of "session" on, all members follow rule 28. */
-const TRACKED_SINCE = 3;
 /** A call that this replica may not renounce is retried with exponential backoff. */
 const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 60_000;
@@ -248,5 +246,5 @@ export class ApplyQueue {
 }
 
 function isTracked({ versions }: Composite): boolean {
-  return (versions.get(SESSION_MACHINE) ?? 0) >= TRACKED_SINCE;
+  return rulesOf(versions.get(SESSION_MACHINE) ?? 0).agreesOnSkips;
 }

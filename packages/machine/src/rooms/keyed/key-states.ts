@@ -1,7 +1,7 @@
 import { compareKeys, createSortedMap, Knob, type SortedMap } from "@quorate/base";
-import { DueTable } from "../../contract/rows/due-table.ts";
-import type { RowRefill } from "../../contract/rows/row-machine.ts";
-import { RowTable } from "../../contract/rows/row-table.ts";
+import { DueTable } from "../../rows/due-table.ts";
+import type { RowRefill } from "../../rows/row-machine.ts";
+import { RowTable } from "../../rows/row-table.ts";
 import { isDate } from "../../system/date/due-dates.ts";
 import { PositionIndex } from "./position-index.ts";
 import { logDueMs, NO_EXTRAS } from "./room-extras.ts";

@@ -1,5 +1,6 @@
 import { cbor, checkBytes, checkList, checkTuple, isResourceFailure, sameBytes } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
+import { rulesOf } from "../../contract/log-rules.ts";
 import type { LogServices } from "../reducer/room.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
 import type { TimedState, TimedReducer } from "../reducer/timed-reducer.ts";
@@ -37,7 +38,7 @@ import {
   type RoomEditResult,
   roomOfRecord,
 } from "./room-edits.ts";
-import { type FeedRequest, REVISIONS_SINCE, RoomFeed } from "./room-feed.ts";
+import { type FeedRequest, RoomFeed } from "./room-feed.ts";
 import { RoomShards } from "./room-shards.ts";
 import { isRestart } from "./machine-commands.ts";
 import { LeaderView } from "./leader-view.ts";
@@ -609,7 +610,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     at: Pick<At, "revision">,
   ): KeyState<State> | undefined {
     if (state === undefined) return undefined;
-    const hasRevisions = (this.#context.logVersion ?? REVISIONS_SINCE) >= REVISIONS_SINCE;
+    const hasRevisions = rulesOf(this.#context.logVersion).roomsHaveRevisions;
     const revision =
       before !== undefined && Object.is(state, before.state) ? before.revision : hasRevisions ? at.revision : 0;
     return { state, dueMs, version: this.#version, sessions, revision, extras: before?.extras ?? NO_EXTRAS };

@@ -10,10 +10,11 @@ import {
   expectTuple,
 } from "@quorate/base";
 import { positionOf, POSITIONS, routingKeyOfRoom, type Span, spanOfKey } from "@quorate/ranges";
+import { rulesOf } from "../../contract/log-rules.ts";
 import type { Access, Shardable } from "../../contract/shardable.ts";
 import type { ReducerMachineDefinition } from "../reducer/definition.ts";
 import { createCommandCheck, createQueryCheck } from "../reducer/message-checks.ts";
-import { checkRoomParameters } from "../reducer/room-passing.ts";
+import { checkRoomParameters } from "../legacy/room-passing.ts";
 import { TimedReducer } from "../reducer/timed-reducer.ts";
 import type { MachineContext } from "../../contract/state-machine.ts";
 import {
@@ -34,12 +35,6 @@ import { isRoomEdit } from "./room-edits.ts";
 import { checkFeedRequest, type FeedRequest, spansOfFeed } from "./room-feed.ts";
 import { checkOutcomePiece, isOutcomePiece, isRoomUpload } from "./room-uploads.ts";
 import { StateCells, type StateCodec } from "./state-cells.ts";
-
-/**
- * Under earlier log versions, an encoding loses shared references. Their entries must replay to the
- * results that were acknowledged, so the keys that they change stay decoded.
- */
-const LOSSLESS_SINCE = 3;
 
 const checkKeyLength = checkText(KEY_LENGTH_MAX);
 const checkPiece = checkTuple(checkInt(0, 2 ** 32), checkInt(0, 2 ** 32));
@@ -180,7 +175,8 @@ function stateCodecOf<State>(reducer: Omit<StateCodec<State>, "isLossless">, log
     encode: (state) => reducer.encode(state),
     decode: (bytes) => reducer.decode(bytes),
     weigh: (state) => reducer.weigh(state),
-    isLossless: () => (log.logVersion ?? LOSSLESS_SINCE) >= LOSSLESS_SINCE,
+    // Otherwise an encoding loses shared references, so changed keys must stay decoded for old entries to replay alike.
+    isLossless: () => rulesOf(log.logVersion).sealsStates,
   };
 }
 

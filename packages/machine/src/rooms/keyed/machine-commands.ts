@@ -1,6 +1,5 @@
 /** The commands with the empty key, which concern a keyed machine itself. A field tells their kind. */
 import { type Check, checkList, commandVersions, type Versions } from "@quorate/base";
-import { LOSSLESS_JOBS_SINCE, OUTCOMES_SINCE } from "../../session/command.ts";
 import { KEY_LIST_MAX, type KeyedConvertCommand, type RestartTimers } from "./definition.ts";
 import { checkRoomEdit, isRoomEdit, type RoomEdit } from "./room-edits.ts";
 import { checkRoomUpload, isOutcomePiece, isRoomUpload, type OutcomePiece, type RoomUpload } from "./room-uploads.ts";
@@ -19,8 +18,8 @@ export const machineCommandVersions: Versions<unknown, "log"> = commandVersions<
   convert: { since: { log: 3 } },
   edit: { since: { log: 3 } },
   upload: { since: { log: 4 } },
-  outcomePiece: { since: { log: OUTCOMES_SINCE } },
-  restartTimers: { since: { log: LOSSLESS_JOBS_SINCE } },
+  outcomePiece: { since: { log: 6 } },
+  restartTimers: { since: { log: 7 } },
 });
 
 function kindOf(given: unknown): Kind {

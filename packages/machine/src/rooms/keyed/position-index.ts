@@ -1,6 +1,6 @@
 import { Knob } from "@quorate/base";
 import { positionOf, POSITIONS } from "@quorate/ranges";
-import type { RowTable } from "../../contract/rows/row-table.ts";
+import type { RowTable } from "../../rows/row-table.ts";
 
 /** The index is dropped after this many batches without a use. */
 const IDLE_BATCHES_MAX = new Knob("rooms.idleBatchesMax", 10_000);

@@ -12,6 +12,7 @@ import {
 } from "@quorate/base";
 import { overlaps, positionOf, POSITIONS, type Span, spanOfPositions } from "@quorate/ranges";
 import { allKnown, Later, type Soon, type Take } from "../../contract/later.ts";
+import { rulesOf } from "../../contract/log-rules.ts";
 import { refusedRequest } from "../../contract/refusals.ts";
 import type { MachineContext, Watcher } from "../../contract/state-machine.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
@@ -42,8 +43,6 @@ const DEPARTURES_MAX = new Knob("rooms.departuresMax", 4_096);
 /** A slower reader gets all rooms again. */
 const CHANGED_KEYS_MAX = new Knob("rooms.changedKeysMax", 50_000);
 const EVENT_OVERHEAD_BYTES = 4 * KEY_LENGTH_MAX;
-/** The first log version in which rooms store a revision. */
-export const REVISIONS_SINCE = 3;
 
 const checkMarks = checkList(
   checkTuple(checkInt(0, POSITIONS - 1), checkInt(1, POSITIONS), checkInt(-1, Number.MAX_SAFE_INTEGER)),
@@ -115,7 +114,7 @@ export class RoomFeed<State> {
 
   watch(request: FeedRequest, wake: () => void): Watcher<FeedEvent> {
     const { name, context } = this.#source;
-    if ((context.logVersion ?? REVISIONS_SINCE) < REVISIONS_SINCE)
+    if (!rulesOf(context.logVersion).roomsHaveRevisions)
       throw refusedRequest(name, "not all nodes run a release of Quorate that can watch many rooms");
     const watcher = new FeedWatcher(this.#source, request, wake);
     const knownFrom = Math.max(this.#knownFrom, context.restoredRevision ?? 0);

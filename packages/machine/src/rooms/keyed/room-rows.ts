@@ -1,5 +1,5 @@
 /** The row of a room: the length of its head (u32, little-endian), the head with an empty key, and the state. */
-import type { RowMemory } from "../../contract/rows/row-table.ts";
+import type { RowMemory } from "../../rows/row-table.ts";
 import { decodeKeyHead, encodeKeyHead } from "./key-head.ts";
 import type { StateCells } from "./state-cells.ts";
 import type { KeyFacts, StoredKey } from "./stored-key.ts";

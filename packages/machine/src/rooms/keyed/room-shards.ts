@@ -24,7 +24,7 @@ import {
 } from "@quorate/ranges";
 import { DATE_BASE_MS, inLogTime } from "../../system/date/due-dates.ts";
 import { type Effect, effectLists } from "../../system/effects/messages.ts";
-import type { RowMachine } from "../../contract/rows/row-machine.ts";
+import type { RowMachine } from "../../rows/row-machine.ts";
 import type { Draft, Measured, Preparing, Shardable } from "../../contract/shardable.ts";
 import type { LogServices } from "../reducer/room.ts";
 import { decodeDueMs, encodeDueMs, type TimedState } from "../reducer/timed-reducer.ts";

@@ -1,6 +1,6 @@
 import { Knob } from "@quorate/base";
 import { positionOf } from "@quorate/ranges";
-import type { RowTable } from "../../contract/rows/row-table.ts";
+import type { RowTable } from "../../rows/row-table.ts";
 import type { PositionIndex } from "./position-index.ts";
 
 /** The blocks of so many rooms fit into what one piece of work may hold. */

@@ -11,7 +11,7 @@ import type {
   ReducerTimer,
 } from "./definition.ts";
 import { createCommandCheck, createQueryCheck } from "./message-checks.ts";
-import { checkRoomParameters } from "./room-passing.ts";
+import { checkRoomParameters } from "../legacy/room-passing.ts";
 import { hasSloppyCaller } from "./sloppy-mode.ts";
 import { StateWatches } from "./state-watches.ts";
 import { decodeDueMs, type TimedState, TimedReducer, encodeDueMs } from "./timed-reducer.ts";

@@ -9,7 +9,7 @@ import {
   REASONS,
   tupleCodec,
 } from "@quorate/base";
-import { LOSSLESS_JOBS_SINCE, STRICT_JOBS_VERSION } from "../../session/command.ts";
+import { rulesOf } from "../../contract/log-rules.ts";
 import type { Replay } from "../../system/active-machines.ts";
 import type { LogDate } from "../../system/date/due-dates.ts";
 import { channelOf, type Effect, type EffectOutbox, QUEUE } from "../../system/effects/messages.ts";
@@ -17,7 +17,7 @@ import { notReady } from "../../contract/refuse.ts";
 import type { MachineContext, MachineDefinition, Shape } from "../../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX } from "../../contract/versions.ts";
 import type { Room, RoomJobOptions, RoomTarget } from "./definition.ts";
-import { findJsonChange } from "./strict-jobs.ts";
+import { findJsonChange } from "../legacy/strict-jobs.ts";
 
 /** What a log offers besides `MachineContext`, once it has `quorate.date` or `quorate.effects`. */
 export interface LogServices {
@@ -64,9 +64,10 @@ export function needsOf(
   };
 }
 
-function findJobFlaw(job: unknown, { logVersion = Infinity }: Log): string {
-  if (logVersion >= LOSSLESS_JOBS_SINCE) return findJsonLoss(job);
-  return logVersion === STRICT_JOBS_VERSION ? findJsonChange(job) : "";
+function findJobFlaw(job: unknown, { logVersion }: Log): string {
+  const rules = rulesOf(logVersion);
+  if (rules.refusesLossyJobs) return findJsonLoss(job);
+  return rules.refusesChangedJobs ? findJsonChange(job) : "";
 }
 
 function usesDates({ dates, timer }: Needs): boolean {

@@ -9,13 +9,14 @@ import {
   VALUE_WEIGHT,
   weightOf,
 } from "@quorate/base";
+import { rulesOf } from "../../contract/log-rules.ts";
 import { DATE_BASE_MS, dueMsOfDate, inLogTime, isDate } from "../../system/date/due-dates.ts";
 import { BACKLOG_FULL, type Effect } from "../../system/effects/messages.ts";
 import { findUnreadiness, refuse } from "../../contract/refuse.ts";
 import type { At, MachineContext } from "../../contract/state-machine.ts";
+import { FROZEN_STATES } from "../legacy/frozen-states.ts";
 import {
   encodeState,
-  FROZEN_STATES,
   type Guard,
   SEALED_STATES,
   sealedForm,
@@ -25,7 +26,7 @@ import {
 import { isSloppy } from "./check-definition.ts";
 import type { AnyReducerDefinition, ReducerTimer } from "./definition.ts";
 import { CallRoom, type LogServices } from "./room.ts";
-import { passingRoom } from "./room-passing.ts";
+import { passingRoom } from "../legacy/room-passing.ts";
 
 /** A state, and the log time at which its timer fires. */
 export interface TimedState<State> {
@@ -56,8 +57,6 @@ function copyAt(at: At): At {
   return { ...at };
 }
 
-/** The first version of the log that has `SEALED_STATES`, and in which a late timer fires again. */
-const SEALED_SINCE = 3;
 /** A timer that is still due after this many firings continues in the next clock step. */
 const FIRINGS_MAX = new Knob("rooms.firingsMax", 100);
 /**
@@ -104,7 +103,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   }
 
   get #rules(): StateRules {
-    return (this.#log.logVersion ?? SEALED_SINCE) < SEALED_SINCE ? FROZEN_STATES : SEALED_STATES;
+    return rulesOf(this.#log.logVersion).sealsStates ? SEALED_STATES : FROZEN_STATES;
   }
 
   /** Whether its timer can add jobs. */
@@ -207,7 +206,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   #fireWhileDue(state: State, at: At, key: string): TimedState<State> {
     let current = this.#fireOnce(state, at, key);
     if (!this.isDue(current.dueMs, at)) return current;
-    if (this.#rules === FROZEN_STATES) throw this.#stalled(current, at);
+    if (!rulesOf(this.#log.logVersion).repeatsLateTimers) throw this.#stalled(current, at);
     let reached = this.#withDueTime(state, at.version);
     const first = reached;
     let stallsLeft = this.#stallsMax(state);

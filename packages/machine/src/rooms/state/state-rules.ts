@@ -1,6 +1,4 @@
 import {
-  checkState,
-  decodeCbor,
   encodePreparedAsView,
   hasBytes,
   isObject,
@@ -48,13 +46,15 @@ export interface StateRules {
 }
 
 /** Parts of unsealed states that are known to be encodable. They are frozen, so one check is enough. */
-const known: KnownContainers = new WeakMap();
+export const knownParts: KnownContainers = new WeakMap();
 /** The sealed form of each state that was kept under the old rules. */
 const sealedForms = new WeakMap<object, unknown>();
 
 /** Encodes a state of either rules. Use the result at once, or copy it. */
 export function encodeState(state: unknown): Uint8Array {
-  return isObject(state) && isSealed(state) ? encodeSealed(state) : encodePreparedAsView(prepareState(state, known));
+  return isObject(state) && isSealed(state)
+    ? encodeSealed(state)
+    : encodePreparedAsView(prepareState(state, knownParts));
 }
 
 /** Returns the rough size of a state of either rules, in bytes. */
@@ -104,25 +104,4 @@ export const SEALED_STATES: StateRules = {
   keep: (state) => adopt(state),
   thaw: (state) => new Decoy(sealedForm(state), "all").state,
   decode: decodeSealed,
-};
-
-/** The states that `checkState` has frozen. `known` lacks those that contain a `Date`, −0 or NaN. */
-const frozenStates = new WeakSet<object>();
-
-function freeze<State>(state: State): State {
-  if (isObject(state) && frozenStates.has(state)) return state;
-  const frozen = checkState(state, known);
-  if (isObject(frozen)) frozenStates.add(frozen);
-  return frozen;
-}
-
-/**
- * The rules of log versions 1 and 2, whose entries must replay to the results that were acknowledged:
- * the objects of the reducer are frozen in place, and an encoding shares nothing.
- */
-export const FROZEN_STATES: StateRules = {
-  lend: (state) => ({ state: freeze(state), check: requireSynchronous, keep: freeze }),
-  keep: freeze,
-  thaw: <State>(state: State) => decodeCbor(encodeState(state)) as State,
-  decode: decodeCbor,
 };

@@ -35,8 +35,6 @@ import {
 export const RANGES_MACHINE = "quorate.ranges";
 /** The first version with commands. */
 export const ATTEMPTS_SINCE = 2;
-/** The first log version with `apply`. */
-export const APPLY_SINCE = 6;
 export const RANGES_ADDRESS: string = `${RANGES_MACHINE}@${ATTEMPTS_SINCE}`;
 /** The address of a {@link CommitRequest}. No machine has it: the leader turns the call into commands. */
 export const COMMIT_ADDRESS = "quorate.commit";
@@ -327,7 +325,7 @@ const unclaim = [10, { id: checkId }] as const;
 const [RESERVE, DECIDE, RESOLVE, APPLY] = [1, 2, 6, 15];
 
 export const rangesCommandKinds: VersionedField<RangesCommand, Scale> = commandUnion<RangesCommand, Scale>({
-  apply: { number: APPLY, since: { ranges: ATTEMPTS_SINCE, log: APPLY_SINCE }, fields: { claimant, parts } },
+  apply: { number: APPLY, since: { ranges: ATTEMPTS_SINCE, log: 6 }, fields: { claimant, parts } },
   reserve: { number: RESERVE, since: SINCE_ATTEMPTS, fields: { attempt: attemptField, claimant, parts } },
   decide: {
     number: DECIDE,

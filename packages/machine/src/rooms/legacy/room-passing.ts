@@ -1,10 +1,9 @@
 import { isFirstWarning, isResourceFailure, QuorateError, warn } from "@quorate/base";
+import { rulesOf } from "../../contract/log-rules.ts";
 import type { At, MachineContext } from "../../contract/state-machine.ts";
-import type { LogServices } from "./room.ts";
+import type { LogServices } from "../reducer/room.ts";
 import { readRoomParameter, type RoomParameter } from "./room-parameter.ts";
 
-/** The first log version that passes `room`. Only this one also passes it to a function's own parameter. */
-const ROOM_SINCE = 3;
 const ROOM_INDEX = { apply: 3, sessionEnded: 3, fire: 2, query: 2 } as const;
 
 type Name = keyof typeof ROOM_INDEX;
@@ -35,8 +34,8 @@ export function passingRoom<Fn>(reducer: Reducer, name: Name, log: Log): Fn {
   const { call, parameter } = found;
   const index = ROOM_INDEX[name];
   const passing: Call = (...all) => {
-    const { logVersion = Infinity } = log;
-    if (logVersion === ROOM_SINCE || (logVersion > ROOM_SINCE && parameter !== "own")) return call(...all);
+    const { passesRoom, passesRoomOverDefaults } = rulesOf(log.logVersion);
+    if (passesRoomOverDefaults || (passesRoom && parameter !== "own")) return call(...all);
     if (parameter !== "room") return call(...all.slice(0, index));
     if (name === "query") return call(...all);
     try {
@@ -60,7 +59,7 @@ export function passingRoom<Fn>(reducer: Reducer, name: Name, log: Log): Fn {
  * @throws QuorateError `LOG_OLDER` if a function could change its results once the log passes `room`, or in
  * another build.
  */
-export function checkRoomParameters(reducer: Reducer, { logVersion = Infinity }: Log): void {
+export function checkRoomParameters(reducer: Reducer, { logVersion }: Log): void {
   for (const name of Object.keys(ROOM_INDEX) as Name[]) {
     const parameter = findFunction(reducer, name)?.parameter;
     if (parameter !== "unclear" && parameter !== "constant") continue;
@@ -69,7 +68,7 @@ export function checkRoomParameters(reducer: Reducer, { logVersion = Infinity }:
     const words =
       `"${name}" of machine "${reducer.name}" can see argument ${ROOM_INDEX[name] + 1}, in which this release passes the room, and 0.1.0 passed nothing. ` +
       `If it wants the room, declare it as (${list}, room). Otherwise wrap it: ${name}: (${list}) => yourFunction(${list})`;
-    if (logVersion < ROOM_SINCE || parameter === "constant") throw refusal(reducer, words);
+    if (!rulesOf(logVersion).passesRoom || parameter === "constant") throw refusal(reducer, words);
     if (isFirstWarning(words))
       warn(Object.assign(new Error(words), { name: "QuorateWarning", code: "QUORATE_UNCLEAR_PARAMETER" }));
   }

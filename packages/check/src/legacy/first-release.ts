@@ -1,6 +1,6 @@
 /** Arguments under the names of the first release. */
-import type { Model } from "./models/model.ts";
-import type { RevisionedOperation } from "./revisioned-operation.ts";
+import type { Model } from "../models/model.ts";
+import type { RevisionedOperation } from "../revisioned-operation.ts";
 
 /** @deprecated Rename `complaint` to `unsupportedReason`, and `stepOpen` to `stepPending`. */
 export type OldModel = Omit<Model, "unsupportedReason" | "stepPending"> & {

@@ -2,9 +2,6 @@ import type { Span } from "@quorate/ranges";
 import type { RowTable } from "./row-table.ts";
 import type { FrozenTable, RowFiles } from "./stored-rows.ts";
 
-/** The first log version in which the keyed groups keep their rows apart from their images. */
-export const ROWS_SINCE = 5;
-
 /**
  * A machine whose keys may be on disk. Its `prefetch` methods request the rows that a step will read. They change no
  * replicated state, and run no code of the application. A row that they omit costs time, but changes no result.

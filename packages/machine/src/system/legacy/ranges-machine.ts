@@ -1,7 +1,7 @@
 /** The machine of ranges with the types that 0.1.0 exported. Its other messages are internal. */
 import type { PositionRange } from "@quorate/ranges";
-import { type OwnedPositions, rangesMachine as wholeMachine } from "./ranges-machine.ts";
-import type { MachineDefinition } from "../contract/state-machine.ts";
+import { type OwnedPositions, rangesMachine as wholeMachine } from "../transactions/ranges-machine.ts";
+import type { MachineDefinition } from "../../contract/state-machine.ts";
 
 export interface RangesShape {
   command: never;

@@ -1,4 +1,5 @@
 import { type Code, isResourceFailure, QuorateError, type RequestId } from "@quorate/base";
+import { rulesOf } from "../../contract/log-rules.ts";
 import type { ActiveMachine, ActiveMachines } from "../../system/active-machines.ts";
 import type { Activation, BatchCommand } from "../../contract/batch.ts";
 import { openingTtlMs } from "../../system/command-decoding.ts";
@@ -21,8 +22,6 @@ import { type OldMachine, oldMachine } from "./machines.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const CHUNK_BYTES = 64 << 10;
-/** The first version of the log's rules whose programs read logs of the first release. */
-const READS_OLD_LOGS_SINCE = 3;
 const NOT_BEGUN = new TextEncoder().encode("the log has not begun");
 
 interface Position {
@@ -114,7 +113,7 @@ export class OldLog implements MachineContext {
    */
   handOver(position: Position, machines: ActiveMachines, activations: readonly Activation[]): readonly Activation[] {
     const activated = new Map(activations.map(({ machine, version }) => [machine, version]));
-    if ((activated.get(SESSION_MACHINE) ?? 0) < READS_OLD_LOGS_SINCE) {
+    if (!rulesOf(activated.get(SESSION_MACHINE) ?? 0).readsFirstRelease) {
       // Release 0.1 has taken this log for an empty one, and the following entries build on that.
       for (const { id } of [...this.table.living()]) this.table.end(id);
       Object.assign(position, { revision: 0, digest: this.#refusalsDigest });

@@ -1,7 +1,7 @@
 import { type Check, checkNull, tupleCodec } from "@quorate/base";
 import type { PositionRange } from "@quorate/ranges";
-import type { ActiveMachines } from "./active-machines.ts";
-import { decodeCommand } from "./command-decoding.ts";
+import type { ActiveMachines } from "../active-machines.ts";
+import { decodeCommand } from "../command-decoding.ts";
 import {
   ATTEMPTS_SINCE,
   hasParts,
@@ -12,22 +12,16 @@ import {
   rangesCommands,
   type RangesResult,
   rangesResults,
-} from "./transactions/commands.ts";
-import {
-  type OwnedPositions,
-  rangesAnswers,
-  rangesQueries,
-  type RangesQuery,
-  type RangesReport,
-} from "./transactions/queries.ts";
-import { rangesImage, restoreRanges } from "./transactions/ranges-image.ts";
-import { RangesState } from "./transactions/ranges-state.ts";
-import { report } from "./transactions/reports.ts";
-import type { At, Image, MachineDefinition, StateMachine } from "../contract/state-machine.ts";
-import { machineNameOf } from "../contract/versions.ts";
+} from "./commands.ts";
+import { type OwnedPositions, rangesAnswers, rangesQueries, type RangesQuery, type RangesReport } from "./queries.ts";
+import { rangesImage, restoreRanges } from "./ranges-image.ts";
+import { RangesState } from "./ranges-state.ts";
+import { report } from "./reports.ts";
+import type { At, Image, MachineDefinition, StateMachine } from "../../contract/state-machine.ts";
+import { machineNameOf } from "../../contract/versions.ts";
 
-export { RANGES_MACHINE } from "./transactions/commands.ts";
-export type { OwnedPositions } from "./transactions/queries.ts";
+export { RANGES_MACHINE } from "./commands.ts";
+export type { OwnedPositions } from "./queries.ts";
 
 const FULL_DISK_KINDS: ReadonlySet<RangesCommand["kind"]> = new Set([
   "resolve",

@@ -2,7 +2,7 @@ import { type Codec, concatenate, decodeCbor, encodeCbor } from "@quorate/base";
 import type { ReducerDefinition } from "../../rooms/reducer/definition.ts";
 import { fromReducer } from "../../rooms/reducer/from-reducer.ts";
 import { CallRoom } from "../../rooms/reducer/room.ts";
-import { checkRoomParameters, passingRoom } from "../../rooms/reducer/room-passing.ts";
+import { checkRoomParameters, passingRoom } from "../../rooms/legacy/room-passing.ts";
 import type {
   At,
   Image,

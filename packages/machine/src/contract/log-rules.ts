@@ -1,0 +1,67 @@
+/**
+ * The rules of a log, and the versions under which they hold.
+ *
+ * The version of a log is that of the machine "session". It rises by an entry of the log, once all members support the
+ * new one. Old entries must replay to the results that were acknowledged, so a released row of this table never
+ * changes. A new behaviour gets a new row, under a version that is not released yet.
+ *
+ * A new kind of command needs no row. It states its version in its `commandUnion`.
+ */
+export const LOG_VERSION_MAX = 7;
+
+const LOG_RULES = {
+  /** The log calls `StateMachine.advanceFor` before a command. */
+  advancesForCommands: { since: 2 },
+  /** `refuse` and `notReady` end a command without a fault. */
+  machinesMayRefuse: { since: 3 },
+  /** `StateMachine.upgrade` gets the input that the leader has made. */
+  upgradesGetInput: { since: 3 },
+  /** States of reducers keep shared references, also when encoded, and cannot change in place. */
+  sealsStates: { since: 3 },
+  /** A timer that is still due after it has fired fires again. */
+  repeatsLateTimers: { since: 3 },
+  /** The functions of a reducer get the argument `room`. */
+  passesRoom: { since: 3 },
+  /** Even a parameter with a literal default gets it. */
+  passesRoomOverDefaults: { since: 3, until: 3 },
+  /** A room stores the revision of its last change. */
+  roomsHaveRevisions: { since: 3 },
+  /** Clock steps complete a compaction of the key-value store. */
+  compactsByClock: { since: 3 },
+  /** The replicas agree before they skip a failed step (rule 28). */
+  agreesOnSkips: { since: 3 },
+  /** All members can read the logs of the first release. */
+  readsFirstRelease: { since: 3 },
+  /**
+   * In keyed groups, images leave out the rows, which may be on disk, and audits compare sums of them. Replaced values
+   * count against the limit of the history of keyspaces.
+   */
+  keepsRowsApart: { since: 5 },
+  /** The leader runs deployed code and its timers, and the log stores the outcomes. */
+  leaderRunsCode: { since: 6 },
+  /** Keyspaces keep the indexes of tables. */
+  keepsIndexes: { since: 6 },
+  /** A transaction within one group is a single command. */
+  appliesLoneTransactions: { since: 6 },
+  /** A session whose results are at their limit still takes its oldest open request. */
+  admitsOldestRequest: { since: 6 },
+  /** `room.addJob` refuses all that JSON would change. Timers that are off start again when this rule ends. */
+  refusesChangedJobs: { since: 6, until: 6 },
+  /** `room.addJob` refuses what would lose data. */
+  refusesLossyJobs: { since: 7 },
+} as const;
+
+export type LogRules = Readonly<Record<keyof typeof LOG_RULES, boolean>>;
+
+function computeRules(version: number): LogRules {
+  const rows = Object.entries<{ readonly since: number; readonly until?: number }>(LOG_RULES);
+  const flags = rows.map(([name, { since, until = Infinity }]) => [name, since <= version && version <= until]);
+  return Object.fromEntries(flags) as LogRules;
+}
+
+const RULES_BY_VERSION = Array.from({ length: LOG_VERSION_MAX + 1 }, (_, version) => computeRules(version));
+
+/** Version 0 stands for a log that has not begun. Without a version, the newest rules apply. */
+export function rulesOf(logVersion: number = LOG_VERSION_MAX): LogRules {
+  return RULES_BY_VERSION[Math.min(logVersion, LOG_VERSION_MAX)]!;
+}
