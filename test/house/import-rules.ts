@@ -261,7 +261,7 @@ function above(base: readonly string[], arrows: Record<string, readonly string[]
  * the folder `""`. A subfolder that is not listed belongs to its parent.
  */
 const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
-  machine: layers("rows", "contract", "session", "system", "rooms", "compose", "suite"),
+  machine: layers("rows", "contract", "session", "step", "system", "rooms", "compose", "suite"),
   cluster: layers(
     "runtime",
     "health",

@@ -3,10 +3,10 @@ import { asKnobs, QuorateError } from "@quorate/base";
 import {
   addressOf,
   type At,
+  type ExtendedDefinition,
   type Image,
   type MachineContext,
   type MachineDefinition,
-  type SkippingCommands,
   type StateHistory,
   type StateMachine,
   type Watcher,
@@ -51,7 +51,7 @@ export function kvMachine(
 ): MachineDefinition<KvShape> {
   const { progressRevisions = KV_LIMITS.progressIntervalRevisions, ...given } = limits;
   const allLimits = { ...asKnobs("kv", KV_LIMITS), progressIntervalRevisions: progressRevisions, ...given };
-  const definition: MachineDefinition<StoreShape> & SkippingCommands = {
+  const definition: ExtendedDefinition<StoreShape> = {
     name: KV_NAME,
     version: KV_VERSION,
     versionMin: 1,

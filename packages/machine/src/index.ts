@@ -20,7 +20,7 @@ export type { AsyncClosable } from "@quorate/base";
 export { type Clock } from "@quorate/base";
 export { type Codec, SizeExceeded } from "@quorate/base";
 export type { Composite, Settlement, SupportedMachine } from "./contract/composite.ts";
-export type { ComposeOptions, MachineFault } from "./compose/compose-options.ts";
+export type { ComposeOptions, MachineFault } from "./step/compose-options.ts";
 export { compose } from "./compose/compose.ts";
 export {
   type Code,

@@ -69,6 +69,7 @@ export {
   type RangesResult,
   rangesResults,
   hasParts,
+  innerOfTransaction,
   mayHaveParts,
   peekParticipantStep,
   READ_KEYS_MAX,
@@ -100,11 +101,11 @@ export {
   refusedError,
   STALE,
 } from "./contract/refuse.ts";
-export { type LeaderCommands, machinesOf, type SkippingCommands } from "./compose/compose.ts";
-export type { ActiveMachines } from "./system/active-machines.ts";
+export { machinesOf } from "./compose/compose.ts";
+export type { ActiveMachines } from "./step/active-machines.ts";
 export { decodeKeyHead, type KeyHead } from "./rooms/keyed/key-head.ts";
 export { encodeTimelineBatch, readTimelineStart, REVISION_JUMP, TIMELINE_ACTIVATION } from "./compose/timeline.ts";
-export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./system/transactions/aborts.ts";
+export { earlierAbort, mayPass, readAbort } from "./system/transactions/aborts.ts";
 export { CALL_MARK, isOlder } from "./system/transactions/claims.ts";
 export { type MachineAccess, SpanIndex } from "./system/transactions/span-index.ts";
 export { HOLD_MS_MAX, isWeak, type TurnRequest, turnRequests, WEAK_MARK } from "./system/transactions/turn-requests.ts";
@@ -142,6 +143,7 @@ export {
   type Failure,
   type PendingEffect,
   QUEUE,
+  innerOfEffect,
   routeOf,
 } from "./system/effects/messages.ts";
 export { isInLongExchange, waitingLaneOf } from "./system/effects/next-effects.ts";
@@ -175,3 +177,7 @@ export type { Wake } from "./contract/wake.ts";
 export { findSettledNumber } from "./session/command.ts";
 export { isUrgent } from "./compose/urgent.ts";
 export { rulesOf } from "./contract/log-rules.ts";
+export { KEY_RESERVED, RESERVED_WORDS } from "./contract/refuse.ts";
+export { type ExtendedDefinition, hasImmutableStates, type LogServices } from "./contract/extensions.ts";
+export type { RangesState } from "./system/transactions/ranges-state.ts";
+export type { EffectsMachine } from "./system/effects/effects-machine.ts";

@@ -1,8 +1,9 @@
 import { describeThrown, QuorateError } from "@quorate/base";
 import {
-  type CallOptions,
   type Caller,
+  type CallOptions,
   type DeclaredReplies,
+  hasImmutableStates,
   type IfReplying,
   machineAddress,
   type MachineDefinition,
@@ -82,7 +83,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
         prepare(name, "watch", () => codecs.watch.encode(requestAfter(afterRevision)));
       // Each event of a reducer is its whole state. The caller refuses options that are not an object.
       const isObject = typeof options === "object" && options !== null && !Array.isArray(options);
-      const watchOptions = isObject && "reducer" in definition ? { ...options, newestOnly: true } : options;
+      const watchOptions = isObject && hasImmutableStates(definition) ? { ...options, newestOnly: true } : options;
       for await (const { bytes } of caller.watch(name, encodeRequest, watchOptions)) yield codecs.event.decode(bytes);
     },
   };

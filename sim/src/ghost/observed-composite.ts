@@ -1,14 +1,17 @@
 import type { RequestId } from "@quorate/base";
 import {
-  CallFailure,
   type Activation,
+  type ActiveMachines,
   type BatchPlace,
+  CallFailure,
   type Composite,
+  type EffectsMachine,
   type FrozenMachine,
   type Image,
   type LogRows,
   type MachineHistory,
   machinesOf,
+  type RangesState,
   type Restore,
   type RowFiles,
   type Settlement,
@@ -44,7 +47,7 @@ export class ObservedComposite implements Required<Composite> {
   }
 
   /** See `machinesOf`. */
-  get activeMachines(): object {
+  get activeMachines(): ActiveMachines {
     return machinesOf(this.inner);
   }
 
@@ -185,6 +188,16 @@ export class ObservedComposite implements Required<Composite> {
       end: () => new ObservedComposite(inner.end(), this.#observer),
     };
   }
+}
+
+/** The checks see the whole state of the system machines, which the log knows only by their interfaces. */
+export interface LogInside extends ActiveMachines {
+  ranges: RangesState | null;
+  outbox: EffectsMachine | null;
+}
+
+export function insideOf(composite: Composite): LogInside {
+  return machinesOf(composite) as LogInside;
 }
 
 function omitting(rows: LogRows, omitsPrefetch: () => boolean): LogRows {

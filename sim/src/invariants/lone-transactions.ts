@@ -1,5 +1,6 @@
 import { type Composite, machineNameOf, machinesOf, type Part, RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
+import { insideOf } from "../ghost/observed-composite.ts";
 import { commandsOf } from "../ghost/value.ts";
 import { Checker } from "./checker.ts";
 
@@ -29,7 +30,7 @@ export class LoneTransactionChecker extends Checker {
 }
 
 function findHolder(composite: Composite, part: Part, revision: number): string | undefined {
-  const machines = machinesOf(composite);
+  const machines = insideOf(composite);
   const { intents } = machines.ranges!;
   if (intents.size === 0) return undefined;
   const { name, codecs, sharding } = machines.get(

@@ -1,13 +1,13 @@
 import { type Codec, encodeCbor, Knob, QuorateError, REASONS, SizeExceeded } from "@quorate/base";
 import {
   type CallRoom,
+  type ExtendedDefinition,
   findRefusal,
   findUnreadiness,
   fromReducer,
   hookedKeyed,
   isOutcomePiece,
   type KeyedMachineDefinition,
-  type LeaderCommands,
   type MachineContext,
   notReady,
   type ReducerDefinition,
@@ -52,7 +52,7 @@ export function appMachine(): AppMachineDefinition {
     codeId: () => codeOf(log).id,
     requireCodeId: (id) => requireDeploy(codeOf(log), id),
   }));
-  const leaderCommands: LeaderCommands = {
+  const leaderCommands: Pick<ExtendedDefinition, "needsNoSession"> = {
     needsNoSession: ([key, command]: readonly [string, unknown]) =>
       key === "" ? isOutcomePiece(command) : isOutcome(command) && command.isFiring,
   };

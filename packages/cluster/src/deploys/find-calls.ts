@@ -5,13 +5,14 @@ import {
   EFFECTS_MACHINE,
   effectsCommands,
   hasParts,
+  innerOfEffect,
+  innerOfTransaction,
   isOutcomePiece,
   KEY_LENGTH_MAX,
   machineNameOf,
   mayHaveParts,
   RANGES_MACHINE,
   rangesCommands,
-  routeOf,
 } from "@quorate/machine";
 
 export interface Call {
@@ -50,23 +51,22 @@ export function findCalls(address: string, command: Uint8Array): Calls | "forged
 function findInTransaction(command: Uint8Array): Calls | null {
   const step = rangesCommands.decode(command);
   if (!hasParts(step)) return null;
-  const [calls, places]: [Call[], number[]] = [[], []];
-  for (const [place, part] of step.parts.entries()) {
-    const call = part.kind === "command" && machineNameOf(part.address) === APP_MACHINE ? callOf(part.command) : null;
+  const [calls, carriers]: [Call[], object[]] = [[], []];
+  for (const inner of innerOfTransaction(step)) {
+    const call = machineNameOf(inner.address) === APP_MACHINE ? callOf(inner.command) : null;
     if (call === null) continue;
     calls.push(call);
-    places.push(place);
+    carriers.push(inner);
   }
   if (calls.length === 0) return null;
   return {
     calls,
     mayBeNeedless: step.kind === "decide" && step.abort !== null,
     rebuild(replacements) {
-      const parts = [...step.parts];
-      for (const [index, replacement] of replacements.entries()) {
-        const place = places[index]!;
-        parts[place] = { ...parts[place]!, command: replacement } as (typeof parts)[number];
-      }
+      let count = 0;
+      const parts = step.parts.map((part) =>
+        part === carriers[count] && count < replacements.length ? { ...part, command: replacements[count++]! } : part,
+      );
       return rangesCommands.encode({ ...step, parts });
     },
   };
@@ -74,8 +74,9 @@ function findInTransaction(command: Uint8Array): Calls | null {
 
 function findInEffect(command: Uint8Array): Calls | null {
   const effect = effectsCommands.decode(command);
-  if (effect.kind !== "deliver" || machineNameOf(routeOf(effect.channel)[2]) !== APP_MACHINE) return null;
-  const call = callOf(effect.bytes);
+  if (effect.kind !== "deliver") return null;
+  const inner = innerOfEffect(effect)[0]!;
+  const call = machineNameOf(inner.address) === APP_MACHINE ? callOf(inner.command) : null;
   const rebuild = ([bytes]: readonly Uint8Array[]): Uint8Array => effectsCommands.encode({ ...effect, bytes: bytes! });
   return call && { calls: [call], isDelivery: true, rebuild };
 }

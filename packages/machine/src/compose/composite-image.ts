@@ -18,7 +18,7 @@ import {
   QuorateError,
   tupleCodec,
 } from "@quorate/base";
-import type { ActiveMachines } from "../system/active-machines.ts";
+import type { ActiveMachines } from "../step/active-machines.ts";
 import type { OldLog } from "./legacy/log.ts";
 import { corruptImage, recordImage, recordRestore } from "../contract/record-image.ts";
 import { SESSION_MACHINE } from "../session/command.ts";

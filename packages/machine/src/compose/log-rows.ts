@@ -9,8 +9,8 @@ import type { LogRows, RowCapture, RowSums } from "../rows/row-machine.ts";
 import type { RowTable } from "../rows/row-table.ts";
 import type { FrozenTable, RowFiles } from "../rows/stored-rows.ts";
 import type { Image } from "../contract/state-machine.ts";
-import type { ActiveMachine, ActiveMachines } from "../system/active-machines.ts";
-import { prefetchBatch, weighCommand } from "../system/prefetch.ts";
+import type { ActiveMachine, ActiveMachines } from "../step/active-machines.ts";
+import { prefetchBatch, weighCommand } from "../step/prefetch.ts";
 
 /** An audit counts each row as this many bytes more, because a small row takes time too. */
 const AUDITED_ROW_BYTES = 256;

@@ -1,4 +1,4 @@
-import { type Detail, type Outcome, QuorateError, type RequestId } from "@quorate/base";
+import { type Detail, type Outcome, QuorateError, REASONS, type RequestId } from "@quorate/base";
 
 /** A machine's file may import another copy of this package, so a class cannot identify refusals. */
 const REASON = Symbol.for("quorate.refusal");
@@ -45,6 +45,15 @@ export function findUnreadiness(thrown: unknown): string | null {
 
 /** What a command throws if the leader has made it for another state. The log stores no result for it (deploy rule 14). */
 export const STALE: Error = new Error("the room has changed while its method ran");
+
+/** The text of the `OVERLOADED` refusal of a reserved key. Clients of all releases retry this code. */
+export const RESERVED_WORDS: string = REASONS["key-reserved"].words;
+/** What a query throws if it must wait. One object serves all, because the replica catches it. */
+export const KEY_RESERVED: QuorateError = new QuorateError(
+  "OVERLOADED",
+  "not-applied",
+  `Cannot read yet: ${RESERVED_WORDS}.`,
+);
 
 function findMarked(thrown: unknown, mark: symbol): string | null {
   try {

@@ -1,5 +1,6 @@
 /** The check of several machines that send effects to each other. */
-import { type Effect, QUEUE, routeOf } from "../system/effects/messages.ts";
+import type { Effect } from "../contract/extensions.ts";
+import { QUEUE, routeOf } from "../system/effects/messages.ts";
 import { findRefusal } from "../contract/refuse.ts";
 import type { Shape } from "../contract/state-machine.ts";
 import { assertSame, imageHex, TestedMachine } from "./subject.ts";

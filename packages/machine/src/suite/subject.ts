@@ -1,7 +1,5 @@
 import type { Codec } from "@quorate/base";
-import type { LogDate } from "../system/date/due-dates.ts";
-import type { Effect } from "../system/effects/messages.ts";
-import type { EffectOutbox } from "../system/effects/messages.ts";
+import type { Effect, EffectOutbox, LogDate } from "../contract/extensions.ts";
 import type { At, Image, MachineDefinition, MachineContext, Shape, StateMachine } from "../contract/state-machine.ts";
 import type { ScriptStep } from "./script.ts";
 

@@ -28,7 +28,7 @@ export const rangeBugs: readonly Mutant[] = [
   bug("160a", "An intent covers only spans that have keys.", "R2 R4 V3", [
     STEPS,
     "{ accesses, changes, slice: null }",
-    "{ accesses: accesses.filter(({ machine, span }) => this.#host.machines.get(machine).shardable!.measure(span, 1, 1).keys > 0), changes, slice: null }",
+    "{ accesses: accesses.filter(({ machine, span }) => this.#step.machines.get(machine).shardable!.measure(span, 1, 1).keys > 0), changes, slice: null }",
   ]),
   bug("160b", "A read does not wait for the intent of a transaction.", "R2", [
     STATE,

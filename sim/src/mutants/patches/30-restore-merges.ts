@@ -14,7 +14,7 @@ export const restoreMerges: readonly Mutant[] = [
 `,
       },
       {
-        file: "packages/machine/src/system/active-machines.ts",
+        file: "packages/machine/src/step/active-machines.ts",
         anchor: "const restore = definition.restore(this, version);",
         replacement: `const { live } = this as { live?: ActiveMachines };
       const restore: ReturnType<typeof definition.restore> = Reflect.apply(definition.restore, definition, [this, version, live?.find(name)?.machine]);`,

@@ -46,7 +46,7 @@ export const versionsForgotten: readonly Mutant[] = [
     what: "A snapshot does not store the versions in force, so a restored state machine uses the newest one.",
     patches: [
       {
-        file: "packages/machine/src/system/active-machines.ts",
+        file: "packages/machine/src/step/active-machines.ts",
         anchor: "      end: () => this.#add(definition, restore.end(), version),\n",
         replacement: "      end: () => this.#add(definition, restore.end(), definition.version),\n",
       },

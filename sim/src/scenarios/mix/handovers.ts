@@ -13,12 +13,13 @@ import { MAIN_GROUP } from "@quorate/ranges";
 import { combineObservers, IgnoringObserver, type Observer } from "../../facts/observer.ts";
 import { nameCommand } from "../../facts/steps.ts";
 import { isCold, readLiveImage } from "../../ghost/live-image.ts";
+import { insideOf } from "../../ghost/observed-composite.ts";
 import { commandsOf, timelineOf } from "../../ghost/value.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { findSliceLoss, type MovedSlice } from "./moved-slice.ts";
-import { findLoss, insideOf, judge, viewOf } from "./state-view.ts";
+import { findLoss, judge, viewOf } from "./state-view.ts";
 
 /** Standby rule 10. */
 const CHANGED_BY_TAKEOVER = /^\.(?:revision|digest|timeline)$/u;

@@ -1,11 +1,12 @@
-import { type ActiveMachines, type Delivery, type MachineSpan, routeOf } from "@quorate/machine";
+import { type Delivery, type MachineSpan, routeOf } from "@quorate/machine";
 import { hasKey, KEYSPACE_MACHINE, routingKeyOfRoom } from "@quorate/ranges";
+import type { LogInside } from "../../ghost/observed-composite.ts";
 import { findLoss, judge, listEffects, readKeys, readRooms } from "./state-view.ts";
 
 /** A slice that its target has just imported, and that its source has not deleted yet. */
 export interface MovedSlice extends MachineSpan {
-  readonly source: ActiveMachines;
-  readonly target: ActiveMachines;
+  readonly source: LogInside;
+  readonly target: LogInside;
   /** The source when it reserved the slice. */
   readonly reserved: { readonly revision: number; readonly logTimeMs: number; readonly dateMs: number };
 }

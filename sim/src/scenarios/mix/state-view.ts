@@ -5,19 +5,17 @@
 import { sameBytes } from "@quorate/base";
 import type { KeyspaceShape } from "@quorate/kv";
 import {
-  type ActiveMachines,
   type Composite,
   decodeKeyHead,
   type Delivery,
   type EffectsAnswer,
   type EffectsQuery,
   type KeyHead,
-  machinesOf,
   type PendingEffect,
 } from "@quorate/machine";
 import { ALL_KEYS, hasKey, KEYSPACE_MACHINE, routingKeyOfRoom, type Span } from "@quorate/ranges";
 import { showData } from "../../facts/show-data.ts";
-import { ObservedComposite } from "../../ghost/observed-composite.ts";
+import { insideOf, type LogInside } from "../../ghost/observed-composite.ts";
 
 type KeyTuple = Extract<KeyspaceShape["answer"], { kind: "page" }>["entries"][number];
 
@@ -26,10 +24,6 @@ const NOT_REPLICATED =
   /^\.sessions\..*\.(?:generation|reason)$|^\.ranges\.(?:imageRevision|readWaitsUpTo|\w+\.values\.\d+\.kind)$/u;
 /** The methods and getters by which the classes of the state show their private collections. */
 const CONTENTS = ["values", "living", "sorted", "all"];
-
-export function insideOf(composite: Composite): ActiveMachines {
-  return machinesOf(composite instanceof ObservedComposite ? composite.inner : composite);
-}
 
 /** @param deliveries - reveal the receipts and fences of effects. */
 export function viewOf(composite: Composite, deliveries: readonly Delivery[]): object {
@@ -92,7 +86,7 @@ function fieldsOf(value: object): Readonly<Record<string, unknown>> {
 }
 
 /** Returns the keys of a span of the keyspaces that the group owns. */
-export function readKeys(log: ActiveMachines, { from, end }: Span): KeyTuple[] {
+export function readKeys(log: LogInside, { from, end }: Span): KeyTuple[] {
   const keys: KeyTuple[] = [];
   // Reserved keys must not make the read wait. Each read of a client sets this anew.
   log.ranges!.readWaitsUpTo = 0;
@@ -106,7 +100,7 @@ export function readKeys(log: ActiveMachines, { from, end }: Span): KeyTuple[] {
 }
 
 /** Returns the rooms of a span. The state must have all rows in memory. */
-export function readRooms(log: ActiveMachines, machine: string, span: Span): (KeyHead & { state: Uint8Array })[] {
+export function readRooms(log: LogInside, machine: string, span: Span): (KeyHead & { state: Uint8Array })[] {
   const { memory } = log.get(machine).shardable!.rows!.tables["rooms"]!;
   const keys = [...memory.keys().keys()].filter((key) => hasKey(span, routingKeyOfRoom(key)));
   return keys.map((key) => {
@@ -116,20 +110,20 @@ export function readRooms(log: ActiveMachines, machine: string, span: Span): (Ke
   });
 }
 
-export function listEffects(log: ActiveMachines, after: number = 0): PendingEffect[] {
+export function listEffects(log: LogInside, after: number = 0): PendingEffect[] {
   const { effects } = askEffects(log, { kind: "list", after, onlyFailed: false });
   return effects.length === 0 ? [] : [...effects, ...listEffects(log, effects.at(-1)!.id)];
 }
 
 /** Returns `due` if a copy of the delivery would be applied now, and `done` if it has a receipt. Changes nothing. */
-export function judge(log: ActiveMachines, delivery: Delivery): unknown {
+export function judge(log: LogInside, delivery: Delivery): unknown {
   return log.outbox!.apply(delivery, atOf(log));
 }
 
-function askEffects(log: ActiveMachines, query: EffectsQuery): EffectsAnswer {
+function askEffects(log: LogInside, query: EffectsQuery): EffectsAnswer {
   return log.outbox!.query(query, atOf(log));
 }
 
-function atOf({ position: { revision, logTimeMs } }: ActiveMachines) {
+function atOf({ position: { revision, logTimeMs } }: LogInside) {
   return { revision, logTimeMs, session: 0, version: 1 };
 }

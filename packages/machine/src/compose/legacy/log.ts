@@ -1,9 +1,9 @@
 import { type Code, isResourceFailure, QuorateError, type RequestId } from "@quorate/base";
 import { rulesOf } from "../../contract/log-rules.ts";
-import type { ActiveMachine, ActiveMachines } from "../../system/active-machines.ts";
+import type { ActiveMachine, ActiveMachines } from "../../step/active-machines.ts";
 import type { Activation, BatchCommand } from "../../contract/batch.ts";
-import { openingTtlMs } from "../../system/command-decoding.ts";
-import type { MachineFault } from "../compose-options.ts";
+import { openingTtlMs } from "../../step/command-decoding.ts";
+import type { MachineFault } from "../../step/compose-options.ts";
 import type { Settlement } from "../../contract/composite.ts";
 import { digestReply } from "../../contract/digest.ts";
 import { applySessionCommand } from "../../session/apply-command.ts";
@@ -143,7 +143,7 @@ export class OldLog implements MachineContext {
     imageVersion: number,
   ): void {
     const version = Math.max(imageVersion, definition.versionMin ?? definition.version);
-    this.all.push({ definition, shardable: null, old, machine, version, isProven: imageVersion > 0 });
+    this.all.push({ definition, shardable: null, isSystem: false, old, machine, version, isProven: imageVersion > 0 });
   }
 
   #find(name: string): Part | undefined {

@@ -1,7 +1,7 @@
 import { cbor, checkBytes, checkList, checkTuple, isResourceFailure, sameBytes } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
+import type { LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
-import type { LogServices } from "../reducer/room.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
 import type { TimedState, TimedReducer } from "../reducer/timed-reducer.ts";
 import type {
@@ -400,7 +400,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   /** A strong read must not find a sale open after its end (deploy rule 19). */
   #requireFired(stored: StoredKey<State>): void {
-    const ranges = this.#context.ranges as { readonly readWaitsUpTo?: number } | null | undefined;
+    const { ranges } = this.#context;
     if (this.#awaitsLeader(stored) && ranges?.readWaitsUpTo !== 0) throw TIMER_DUE;
   }
 

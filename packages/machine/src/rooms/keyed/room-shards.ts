@@ -22,11 +22,11 @@ import {
   type Span,
   spanOfPositions,
 } from "@quorate/ranges";
+import type { Effect, LogServices } from "../../contract/extensions.ts";
 import { DATE_BASE_MS, inLogTime } from "../../system/date/due-dates.ts";
-import { type Effect, effectLists } from "../../system/effects/messages.ts";
+import { effectLists } from "../../system/effects/messages.ts";
 import type { RowMachine } from "../../rows/row-machine.ts";
 import type { Draft, Measured, Preparing, Shardable } from "../../contract/shardable.ts";
-import type { LogServices } from "../reducer/room.ts";
 import { decodeDueMs, encodeDueMs, type TimedState } from "../reducer/timed-reducer.ts";
 import type { At, Shape } from "../../contract/state-machine.ts";
 import { KEY_LENGTH_MAX, type RoomHooks } from "./definition.ts";

@@ -1,7 +1,7 @@
 import { isFirstWarning, isResourceFailure, QuorateError, warn } from "@quorate/base";
+import type { LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
 import type { At, MachineContext } from "../../contract/state-machine.ts";
-import type { LogServices } from "../reducer/room.ts";
 import { readRoomParameter, type RoomParameter } from "./room-parameter.ts";
 
 const ROOM_INDEX = { apply: 3, sessionEnded: 3, fire: 2, query: 2 } as const;

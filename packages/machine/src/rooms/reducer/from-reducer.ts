@@ -162,7 +162,7 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
     this.#reducer.send(this.#current, at);
   }
 
-  /** See `RestartableTimer`. */
+  /** See `ExtendedMachine`. */
   restartTimer(version: number): void {
     const { state, dueMs } = this.#current;
     if (dueMs === Infinity && this.#reducer.hasTimedEffects) this.#current = this.#reducer.timed(state, version);

@@ -9,33 +9,16 @@ import {
   REASONS,
   tupleCodec,
 } from "@quorate/base";
+import type { Effect, ExtendedDefinition, LogServices, MachineNeeds, ReducerNeeds } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
-import type { Replay } from "../../system/active-machines.ts";
-import type { LogDate } from "../../system/date/due-dates.ts";
-import { channelOf, type Effect, type EffectOutbox, QUEUE } from "../../system/effects/messages.ts";
+import { channelOf, QUEUE } from "../../system/effects/messages.ts";
 import { notReady } from "../../contract/refuse.ts";
-import type { MachineContext, MachineDefinition, Shape } from "../../contract/state-machine.ts";
+import type { MachineContext } from "../../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX } from "../../contract/versions.ts";
 import type { Room, RoomJobOptions, RoomTarget } from "./definition.ts";
 import { findJsonChange } from "../legacy/strict-jobs.ts";
 
-/** What a log offers besides `MachineContext`, once it has `quorate.date` or `quorate.effects`. */
-export interface LogServices {
-  readonly date?: LogDate | null;
-  readonly outbox?: EffectOutbox | null;
-  readonly replay?: Replay;
-}
-
 type Log = LogServices & Pick<MachineContext, "logVersion">;
-
-/** The fields of a reducer that say what it needs. */
-interface Needs {
-  readonly name: string;
-  readonly dates?: boolean;
-  readonly effects?: boolean;
-  readonly timer?: { readonly dueDateMs?: unknown };
-  readonly query?: unknown;
-}
 
 /** These limits decide results, so they must be the same in all releases. */
 const EFFECT_BYTES_MAX = 32 << 10;
@@ -49,11 +32,9 @@ export const jobCodec: Codec<readonly [json: string, dueDateMs: number | null]> 
   checkTuple(checkText(Infinity), checkNullable(checkNumber(0, Number.MAX_SAFE_INTEGER))),
 );
 
-/** Returns what a machine needs from its log. Only reducers need anything. */
-export function needsOf(
-  definition: MachineDefinition<Shape>,
-): Record<"dates" | "datedQueries" | "effects" | "timedEffects", boolean> {
-  const { reducer } = definition as { readonly reducer?: Needs };
+/** Returns what a machine needs from its log. Only reducers and rooms need anything. */
+export function needsOf({ reducer, roomNeeds }: ExtendedDefinition): MachineNeeds {
+  if (roomNeeds !== undefined) return roomNeeds;
   const dates = reducer !== undefined && usesDates(reducer);
   const effects = reducer?.effects === true;
   return {
@@ -70,19 +51,19 @@ function findJobFlaw(job: unknown, { logVersion }: Log): string {
   return rules.refusesChangedJobs ? findJsonChange(job) : "";
 }
 
-function usesDates({ dates, timer }: Needs): boolean {
+function usesDates({ dates, timer }: ReducerNeeds): boolean {
   return dates === true || timer?.dueDateMs !== undefined;
 }
 
 /** The `room` argument of one reducer in one log. All calls share it, so that a reducer which ignores it pays nothing. */
 export class CallRoom implements Room {
-  readonly #needs: Needs;
+  readonly #needs: ReducerNeeds;
   readonly #log: Log;
   #key = "";
   #maySend = false;
   #effects: Effect[] | null = null;
 
-  constructor(needs: Needs, log: Log) {
+  constructor(needs: ReducerNeeds, log: Log) {
     this.#needs = needs;
     this.#log = log;
   }

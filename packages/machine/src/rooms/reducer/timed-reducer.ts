@@ -9,9 +9,10 @@ import {
   VALUE_WEIGHT,
   weightOf,
 } from "@quorate/base";
+import type { Effect, LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
 import { DATE_BASE_MS, dueMsOfDate, inLogTime, isDate } from "../../system/date/due-dates.ts";
-import { BACKLOG_FULL, type Effect } from "../../system/effects/messages.ts";
+import { BACKLOG_FULL } from "../../system/effects/messages.ts";
 import { findUnreadiness, refuse } from "../../contract/refuse.ts";
 import type { At, MachineContext } from "../../contract/state-machine.ts";
 import { FROZEN_STATES } from "../legacy/frozen-states.ts";
@@ -25,7 +26,7 @@ import {
 } from "../state/state-rules.ts";
 import { isSloppy } from "./check-definition.ts";
 import type { AnyReducerDefinition, ReducerTimer } from "./definition.ts";
-import { CallRoom, type LogServices } from "./room.ts";
+import { CallRoom } from "./room.ts";
 import { passingRoom } from "../legacy/room-passing.ts";
 
 /** A state, and the log time at which its timer fires. */

@@ -1,7 +1,9 @@
 import { checkBoolean, checkInt, checkNull, checkNullable, checkTuple, type Codec, tupleCodec } from "@quorate/base";
+import type { LogDate } from "../../contract/extensions.ts";
 import { corruptImage, recordImage, recordRestore } from "../../contract/record-image.ts";
-import type { At, Image, MachineContext, MachineDefinition, StateMachine } from "../../contract/state-machine.ts";
-import type { LogDate } from "./due-dates.ts";
+import type { At, Image, MachineContext, MachineDefinition } from "../../contract/state-machine.ts";
+import type { ActiveMachines } from "../../step/active-machines.ts";
+import type { SystemMachine } from "../../step/step.ts";
 
 export const DATE_MACHINE = "quorate.date";
 /** A command takes a while to reach the log, so a date is too late only this far above `latestMs`. */
@@ -58,7 +60,7 @@ export const dateMachine: MachineDefinition<DateShape> = {
   },
 };
 
-class DateMachine implements StateMachine<DateShape>, LogDate {
+class DateMachine implements SystemMachine<DateShape>, LogDate {
   readonly #log: Log;
   /** The running date minus log time. */
   #offsetMs: number | null;
@@ -69,6 +71,14 @@ class DateMachine implements StateMachine<DateShape>, LogDate {
     this.#log = log;
     this.#offsetMs = offsetMs;
     this.#floorMs = floorMs;
+  }
+
+  joinLog(log: ActiveMachines): void {
+    log.date = this;
+  }
+
+  dateOf(command: SetDate | null): number {
+    return command?.[0] ?? 0;
   }
 
   get nowMs(): number | null {

@@ -1,18 +1,21 @@
-import { checkList, checkNull, checkTuple, Knob, messageCodec, tupleCodec } from "@quorate/base";
+import { checkList, checkNull, checkTuple, Knob, messageCodec, type RequestId, tupleCodec } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, type Span } from "@quorate/ranges";
 import type { Settlement } from "../../contract/composite.ts";
+import type { Effect, EffectOutbox, LogRanges } from "../../contract/extensions.ts";
+import type { MachineCall } from "../../contract/machine-calls.ts";
+import { machineNameOf, machineVersionOf } from "../../contract/versions.ts";
+import type { ActiveMachines } from "../../step/active-machines.ts";
+import { applyCommand, refuseVersion } from "../../step/apply-command.ts";
+import type { Step, SystemMachine } from "../../step/step.ts";
 import { checkGroup, checkId, checkMs, checkNatural } from "../transactions/fields.ts";
-import type { RangesState } from "../transactions/ranges-state.ts";
 import { corruptImage, recordImage, recordRestore } from "../../contract/record-image.ts";
-import type { At, Image, MachineContext, MachineDefinition, StateMachine } from "../../contract/state-machine.ts";
+import type { At, Image, MachineContext, MachineDefinition } from "../../contract/state-machine.ts";
 import { emptyChannel } from "./channel.ts";
 import {
   type Backlog,
   BUDGETS_SINCE,
   checkChannel,
   type Delivery,
-  type Effect,
-  type EffectOutbox,
   EFFECTS_MACHINE,
   type EffectsAnswer,
   effectsAnswers,
@@ -23,6 +26,7 @@ import {
   type EffectsResult,
   effectsResults,
   type Exchange,
+  innerOfEffect,
   matchesRoute,
   type PendingEffect,
   pendingField,
@@ -110,7 +114,7 @@ export function effectsMachine(options: EffectsOptions): MachineDefinition<Effec
   };
 }
 
-export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox {
+export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox {
   readonly #log: MachineContext;
   readonly #group: number;
   readonly #options: EffectsOptions;
@@ -189,13 +193,19 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     this.#wake();
   }
 
-  /** Whether the log must pass `command` to `deliver`, instead of `apply`. */
-  isDue(command: EffectsCommand, logTimeMs: number): command is Delivery {
-    return command.kind === "deliver" && this.#judge(command, logTimeMs) === "due";
+  joinLog(log: ActiveMachines): void {
+    log.outbox = this;
+  }
+
+  readonly inner: typeof innerOfEffect = innerOfEffect;
+
+  route(command: EffectsCommand, request: RequestId, step: Step): Settlement | null {
+    if (command.kind !== "deliver" || this.#judge(command, step.position.logTimeMs) !== "due") return null;
+    return this.#deliver(command, (...effect) => applyEffect(step, request, ...effect));
   }
 
   /** If the target refuses or throws, this machine stays as it was. */
-  deliver(delivery: Delivery, apply: ApplyCommand): Settlement {
+  #deliver(delivery: Delivery, apply: ApplyCommand): Settlement {
     const { group, id, channel, bytes, version } = delivery;
     const [, , machine, key] = routeOf(channel);
     this.#delivery = delivery;
@@ -209,12 +219,13 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     return { error: "", bytes: DONE, revision, logTimeMs };
   }
 
-  /** Must be called when the replicas skip the call of a command. If that was a delivery, it is not simply repeated. */
-  noteSkipped(logTimeMs: number): void {
-    if (this.#delivery === null) return;
+  /** A skipped delivery is not simply repeated. */
+  settleSkipped(_call: MachineCall, { position: { logTimeMs } }: Step): null {
+    if (this.#delivery === null) return null;
     for (const [name, untilMs] of this.#skipped) if (untilMs <= logTimeMs) this.#skipped.delete(name);
     this.#skipped.set(nameOf(this.#delivery), logTimeMs + SKIPPED_MS.value);
     this.#delivery = null;
+    return null;
   }
 
   apply(command: EffectsCommand, { logTimeMs }: At): EffectsResult {
@@ -300,12 +311,12 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     this.#outbox.restore(pendingCodec.decode(bytes));
   }
 
-  get #ranges(): RangesState | null {
-    return (this.#log.ranges as RangesState | null | undefined) ?? null;
+  get #ranges(): Partial<LogRanges> | null {
+    return this.#log.ranges ?? null;
   }
 
   get #isPaused(): boolean {
-    return this.#pauses.size > 0 || (this.#ranges?.pauses.size ?? 0) > 0;
+    return this.#pauses.size > 0 || (this.#ranges?.pauses?.size ?? 0) > 0;
   }
 
   #judge(delivery: Delivery, logTimeMs: number): EffectsResult | "due" {
@@ -352,6 +363,20 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     for (const effect of this.#outbox.values())
       if (effect.id > after && (effect.failures > 0 || !onlyFailed)) yield { ...effect, exchange: undefined };
   }
+}
+
+function applyEffect(
+  step: Step,
+  request: RequestId,
+  address: string,
+  command: Uint8Array,
+  isKeyed: boolean,
+): Settlement {
+  const active = step.machines.find(machineNameOf(address));
+  if (active === undefined || (isKeyed && active.definition.positions === undefined))
+    return step.refused("UNKNOWN_MACHINE", `there is no keyed machine "${machineNameOf(address)}"`);
+  if (machineVersionOf(address) > active.version) return refuseVersion(step, active, address);
+  return applyCommand(step, active, request, command, 0);
 }
 
 /** The exchange of the effects that a delivery causes. */

@@ -21,8 +21,9 @@ import {
   unionField,
   type VersionedField,
 } from "@quorate/base";
-import type { Span } from "@quorate/ranges";
+import type { Effect } from "../../contract/extensions.ts";
 import { addressOf } from "../../contract/versions.ts";
+import type { InnerCommand } from "../../step/step.ts";
 import { checkAnyBytes, checkGroup, checkId, checkMs, checkNatural, nullableField } from "../transactions/fields.ts";
 
 export const EFFECTS_MACHINE = "quorate.effects";
@@ -35,13 +36,6 @@ export const QUEUE = "";
 
 /** A sender and a target. A machine without keys has the empty key. */
 export type Route = readonly [fromMachine: string, fromKey: string, toMachine: string, toKey: string];
-
-export interface Effect {
-  /** The route as text. The effects of one channel are delivered in order. */
-  readonly channel: string;
-  /** The encoded command or job. */
-  readonly bytes: Uint8Array;
-}
 
 export interface EffectId {
   readonly group: number;
@@ -277,14 +271,7 @@ export const effectsAnswers: Codec<EffectsAnswer> = messageCodec(
   }),
 );
 
-/** Where a log keeps effects until they are delivered. */
-export interface EffectOutbox {
-  /** Whether the present command is an effect. */
-  readonly isDelivering: boolean;
-  isFull(effects: readonly Effect[], isTimer: boolean): boolean;
-  /** Returns the function that takes them back, within the same step. */
-  add(effects: readonly Effect[], revision: number): () => void;
-  /** Returns what must move with the rooms of a span (rule 49). */
-  pack(machine: string, span: Span): Uint8Array;
-  unpack(luggage: Uint8Array, revision: number): void;
+/** Returns the command or job that a delivery carries. */
+export function innerOfEffect(effect: EffectsCommand): readonly InnerCommand[] {
+  return effect.kind === "deliver" ? [{ address: routeOf(effect.channel)[2], command: effect.bytes }] : [];
 }

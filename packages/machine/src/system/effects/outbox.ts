@@ -1,7 +1,8 @@
 import { DueKeys } from "@quorate/base";
+import type { Effect } from "../../contract/extensions.ts";
 import { Budgets } from "./budgets.ts";
 import { type Channel, emptyChannel } from "./channel.ts";
-import type { Effect, EffectId, Exchange, Failure, PendingEffect } from "./messages.ts";
+import type { EffectId, Exchange, Failure, PendingEffect } from "./messages.ts";
 
 /** The effects that a log has not delivered yet. Only the first of a channel can have failed. */
 export class Outbox {

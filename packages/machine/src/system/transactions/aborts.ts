@@ -1,16 +1,7 @@
-import { QuorateError, REASONS } from "@quorate/base";
+import type { QuorateError } from "@quorate/base";
 import type { Settlement } from "../../contract/composite.ts";
 import { clipReason, reasonInMessage } from "../../contract/refuse.ts";
 import type { Abort, AbortCause } from "./commands.ts";
-
-/** The text of the `OVERLOADED` refusal of a reserved key. Clients of all releases retry this code. */
-export const RESERVED_WORDS: string = REASONS["key-reserved"].words;
-/** What a query throws if it must wait. One object serves all, because the replica catches it. */
-export const KEY_RESERVED: QuorateError = new QuorateError(
-  "OVERLOADED",
-  "not-applied",
-  `Cannot read yet: ${RESERVED_WORDS}.`,
-);
 
 const PASSING_CAUSES: ReadonlySet<AbortCause> = new Set(["blocked", "moved", "changed", "stale", "late", "silent"]);
 const utf8Encoder = new TextEncoder();

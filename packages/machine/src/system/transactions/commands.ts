@@ -19,6 +19,7 @@ import {
   type VersionedField,
 } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
+import type { InnerCommand } from "../../step/step.ts";
 import {
   boundField,
   checkAddress,
@@ -390,6 +391,13 @@ export function peekParticipantStep(command: Uint8Array): "reserve" | "resolve" 
 
 export function hasParts(command: RangesCommand): command is Extract<RangesCommand, { parts: unknown }> {
   return command.kind === "apply" || command.kind === "reserve" || command.kind === "decide";
+}
+
+/** Returns the parts that are commands. */
+export function innerOfTransaction(command: RangesCommand): readonly InnerCommand[] {
+  const inner: InnerCommand[] = [];
+  if ("parts" in command) for (const part of command.parts) if (part.kind === "command") inner.push(part);
+  return inner;
 }
 
 /** Rules out most encoded commands without parts. Below 24, a length or number takes one byte. */

@@ -1,11 +1,14 @@
-import { type Check, checkNull, tupleCodec } from "@quorate/base";
+import { type Check, checkNull, type RequestId, tupleCodec } from "@quorate/base";
 import type { PositionRange } from "@quorate/ranges";
-import type { ActiveMachines } from "../active-machines.ts";
-import { decodeCommand } from "../command-decoding.ts";
+import type { Settlement } from "../../contract/composite.ts";
+import type { MachineCall } from "../../contract/machine-calls.ts";
+import type { ActiveMachines } from "../../step/active-machines.ts";
+import { decodeCommand } from "../../step/command-decoding.ts";
+import type { InnerCommand, Step, SystemMachine } from "../../step/step.ts";
 import {
   ATTEMPTS_SINCE,
   hasParts,
-  type Part,
+  innerOfTransaction,
   RANGES_MACHINE,
   type RangesCommand,
   rangesCommandKinds,
@@ -13,11 +16,13 @@ import {
   type RangesResult,
   rangesResults,
 } from "./commands.ts";
+import { prefetchStep } from "./prefetch.ts";
 import { type OwnedPositions, rangesAnswers, rangesQueries, type RangesQuery, type RangesReport } from "./queries.ts";
 import { rangesImage, restoreRanges } from "./ranges-image.ts";
 import { RangesState } from "./ranges-state.ts";
+import { RangesStep } from "./ranges-steps.ts";
 import { report } from "./reports.ts";
-import type { At, Image, MachineDefinition, StateMachine } from "../../contract/state-machine.ts";
+import type { At, Image, MachineDefinition } from "../../contract/state-machine.ts";
 import { machineNameOf } from "../../contract/versions.ts";
 
 export { RANGES_MACHINE } from "./commands.ts";
@@ -81,12 +86,14 @@ export function rangesMachine(owned: readonly PositionRange[]): MachineDefinitio
   };
 }
 
-/** Its commands call other machines, so the log applies them by `RangesStep`, not by `apply`. */
-class RangesMachine implements StateMachine<RangesShape> {
+/** Its commands call other machines, so `route` applies all of them. */
+class RangesMachine implements SystemMachine<RangesShape> {
   readonly #state: RangesState;
   #machines: ActiveMachines | null = null;
   readonly #owned: OwnedPositions;
   #version: number;
+  /** The command that runs now, or whose call has failed and waits to be skipped. */
+  #running: RangesStep | null = null;
 
   constructor(state: RangesState, version: number) {
     this.#state = state;
@@ -94,12 +101,32 @@ class RangesMachine implements StateMachine<RangesShape> {
     this.#version = version;
   }
 
-  /** Called when the machine becomes part of a log. */
-  join(machines: ActiveMachines): RangesState {
+  joinLog(machines: ActiveMachines): void {
     this.#machines = machines;
     // As in `upgrade`, for a log that began without this machine. During a restore, the revision is 0.
     this.#state.readsFrom = Math.max(this.#state.readsFrom, machines.position.revision);
-    return this.#state;
+    machines.ranges = this.#state;
+  }
+
+  readonly inner: typeof innerOfTransaction = innerOfTransaction;
+
+  route(command: RangesCommand, request: RequestId, step: Step): Settlement {
+    if (step.settings.isSkipped?.(request) === true) return step.settleSkipped(step.calls.current, request);
+    this.#running = new RangesStep(step, this.#state, request);
+    const settlement = this.#running.apply(command);
+    this.#running = null;
+    if (this.#state.hasUnfinished) step.settings.onUnfinished();
+    return settlement;
+  }
+
+  settleSkipped(call: MachineCall): Settlement | null {
+    const settlement = this.#running?.settleSkipped(call) ?? null;
+    this.#running = null;
+    return settlement;
+  }
+
+  prefetch(command: RangesCommand): void {
+    prefetchStep(this.#machines!, this.#state, command);
   }
 
   ownsPosition(position: number): boolean {
@@ -114,7 +141,7 @@ class RangesMachine implements StateMachine<RangesShape> {
   needsMemory(command: RangesCommand, at: At): boolean {
     if (command.kind === "upload" || command.kind === "import") return true;
     if (!hasParts(command) || (command.kind === "decide" && command.abort !== null)) return false;
-    return command.parts.some((part) => this.#tryPart("needsMemory", part, at));
+    return this.inner(command).some((part) => this.#tryPart("needsMemory", part, at));
   }
 
   /** The steps of a transaction that only frees space, those that finish any attempt, and those of a backup. */
@@ -122,7 +149,7 @@ class RangesMachine implements StateMachine<RangesShape> {
     if (!hasParts(command)) return FULL_DISK_KINDS.has(command.kind);
     // An abort carries its parts. If it is refused, the driver frees the participants all the same.
     if (command.kind === "decide" && command.abort?.cause === "DISK_FULL") return false;
-    return command.parts.every((part) => part.kind === "read" || this.#tryPart("freesSpace", part, at));
+    return this.inner(command).every((part) => this.#tryPart("freesSpace", part, at));
   }
 
   dueMs(): number {
@@ -152,9 +179,8 @@ class RangesMachine implements StateMachine<RangesShape> {
     return rangesImage(this.#state, this.#version, this.#machines?.position.revision ?? 0);
   }
 
-  #tryPart(question: "needsMemory" | "freesSpace", part: Part, at: At): boolean {
+  #tryPart(question: "needsMemory" | "freesSpace", part: InnerCommand, at: At): boolean {
     const ifUnknown = question === "needsMemory";
-    if (part.kind === "read") return false;
     const machines = this.#machines!;
     const active = machines.find(machineNameOf(part.address));
     if (active === undefined || active.shardable === null) return false;

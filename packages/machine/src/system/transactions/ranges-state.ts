@@ -1,12 +1,13 @@
 import { intersect, isOneKey, type Span, spanOfKey } from "@quorate/ranges";
+import type { LogRanges } from "../../contract/extensions.ts";
 import { refusedRequest, wrongGroup } from "../../contract/refusals.ts";
-import { KEY_RESERVED } from "./aborts.ts";
+import { KEY_RESERVED } from "../../contract/refuse.ts";
 import { Claims } from "./claims.ts";
 import type { Claimant, HalfTransaction } from "./commands.ts";
 import { Ownership } from "./ownership.ts";
 import type { Closing, KeptOutcome, KeptSlice, OpenIntent, OwnedPositions } from "./queries.ts";
 import { CommitReceipts } from "./receipts.ts";
-import type { Access, OwnedRanges } from "../../contract/shardable.ts";
+import type { Access } from "../../contract/shardable.ts";
 import type { At } from "../../contract/shape.ts";
 import { type MachineAccess, SpanIndex } from "./span-index.ts";
 
@@ -33,7 +34,7 @@ export interface Upload {
 }
 
 /** The state of `quorate.ranges`, and what it means for the commands and queries of other machines. */
-export class RangesState implements OwnedRanges {
+export class RangesState implements LogRanges {
   readonly ownership: Ownership;
   readonly intents: SpanIndex<Intent> = new SpanIndex<Intent>();
   readonly outcomes: Map<string, KeptOutcome> = new Map();

@@ -22,6 +22,7 @@ import { findUnreadiness } from "../../contract/refuse.ts";
 import { intersect, overlaps } from "@quorate/ranges";
 import type { Settlement } from "../../contract/composite.ts";
 import { CallFailure, type MachineCall, skippedCall } from "../../contract/machine-calls.ts";
+import type { Step } from "../../step/step.ts";
 import { abortSettlement, earlierAbort, type LocalAbort, mayPass } from "./aborts.ts";
 import {
   type AbortCause,
@@ -38,7 +39,7 @@ import {
 import type { Intent, MachineChanges, RangesState } from "./ranges-state.ts";
 import { fitWrites } from "./receipts.ts";
 import type { MachineAccess } from "./span-index.ts";
-import { Aborted, findObstacle, findShardable, SkippedPart, Staging, type StepHost } from "./staging.ts";
+import { Aborted, findObstacle, findShardable, SkippedPart, Staging } from "./staging.ts";
 
 type Command<K extends RangesCommand["kind"]> = Extract<RangesCommand, { kind: K }>;
 
@@ -49,23 +50,23 @@ const DECLINED: RangesResult = { kind: "declined" };
 
 /** Applies one command of `quorate.ranges`. */
 export class RangesStep {
-  readonly #host: StepHost;
+  readonly #step: Step;
   readonly #state: RangesState;
   readonly #request: RequestId;
   readonly #staging: Staging;
   /** The result of `apply` or `decide`, which it must encode to know whether it may commit. */
   #encodedCommit: Uint8Array | null = null;
 
-  constructor(host: StepHost, state: RangesState, request: RequestId) {
-    this.#host = host;
+  constructor(step: Step, state: RangesState, request: RequestId) {
+    this.#step = step;
     this.#state = state;
     this.#request = request;
-    this.#staging = new Staging(host, state, request);
+    this.#staging = new Staging(step, state, request);
   }
 
   /** @throws CallFailure if the command can neither succeed nor be refused (rule 28). */
   apply(command: RangesCommand): Settlement {
-    const { position, calls } = this.#host;
+    const { position, calls } = this.#step;
     try {
       const result = this.#run(command);
       const bytes = this.#encodedCommit ?? rangesResults.encode(result);
@@ -79,14 +80,14 @@ export class RangesStep {
 
   /** Returns the settlement of the command if the replicas skip a call of one of its parts. */
   settleSkipped(call: MachineCall): Settlement {
-    return abortSettlement(this.#staging.skip(call), this.#host.position.logTimeMs);
+    return abortSettlement(this.#staging.skip(call), this.#step.position.logTimeMs);
   }
 
   #run(command: RangesCommand): RangesResult {
     if (command.kind === "apply") return this.#applyAlone(command);
     if (command.kind === "reserve") return this.#reserve(command);
     if (command.kind === "decide") return this.#decide(command);
-    const { position } = this.#host;
+    const { position } = this.#step;
     const { outcomes, claims, pauses } = this.#state;
     position.revision++;
     this.#beginChange();
@@ -156,7 +157,7 @@ export class RangesStep {
     this.#updateClaim(claimant, staging.accesses, abort !== null && mayPass(abort));
     if (abort !== null) throw new Aborted(abort);
     for (const { machine, commit } of staging.prepared) {
-      this.#host.noteChange(machine);
+      this.#step.noteChange(machine);
       commit();
     }
     return result;
@@ -204,7 +205,7 @@ export class RangesStep {
   /** Returns the writes of the staged parts, and `others`. */
   #listWrites(others: readonly GroupWrites[]): readonly GroupWrites[] {
     const spans = this.#staging.accesses.flatMap(({ machine, span, writes }) => (writes ? { machine, span } : []));
-    return fitWrites(spans.length === 0 ? others : [{ group: this.#host.machines.group, spans }, ...others]);
+    return fitWrites(spans.length === 0 ? others : [{ group: this.#step.machines.group, spans }, ...others]);
   }
 
   #findCommitObstacle({ beganAt }: Attempt, votes: readonly Vote[]): LocalAbort | null {
@@ -218,15 +219,15 @@ export class RangesStep {
 
   #findOversize(result: RangesResult): LocalAbort | null {
     this.#encodedCommit = rangesResults.encode(result);
-    const fits = this.#encodedCommit.length <= this.#host.machines.resultBytesMax;
+    const fits = this.#encodedCommit.length <= this.#step.machines.resultBytesMax;
     return fits ? null : abortFor("TOO_LARGE", "its results are too large");
   }
 
   #reserveSlice({ attempt, claimant, slice, endsSessions }: Command<"reserve-slice">): RangesResult {
-    const { shardable, version } = findShardable(this.#host.machines, slice.machine, 0);
+    const { shardable, version } = findShardable(this.#step.machines, slice.machine, 0);
     if (this.#state.keptSlices.size > 0) throw new Aborted(abortFor("standby"));
     const accesses = [{ ...slice, writes: true }];
-    const obstacle = findObstacle(this.#host, this.#state, accesses, claimant);
+    const obstacle = findObstacle(this.#step, this.#state, accesses, claimant);
     // Sessions belong to this group (rule 42).
     const isPinned = !endsSessions && (shardable!.findPinned?.(slice.span) ?? null) !== null;
     this.#updateClaim(claimant, accesses, obstacle === "blocked" && !isPinned);
@@ -241,13 +242,13 @@ export class RangesStep {
     if (pieces.reduce((sum, piece) => sum + piece.length, 0) !== offset) return DECLINED;
     this.#state.uploads.set(id, {
       pieces: [...pieces, bytes],
-      untilMs: this.#host.position.logTimeMs + UPLOAD_MS.value,
+      untilMs: this.#step.position.logTimeMs + UPLOAD_MS.value,
     });
     return DONE;
   }
 
   #import({ attempt, slice, source, version, uploaded, rest }: Command<"import">): RangesResult {
-    const { position, machines } = this.#host;
+    const { position, machines } = this.#step;
     const state = this.#state;
     const exported = concatenate([...(state.uploads.get(attempt.id)?.pieces ?? []), rest]);
     state.uploads.delete(attempt.id);
@@ -269,16 +270,16 @@ export class RangesStep {
   }
 
   #takeSlice({ machine, span }: MachineSpan, exported: Uint8Array): void {
-    const { machines, calls } = this.#host;
+    const { machines, calls } = this.#step;
     const active = machines.get(machine);
-    this.#host.noteChange(machine);
+    this.#step.noteChange(machine);
     try {
-      active.shardable!.importSpan(span, exported, this.#host.at(active));
+      active.shardable!.importSpan(span, exported, this.#step.at(active));
     } catch (error) {
       calls.refuseResourceFailure(error);
       const lack = findUnreadiness(error);
       if (lack !== null) throw new Aborted({ ...abortFor("blocked"), reason: lack });
-      this.#host.reportFault(calls.current, this.#request, error);
+      this.#step.reportFault(calls.current, this.#request, error);
       throw new Aborted({ ...abortFor("MACHINE_FAULT"), thrown: reasonOf(error) });
     }
     for (const table of Object.values(active.shardable!.rows?.tables ?? {})) table.hasImported = true;
@@ -297,26 +298,26 @@ export class RangesStep {
     this.#commit(intent.changes);
     const { attempt, slice, revision, logTimeMs } = intent;
     const { coordinator } = attempt;
-    if (writes?.some(({ group }) => group === this.#host.machines.group) === true)
+    if (writes?.some(({ group }) => group === this.#step.machines.group) === true)
       state.receipts.add({ id, coordinator, committedAt, writes });
     if (slice === null) return DONE;
     const { machine, span } = slice;
-    const active = this.#host.machines.get(machine);
+    const active = this.#step.machines.get(machine);
     if (attempt.hasStandby === true) {
-      const exported = active.shardable!.exportSpan(span, { ...this.#host.at(active), revision, logTimeMs });
+      const exported = active.shardable!.exportSpan(span, { ...this.#step.at(active), revision, logTimeMs });
       state.keptSlices.set(id, { id, slice, target: coordinator, revision, exported });
     }
     const forward = { group: coordinator, revision: committedAt };
     state.ownership.set(machine, span, forward);
-    this.#host.noteChange(machine);
-    active.shardable!.dropSpan(span, forward, this.#host.at(active));
+    this.#step.noteChange(machine);
+    active.shardable!.dropSpan(span, forward, this.#step.at(active));
     return DONE;
   }
 
   #release(command: Command<"release" | "release-slice">): RangesResult {
     const { receipts, keptSlices } = this.#state;
     if (command.kind === "release-slice") keptSlices.delete(command.id);
-    else receipts.release(command.coordinator, command.upTo, command.coordinator === this.#host.machines.group);
+    else receipts.release(command.coordinator, command.upTo, command.coordinator === this.#step.machines.group);
     return DONE;
   }
 
@@ -328,14 +329,14 @@ export class RangesStep {
     // The answer must stay true if `decide` is still on its way (rule 35).
     state.attemptsFrom = Math.max(state.attemptsFrom, beganAt + 1);
     // If this log has lost entries, new attempts would otherwise begin below that bound.
-    this.#host.position.revision = Math.max(this.#host.position.revision, state.attemptsFrom);
+    this.#step.position.revision = Math.max(this.#step.position.revision, state.attemptsFrom);
     state.uploads.delete(id);
     return { kind: "verdict", committedAt: 0 };
   }
 
   /** Rule 44. */
   #repair({ closedAt, commits, assignments }: Command<"repair">): RangesResult {
-    const { machines, position } = this.#host;
+    const { machines, position } = this.#step;
     const state = this.#state;
     if (state.closing?.at !== closedAt) return DECLINED;
     state.pauses.clear();
@@ -355,8 +356,8 @@ export class RangesStep {
       const active = machines.find(machine);
       state.ownership.set(machine, span, forward);
       if (forward === null || active === undefined) continue;
-      this.#host.noteChange(machine);
-      for (const part of owned) active.shardable?.dropSpan(intersect(part, span), forward, this.#host.at(active));
+      this.#step.noteChange(machine);
+      for (const part of owned) active.shardable?.dropSpan(intersect(part, span), forward, this.#step.at(active));
     }
     // A driver from before the closing may still run, and its intents are gone.
     state.attemptsFrom = state.readsFrom = position.revision;
@@ -367,7 +368,7 @@ export class RangesStep {
 
   /** Takes back each kept slice of which the group gets a part. The other assignments then drop the rest. */
   #restoreSlices(own: Command<"repair">["assignments"]): void {
-    const { position } = this.#host;
+    const { position } = this.#step;
     for (const { slice, exported } of this.#state.keptSlices.values()) {
       if (!own.some((span) => overlap(slice, { machine: span.machine, span }))) continue;
       position.revision++;
@@ -383,7 +384,7 @@ export class RangesStep {
     claimant: Claimant | null,
     content: Pick<Intent, "accesses" | "changes" | "slice">,
   ): void {
-    const { revision, logTimeMs } = this.#host.position;
+    const { revision, logTimeMs } = this.#step.position;
     this.#state.intents.set(attempt.id, { attempt, revision, logTimeMs, claim: claimant?.id ?? "", ...content });
     this.#state.isEntangled = true;
   }
@@ -392,7 +393,7 @@ export class RangesStep {
   #keepOutcome({ id, coordinator }: Attempt, votes: readonly Vote[], writes: readonly GroupWrites[] | undefined): void {
     if (votes.length === 0) return;
     const { outcomes, receipts } = this.#state;
-    const { revision } = this.#host.position;
+    const { revision } = this.#step.position;
     outcomes.set(id, { id, revision, participants: votes.map(({ group }) => group), writes });
     this.#state.isEntangled = true;
     if (writes === undefined) return;
@@ -402,23 +403,23 @@ export class RangesStep {
 
   #commit(changes: readonly MachineChanges[]): void {
     for (const { machine, bytes } of changes) {
-      const active = this.#host.machines.get(machine);
-      this.#host.noteChange(machine);
-      active.shardable!.commit(bytes, this.#host.at(active));
+      const active = this.#step.machines.get(machine);
+      this.#step.noteChange(machine);
+      active.shardable!.commit(bytes, this.#step.at(active));
     }
   }
 
   #updateClaim(claimant: Claimant | null, accesses: readonly MachineAccess[], isNeeded: boolean): void {
     if (claimant === null) return;
-    if (isNeeded) this.#state.claims.add(claimant, accesses, this.#host.position.logTimeMs);
+    if (isNeeded) this.#state.claims.add(claimant, accesses, this.#step.position.logTimeMs);
     else this.#state.claims.delete(claimant.id);
   }
 
   /** Begins the call in which the state changes. If it is skipped, the command is refused as a whole. */
   #beginChange(): void {
-    if (this.#host.begin(RANGES_MACHINE, "apply", "", this.#request)) return;
+    if (this.#step.begin(RANGES_MACHINE, "apply", "", this.#request)) return;
     const error = skippedCall();
-    this.#host.reportFault(this.#host.calls.current, this.#request, error);
+    this.#step.reportFault(this.#step.calls.current, this.#request, error);
     throw new Aborted({ ...abortFor("MACHINE_FAULT"), thrown: error.message });
   }
 }

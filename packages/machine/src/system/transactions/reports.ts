@@ -1,6 +1,6 @@
 import { crc32c } from "@quorate/base";
 import { IntervalMap, type Span } from "@quorate/ranges";
-import type { ActiveMachines } from "../active-machines.ts";
+import type { ActiveMachines } from "../../step/active-machines.ts";
 import { refusedRequest, wrongGroup } from "../../contract/refusals.ts";
 import type { At, Shape } from "../../contract/state-machine.ts";
 import { RANGES_MACHINE } from "./commands.ts";

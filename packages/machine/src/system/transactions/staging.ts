@@ -1,10 +1,11 @@
-import { encodeWithin, reasonOf, type RequestId, sameBytes } from "@quorate/base";
-import type { ActiveMachine, ActiveMachines } from "../active-machines.ts";
-import { decodeCommand, keyOf, keyOfEncoded } from "../command-decoding.ts";
-import { CallFailure, type MachineCall, type MachineCalls, skippedCall } from "../../contract/machine-calls.ts";
-import { findRefusal, findUnreadiness, STALE } from "../../contract/refuse.ts";
-import type { At, Shape } from "../../contract/state-machine.ts";
+import { reasonOf, type RequestId, sameBytes } from "@quorate/base";
+import type { ActiveMachine, ActiveMachines } from "../../step/active-machines.ts";
+import { beginCommand, callMachine, judgePart, type Verdict } from "../../step/call.ts";
+import { advanceFor } from "../../step/clock-step.ts";
+import { CallFailure, type MachineCall, skippedCall } from "../../contract/machine-calls.ts";
+import type { Shape } from "../../contract/state-machine.ts";
 import { machineNameOf, machineVersionOf } from "../../contract/versions.ts";
+import type { Step } from "../../step/step.ts";
 import { earlierAbort, type LocalAbort } from "./aborts.ts";
 import {
   type AbortCause,
@@ -17,19 +18,6 @@ import {
 import { accessesOf, type MachineChanges, type RangesState } from "./ranges-state.ts";
 import type { Draft, Preparing, Shardable } from "../../contract/shardable.ts";
 import type { MachineAccess } from "./span-index.ts";
-
-/** What the commands of `quorate.ranges` need from the log that applies them. */
-export interface StepHost {
-  readonly position: { revision: number; readonly logTimeMs: number };
-  readonly machines: ActiveMachines;
-  readonly calls: MachineCalls;
-  at(active: ActiveMachine): At;
-  /** Begins a call, and returns false if it must be skipped. */
-  begin(machine: string, during: MachineCall["during"], key: string, request: RequestId): boolean;
-  noteChange(machine: string): void;
-  advanceFor(active: ActiveMachine, command: unknown): void;
-  reportFault(call: MachineCall, request: RequestId, error: unknown): void;
-}
 
 /** Thrown to end an attempt. */
 export class Aborted extends Error {
@@ -60,7 +48,7 @@ export class Staging {
   readonly prepared: { readonly machine: string; readonly commit: () => void }[] = [];
   /** The index of the part that runs, or ran last. */
   part = 0;
-  readonly #host: StepHost;
+  readonly #step: Step;
   readonly #state: RangesState;
   readonly #request: RequestId;
   #decoded: readonly DecodedPart[] = [];
@@ -70,11 +58,11 @@ export class Staging {
   /** Whether nothing can be in the way of a key that lies at a position of this group. */
   #positionsDecide = false;
 
-  constructor(host: StepHost, state: RangesState, request: RequestId) {
-    this.#host = host;
+  constructor(step: Step, state: RangesState, request: RequestId) {
+    this.#step = step;
     this.#state = state;
     this.#request = request;
-    this.#resultBytesLeft = Math.min(TRANSACTION_BYTES_MAX, host.machines.resultBytesMax);
+    this.#resultBytesLeft = Math.min(TRANSACTION_BYTES_MAX, step.machines.resultBytesMax);
   }
 
   /** `admit` and `run` for a transaction that this step commits or aborts as a whole. */
@@ -90,15 +78,15 @@ export class Staging {
     this.#decoded = parts.map((part) => this.#decode(part));
     this.part = parts[0]?.index ?? 0;
     this.#claimant = claimant;
-    const cause = findObstacle(this.#host, this.#state, this.accesses, claimant);
+    const cause = findObstacle(this.#step, this.#state, this.accesses, claimant);
     if (cause !== null) throw this.#aborted(cause, cause === "blocked" ? nameBlocker(this.#state, this.accesses) : "");
   }
 
   /** Takes a revision, and runs the parts. Throws `Aborted` for the first that fails. */
   run(): void {
     for (const { part, active, command } of this.#decoded)
-      if (part.kind === "command") this.#host.advanceFor(active, command);
-    this.#host.position.revision++;
+      if (part.kind === "command") advanceFor(this.#step, active, command);
+    this.#step.position.revision++;
     this.#checkReads();
     let abort: LocalAbort | null = null;
     const staged: ActiveMachine[] = [];
@@ -118,20 +106,15 @@ export class Staging {
   #decode(part: Part): DecodedPart {
     this.part = part.index;
     const address = part.kind === "read" ? part.machine : part.address;
-    const active = findShardable(this.#host.machines, address, part.index);
+    const active = findShardable(this.#step.machines, address, part.index);
     const { name, sharding } = active.definition;
     if (part.kind === "read") {
       this.accesses.push({ machine: name, span: part.span, writes: false });
       return { part, active, command: undefined };
     }
-    const { calls, machines } = this.#host;
-    if (!calls.begin(name, "checkCommand", "", this.#request)) throw new SkippedPart();
-    let decoded: ReturnType<typeof decodeCommand>;
-    try {
-      decoded = decodeCommand(active, part.command, machines.logVersion);
-    } catch (cause) {
-      throw new CallFailure({ ...calls.current, key: keyOfEncoded(active, part.command) }, cause);
-    }
+    const { machines } = this.#step;
+    const decoded = beginCommand(this.#step, active, this.#request, part.command);
+    if (decoded === null) throw new SkippedPart();
     if ("reason" in decoded)
       throw new Aborted({ cause: "BAD_COMMAND", part: part.index, reason: "", thrown: decoded.reason });
     if (!this.#positionsDecide || decoded.position === null || !machines.owns(decoded.position))
@@ -161,58 +144,61 @@ export class Staging {
     };
     try {
       if (this.#isAlone) this.prepared.push({ machine, commit: this.#prepare(active, run) });
-      else this.changes.push({ machine, bytes: active.shardable!.stage(this.#host.at(active), run) });
+      else this.changes.push({ machine, bytes: active.shardable!.stage(this.#step.at(active), run) });
       return null;
     } catch (error) {
       if (error instanceof SkippedPart || error instanceof CallFailure) throw error;
-      return error instanceof Aborted ? error.abort : this.#explain(error);
+      return error instanceof Aborted ? error.abort : this.#abortFor(judgePart(this.#step, error));
     }
   }
 
   #prepare(active: ActiveMachine, run: (draft: Draft<Shape>) => void): () => void {
     const shardable: Shardable<Shape> & Partial<Preparing<Shape>> = active.shardable!;
-    if (shardable.prepare !== undefined) return shardable.prepare(this.#host.at(active), run);
-    const bytes = shardable.stage(this.#host.at(active), run);
-    return () => shardable.commit(bytes, this.#host.at(active));
+    if (shardable.prepare !== undefined) return shardable.prepare(this.#step.at(active), run);
+    const bytes = shardable.stage(this.#step.at(active), run);
+    return () => shardable.commit(bytes, this.#step.at(active));
   }
 
   /** The abort names no holder, because the client does not know these keys, and so cannot wait for them. */
   #admitFurther(accesses: readonly MachineAccess[]): void {
     if (accesses.length === 0) return;
     for (const access of accesses) this.accesses.push(access);
-    const cause = findObstacle(this.#host, this.#state, accesses, this.#claimant);
+    const cause = findObstacle(this.#step, this.#state, accesses, this.#claimant);
     if (cause !== null) throw this.#aborted(cause);
   }
 
   #apply(draft: Draft<Shape>, { part, active, command }: DecodedPart): void {
     if (part.kind !== "command") return;
     this.part = part.index;
-    const { name, codecs } = active.definition;
-    if (!this.#host.begin(name, "apply", keyOf(active, command), this.#request)) throw new SkippedPart();
-    let bytes: Uint8Array | null;
-    try {
-      bytes = encodeWithin(codecs.result, draft.apply(command), this.#resultBytesLeft);
-    } catch (error) {
-      // A reducer can throw anything, also an object on which `instanceof` throws.
-      throw new Aborted(this.#explain(error));
-    }
-    if (bytes === null) throw this.#aborted("TOO_LARGE", "its results are too large");
+    const bytes = callMachine(this.#step, active, this.#request, command, draft, this.#resultBytesLeft);
+    if ("kind" in bytes) throw new Aborted(this.#abortFor(bytes));
     if (part.expected !== null && sameBytes(bytes, part.expected) === part.isNegated) throw this.#aborted("unmet");
     this.#resultBytesLeft -= bytes.length;
     this.results.push({ index: part.index, bytes });
   }
 
-  #explain(thrown: unknown): LocalAbort {
-    const { calls } = this.#host;
-    if (thrown === STALE) return { cause: "stale", part: this.part, reason: "" };
-    calls.refuseResourceFailure(thrown);
-    const [reason, lack] = [findRefusal(thrown), findUnreadiness(thrown)];
-    if (lack !== null) return { cause: "NOT_ACTIVE", part: this.part, reason: lack };
-    return reason === null ? this.#fault(calls.current, thrown) : { cause: "refused", part: this.part, reason };
+  #abortFor(verdict: Verdict): LocalAbort {
+    const { part } = this;
+    switch (verdict.kind) {
+      case "skipped":
+        throw new SkippedPart();
+      case "stale":
+        return { cause: "stale", part, reason: "" };
+      case "notReady":
+        return { cause: "NOT_ACTIVE", part, reason: verdict.reason };
+      case "refused":
+        return { cause: "refused", part, reason: verdict.reason };
+      case "tooLarge":
+        return { cause: "TOO_LARGE", part, reason: "its results are too large" };
+      case "fault":
+        return this.#fault(this.#step.calls.current, verdict.error);
+      default:
+        throw new Error(`only a plain command can end as ${verdict.kind}`);
+    }
   }
 
   #fault(call: MachineCall, error: unknown): LocalAbort {
-    this.#host.reportFault(call, this.#request, error);
+    this.#step.reportFault(call, this.#request, error);
     return { cause: "MACHINE_FAULT", part: this.part, reason: "", thrown: reasonOf(error) };
   }
 
@@ -240,7 +226,7 @@ export function findShardable(machines: ActiveMachines, address: string, part: n
 
 /** Returns why an attempt cannot have these spans now; null if it can. Nothing waits in a log (rule 31). */
 export function findObstacle(
-  { machines, position }: StepHost,
+  { machines, position }: Step,
   state: RangesState,
   accesses: readonly MachineAccess[],
   claimant: Claimant | null,

@@ -1,13 +1,15 @@
-import { type QuorateError, refuseAsync } from "@quorate/base";
+import { refuseAsync } from "@quorate/base";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { SupportedMachine } from "../contract/composite.ts";
+import type {
+  EffectOutbox,
+  ExtendedDefinition,
+  LogDate,
+  LogRanges,
+  LogServices,
+  Replay,
+} from "../contract/extensions.ts";
 import { type LogRules, rulesOf } from "../contract/log-rules.ts";
-import { DATE_MACHINE } from "./date/date-machine.ts";
-import type { LogDate } from "./date/due-dates.ts";
-import type { EffectsMachine } from "./effects/effects-machine.ts";
-import { EFFECTS_MACHINE } from "./effects/messages.ts";
-import { RANGES_MACHINE } from "./transactions/commands.ts";
-import type { RangesState } from "./transactions/ranges-state.ts";
 import type { RowTable } from "../rows/row-table.ts";
 import type { Shardable } from "../contract/shardable.ts";
 import { readWholeImage } from "../contract/record-image.ts";
@@ -40,18 +42,21 @@ const MACHINE_METHODS = [
   "image",
 ] as const;
 
-/** What the machines know and say about the batch that is being applied. */
-export interface Replay {
-  /** See `BatchPlace.isInherited`. */
-  isInherited: boolean;
-  /** Set by a machine that cannot tell which result an inherited batch had. It stops the replica. */
-  refusal: QuorateError | null;
+/** The further methods of Quorate's own machines. */
+interface ExtendedMachine extends StateMachine<Shape> {
+  /** Makes it a `SystemMachine`. It is called when the machine becomes part of a log, and sets its service there. */
+  joinLog?(log: ActiveMachines): void;
+  /** Called when the version of the log has risen. */
+  onNewLogRules?(): void;
+  /** Computes the due time of a reducer again, if its timer is off. */
+  restartTimer?(version: number): void;
 }
 
 /** A state machine that is part of a log. */
 export interface ActiveMachine {
-  readonly definition: MachineDefinition<Shape>;
-  readonly machine: StateMachine<Shape>;
+  readonly definition: ExtendedDefinition;
+  readonly machine: ExtendedMachine;
+  readonly isSystem: boolean;
   readonly shardable: Shardable<Shape> | null;
   /** The version in force. Only `ActiveMachines` changes it. */
   version: number;
@@ -61,7 +66,7 @@ export interface ActiveMachine {
  * The state machines that are part of a log. The log decides which ones these are, not the
  * definitions in the program, so replicas that run different releases have the same machines.
  */
-export class ActiveMachines implements MachineContext {
+export class ActiveMachines implements MachineContext, LogServices {
   /**
    * The machines that this program supports. The list includes "session", the reserved name for the
    * session table.
@@ -78,11 +83,10 @@ export class ActiveMachines implements MachineContext {
   readonly rowTables: RowTable[] = [];
   readonly table: SessionTable;
   readonly group: number;
-  /** The state of `RANGES_MACHINE`; null if the log does not have it. */
-  ranges: RangesState | null = null;
-  /** See `LogServices`. */
+  readonly resultBytesMax: number;
+  ranges: LogRanges | null = null;
   date: LogDate | null = null;
-  outbox: EffectsMachine | null = null;
+  outbox: EffectOutbox | null = null;
   readonly replay: Replay = { isInherited: false, refusal: null };
   /** Set by the log that these machines belong to. */
   position: { readonly revision: number; readonly logTimeMs: number } = { revision: 0, logTimeMs: 0 };
@@ -104,12 +108,9 @@ export class ActiveMachines implements MachineContext {
     this.group = group;
     this.versions = this.#versions;
     this.table = table;
+    this.resultBytesMax = table.limits.resultBytesMax;
     this.#definitions = new Map(definitions.map((definition) => [definition.name, definition]));
     this.supported = [SESSION_SUPPORT, ...definitions.map(supportedBy)];
-  }
-
-  get resultBytesMax(): number {
-    return this.table.limits.resultBytesMax;
   }
 
   #setVersion(name: string, version: number): void {
@@ -117,6 +118,7 @@ export class ActiveMachines implements MachineContext {
     if (name !== SESSION_MACHINE) return;
     this.logVersion = version;
     this.rules = rulesOf(version);
+    for (const { machine } of this.all) machine.onNewLogRules?.();
   }
 
   find(name: string): ActiveMachine | undefined {
@@ -218,17 +220,21 @@ export class ActiveMachines implements MachineContext {
     return position === null || this.#positionOwner === null || this.#positionOwner.ownsPosition(position);
   }
 
-  #add(definition: MachineDefinition<Shape>, machine: StateMachine<Shape>, version: number): void {
-    const active = { definition, machine, version, shardable: definition.sharding?.shardable(machine) ?? null };
+  #add(definition: MachineDefinition<Shape>, machine: ExtendedMachine, version: number): void {
+    const isSystem = definition.name.startsWith("quorate.") && machine.joinLog !== undefined;
+    const active = {
+      definition,
+      machine,
+      isSystem,
+      version,
+      shardable: definition.sharding?.shardable(machine) ?? null,
+    };
     this.all.push(active);
     this.#byName.set(definition.name, active);
     this.#setVersion(definition.name, version);
     if (definition.lockKeeper !== undefined) this.#lockKeeper = definition.lockKeeper(machine);
     if (definition.positionOwner !== undefined) this.#positionOwner = definition.positionOwner(machine);
-    if (definition.name === DATE_MACHINE) this.date = machine as unknown as LogDate;
-    if (definition.name === EFFECTS_MACHINE) this.outbox = machine as unknown as EffectsMachine;
-    if (definition.name === RANGES_MACHINE && "join" in machine)
-      this.ranges = (machine.join as (log: this) => RangesState)(this);
+    if (isSystem) machine.joinLog?.(this);
     this.#setRowsApart();
   }
 

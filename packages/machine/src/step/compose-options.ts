@@ -69,8 +69,8 @@ export interface ComposeSettings {
   readonly onUnfinished: () => void;
   readonly onFault: (fault: MachineFault) => void;
   readonly onlyIfPresent: readonly string[];
-  /** Returns whether `request` is one of `skippedRequests`. */
-  isSkipped(request: RequestId): boolean;
+  /** Returns whether `request` is one of `skippedRequests`. Null if there are none. */
+  readonly isSkipped: ((request: RequestId) => boolean) | null;
   /** Adds the group to the id of a request in this log. */
   identify(request: RequestId): RequestId;
 }
@@ -85,7 +85,10 @@ export function composeSettings(options: ComposeOptions): ComposeSettings {
     onUnfinished: options.onUnfinished ?? (() => undefined),
     onFault,
     onlyIfPresent,
-    isSkipped: ({ session, number }) => skipped.some((each) => each.session === session && each.number === number),
+    isSkipped:
+      skipped.length === 0
+        ? null
+        : ({ session, number }) => skipped.some((each) => each.session === session && each.number === number),
     identify: (request) => (group === 1 ? request : { ...request, group }),
   };
 }

@@ -1,6 +1,6 @@
 import { encodeAnswer, QuorateError } from "@quorate/base";
-import type { ActiveMachine, ActiveMachines } from "../system/active-machines.ts";
-import { keyOf } from "../system/command-decoding.ts";
+import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
+import { keyOf } from "./command-decoding.ts";
 import type { MachineFault, OnMachineFault } from "./compose-options.ts";
 import { Later, type Soon, whenKnown } from "../contract/later.ts";
 import type { MachineCalls } from "../contract/machine-calls.ts";
@@ -28,7 +28,7 @@ export function answerQuery(
     for (const span of spans) ranges.requireReadable(name, span, spans.length === 1);
   } else if (!machines.owns(positions?.ofQuery(decoded) ?? null)) throw wrongGroup(name);
   const encode = (answer: unknown): Uint8Array => encodeAnswer(name, codecs.answer, answer, machines.resultBytesMax);
-  return callMachine(name, "query", onFault, () => whenKnown(machine.query!(decoded, at), encode));
+  return askMachine(name, "query", onFault, () => whenKnown(machine.query!(decoded, at), encode));
 }
 
 /** Opens a watch on the machine and encodes its events. Errors: see `Composite.watch`. */
@@ -46,11 +46,11 @@ export function openWatch(
   if (ranges !== null && sharding !== undefined)
     for (const span of sharding.spansOfWatch(decoded)) ranges.requireOwned(name, span);
   else if (!machines.owns(positions?.ofWatch(decoded) ?? null)) throw wrongGroup(name);
-  const watcher = callMachine(name, "watch", onFault, () => machine.watch!(decoded, wake));
+  const watcher = askMachine(name, "watch", onFault, () => machine.watch!(decoded, wake));
   const encode = (event: unknown): Uint8Array => encodeAnswer(name, codecs.event, event, machines.resultBytesMax);
   return {
     pull: (bytesMax) =>
-      callMachine(name, "watch", onFault, () => whenKnown(watcher.pull(bytesMax), (events) => events.map(encode))),
+      askMachine(name, "watch", onFault, () => whenKnown(watcher.pull(bytesMax), (events) => events.map(encode))),
     close: () => watcher.close(),
   };
 }
@@ -60,7 +60,7 @@ export function openWatch(
  * again. A QuorateError is not passed to `onFault`, because it only refuses the request and is no
  * fault of the machine. If `call` returns a `Later`, throws that.
  */
-function callMachine<T>(
+function askMachine<T>(
   machine: string,
   during: MachineFault["during"],
   onFault: OnMachineFault,

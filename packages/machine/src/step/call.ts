@@ -1,0 +1,95 @@
+/**
+ * The one way in which a command reaches a machine, be it a client's own, an effect, or a part of a transaction.
+ *
+ * 1. `beginCommand` decodes it, which may run the user's `checkCommand`.
+ * 2. The caller checks that its keys are free, and takes a revision.
+ * 3. `callMachine` applies it, and encodes the result.
+ *
+ * Machines end a command by throwing. This file catches that, and returns a `Verdict`. `apply-command.ts` turns the
+ * verdict into a settlement, and a transaction turns it into an abort.
+ */
+import { encodeWithin, ignoreRejection, type RequestId } from "@quorate/base";
+import { CallFailure } from "../contract/machine-calls.ts";
+import { findRefusal, findUnreadiness, KEY_RESERVED, STALE } from "../contract/refuse.ts";
+import type { Shape } from "../contract/shape.ts";
+import type { Draft } from "../contract/shardable.ts";
+import type { ActiveMachine } from "./active-machines.ts";
+import { decodeCommand, keyOf, keyOfEncoded } from "./command-decoding.ts";
+import type { Step } from "./step.ts";
+
+/** Why a command has no result. A success is just its bytes, so that the usual case allocates nothing. */
+export type Verdict =
+  | { readonly kind: "skipped" | "skippedByOperator" | "stale" | "reserved" }
+  | { readonly kind: "refused" | "notReady"; readonly reason: string }
+  | { readonly kind: "fault"; readonly error: unknown }
+  /** After these two, the machine or the draft has the change. */
+  | { readonly kind: "tooLarge" }
+  | { readonly kind: "unencodable"; readonly error: unknown };
+
+/** Returns null if the replicas have agreed to skip the call. */
+export function beginCommand(
+  { calls, machines }: Step,
+  active: ActiveMachine,
+  request: RequestId,
+  command: Uint8Array,
+): ReturnType<typeof decodeCommand> | null {
+  if (!calls.begin(active.definition.name, "checkCommand", "", request)) return null;
+  try {
+    return decodeCommand(active, command, machines.logVersion);
+  } catch (cause) {
+    throw new CallFailure({ ...calls.current, key: keyOfEncoded(active, command) }, cause);
+  }
+}
+
+/** @param within - the session in which the machine applies the command, or the draft of a transaction. */
+export function callMachine(
+  step: Step,
+  active: ActiveMachine,
+  request: RequestId,
+  command: unknown,
+  within: number | Draft<Shape>,
+  resultBytesMax: number,
+): Uint8Array | Verdict {
+  const { name, codecs } = active.definition;
+  const isPart = typeof within !== "number";
+  if (!step.begin(name, "apply", keyOf(active, command), request)) return { kind: "skipped" };
+  if (!isPart && step.settings.isSkipped?.(request) === true) return { kind: "skippedByOperator" };
+  let result: unknown;
+  try {
+    result = isPart ? within.apply(command) : ignoreRejection(active.machine.apply(command, step.at(active, within)));
+  } catch (error) {
+    return isPart ? judgePart(step, error) : judgeCommand(step, error);
+  }
+  try {
+    return encodeWithin(codecs.result, result, resultBytesMax) ?? { kind: "tooLarge" };
+  } catch (error) {
+    return isPart ? judgePart(step, error) : { kind: "unencodable", error };
+  }
+}
+
+function judgeCommand({ machines }: Step, error: unknown): Verdict {
+  if (error === STALE) return { kind: "stale" };
+  if (error === KEY_RESERVED) return { kind: "reserved" };
+  if (!machines.rules.machinesMayRefuse) return { kind: "fault", error };
+  return asRefusal(error) ?? asUnreadiness(error) ?? { kind: "fault", error };
+}
+
+/**
+ * Stored logs must replay alike, so a part keeps these differences from a plain command: it may refuse under every
+ * version, a shortage goes before all else, and `notReady` goes before a refusal.
+ */
+export function judgePart({ calls }: Step, error: unknown): Verdict {
+  if (error === STALE) return { kind: "stale" };
+  calls.refuseResourceFailure(error);
+  return asUnreadiness(error) ?? asRefusal(error) ?? { kind: "fault", error };
+}
+
+function asRefusal(error: unknown): Verdict | null {
+  const reason = findRefusal(error);
+  return reason === null ? null : { kind: "refused", reason };
+}
+
+function asUnreadiness(error: unknown): Verdict | null {
+  const reason = findUnreadiness(error);
+  return reason === null ? null : { kind: "notReady", reason };
+}

@@ -1,0 +1,107 @@
+/** Decides by the table of sessions whether a request is applied, refused, or answered with its stored result. */
+import type { BatchCommand } from "../contract/batch.ts";
+import type { Settlement } from "../contract/composite.ts";
+import { CallFailure } from "../contract/machine-calls.ts";
+import { machineNameOf, machineVersionOf } from "../contract/versions.ts";
+import { applySessionCommand } from "../session/apply-command.ts";
+import { SESSION_MACHINE, sessionResults } from "../session/command.ts";
+import type { Session } from "../session/table.ts";
+import { applyCommand, refuseVersion } from "./apply-command.ts";
+import { notifyOfEndedSessions, runClockStep } from "./clock-step.ts";
+import { openingTtlMs } from "./command-decoding.ts";
+import { type Step, systemOf } from "./step.ts";
+
+/**
+ * Applies a request of a session once. A repeated request gets the first result, until the client
+ * releases that result (rule 23 in docs/internals/protocol-paxos.md).
+ */
+export function applyOnce(step: Step, command: BatchCommand): Settlement {
+  const { request, releasedTo, machine } = command;
+  const { table } = step.machines;
+  const session = table.getForUpdate(request.session);
+  if (session === undefined) return step.refused("SESSION_ENDED");
+  table.release(session, releasedTo);
+  const firstSettlement = session.requests.find(request.number);
+  if (firstSettlement !== undefined) return firstSettlement;
+  if (request.number <= session.requests.releasedTo) return step.refused("RELEASED");
+  if (session.requests.count >= table.limits.settlementsMax) {
+    step.position.revision++;
+    table.end(session.id);
+    notifyOfEndedSessions(step, [session.id]);
+    return step.refused("SESSION_ENDED", "the session ended because it left too many results unreleased");
+  }
+  const settlement =
+    machine === SESSION_MACHINE ? applyToSession(step, session, command) : applyToMachine(step, session, command);
+  // The command may have ended its session, and an ended session keeps no results.
+  if (table.isAlive(session.id) && settlement.error !== "TOO_STALE")
+    table.storeSettlement(session, request.number, settlement);
+  return settlement;
+}
+
+function applyToMachine(step: Step, session: Session, { request, machine, command }: BatchCommand): Settlement {
+  // Most commands need only version 1. For these, `machine` is only the name, so first look it up
+  // unchanged.
+  const active = step.machines.find(machine) ?? step.machines.find(machineNameOf(machine));
+  if (active === undefined) return step.refused("UNKNOWN_MACHINE");
+  if (machineVersionOf(machine) > active.version) return refuseVersion(step, active, machine);
+  if (step.machines.table.isOverloaded(session, step.machines.rules.admitsOldestRequest ? request.number : 0)) {
+    const endedSessions = step.machines.table.endLargest();
+    if (endedSessions.length > 0) step.position.revision++;
+    notifyOfEndedSessions(step, endedSessions);
+    return step.refused("OVERLOADED", "the session has too many unreleased results");
+  }
+  return applyCommand(step, active, request, command);
+}
+
+function applyToSession(step: Step, session: Session, { request, command }: BatchCommand): Settlement {
+  const { table } = step.machines;
+  step.position.revision++;
+  try {
+    const bytes = applySessionCommand(table, session, request.number, command, step.position.logTimeMs);
+    if (!table.isAlive(session.id)) notifyOfEndedSessions(step, [session.id]);
+    return step.applied(bytes);
+  } catch (error) {
+    if (error instanceof CallFailure) throw error;
+    return step.settleFault({ machine: SESSION_MACHINE, key: "" }, request, error, "not a command of sessions");
+  }
+}
+
+/** Such a command comes from the leader itself, or opens a session. */
+export function applyWithoutSession(step: Step, batched: BatchCommand): Settlement {
+  const { request, machine, command } = batched;
+  const active = step.machines.find(machine);
+  if (active !== undefined && systemOf(active)?.dateOf !== undefined) {
+    const settlement = applyCommand(step, active, request, command);
+    // The next commands must find overdue timers fired.
+    runClockStep(step);
+    return settlement;
+  }
+  if (active?.definition.needsNoSession !== undefined && step.machines.rules.leaderRunsCode)
+    return applyCommand(step, active, request, command);
+  return openSession(step, batched);
+}
+
+/**
+ * Opens a session. If an earlier copy of the request opened a session that is still alive,
+ * returns the same result again and opens no second session.
+ */
+function openSession(step: Step, { request, machine, command }: BatchCommand): Settlement {
+  if (!step.machines.versions.has(SESSION_MACHINE)) return step.refused("UNKNOWN_MACHINE", "the log has not begun");
+  const requestedTtlMs = machine === SESSION_MACHINE ? openingTtlMs(command) : -1;
+  if (requestedTtlMs < 0 || request.number < 1) return step.refused("BAD_COMMAND");
+  const { table } = step.machines;
+  let session = table.findByNonce(request.number);
+  if (session === undefined) {
+    if (table.count >= table.limits.sessionsMax)
+      return step.refused("OVERLOADED", "the log has as many sessions as it may");
+    const ttlMs = Math.min(table.limits.ttlMsMax, Math.max(table.limits.ttlMsMin, requestedTtlMs));
+    step.position.revision++;
+    session = table.open(step.position.revision, request.number, ttlMs, step.position.logTimeMs);
+  }
+  return {
+    error: "",
+    bytes: sessionResults.encodeOpened({ session: session.id, ttlMs: session.ttlMs }),
+    revision: session.id,
+    logTimeMs: session.openedMs,
+  };
+}
