@@ -1,6 +1,6 @@
 import type { Removal } from "./removal.ts";
 
-const COMPOSE = "test/machine/compose/compose.slow.test.ts";
+const REQUESTS = "test/machine/compose/compose.slow.test.ts";
 const CLIENT = "test/client/client.test.ts";
 const HELD_LOCK = "test/lock/client/held-lock.test.ts";
 const LOG_CLOCK = "packages/log/src/replica/context/log-clock.ts";
@@ -50,25 +50,25 @@ export const SESSIONS: readonly Removal[] = [
     without: "a copy of a request is applied once more",
     patches: [
       {
-        file: "packages/machine/src/compose/compose.ts",
-        anchor: "    if (firstSettlement !== undefined) return firstSettlement;\n",
-        replacement: "    if (firstSettlement !== undefined) return this.#applyToMachine(session, command);\n",
+        file: "packages/machine/src/step/requests.ts",
+        anchor: "  if (firstSettlement !== undefined) return firstSettlement;\n",
+        replacement: "  if (firstSettlement !== undefined) return applyToMachine(step, session, command);\n",
       },
     ],
-    test: COMPOSE,
+    test: REQUESTS,
   },
   {
     rule: 23,
     without: "a released number is applied again",
     patches: [
       {
-        file: "packages/machine/src/compose/compose.ts",
-        anchor: `    if (request.number <= session.requests.releasedTo) return this.#refusedSettlement("RELEASED");\n`,
+        file: "packages/machine/src/step/requests.ts",
+        anchor: `  if (request.number <= session.requests.releasedTo) return step.refused("RELEASED");\n`,
         replacement:
-          "    if (request.number <= session.requests.releasedTo && request.number > 0) return this.#applyToMachine(session, command);\n",
+          "    if (request.number <= session.requests.releasedTo && request.number > 0) return applyToMachine(step, session, command);\n",
       },
     ],
-    test: COMPOSE,
+    test: REQUESTS,
   },
   {
     rule: 23,
@@ -80,7 +80,7 @@ export const SESSIONS: readonly Removal[] = [
         replacement: "",
       },
     ],
-    test: COMPOSE,
+    test: REQUESTS,
   },
   {
     rule: 23,
@@ -92,7 +92,7 @@ export const SESSIONS: readonly Removal[] = [
         replacement: "",
       },
     ],
-    test: COMPOSE,
+    test: REQUESTS,
   },
   {
     rule: 23,

@@ -28,5 +28,5 @@ export type * from "./machine/command.ts";
 export { KV_LIMITS, type KvLimits } from "./machine/limits.ts";
 export { KV_NAME } from "./machine/machine.ts";
 export { kvMachine } from "./store-machine.ts";
-export type { WithType } from "./client/type-alias.ts";
+export type { WithType } from "./legacy/type-alias.ts";
 export * from "./legacy-exports.ts";

@@ -8,10 +8,7 @@ import {
   type FullKeyedShape,
   type IfReplying,
   KEY_LENGTH_MAX,
-  type KeyedMachineDefinition,
   machineAddress,
-  type Span,
-  type TransactionScope,
   PARTICIPANT,
   type PlannedCommand,
   READ_OPTIONS,
@@ -20,7 +17,10 @@ import {
   readOptionsOf,
   type Replying,
   type ReplyTo,
+  type RoomsDefinition,
+  type Span,
   type Transactional,
+  type TransactionScope,
   withAllQueries,
 } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
@@ -128,10 +128,10 @@ const WATCH_ALL_ARGUMENTS = {
 /** Creates a typed client of the state machines that `definition` defines. */
 export function keyedClient<State, Command, Result, Query, Answer>(
   { groups }: Pick<Client, "groups">,
-  definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+  definition: RoomsDefinition<State, Command, Result, Query, Answer>,
 ): KeyedClientOf<State, Command, Result, Query, Answer> {
   const { name, reducer } = definition;
-  const endsWithClient = reducer.sessionEnded !== undefined;
+  const endsWithClient = reducer?.sessionEnded !== undefined;
   const typedClient = (caller: Caller): MachineClient<Shape> => machineClient(caller, withAllQueries(definition));
   type Shape = FullKeyedShape<State, Command, Result, Query, Answer>;
   async function* list(method: "keys" | "entries", given: KeysOptions = {}): ReturnType<typeof listRooms> {
@@ -185,7 +185,7 @@ export function keyedClient<State, Command, Result, Query, Answer>(
 }
 
 function planCall<State, Command, Result, Query, Answer>(
-  definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+  definition: RoomsDefinition<State, Command, Result, Query, Answer>,
   key: string,
   command: Command,
 ): PlannedCommand<Result> {
@@ -200,7 +200,7 @@ function spanOfRoom(key: string): Span {
 }
 
 function viewRoom<State, Command, Result, Query, Answer>(
-  definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+  definition: RoomsDefinition<State, Command, Result, Query, Answer>,
   key: string,
   reader: () => Caller,
   scope: TransactionScope,

@@ -3,8 +3,10 @@ import {
   type At,
   corruptImage,
   type Image,
+  KeyedMachine,
   Later,
   type LeaderView,
+  type LogServices,
   type MachineContext,
   type MachineDefinition,
   notReady,
@@ -34,9 +36,8 @@ import {
 export type LoadCode = (code: string) => AppCode;
 
 /** The context that a log gives to its machines can also find the others. */
-export interface AppLog extends MachineContext {
+export interface AppLog extends MachineContext, Pick<LogServices, "date" | "outbox"> {
   find?(name: string): { readonly machine: unknown } | undefined;
-  readonly date?: { readonly nowMs: number | null } | null;
 }
 
 /** A read of one room that needs its code. */
@@ -136,14 +137,20 @@ export function codeOf(log: AppLog): CodeMachine {
 }
 
 export function findCode(log: AppLog): CodeMachine | undefined {
-  return log.find?.(CODE_MACHINE)?.machine as CodeMachine | undefined;
+  const machine = log.find?.(CODE_MACHINE)?.machine;
+  return machine instanceof CodeMachine ? machine : undefined;
 }
 
 export function roomsOf(log: AppLog): LeaderView | undefined {
-  return (log.find?.(APP_MACHINE)?.machine as { readonly leaderView: LeaderView } | undefined)?.leaderView;
+  return findRooms(log)?.leaderView;
 }
 
-function notDeployed(): never {
+function findRooms(log: AppLog): { readonly leaderView: LeaderView; noteNewCode(): void } | undefined {
+  const machine = log.find?.(APP_MACHINE)?.machine;
+  return machine instanceof KeyedMachine ? machine : undefined;
+}
+
+export function notDeployed(): never {
   return notReady("no application is deployed yet (quorate deploy FILE)");
 }
 
@@ -182,7 +189,7 @@ export class CodeMachine implements StateMachine<CodeShape> {
     // A counter would repeat an id after a restore or a failover, but these raise the revision.
     this.#deploy = { id: kind === "install" ? id : Math.max(revision, id + 1), code, about };
     this.#loaded = this.#forms = null;
-    (this.#log.find?.(APP_MACHINE)?.machine as { noteNewCode(): void } | undefined)?.noteNewCode();
+    findRooms(this.#log)?.noteNewCode();
     this.node?.onChange();
     return this.id;
   }

@@ -32,7 +32,7 @@ import type {
   TransactionResult,
 } from "./transaction.ts";
 import { BUILDER_ARGUMENTS, COMPARE_ARGUMENTS, OPERATION_ARGUMENTS } from "./transaction-arguments.ts";
-import { withType } from "./type-alias.ts";
+import { withType } from "../legacy/type-alias.ts";
 
 function toComparedRange(compared: Compared): KeyRange {
   return toKeyRange(typeof compared === "string" ? { key: compared } : compared);

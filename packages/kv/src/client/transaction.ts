@@ -1,6 +1,6 @@
 import type { Compare, Operator, TransactionOperation } from "../machine/command.ts";
 import type { KvEntry, KvRange, LifetimeOptions, Value } from "./entry.ts";
-import type { WithType } from "./type-alias.ts";
+import type { WithType } from "../legacy/type-alias.ts";
 
 /** A condition of a transaction. Use `compare` to create it. */
 export interface Condition {

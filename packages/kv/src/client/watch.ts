@@ -11,7 +11,7 @@ import {
   type KeyRange,
 } from "../machine/command.ts";
 import { toEntry, type KvEntry, toKeyRange, type KvRange } from "./entry.ts";
-import { type WithType, withType } from "./type-alias.ts";
+import { type WithType, withType } from "../legacy/type-alias.ts";
 
 /** Options of a watch. */
 export interface WatchOptions extends CallOptions {

@@ -184,7 +184,7 @@ export const standbyBugs: readonly Mutant[] = [
     "153b",
     "Sessions survive a failover that has lost writes.",
     ["Y5"],
-    ["machine/src/compose/compose.ts", "if (!isLossy) return;", "if (!isLossy || revision > 0) return;"],
+    ["machine/src/compose/activations.ts", "if (!isLossy) return;", "if (!isLossy || revision > 0) return;"],
   ),
   bug(
     "154a",

@@ -1,7 +1,7 @@
 import type { Mutant } from "../mutant.ts";
 import type { Patch } from "../plant.ts";
 
-const COMPOSE = "packages/machine/src/compose/compose.ts";
+const REQUESTS = "packages/machine/src/step/requests.ts";
 const STATE = "packages/machine/src/system/transactions/ranges-state.ts";
 const STEPS = "packages/machine/src/system/transactions/ranges-steps.ts";
 const STAGING = "packages/machine/src/system/transactions/staging.ts";
@@ -67,11 +67,11 @@ export const rangeBugs: readonly Mutant[] = [
     `!${NEVER}`,
   ]),
   bug("163", "A late copy of `reserve` or `resolve` is applied again.", "V2 V3 R2 R4", [
-    COMPOSE,
+    REQUESTS,
     "const firstSettlement = session.requests.find(request.number);",
     `const firstSettlement = session.requests.find(request.number);
-    if (machine.startsWith(RANGES_MACHINE) && [1, 6].includes(command.command[1]!) && (firstSettlement !== undefined || request.number <= session.requests.releasedTo))
-      return this.#applyToMachine(session, command);`,
+    if (machine.startsWith("quorate.ranges") && [1, 6].includes(command.command[1]!) && (firstSettlement !== undefined || request.number <= session.requests.releasedTo))
+      return applyToMachine(step, session, command);`,
   ]),
   bug("164a", "A late `decide` or `import` commits, although an inquiry has aborted it.", "R1 R2 V3", [
     STEPS,

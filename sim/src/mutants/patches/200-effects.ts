@@ -70,7 +70,7 @@ export const effectBugs: readonly Mutant[] = [
     "Q3",
     "Effects go on while groups are paused for a backup.",
     `${EFFECTS}/effects-machine.ts`,
-    "return this.#pauses.size > 0 || (this.#ranges?.pauses.size ?? 0) > 0;",
+    "return this.#pauses.size > 0 || (this.#ranges?.pauses?.size ?? 0) > 0;",
     "return false;",
   ),
   bug(

@@ -58,8 +58,8 @@ export const deployBugs: readonly Mutant[] = [
   ]),
   bug("225", "deploys", ["U2", "X3"], "Rooms move to a group with an earlier deploy.", [
     "machine/src/rooms/keyed/room-shards.ts",
-    "hooks.requireCodeId(codeId);",
-    "hooks.requireCodeId(Math.min(codeId, 1));",
+    "code.require(codeId);",
+    "code.require(Math.min(codeId, 1));",
   ]),
   bug("226", "deploys", ["U5"], "A room passes its last migration again.", [
     "app/src/runtime/room-states.ts",
@@ -97,7 +97,7 @@ export const deployBugs: readonly Mutant[] = [
     "deploy > inForce.deploy",
   ]),
   bug("234", "deploys", ["K10", "X1"], "The session stores a stale outcome as the result of its request.", [
-    "machine/src/compose/compose.ts",
+    "machine/src/step/requests.ts",
     ' && settlement.error !== "TOO_STALE"',
     "",
   ]),

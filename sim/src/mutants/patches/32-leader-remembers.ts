@@ -6,8 +6,8 @@ export const leaderRemembers: readonly Mutant[] = [
     what: "Replicas do not remember which requests they have applied, so a repeated request is applied again.",
     patches: [
       {
-        file: "packages/machine/src/compose/compose.ts",
-        anchor: "    if (firstSettlement !== undefined) return firstSettlement;\n",
+        file: "packages/machine/src/step/requests.ts",
+        anchor: "  if (firstSettlement !== undefined) return firstSettlement;\n",
         replacement: "",
       },
       {

@@ -6,12 +6,12 @@ export const replyComputedAnew: readonly Mutant[] = [
     what: "A repeated request changes nothing, but gets a new result instead of its first one.",
     patches: [
       {
-        file: "packages/machine/src/compose/compose.ts",
-        anchor: "    if (firstSettlement !== undefined) return firstSettlement;\n",
+        file: "packages/machine/src/step/requests.ts",
+        anchor: "  if (firstSettlement !== undefined) return firstSettlement;\n",
         replacement: `    if (firstSettlement !== undefined) {
       if (machine !== "kv" || firstSettlement.error !== "") return firstSettlement;
-      const active = this.#activeMachines.find(machine)!;
-      const asked = { ...this.#currentAt(session.id, active), revision: this.revision + 1, repeated: true };
+      const active = step.machines.find(machine)!;
+      const asked = { ...step.at(active, session.id), revision: step.position.revision + 1, repeated: true };
       const again = active.machine.apply(active.definition.codecs.command.decode(command.command), asked);
       return { ...firstSettlement, bytes: active.definition.codecs.result.encode(again) };
     }

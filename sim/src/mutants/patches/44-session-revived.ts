@@ -6,11 +6,11 @@ export const sessionRevived: readonly Mutant[] = [
     what: "A renewal revives a session that has ended.",
     patches: [
       {
-        file: "packages/machine/src/compose/compose.ts",
-        anchor: "    const session = table.getForUpdate(request.session);\n",
+        file: "packages/machine/src/step/requests.ts",
+        anchor: "  const session = table.getForUpdate(request.session);\n",
         replacement: `    let session = table.getForUpdate(request.session);
-    if (session === undefined && machine === SESSION_MACHINE && request.session <= this.revision) {
-      session = table.add(request.session, -request.session, 3000, this.logTimeMs, this.logTimeMs);
+    if (session === undefined && machine === SESSION_MACHINE && request.session <= step.position.revision) {
+      session = table.add(request.session, -request.session, 3000, step.position.logTimeMs, step.position.logTimeMs);
     }
 `,
       },

@@ -33,7 +33,7 @@ export const versionsForgotten: readonly Mutant[] = [
     what: "Each node applies entries with the newest version of a machine that it supports, instead of the one in force.",
     patches: [
       {
-        file: "packages/machine/src/compose/compose.ts",
+        file: "packages/machine/src/step/step.ts",
         anchor: "    at.version = active.version;\n",
         replacement: "    at.version = active.definition.version;\n",
       },

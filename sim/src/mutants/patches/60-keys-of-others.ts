@@ -20,8 +20,8 @@ export const keysOfOthers: readonly Mutant[] = [
     patches: [
       {
         file: "packages/machine/src/rooms/keyed/keyed-machine.ts",
-        anchor: "!this.#reducer.handlesSessionEnd(at.version) || sessions.includes(at.session);",
-        replacement: "!this.#reducer.handlesSessionEnd(at.version) || sessions.length > 0;",
+        anchor: "!this.#logic.handlesSessionEnd(at.version) || sessions.includes(at.session);",
+        replacement: "!this.#logic.handlesSessionEnd(at.version) || sessions.length > 0;",
       },
     ],
     expects: ["D6", "J6"],

@@ -20,7 +20,7 @@ export const reducersChanged: readonly Mutant[] = [
     patches: [
       {
         file: "packages/machine/src/rooms/reducer/timed-reducer.ts",
-        anchor: "    if (this.#rules === FROZEN_STATES) throw this.#stalled(current, at);",
+        anchor: "    if (!rulesOf(this.log.logVersion).repeatsLateTimers) throw this.#stalled(current, at);",
         replacement: "    if (at.revision > 0) throw this.#stalled(current, at);",
       },
     ],

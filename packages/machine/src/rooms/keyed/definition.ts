@@ -1,7 +1,7 @@
-import { QuorateError } from "@quorate/base";
-import type { Soon } from "../../contract/later.ts";
+import { type Check, type Codec, QuorateError } from "@quorate/base";
+import type { RoomLogic } from "../logic/room-logic.ts";
 import type { ReducerDefinition } from "../reducer/definition.ts";
-import type { MachineDefinition } from "../../contract/state-machine.ts";
+import type { MachineContext, MachineDefinition } from "../../contract/state-machine.ts";
 import type { AnswerPiece, PieceRequest } from "./answer-pieces.ts";
 import type { KeyMemory } from "./key-memory.ts";
 
@@ -150,29 +150,22 @@ export interface KeyedOptions {
   readonly endsSessionsOnMove?: boolean;
 }
 
-/** What the rooms of one log do differently if their code is state of that log, and so can change at any step. */
-export interface RoomHooks<State, Command, Result, Query, Answer> {
-  /** Replaces the reducer of the definition. It gets frozen states, not copies, so it must be in strict mode. */
-  readonly reducer: ReducerDefinition<State, Command, Result, Query, Answer>;
-  /** Whether the leader runs the code and the timers, and commands bring their outcomes. */
-  takesOutcomes(): boolean;
-  /** Until then, a timer that throws or is skipped fires again after this time. */
-  readonly timerRetryMs: number;
-  isFiring(command: Command): boolean;
-  /** Returns the sign of the change in size that an outcome causes. */
-  growthOf(command: Command): number;
-  /** Called within a step when a room gets a timer. It must only set a flag. */
-  noteTimer(dateMs: number): void;
-  /** Returns a state without what only the logs of this cluster may know. */
-  toRecord(state: State): State;
-  /** @param askHere - runs the query of the reducer. */
-  ask(state: State, query: Query, key: string, askHere: () => Answer): Soon<Answer>;
-  /** Returns what watches and lists show in place of a state. */
-  present(state: State, key: string): Soon<unknown>;
-  /** Identifies the code in force. It moves with the rooms. */
-  codeId(): number;
-  /** Calls `notReady` unless this log may import rooms that come from code `id`. */
-  requireCodeId(id: number): void;
+/** Describes one kind of rooms to `keyedBy`. */
+export interface RoomKind<State, Command, Result, Query, Answer> {
+  readonly name: string;
+  readonly version: number;
+  readonly versionMin?: number;
+  readonly hasUpgrade: boolean;
+  readonly endsSessionsOnMove: boolean;
+  /** Whether the leader may upload a large outcome in pieces. */
+  readonly takesOutcomePieces: boolean;
+  readonly checkCommand: Check<Command>;
+  readonly checkQuery: Check<Query>;
+  readonly codecs: { readonly result: Codec<Result>; readonly event: Codec<State> };
+  versionFor?(command: Command): number;
+  logVersionFor?(command: Command): number;
+  /** Called for each log, and again when its version has risen. */
+  logicOf(log: MachineContext): RoomLogic<State, Command, Result, Query, Answer>;
 }
 
 /** Many small state machines of one kind, one for each key. Made by `keyed`. */
@@ -188,10 +181,17 @@ export interface KeyedMachineDefinition<State, Command, Result, Query = null, An
 export type FullKeyedDefinition<State, Command, Result, Query, Answer> = MachineDefinition<
   FullKeyedShape<State, Command, Result, Query, Answer>
 > &
-  Pick<KeyedMachineDefinition<State, Command, Result, Query, Answer>, "reducer" | "keyMemory">;
+  Pick<KeyedMachineDefinition<State, Command, Result, Query, Answer>, "keyMemory">;
+
+/** What a client needs of a keyed machine. Deployed rooms have no reducer. */
+export interface RoomsDefinition<State, Command, Result, Query, Answer> extends MachineDefinition<
+  KeyedShape<State, Command, Result, Query, Answer>
+> {
+  readonly reducer?: ReducerDefinition<State, Command, Result, Query, Answer>;
+}
 
 export function withAllQueries<State, Command, Result, Query, Answer>(
-  definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+  definition: RoomsDefinition<State, Command, Result, Query, Answer>,
 ): FullKeyedDefinition<State, Command, Result, Query, Answer> {
   return definition as never;
 }

@@ -8,7 +8,7 @@ import {
   expectList,
   prepareValue,
 } from "@quorate/base";
-import { decodeDueMs, encodeDueMs } from "../reducer/timed-reducer.ts";
+import { decodeDueMs, encodeDueMs } from "../logic/timed-states.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
 import { checkClockOffset, checkEnded, NO_EXTRAS } from "./room-extras.ts";
 import { type KeyFacts, NO_SESSIONS } from "./stored-key.ts";

@@ -1,9 +1,28 @@
+/**
+ * Runs one small state machine, a room, for each key. It keeps the rooms' states, timers, sessions and watches. What a
+ * command or a timer does to a state is up to the `RoomLogic`.
+ *
+ * A command for a room takes these steps:
+ * 1. `advanceFor` catches up on what is overdue there: first the ends of sessions, then the timer.
+ * 2. `apply` reads the state, and converts it if it is of an older version. A room that is not stored has the initial one.
+ * 3. The logic returns the next state, its due time and its effects.
+ * 4. The machine stores them, and wakes the watches. `undo` can take all of that back until the next command.
+ *
+ * A command with the empty key concerns the machine itself, such as an import. Transactions and moves use `RoomShards`.
+ *
+ * Invariants:
+ * - A command that throws has changed nothing. A timer that throws in one room does not hold up the other rooms.
+ * - No timer, and no end of a session, changes the state of a room that a transaction or a move has reserved.
+ * - No stored state is of a newer version than the one in force.
+ * - A room is stored only once a command has changed its initial state.
+ */
 import { cbor, checkBytes, checkList, checkTuple, isResourceFailure, sameBytes } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import type { LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
+import type { RoomLogic } from "../logic/room-logic.ts";
+import type { TimedState } from "../logic/timed-states.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
-import type { TimedState, TimedReducer } from "../reducer/timed-reducer.ts";
 import type {
   At,
   EnterKey,
@@ -16,12 +35,11 @@ import type {
 import { allKnown, type Soon, whenKnown } from "../../contract/later.ts";
 import { AnswerPieces } from "./answer-pieces.ts";
 import {
-  type KeyedConvertCommand,
-  type FullKeyedDefinition,
-  type KeyedPageQuery,
   type FullKeyedShape,
+  type KeyedConvertCommand,
+  type KeyedPageQuery,
   type RestartTimers,
-  type RoomHooks,
+  type RoomKind,
   TIMER_DUE,
 } from "./definition.ts";
 import { type KeyedHead, keyedImage, keyedImageWithoutRows, keyedParts } from "./image.ts";
@@ -59,10 +77,8 @@ const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), ch
 
 /** What a keyed machine consists of. */
 export interface KeyedMachineParts<State, Command, Result, Query, Answer> {
-  readonly definition: FullKeyedDefinition<State, Command, Result, Query, Answer>;
+  readonly kind: RoomKind<State, Command, Result, Query, Answer>;
   readonly context: MachineContext;
-  readonly reducer: TimedReducer<State, Command, Result, Query, Answer>;
-  readonly hooks: RoomHooks<State, Command, Result, Query, Answer> | null;
   readonly states: KeyStates<State>;
   readonly warn: (what: string) => void;
 }
@@ -75,16 +91,14 @@ interface Conversion<State> {
   readonly result: TimedState<State>;
 }
 
-/** One small state machine for each key. */
 export class KeyedMachine<State, Command, Result, Query, Answer> implements StateMachine<
   FullKeyedShape<State, Command, Result, Query, Answer>
 > {
-  readonly leaderView: LeaderView;
-  readonly #definition: FullKeyedDefinition<State, Command, Result, Query, Answer>;
+  readonly leaderView: LeaderView<State>;
+  readonly #kind: RoomKind<State, Command, Result, Query, Answer>;
   readonly #context: MachineContext & LogServices;
   readonly #group: number;
-  readonly #reducer: TimedReducer<State, Command, Result, Query, Answer>;
-  readonly #hooks: RoomHooks<State, Command, Result, Query, Answer> | null;
+  #logic: RoomLogic<State, Command, Result, Query, Answer>;
   readonly #states: KeyStates<State>;
   /** The state of every key that is not in `#states`, in the format of `#version`. */
   #initial: State;
@@ -105,22 +119,21 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   /** @throws QuorateError `LOG_OLDER` if this release cannot convert some of the keys. */
   constructor(parts: KeyedMachineParts<State, Command, Result, Query, Answer>, head: KeyedHead, version: number) {
-    this.#definition = parts.definition;
+    this.#kind = parts.kind;
     this.#context = parts.context;
     this.#group = parts.context.group ?? 1;
-    this.#reducer = parts.reducer;
-    this.#hooks = parts.hooks;
+    this.#logic = parts.kind.logicOf(parts.context);
     this.#states = parts.states;
     this.#initialBytes = head.initial;
-    this.#initial = parts.reducer.decode(head.initial);
+    this.#initial = this.#logic.decode(head.initial);
     this.#proofs = head.proofs;
     this.#version = version;
-    this.#pieces = new AnswerPieces(parts.definition.name, parts.context.resultBytesMax);
+    this.#pieces = new AnswerPieces(parts.kind.name, parts.context.resultBytesMax);
     this.#uploads = new RoomUploads(head.uploads);
     this.leaderView = new LeaderView(parts.states, this.#uploads, () => this.#reservedTest());
-    parts.states.onDate = (dueMs) => parts.hooks?.noteTimer(dueMs - DATE_BASE_MS);
+    parts.states.onDate = (dueMs) => this.#logic.code?.noteTimer(dueMs - DATE_BASE_MS);
     const peek = (stored: StoredKey<State>): Soon<State> => this.#present(this.#peek(stored), stored.key);
-    this.#feed = new RoomFeed({ ...parts, name: parts.definition.name, peek });
+    this.#feed = new RoomFeed({ ...parts, name: parts.kind.name, peek });
     parts.states.cells.isWatched = (key) => this.#watches.size > 0 && this.#watches.has(key);
     requireUpgrades(this.#upgrader(), head.proofs);
     const warning = findUnprovenKeys(this.#upgrader(), head.proofs);
@@ -133,21 +146,18 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const before = this.#read(stored);
     const state = this.#stateOf(stored, before);
     const roomAt = atInRoom(at, this.#group, before?.extras ?? NO_EXTRAS);
-    const [next, result] =
-      this.#hooks?.isFiring(command) === true
-        ? this.#reducer.applyFiring(state, command, roomAt, key)
-        : this.#reducer.apply(state, command, roomAt, key, before?.dueMs);
+    const [next, result] = this.#logic.apply(state, command, roomAt, key, before?.dueMs);
     this.#lastKey = key;
     this.#lastContent = before;
     // A key whose state is still the initial one needs no memory.
     if (before !== undefined || next.state !== state) {
       const sessions = before?.sessions ?? NO_SESSIONS;
       const keepsSessions =
-        at.session === 0 || !this.#reducer.handlesSessionEnd(at.version) || sessions.includes(at.session);
+        at.session === 0 || !this.#logic.handlesSessionEnd(at.version) || sessions.includes(at.session);
       const nextSessions = keepsSessions ? sessions : [...sessions, at.session].sort((one, other) => one - other);
       this.#set(key, stored, before, this.#contentOf(next, before, nextSessions, at));
     }
-    this.#unsend = this.#reducer.send(next, at);
+    this.#unsend = this.#logic.send(next, at);
     return result;
   }
 
@@ -167,7 +177,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   needsMemory([key, command]: readonly [string, Command], at: At): boolean {
     if (key === "") return isOutcomePiece(command) ? command.bytes.length > 0 : !isRoomDeletion(command);
-    const mayPin = at.session !== 0 && this.#reducer.handlesSessionEnd(at.version) && !this.#states.rows.isWhole;
+    const mayPin = at.session !== 0 && this.#logic.handlesSessionEnd(at.version) && !this.#states.rows.isWhole;
     const growth = this.#weighGrowth(key, command, at);
     return growth > 0 || (growth === 0 && mayPin && this.#states.get(key)?.sessions.length === 0);
   }
@@ -179,10 +189,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   /** Runs the reducer on trial. Creating or deleting a room counts as infinite. */
   #weighGrowth(key: string, command: Command, at: At): number {
     // An outcome may follow others that the state does not have yet.
-    if (this.#takesOutcomes) return this.#hooks!.growthOf(command);
+    if (this.#logic.growthOf !== undefined) return this.#logic.growthOf(command);
     const stored = this.#states.get(key);
     const state = this.#stateOf(stored, this.#read(stored));
-    const [{ state: next }] = this.#reducer.apply(
+    const [{ state: next }] = this.#logic.apply(
       state,
       command,
       atInRoom(at, this.#group, stored?.extras ?? NO_EXTRAS),
@@ -190,21 +200,21 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     );
     if (next === undefined) return -Infinity;
     if (next === state) return 0;
-    return stored === undefined ? Infinity : this.#reducer.weigh(next) - this.#reducer.weigh(state);
+    return stored === undefined ? Infinity : this.#logic.weigh(next) - this.#logic.weigh(state);
   }
 
   dueMs(): number {
     const isReserved = this.#reservedTest();
-    const dateMs = this.#takesOutcomes ? Infinity : this.#states.dates.dueMs(isReserved);
+    const dateMs = this.#logic.timers === null ? Infinity : this.#states.dates.dueMs(isReserved);
     const dueMs = Math.min(this.#states.timers.dueMs(isReserved), dateMs);
-    return dueMs === Infinity || !this.#context.date ? dueMs : Math.min(dueMs, this.#reducer.inLogTime(dateMs));
+    return dueMs === Infinity || !this.#context.date ? dueMs : Math.min(dueMs, this.#logic.inLogTime(dateMs));
   }
 
   advance(at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
     const keys = this.#states.timers.readDue(at.logTimeMs, FIRED_MAX.value, this.#reservedTest());
-    if (this.#context.date && !this.#takesOutcomes) {
+    if (this.#context.date && this.#logic.timers !== null) {
       for (const [dueMs, key] of this.#states.dates.list(this.#reservedTest())) {
-        if (keys.length === FIRED_MAX.value || !this.#reducer.isDue(dueMs, at)) break;
+        if (keys.length === FIRED_MAX.value || !this.#logic.isDue(dueMs, at)) break;
         keys.push(key);
       }
     }
@@ -214,7 +224,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   dueMsFor([key]: readonly [string, Command]): number {
     const stored = this.#states.get(key);
     const dueMs = stored === undefined ? Infinity : logDueMs(stored);
-    return this.#takesOutcomes && isDate(dueMs) ? Infinity : this.#reducer.inLogTime(dueMs);
+    return this.#logic.timers === null && isDate(dueMs) ? Infinity : this.#logic.inLogTime(dueMs);
   }
 
   advanceFor([key]: readonly [string, Command], at: At, enter?: EnterKey): void {
@@ -240,11 +250,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     return new RoomShards({
       states: this.#states,
       group: this.#group,
-      machine: this.#definition.name,
+      machine: this.#kind.name,
       log: this.#context,
-      hooks: this.#hooks,
+      code: this.#logic.code,
       stateOf: (stored) => this.#stateOf(stored, this.#read(stored)),
-      apply: (state, command, ...rest) => this.#reducer.apply(state, command as Command, ...rest),
+      apply: (state, command, ...rest) => this.#logic.apply(state, command as Command, ...rest),
       proofs: () => neededProofs(this.#proofs, this.#states),
       addProofs: (proofs) => this.#addProofs(proofs),
       requireUpgrades: () => requireUpgrades(this.#upgrader(), this.#proofs),
@@ -263,8 +273,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   upgradeInput(version: number): Uint8Array {
     // A release knows the initial state of its newest version only.
-    const initial =
-      version === this.#definition.version ? [encodeCopy(this.#reducer, this.#reducer.initialState())] : [];
+    const initial = version === this.#kind.version ? [encodeCopy(this.#logic, this.#logic.initialState())] : [];
     return upgradeInputCodec.encode([initial, proveUpgrades(this.#upgrader(), this.#initial, this.#version, version)]);
   }
 
@@ -276,8 +285,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const [[initial], proofs] = input === undefined ? [[], []] : upgradeInputCodec.decode(input);
     // Decode the state anew, as a restore does. `apply` compares it by reference with the next state
     // of a key, and `upgrade` and `apply` of the reducer may both return the same constant.
-    this.#initialBytes = initial ?? encodeCopy(this.#reducer, this.#reducer.upgrade(this.#initial, version).state);
-    this.#initial = this.#reducer.decode(this.#initialBytes);
+    this.#initialBytes = initial ?? encodeCopy(this.#logic, this.#logic.upgrade(this.#initial, version).state);
+    this.#initial = this.#logic.decode(this.#initialBytes);
     // The leader may have made the input before an earlier version came into force.
     this.#addProofs(proofs);
     this.#version = version;
@@ -285,7 +294,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#feed.noteUnknownChanges();
   }
 
-  /** Must be called when `RoomHooks.present` may give other results. */
+  onNewLogRules(): void {
+    this.#logic = this.#kind.logicOf(this.#context);
+  }
+
+  /** Must be called when `RoomLogic.present` may give other results. */
   noteNewCode(): void {
     for (const watches of this.#watches.values()) watches.repeat();
     this.#feed.noteUnknownChanges();
@@ -299,7 +312,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     return Math.min(this.#version, ...this.#states.versions.keys());
   }
 
-  /** The answer, or that of a watch, is a `Later` if the hooks have returned one. */
+  /** The answer, or that of a watch, is a `Later` if the logic has returned one. */
   query(
     query: FullKeyedShape<State, Command, Result, Query, Answer>["query"],
     at: At,
@@ -321,7 +334,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
         const { kind, key } = query;
         const stored = this.#states.get(key);
         if (stored !== undefined && !("ignoresTimer" in query)) this.#requireFired(stored);
-        return whenKnown(this.#ask(this.#stateOf(stored, this.#read(stored)), query.query, key), (answer) =>
+        return whenKnown(this.#logic.ask(this.#stateOf(stored, this.#read(stored)), query.query, key), (answer) =>
           kind === "ask" ? { kind, answer } : { kind, answer, isStored: stored !== undefined },
         );
       }
@@ -330,7 +343,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       case "ranking":
         return this.#feed.ranking.read(this.#states, query, at.revision);
       case "list":
-        return listKeys(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
+        return listKeys(this.#kind.name, this.#states, this.#context.ranges ?? null, query);
       case "outdated":
         return listOutdatedKeys(this.#states, this.#version, query);
       case "stopped":
@@ -346,7 +359,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const span = spanOfKey(routingKeyOfRoom(key));
     const { pull, close } = watches.open(() => {
       // After a move, the client continues at the new owner.
-      this.#context.ranges?.requireOwned(this.#definition.name, span);
+      this.#context.ranges?.requireOwned(this.#kind.name, span);
       return this.#currentState(key);
     }, wake);
     return {
@@ -382,20 +395,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   #present(state: State, key: string): Soon<State> {
-    return this.#hooks === null ? state : (this.#hooks.present(state, key) as Soon<State>);
-  }
-
-  #ask(state: State, query: Query, key: string): Soon<Answer> {
-    if (this.#hooks === null) return this.#reducer.query(state, query, key);
-    return this.#hooks.ask(state, query, key, () => this.#reducer.query(state, query, key));
-  }
-
-  get #takesOutcomes(): boolean {
-    return this.#hooks?.takesOutcomes() === true;
+    return this.#logic.present(state, key) as Soon<State>;
   }
 
   #awaitsLeader({ dueMs }: StoredKey<State>): boolean {
-    return this.#takesOutcomes && dueMs - DATE_BASE_MS <= (this.#context.date?.nowMs ?? -1) && isDate(dueMs);
+    return this.#logic.timers === null && dueMs - DATE_BASE_MS <= (this.#context.date?.nowMs ?? -1) && isDate(dueMs);
   }
 
   /** A strong read must not find a sale open after its end (deploy rule 19). */
@@ -405,7 +409,12 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   #encodeRecord(state: State): Uint8Array {
-    return encodeCopy(this.#reducer, this.#hooks === null ? state : this.#hooks.toRecord(state));
+    const { code } = this.#logic;
+    return encodeCopy(this.#logic, code === null ? state : code.toExport(state));
+  }
+
+  #toImport(state: State): State {
+    return this.#logic.toImport === undefined ? state : this.#logic.toImport(state);
   }
 
   /** For scans, which must not make all rooms busy. */
@@ -422,6 +431,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   #convert({ decoded }: StoredKey<State>, content: KeyState<State>): TimedState<State> {
     const version = this.#version;
     if (content.version === version) return content;
+    if (content.version > version) throw new Error(`a room has version ${content.version}, and ${version} is in force`);
     const { logVersion } = this.#context;
     const known = decoded === null ? undefined : this.#conversions.get(decoded);
     if (known?.version === version && known.logVersion === logVersion && Object.is(known.from, content.state))
@@ -433,16 +443,16 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   #upgradeState(timed: TimedState<State>, from: number, to: number): TimedState<State> {
     let converted = timed;
-    for (let version = from + 1; version <= to; version++) converted = this.#reducer.upgrade(converted.state, version);
+    for (let version = from + 1; version <= to; version++) converted = this.#logic.upgrade(converted.state, version);
     return converted;
   }
 
   #upgrader(): Upgrader<State> {
-    const { name, version, versionMin = version, reducer } = this.#definition;
+    const { name, version, versionMin = version, hasUpgrade } = this.#kind;
     return {
       name,
       versionMin,
-      hasUpgrade: reducer.upgrade !== undefined,
+      hasUpgrade,
       states: this.#states,
       convert: (state, from, to) => this.#upgradeState({ state, dueMs: Infinity }, from, to).state,
     };
@@ -465,11 +475,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const stored = this.#states.get(key);
     if (record === null && stored === undefined) return "absent";
     if ((record?.[1] ?? at.version) !== at.version) return "other-version";
-    let next = record === null ? undefined : roomOfRecord(record, this.#reducer, at);
-    if (next !== undefined && this.#takesOutcomes) next = { ...next, state: this.#hooks!.toRecord(next.state) };
+    let next = record === null ? undefined : roomOfRecord(record, this.#logic, at);
+    if (next !== undefined) next = { ...next, state: this.#toImport(next.state) };
     if (stored !== undefined && !overwrites) {
-      const state = this.#peek(stored);
-      const bytes = this.#takesOutcomes ? this.#encodeRecord(state) : encodeCopy(this.#reducer, state);
+      const bytes = encodeCopy(this.#logic, this.#toImport(this.#peek(stored)));
       return record !== null && sameBytes(bytes, record[0]) ? "done" : "exists";
     }
     this.#set(key, stored, this.#read(stored), next);
@@ -525,7 +534,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const state = this.#states.cells.peek(stored);
     try {
       const converted = this.#upgradeState({ state, dueMs: Infinity }, stored.version, this.#version);
-      const timed = this.#reducer.timed(converted.state, this.#version);
+      const timed = this.#logic.timed(converted.state, this.#version);
       return timed.dueMs === Infinity ? null : timed;
     } catch (error) {
       if (isResourceFailure(error)) throw error;
@@ -538,7 +547,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   #reservedTest(): ((key: string) => boolean) | undefined {
     const { ranges } = this.#context;
     if (ranges?.hasReserved !== true) return undefined;
-    return (key) => ranges.isReserved(this.#definition.name, routingKeyOfRoom(key));
+    return (key) => ranges.isReserved(this.#kind.name, routingKeyOfRoom(key));
   }
 
   /** Runs what is due for `key`: first the ends of sessions that had to wait, then the timer. */
@@ -546,7 +555,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     for (let stored = this.#states.get(key); stored !== undefined; stored = this.#states.get(key)) {
       const [first, ...ended] = stored.extras.ended;
       if (first === undefined)
-        return this.#reducer.isDue(logDueMs(stored), at) ? this.#fire(key, at, enter, postpone) : undefined;
+        return this.#logic.isDue(logDueMs(stored), at) ? this.#fire(key, at, enter, postpone) : undefined;
       const content = { ...this.#states.read(stored), extras: { ...stored.extras, ended } };
       this.#endSession(key, content, first, at, enter, postpone);
     }
@@ -568,37 +577,36 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     postponing(postpone, () => {
       const stored = this.#states.get(key);
       const roomAt = atInRoom(isMove ? { ...at, isMove } : at, this.#group, before.extras);
-      const next = this.#reducer.sessionEnded(this.#stateOf(stored, before), session, roomAt, key);
+      const next = this.#logic.sessionEnded(this.#stateOf(stored, before), session, roomAt, key);
       this.#set(key, stored, before, this.#contentOf(next, before, before.sessions, at));
-      this.#reducer.send(next, at);
+      this.#logic.send(next, at);
     });
   }
 
   /** Fires the timer of `key`, which is due. */
   #fire(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
     const before = this.#states.read(this.#states.get(key)!);
-    if (this.#takesOutcomes) {
+    const { timers } = this.#logic;
+    if (timers === null) {
       // A timer that was postponed gets its date back, at which the leader finds it.
-      const { dueMs } = this.#reducer.timed(before.state, at.version);
+      const { dueMs } = this.#logic.timed(before.state, at.version);
       return this.#set(key, this.#states.get(key), before, { ...before, dueMs });
     }
     // Turn the timer off first. If `upgrade` or `fire` throws, the timer then stays off until the
-    // next command, the end of a session, or `timerRetryMs`.
+    // next command, the end of a session, or `retryMs`.
     const roomAt = atInRoom(at, this.#group, before.extras);
     this.#set(key, this.#states.get(key), before, {
       ...before,
-      dueMs: roomAt.logTimeMs + (this.#hooks?.timerRetryMs ?? Infinity),
+      dueMs: roomAt.logTimeMs + timers.retryMs,
     });
     enter?.(key);
     postponing(postpone, () => {
       const stored = this.#states.get(key)!;
       const current = this.#convert(stored, before);
       // The conversion to a newer version may have moved the due time.
-      const next = this.#reducer.isDue(current.dueMs, roomAt)
-        ? this.#reducer.fire(current.state, roomAt, key)
-        : current;
+      const next = this.#logic.isDue(current.dueMs, roomAt) ? timers.fire(current.state, roomAt, key) : current;
       this.#set(key, stored, before, this.#contentOf(next, before, before.sessions, at));
-      this.#reducer.send(next, at);
+      this.#logic.send(next, at);
     });
   }
 
@@ -626,12 +634,12 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     at: At,
   ): Soon<FullKeyedShape<State, Command, Result, Query, Answer>["answer"]> {
     const { content } = query;
-    const { rooms, next } = readPage(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
+    const { rooms, next } = readPage(this.#kind.name, this.#states, this.#context.ranges ?? null, query);
     const values = (content === "keys" ? [] : rooms).map((stored): Soon<State | Answer> => {
       const state = this.#peek(stored);
       if (content === "records") return recordOfRoom(this.#encodeRecord(state), stored, this.#group, at) as Answer;
       if (typeof content === "string") return this.#present(state, stored.key);
-      return this.#ask(state, content.query, stored.key);
+      return this.#logic.ask(state, content.query, stored.key);
     });
     const keys = rooms.map(({ key }) => key);
     return whenKnown(allKnown(values), (known) => ({ kind: "page", keys, values: known, next }));

@@ -15,16 +15,17 @@ import type { Access, Shardable } from "../../contract/shardable.ts";
 import type { ReducerMachineDefinition } from "../reducer/definition.ts";
 import { createCommandCheck, createQueryCheck } from "../reducer/message-checks.ts";
 import { checkRoomParameters } from "../legacy/room-passing.ts";
-import { TimedReducer } from "../reducer/timed-reducer.ts";
+import { ReducerLogic } from "../reducer/reducer-logic.ts";
 import type { MachineContext } from "../../contract/state-machine.ts";
 import {
+  type FullKeyedDefinition,
+  type FullKeyedShape,
   KEY_LENGTH_MAX,
   KEY_LIST_MAX,
-  type FullKeyedDefinition,
   type KeyedMachineDefinition,
   type KeyedOptions,
-  type FullKeyedShape,
-  type RoomHooks,
+  type RoomKind,
+  type RoomsDefinition,
 } from "./definition.ts";
 import { restoreKeyStates } from "./image.ts";
 import { BusyKeys } from "./key-memory.ts";
@@ -96,44 +97,54 @@ export function keyed<State, Command, Result, Query, Answer>(
 ): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
   const options = typeof given === "number" || typeof given === "string" ? {} : given;
   argument.checkArguments("keyed", OPTIONS, [options]);
-  return hookedKeyed(machine, options, null);
+  const { reducer } = machine;
+  const rooms = keyedBy({
+    ...machine,
+    hasUpgrade: reducer.upgrade !== undefined,
+    endsSessionsOnMove: options.endsSessionsOnMove ?? false,
+    takesOutcomePieces: false,
+    checkCommand: createCommandCheck(reducer),
+    checkQuery: createQueryCheck(reducer),
+    logicOf: (log) => new ReducerLogic(reducer, log),
+  });
+  return {
+    ...rooms,
+    reducer,
+    restore(context, versionInForce) {
+      checkRoomParameters(reducer, context);
+      return rooms.restore(context, versionInForce);
+    },
+  };
 }
 
-/** Like `keyed`. `hooksOf` is called for each log. */
-export function hookedKeyed<State, Command, Result, Query, Answer>(
-  machine: ReducerMachineDefinition<State, Command, Result, Query, Answer>,
-  options: KeyedOptions,
-  hooksOf: ((context: MachineContext) => RoomHooks<State, Command, Result, Query, Answer>) | null,
-): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
-  const { name, version, versionMin, reducer: definition, codecs } = machine;
-  const checkCommand = createCommandCheck(definition);
+/** Defines the keyed machine of any kind of rooms. */
+export function keyedBy<State, Command, Result, Query, Answer>(
+  kind: RoomKind<State, Command, Result, Query, Answer>,
+): RoomsDefinition<State, Command, Result, Query, Answer> {
+  const { name, version, versionMin, checkCommand, codecs } = kind;
   const busyKeys = new BusyKeys();
   const createParts = (context: MachineContext): KeyedMachineParts<State, Command, Result, Query, Answer> => {
-    const hooks = hooksOf?.(context) ?? null;
-    const reducer =
-      hooks === null
-        ? new TimedReducer(definition, context)
-        : new TimedReducer(hooks.reducer, context, () => (hooks.takesOutcomes() ? "none" : "bytes"));
-    const states = new KeyStates(new StateCells(stateCodecOf(reducer, context), busyKeys, context.resultBytesMax));
-    return { definition: keyedDefinition, context, reducer, hooks, states, warn: (what) => busyKeys.warn(what) };
+    const codec = stateCodecOf(kind.logicOf(context), context);
+    const states = new KeyStates(new StateCells(codec, busyKeys, context.resultBytesMax));
+    return { kind, context, states, warn: (what) => busyKeys.warn(what) };
   };
   const keyedDefinition: FullKeyedDefinition<State, Command, Result, Query, Answer> = {
     name,
     version,
     ...(versionMin === undefined ? {} : { versionMin }),
-    versionFor: ([key, command]) => (key === "" ? 1 : (machine.versionFor?.(command) ?? version)),
-    logVersionFor: ([key, command]) => (key !== "" ? 1 : machineCommandVersions.versionOf(command, "log")),
-    reducer: definition,
+    versionFor: ([key, command]) => (key === "" ? 1 : (kind.versionFor?.(command) ?? version)),
+    logVersionFor: ([key, command]) =>
+      key !== "" ? (kind.logVersionFor?.(command) ?? 1) : machineCommandVersions.versionOf(command, "log"),
     keyMemory: busyKeys,
     codecs: {
       command: cbor((value) => {
         const [key, command] = expectTuple(value, 2);
         if (key !== "") return [checkKey(key), checkCommand(command)];
-        const isPiece = hooksOf !== null && isOutcomePiece(command);
+        const isPiece = kind.takesOutcomePieces && isOutcomePiece(command);
         return [key, (isPiece ? checkOutcomePiece(command) : checkMachineCommand(command, checkKey)) as Command];
       }),
       result: codecs.result,
-      query: cbor(createKeyedQueryCheck(createQueryCheck(definition))),
+      query: cbor(createKeyedQueryCheck(kind.checkQuery)),
       answer: cbor((value) => value as FullKeyedShape<State, Command, Result, Query, Answer>["answer"]),
       watch: cbor(checkWatch),
       event: codecs.event,
@@ -150,24 +161,22 @@ export function hookedKeyed<State, Command, Result, Query, Answer>(
       spansOfCommand,
       spansOfQuery: (query) => ("key" in query ? [spanOfRoom(query.key)] : []),
       spansOfWatch: (key: string | FeedRequest) => (typeof key === "string" ? [spanOfRoom(key)] : spansOfFeed(key)),
-      endsSessionsOnMove: options.endsSessionsOnMove ?? false,
-      shardable: (rooms) =>
-        (rooms as KeyedMachine<State, Command, Result, Query, Answer>).shardable() as Shardable<
-          FullKeyedShape<State, Command, Result, Query, Answer>
-        >,
+      endsSessionsOnMove: kind.endsSessionsOnMove,
+      // `create` and `restore` return no other machine.
+      shardable: (rooms: KeyedMachine<State, Command, Result, Query, Answer>) =>
+        rooms.shardable() as Shardable<FullKeyedShape<State, Command, Result, Query, Answer>>,
     },
     create(context) {
       const parts = createParts(context);
-      const initial = encodeCopy(parts.reducer, parts.reducer.initialState());
+      const initial = encodeCopy(parts.states.cells.codec, kind.logicOf(context).initialState());
       return new KeyedMachine(parts, { initial, proofs: [], uploads: [] }, version);
     },
     restore(context, versionInForce) {
-      checkRoomParameters(definition, context);
       const parts = createParts(context);
       return restoreKeyStates(parts.states, (head) => new KeyedMachine(parts, head, versionInForce));
     },
   };
-  return keyedDefinition as KeyedMachineDefinition<State, Command, Result, Query, Answer>;
+  return keyedDefinition as RoomsDefinition<State, Command, Result, Query, Answer>;
 }
 
 function stateCodecOf<State>(reducer: Omit<StateCodec<State>, "isLossless">, log: MachineContext): StateCodec<State> {

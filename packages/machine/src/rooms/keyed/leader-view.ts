@@ -11,13 +11,17 @@ export interface AppliedRoom {
 }
 
 /** What a leader reads of the rooms whose code it runs. Nothing here changes them. */
-export class LeaderView {
+export class LeaderView<State = unknown> {
   readonly uploads: Pick<RoomUploads, "joinOutcome">;
-  readonly #states: KeyStates<unknown>;
+  readonly #states: KeyStates<State>;
   readonly #reservedTest: () => ((key: string) => boolean) | undefined;
 
-  constructor(states: object, uploads: RoomUploads, reservedTest: () => ((key: string) => boolean) | undefined) {
-    this.#states = states as KeyStates<unknown>;
+  constructor(
+    states: KeyStates<State>,
+    uploads: RoomUploads,
+    reservedTest: () => ((key: string) => boolean) | undefined,
+  ) {
+    this.#states = states;
     this.uploads = uploads;
     this.#reservedTest = reservedTest;
   }

@@ -8,7 +8,7 @@ import {
   checkText,
   checkTuple,
 } from "@quorate/base";
-import type { TimedReducer } from "../reducer/timed-reducer.ts";
+import type { TimedStates } from "../logic/timed-states.ts";
 import type { At } from "../../contract/state-machine.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
 import { NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
@@ -71,10 +71,10 @@ export function recordOfRoom(state: Uint8Array, { sessions, extras }: KeyFacts, 
 /** As after a move, the clock of the room continues where it stopped, and its sessions end. */
 export function roomOfRecord<State>(
   [bytes, , clockMs, sessions]: RoomRecord,
-  reducer: Pick<TimedReducer<State, never, unknown, never, unknown>, "decode" | "timed">,
+  states: TimedStates<State>,
   { version, revision, logTimeMs }: At,
 ): KeyState<State> {
-  const { state, dueMs } = reducer.timed(reducer.decode(bytes), version);
+  const { state, dueMs } = states.timed(states.decode(bytes), version);
   if (state === undefined) throw new TypeError("a room cannot have the state undefined");
   // `|| 0` removes −0.
   const clockOffsetMs = clockMs === null ? 0 : Math.ceil(clockMs - logTimeMs) || 0;

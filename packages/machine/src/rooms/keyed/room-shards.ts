@@ -27,9 +27,10 @@ import { DATE_BASE_MS, inLogTime } from "../../system/date/due-dates.ts";
 import { effectLists } from "../../system/effects/messages.ts";
 import type { RowMachine } from "../../rows/row-machine.ts";
 import type { Draft, Measured, Preparing, Shardable } from "../../contract/shardable.ts";
-import { decodeDueMs, encodeDueMs, type TimedState } from "../reducer/timed-reducer.ts";
+import type { DeployedCode } from "../logic/room-logic.ts";
+import { decodeDueMs, encodeDueMs, type TimedState } from "../logic/timed-states.ts";
 import type { At, Shape } from "../../contract/state-machine.ts";
-import { KEY_LENGTH_MAX, type RoomHooks } from "./definition.ts";
+import { KEY_LENGTH_MAX } from "./definition.ts";
 import { FIRED_MAX, type KeyStates } from "./key-states.ts";
 import { roomsOfCommand } from "./room-edits.ts";
 import { atInRoom, checkClockOffset, checkEnded, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
@@ -66,8 +67,8 @@ const checkExport = checkTuple(
   checkNullable(checkBytes(Infinity)),
 );
 
-/** Rooms with hooks put the id of their code before the export. */
-const checkHookedExport = checkTuple(checkNatural, checkBytes(Infinity));
+/** Deployed rooms put the id of their code before the export. */
+const checkDeployedExport = checkTuple(checkNatural, checkBytes(Infinity));
 
 /** What {@link RoomShards} needs from its keyed machine. */
 export interface Rooms<State> {
@@ -75,7 +76,7 @@ export interface Rooms<State> {
   readonly group: number;
   readonly machine: string;
   readonly log: LogServices;
-  readonly hooks: Pick<RoomHooks<State, never, unknown, never, unknown>, "codeId" | "requireCodeId"> | null;
+  readonly code: DeployedCode<State> | null;
   /** Returns the state in the version in force; the initial one for undefined. */
   stateOf(stored: StoredKey<State> | undefined): State;
   apply(state: State, command: unknown, at: At, key: string, dueMs?: number): readonly [TimedState<State>, unknown];
@@ -138,7 +139,7 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
       prefetchSpan: (span, keysMax) => states.rows.prefetch(() => this.measure(span, keysMax, Infinity)),
       prefetchChanges: (changes) => checkChanges(decodeTuple(changes)).forEach(([key]) => prefetch(key)),
       prefetchImport: (_span, bytes) => {
-        const exported = this.#rooms.hooks === null ? bytes : checkHookedExport(decodeTuple(bytes))[1];
+        const exported = this.#rooms.code === null ? bytes : checkDeployedExport(decodeTuple(bytes))[1];
         for (const [key] of checkExport(decodeTuple(exported))[2]) prefetch(key);
       },
       estimate: (span, keysMax, bytesMax) =>
@@ -251,7 +252,7 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
   }
 
   blocksReader(span: Span): boolean {
-    if (this.#rooms.hooks === null) return false;
+    if (this.#rooms.code === null) return false;
     for (const [, rooms] of this.#positions(span)) if (rooms.some(this.#rooms.awaitsLeader)) return true;
     return false;
   }
@@ -298,17 +299,17 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
         this.#states.cells.copyBytes(stored),
       ];
     });
-    const { machine, log, hooks } = this.#rooms;
+    const { machine, log, code } = this.#rooms;
     const luggage = log.outbox?.pack(machine, span) ?? null;
     const exported = encodeTuple([logTimeMs, this.#rooms.proofs(), rooms, log.date?.nowMs ?? null, luggage]);
-    return hooks === null ? exported : encodeTuple([hooks.codeId(), exported]);
+    return code === null ? exported : encodeTuple([code.id(), exported]);
   }
 
   importSpan(_span: Span, bytes: Uint8Array, at: At): void {
-    const { hooks } = this.#rooms;
-    if (hooks === null) return this.#import(bytes, at);
-    const [codeId, exported] = checkHookedExport(decodeTuple(bytes));
-    hooks.requireCodeId(codeId);
+    const { code } = this.#rooms;
+    if (code === null) return this.#import(bytes, at);
+    const [codeId, exported] = checkDeployedExport(decodeTuple(bytes));
+    code.require(codeId);
     this.#import(exported, at);
   }
 

@@ -1,6 +1,7 @@
 import { cbor, checkNull, decodeCbor, encodeCbor, type RequiresEncodable, requireSynchronous } from "@quorate/base";
 import { recordImage, recordRestore, corruptImage } from "../../contract/record-image.ts";
 import type { At, Image, MachineContext, StateMachine, Watcher } from "../../contract/state-machine.ts";
+import { decodeDueMs, encodeDueMs, type TimedState } from "../logic/timed-states.ts";
 import { checkDefinition } from "./check-definition.ts";
 import type {
   NextState,
@@ -14,7 +15,7 @@ import { createCommandCheck, createQueryCheck } from "./message-checks.ts";
 import { checkRoomParameters } from "../legacy/room-passing.ts";
 import { hasSloppyCaller } from "./sloppy-mode.ts";
 import { StateWatches } from "./state-watches.ts";
-import { decodeDueMs, type TimedState, TimedReducer, encodeDueMs } from "./timed-reducer.ts";
+import { TimedReducer } from "./timed-reducer.ts";
 
 /**
  * Makes a replicated state machine from a reducer over an immutable state. You need not write code

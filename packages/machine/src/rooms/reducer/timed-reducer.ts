@@ -1,6 +1,4 @@
 import {
-  checkNullable,
-  checkNumber,
   ignoreRejection,
   ignoreRejectionsIn,
   isResourceFailure,
@@ -11,47 +9,16 @@ import {
 } from "@quorate/base";
 import type { Effect, LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
-import { DATE_BASE_MS, dueMsOfDate, inLogTime, isDate } from "../../system/date/due-dates.ts";
+import { DATE_BASE_MS, dueMsOfDate, isDate } from "../../system/date/due-dates.ts";
 import { BACKLOG_FULL } from "../../system/effects/messages.ts";
 import { findUnreadiness, refuse } from "../../contract/refuse.ts";
 import type { At, MachineContext } from "../../contract/state-machine.ts";
-import { FROZEN_STATES } from "../legacy/frozen-states.ts";
-import {
-  encodeState,
-  type Guard,
-  SEALED_STATES,
-  sealedForm,
-  type StateRules,
-  weighState,
-} from "../state/state-rules.ts";
+import { POSTPONED_MS, type TimedState, TimedStates } from "../logic/timed-states.ts";
+import { type Guard, SEALED_STATES, sealedForm } from "../state/state-rules.ts";
 import { isSloppy } from "./check-definition.ts";
 import type { AnyReducerDefinition, ReducerTimer } from "./definition.ts";
 import { CallRoom } from "./room.ts";
 import { passingRoom } from "../legacy/room-passing.ts";
-
-/** A state, and the log time at which its timer fires. */
-export interface TimedState<State> {
-  readonly state: State;
-  /** Infinity if the timer does not run. See `DATE_BASE_MS` for dates. */
-  readonly dueMs: number;
-  /** Whoever keeps the state must pass these to `send`. */
-  readonly effects?: readonly Effect[];
-}
-
-const checkDueMs = checkNullable(checkNumber(-Number.MAX_VALUE, Number.MAX_VALUE));
-
-/**
- * Converts a due time to the value that an image contains: null for Infinity, otherwise the same
- * number.
- */
-export function encodeDueMs(dueMs: number): number | null {
-  return dueMs === Infinity ? null : dueMs;
-}
-
-/** Returns the due time that `encodeDueMs` converted to `value`. */
-export function decodeDueMs(value: unknown): number {
-  return checkDueMs(value) ?? Infinity;
-}
 
 /** The machines reuse one `At` for all steps, but a reducer may store it in its state. */
 function copyAt(at: At): At {
@@ -65,34 +32,27 @@ const FIRINGS_MAX = new Knob("rooms.firingsMax", 100);
  * which could be a deadline.
  */
 const STALLED_FIRINGS_MIN = 1_000;
-/** A timer that needs the date, or space for its effects, fires again after this time. */
-const POSTPONED_MS = 1_000;
-const TIMER_POSTPONED =
-  "its overdue timer waits for the date, or for space for its effects. Try again later, or see: quorate status";
-
 /**
  * Runs the functions of a reducer for one log. A state that cannot be encoded is refused immediately:
  * otherwise the next checkpoint would fail on every replica.
  */
-export class TimedReducer<State, Command, Result, Query, Answer> {
+export class TimedReducer<State, Command, Result, Query, Answer> extends TimedStates<State> {
   readonly #definition: AnyReducerDefinition<State, Command, Result, Query, Answer>;
-  readonly #log: Pick<MachineContext, "logVersion"> & LogServices;
   readonly #room: CallRoom;
   readonly #functions: Required<
     Pick<AnyReducerDefinition<State, Command, Result, Query, Answer>, "apply" | "sessionEnded" | "query">
   > &
     Pick<ReducerTimer<State>, "fire">;
   /** The guard for the functions that return a state. Others cannot lose a change. */
-  readonly #guardSteps: () => Guard;
+  readonly #stepGuard: Guard;
 
   constructor(
     definition: AnyReducerDefinition<State, Command, Result, Query, Answer>,
     log: Pick<MachineContext, "logVersion"> & LogServices,
-    guardSteps?: () => Guard,
+    stepGuard: Guard = isSloppy(definition) ? "all" : "small",
   ) {
-    const stepGuard = isSloppy(definition) ? "all" : "small";
+    super(log);
     this.#definition = definition;
-    this.#log = log;
     this.#room = new CallRoom(definition, log);
     this.#functions = {
       apply: passingRoom(definition, "apply", log),
@@ -100,11 +60,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
       fire: passingRoom(definition, "fire", log),
       query: passingRoom(definition, "query", log),
     };
-    this.#guardSteps = guardSteps ?? (() => stepGuard);
-  }
-
-  get #rules(): StateRules {
-    return rulesOf(this.#log.logVersion).sealsStates ? SEALED_STATES : FROZEN_STATES;
+    this.#stepGuard = stepGuard;
   }
 
   /** Whether its timer can add jobs. */
@@ -120,30 +76,11 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
 
   /** Returns the state of a new log or key. */
   initialState(): State {
-    return this.#rules.keep(this.#definition.initial);
-  }
-
-  /** Starts the timer of a state that no function of the reducer has returned. */
-  timed(state: State, version: number): TimedState<State> {
-    return this.#withDueTime(state, version);
+    return this.rules.keep(this.#definition.initial);
   }
 
   initial(): TimedState<State> {
-    return this.#withDueTime(this.initialState(), this.#definition.version);
-  }
-
-  /** Converts a due time to log time, if it is a date. */
-  inLogTime(dueMs: number): number {
-    return inLogTime(dueMs, this.#log.date);
-  }
-
-  isDue(dueMs: number, at: At): boolean {
-    return isDate(dueMs) ? dueMs - DATE_BASE_MS <= (this.#log.date?.nowMs ?? -1) : dueMs <= at.logTimeMs;
-  }
-
-  /** Stores the effects of a state that is kept. Returns the function that takes them back, if there are any. */
-  send({ effects }: TimedState<State>, at: At): (() => void) | null {
-    return effects === undefined ? null : this.#log.outbox!.add(effects, at.revision);
+    return this.timed(this.initialState(), this.#definition.version);
   }
 
   /** @param dueMs - the due time that is stored with `state`. */
@@ -154,38 +91,23 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     key: string = "",
     dueMs: number = Infinity,
   ): readonly [TimedState<State>, Result] {
-    if (dueMs <= at.logTimeMs + POSTPONED_MS && dueMs > at.logTimeMs) this.#refuseIfPostponed(state, at);
-    const rules = this.#rules;
+    if (dueMs <= at.logTimeMs + POSTPONED_MS && dueMs > at.logTimeMs) this.refuseIfPostponed(state, at);
+    const rules = this.rules;
     if (rules === SEALED_STATES) requireSynchronous("checkCommand", command);
-    const loan = rules.lend(state, this.#guardSteps());
+    const loan = rules.lend(state, this.#stepGuard);
     const returned = this.#functions.apply(loan.state, command, copyAt(at), this.#room.begin(key, true));
     try {
       loan.check("apply", returned);
       if (rules === SEALED_STATES && !Array.isArray(returned))
         throw new TypeError(`"apply" must return an array of the next state and the result.`);
       const [next, result] = returned;
-      const timed = this.#withEffects(this.#withDueTime(loan.keep(next), at.version));
-      if (timed.effects !== undefined && this.#log.outbox!.isFull(timed.effects, false)) refuse(BACKLOG_FULL);
+      const timed = this.#withEffects(this.timed(loan.keep(next), at.version));
+      if (timed.effects !== undefined && this.log.outbox!.isFull(timed.effects, false)) refuse(BACKLOG_FULL);
       return [timed, result];
     } catch (error) {
       ignoreRejectionsIn(returned);
       throw error;
     }
-  }
-
-  /** Applies a command that stands for the timer. Like `fire`, it is postponed if its effects find no space. */
-  applyFiring(state: State, command: Command, at: At, key: string): readonly [TimedState<State>, Result] {
-    const [next, result] = this.#functions.apply(state, command, copyAt(at), this.#room.begin(key, true));
-    const fired = this.#withEffects(this.#withDueTime(next, at.version));
-    const fits = fired.effects === undefined || !this.#log.outbox!.isFull(fired.effects, true);
-    return [fits ? fired : { state, dueMs: at.logTimeMs + POSTPONED_MS }, result];
-  }
-
-  /** A client must not buy after the end of a sale. Deliveries go on, because the timer may be waiting for them. */
-  #refuseIfPostponed(state: State, at: At): void {
-    const { date, outbox } = this.#log;
-    if ((!date && !outbox) || outbox?.isDelivering === true) return;
-    if (this.isDue(this.#withDueTime(state, at.version).dueMs, at)) refuse(TIMER_POSTPONED);
   }
 
   /**
@@ -197,7 +119,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   fire(state: State, at: At, key: string = ""): TimedState<State> {
     try {
       const fired = this.#fireWhileDue(state, at, key);
-      if (fired.effects === undefined || !this.#log.outbox!.isFull(fired.effects, true)) return fired;
+      if (fired.effects === undefined || !this.log.outbox!.isFull(fired.effects, true)) return fired;
     } catch (error) {
       if (findUnreadiness(error) === null) throw error;
     }
@@ -207,8 +129,8 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   #fireWhileDue(state: State, at: At, key: string): TimedState<State> {
     let current = this.#fireOnce(state, at, key);
     if (!this.isDue(current.dueMs, at)) return current;
-    if (!rulesOf(this.#log.logVersion).repeatsLateTimers) throw this.#stalled(current, at);
-    let reached = this.#withDueTime(state, at.version);
+    if (!rulesOf(this.log.logVersion).repeatsLateTimers) throw this.#stalled(current, at);
+    let reached = this.timed(state, at.version);
     const first = reached;
     let stallsLeft = this.#stallsMax(state);
     for (let firings = 1; this.isDue(current.dueMs, at); firings++) {
@@ -234,7 +156,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   }
 
   sessionEnded(state: State, session: number, at: At, key: string = ""): TimedState<State> {
-    if (!this.handlesSessionEnd(at.version)) return this.#withDueTime(state, at.version);
+    if (!this.handlesSessionEnd(at.version)) return this.timed(state, at.version);
     const end = (lent: State): State =>
       this.#functions.sessionEnded(lent, session, copyAt(at), this.#room.begin(key, true));
     return this.#withEffects(this.#step("sessionEnded", state, at, end));
@@ -242,11 +164,11 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
 
   /** Converts a state from the previous version to `version`. */
   upgrade(state: State, version: number): TimedState<State> {
-    if (this.#definition.upgrade === undefined) return this.#withDueTime(state, version);
+    if (this.#definition.upgrade === undefined) return this.timed(state, version);
     // If `upgrade` throws, all replicas stop. So it gets a copy, which it may change.
-    const next = this.#definition.upgrade(this.#rules.thaw(state), version);
+    const next = this.#definition.upgrade(this.rules.thaw(state), version);
     try {
-      return this.#withDueTime(this.#rules.keep(requireSynchronous("upgrade", next)), version);
+      return this.timed(this.rules.keep(requireSynchronous("upgrade", next)), version);
     } catch (error) {
       ignoreRejectionsIn(next);
       throw error;
@@ -255,7 +177,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
 
   query(state: State, query: Query, key: string = ""): Answer {
     if (this.#definition.query === undefined) return state as unknown as Answer;
-    const loan = this.#rules.lend(state, "small");
+    const loan = this.rules.lend(state, "small");
     const answer = this.#functions.query(loan.state, query, this.#room.begin(key, false));
     try {
       return loan.check("query", answer);
@@ -263,20 +185,6 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
       ignoreRejectionsIn(answer);
       throw error;
     }
-  }
-
-  /** Returns the same bytes on every replica. Use them at once, or copy them. */
-  encode(state: State): Uint8Array {
-    return encodeState(state);
-  }
-
-  decode(bytes: Uint8Array): State {
-    return this.#rules.decode(bytes) as State;
-  }
-
-  /** Returns the rough size of a state in bytes, in constant time from log version 3 on. */
-  weigh(state: State): number {
-    return weighState(state);
   }
 
   #fireOnce(state: State, at: At, key: string, earlier?: readonly Effect[]): TimedState<State> {
@@ -306,20 +214,20 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   }
 
   #step(name: string, state: State, { version }: At, call: (lent: State) => State): TimedState<State> {
-    const loan = this.#rules.lend(state, this.#guardSteps());
+    const loan = this.rules.lend(state, this.#stepGuard);
     const next = call(loan.state);
     try {
-      return this.#withDueTime(loan.keep(loan.check(name, next)), version);
+      return this.timed(loan.keep(loan.check(name, next)), version);
     } catch (error) {
       ignoreRejectionsIn(next);
       throw error;
     }
   }
 
-  #withDueTime(state: State, version: number): TimedState<State> {
+  timed(state: State, version: number): TimedState<State> {
     const { name, timer } = this.#definition;
     if (state === undefined || timer === undefined) return { state, dueMs: Infinity };
-    const loan = this.#rules.lend(state, this.#guardSteps() === "none" ? "none" : "bytes");
+    const loan = this.rules.lend(state, "bytes");
     if (timer.dueDateMs !== undefined) {
       const dateMs = loan.check("dueDateMs", ignoreRejection(timer.dueDateMs(loan.state, { version }))) ?? Infinity;
       if (dateMs !== Infinity && !Number.isFinite(dateMs))

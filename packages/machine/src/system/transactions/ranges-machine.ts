@@ -82,7 +82,7 @@ export function rangesMachine(owned: readonly PositionRange[]): MachineDefinitio
     create: () => new RangesMachine(new RangesState(initial), ATTEMPTS_SINCE),
     restore: (_context, version) => restoreRanges(version, (state) => new RangesMachine(state, version)),
     // `create` and `restore` return no other machine.
-    positionOwner: (machine) => machine as RangesMachine,
+    positionOwner: (machine: RangesMachine) => machine,
   };
 }
 

@@ -1,0 +1,88 @@
+/** What deployed rooms do alike under all versions of the log: they follow the deploy, and answer reads. */
+import { encodeCbor, Knob, QuorateError, REASONS } from "@quorate/base";
+import {
+  CallRoom,
+  type DeployedCode,
+  findRefusal,
+  findUnreadiness,
+  notReady,
+  SEALED_STATES,
+  type Soon,
+} from "@quorate/machine";
+import { type Outcome, type StampedRoom, type UploadedOutcome, withoutStamp } from "../outcomes/outcome.ts";
+import type { AppCode } from "../runtime/contract.ts";
+import { type AppAnswer, type AppCall, type AppQuery, checkQuery } from "./app-messages.ts";
+import { type AppLog, codeOf, findCode } from "./code-machine.ts";
+import { APP_MACHINE } from "./code-messages.ts";
+
+/** Null is a room that is not stored. */
+export type Stored = StampedRoom | null;
+export type AppCommand = AppCall | Outcome | UploadedOutcome;
+
+export const ROOM_NEEDS: { name: string; dates: true; effects: true } = {
+  name: APP_MACHINE,
+  dates: true,
+  effects: true,
+};
+
+/** A timer that throws must not be lost, because the next deploy may correct it. */
+export const TIMER_RETRY_MS: Knob = new Knob("app.timerRetryMs", 60_000);
+
+const PRESENT = encodeCbor({ shown: undefined });
+
+export function isOutcome(command: AppCommand): command is Outcome | UploadedOutcome {
+  return !Array.isArray(command);
+}
+
+export function deployedCode(log: AppLog): DeployedCode<Stored> {
+  return {
+    id: () => codeOf(log).id,
+    require(id) {
+      if (codeOf(log).id < id) notReady(REASONS["deploy-behind"].words);
+    },
+    noteTimer: (dateMs) => findCode(log)?.node?.onTimer(log.group!, dateMs),
+    toExport: withoutStamp,
+  };
+}
+
+export function askRoom(log: AppLog, stored: Stored, given: AppQuery, key: string): Soon<AppAnswer> {
+  const [query, code] = [checkQuery(given), findCode(log)];
+  if (code === undefined || code.id === 0 || code.node === null) return askHere(log, stored, query, key);
+  if (query === null && code.fits(stored, key)) return { value: stored!.state };
+  return code.read(stored, key, query?.[0] ?? "read", encodeCbor(query)).map(answerOf);
+}
+
+export function presentRoom(log: AppLog, stored: Stored, key: string): Soon<unknown> {
+  const code = findCode(log);
+  if (code === undefined || code.id === 0 || code.node === null)
+    return readHere(log, (app) => app.present(stored, key));
+  return code.fits(stored, key) ? stored!.state : code.read(stored, key, "read", PRESENT);
+}
+
+/** Answers without a runner, as in a tool that reads the folder of a node. */
+function askHere(log: AppLog, stored: Stored, query: AppQuery, key: string): AppAnswer {
+  const room = new CallRoom(ROOM_NEEDS, log).begin(key, false);
+  const loan = SEALED_STATES.lend(stored, "small");
+  const answer = answerOf(() => readHere(log, (app) => app.query(loan.state, query?.[0] ?? null, query?.[1], room)));
+  return loan.check("query", answer);
+}
+
+function answerOf(take: () => unknown): AppAnswer {
+  try {
+    return { value: take() };
+  } catch (error) {
+    const refusal = findRefusal(error);
+    if (refusal === null) throw error;
+    return { refusal };
+  }
+}
+
+/** Runs code outside of a step, where only a `QuorateError` is no fault of the machine. */
+function readHere<T>(log: AppLog, work: (app: AppCode) => T): T {
+  try {
+    return codeOf(log).run(work);
+  } catch (error) {
+    const lack = findUnreadiness(error);
+    throw lack === null ? error : new QuorateError("NOT_ACTIVE", "not-applied", lack);
+  }
+}

@@ -1,0 +1,116 @@
+import {
+  type At,
+  BACKLOG_FULL,
+  CallRoom,
+  type DeployedCode,
+  dueMsOfDate,
+  POSTPONED_MS,
+  refuse,
+  type RoomLogic,
+  SEALED_STATES,
+  type Soon,
+  STALE,
+  type TimedState,
+  TimedStates,
+} from "@quorate/machine";
+import { withoutStamp } from "../outcomes/outcome.ts";
+import type { AppAnswer, AppCall, AppQuery } from "./app-messages.ts";
+import { applyOutcome, joinUploaded } from "./apply-outcome.ts";
+import { type AppLog, codeOf, notDeployed, roomsOf } from "./code-machine.ts";
+import {
+  type AppCommand,
+  askRoom,
+  deployedCode,
+  isOutcome,
+  presentRoom,
+  ROOM_NEEDS,
+  type Stored,
+} from "./deployed-rooms.ts";
+
+/** Deployed rooms: the leader has run their code and their timers, and each replica applies the outcomes. */
+export class OutcomeLogic
+  extends TimedStates<Stored>
+  implements RoomLogic<Stored, AppCommand, unknown, AppQuery, AppAnswer>
+{
+  readonly timers: null = null;
+  readonly code: DeployedCode<Stored>;
+  readonly #log: AppLog;
+  readonly #room: CallRoom;
+
+  constructor(log: AppLog) {
+    super(log);
+    this.#log = log;
+    this.code = deployedCode(log);
+    this.#room = new CallRoom(ROOM_NEEDS, log);
+  }
+
+  initialState(): Stored {
+    return null;
+  }
+
+  timed(state: Stored): TimedState<Stored> {
+    const dateMs = state?.timerMs ?? Infinity;
+    if (dateMs === Infinity) return { state, dueMs: Infinity };
+    // An import can bring any value.
+    if (!Number.isFinite(dateMs)) throw new TypeError(`the timer of a room must be a date, not ${String(dateMs)}`);
+    return { state, dueMs: dueMsOfDate(dateMs) };
+  }
+
+  apply(
+    state: Stored,
+    command: AppCommand,
+    at: At,
+    key: string,
+    dueMs: number = Infinity,
+  ): readonly [TimedState<Stored>, unknown] {
+    const isFiring = isOutcome(command) && command.isFiring;
+    if (!isFiring && dueMs > at.logTimeMs && dueMs <= at.logTimeMs + POSTPONED_MS) this.refuseIfPostponed(state, at);
+    if (!isOutcome(command)) return this.#refuseCall(command);
+    const log = this.#log;
+    const outcome = command.kind === "uploaded" ? joinUploaded(command, roomsOf(log)!) : command;
+    const inForce = { deploy: codeOf(log).id, dateMs: log.date?.nowMs ?? null };
+    const [next, result] = applyOutcome(state, outcome, inForce, this.#room.begin(key, true));
+    const timed = this.timed((next === state || isFiring ? next : SEALED_STATES.keep(next)) as Stored);
+    const effects = this.#room.end();
+    if (effects === null) return [timed, result];
+    if (!log.outbox!.isFull(effects, isFiring)) return [{ ...timed, effects }, result];
+    // A timer has no caller to refuse, so it waits for space.
+    return isFiring ? [{ state, dueMs: at.logTimeMs + POSTPONED_MS }, result] : refuse(BACKLOG_FULL);
+  }
+
+  /** A call reaches the log if the leader could not run it. It gets the reason, or is sent again. */
+  #refuseCall([, , deploy]: AppCall): never {
+    this.code.require(deploy);
+    if (this.code.id() === 0) notDeployed();
+    throw STALE;
+  }
+
+  growthOf(command: AppCommand): number {
+    return isOutcome(command) ? command.growth : 0;
+  }
+
+  ask(state: Stored, query: AppQuery, key: string): Soon<AppAnswer> {
+    return askRoom(this.#log, state, query, key);
+  }
+
+  present(state: Stored, key: string): Soon<unknown> {
+    return presentRoom(this.#log, state, key);
+  }
+
+  handlesSessionEnd(): boolean {
+    return false;
+  }
+
+  sessionEnded(state: Stored): TimedState<Stored> {
+    return this.timed(state);
+  }
+
+  /** The runner migrates a room when it next uses it. */
+  upgrade(state: Stored): TimedState<Stored> {
+    return this.timed(state);
+  }
+
+  toImport(state: Stored): Stored {
+    return withoutStamp(state);
+  }
+}
