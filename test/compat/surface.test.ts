@@ -32,7 +32,7 @@ test("no exported name, public type, command or flag of a release is removed or 
 });
 
 test("the declarations mark a leaked internal as deprecated, where users import it", () => {
-  const declarations = readFileSync(join(ROOT, "dist/types/machine/index.d.ts"), "utf8");
+  const declarations = readFileSync(join(ROOT, "dist/types/machine/legacy-exports.d.ts"), "utf8");
   assert.match(declarations, /@deprecated Internal\. \*\/\s*crc32c,/u);
 });
 

@@ -7,7 +7,8 @@ import { parseSync, Visitor } from "oxc-parser";
 const root = new URL("../../", import.meta.url);
 const page = readFileSync(new URL("ARCHITECTURE.md", root), "utf8");
 
-const sectionOf = (what: string): string => new RegExp(`^## Life of a ${what}\\n([\\s\\S]*?)^## `, "m").exec(page)![1]!;
+const sectionOf = (what: string): string =>
+  new RegExp(`^## Life of an? ${what}\\n([\\s\\S]*?)^## `, "m").exec(page)![1]!;
 const stagesOf = (what: string): string[] =>
   sectionOf(what)
     .split(/^\d+\. /m)
@@ -54,7 +55,7 @@ test("the life of a write has eight stages, and one diagram that shows each of t
 
 test("each stage names functions that are in their files, and that call each other as the arrows say", () => {
   const wrong: string[] = [];
-  const stages = ["write", "transaction", "move", "failover"].flatMap(stagesOf);
+  const stages = ["write", "deployed call", "insert", "transaction", "move", "failover"].flatMap(stagesOf);
   for (const [index, functions] of stages.map(functionsOf).entries()) {
     if (functions.length === 0) wrong.push(`stage ${index + 1} names no function`);
     for (const [at, { name, file, callsNext }] of functions.entries()) {

@@ -309,6 +309,22 @@ const islandBans: Readonly<Record<string, (specifier: string) => boolean>> = {
   "net/codec": (specifier) => specifier === "ws" || isNode(specifier),
 };
 
+/** The files that choose between today's code and a `legacy/` folder. */
+const LEGACY_CHOOSERS: Readonly<Record<string, readonly string[]>> = {
+  machine: [
+    "compose/compose.ts",
+    "compose/composite-image.ts",
+    "rooms/keyed/keyed.ts",
+    "rooms/logic/timed-states.ts",
+    "rooms/reducer/from-reducer.ts",
+    "rooms/reducer/room.ts",
+    "rooms/reducer/timed-reducer.ts",
+  ],
+  app: ["machines/app-machine.ts"],
+  kv: ["client/transaction-builder.ts", "client/transaction.ts", "client/watch.ts", "index.ts"],
+  check: ["by-revision.ts", "check.ts", "index.ts"],
+};
+
 function isNode(specifier: string): boolean {
   return specifier.startsWith("node:") || builtinModules.includes(specifier);
 }
@@ -381,6 +397,8 @@ function refusalInside(roomName: string, file: string, specifier: string): strin
   if (!specifier.endsWith(".ts")) return `${specifier} is written without .ts`;
   const target = posix.normalize(posix.join(posix.dirname(file), specifier));
   if (target.startsWith("..")) return `${specifier} leaves the package`;
+  if (target.includes("legacy/") && !file.includes("legacy") && !LEGACY_CHOOSERS[roomName]?.includes(file))
+    return `${target} is for earlier releases, and ${file} does not choose by the version`;
   const from = layerOf(roomName, file);
   const to = layerOf(roomName, target);
   const isEntry = ["index.ts", "internal.ts", "legacy-exports.ts"].includes(file);

@@ -1,4 +1,8 @@
-/** What the other packages of the workspace use. Users cannot import this file. */
+/**
+ * Actors: the state machine that stores them, their worker, and their caller.
+ *
+ * This file is for the other packages of the workspace. Users cannot import this file.
+ */
 export { ActorCaller, type ActorCallerParts, type Send, type WorkerList } from "./caller.ts";
 export {
   actor,

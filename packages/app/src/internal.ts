@@ -1,4 +1,13 @@
-/** What the other packages of the workspace use. Users cannot import this file. */
+/**
+ * Deployed applications.
+ *
+ * - `definitions/`: `room`, `table` and `queue`.
+ * - `runtime/`: the code that each bundle contains.
+ * - `runner/`: runs methods at the leader, and `outcomes/` encodes what they did.
+ * - `machines/`: store the code, and apply the outcomes.
+ *
+ * This file is for the other packages of the workspace. Users cannot import this file.
+ */
 export { type AppChanges, compareApps, EMPTY_MANIFEST, findRisks, type Risk } from "./compare.ts";
 export { type DeferredQueue, queue, type QueueAddOptions, type QueueDefinition } from "./definitions/queue.ts";
 export { addCalls, keyOfRoom, nameRoom, room, splitRoomKey } from "./definitions/room.ts";

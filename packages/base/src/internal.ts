@@ -1,4 +1,4 @@
-/** What the other packages of the workspace use. Users get some of it from `quorate/machine`. */
+/** Errors, checks of arguments, clocks, backoff, codecs, checksums and sorted maps. Users get some of it from `quorate/machine`. */
 export * as argument from "./arguments.ts";
 export { type ArgumentRule, type Signature } from "./arguments.ts";
 export { backoffMs, nextBackoffMs } from "./backoff.ts";

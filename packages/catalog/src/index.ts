@@ -1,3 +1,4 @@
+/** The state machine that records nodes, groups, sites and the root table. Begin with `catalog.ts`. */
 export { catalogMachine, type CatalogQuery, isSameDisk, REMOVED_MAX } from "./catalog.ts";
 export { type CatalogCommand, type CatalogResult, ZONE_LENGTH_MAX } from "./catalog-command.ts";
 export type {

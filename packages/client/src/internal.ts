@@ -1,4 +1,12 @@
-/** What the other packages of the workspace use. Users cannot import this file. */
+/**
+ * The untyped client.
+ *
+ * - `requests/`: when a request is sent again, and when it fails.
+ * - `routing/`: which connection it uses.
+ * - `groups/`: which group has its key.
+ *
+ * This file is for the other packages of the workspace. Users cannot import this file.
+ */
 export * from "./index.ts";
 export { GROUP_MAP_TOPIC, groupMapAnswer } from "./groups/group-map-answer.ts";
 export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";

@@ -1,4 +1,16 @@
-/** What the other packages of the workspace use. Users cannot import this file. */
+/**
+ * Builds a node (`assemble-node.ts`), and does its background work.
+ *
+ * - `runtime/`: the context and the duties that all parts share.
+ * - `health/`: stalled disks and slow leaders.
+ * - `groups/`: creates and opens the keyed groups.
+ * - `standby/`: the arbiter, and failovers.
+ * - `dates/`, `effects/`, `transactions/`, `ranges/`: the drivers of these protocols.
+ * - `deploys/`: runs the calls and timers of deployed rooms.
+ * - `admin/`: what operators' commands do.
+ *
+ * This file is for the other packages of the workspace. Users cannot import this file.
+ */
 export { isPassingRefusal, passingRefusal } from "./admin/passing-refusal.ts";
 export { type AssembledNode, assembleNode } from "./assemble-node.ts";
 export { CatchUp } from "./groups/catch-up.ts";

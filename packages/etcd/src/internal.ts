@@ -1,4 +1,8 @@
-/** What the other packages of the workspace use. Users cannot import this file. */
+/**
+ * etcd's API: `methods.ts` lists the calls, `calls/` turns them into commands of `kv`, and `node/` has gRPC and JSON.
+ *
+ * This file is for the other packages of the workspace. Users cannot import this file.
+ */
 export type { Outlet, Sender } from "./call.ts";
 export { EtcdError, isCompacted, Status } from "./errors.ts";
 export type { Exchange } from "./exchange.ts";

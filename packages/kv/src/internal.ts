@@ -1,4 +1,12 @@
-/** What the other packages of the workspace use. Users cannot import this file. */
+/**
+ * The key-value store.
+ *
+ * - `machine/`, `client/`: the store of the main group, and its typed client.
+ * - `keyspace/`: the same over many groups, with the indexes of tables.
+ * - `etcd/`: the commands and leases behind etcd's API.
+ *
+ * This file is for the other packages of the workspace. Users cannot import this file.
+ */
 export * from "./index.ts";
 export { textOfValue } from "./client/entry.ts";
 export { toKvError } from "./client/errors.ts";

@@ -1,4 +1,16 @@
-/** What the other packages of the workspace use. Users cannot import this file. */
+/**
+ * State machines, and the way of a command through them. The folders are layers, from the bottom:
+ *
+ * - `rows/`: the memtable of keys that may be on disk.
+ * - `contract/`: what a machine must do, and the rules of each log version.
+ * - `session/`: sessions, by which each request is applied once.
+ * - `step/`: applies a batch. It knows no machine by name.
+ * - `system/`: the machines of dates, effects and transactions.
+ * - `rooms/`: reducers, and one state for each key.
+ * - `compose/`: the whole state of a log, its upgrades and its image.
+ *
+ * This file is for the other packages of the workspace. Users cannot import this file.
+ */
 export * from "./index.ts";
 export {
   type Batch,

@@ -1,4 +1,12 @@
-/** What the other packages of the workspace use. Users cannot import this file. */
+/**
+ * Messages and connections.
+ *
+ * - `codec/`: the bytes of all frames.
+ * - `server/`: the port for clients, which passes requests on to leaders.
+ * - `node/`: the sockets of Node.
+ *
+ * This file is for the other packages of the workspace. Users cannot import this file.
+ */
 export * from "./index.ts";
 export { dialInProcess, type DialInProcessOptions } from "./dial-in-process.ts";
 export { probeRead } from "./server/leader-check.ts";

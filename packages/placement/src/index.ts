@@ -1,3 +1,7 @@
+/**
+ * Plans where replicas and leaders are (`plan.ts`, `rules/`), and carries the plan out (`controller/`).
+ * `sites/` and `standby/` spread them over data centres, and `ranges/` plans splits and merges.
+ */
 export {
   CONTROLLER_LOCK,
   type ControllerClient,

@@ -1,3 +1,4 @@
+/** Positions, routing keys, spans, and maps of their owners. */
 export {
   FIRST_KEYED_GROUP,
   initialGroupMap,

@@ -1,4 +1,12 @@
-/** What the other packages of the workspace use. Users cannot import this file. */
+/**
+ * The connection that `connect()` returns (`connect-from.ts`), for Node and browsers.
+ *
+ * - `app/`: the clients of deployed rooms, tables and queues.
+ * - `transactions/`: `atomic` and `transact`.
+ * - `recipes/`, `actors/`, `registers/`: what clients build on keys and locks.
+ *
+ * This file is for the other packages of the workspace. Users cannot import this file.
+ */
 export { clusterNameRule, endpointRule, type Rules } from "./arguments.ts";
 export { type ConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
 export { connectFrom, type Platform } from "./connect-from.ts";

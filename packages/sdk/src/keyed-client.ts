@@ -8,6 +8,7 @@ import {
   type FullKeyedShape,
   type IfReplying,
   KEY_LENGTH_MAX,
+  type KeyedMachineDefinition,
   machineAddress,
   PARTICIPANT,
   type PlannedCommand,
@@ -127,6 +128,14 @@ const WATCH_ALL_ARGUMENTS = {
 
 /** Creates a typed client of the state machines that `definition` defines. */
 export function keyedClient<State, Command, Result, Query, Answer>(
+  client: Pick<Client, "groups">,
+  definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+): KeyedClientOf<State, Command, Result, Query, Answer> {
+  return anyRoomsClient(client, definition);
+}
+
+/** Also takes deployed rooms, whose definition is internal. */
+export function anyRoomsClient<State, Command, Result, Query, Answer>(
   { groups }: Pick<Client, "groups">,
   definition: RoomsDefinition<State, Command, Result, Query, Answer>,
 ): KeyedClientOf<State, Command, Result, Query, Answer> {

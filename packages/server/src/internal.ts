@@ -1,4 +1,12 @@
-/** What the other packages of the workspace use. Users cannot import this file. */
+/**
+ * What a node needs of Node.js (`create-node.ts`).
+ *
+ * - `app/`: the bundler, and the process of a runner.
+ * - `observe/`, `live/`: logs, metrics, and the data of the live page.
+ * - `snapshot/`: backups, restores and salvage.
+ *
+ * This file is for the other packages of the workspace. Users cannot import this file.
+ */
 export { createNode, type QuorateNode } from "./create-node.ts";
 export { CONTROL_URL_VARIABLE } from "./live/live-view.ts";
 export { NODE_LIMITS, type NodeLimits } from "./node-limits.ts";

@@ -11,7 +11,7 @@
  * Invariants:
  * - The state, the replies and the digest depend only on the batches and the agreed skips. They never depend on this
  *   release, on caches, or on when the replica was restored.
- * - The revision and log time never go back.
+ * - Once the log has machines, its revision and log time never go back.
  * - Only `step` changes the replicated state. If it throws, the batch is incomplete, and no further one may be applied.
  */
 import { ignoreRejection, isResourceFailure, namedLimits, type RequestId } from "@quorate/base";
@@ -149,7 +149,6 @@ class ComposedMachine implements Composite {
 
   step(batch: Uint8Array, reply: OnReply, place: BatchPlace = NOWHERE): void {
     const { logTimeMs, commands, activations } = decodeBatch(batch);
-    const revisionBefore = this.revision;
     this.logTimeMs = nextLogTimeMs(this.logTimeMs, logTimeMs);
     if (activations.length === 0 && this.versions.size === 0) {
       this.#oldLog ??= this.#createOldLog(this.#table);
@@ -157,6 +156,7 @@ class ComposedMachine implements Composite {
     }
     const remaining = this.#oldLog?.handOver(this, this.#activeMachines, activations) ?? activations;
     this.#oldLog = null;
+    const revisionBefore = this.revision;
     this.#step.calls.beginBatch(place);
     const { replay } = this.#activeMachines;
     replay.isInherited = place.isInherited === true;

@@ -20,7 +20,7 @@ import {
   type ReadOptions,
   refusedError,
 } from "@quorate/machine";
-import { type KeyedClient, keyedClient, type KeysOptions, type RoomInTransaction } from "../keyed-client.ts";
+import { anyRoomsClient, type KeyedClient, type KeysOptions, type RoomInTransaction } from "../keyed-client.ts";
 import type { RoomEvent, RoomsWatch, WatchAllOptions } from "../rooms-watch.ts";
 import { explainRoomError, inUsersWords, withRoomErrors } from "./room-errors.ts";
 
@@ -66,7 +66,7 @@ const LIST_ARGUMENTS = { options: argument.options({ ...READ_OPTIONS, prefix: ke
 const WATCH_ARGUMENTS = { options: argument.options({ ...CALL_OPTIONS, prefix: keyStart, cursor: keyStart }) };
 
 export function connectRooms(client: Client): AllRooms {
-  return keyedClient(client, appMachine()) as AllRooms;
+  return anyRoomsClient(client, appMachine()) as AllRooms;
 }
 
 export function roomsClient(all: AllRooms, room: AnyRoom): Rooms<unknown, unknown, unknown> {

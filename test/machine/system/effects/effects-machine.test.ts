@@ -88,7 +88,7 @@ test("a job goes to a machine without keys, and counts as applied even if its re
   assert.deepEqual([group.effect(job), group.log.notes().notes], ["done", [[0, "job"]]]);
   const dropped = { error: "TOO_LARGE", revision: 5, logTimeMs: 0 };
   const machine = new EffectsMachine({}, { addJob: () => dropped, onWork() {} });
-  assert.deepEqual([machine.deliver(job, null).error, machine.isDue(job, 0)], ["", false]);
+  assert.deepEqual([machine.deliver(job, null).error, machine.apply(job, { logTimeMs: 0 })], ["", "done"]);
 });
 
 test("a failed effect is listed, waits for its pause, and only then can an operator retry or drop it", () => {
@@ -171,7 +171,7 @@ test("expired notes of skipped deliveries leave the state", () => {
         () => machine.deliver({ group: 2, id, channel: channelOf(["m", "a", "m", "b"]) }, overflow),
         /Maximum call stack/u,
       );
-      machine.noteSkipped(id * 60_000);
+      machine.settleSkipped(null, { position: { logTimeMs: id * 60_000 } });
       assert.equal(machine.isDelivering, false);
     }
     return imageBytes(machine.image());

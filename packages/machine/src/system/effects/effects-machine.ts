@@ -201,11 +201,11 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
 
   route(command: EffectsCommand, request: RequestId, step: Step): Settlement | null {
     if (command.kind !== "deliver" || this.#judge(command, step.position.logTimeMs) !== "due") return null;
-    return this.#deliver(command, (...effect) => applyEffect(step, request, ...effect));
+    return this.deliver(command, (...effect) => applyEffect(step, request, ...effect));
   }
 
   /** If the target refuses or throws, this machine stays as it was. */
-  #deliver(delivery: Delivery, apply: ApplyCommand): Settlement {
+  deliver(delivery: Delivery, apply: ApplyCommand): Settlement {
     const { group, id, channel, bytes, version } = delivery;
     const [, , machine, key] = routeOf(channel);
     this.#delivery = delivery;
