@@ -1,15 +1,18 @@
 /**
  * Runs the calls and timers of deployed rooms for one group, while this node leads it (deploy rules 17 and 18).
  *
- * 1. A job waits at the node's gate for its turn.
- * 2. Once admitted, it is held while it needs the applied state of a room that has outcomes under way, or is on disk.
- * 3. A runner executes it on the state that the outcomes in flight will produce, and its outcome goes to the log.
+ * A job is one request or timer. Execution is optimistic: for each busy room, the leader keeps a guess, which is the
+ * state that the outcomes in flight will produce.
+ *
+ * 1. A job waits for its turn at the gate, the fair queue in front of the node's runners.
+ * 2. If the runner lacks the state of a room, the job is held until the room's outcomes are applied, and its row is in memory.
+ * 3. The job becomes a task, a message to the runner. The runner executes it on the guess, and the outcome goes to the log.
  * 4. If the outcome is stale, or the runner has not answered, the job goes back to the gate.
  *
  * Invariants:
  * - The calls of one session for one room reach a runner in the order of their arrival.
- * - A job is at the gate or held before its task exists, because later tasks rely on the states that earlier ones bring.
- * - Safety depends on nothing here. A wrong guess costs only another run.
+ * - Only jobs wait. A task is never delayed, because later tasks rely on the states that it brings to the runner.
+ * - Safety depends on nothing here. Replicas refuse an outcome from a wrong guess, which costs only another run.
  */
 import {
   type CallAnswer,

@@ -4,12 +4,13 @@
  *
  * 1. Prepare: it sends `reserve` to all participants in parallel. Each stores an intent and votes, or aborts.
  * 2. Decide: it submits `decide` to the coordinator's log, with the coordinator's own parts and the votes or the abort.
- *    Applying that command is the commit point. A transaction within one group needs only this step.
+ *    Applying that command is the commit point.
  * 3. It answers the client without waiting for the participants to learn the decision. `CleanUp` delivers a commit to
  *    them. After an abort, the driver releases their intents itself.
  *
  * Invariants:
- * - An attempt commits only with the vote of every participant. A silent one aborts it, but may still get an intent.
+ * - An attempt commits only with the vote of every participant. If a participant does not answer, the attempt aborts,
+ *   although that participant may still store an intent.
  * - `decide` carries the client's request id, even for an abort. So at most one attempt of a call commits, and a
  *   retried call gets the stored result (rule 32).
  * - The driver releases intents only if its `decide` can never commit. A timeout does not prove that (rule 33).

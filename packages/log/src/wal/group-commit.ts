@@ -3,7 +3,8 @@
  *
  * 1. `append`: it waits for the end of the turn, or for the unit that is being written.
  * 2. `#fillNextUnit`: it is encoded into the next unit, while the disk still writes the last one.
- * 3. `#writeUnit`: the unit gets a witness if one is due, and is written in one operation, which ends when it is durable.
+ * 3. `#writeUnit`: the unit is written in one operation, which ends when it is durable. Some units also carry a
+ *    witness, by which recovery can tell what a damaged block has held.
  * 4. `#committed`: the index stores the positions of the records, the next unit starts, and then the callers of
  *    `append` are notified.
  *
@@ -13,7 +14,8 @@
  * Invariants, by which recovery tells a torn write from corruption (torn-or-corrupt.ts):
  * - A unit is written only when the one before it is durable. So a later unit proves that the earlier one was synced.
  * - A unit takes whole sectors of one segment. So no write touches a sector that was synced.
- * - The log moves on only to a later segment, and only if the next unit does not fit in the current one.
+ * - The log moves on only to a later segment, and only if the next unit does not fit in the current one. To leave
+ *   a segment early, `leaveCurrent` fills it with a seal.
  */
 import type { Clock, QuorateError } from "@quorate/base";
 import { must } from "@quorate/paxos";

@@ -4,15 +4,16 @@
  *
  * A batch is applied in this order:
  * 1. Log time advances to the stamp of the batch.
- * 2. Activations add machines, upgrade them, or begin a timeline (`activations.ts`).
+ * 2. Activations add machines, upgrade them, or record a failover (`activations.ts`).
  * 3. Whatever is due expires (`step/clock-step.ts`).
  * 4. Each command passes its session (`step/requests.ts`), and then reaches its machine (`step/apply-command.ts`).
  *
  * Invariants:
- * - The state, the replies and the digest depend only on the batches and the agreed skips. They never depend on this
- *   release, on caches, or on when the replica was restored.
+ * - The state, the replies and the digest depend only on the batches and on the failed calls that the replicas have
+ *   agreed to skip. They never depend on this release, on caches, or on when the replica was restored.
  * - Once the log has machines, its revision and log time never go back.
- * - Only `step` changes the replicated state. If it throws, the batch is incomplete, and no further one may be applied.
+ * - Only batches change the replicated state. If `step` throws, no further batch may be applied until this one is
+ *   resumed (`step/apply-batch.ts`).
  */
 import { ignoreRejection, isResourceFailure, namedLimits, type RequestId } from "@quorate/base";
 import { ActiveMachines } from "../step/active-machines.ts";

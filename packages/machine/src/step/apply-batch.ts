@@ -11,7 +11,7 @@
  *
  * Invariants:
  * - A resumed batch ends in the same state and digest as one that had the skip from its start.
- * - Each command gets one reply, in order. None is sent while a failure is postponed, or a row could not be read.
+ * - Each command gets one reply, in order. None is sent while a failure is postponed, or while a row is unreadable.
  */
 import type { RequestId } from "@quorate/base";
 import type { BatchCommand } from "../contract/batch.ts";

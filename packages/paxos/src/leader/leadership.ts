@@ -11,7 +11,7 @@
  *
  * Invariants (the rules are in docs/internals/protocol-paxos.md):
  * - The ballot belongs to this node, exceeds all that it has promised before, and is never resumed (rule 3).
- * - A slot is proposed only if promises of a quorum of the membership in force cover it (rules 7 and 11).
+ * - Before the leader proposes a slot, it has the promises of a quorum of that slot's members (rules 7 and 11).
  * - The leader counts a slot as chosen only with durable votes of an accept quorum in exactly this ballot (rule 16).
  * - Nothing is proposed while a membership change is in flight (rule 10).
  * - An open leader learns no slot from another node: it has counted every slot since it opened (rule 8).

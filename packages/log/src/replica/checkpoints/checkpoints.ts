@@ -2,15 +2,15 @@
  * Saves the state of a replica in checkpoints, and replaces it by snapshots from peers.
  *
  * 1. A checkpoint becomes due by a limit of the group or by a request, and waits in the node's queue.
- * 2. A turn captures the state, unless a backup has frozen one. The replica keeps applying entries.
- * 3. The store writes the capture. Once that is durable, the log is trimmed.
- * 4. The next turn tells the engine. After a failure, it schedules a retry.
+ * 2. The replica freezes its state, or reuses the state that a backup has frozen. It keeps applying entries.
+ * 3. The store writes that capture. Once that is durable, the log is trimmed.
+ * 4. In its next turn, the replica tells the engine. After a failure, it schedules a retry.
  *
- * A snapshot from a peer is already durable when it arrives. It is read into a new state, which a turn then installs.
+ * A peer's snapshot is first stored by the transfer. This class reads it into a new state, and installs that.
  *
  * Invariants:
- * - One operation runs at a time: a checkpoint, a mend or an installation (`TRANSITIONS`).
- * - A state that is torn or may be wrong is never captured.
+ * - One operation runs at a time: a checkpoint, the repair of a damaged file (a mend), or an installation (`TRANSITIONS`).
+ * - A state that has only a part of an entry, or may be wrong, is never captured.
  * - The log keeps every entry above the newest durable snapshot (asserted in `LogRetention`).
  * - An installation never takes the state back to an earlier slot (asserted in `Applier`).
  */

@@ -5,9 +5,10 @@
  * 2. The remedy depends on the obstacle:
  *    - A step has failed: take the snapshot of a peer that has applied it, or skip it once all members agree.
  *    - The state differs from that of the majority: take the snapshot of a peer whose state an audit has confirmed.
- *    - Rows are damaged: take the snapshot of any intact peer. Without one, mend the files and replay the log.
- *    - Descriptors or memory were short: rebuild the state from the own files and log.
+ *    - Rows are damaged: take the snapshot of an intact peer that is ahead. Without one, mend the files and replay the log.
+ *    - File descriptors or memory were short: rebuild the state from its own files and log.
  * 3. Meanwhile the replica halts: it refuses requests with the reason, and steps down if a peer can serve.
+ *    It does not halt while it only waits for a read from disk, or for a confirmation that it may run the entry.
  * 4. The wait ends when the obstacle is gone, or the replica has reached a later slot.
  *
  * Invariants:

@@ -6,7 +6,7 @@
  * 1. `advanceFor` catches up on what is overdue there: first the ends of sessions, then the timer.
  * 2. `apply` reads the state, and converts it if it is of an older version. A room that is not stored has the initial one.
  * 3. The logic returns the next state, its due time and its effects.
- * 4. The machine stores them, and wakes the watches. `undo` can take all of that back until the next command.
+ * 4. The machine stores them, and wakes the watches. `undo` can take this step back until the next command.
  *
  * A command with the empty key concerns the machine itself, such as an import. Transactions and moves use `RoomShards`.
  *
@@ -14,7 +14,7 @@
  * - A command that throws has changed nothing. A timer that throws in one room does not hold up the other rooms.
  * - No timer, and no end of a session, changes the state of a room that a transaction or a move has reserved.
  * - No stored state is of a newer version than the one in force.
- * - A room is stored only once a command has changed its initial state.
+ * - A room is stored only once it is imported, or a command has changed its initial state.
  */
 import { cbor, checkBytes, checkList, checkTuple, isResourceFailure, sameBytes } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";

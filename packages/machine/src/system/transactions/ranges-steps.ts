@@ -1,5 +1,6 @@
 /**
  * Applies one group's part of a two-phase commit, for a transaction or for the move of a slice of keys.
+ * These are the kinds of its commands:
  *
  * 1. `reserve` runs the parts at a participant, and stores their changes in an intent, which locks their keys.
  *    `reserve-slice` locks the keys that are to move.
@@ -8,8 +9,8 @@
  * 3. `resolve` applies or drops an intent. A participant that has not heard the outcome gets it by `inquire`.
  * 4. `forget` deletes the outcome once all participants have resolved.
  *
- * `apply` is the whole of a transaction that has only one group. `pause` and `resume` enclose a backup, and `close` and
- * `repair` the recovery from lost log entries.
+ * A transaction within one group is a single command of the kind `apply`. A backup begins with `pause` and ends with
+ * `resume`. The recovery from lost log entries begins with `close` and ends with `repair`.
  *
  * Invariants:
  * - Aborts are presumed, not stored. So once `inquire` has found no outcome, that attempt never commits (rule 35).
