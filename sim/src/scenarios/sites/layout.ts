@@ -22,12 +22,24 @@ const SIZES = [
   [2, 2, 2, 1],
 ];
 
-export function drawLayout(random: Random): Layout {
-  const sizes = random.pick(SIZES);
+/** The runs take turns with these, so that a short campaign has five replicas, and a site whose loss stops a group. */
+const KINDS: readonly { readonly sizes: typeof SIZES; readonly replicas?: number }[] = [
+  { sizes: SIZES },
+  { sizes: SIZES.filter(fitsFive), replicas: 5 },
+  { sizes: SIZES },
+  { sizes: SIZES.filter(({ length }) => length === 2) },
+];
+
+function fitsFive(sizes: readonly number[]): boolean {
+  return sizes.reduce((sum, size) => sum + Math.min(2, size), 0) >= 5;
+}
+
+export function drawLayout(turn: number, random: Random): Layout {
+  const kind = KINDS[turn % KINDS.length]!;
+  const sizes = random.pick(kind.sizes);
   const names = NAMES.slice(0, sizes.length);
   const sites = names.flatMap((name, index) => Array.from({ length: sizes[index]! }, () => name));
-  const fitsFive = sizes.reduce((sum, size) => sum + Math.min(2, size), 0) >= 5;
-  const replicas = random.pick(fitsFive ? [0, 3, 5, 5] : [0, 3, 3]);
+  const replicas = kind.replicas ?? random.pick(fitsFive(sizes) ? [0, 3, 5, 5] : [0, 3, 3]);
   const leaders = random.pick([[], [random.pick(names)], random.some(names)]);
   return {
     sites,

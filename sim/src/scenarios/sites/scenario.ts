@@ -59,7 +59,7 @@ class SiteWorld {
   readonly #keys = new Map<number, string>();
 
   constructor(run: ScenarioRun, mix: Mix) {
-    const layout = drawLayout(run.random("layout"));
+    const layout = drawLayout(run.plan.turn, run.random("layout"));
     this.#run = run;
     this.layout = layout;
     this.cluster = run.createCluster({

@@ -66,6 +66,9 @@ const fatal: Story = (random) => ({
   isFatal: true,
 });
 
+/** The only node with the last entries dies once the failover has opened with them. */
+const secondLoss: Story = (random) => ({ prelude: "uneven", crashStep: random.pick(["open", "all open"] as const) });
+
 const automatic: Story = (random) => ({ mode: random.pick(SYNCHRONOUS), hasArbiter: true, isAutomatic: true });
 
 /** Each story fixes what a rare order of events needs. The rest of the plan is random. */
@@ -89,10 +92,15 @@ const STORIES: readonly Story[] = [
   () => ({ ...DISTURBED, mode: "protection", prelude: "faults" }),
   (random) => ({ ...fatal(random), ...automatic(random), prelude: random.pick(["none", "straggler"] as const) }),
   (random) => ({ ...fatal(random), mode: "protection", isAutomatic: false }),
-  (random) => ({ ...fatal(random), ...UNEVEN, prelude: random.pick(["none", "uneven"] as const) }),
+  (random) => ({
+    ...fatal(random),
+    ...UNEVEN,
+    prelude: random.pick(["none", "uneven"] as const),
+    ...random.pick([{}, secondLoss(random)]),
+  }),
 ];
 
-/** Consecutive runs take the stories in turn, so that a short campaign has all of them. */
+/** Consecutive runs take the stories and the crash steps in turn, so that a short campaign has all of them. */
 export function drawPlan(turn: number, random: Random): Plan {
   const drawn = {
     mode: random.pick(STANDBY_MODES),
@@ -106,7 +114,7 @@ export function drawPlan(turn: number, random: Random): Plan {
     isHalfway: random.fraction() < 0.3,
     climax: random.pick(["death", "cut-off"] as const),
     losesTarget: random.fraction() < 0.4,
-    crashStep: random.fraction() < 0.7 ? random.pick(STEPS) : null,
+    crashStep: random.fraction() < 0.7 ? STEPS[turn % STEPS.length]! : null,
     isFatal: false,
     isDisturbed: false,
   } as const;

@@ -193,7 +193,7 @@ class StandbyRun {
     const [run, sites] = [this.#run, this.#sites];
     const { east, west, arbiter } = sites;
     const { world } = run;
-    const isBetweenSites = this.#random.fraction() < 0.6;
+    const isBetweenSites = run.plan.turn % 2 === 0;
     const loseArbiter = (lose: "losePower" | "wipe") => (): (() => void) => {
       arbiter[0]![lose]();
       return () => run.spawn(arbiter[0]!.start());
