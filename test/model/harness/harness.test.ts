@@ -79,6 +79,13 @@ test("a soak lists each failure, and each condition that has held in none of its
   assert.deepEqual(tally.describe().slice(0, 3), ["a: 5 programs", "      1  rain", "      2  snow"]);
 });
 
+test("of the models that lack a condition, the one with the fewest programs gets the next turn", () => {
+  const tally = new Tally();
+  tally.add("a.ts", { name: "a", programs: 40, conditions: { rain: 0 }, failures: [] });
+  tally.add("b.ts", { name: "b", programs: 1, conditions: { snow: 0 }, failures: [] });
+  assert.deepEqual(tally.filesInDebt, ["b.ts", "a.ts"]);
+});
+
 test("the slow tests have the long run of each model", () => {
   const models = testFilesNamed("model").filter((file) => basename(dirname(file)) === "model");
   const imported = testFilesNamed("model/long").flatMap((file) =>

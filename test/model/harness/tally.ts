@@ -34,9 +34,13 @@ export class Tally {
     this.#failures.push(`FAILED: ${command}\n  ${why}`);
   }
 
-  /** The files that have a condition which has not held. */
+  /**
+   * The files that have a condition which has not held. Those with the fewest programs come first, because the last turn
+   * of a round gets only the time that the others have left.
+   */
   get filesInDebt(): string[] {
     const totals = [...this.#totals.values()].filter(({ conditions }) => Object.values(conditions).includes(0));
+    totals.sort((one, other) => one.programs - other.programs);
     return [...new Set(totals.map(({ file }) => file))];
   }
 
