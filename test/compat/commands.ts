@@ -9,9 +9,11 @@ import { join } from "node:path";
 import * as app from "@quorate/app";
 import * as catalogPackage from "@quorate/catalog";
 import * as kvPackage from "@quorate/kv";
+import { encodeEntry } from "@quorate/kv";
 import * as lockPackage from "@quorate/lock";
 import * as machinePackage from "@quorate/machine";
 import type { MachineDefinition, Shape } from "@quorate/machine";
+import { tenantPrefix } from "@quorate/ranges";
 import { ROOT } from "./releases.ts";
 
 export const PINNED: string = join(ROOT, "test/compat/commands.txt");
@@ -258,6 +260,13 @@ export const SAMPLES: Readonly<Record<string, Samples>> = {
   keyspace: {
     ...kv,
     record: { kind: "record", key, action: "put", value: bytes, keyField: "id", migration: "", unique: [] },
+    appendEntries: {
+      kind: "appendEntries",
+      prefix: tenantPrefix("log.a", ""),
+      known: 0,
+      entries: [encodeEntry("", bytes)],
+    },
+    unwatched: { kind: "unwatched", readAt: 0, operation: { ...kv["put"], key: `${tenantPrefix("log.a", "")}a` } },
   },
   lock,
   catalog,

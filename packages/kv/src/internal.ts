@@ -2,7 +2,7 @@
  * The key-value store.
  *
  * - `machine/`, `client/`: the store of the main group, and its typed client.
- * - `keyspace/`: the same over many groups, with the indexes of tables.
+ * - `keyspace/`: the same over many groups, with the indexes of tables and the commands of logs.
  * - `etcd/`: the commands and leases behind etcd's API.
  *
  * This file is for the other packages of the workspace. Users cannot import this file.
@@ -35,3 +35,15 @@ export * from "./keyspace/tables/layout.ts";
 export type { RecordCommand } from "./keyspace/tables/record-command.ts";
 export { RecordSender } from "./keyspace/tables/record-sender.ts";
 export { describeDuplicate, namePlace, showKey } from "./keyspace/tables/words.ts";
+export {
+  decodeEntry,
+  encodeEntry,
+  ENTRIES_END,
+  entryKey,
+  indexOfEntryKey,
+  LOG_KEYSPACES,
+  withLink,
+} from "./keyspace/logs/entry-format.ts";
+export { APPENDED_ENTRIES_MAX, spanOfAppend } from "./keyspace/logs/log-commands.ts";
+export { LogSender } from "./keyspace/logs/log-sender.ts";
+export { KEYSPACE_NAME_LENGTH_MAX } from "./keyspace/routing.ts";

@@ -88,6 +88,8 @@ export interface LogRanges extends OwnedRanges {
   readonly isPlain: boolean;
   /** Whether the leader has something to clean up. */
   readonly hasUnfinished: boolean;
+  /** A read of a lower revision may have seen what a restore or a failover has lost (rule 37). */
+  readonly readsFrom: number;
   /** The backups for which the group stands still. */
   readonly pauses: ReadonlyMap<string, number>;
   /** Whether the state depends on that of other groups, so that a backup needs a pause (rule 43). */

@@ -7,6 +7,7 @@ import {
   namesCodecs,
   parseRoutingKey,
   prefixSpan,
+  spanOfAppend,
   TABLE_KEYSPACES,
   tenantSpanOf,
 } from "@quorate/kv";
@@ -19,6 +20,7 @@ const POSITION_LENGTH = 5;
 
 /** Returns the permissions that a command to the keyspaces requires, alone or as a part of a transaction. */
 export function keyspaceCommandPermissions(command: KeyspaceShape["command"]): readonly Permission[] {
+  if (command.kind === "appendEntries") return keyspaceSpanPermissions("write", spanOfAppend(command));
   return inKeyspaces(kvCommandPermissions(asKvCommand(command)));
 }
 

@@ -344,7 +344,7 @@ class KeyspaceClient implements Methods {
 }
 
 /** Throws `error`, unless it is `MEMORY_FULL`, which a delete gets only if it would read too much from disk (rule 55). */
-function findSmallerLimit(error: unknown, limit: number): number {
+export function findSmallerLimit(error: unknown, limit: number): number {
   if (!(error instanceof QuorateError) || error.code !== "MEMORY_FULL" || error.outcome !== "not-applied") throw error;
   if (limit === 1) throw error;
   // Half would often be just below the bound, and the history holds the deleted values too.

@@ -5,6 +5,7 @@ import {
   DueTable,
   type Forward,
   type Image,
+  type LogServices,
   type MachineContext,
   type MachineDefinition,
   type Measured,
@@ -29,6 +30,7 @@ import { Step } from "../../machine/step.ts";
 import { Store } from "../../machine/store.ts";
 import { applyOperation } from "../../machine/transaction.ts";
 import { Watches } from "../../machine/watch.ts";
+import { type AppendEntries, planAppend, type Unwatched } from "../logs/log-commands.ts";
 import { KEYSPACE_MACHINE, tenantSpanOf } from "../routing.ts";
 import { TableKeeper } from "../tables/table-keeper.ts";
 import {
@@ -100,7 +102,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   readonly #store: Store;
   readonly #history: History;
   readonly #limits: KeyspaceLimits;
-  readonly #context: MachineContext;
+  readonly #context: MachineContext & LogServices;
   readonly #step: Step;
   readonly #watches: Watches;
   readonly #kv: KvMachine;
@@ -128,6 +130,8 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   }
 
   apply(command: KeyspaceShape["command"], at: At): Result {
+    if (command.kind === "appendEntries") return this.#append(command, at);
+    if (command.kind === "unwatched") return this.#applyUnwatched(command, at);
     const result = this.#kv.apply(
       command.kind === "record" ? this.#tables.plan(command) : command,
       at,
@@ -139,6 +143,30 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     return result;
   }
 
+  #append(command: AppendEntries, at: At): Result {
+    const { puts, end } = planAppend(this.#store, command);
+    const result = this.#kv.apply(puts, at);
+    if (result.kind === "refused") refuse(toReason(result));
+    this.#watches.keepCursorsFresh();
+    return { kind: "increment", value: end };
+  }
+
+  /** Like a move, this changes the store, but not the history. */
+  #applyUnwatched({ operation, readAt }: Unwatched, at: At): Result {
+    if (readAt > 0 && readAt < (this.#context.ranges?.readsFrom ?? 0)) refuse("the group was restored meanwhile");
+    const step = this.#step;
+    step.begin(at);
+    try {
+      const result = applyOperation(step, operation, 0);
+      if (result.kind === "refused") return result;
+      for (const state of step.end()) state.before = null;
+      this.#history.recordImport(at.revision);
+      return result;
+    } finally {
+      step.rollBack();
+    }
+  }
+
   readonly #keepIndexes = (at: At): void => {
     const { accesses, refusal } = this.#tables.keepIndexes();
     if (accesses.length > 0) this.#context.ranges?.requireAdmitted(KEYSPACE_MACHINE, accesses, at);
@@ -146,11 +174,12 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   };
 
   needsMemory(command: KeyspaceShape["command"]): boolean {
+    if (command.kind === "appendEntries") return true;
     return (command.kind === "record" && command.action === "update") || this.#kv.needsMemory(asKvCommand(command));
   }
 
   freesSpace(command: KeyspaceShape["command"]): boolean {
-    return this.#kv.freesSpace(asKvCommand(command));
+    return command.kind !== "appendEntries" && this.#kv.freesSpace(asKvCommand(command));
   }
 
   history(): StateHistory<Command> {
@@ -221,6 +250,8 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
         apply: (command) => {
           if (command.kind === "compact") return refuse("a transaction cannot compact the history");
           if (command.kind === "record") return refuse("a transaction writes a record by its key");
+          if (command.kind === "appendEntries" || command.kind === "unwatched")
+            return refuse("a transaction writes an entry by its key");
           const result = applyOperation(step, command, 0);
           return result.kind === "refused" ? refuse(toReason(result)) : result;
         },

@@ -26,6 +26,14 @@ import {
   type TransactionOperation,
   type WatchRequest,
 } from "../../machine/command.ts";
+import {
+  APPENDED_ENTRIES_MAX,
+  type AppendEntries,
+  checkAppend,
+  checkUnwatched,
+  readOfAppend,
+  type Unwatched,
+} from "../logs/log-commands.ts";
 import { type RecordCommand, toOperation } from "../tables/record-command.ts";
 
 /** Reads the keys from `from` up to `end`, as far as the group serves them. So a scan goes on while keys move. */
@@ -73,8 +81,10 @@ export interface MovedEvent {
   readonly importRevision: number;
 }
 
+type OwnCommand = RecordCommand | AppendEntries | Unwatched;
+
 export interface KeyspaceShape {
-  command: Command | RecordCommand;
+  command: Command | OwnCommand;
   result: Result;
   query: Exclude<Query, { readonly kind: "status" }> | PageQuery | TenantsQuery;
   answer: Answer | PageAnswer | TenantsAnswer;
@@ -109,7 +119,7 @@ function checkedCodec<All, Supported extends All>(
   return messageCodec<Supported>({ encode, decode: (item) => check(decode(item)) });
 }
 
-export const keyspaceCommands: VersionedField<RecordCommand, "log"> = commandUnion<RecordCommand, "log">({
+export const keyspaceCommands: VersionedField<OwnCommand, "log"> = commandUnion<OwnCommand, "log">({
   record: {
     number: OWN_KIND,
     since: { log: 6 },
@@ -120,6 +130,27 @@ export const keyspaceCommands: VersionedField<RecordCommand, "log"> = commandUni
       keyField: text,
       migration: text,
       unique: checkList(checkList(text, 4), 1_000),
+    },
+  },
+  appendEntries: {
+    number: OWN_KIND + 1,
+    since: { log: 7 },
+    fields: {
+      prefix: text,
+      known: count,
+      entries: checkList(checkBytes(Number.MAX_SAFE_INTEGER), APPENDED_ENTRIES_MAX),
+    },
+  },
+  unwatched: {
+    number: OWN_KIND + 2,
+    since: { log: 7 },
+    // `checkUnwatched` refuses the other kinds.
+    fields: {
+      readAt: count,
+      operation: {
+        encode: kvFields.command.encode,
+        decode: (item) => kvFields.command.decode(item) as Unwatched["operation"],
+      },
     },
   },
 });
@@ -137,7 +168,10 @@ const moved = unionField<MovedEvent>({
 
 /** Decoding also refuses what needs a single log, or a session. */
 export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<KeyspaceShape[K]> } = {
-  command: checkedCodec(extended(kvFields.command, ["record"], keyspaceCommands), checkCommand),
+  command: checkedCodec(
+    extended(kvFields.command, ["record", "appendEntries", "unwatched"], keyspaceCommands),
+    checkCommand,
+  ),
   result: kvCodecs.result,
   query: checkedCodec(extended(kvFields.query, ["page", "tenants"], ownQueries), checkQuery),
   answer: messageCodec(extended(kvFields.answer, ["page", "tenants"], ownAnswers)),
@@ -147,14 +181,18 @@ export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<Keyspa
 
 /** Returns the first version of the log in which keyspaces take `command`. */
 export function logVersionFor(command: KeyspaceShape["command"]): number {
-  return command.kind === "record"
+  return command.kind === "record" || command.kind === "appendEntries" || command.kind === "unwatched"
     ? keyspaceCommands.versionOf(command, "log")
     : kvCommands.versionOf(command, "keyspaceLog");
 }
 
 function checkCommand(command: KeyspaceShape["command"]): KeyspaceShape["command"] {
   if (command.kind === "compact") return command;
-  if (command.kind !== "transaction") checkOperation(command.kind === "record" ? toOperation(command) : command);
+  if (command.kind === "appendEntries") checkAppend(command);
+  else if (command.kind === "unwatched") {
+    checkUnwatched(command);
+    checkOperation(command.operation);
+  } else if (command.kind !== "transaction") checkOperation(command.kind === "record" ? toOperation(command) : command);
   else {
     command.when.forEach(checkCondition);
     command.operations.forEach(checkOperation);
@@ -163,8 +201,10 @@ function checkCommand(command: KeyspaceShape["command"]): KeyspaceShape["command
   return command;
 }
 
-/** Returns a command of the key-value store that names the same keys. */
+/** Returns a command of the key-value store that names the same keys. For an append, it is only a read. */
 export function asKvCommand(command: KeyspaceShape["command"]): Command {
+  if (command.kind === "appendEntries") return readOfAppend(command);
+  if (command.kind === "unwatched") return command.operation;
   return command.kind === "record" ? toOperation(command) : command;
 }
 

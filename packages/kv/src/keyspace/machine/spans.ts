@@ -1,6 +1,7 @@
 import type { Access } from "@quorate/machine";
 import { type Span, spanOfKey } from "@quorate/ranges";
 import type { KeyRange } from "../../machine/command.ts";
+import { spanOfAppend } from "../logs/log-commands.ts";
 import { spanOfRange } from "../routing.ts";
 import type { KeyspaceShape } from "./messages.ts";
 
@@ -14,6 +15,10 @@ export function spansOfCommand(command: KeyspaceShape["command"]): readonly Acce
       ];
     case "compact":
       return [];
+    case "appendEntries":
+      return [{ span: spanOfAppend(command), writes: true }];
+    case "unwatched":
+      return spansOfCommand(command.operation);
     case "delete":
     case "range":
       return accessTo(command.range, command.kind === "delete");

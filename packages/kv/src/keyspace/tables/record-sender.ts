@@ -1,15 +1,13 @@
 import { QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import { covers } from "@quorate/ranges";
+import { hasCode, isUnknownCommand, UPGRADE_PAUSE_MS } from "../client/older-nodes.ts";
 import type { KeyspaceRouter } from "../client/router.ts";
 import { keyspaceCodecs } from "../machine/messages.ts";
 import { KEYSPACE_MACHINE, spanOfTenant } from "../routing.ts";
 import { NO_VALUE } from "../../machine/key-state.ts";
 import { LAYOUT_KEY } from "./layout.ts";
 import type { RecordCommand } from "./record-command.ts";
-
-/** After a group has not understood the command, it is not tried for this long. */
-const UPGRADE_PAUSE_MS = 5_000;
 
 /** Sends the commands that write one record. Each `prefix` is that of the routing keys of a tenant. */
 export class RecordSender {
@@ -51,15 +49,4 @@ export class RecordSender {
     }
     return true;
   }
-}
-
-/** A node with tokens takes a command that it cannot decode for that of an administrator. */
-function isUnknownCommand(error: unknown): boolean {
-  return (
-    hasCode(error, "BAD_COMMAND") || (hasCode(error, "DENIED") && (error as QuorateError).reason === "needs-admin")
-  );
-}
-
-function hasCode(error: unknown, ...codes: readonly QuorateError["code"][]): boolean {
-  return error instanceof QuorateError && error.outcome === "not-applied" && codes.includes(error.code);
 }
