@@ -7,8 +7,8 @@ const IN_DOUBT: readonly Outcome[] = ["not-applied", "unknown"];
 /** The outcomes with which a call can fail. Null stands for a code that reports the state of a node. */
 export const OUTCOMES: { readonly [C in Code]: readonly Outcome[] | null } = {
   DEADLINE: [...IN_DOUBT, "applied"],
-  ABORTED: IN_DOUBT,
-  CLOSED: IN_DOUBT,
+  ABORTED: [...IN_DOUBT, "applied"],
+  CLOSED: [...IN_DOUBT, "applied"],
   SESSION_ENDED: IN_DOUBT,
   RELEASED: ["unknown"],
   NO_REPLICA: REFUSED,
@@ -31,6 +31,10 @@ export const OUTCOMES: { readonly [C in Code]: readonly Outcome[] | null } = {
   NO_QUORUM: IN_DOUBT,
   NO_WORKER: IN_DOUBT,
   ACTOR_FAILED: IN_DOUBT,
+  TRIMMED: ["not-applied", "applied"],
+  LOG_CHANGED: IN_DOUBT,
+  HALTED: ["not-applied", "applied"],
+  RESULT_LOST: ["applied"],
   LOCK_LOST: REFUSED,
   FENCED: REFUSED,
   BAD_OPTION: REFUSED,

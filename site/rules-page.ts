@@ -11,6 +11,7 @@ const PROTOCOLS = [
   { prefix: "standby rule", topic: "standby", page: "protocol-standby.md", anchor: "falling-back" },
   { prefix: "deploy rule", topic: "applications", page: "protocol-applications.md", anchor: "deploy-rules" },
   { prefix: "table rule", topic: "tables", page: "protocol-tables.md", anchor: "table-rules" },
+  { prefix: "log rule", topic: "logs and stores", page: "protocol-logs.md", anchor: "log-rules" },
   { prefix: "actor rule", topic: "actors", page: "protocol-actors.md", anchor: "actor-rules" },
 ] as const;
 

@@ -34,6 +34,11 @@ export type Code =
   | "NO_QUORUM"
   | "NO_WORKER"
   | "ACTOR_FAILED"
+  // Logs and stores.
+  | "TRIMMED"
+  | "LOG_CHANGED"
+  | "HALTED"
+  | "RESULT_LOST"
   // Locks: stop the work that the lock protects.
   | "LOCK_LOST"
   | "FENCED"
@@ -219,6 +224,19 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   ACTOR_FAILED: [
     "A function of the actor threw, took too long, or returned something that cannot be stored.",
     "Read the message. Correct the call or the actor.",
+  ],
+  TRIMMED: ["The log no longer has the entries that were asked for.", "Read from detail.first on, or trim later."],
+  LOG_CHANGED: [
+    "The log has lost an entry that the reader has seen, through a restore, a failover or a write to its keyspace.",
+    "Rescue what you need from the data that was built from the log. Then delete that data, and read the log anew.",
+  ],
+  HALTED: [
+    "The store of this replica has thrown. The other replicas go on.",
+    "Remove the cause, and call replicate again. If the outcome is applied, do not repeat the call.",
+  ],
+  RESULT_LOST: [
+    "The call was applied, but this replica has got it within a snapshot.",
+    "Read the store. Do not repeat the call.",
   ],
   LOCK_LOST: [
     "The client does not hold the lock any more, or cannot be sure that it does.",

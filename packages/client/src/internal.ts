@@ -18,6 +18,6 @@ export { routerOf } from "./groups/group-clients.ts";
 export { hintField, LOCATE_TOPIC, locateCodecs, type LocateRequest } from "./groups/locate-messages.ts";
 export type { RangeRouter } from "./groups/range-router.ts";
 export { tryDecode } from "./try-decode.ts";
-export { shareTimeLimit } from "./requests/limit-call.ts";
+export { limitCall, shareTimeLimit } from "./requests/limit-call.ts";
 export type { Origin } from "./requests/origin.ts";
 export { type Place, RequestQueue } from "./requests/request-queue.ts";

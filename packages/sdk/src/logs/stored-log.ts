@@ -1,0 +1,155 @@
+import { type Clock, type Code, Knob, QuorateError } from "@quorate/base";
+import {
+  ENTRIES_END,
+  entryKey,
+  type Keyspace,
+  keyspaceClient,
+  type KeyspaceRouter,
+  LOG_KEYSPACES,
+  type LogSender,
+} from "@quorate/kv";
+import type { Caller, CallOptions } from "@quorate/machine";
+import type { Transact } from "../transactions/transact.ts";
+import {
+  ALL_ENTRIES,
+  isNext,
+  LOG_START,
+  type Place,
+  placeOfKey,
+  positionOfPlace,
+  readEntry,
+  type StoredEntry,
+} from "./entries.ts";
+import { withOutcome } from "./failures.ts";
+
+/** What the logs of one connection share. */
+export interface LogConnection {
+  readonly clock: Clock;
+  readonly sender: LogSender;
+  readonly router: KeyspaceRouter;
+  readonly transact: Transact;
+  readonly settle: Caller["settle"];
+  readonly newId: () => string;
+  readonly onWarning: (message: string) => void;
+}
+
+export interface LogPage {
+  readonly entries: readonly StoredEntry[];
+  /** Where the next page begins. */
+  readonly place: Place;
+  readonly hasMore: boolean;
+}
+
+export const PAGE_ENTRIES: Knob = new Knob("logs.pageEntries", 1_000);
+
+/** Reads and trims the keys of one log. They may lie in several groups, so no read here is a snapshot. */
+export class StoredLog {
+  readonly connection: LogConnection;
+  readonly name: string;
+  readonly keys: Keyspace;
+
+  constructor(connection: LogConnection, name: string) {
+    this.connection = connection;
+    this.name = name;
+    this.keys = keyspaceClient(connection.router, LOG_KEYSPACES + name);
+  }
+
+  async end(options: CallOptions): Promise<Place> {
+    for (;;) {
+      const last = await this.#findOutermost(true, options);
+      // A trim can overtake a search from above, but never one from below.
+      if (last.index > 0 || (await this.#findOutermost(false, options)).index === 0) return last;
+    }
+  }
+
+  /** @param after - null for the oldest entry that is left. */
+  async read(after: Place | null, limit: number, options: CallOptions): Promise<LogPage> {
+    for (;;) {
+      const start = after ?? (await this.#findStart(options));
+      const page = await this.keys.range({ from: entryKey(start.index + 1), end: ENTRIES_END }, { ...options, limit });
+      const entries: StoredEntry[] = [];
+      for (const entry of page.entries.map(readEntry)) {
+        if (!isNext(entry, entries.at(-1) ?? start)) break;
+        entries.push(entry);
+      }
+      const hasMore = page.next !== "" || entries.length < page.entries.length;
+      if (entries.length > 0) return { entries, place: entries.at(-1)!, hasMore };
+      const place = hasMore ? null : await this.find(start, options);
+      if (place !== null) return { entries, place, hasMore };
+      const error = await this.explain(start, options);
+      if (error !== null && (after !== null || error.code !== "TRIMMED")) throw error;
+    }
+  }
+
+  /** Returns `place` with its revision; null if the log does not have that entry. */
+  async find(place: Place, options: CallOptions): Promise<Place | null> {
+    if (place.index === 0) return place;
+    const range = { from: entryKey(place.index), end: entryKey(place.index + 1) };
+    const found = placeOfKey((await this.keys.range(range, { ...options, keysOnly: true })).entries[0]);
+    return found.index > 0 && (place.revision === null || found.revision === place.revision) ? found : null;
+  }
+
+  /**
+   * Returns why the log cannot be read after `place`; null if it can. The order of the reads matters: an entry up to the
+   * end that is missing afterwards was trimmed or lost, and the first index then tells which.
+   */
+  async explain(place: Place, options: CallOptions): Promise<QuorateError | null> {
+    const last = await this.end(options);
+    if (last.index === place.index && (place.revision === null || place.revision === last.revision)) return null;
+    const next = await this.keys.get(entryKey(place.index + 1), options);
+    if (next !== null && isNext(readEntry(next), place)) return null;
+    const { index: first } = await this.#findOutermost(false, options);
+    const range = last.index === 0 ? "It is empty" : `It has the entries ${first} to ${Math.max(first, last.index)}`;
+    const fail = (code: Code, what: string): QuorateError =>
+      new QuorateError(code, "not-applied", `The log ${JSON.stringify(this.name)} ${what}. ${range}.`, {
+        first,
+        last: last.index,
+      });
+    if (place.index > last.index && place.revision === null)
+      return fail("BAD_OPTION", `has no entry ${place.index} yet`);
+    if (place.index >= last.index || next !== null)
+      return fail("LOG_CHANGED", `has lost the entry ${positionOfPlace(place)}, for example through a restore`);
+    if (first > place.index + 1) return fail("TRIMMED", `was trimmed beyond entry ${place.index + 1}`);
+    return fail("LOG_CHANGED", `has a hole at entry ${place.index + 1}, for example through a failover`);
+  }
+
+  /** Log rule 1: the entry at `before` exists, so the last one stays. */
+  async trim(before: Place, options: CallOptions): Promise<void> {
+    for (;;) {
+      const kept = await this.find(before, options);
+      if (kept !== null && (await this.deleteBefore(kept, options))) return;
+      if ((await this.#findOutermost(false, options)).index > before.index) return;
+      const previous = { index: before.index - 1, revision: null };
+      const error = (await this.explain(kept ?? before, options)) ?? (await this.explain(previous, options));
+      if (error !== null && error.code !== "TRIMMED") throw error;
+    }
+  }
+
+  /** Returns false if it has stopped because `kept` is gone, or `isWanted` has said no. */
+  async deleteBefore(kept: Place, options: CallOptions, isWanted?: () => Promise<boolean>): Promise<boolean> {
+    const span = { from: entryKey(0), end: entryKey(kept.index) };
+    const isJustified = async (): Promise<boolean> =>
+      (await this.find(kept, options)) !== null && (await isWanted?.()) !== false;
+    try {
+      return await this.connection.sender.deleteUnwatched(
+        this.keys,
+        { span, stepKeysMax: PAGE_ENTRIES.value, isJustified },
+        options,
+      );
+    } catch (error) {
+      // The earlier steps may have deleted entries.
+      throw error instanceof QuorateError && error.code !== "DENIED" ? withOutcome(error, "unknown") : error;
+    }
+  }
+
+  async #findStart(options: CallOptions): Promise<Place> {
+    const { index } = await this.#findOutermost(false, options);
+    return { index: Math.max(0, index - 1), revision: null };
+  }
+
+  async #findOutermost(descending: boolean, options: CallOptions): Promise<Place> {
+    for await (const stored of this.keys.scan(ALL_ENTRIES, { ...options, descending, limit: 1, keysOnly: true }))
+      return placeOfKey(stored);
+    return LOG_START;
+  }
+}
