@@ -212,3 +212,13 @@ export {
   type RegistersOptions,
 } from "./registers/registers.ts";
 export type { RepairOptions, RepairResult } from "./registers/repair.ts";
+export type {
+  LogEntry,
+  LogInTransaction,
+  LogReadOptions,
+  ReplicatedLog,
+  ReplicatedStore,
+  ReplicateOptions,
+  StoreReplica,
+  StoreSnapshot,
+} from "./logs/types.ts";

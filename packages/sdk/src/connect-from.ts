@@ -1,6 +1,6 @@
-import { argument, type Clock } from "@quorate/base";
+import { argument, type Clock, warn } from "@quorate/base";
 import { type ClientLimits, createClient, type Dial, keyedInteger, routerOf } from "@quorate/client";
-import { keyspaceClient, kv, RecordSender, tenantsClient } from "@quorate/kv";
+import { keyspaceClient, kv, LogSender, RecordSender, tenantsClient } from "@quorate/kv";
 import { lock } from "@quorate/lock";
 import { actorClient } from "./actors/actor-client.ts";
 import { appMethods } from "./app/app-connection.ts";
@@ -8,11 +8,12 @@ import { scopeOfToken } from "./app/app-scope.ts";
 import { CONNECT_ARGUMENTS } from "./arguments.ts";
 import type { ConnectOptions } from "./connect-options.ts";
 import type { Quorate } from "./connection.ts";
-import { attachParts } from "./connection-parts.ts";
+import { attachParts, partsOf } from "./connection-parts.ts";
 import { clientEndpointOf } from "./endpoint.ts";
 import { keyedClient } from "./keyed-client.ts";
 import { listKeyspaces } from "./keyspace-names.ts";
 import { keyspaceRouter } from "./keyspace-router.ts";
+import { logMethods } from "./logs/log-methods.ts";
 import { machineClient } from "./machine-client.ts";
 import { createProvingDial } from "./proving-dial.ts";
 import { createAtomic } from "./transactions/atomic.ts";
@@ -77,6 +78,15 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
       scopeOfToken(connectOptions.token),
       new RecordSender(keyspaces),
     ),
+    ...logMethods({
+      clock,
+      router: keyspaces,
+      sender: new LogSender(keyspaces),
+      transact: (run, callOptions) => transact(transactions, run, callOptions),
+      settle: (request, callOptions) => client.settle(request, callOptions),
+      newId: () => partsOf({ client }).newId(),
+      onWarning: onWarning ?? ((message) => warn(new Error(message))),
+    }),
     kv: store,
     lock: lock(client, clock, { owner }),
     client,

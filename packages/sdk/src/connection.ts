@@ -11,6 +11,7 @@ import type { Rooms } from "./app/rooms.ts";
 import type { Table } from "./app/tables/types.ts";
 import type { Transaction, TransactOptions } from "./app/transaction.ts";
 import type { KeyedClientOf } from "./keyed-client.ts";
+import type { ReplicatedLog, ReplicatedStore, ReplicateOptions, StoreReplica } from "./logs/types.ts";
 import type { MachineClientOf } from "./machine-client.ts";
 import type { ScheduleOptions } from "./recipes/calendar-types.ts";
 import type { Atomic } from "./transactions/atomic.ts";
@@ -70,6 +71,27 @@ export interface Quorate extends AsyncClosable {
    * which it may read. The time limit applies to each page.
    */
   keyspaces(options?: CallOptions): Promise<string[]>;
+  /**
+   * Returns a log to append to and to follow. You need not create it.
+   *
+   * @param name - 1 to 60 characters, without `/`.
+   * @example
+   * const index = await q.log("sales").append({ seat: "A1" });
+   */
+  log<Value = unknown>(name: string): ReplicatedLog<Value>;
+  /**
+   * Opens `store`, and keeps it up to date with the log `name`. It does not wait until the store has caught up:
+   * `barrier` does.
+   *
+   * @example
+   * const replica = await q.replicate("shop", sqliteStore("shop.db"));
+   * await replica.call(["INSERT INTO seats VALUES (?)", "A1"]);
+   */
+  replicate<Command, Result>(
+    name: string,
+    store: ReplicatedStore<Command, Result>,
+    options?: ReplicateOptions,
+  ): Promise<StoreReplica<Command, Result>>;
   /** Returns the typed client of one of the application's own state machines. */
   machine<S extends Shape>(definition: MachineDefinition<S>): MachineClientOf<S>;
   /** Returns the typed client of many small state machines, one for each key. */

@@ -2,6 +2,7 @@
  * The connection that `connect()` returns (`connect-from.ts`), for Node and browsers.
  *
  * - `app/`: the clients of deployed rooms, tables and queues.
+ * - `logs/`: logs, and the replicas of stores.
  * - `transactions/`: `atomic` and `transact`.
  * - `recipes/`, `actors/`, `registers/`: what clients build on keys and locks.
  *

@@ -5,7 +5,7 @@ import type { TableHandle } from "./tables/types.ts";
 
 /** The argument of the function of `transact`. Its reads are checked at the commit, and its writes wait for it. */
 export interface Transaction {
-  /** Returns a room of a keyed machine, or a keyspace. */
+  /** Returns a room of a keyed machine, a keyspace or a log. */
   in<View>(target: Transactional<never, unknown, View>): View;
   room<State, Calls, Reads>(
     room: RoomDefinition<State, Calls, Reads>,
