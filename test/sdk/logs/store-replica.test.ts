@@ -1,0 +1,186 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import { entryKey } from "@quorate/kv";
+import { startCluster } from "../../cluster/virtual-cluster.ts";
+import { listStore } from "./list-store.ts";
+
+async function start(t) {
+  const cluster = await startCluster(t, { nodes: 1, groups: 1 });
+  const [{ world }, q, warnings] = [cluster, cluster.connect(), []];
+  const snapshotKeys = q.tenants("log.db").at("snapshots");
+  async function open(store = listStore(), options = {}) {
+    const client = cluster.connect();
+    const replica = await client.replicate("db", store, { onWarning: (text) => warnings.push(text), ...options });
+    return { ...replica, store, client };
+  }
+  /** Calls a new replica until the log was trimmed beyond its present end. */
+  async function outrun() {
+    const writer = await open(listStore(), { snapshotBytes: 300 });
+    const { index } = await q.log("db").end();
+    await world.until(async () => (await writer.call("filler")) && (await q.log("db").read())[0].index > index + 3);
+    await world.until(async () => (await snapshotKeys.get("saving")) === null);
+    return writer;
+  }
+  return { world, q, warnings, snapshotKeys, open, outrun };
+}
+
+/** Lets a store stand still before its next batch, until the returned function is called. */
+function stall(store) {
+  let resume;
+  const gate = new Promise((resolve) => (resume = resolve));
+  store.beforeApply = () => gate;
+  return resume;
+}
+
+test("replicas apply all calls in one order, and a restart goes on from the saved position", async (t) => {
+  const { q, open } = await start(t);
+  const [one, other] = [await open(), await open()];
+  const places = await Promise.all([one.call("a"), other.call("b"), one.call("c")]);
+  await other.barrier();
+  assert.deepEqual(
+    places.map((place) => other.store.disk.list[place - 1]),
+    ["a", "b", "c"],
+  );
+  await other.close();
+  await assert.rejects(other.call("x"), { code: "CLOSED", outcome: "not-applied" });
+  await q.log("db").append("d");
+  const restarted = await open(listStore(other.store.disk));
+  await restarted.barrier();
+  assert.deepEqual(restarted.store.counts, { applied: 1, saves: 0, loads: 0, closes: 0 });
+});
+
+test("a store that throws halts only its replica, whose caller learns that the command is applied", async (t) => {
+  const { open, warnings } = await start(t);
+  const [full, other] = [await open(), await open()];
+  full.store.beforeApply = () => assert.fail("ENOSPC");
+  await assert.rejects(full.call("a"), { code: "HALTED", outcome: "applied", message: /ENOSPC/u });
+  await assert.rejects(full.call("b"), { code: "HALTED", outcome: "not-applied" });
+  await assert.rejects(full.barrier(), { code: "HALTED" });
+  assert.equal(await other.call("c"), 2);
+  assert.equal(full.store.counts.closes, 1);
+  assert.match(warnings.join(), /ENOSPC/u);
+  assert.equal(await (await open(listStore(full.store.disk))).call("d"), 3);
+});
+
+test("a slow store fails neither a call nor a barrier with a false answer", async (t) => {
+  const slow = await (await start(t)).open();
+  await slow.barrier();
+  stall(slow.store);
+  await assert.rejects(slow.call("a", { timeoutMs: 500 }), { code: "DEADLINE", outcome: "applied" });
+  await assert.rejects(slow.barrier({ timeoutMs: 500 }), { code: "DEADLINE" });
+});
+
+test("a new replica and one that is far behind load a snapshot, and a call within it has no result", async (t) => {
+  const { world, q, open, outrun, snapshotKeys, warnings } = await start(t);
+  await Promise.all(Array.from({ length: 1_001 }, () => q.log("db").append(0)));
+  const behind = await open();
+  const resume = stall(behind.store);
+  const lost = assert.rejects(behind.call("lost", { timeoutMs: 0 }), { code: "RESULT_LOST", outcome: "applied" });
+  await world.until(async () => (await q.log("db").end()).index === 1_002);
+  const writer = await outrun();
+  resume();
+  await lost;
+  for (const { barrier, store } of [behind, await open()]) {
+    await barrier();
+    assert.deepEqual(store.disk, writer.store.disk);
+    assert.equal(store.counts.loads, 1);
+  }
+  assert.deepEqual(await snapshotKeys.count({ prefix: "chunk/" }), { count: 2 });
+  assert.deepEqual(warnings, []);
+});
+
+test("a damaged snapshot is never loaded, and the older one takes its place", async (t) => {
+  const { open, outrun, snapshotKeys, warnings } = await start(t);
+  const writer = await outrun();
+  const newest = (await snapshotKeys.range({ prefix: "chunk/" })).entries.at(-1);
+  await snapshotKeys.put(newest.key, newest.text.replace("filler", "rotten"));
+  const fresh = await open();
+  await fresh.barrier();
+  assert.deepEqual(fresh.store.disk, writer.store.disk);
+  assert.match(warnings.join(), /wrong checksum/u);
+});
+
+test("chunks and trims stay out of the history that watches need", async (t) => {
+  const { q, outrun, snapshotKeys } = await start(t);
+  const watches = [
+    snapshotKeys.watch({ prefix: "chunk/" }),
+    q.keyspace("log.db").watch({ prefix: "" }, { only: "deletes" }),
+  ];
+  await Promise.all(watches.map((watch) => watch.started()));
+  await outrun();
+  await snapshotKeys.put("chunk/seen", "");
+  await q.keyspace("log.db").put("seen", "", { ttlMs: 1 });
+  for (const watch of watches)
+    assert.match((await watch[Symbol.asyncIterator]().next()).value.changes[0].key, /seen$/u);
+});
+
+test("a failed save only warns, leaves no chunks, and is tried again", async (t) => {
+  const { world, open, snapshotKeys, warnings } = await start(t);
+  const store = listStore();
+  const { save } = store;
+  store.save = function* () {
+    yield "x".repeat(300_000);
+    store.save = save;
+    throw new Error("EIO");
+  };
+  const replica = await open(store, { snapshotBytes: 1 });
+  await replica.call("a");
+  assert.match(await world.until(() => warnings[0]), /could not save.*EIO/u);
+  assert.deepEqual(await snapshotKeys.count({ prefix: "chunk/" }), { count: 0 });
+  assert.equal(await replica.call("b"), 2);
+  await world.until(() => store.counts.saves === 1);
+});
+
+test("a barrier does not pass on entries that the log has lost", async (t) => {
+  const { world, q, open } = await start(t);
+  const [idle, slow] = [await open(), await open()];
+  await slow.call("kept");
+  const resume = stall(slow.store);
+  await idle.call("lost");
+  await q.keyspace("log.db").delete(entryKey(2));
+  await assert.rejects(idle.barrier(), { code: "LOG_CHANGED" });
+  await q.log("db").append("other");
+  const failing = assert.rejects(slow.barrier(), { code: "LOG_CHANGED" });
+  await world.sleep(100);
+  resume();
+  await failing;
+  assert.deepEqual(slow.store.disk.list, ["kept", "lost"]);
+});
+
+test("compare warns only if the stores differ, and no store gets its marker", async (t) => {
+  const { world, open, warnings } = await start(t);
+  const [one, other] = [await open(), await open()];
+  await one.compare();
+  assert.equal(await other.call("a"), 1);
+  assert.deepEqual(warnings, []);
+  other.store.disk.list[0] = "random";
+  await one.compare();
+  await world.until(() => warnings[0]);
+  assert.match(warnings[0], /differs from another one at entry 3/u);
+});
+
+test("a store that breaks its contract gets a clear error, and a replica ends with its connection", async (t) => {
+  const { open } = await start(t);
+  await assert.rejects(open({ ...listStore(), load: undefined }), /both "save" and "load"/u);
+  await assert.rejects(open({ ...listStore(), open: () => 7 }), /"open" must return the position/u);
+  await assert.rejects((await open({ ...listStore(), apply: () => [] })).call("a"), /one result for each/u);
+  const { client, barrier, ended } = await open();
+  await barrier();
+  await Promise.all([once(ended, "abort"), client.close()]);
+  assert.equal(ended.reason.code, "CLOSED");
+});
+
+test("a replica closes although the stream of its snapshot stands still", async (t) => {
+  const { world, open, snapshotKeys } = await start(t);
+  async function* save() {
+    yield "x".repeat(300_000);
+    await new Promise(() => undefined);
+  }
+  const { call, close, store } = await open({ ...listStore(), save }, { snapshotBytes: 1 });
+  await call("a");
+  await world.until(async () => (await snapshotKeys.count({ prefix: "chunk/" })).count > 0);
+  await world.sleep(1_000);
+  await close();
+  assert.equal(store.counts.closes, 1);
+});
