@@ -291,8 +291,8 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
     "Keep the data folder and report the message. You can start the node again; it recovers from its log.",
   ],
   OUT_OF_RESOURCES: [
-    "The process ran out of memory or stack while a state machine worked.",
-    "Start the node again, with more memory if needed. If its group stays halted, correct the machine, or start the nodes with --skip-step.",
+    "A state machine failed on this node: it ran out of memory or stack, met an I/O error, or called failReplica.",
+    "Remove the cause that the message names, and start the node again. If its group stays halted, correct the machine, or start the nodes with --skip-step.",
   ],
   BAD_OPTION: [
     "An option or a setting is missing, unknown or outside its limits.",

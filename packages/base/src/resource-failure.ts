@@ -1,4 +1,5 @@
 import { QuorateError } from "./errors.ts";
+import { reasonOf } from "./describe-thrown.ts";
 
 /**
  * Matches the error messages of JavaScript engines when memory or stack runs out. These errors halt
@@ -35,9 +36,11 @@ function hasExhaustedCause(error: unknown): boolean {
   return cause instanceof QuorateError && cause.code === "OUT_OF_RESOURCES";
 }
 
-/** Returns the error for a process that ran out of memory or stack while it restored `machine`. */
+/** Returns the error for a process that could not restore `machine` from a snapshot that may well be intact. */
 export function outOfResources(machine: string, cause: unknown): QuorateError {
-  const words = `Machine "${machine}" ran out of memory or stack while it read a snapshot. Start the node again with more of it.`;
+  const words = isResourceFailure(cause)
+    ? `Machine "${machine}" ran out of memory or stack while it read a snapshot. Start the node again with more of it.`
+    : `Machine "${machine}" failed on this node while it read a snapshot: ${reasonOf(cause)}. Remove the cause, and start the node again.`;
   return new QuorateError("OUT_OF_RESOURCES", "not-applied", words, { machine }, null, cause);
 }
 

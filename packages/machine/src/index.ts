@@ -102,6 +102,7 @@ export {
 } from "./contract/participant.ts";
 export type { KeyedOptions } from "./rooms/keyed/definition.ts";
 export { refuse } from "./contract/refuse.ts";
+export { failReplica } from "./contract/replica-failure.ts";
 
 export type { TimelineStart } from "./compose/timeline.ts";
 export type { DueKey } from "@quorate/base";

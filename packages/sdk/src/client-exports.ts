@@ -71,6 +71,7 @@ export {
   type Caller,
   type CallOptions,
   type DeclaredReplies,
+  failReplica,
   fromReducer,
   type IfReplying,
   type Image,

@@ -15,7 +15,7 @@
  * - Only batches change the replicated state. If `step` throws, no further batch may be applied until this one is
  *   resumed (`step/apply-batch.ts`).
  */
-import { ignoreRejection, isResourceFailure, namedLimits, type RequestId } from "@quorate/base";
+import { ignoreRejection, namedLimits, type RequestId } from "@quorate/base";
 import { ActiveMachines } from "../step/active-machines.ts";
 import { answerQuery, openWatch } from "../step/answers.ts";
 import { type Activation, decodeBatch } from "../contract/batch.ts";
@@ -33,6 +33,7 @@ import type { LogRows } from "../rows/row-machine.ts";
 import { type RowFiles, ROWS_MISSING } from "../rows/stored-rows.ts";
 import { nextLogTimeMs } from "../contract/log-time.ts";
 import type { BatchPlace } from "../contract/machine-calls.ts";
+import { isReplicaFailure } from "../contract/replica-failure.ts";
 import { listSessions } from "../session/query.ts";
 import { SESSION_MACHINE, sessionCommands } from "../session/command.ts";
 import { decodeRequest } from "../contract/refusals.ts";
@@ -215,7 +216,7 @@ class ComposedMachine implements Composite {
       return active.machine.needsMemory?.(decoded.command, at) ?? true;
     } catch (error) {
       // A command that throws changes nothing, and its caller gets the error from the log.
-      return isResourceFailure(error);
+      return isReplicaFailure(error);
     }
   }
 

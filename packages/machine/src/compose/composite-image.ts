@@ -13,11 +13,11 @@ import {
   codes,
   decodeTuple,
   describeThrown,
-  isResourceFailure,
   outOfResources,
   QuorateError,
   tupleCodec,
 } from "@quorate/base";
+import { isReplicaFailure } from "../contract/replica-failure.ts";
 import type { ActiveMachines } from "../step/active-machines.ts";
 import type { OldLog } from "./legacy/log.ts";
 import { corruptImage, recordImage, recordRestore } from "../contract/record-image.ts";
@@ -359,7 +359,7 @@ class ImageReader {
       }
       section.restore.end();
     } catch (cause) {
-      if (isResourceFailure(cause)) throw outOfResources(section.name, cause);
+      if (isReplicaFailure(cause)) throw outOfResources(section.name, cause);
       if (cause instanceof QuorateError) throw cause;
       // The file of a machine may import another copy of this package. Its refusal is no damage.
       if (cause instanceof Error && cause.name === "QuorateError") {

@@ -49,6 +49,8 @@ const LOG_RULES = {
   refusesChangedJobs: { since: 6, until: 6 },
   /** `room.addJob` refuses what would lose data. */
   refusesLossyJobs: { since: 7 },
+  /** An I/O error that a machine throws fails the replica, and not the command (rule 28). */
+  haltsOnIoErrors: { since: 7 },
 } as const;
 
 export type LogRules = Readonly<Record<keyof typeof LOG_RULES, boolean>>;

@@ -1,5 +1,6 @@
-import { describeThrown, isResourceFailure, nameRequest, QuorateError, type RequestId } from "@quorate/base";
+import { describeThrown, nameRequest, QuorateError, type RequestId } from "@quorate/base";
 import { type RowFiles, UnreadableRows } from "../rows/stored-rows.ts";
+import { isReplicaFailure } from "./replica-failure.ts";
 
 /** The functions of a machine that a log calls. */
 export const CALL_KINDS = [
@@ -74,7 +75,7 @@ export class CallFailure extends QuorateError {
   constructor(call: MachineCall, cause: unknown, where: string = "") {
     const { machine, key, request } = call;
     super(
-      isResourceFailure(cause) ? "OUT_OF_RESOURCES" : "UPGRADE_FAILED",
+      isReplicaFailure(cause) ? "OUT_OF_RESOURCES" : "UPGRADE_FAILED",
       "unknown",
       `${describeCall(call)} failed${where}: ${describeThrown(cause)}`,
       { machine, ...(key === "" ? {} : { key }), ...request },
@@ -96,13 +97,15 @@ export class CallFailure extends QuorateError {
 /** Numbers the calls of a batch, and says which of them are skipped. */
 export class MachineCalls {
   readonly #tracer: CallTracer | null;
+  readonly #log: { readonly logVersion: number };
   readonly #call: { -readonly [K in keyof MachineCall]: MachineCall[K] };
   #count = 0;
   #postponed: CallFailure[] = [];
   skipped: readonly number[] = [];
   rowFiles: Pick<RowFiles, "failure"> | null = null;
 
-  constructor(group: number, tracer: CallTracer | null) {
+  constructor(group: number, tracer: CallTracer | null, log: { readonly logVersion: number }) {
+    this.#log = log;
     this.#tracer = tracer;
     this.#call = { group, slot: 0, index: 0, machine: "", during: "apply", key: "", request: null };
   }
@@ -159,7 +162,7 @@ export class MachineCalls {
   /** Throws a `CallFailure` for the current call if `error` cannot become its result. */
   refuseResourceFailure(error: unknown): void {
     this.requireRows();
-    if (isResourceFailure(error)) throw new CallFailure(this.#call, error);
+    if (isReplicaFailure(error, this.#log.logVersion)) throw new CallFailure(this.#call, error);
   }
 
   /** Machines catch errors in many places, so the log checks for itself that all rows could be read (rule 57). */

@@ -1,7 +1,7 @@
 /**
  * Applies the clock step and the commands of a batch, and goes on after a call that has failed.
  *
- * A call that runs out of stack or memory may succeed on another replica, so its error cannot be its result (rule 28):
+ * A call that lacks stack, memory or disk space may succeed on another replica, so its error cannot be its result (rule 28):
  * 1. The batch stops with a `CallFailure`, which names the call by its number.
  * 2. The replicas compare their failures, and may agree to skip the call.
  * 3. If the call has changed nothing, `CallFailure.resume` applies the rest of the batch. Otherwise the replica must

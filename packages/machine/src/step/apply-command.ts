@@ -1,9 +1,10 @@
 /** Applies one command that its session has admitted, and returns its settlement. */
-import { isResourceFailure, type RequestId } from "@quorate/base";
+import type { RequestId } from "@quorate/base";
 import type { Settlement } from "../contract/composite.ts";
 import { hasImmutableStates } from "../contract/extensions.ts";
 import type { MachineCall } from "../contract/machine-calls.ts";
 import { RESERVED_WORDS } from "../contract/refuse.ts";
+import { isReplicaFailure } from "../contract/replica-failure.ts";
 import { machineVersionOf } from "../contract/versions.ts";
 import type { ActiveMachine } from "./active-machines.ts";
 import { beginCommand, callMachine, type Verdict } from "./call.ts";
@@ -86,7 +87,8 @@ function settle(step: Step, active: ActiveMachine, request: RequestId, verdict: 
       return step.settleFault(call, request, verdict.error, "the machine failed at the command");
     case "unencodable":
       // A skipped command takes no call for `undo`, so this one must not count either.
-      if (isResourceFailure(verdict.error) && hasChangedNothing(step, call)) active.machine.undo!();
+      if (isReplicaFailure(verdict.error, step.machines.logVersion) && hasChangedNothing(step, call))
+        active.machine.undo!();
       step.calls.refuseResourceFailure(verdict.error);
       undo(step, active);
       return step.settleFault(call, request, verdict.error, "the result of the machine cannot be encoded");

@@ -1,4 +1,5 @@
-import { decodeCbor, isResourceFailure, reasonOf } from "@quorate/base";
+import { decodeCbor, reasonOf } from "@quorate/base";
+import { isReplicaFailure } from "../contract/replica-failure.ts";
 import type { ActiveMachine } from "./active-machines.ts";
 import { sessionCommands } from "../session/command.ts";
 
@@ -26,7 +27,7 @@ export function decodeCommand(
       return { reason: "not all nodes run a release of Quorate that knows it" };
     return { command: decoded, position: definition.positions?.ofCommand(decoded) ?? null };
   } catch (error) {
-    if (isResourceFailure(error)) throw error;
+    if (isReplicaFailure(error, logVersion)) throw error;
     return { reason: reasonOf(error) };
   }
 }

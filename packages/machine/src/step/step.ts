@@ -50,7 +50,7 @@ export class Step {
     this.position = position;
     this.machines = machines;
     this.settings = settings;
-    this.calls = new MachineCalls(settings.group, settings.tracer);
+    this.calls = new MachineCalls(settings.group, settings.tracer, machines);
   }
 
   /** One object is reused, to save allocations. */

@@ -77,7 +77,7 @@ export function stuckAtCall({ group, node }: Where, call: StuckCall): QuorateErr
       ? `Node ${node} cannot go on: ${problem.message}`
       : `It is not skipped, because ${nameNodes(missing)} may have applied it`;
   const words =
-    `group ${group} is halted on node ${node} at step ${step}: ${what}. ${why}. Start the nodes that are down, or restart ` +
+    `group ${group} is halted on node ${node} at step ${step}: ${what}. ${why}. Start the nodes that are down, remove the cause, or restart ` +
     `with a corrected machine or a larger stack. To give up the step, even if a caller has its result, restart the nodes with --skip-step ${step}`;
   return new QuorateError(code, "not-applied", words, { group, node, step });
 }

@@ -1,4 +1,5 @@
-import { type Code, isResourceFailure, QuorateError, type RequestId } from "@quorate/base";
+import { type Code, QuorateError, type RequestId } from "@quorate/base";
+import { isReplicaFailure } from "../../contract/replica-failure.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
 import type { ActiveMachine, ActiveMachines } from "../../step/active-machines.ts";
 import type { Activation, BatchCommand } from "../../contract/batch.ts";
@@ -213,7 +214,7 @@ export class OldLog implements MachineContext {
       const result = part.machine.apply(part.old.commands.decode(command), at);
       return { error: "", bytes: part.definition.codecs.result.encode(result), revision, logTimeMs };
     } catch (error) {
-      if (isResourceFailure(error)) throw error;
+      if (isReplicaFailure(error, 0)) throw error;
       this.#options.onFault({ machine, during: "apply", revision, request, error });
       return { error: "MACHINE_FAULT", bytes: EMPTY, revision, logTimeMs };
     }
@@ -237,7 +238,7 @@ export class OldLog implements MachineContext {
     try {
       run({ revision, logTimeMs, session: 0, version: part.version });
     } catch (error) {
-      if (isResourceFailure(error)) throw error;
+      if (isReplicaFailure(error, 0)) throw error;
       this.#options.onFault({ machine: part.definition.name, during, revision, request: null, error });
     }
   }

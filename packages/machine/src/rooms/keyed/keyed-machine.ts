@@ -16,10 +16,11 @@
  * - No stored state is of a newer version than the one in force.
  * - A room is stored only once it is imported, or a command has changed its initial state.
  */
-import { cbor, checkBytes, checkList, checkTuple, isResourceFailure, sameBytes } from "@quorate/base";
+import { cbor, checkBytes, checkList, checkTuple, sameBytes } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import type { LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
+import { isReplicaFailure } from "../../contract/replica-failure.ts";
 import type { RoomLogic } from "../logic/room-logic.ts";
 import type { TimedState } from "../logic/timed-states.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
@@ -218,7 +219,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
         keys.push(key);
       }
     }
-    updateEach(keys, (key) => this.#catchUp(key, at, enter, postpone));
+    updateEach(this.#context, keys, (key) => this.#catchUp(key, at, enter, postpone));
   }
 
   dueMsFor([key]: readonly [string, Command]): number {
@@ -234,7 +235,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   sessionEnded(session: number, at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
     this.#uploads.sessionEnded(session);
     const isReserved = this.#reservedTest();
-    updateEach(this.#states.keysOf(session), (key) => {
+    updateEach(this.#context, this.#states.keysOf(session), (key) => {
       const stored = this.#states.get(key)!;
       const before = this.#states.read(stored);
       const others = before.sessions.filter((each) => each !== session);
@@ -497,7 +498,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
         const next = this.#contentOf(this.#convert(stored, before), before, before.sessions, before);
         changes.push(() => this.#set(key, stored, before, next));
       } catch (error) {
-        if (isResourceFailure(error)) throw error;
+        if (isReplicaFailure(error, this.#context.logVersion)) throw error;
         failed.push(key);
       }
     }
@@ -537,7 +538,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       const timed = this.#logic.timed(converted.state, this.#version);
       return timed.dueMs === Infinity ? null : timed;
     } catch (error) {
-      if (isResourceFailure(error)) throw error;
+      if (isReplicaFailure(error, this.#context.logVersion)) throw error;
       // The next command for this key meets the same error, and reports it.
       return null;
     }
@@ -574,7 +575,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     // throws.
     this.#set(key, this.#states.get(key), before, before);
     enter?.(key);
-    postponing(postpone, () => {
+    postponing(this.#context, postpone, () => {
       const stored = this.#states.get(key);
       const roomAt = atInRoom(isMove ? { ...at, isMove } : at, this.#group, before.extras);
       const next = this.#logic.sessionEnded(this.#stateOf(stored, before), session, roomAt, key);
@@ -600,7 +601,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       dueMs: roomAt.logTimeMs + timers.retryMs,
     });
     enter?.(key);
-    postponing(postpone, () => {
+    postponing(this.#context, postpone, () => {
       const stored = this.#states.get(key)!;
       const current = this.#convert(stored, before);
       // The conversion to a newer version may have moved the due time.
@@ -664,11 +665,11 @@ export function encodeCopy<State>(reducer: { encode(state: State): Uint8Array },
 }
 
 /** Calls `step`, which changes nothing if it throws. */
-function postponing(postpone: PostponeFailure | undefined, step: () => void): void {
+function postponing({ logVersion }: MachineContext, postpone: PostponeFailure | undefined, step: () => void): void {
   try {
     step();
   } catch (error) {
-    if (postpone === undefined || !isResourceFailure(error)) throw error;
+    if (postpone === undefined || !isReplicaFailure(error, logVersion)) throw error;
     postpone(error);
   }
 }
@@ -677,16 +678,16 @@ function postponing(postpone: PostponeFailure | undefined, step: () => void): vo
  * Calls `step` for each key. If `step` throws for one key, the other keys are still updated. The
  * first error is thrown at the end, so that it is reported.
  *
- * If the process ran out of memory or stack, the error is thrown immediately, because other replicas
+ * A failure of this replica is thrown immediately, because other replicas
  * may succeed.
  */
-function updateEach(keys: readonly string[], step: (key: string) => void): void {
+function updateEach({ logVersion }: MachineContext, keys: readonly string[], step: (key: string) => void): void {
   const errors: unknown[] = [];
   for (const key of keys) {
     try {
       step(key);
     } catch (error) {
-      if (isResourceFailure(error)) throw error;
+      if (isReplicaFailure(error, logVersion)) throw error;
       errors.push(error);
     }
   }

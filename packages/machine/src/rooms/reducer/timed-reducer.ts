@@ -1,17 +1,10 @@
-import {
-  ignoreRejection,
-  ignoreRejectionsIn,
-  isResourceFailure,
-  Knob,
-  requireSynchronous,
-  VALUE_WEIGHT,
-  weightOf,
-} from "@quorate/base";
+import { ignoreRejection, ignoreRejectionsIn, Knob, requireSynchronous, VALUE_WEIGHT, weightOf } from "@quorate/base";
 import type { Effect, LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
 import { DATE_BASE_MS, dueMsOfDate, isDate } from "../../system/date/due-dates.ts";
 import { BACKLOG_FULL } from "../../system/effects/messages.ts";
 import { findUnreadiness, refuse } from "../../contract/refuse.ts";
+import { isReplicaFailure } from "../../contract/replica-failure.ts";
 import type { At, MachineContext } from "../../contract/state-machine.ts";
 import { POSTPONED_MS, type TimedState, TimedStates } from "../logic/timed-states.ts";
 import { type Guard, SEALED_STATES, sealedForm } from "../state/state-rules.ts";
@@ -147,7 +140,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
       try {
         current = this.#fireOnce(state, at, key, current.effects);
       } catch (error) {
-        if (isResourceFailure(error)) throw error;
+        if (isReplicaFailure(error, this.log.logVersion)) throw error;
         // Keep the earlier firings. The next clock step meets the error first, and reports it.
         break;
       }
