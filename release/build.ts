@@ -3,7 +3,7 @@
  *
  * - CommonJS for Node: `import` and `require` then share one copy, so `instanceof QuorateError`
  *   holds everywhere, and test runners that know no ES modules work.
- * - One ES module for browsers, with everything in it.
+ * - Two ES modules without imports for browsers: the client library, and the Paxos engine.
  * - The live page of a node, as one HTML file.
  * - The module that becomes a part of each deployed application, and the program that runs one.
  * - The type declarations that `tsc -b` made, for every module that an entry needs. Imports between
@@ -27,6 +27,7 @@ import { fileURLToPath } from "node:url";
 import { build, type BuildOptions, transform } from "esbuild";
 import { buildAppRuntime } from "./app-runtime.ts";
 import { buildBrowserModule } from "./browser-module.ts";
+import { FOR_BROWSERS } from "./for-browsers.ts";
 import { linkChunks } from "./link-chunks.ts";
 import { buildPage } from "./page.ts";
 import { buildRunner } from "./runner.ts";
@@ -119,6 +120,12 @@ async function buildForNode(): Promise<void> {
   write(join(dist, "package.json"), `{ "type": "commonjs" }\n`);
 }
 
+/** The engine's entry for Node shares chunks with the other entries, and those import `node:timers`. */
+async function buildEngineForBrowsers(): Promise<void> {
+  const { outputFiles } = await build({ ...FOR_BROWSERS, entryPoints: [entries.get("paxos")!] });
+  write(join(dist, "paxos.mjs"), outputFiles[0]!.text);
+}
+
 /**
  * Returns the path of the declarations of a module that the declarations at `from` import as
  * `specifier`. Returns null if the module belongs to a library.
@@ -153,6 +160,7 @@ function copyDeclarations(file: string): string {
 const startedMs = Date.now();
 await buildForNode();
 await buildBrowserModule();
+await buildEngineForBrowsers();
 await buildPage();
 write(join(dist, "app-runtime.js"), await buildAppRuntime());
 write(join(dist, "runner/main.js"), await buildRunner());

@@ -21,6 +21,9 @@ export type { Damage, Output, ReadAnswer, Send, Supply } from "./output/output.t
 export * from "./acceptor/record.ts";
 export { checkMembers, decodeMembers, encodeMembers } from "./membership/members-codec.ts";
 export { type Quorum, VOTERS_MAX, quorumOf } from "./quorum/quorum.ts";
+export { ChosenLog } from "./hosting/chosen-log.ts";
+export { decodeMessage, decodeRecords, encodeMessage, encodeRecords, type WriteUnit } from "./hosting/codec.ts";
+export { restoreState } from "./hosting/restore-state.ts";
 export { InvariantError } from "./invariants.ts";
 export { SynodAcceptor, type SynodPromise, SynodProposer, type SynodVote } from "./synod/synod.ts";
 export type { IsQuorum, PhaseQuorums } from "./quorum/is-quorum.ts";

@@ -6,6 +6,7 @@
  * - `quorum/`, `membership/`: what counts as a quorum, and how members change and leave.
  * - `reads/`: linearizable reads and leases.
  * - `standby/`: waiting for a second site.
+ * - `hosting/`: recovery, codecs and the chosen log, for users who run the engine without `quorate/log`.
  *
  * This file is for the other packages of the workspace. Users cannot import this file.
  */

@@ -86,6 +86,8 @@ export interface Output {
   /**
    * The newly chosen entries, in slot order and each only once. Only slots that an installed
    * snapshot covers are left out.
+   *
+   * They include void batches, which no replica may apply (rule 9). Apply what `ChosenLog.take` returns instead.
    */
   readonly chosen: readonly Entry[];
   /** The membership in force for the slots above `chosenTo`. */
