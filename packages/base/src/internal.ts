@@ -105,6 +105,7 @@ export { decodeTuple, encodeTuple, tupleCodec } from "./tuple-codec.ts";
 export { type LiteralHint, type Literals } from "./literal-hint.ts";
 export { type Uninferred } from "./uninferred.ts";
 export { cbor, decodeCbor, encodeCbor, encodePreparedAsView } from "./value/cbor.ts";
+export { listDifferences } from "./value/differences.ts";
 export { type Encodable, type RequiresEncodable } from "./value/encodable.ts";
 export {
   cannotEncode,
@@ -118,6 +119,7 @@ export { findJsonLoss } from "./value/json-loss.ts";
 export { isObject, keyOfPart, partsOf, withParts } from "./value/parts.ts";
 export { checkState, type KnownContainers, prepareState, prepareValue } from "./value/prepare.ts";
 export { hasBytes, isSealed, levelsOf, seal, VALUE_WEIGHT, weightOf } from "./value/sealed.ts";
+export { showData } from "./value/show-data.ts";
 export { isDatePrototype, SpecialValue } from "./value/special-value.ts";
 export { ignoreRejectionsIn } from "./value/stray-promises.ts";
 export { unifyNans } from "./value/unify-nans.ts";

@@ -1,6 +1,5 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, QuorateError, showData } from "@quorate/base";
 import type { Atomic, Quorate, Transaction } from "@quorate/sdk";
-import { showData } from "../facts/show-data.ts";
 
 export interface LoggedCall {
   /** Stays the same when other calls are left out. */

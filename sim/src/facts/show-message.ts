@@ -1,3 +1,4 @@
+import { showData } from "@quorate/base";
 import {
   type BatchCommand,
   type MachineDefinition,
@@ -7,7 +8,6 @@ import {
   type Settlement,
   type Shape,
 } from "@quorate/machine";
-import { showData } from "./show-data.ts";
 
 /**
  * Decodes a message of a state machine, such as a command or a result, and formats it.

@@ -1,3 +1,4 @@
+import { showData } from "@quorate/base";
 import {
   type At,
   type BatchCommand,
@@ -8,7 +9,6 @@ import {
 } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { type PositionRange, positionOf } from "@quorate/ranges";
-import { showData } from "../facts/show-data.ts";
 import { type AnyKeyedMachine, PlainKeys } from "../ghost/plain-keys.ts";
 import { BEFORE_COMMANDS, type GhostSessions } from "../ghost/sessions.ts";
 import type { SettledRequest } from "../ghost/step-outcomes.ts";

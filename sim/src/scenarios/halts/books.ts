@@ -1,7 +1,6 @@
-import { encodeCbor, QuorateError } from "@quorate/base";
+import { encodeCbor, QuorateError, showData } from "@quorate/base";
 import { type CallOptions, keyed, type ReadOptions } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { showData } from "../../facts/show-data.ts";
 import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";

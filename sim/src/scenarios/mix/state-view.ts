@@ -2,7 +2,7 @@
  * Reads the state of a group in ways that its images do not use, and the keys of a slice in ways that its exports do
  * not use. So a field is missed even if both the encoder and the decoder omit it.
  */
-import { sameBytes } from "@quorate/base";
+import { sameBytes, showData } from "@quorate/base";
 import type { KeyspaceShape } from "@quorate/kv";
 import {
   type Composite,
@@ -14,7 +14,6 @@ import {
   type PendingEffect,
 } from "@quorate/machine";
 import { ALL_KEYS, hasKey, KEYSPACE_MACHINE, routingKeyOfRoom, type Span } from "@quorate/ranges";
-import { showData } from "../../facts/show-data.ts";
 import { insideOf, type LogInside } from "../../ghost/observed-composite.ts";
 
 type KeyTuple = Extract<KeyspaceShape["answer"], { kind: "page" }>["entries"][number];

@@ -1,9 +1,8 @@
-import { encodeCbor, QuorateError, sameBytes } from "@quorate/base";
+import { encodeCbor, QuorateError, sameBytes, showData } from "@quorate/base";
 import { KEEP_ALL, LOSE_ALL } from "@quorate/log";
 import { PATIENT } from "../../facts/patience.ts";
 import { awaitRecovery } from "../recovery.ts";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
-import { showData } from "../../facts/show-data.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";

@@ -1,8 +1,7 @@
 /** Rooms that hold awkward values, and the client that checks them. */
-import { type Clock, encodeCbor } from "@quorate/base";
+import { type Clock, encodeCbor, showData } from "@quorate/base";
 import { fromReducer, keyed, type KeyedMachineDefinition, type KeyMemory } from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
-import { showData } from "../../facts/show-data.ts";
 import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
