@@ -1,0 +1,36 @@
+import { spawn } from "node:child_process";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { finished } from "../quorate/command.ts";
+
+export const STORE_URL: URL = new URL("../../examples/sqlite/store.mjs", import.meta.url);
+export const NEEDS_SQLITE = {
+  skip:
+    process.getBuiltinModule("node:sqlite")?.DatabaseSync.prototype.setAuthorizer === undefined && "needs Node 24.10",
+};
+
+/** Starts the example's shell. Its files cannot grow beyond `blocksMax` blocks of 512 bytes. */
+export function startShell(file: string, endpoints: readonly string[], blocksMax: number | "unlimited" = "unlimited") {
+  const command = [process.execPath, fileURLToPath(new URL("shell.mjs", STORE_URL)), file];
+  const child = spawn("sh", ["-c", `ulimit -f ${blocksMax} && exec "$@"`, "sh", ...command], {
+    env: { ...process.env, QUORATE_ENDPOINTS: endpoints.join(), SNAPSHOT_BYTES: "1" },
+  });
+  const ended = finished(child);
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  // `ask` reports the end of the process.
+  child.stdin.on("error", () => undefined);
+  return {
+    /** Returns null if the shell was killed. */
+    async ask(sql: string) {
+      child.stdin.write(`${sql}\n`);
+      const { done, value } = await lines.next();
+      if (!done) return JSON.parse(value);
+      if (!child.killed) throw new Error(`the shell has ended: ${(await ended).stderr}`);
+      return null;
+    },
+    kill() {
+      child.kill("SIGKILL");
+      return ended;
+    },
+  };
+}
