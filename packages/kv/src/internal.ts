@@ -45,5 +45,6 @@ export {
   withLink,
 } from "./keyspace/logs/entry-format.ts";
 export { APPENDED_ENTRIES_MAX, spanOfAppend } from "./keyspace/logs/log-commands.ts";
+export { EntryCounts } from "./keyspace/logs/entry-counts.ts";
 export { LogSender } from "./keyspace/logs/log-sender.ts";
 export { KEYSPACE_NAME_LENGTH_MAX } from "./keyspace/routing.ts";

@@ -417,6 +417,7 @@ export class NodeParts {
       groups: this.#node.keyedGroups.counts,
       ranges: this.#node.ranges.counts,
       transactions: this.#node.transactions,
+      entries: this.#node.machines.entryCounts,
       effects: this.#node.effects.backlog,
       app: this.#node.runs.health.counts,
       runnerQueueMs: Number(this.#node.runs.status()["runnerQueueMs"] ?? 0),

@@ -1,7 +1,7 @@
 import { type AppNode, CODE_MACHINE, type CodeMachineDefinition } from "@quorate/app";
 import type { RequestId } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
-import { KEYSPACE_MACHINE, keyspaceMachine, kvMachine } from "@quorate/kv";
+import { EntryCounts, KEYSPACE_MACHINE, keyspaceMachine, kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import {
   type CallTracer,
@@ -50,6 +50,7 @@ export class GroupMachines {
   readonly keyedNames: readonly string[];
   /** All machines, in the order in which they are added to a new log. */
   readonly definitions: readonly MachineDefinition<Shape>[];
+  readonly entryCounts: EntryCounts = new EntryCounts();
   readonly #options: GroupMachinesOptions;
   /** The machines for dates and effects join the logs only if the application needs them. */
   readonly #unneeded: readonly string[];
@@ -60,7 +61,7 @@ export class GroupMachines {
       ...(options.services ?? [kvMachine(), lockMachine]),
       catalogMachine,
       rangesMachine([]),
-      keyspaceMachine(),
+      keyspaceMachine({}, this.entryCounts),
       dateMachine,
       effectsMachine({ onWork: (group) => options.onEffects?.(group), addJob }),
     ];

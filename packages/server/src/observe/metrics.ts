@@ -3,6 +3,7 @@ import type { Host, HostStatus, Replica, ReplicaState } from "@quorate/log";
 import type { ClientPort, PeerTransport } from "@quorate/net";
 import { findGroupsLackingVoters, type HealthReport, LAG_SLOTS_MAX } from "@quorate/placement";
 import type { GroupCounts, RangeCounts, NodeTransactions } from "@quorate/cluster";
+import type { EntryCounts } from "@quorate/kv";
 import type { MemoryGuard } from "../memory-guard.ts";
 import { BUCKET_BOUNDS_MS, type Histogram } from "./histogram.ts";
 import type { JobCounts } from "./job-counts.ts";
@@ -25,6 +26,7 @@ export interface MetricSources {
   readonly groups: GroupCounts;
   readonly ranges: RangeCounts;
   readonly transactions: Pick<NodeTransactions, "outcomes" | "recovered">;
+  readonly entries: EntryCounts;
   readonly effects: { readonly pending: number; readonly failed: number };
   readonly app: { readonly failingTimers: number; readonly slowMethods: number; readonly lostRunners: number };
   readonly runnerQueueMs: number;
@@ -158,6 +160,18 @@ export const METRICS: readonly Metric[] = [
     type: "counter",
     help: "Intents and commits that this node has finished because their driver did not.",
     read: ({ transactions }) => singleSample(transactions.recovered),
+  },
+  {
+    name: "quorate_entries_appended_total",
+    type: "counter",
+    help: "Entries that the replicas on this node have appended to the logs of q.log, by log.",
+    read: ({ entries }) => [...entries.byLog].map(([log, { appended }]) => ({ labels: { log }, value: appended })),
+  },
+  {
+    name: "quorate_entries_trimmed_total",
+    type: "counter",
+    help: "Entries that the replicas on this node have trimmed from the logs of q.log, by log.",
+    read: ({ entries }) => [...entries.byLog].map(([log, { trimmed }]) => ({ labels: { log }, value: trimmed })),
   },
   {
     name: "quorate_effects_pending",

@@ -30,6 +30,7 @@ import { Step } from "../../machine/step.ts";
 import { Store } from "../../machine/store.ts";
 import { applyOperation } from "../../machine/transaction.ts";
 import { Watches } from "../../machine/watch.ts";
+import type { EntryCounts } from "../logs/entry-counts.ts";
 import { type AppendEntries, planAppend, type Unwatched } from "../logs/log-commands.ts";
 import { KEYSPACE_MACHINE, tenantSpanOf } from "../routing.ts";
 import { TableKeeper } from "../tables/table-keeper.ts";
@@ -71,7 +72,10 @@ const KEYSPACE_LIMITS: KeyspaceLimits = {
 };
 
 /** Returns the machine that stores the keys of all keyspaces in one group, by their routing keys. */
-export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDefinition<KeyspaceShape> {
+export function keyspaceMachine(
+  given: Partial<KeyspaceLimits> = {},
+  counts?: EntryCounts,
+): MachineDefinition<KeyspaceShape> {
   const limits = { ...asKnobs("keyspace", KEYSPACE_LIMITS), ...given };
   return {
     name: KEYSPACE_MACHINE,
@@ -79,11 +83,11 @@ export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDef
     logVersionFor,
     codecs: keyspaceCodecs,
     limits,
-    create: (context) => new KeyspaceMachine(new Store(new DueTable()), new History(limits), limits, context),
+    create: (context) => new KeyspaceMachine(new Store(new DueTable()), new History(limits), limits, context, counts),
     restore: (context) =>
       new KvRestore(
         limits,
-        (store, history) => new KeyspaceMachine(store, history, limits, context),
+        (store, history) => new KeyspaceMachine(store, history, limits, context, counts),
         undefined,
         new Store(new DueTable()),
       ),
@@ -107,9 +111,11 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   readonly #watches: Watches;
   readonly #kv: KvMachine;
   readonly #tables: TableKeeper;
+  readonly #entryCounts: EntryCounts | undefined;
   readonly #watchers = new Set<KeyspaceWatcher>();
 
-  constructor(store: Store, history: History, limits: KeyspaceLimits, context: MachineContext) {
+  constructor(store: Store, history: History, limits: KeyspaceLimits, context: MachineContext, counts?: EntryCounts) {
+    this.#entryCounts = counts;
     this.#store = store;
     this.#history = history;
     this.#limits = limits;
@@ -148,6 +154,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     const result = this.#kv.apply(puts, at);
     if (result.kind === "refused") refuse(toReason(result));
     this.#watches.keepCursorsFresh();
+    this.#entryCounts?.add(command.prefix, "appended", command.entries.length);
     return { kind: "increment", value: end };
   }
 
@@ -159,7 +166,10 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     try {
       const result = applyOperation(step, operation, 0);
       if (result.kind === "refused") return result;
-      for (const state of step.end()) state.before = null;
+      for (const state of step.end()) {
+        state.before = null;
+        this.#entryCounts?.addChange(state);
+      }
       this.#history.recordImport(at.revision);
       return result;
     } finally {
@@ -281,6 +291,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     for (const state of states) {
       if (state.version === 0) store.delete(state.key);
       else store.put(state);
+      this.#entryCounts?.addChange(state);
     }
     this.#history.record(states, "command", logTimeMs);
     this.#watches.wakeWatchersOf(states);
