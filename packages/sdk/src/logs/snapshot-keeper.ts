@@ -1,4 +1,4 @@
-import { backoffMs, reasonOf } from "@quorate/base";
+import { backoffMs, QuorateError, reasonOf } from "@quorate/base";
 import { pause } from "@quorate/client";
 import { parsePlace, type Place, type StoredEntry } from "./entries.ts";
 import { isOutOfSpace, persistUntil } from "./failures.ts";
@@ -25,6 +25,7 @@ export class SnapshotKeeper<Command, Result> {
   /** The entries after it that this process has applied. */
   #seen = { count: 0, bytes: 0 };
   #failures = 0;
+  #wasDenied = false;
 
   constructor(
     log: StoredLog,
@@ -75,6 +76,14 @@ export class SnapshotKeeper<Command, Result> {
     }
   }
 
+  /** A replica may be meant only to read, so a missing right is reported once. */
+  warnOfWrite(what: string, error: unknown): void {
+    if (!(error instanceof QuorateError) || error.code !== "DENIED") return this.#warn(`${what}: ${reasonOf(error)}`);
+    if (this.#wasDenied) return;
+    this.#wasDenied = true;
+    this.#warn(`may not write, so it leaves snapshots and comparisons to the others: ${error.message}`);
+  }
+
   /** A process that restarts often sees only some of the entries, so their mean size stands for the others. */
   get #isDue(): boolean {
     const bytes = ((this.#store.place.index - this.#newest.index) * this.#seen.bytes) / this.#seen.count;
@@ -93,7 +102,7 @@ export class SnapshotKeeper<Command, Result> {
         if (!isDone) await pause(clock, SAVING_MS.value / 10, this.#signal);
       } catch (error) {
         if (this.#signal.aborted) return;
-        this.#warn(`could not save a snapshot, and tries again later: ${reasonOf(error)}`);
+        this.warnOfWrite("could not save a snapshot, and tries again later", error);
         if (isOutOfSpace(error)) await this.#makeSpace();
         await pause(clock, backoffMs(SAVING_MS.value, this.#failures++, RETRY_MS_MAX), this.#signal);
       }

@@ -214,7 +214,7 @@ export class RunningReplica<Command, Result> {
       if (await this.#keeper.snapshots.offerDigest(marker, await this.#store.digest())) return;
       this.#warn(`differs from another one at entry ${marker.index}. Check that "apply" is deterministic.`);
     } catch (error) {
-      if (!this.ended.aborted) this.#warn(`could not compare itself with the others: ${reasonOf(error)}`);
+      if (!this.ended.aborted) this.#keeper.warnOfWrite("could not compare itself with the others", error);
     }
   }
 
