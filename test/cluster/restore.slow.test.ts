@@ -7,6 +7,7 @@ import { ALL_KEYS, initialHints, KEYSPACE_MACHINE } from "@quorate/ranges";
 import { restoreFolders, toSavedCluster } from "@quorate/server/portable";
 import { type Backup, openBackup, saveBackup } from "../../sim/src/clients/backup-file.ts";
 import { counter } from "../../sim/src/scenarios/standby/ledger.ts";
+import { listStore } from "../sdk/logs/list-store.ts";
 import { failOver, losePrimary, startTwoSites } from "./standby/start.ts";
 import { accounts, MACHINES, startBank, stepOf } from "./transactions/accounts.ts";
 import { type ClusterOptions, createCluster, type VirtualClient, type VirtualCluster } from "./virtual-cluster.ts";
@@ -173,3 +174,30 @@ for (const isEntangled of [false, true])
       [3],
     );
   });
+
+test("a backup keeps a log with its positions, and the snapshots of its store", async (t) => {
+  const { cluster, q } = await startBank(t, { nodes: 1 });
+  const [ahead, fresh] = [listStore(), listStore()];
+  const saver = await q.replicate("db", ahead, { snapshotBytes: 300 });
+  await cluster.world.until(async () => (await saver.call("kept")) && (await q.log("db").read())[0].index > 3);
+  await saver.close();
+  await cluster.world.sleep(1_000);
+  const [entries, behind] = [await q.log("db").read(), listStore(structuredClone(ahead.disk))];
+  const expected = [...ahead.disk.list, "new"];
+  const backup = await save(q, cluster);
+  const writer = await q.replicate("db", ahead);
+  await writer.call("lost");
+  await writer.close();
+
+  const restored = (await (await restore(t, cluster, backup, { nodes: 1 })).start()).connect();
+  assert.deepEqual(await restored.log("db").read(), entries);
+  assert.equal(await restored.log("db").append("new"), expected.length);
+  for (const store of [fresh, behind]) {
+    await (await restored.replicate("db", store)).barrier();
+    assert.deepEqual(store.disk.list, expected);
+    assert.equal(store.counts.loads, store === fresh ? 1 : 0);
+  }
+  const halted = await restored.replicate("db", ahead, { onWarning: () => undefined });
+  await assert.rejects(halted.barrier(), { code: "LOG_CHANGED" });
+  assert.equal(ahead.disk.list.at(-1), "lost");
+});

@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { type FolderReport, inspectFolder, type UnitReport } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { showBallot } from "@quorate/paxos";
+import { addLogEntries } from "./log-entries.ts";
 import { print, printJson, printTable } from "./output.ts";
 
 interface VerifyOptions {
@@ -14,11 +15,12 @@ interface InspectOptions extends VerifyOptions {
 }
 
 /**
- * Adds the commands `quorate log inspect` and `verify`. They examine the data folder of a stopped
+ * Adds the commands of `quorate log`. Of these, `inspect` and `verify` examine the data folder of a stopped
  * node and write nothing to it.
  */
-export function addLog(program: Command): void {
+export function addLog(program: Command, withCommon: (command: Command) => Command): void {
   const group = program.command("log");
+  addLogEntries(group, withCommon);
 
   group
     .command("inspect")

@@ -148,7 +148,7 @@ const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "log",
-    summary: "inspect and check the data folder of a stopped node",
+    summary: "append to, print and trim a log; check the data folder of a stopped node",
     load: async () => (await import("./log.ts")).addLog,
   },
   {

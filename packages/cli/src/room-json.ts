@@ -1,4 +1,6 @@
-import { decodeCbor, encodeCbor } from "@quorate/base";
+import { inspect } from "node:util";
+
+import { decodeCbor, encodeCbor, QuorateError, reasonOf } from "@quorate/base";
 
 /** JSON can be many times as long as the encoded value, and a line must fit in one string. */
 const JSON_BYTES_MAX = 16 << 20;
@@ -22,4 +24,29 @@ export function toRoomJson(field: string, bytes: Uint8Array): Readonly<Record<st
     // The value has a bigint or shared references, or is undefined.
   }
   return { cbor: Buffer.from(bytes).toString("base64") };
+}
+
+export function parseArgument(what: string, text: string): unknown {
+  try {
+    return parseRoomJson(text);
+  } catch (cause) {
+    const message = `the ${what} must be JSON, such as '{"join":"Ann"}' or '"hello"': ${reasonOf(cause)}`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
+  }
+}
+
+export function asJson(field: string, value: unknown): Readonly<Record<string, unknown>> {
+  return toRoomJson(field, encodeCbor(value));
+}
+
+/** JSON if that loses nothing, and otherwise a JavaScript literal. */
+export function show(value: unknown): string {
+  if ("value" in asJson("value", value)) return JSON.stringify(value);
+  return inspect(value, {
+    depth: null,
+    compact: true,
+    breakLength: Infinity,
+    maxArrayLength: null,
+    maxStringLength: null,
+  });
 }

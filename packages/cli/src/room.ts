@@ -1,9 +1,7 @@
-import { inspect } from "node:util";
-
 import type { Command } from "commander";
 
 import { APP_MACHINE } from "@quorate/app";
-import { encodeCbor, QuorateError, reasonOf } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import { readInput, shellWord } from "@quorate/io";
 import { inUsersWords, withId } from "@quorate/sdk";
 import { findKeyedMachines } from "./key-versions.ts";
@@ -11,7 +9,7 @@ import { findRooms, listDeployedRooms, type NamedRooms } from "./named-rooms.ts"
 import { type CommonOptions, parsePath, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printMessage, printRow } from "./output.ts";
 import { exportRooms, importRooms, readRooms } from "./room-files.ts";
-import { parseRoomJson, toRoomJson } from "./room-json.ts";
+import { asJson, parseArgument, show } from "./room-json.ts";
 
 interface ListOptions extends CommonOptions {
   readonly after: string;
@@ -195,32 +193,7 @@ async function importFrom(
   );
 }
 
-function parseArgument(what: string, text: string): unknown {
-  try {
-    return parseRoomJson(text);
-  } catch (cause) {
-    const message = `the ${what} must be JSON, such as '{"join":"Ann"}' or '"hello"': ${reasonOf(cause)}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
-  }
-}
-
 function printValue(key: string, field: string, value: unknown, { json }: CommonOptions): void {
   if (json) printJson({ key, ...asJson(field, value) });
   else print(show(value));
-}
-
-function asJson(field: string, value: unknown): Readonly<Record<string, unknown>> {
-  return toRoomJson(field, encodeCbor(value));
-}
-
-/** JSON if that loses nothing, and otherwise a JavaScript literal. */
-function show(value: unknown): string {
-  if ("value" in asJson("value", value)) return JSON.stringify(value);
-  return inspect(value, {
-    depth: null,
-    compact: true,
-    breakLength: Infinity,
-    maxArrayLength: null,
-    maxStringLength: null,
-  });
 }

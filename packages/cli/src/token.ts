@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
 import { addScope, APP_NAME, SHARED_SCOPE } from "@quorate/sdk";
 import { allowsRequests, type Grants, hashOf, newToken, parseRoomGrant } from "@quorate/server";
 import { changeTokens, readTokens } from "@quorate/server/tokens-file";
@@ -18,6 +19,9 @@ interface AddOptions extends FileOptions {
   readonly write: readonly string[];
   readonly readKeyspace: readonly string[];
   readonly writeKeyspace: readonly string[];
+  /** These two hold prefixes of keyspaces. */
+  readonly readLog: readonly string[];
+  readonly writeLog: readonly string[];
   readonly readRoom: readonly string[];
   readonly writeRoom: readonly string[];
   readonly lock: readonly string[];
@@ -51,6 +55,8 @@ export function addToken(program: Command): void {
     .option("--write <prefix>", "allow reading and writing the keys with this prefix", collect, [])
     .option("--read-keyspace <prefix>", "allow reading keyspaces, by a prefix of NAME/TENANT/KEY", collect, [])
     .option("--write-keyspace <prefix>", "allow reading and writing keyspaces, by such a prefix", collect, [])
+    .option("--read-log <name>", "allow reading and following this log, and loading its snapshots", collectLogs, [])
+    .option("--write-log <name>", "allow reading, appending to, trimming and replicating this log", collectLogs, [])
     .option("--read-room <machine/prefix>", "allow reading the rooms with this prefix", collectRooms, [])
     .option("--write-room <machine/prefix>", "allow reading and calling the rooms with this prefix", collectRooms, [])
     .option("--lock <prefix>", "allow taking the locks with this prefix", collect, [])
@@ -106,21 +112,29 @@ function collectRooms(value: string, earlierValues: readonly string[]): readonly
   return collect(value, earlierValues);
 }
 
+function collectLogs(name: string, earlierValues: readonly string[]): readonly string[] {
+  const lengthMax = KEYSPACE_NAME_LENGTH_MAX - LOG_KEYSPACES.length;
+  if (name === "" || name.length > lengthMax || name.includes("/"))
+    throw new InvalidArgumentError(`not the name of a log, which has 1 to ${lengthMax} characters and no slash`);
+  return collect(`${LOG_KEYSPACES}${name}/`, earlierValues);
+}
+
 function parseAppName(value: string): string {
   if (APP_NAME.test(value)) return value;
   throw new InvalidArgumentError("not 1 to 48 letters, digits, - and _");
 }
 
 async function add(name: string, options: AddOptions): Promise<void> {
-  const { tokens: file, json, read, readKeyspace, readRoom, machine, metrics, admin, deploy, app } = options;
+  const { tokens: file, json, read, readRoom, machine, metrics, admin, deploy, app } = options;
   const { appName, appScope } = options;
   if (app === undefined && (appName ?? appScope) !== undefined)
     throw tokensError("--app-name and --app-scope need --app");
   const ofApp = app === undefined ? undefined : await (await import("./app-grants.ts")).grantsOfApp(app);
   const withApp = (kind: keyof AppGrants): readonly string[] => [...options[kind], ...(ofApp?.[kind] ?? [])];
+  const readKeyspace = [...options.readKeyspace, ...options.readLog];
   const [write, writeKeyspace, writeRoom, lock] = [
     withApp("write"),
-    withApp("writeKeyspace"),
+    [...withApp("writeKeyspace"), ...options.writeLog],
     withApp("writeRoom"),
     withApp("lock"),
   ];
@@ -140,7 +154,7 @@ async function add(name: string, options: AddOptions): Promise<void> {
   };
   if (!metrics && !allowsRequests(grants)) {
     throw tokensError(
-      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --read-room, --write-room, --lock, --machine, --app, --metrics, --admin or --deploy`,
+      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --read-log, --write-log, --read-room, --write-room, --lock, --machine, --app, --metrics, --admin or --deploy`,
     );
   }
   let token = "";
