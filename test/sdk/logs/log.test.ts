@@ -64,6 +64,20 @@ test("appends, reads and trims work with splits behind and ahead of the end", as
   assert.deepEqual(valuesOf(await log.read()), [12, 13]);
 });
 
+test("a batch that spans two groups can be read, also from its middle after a trim", async (t) => {
+  const { quorate, operator } = await startRanges(t, { nodes: 1 });
+  const log = quorate.log("events");
+  for (const value of upTo(3)) await log.append(value);
+  await operator.split(EVENTS, PREFIX + entryKey(5));
+  await Promise.all([4, 5, 6].map((value) => log.append(value)));
+  const entries = await followUntil(log, 6);
+  const [before, after] = entries.slice(3).map(({ position }) => position);
+  assert.notEqual(before.split("@")[1], after.split("@")[1]);
+  await log.trim(5);
+  assert.deepEqual(valuesOf(await log.read({ after: before })), [5, 6]);
+  await assert.rejects(log.read({ after: "4@1" }), { code: "LOG_CHANGED" });
+});
+
 test("an index that is trimmed or beyond the end gets an error with the range that exists", async (t) => {
   const { q, log } = await start(t, 5);
   const [, second] = await log.read();

@@ -25,6 +25,8 @@ const SETTLE_MS = 1_000;
 interface Append {
   readonly entry: Uint8Array;
   readonly endMs: number;
+  /** Set once its time is over, while it still waits for the error of its request. */
+  giveUp?: () => void;
   resolve(index: number): void;
   reject(error: unknown): void;
 }
@@ -62,7 +64,10 @@ export class Appender {
 
   #giveUp(append: Append, code: "DEADLINE" | "ABORTED", why: string): void {
     const isSent = !this.#waiting.delete(append);
-    if (isSent && code === "DEADLINE" && this.#batchEndMs <= append.endMs + OVERRUN_MS) return;
+    if (isSent && code === "DEADLINE" && this.#batchEndMs <= append.endMs + OVERRUN_MS) {
+      append.giveUp = () => this.#giveUp(append, code, why);
+      return;
+    }
     const stage = isSent ? "had no answer yet" : "waited for its turn";
     const message = `An append to the log ${JSON.stringify(this.#log.name)} ended while it ${stage}: ${why}.`;
     append.reject(new QuorateError(code, isSent ? "unknown" : "not-applied", message));
@@ -121,6 +126,7 @@ export class Appender {
   #putBack(batch: readonly Append[]): void {
     this.#batchBytesMax = batch.reduce((sum, { entry }) => sum + entry.length, 0) / 2;
     this.#waiting = new Set([...batch, ...this.#waiting]);
+    for (const append of batch) append.giveUp?.();
   }
 
   /** Returns the index of the last entry. */

@@ -13,7 +13,8 @@ export interface Place {
 
 export interface StoredEntry extends Place {
   readonly revision: number;
-  readonly previousRevision: number;
+  /** The revision of the previous entry; 0 if one command or transaction wrote both. */
+  readonly link: number;
   readonly tag: string;
   /** The encoded value. */
   readonly bytes: Uint8Array;
@@ -49,15 +50,15 @@ export function readEntry(stored: KvEntry): StoredEntry {
   const { index } = placeOfKey(stored);
   try {
     const { link, tag, value } = decodeEntry(stored.value);
-    return { index, revision: stored.modRevision, previousRevision: link || stored.modRevision, tag, bytes: value };
+    return { index, revision: stored.modRevision, link, tag, bytes: value };
   } catch (cause) {
     throw foreignKey(stored.key, cause);
   }
 }
 
-/** Log rule 5. */
+/** Log rule 5. It is false at a seam, where only a read can tell. */
 export function isNext(entry: StoredEntry, { index, revision }: Place): boolean {
-  return entry.index === index + 1 && (revision === null || entry.previousRevision === revision);
+  return entry.index === index + 1 && (revision === null || (entry.link || entry.revision) === revision);
 }
 
 export function toLogEntry<Value>(entry: StoredEntry): LogEntry<Value> {

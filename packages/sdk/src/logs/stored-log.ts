@@ -69,7 +69,8 @@ export class StoredLog {
       const page = await this.keys.range({ from: entryKey(start.index + 1), end: ENTRIES_END }, { ...options, limit });
       const entries: StoredEntry[] = [];
       for (const entry of page.entries.map(readEntry)) {
-        if (!isNext(entry, entries.at(-1) ?? start)) break;
+        const previous = entries.at(-1) ?? start;
+        if (!isNext(entry, previous) && !(await this.#isSeam(previous, entry, options))) break;
         entries.push(entry);
       }
       const hasMore = page.next !== "" || entries.length < page.entries.length;
@@ -96,8 +97,8 @@ export class StoredLog {
   async explain(place: Place, options: CallOptions): Promise<QuorateError | null> {
     const last = await this.end(options);
     if (last.index === place.index && (place.revision === null || place.revision === last.revision)) return null;
-    const next = await this.keys.get(entryKey(place.index + 1), options);
-    if (next !== null && isNext(readEntry(next), place)) return null;
+    const next = await this.#get(place.index + 1, options);
+    if (next !== null && (isNext(next, place) || (await this.#isSeam(place, next, options)))) return null;
     const { index: first } = await this.#findOutermost(false, options);
     const range = last.index === 0 ? "It is empty" : `It has the entries ${first} to ${Math.max(first, last.index)}`;
     const fail = (code: Code, what: string): QuorateError =>
@@ -107,6 +108,8 @@ export class StoredLog {
       });
     if (place.index > last.index && place.revision === null)
       return fail("BAD_OPTION", `has no entry ${place.index} yet`);
+    if (place.index < last.index && next?.link === 0 && first > place.index)
+      return fail("TRIMMED", `was trimmed beyond entry ${place.index}, so that position cannot be checked`);
     if (place.index >= last.index || next !== null)
       return fail("LOG_CHANGED", `has lost the entry ${positionOfPlace(place)}, for example through a restore`);
     if (first > place.index + 1) return fail("TRIMMED", `was trimmed beyond entry ${place.index + 1}`);
@@ -117,7 +120,7 @@ export class StoredLog {
   async trim(before: Place, options: CallOptions): Promise<void> {
     for (;;) {
       const kept = await this.find(before, options);
-      if (kept !== null && (await this.deleteBefore(kept, options))) return;
+      if (kept !== null && (await this.deleteBefore(await this.#spareSeam(kept, options), options))) return;
       if ((await this.#findOutermost(false, options)).index > before.index) return;
       const previous = { index: before.index - 1, revision: null };
       const error = (await this.explain(kept ?? before, options)) ?? (await this.explain(previous, options));
@@ -140,6 +143,25 @@ export class StoredLog {
       // The earlier steps may have deleted entries.
       throw error instanceof QuorateError && error.code !== "DENIED" ? withOutcome(error, "unknown") : error;
     }
+  }
+
+  /** Whether one transaction wrote both entries, although their revisions differ (log rule 5). */
+  async #isSeam(previous: Place, entry: StoredEntry, options: CallOptions): Promise<boolean> {
+    if (entry.index !== previous.index + 1 || entry.link !== 0) return false;
+    return (await this.find(previous, options)) !== null;
+  }
+
+  /** Returns the first entry that a trim must keep. A reader that stands at a seam needs the entry before it. */
+  async #spareSeam(kept: Place, options: CallOptions): Promise<Place> {
+    const previous = kept.index > 1 ? await this.find({ index: kept.index - 1, revision: null }, options) : null;
+    if (previous === null || previous.revision === kept.revision) return kept;
+    const entry = await this.#get(kept.index, options);
+    return entry?.link === 0 && entry.revision === kept.revision ? previous : kept;
+  }
+
+  async #get(index: number, options: CallOptions): Promise<StoredEntry | null> {
+    const stored = await this.keys.get(entryKey(index), options);
+    return stored === null ? null : readEntry(stored);
   }
 
   async #findStart(options: CallOptions): Promise<Place> {

@@ -13,7 +13,7 @@ const TAG_LENGTH_OFFSET = 9;
 const TAG_OFFSET = 10;
 
 export interface EntryContent {
-  /** The revision of the previous entry; 0 if one step wrote both, or if there is none. */
+  /** The revision of the previous entry; 0 if one command or transaction wrote both, or if there is none. */
   readonly link: number;
   /** ASCII text by which replicas recognize their calls and markers. */
   readonly tag: string;
