@@ -136,6 +136,13 @@ export const KNOBS: Values = {
   etcd: { historyMs: [1, 300], pullBytes: [1, 500], progressMs: [20, 200] },
   history: { chunkChangesMax: [1, 3] },
   tables: { buildRecords: [1, 3] },
+  logs: {
+    batchBytesMax: [1, 30],
+    bufferedBytesMax: [0, 300],
+    pageEntries: [1, 3],
+    chunkBytes: [20, 40],
+    savingMs: [600, 3_000],
+  },
   heartbeats: { allCloseMax: [1] },
   relays: { pingingNodesMax: [1] },
   controller: { wholeReportsMax: [1] },

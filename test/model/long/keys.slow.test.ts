@@ -2,3 +2,4 @@ import "./long.ts";
 import "../etcd.test.ts";
 import "../kv.test.ts";
 import "../locks.test.ts";
+import "../logs.test.ts";

@@ -84,6 +84,7 @@ import { rowBugs } from "./250-rows.ts";
 import { denseBugs } from "./260-dense.ts";
 import { tableBugs } from "./270-tables.ts";
 import { linkBugs } from "./330-links.ts";
+import { logBugs } from "./340-logs.ts";
 import { overloadBugs } from "./290-overload.ts";
 import { healthBugs } from "./320-health.ts";
 import { siteBugs } from "./140-sites.ts";
@@ -180,4 +181,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...overloadBugs,
   ...linkBugs,
   ...healthBugs,
+  ...logBugs,
 ];

@@ -50,6 +50,7 @@ export class Mix {
   readonly #run: ScenarioRun;
   /** Clients that outlive a load. */
   readonly #clients: VirtualClient[] = [];
+  readonly #abandoned: Workload[] = [];
   #cluster: VirtualCluster | null = null;
   #coldGroups: ColdGroups | null = null;
   #dense: DenseChecker | null = null;
@@ -161,9 +162,16 @@ export class Mix {
   abandon(): void {
     for (const { process } of [...this.#clients, ...(this.#load?.clients ?? [])]) process.end();
     this.#load?.keepClients();
+    this.#abandoned.push(...this.workloads);
     this.workloads = [];
     this.ghost.stop();
     this.handovers?.stop();
+  }
+
+  /** Runs the checks that still hold after `abandon`. */
+  async verifyLoss(): Promise<void> {
+    for (const workload of this.#abandoned) await workload.verifyLoss?.(this.#connect());
+    for (const { process } of this.#clients) process.end();
   }
 
   get #steps(): readonly NamedStep[] {

@@ -330,7 +330,7 @@ class StandbyRun {
 
   async #verifyWorkloads(): Promise<void> {
     // After a loss, their clients are dead, and the load never ends.
-    if (this.#ghost.mayLose) return;
+    if (this.#ghost.mayLose) return this.#mix.verifyLoss();
     await this.#lastLoad;
     await this.#mix.verify();
   }

@@ -10,6 +10,7 @@ import { etcd } from "./etcd.ts";
 import { jobs } from "./jobs.ts";
 import { Lists } from "./lists.ts";
 import { locks } from "./locks.ts";
+import { logs } from "./logs.ts";
 import { createSeats } from "./seats.ts";
 import { tables } from "./tables.ts";
 import { createTickets } from "./tickets.ts";
@@ -69,4 +70,5 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
   tables,
   deploys,
   etcd,
+  logs,
 };

@@ -16,9 +16,11 @@ const MISTAKES: ReadonlySet<Code> = new Set<Code>([
   "BAD_COMMAND",
   "BAD_OPTION",
   "DENIED",
+  "LOG_CHANGED",
   "MACHINE_FAULT",
   "NOT_ACTIVE",
   "TOO_LARGE",
+  "TRIMMED",
   "UNKNOWN_MACHINE",
 ]);
 
@@ -78,6 +80,8 @@ export interface Workload {
   /** Runs after healing, once all clients of `step` have ended. */
   verify(client: VirtualClient): Promise<void>;
   verifyCopy?(client: VirtualClient, copy: Copy, cluster: VirtualCluster): Promise<void>;
+  /** Runs in place of `verify` after a failover that may have lost acknowledged writes. All other clients are dead. */
+  verifyLoss?(client: VirtualClient): Promise<void>;
 }
 
 export type Tried<T> =
