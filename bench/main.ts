@@ -4,6 +4,8 @@
 // npm run bench -- bystanders [--only KIND,...] [--keys N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- large-group [--mebibytes N] [--folder PATH] [--json]
 // npm run bench -- grow [--mebibytes N] [--value-bytes N] [--folder PATH] [--json]
+// npm run bench -- logs [--rounds N] [--seconds N] [--value-bytes N] [--folder PATH] [--json]
+// npm run bench -- store [--megabytes N] [--rounds N] [--folder PATH] [--json]
 // npm run bench -- window [--value-bytes N] [--json]
 // npm run bench -- put|get|lock [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--one-node] [--folder PATH] [--json]
 // npm run bench -- call [--groups N] [--keys N] [--kill] [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--folder PATH] [--json]
@@ -40,6 +42,8 @@ import { runKeyedLoad } from "./keyed-load.ts";
 import { measureKilledLeader } from "./killed-leader.ts";
 import { measureKills } from "./kills.ts";
 import { measureLargeGroup } from "./large-group.ts";
+import { measureAppends } from "./logs/appends.ts";
+import { measureStore } from "./logs/store.ts";
 import { measureOverload } from "./overload/measure.ts";
 import { pageCost } from "./page-cost.ts";
 import { comparePeers } from "./peers/compare.ts";
@@ -65,6 +69,7 @@ const { values, positionals } = parseArgs({
     groups: { type: "string" },
     rounds: { type: "string" },
     mebibytes: { type: "string" },
+    megabytes: { type: "string" },
     rest: { type: "string" },
     "load-percent": { type: "string" },
     "repair-after": { type: "string" },
@@ -133,6 +138,8 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
     measureBystanders(folder, values.only?.split(","), numberOr("keys", 100_000), numberOr("seconds", 1)),
   "large-group": () => measureLargeGroup(folder, numberOr("mebibytes", 2_048) * MEBI),
   grow: () => measureGrowth(folder, numberOr("mebibytes", 1_024) * MEBI, valueBytes),
+  logs: () => measureAppends({ folder, rounds: numberOr("rounds", 7), seconds: numberOr("seconds", 2), valueBytes }),
+  store: () => measureStore(folder, numberOr("megabytes", 500), numberOr("rounds", 5)),
   window: () => ({ valueBytes, lines: windowLines(valueBytes) }),
   put: () => runLoad({ name: "put", ...loadSizes(), oneNode }),
   get: () => runLoad({ name: "get", ...loadSizes(), oneNode }),
