@@ -28,6 +28,8 @@ export function startShell(file: string, endpoints: readonly string[], blocksMax
       if (!child.killed) throw new Error(`the shell has ended: ${(await ended).stderr}`);
       return null;
     },
+    freeze: () => child.kill("SIGSTOP"),
+    thaw: () => child.kill("SIGCONT"),
     kill() {
       child.kill("SIGKILL");
       return ended;
