@@ -28,7 +28,11 @@ export function startShell(file: string, endpoints: readonly string[], blocksMax
       if (!child.killed) throw new Error(`the shell has ended: ${(await ended).stderr}`);
       return null;
     },
-    freeze: () => child.kill("SIGSTOP"),
+    /** The empty line makes its input ready before its sockets, so it reads the input first when it wakes. */
+    freeze() {
+      child.kill("SIGSTOP");
+      child.stdin.write("\n");
+    },
     thaw: () => child.kill("SIGCONT"),
     kill() {
       child.kill("SIGKILL");
