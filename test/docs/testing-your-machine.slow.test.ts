@@ -44,3 +44,10 @@ test("each mistake on that page fails the check that it names", () => {
     assert.throws(check.run, /this does not hold/);
   });
 });
+
+test("the error on that page is what the suite prints", () => {
+  let served = 0;
+  const machine = queue((names, name) => [[...names, name], ++served]);
+  const [, determinism] = machineSuite(machine, { command: () => "Ann" });
+  assert.throws(determinism!.run, { message: /```\n(the same steps[^`]*)\n```/.exec(page)![1] });
+});

@@ -52,7 +52,10 @@ test("effects that differ between replicas are found", () => {
     reducerOf("m", (room) => room.addJob("queue", count++)),
     OPTIONS,
   );
-  assert.throws(determinism.run, /the result at revision/);
+  assert.throws(
+    determinism.run,
+    /effects at revision \d+ is \[{queue: "queue", job: \["0", null\]}\], not \[{queue: "queue", job: \["1", null\]}\]/,
+  );
 });
 
 test("the options need one entry for each machine", () => {

@@ -1,14 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
-import {
-  assertSame,
-  chunksOf,
-  resultOrThrew,
-  TestedMachine,
-  THREW,
-  WatchedPair,
-} from "../../../packages/machine/src/suite/subject.ts";
+import { THREW } from "../../../packages/machine/src/suite/observed.ts";
+import { chunksOf, resultOrThrew, TestedMachine, WatchedPair } from "../../../packages/machine/src/suite/subject.ts";
 import { notes } from "../log-of-machines.ts";
 
 const stepOf = (delayMs: number, kind = "command") => ({ kind, session: 7, command: encodeCbor("x"), delayMs });
@@ -63,7 +57,10 @@ test("a machine under test gets the calls of a log, each with its revision, log 
 
 test("a step shows only its own effects, and none that were taken back", () => {
   const { subject } = createSpy({ apply: () => void subject.outbox.add([{ channel: "c", bytes: Uint8Array.of(1) }]) });
-  assert.deepEqual([subject.step(stepOf(0)), subject.step(stepOf(0))], ["f7 c 01", "f7 c 01"]);
+  assert.deepEqual(
+    [subject.step(stepOf(0)), subject.step(stepOf(0))].map(({ effects }) => effects.exact),
+    ["c 01|", "c 01|"],
+  );
   subject.outbox.add([{}])();
   assert.equal(subject.sent.length, 1);
 });
@@ -71,10 +68,7 @@ test("a step shows only its own effects, and none that were taken back", () => {
 test("a change of a frozen state fails the check, and any other error is a result", () => {
   assert.throws(() => resultOrThrew(() => Object.freeze([]).push(1)), /tried to change the state/);
   for (const error of [new TypeError("other"), new Error("read-only")])
-    assert.equal(
-      resultOrThrew(() => assert.fail(error)),
-      THREW,
-    );
+    assert.equal(resultOrThrew(() => assert.fail(error)).exact, THREW);
 });
 
 test("an image with an empty or too long a chunk, or with more than 100,000, fails the check", () => {
@@ -103,9 +97,4 @@ test("a watcher must stop giving events, wake before it gives more, and is close
   assert.throws(() => silent.compare(), /did not wake/);
   silent.close();
   assert.equal(closed, 2);
-});
-
-test("a difference is shown with at most 200 characters of each side", () => {
-  const text = "x".repeat(200);
-  assert.throws(() => assertSame(text, `${text}y`, "it"), { message: `it is ${text}, not ${text}… (201 characters)` });
 });

@@ -3,7 +3,9 @@ import type { Effect } from "../contract/extensions.ts";
 import { QUEUE, routeOf } from "../system/effects/messages.ts";
 import { findRefusal } from "../contract/refuse.ts";
 import type { Shape } from "../contract/state-machine.ts";
-import { assertSame, imageHex, TestedMachine } from "./subject.ts";
+import { assertSameImage } from "./observed-image.ts";
+import { observeEffect, show } from "./observed.ts";
+import { TestedMachine } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 
 /** Rooms may answer each other for ever. Further effects wait for the next step. */
@@ -15,7 +17,7 @@ export function checkEffects(trials: readonly Trial<Shape>[]): void {
   runTogether(trials, subjects);
   runTogether(trials, twins);
   for (const [index, { definition }] of trials.entries())
-    assertSame(imageHex(twins[index]!.machine), imageHex(subjects[index]!.machine), `the image of ${definition.name}`);
+    assertSameImage(twins[index]!.image(), subjects[index]!.image(), `the image of ${definition.name}`);
 }
 
 /** The machines take turns with their scripts, and share one log time. */
@@ -50,6 +52,7 @@ function deliver(effect: Effect, trials: readonly Trial<Shape>[], subjects: read
   } catch (cause) {
     // A target may refuse for a while. A cluster would try again.
     if (findRefusal(cause) !== null) return;
-    throw new Error(`an effect from ${from} to ${to} ${JSON.stringify(key)} fails: ${String(cause)}`, { cause });
+    const what = `an effect from ${from} to ${to} ${JSON.stringify(key)}`;
+    throw new Error(`${what} fails: ${String(cause)}\nThe effect is ${show(observeEffect(effect))}`, { cause });
   }
 }

@@ -2,7 +2,9 @@ import type { Uninferred } from "@quorate/base";
 import type { KeyedMachineDefinition } from "../rooms/keyed/definition.ts";
 import type { MachineDefinition, Shape } from "../contract/state-machine.ts";
 import { checkQueries, checkWatches } from "./answer-checks.ts";
+import { LateDifference } from "./compare-machines.ts";
 import { checkEffects } from "./effect-checks.ts";
+import { StepHistory } from "./history.ts";
 import {
   checkEarlyRelease,
   checkImageChunks,
@@ -29,8 +31,8 @@ export interface MachineCheck {
   /** The property, as a sentence. */
   readonly name: string;
   /**
-   * Runs the check. If the machine does not have the property, throws an `Error` with the seed and
-   * the number of the run.
+   * Runs the check. If the machine does not have the property, throws an `Error` with the seed, the
+   * number of the run, the values that differ, and the last steps.
    */
   run(): void;
 }
@@ -144,26 +146,36 @@ function createCheck(
   check: (trials: readonly Trial<Shape>[]) => void,
 ): MachineCheck {
   const { seed = 1, runs = 12, steps = 60 } = members[0]![1];
+  const findFailure = (index: number, isStepwise: boolean): Error | null => {
+    const random = createSeededRandom(seed, index);
+    const scripts = members.map(([{ codecs }, options]) =>
+      makeScript(random, steps, () => codecs.command.encode(options.command(random))),
+    );
+    const history = new StepHistory();
+    try {
+      check(
+        members.map(([definition], at) => ({
+          definition,
+          subject: new TestedMachine(definition, history),
+          script: scripts[at]!,
+          random,
+          isStepwise,
+        })),
+      );
+      return null;
+    } catch (cause) {
+      const message = `${name}: this does not hold (seed ${seed}, run ${index}): ${String(cause)}`;
+      return new Error(message + history.describe(), { cause });
+    }
+  };
   return {
     name: `${owner}: ${name}`,
     run() {
       for (let index = 0; index < runs; index++) {
-        const random = createSeededRandom(seed, index);
-        const scripts = members.map(([{ codecs }, options]) =>
-          makeScript(random, steps, () => codecs.command.encode(options.command(random))),
-        );
-        try {
-          check(
-            members.map(([definition], at) => ({
-              definition,
-              subject: new TestedMachine(definition),
-              script: scripts[at]!,
-              random,
-            })),
-          );
-        } catch (cause) {
-          throw new Error(`${name}: this does not hold (seed ${seed}, run ${index}): ${String(cause)}`, { cause });
-        }
+        const failure = findFailure(index, false);
+        if (failure === null) continue;
+        // A machine that is not deterministic may pass the second time.
+        throw failure.cause instanceof LateDifference ? (findFailure(index, true) ?? failure) : failure;
       }
     },
   };

@@ -1,30 +1,31 @@
 /** Checks of the steps of a state machine: commands, time, and ends of sessions. */
 import type { Shape } from "../contract/state-machine.ts";
-import { hex, imageHex, assertSame, TestedMachine, THREW } from "./subject.ts";
+import { compareMachines } from "./compare-machines.ts";
+import { assertSameImage } from "./observed-image.ts";
+import { assertSame, observe, observeBytes, THREW } from "./observed.ts";
+import { TestedMachine } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 
 export function checkDecoding<S extends Shape>({ definition, script }: Trial<S>): void {
+  const codec = definition.codecs.command;
   for (const { command } of script) {
     const source = command.slice();
-    const decoded = definition.codecs.command.decode(source);
+    const decoded = codec.decode(source);
     source.fill(0xff);
-    assertSame(hex(definition.codecs.command.encode(decoded)), hex(command), "the command encoded again");
+    assertSame(observe(codec, decoded), observeBytes(codec, command), "the command encoded again");
   }
 }
 
-export function checkDeterminism<S extends Shape>({ definition, subject, script }: Trial<S>): void {
-  const twin = new TestedMachine(definition);
-  for (const step of script)
-    assertSame(subject.step(step), twin.step(step), `the result at revision ${subject.revision}`);
-  assertSame(imageHex(subject.machine), imageHex(twin.machine), "the image");
+export function checkDeterminism<S extends Shape>(trial: Trial<S>): void {
+  compareMachines(trial, trial.subject, new TestedMachine(trial.definition));
 }
 
 export function checkThrow<S extends Shape>({ subject, script }: Trial<S>): void {
   for (const step of script) {
     subject.passTime(step);
-    const before = imageHex(subject.machine);
-    if (subject.runStep(step) === THREW)
-      assertSame(imageHex(subject.machine), before, `the image after a throw at revision ${subject.revision}`);
+    const before = subject.image();
+    if (subject.runStep(step).exact === THREW)
+      assertSameImage(subject.image(), before, `the image after a throw at revision ${subject.revision}`);
   }
 }
 
@@ -33,10 +34,11 @@ export function checkUndo<S extends Shape>({ subject, script }: Trial<S>): void 
   if (machine.undo === undefined) return;
   for (const step of script) {
     subject.passTime(step);
-    const before = imageHex(machine);
-    if (step.kind === "command" && subject.runStep(step) !== THREW) {
+    const before = subject.image();
+    if (step.kind === "command" && subject.runStep(step).exact !== THREW) {
+      subject.note(() => "undo");
       machine.undo();
-      assertSame(imageHex(machine), before, `the image after an undo at revision ${subject.revision}`);
+      assertSameImage(subject.image(), before, `the image after an undo at revision ${subject.revision}`);
     }
     subject.runStep(step);
   }
@@ -50,15 +52,15 @@ export function checkAdvance<S extends Shape>({ subject, script, random }: Trial
     if (dueMs === Infinity) continue;
     if (Number.isNaN(dueMs)) throw new Error("dueMs is not a number");
     if (machine.advance === undefined) throw new Error("the machine has a dueMs, but no advance");
-    const before = imageHex(machine);
+    const before = subject.image();
     if (dueMs > subject.logTimeMs) {
       subject.advance();
-      assertSame(imageHex(machine), before, `the image after an advance at ${subject.logTimeMs}, before ${dueMs}`);
+      assertSameImage(subject.image(), before, `the image after an advance at ${subject.logTimeMs}, before ${dueMs}`);
     }
     if (random() < 0.5) continue;
     subject.logTimeMs = Math.max(dueMs, subject.logTimeMs);
     subject.advance();
-    if (imageHex(machine) === before)
+    if (subject.image().exact === before.exact)
       throw new Error(`advance at ${subject.logTimeMs} changed nothing, though dueMs was ${dueMs}`);
   }
 }
@@ -69,6 +71,7 @@ export function checkSessionEnd<S extends Shape>({ subject, script }: Trial<S>):
   for (const session of new Set(script.map((step) => step.session))) {
     subject.liveSessions.delete(session);
     subject.revision++;
+    subject.note(() => `session ${session} ends`);
     subject.machine.sessionEnded?.(session, subject.at(0));
     subject.assertEndChangesNothing(session, `session ${session}, which had already ended`);
   }

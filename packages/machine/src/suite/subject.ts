@@ -1,6 +1,18 @@
-import type { Codec } from "@quorate/base";
+import { type Codec, showData } from "@quorate/base";
 import type { Effect, EffectOutbox, LogDate } from "../contract/extensions.ts";
 import type { At, Image, MachineDefinition, MachineContext, Shape, StateMachine } from "../contract/state-machine.ts";
+import type { StepHistory } from "./history.ts";
+import { assertSameImage, observeImage } from "./observed-image.ts";
+import {
+  assertSame,
+  observe,
+  observeBytes,
+  type Observed,
+  observeEffect,
+  observeList,
+  show,
+  THREW,
+} from "./observed.ts";
 import type { ScriptStep } from "./script.ts";
 
 /** Images are read in chunks of this many bytes before they are compared. */
@@ -22,8 +34,12 @@ const CHANGED_FROZEN = /read-? ?only|not extensible|delete property/i;
 /** The date at log time 0. */
 const FIRST_DATE_MS = 1_700_000_000_000;
 
-/** Stands for the result of a command that threw. */
-export const THREW = "threw";
+const NO_RESULT: Observed = { exact: "", decode: () => undefined };
+
+export interface StepOutcome {
+  readonly result: Observed;
+  readonly effects: Observed;
+}
 
 function createDate(log: { readonly logTimeMs: number }): LogDate {
   return {
@@ -43,6 +59,8 @@ export class TestedMachine<S extends Shape> implements MachineContext {
   revision = 0;
   logTimeMs = 0;
   version: number;
+  /** Null unless a failure shows the steps of this machine. */
+  #history: StepHistory | null;
   /** The effects since the last call of `step`, including those of timers. */
   sent: readonly Effect[] = [];
   readonly date: LogDate = createDate(this);
@@ -57,7 +75,8 @@ export class TestedMachine<S extends Shape> implements MachineContext {
   readonly #definition: MachineDefinition<S>;
   readonly #reusedAt = { revision: 0, logTimeMs: 0, session: 0, version: 0 };
 
-  constructor(definition: MachineDefinition<S>) {
+  constructor(definition: MachineDefinition<S>, history: StepHistory | null = null) {
+    this.#history = history;
     this.#definition = definition;
     this.version = definition.version;
     this.machine = definition.create(this);
@@ -71,11 +90,33 @@ export class TestedMachine<S extends Shape> implements MachineContext {
     return this.liveSessions.has(session);
   }
 
-  /** Returns the result of `runStep`, followed by the effects. */
-  step(step: ScriptStep): string {
+  image(): Observed {
+    return observeImage(this.#definition, chunksOf(this.machine.image(), COMPARED_CHUNK_BYTES));
+  }
+
+  step(step: ScriptStep): StepOutcome {
     this.sent = [];
     this.passTime(step);
-    return this.runStep(step) + this.sent.map(({ channel, bytes }) => ` ${channel} ${hex(bytes)}`).join("");
+    const result = this.runStep(step);
+    return { result, effects: observeList(this.sent.map(observeEffect)) };
+  }
+
+  /** Adds a line to the history, at the present revision. */
+  note(describe: () => string): void {
+    const { revision, logTimeMs } = this;
+    this.#history?.add(
+      () => `${this.#definition.name}, revision ${revision}, ${Math.round(logTimeMs)} ms: ${describe()}`,
+    );
+  }
+
+  /** From now on, a failure shows the steps of `other` instead. */
+  handHistoryTo(other: TestedMachine<S>): void {
+    other.#history = this.#history;
+    this.#history = null;
+  }
+
+  #showCommand(bytes: Uint8Array): string {
+    return show(observeBytes(this.#definition.codecs.command, bytes));
   }
 
   /** Applies an effect, and throws what the machine throws. */
@@ -84,6 +125,7 @@ export class TestedMachine<S extends Shape> implements MachineContext {
     const command = codecs.command.decode(bytes.slice());
     this.#advanceFor(command);
     this.revision++;
+    this.note(() => `effect ${this.#showCommand(bytes)}`);
     codecs.result.encode(this.machine.apply(command, this.at(0)));
   }
 
@@ -99,6 +141,7 @@ export class TestedMachine<S extends Shape> implements MachineContext {
 
   advance(): void {
     this.revision++;
+    this.note(() => "advance");
     this.machine.advance?.(this.at(0));
     this.#overwriteReusedAt();
   }
@@ -106,28 +149,34 @@ export class TestedMachine<S extends Shape> implements MachineContext {
   #advanceFor(command: S["command"]): void {
     if ((this.machine.dueMsFor?.(command) ?? Infinity) > this.logTimeMs) return;
     this.revision++;
+    this.note(() => `advance before ${showData(command)}`);
     this.machine.advanceFor?.(command, this.at(0));
     this.#overwriteReusedAt();
   }
 
-  /** Runs one step. Returns the result in hexadecimal, or `THREW`. */
-  runStep({ kind, session, command }: ScriptStep): string {
+  /** Runs one step. Returns its result. */
+  runStep({ kind, session, command }: ScriptStep): Observed {
     this.revision++;
     if (kind === "end") {
+      this.note(() => `session ${session} ends`);
       this.liveSessions.delete(session);
       this.machine.sessionEnded?.(session, this.at(0));
       this.#overwriteReusedAt();
-      return "";
+      return NO_RESULT;
     }
     this.liveSessions.add(session);
     const { codecs } = this.#definition;
     const source = command.slice();
-    const result = resultOrThrew(() => {
+    let result: Observed | null = null;
+    this.note(
+      () => `session ${session} sends ${this.#showCommand(command)}${result === null ? "" : ` → ${show(result)}`}`,
+    );
+    result = resultOrThrew(() => {
       const decoded = codecs.command.decode(source);
       // Overwrite the encoded command, so that a machine that still uses these bytes fails the
       // test.
       source.fill(0xff);
-      return hex(codecs.result.encode(this.machine.apply(decoded, this.at(session))));
+      return observe(codecs.result, this.machine.apply(decoded, this.at(session)));
     });
     this.#overwriteReusedAt();
     return result;
@@ -140,10 +189,10 @@ export class TestedMachine<S extends Shape> implements MachineContext {
    * @param what - describes the session in the error message.
    */
   assertEndChangesNothing(session: number, what: string): void {
-    const before = imageHex(this.machine);
+    const before = this.image();
     this.revision++;
     this.machine.sessionEnded?.(session, this.at(0));
-    assertSame(imageHex(this.machine), before, `the image after the end of ${what}`);
+    assertSameImage(this.image(), before, `the image after the end of ${what}`);
   }
 
   /** Upgrades the machine to its newest version, one version at a time. */
@@ -151,6 +200,7 @@ export class TestedMachine<S extends Shape> implements MachineContext {
     while (this.version < this.#definition.version) {
       this.version++;
       this.revision++;
+      this.note(() => "upgrade");
       this.machine.upgrade?.(this.at(0));
       this.#overwriteReusedAt();
     }
@@ -200,6 +250,7 @@ export class TestedMachine<S extends Shape> implements MachineContext {
 /** One watch request, opened on two machines. Both must send the same events. */
 export class WatchedPair<S extends Shape> {
   readonly #sides: readonly { pull(): readonly S["event"][]; close(): void; wasWoken: boolean }[];
+  readonly #request: Observed;
   readonly #eventCodec: Codec<S["event"]>;
 
   constructor(
@@ -208,6 +259,7 @@ export class WatchedPair<S extends Shape> {
     definition: MachineDefinition<S>,
     request: Uint8Array,
   ) {
+    this.#request = observeBytes(definition.codecs.watch, request);
     this.#eventCodec = definition.codecs.event;
     this.#sides = [subject, twin].map(({ machine }) => {
       const side = {
@@ -224,19 +276,19 @@ export class WatchedPair<S extends Shape> {
 
   compare(): void {
     const [one, other] = this.#sides.map((side) => {
-      const events: string[] = [];
+      const events: Observed[] = [];
       for (let pulls = 0; ; pulls++) {
         if (pulls > PULLS_MAX) throw new Error("a watcher gives events without end");
         const pulled = side.pull();
         if (pulled.length === 0) break;
         if (!side.wasWoken)
           throw new Error("a watcher had events, but did not wake anybody: they would have been missed");
-        for (const event of pulled) events.push(hex(this.#eventCodec.encode(event)));
+        for (const event of pulled) events.push(observe(this.#eventCodec, event));
       }
       side.wasWoken = false;
-      return events.join(" ");
+      return observeList(events);
     });
-    assertSame(one, other, "the events");
+    assertSame(one!, other!, `the list of events for the watch ${show(this.#request)}`);
   }
 
   close(): void {
@@ -244,14 +296,13 @@ export class WatchedPair<S extends Shape> {
   }
 }
 
-export function resultOrThrew(run: () => string): string {
+export function resultOrThrew(run: () => Observed): Observed {
   try {
     return run();
   } catch (error) {
     if (error instanceof TypeError && CHANGED_FROZEN.test(error.message))
       throw new Error(`a function tried to change the state, which is frozen: ${error.message}`, { cause: error });
-    // Return no details: the error may differ between JavaScript engines.
-    return THREW;
+    return { exact: THREW, decode: () => error };
   }
 }
 
@@ -265,29 +316,6 @@ export function chunksOf(image: Image, bytesMax: number): Uint8Array[] {
   }
   image.release();
   return chunks;
-}
-
-export function imageHex<S extends Shape>(machine: StateMachine<S>): string {
-  return hexOf(chunksOf(machine.image(), COMPARED_CHUNK_BYTES));
-}
-
-export function hexOf(chunks: readonly Uint8Array[]): string {
-  return chunks.map(hex).join("|");
-}
-
-export function hex(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += byte.toString(16).padStart(2, "0");
-  return text;
-}
-
-export function assertSame(actual: unknown, expected: unknown, what: string): void {
-  if (!Object.is(actual, expected)) throw new Error(`${what} is ${shorten(actual)}, not ${shorten(expected)}`);
-}
-
-function shorten(value: unknown): string {
-  const text = String(value);
-  return text.length > 200 ? `${text.slice(0, 200)}… (${text.length} characters)` : text;
 }
 
 export function assertThrows(run: () => void, failureMessage: string): void {

@@ -10,4 +10,6 @@ export interface Trial<S extends Shape> {
   readonly script: readonly ScriptStep[];
   /** Returns random numbers from 0 to less than 1. A repeated run gets the same numbers. */
   readonly random: () => number;
+  /** Whether to compare images after each step. That is slow, so it only serves to explain a failure. */
+  readonly isStepwise: boolean;
 }
