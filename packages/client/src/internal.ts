@@ -12,6 +12,7 @@ export { GROUP_MAP_TOPIC, groupMapAnswer } from "./groups/group-map-answer.ts";
 export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";
 export { LEFT_BEHIND } from "./connections/endpoints.ts";
 export { Link, type ResponseHandler } from "./connections/link.ts";
+export { FINAL_CODES } from "./requests/final-codes.ts";
 export { limitWait, pause } from "./requests/limit-wait.ts";
 export { retryWithin } from "./requests/retry-within.ts";
 export { routerOf } from "./groups/group-clients.ts";

@@ -106,6 +106,40 @@ test("requests are accepted up to the limits for their number and bytes, and a s
   ]);
 });
 
+const numberedCall = (id, number, rest = {}) => frameOf("call", id, { session: 7, number, releasedTo: 0, ...rest });
+
+for (const { what, error = errorOf("NO_LEADER"), first = {}, next = {}, waitMs = 0, isRefused = false } of [
+  { what: "is refused after NO_LEADER", isRefused: true },
+  { what: "is refused after OVERLOADED", error: errorOf("OVERLOADED"), isRefused: true },
+  { what: "passes after a final refusal", error: errorOf("DISK_FULL") },
+  { what: "passes after a refusal by the log", error: errorOf("REFUSED", { revision: 0 }, { session: 7, number: 1 }) },
+  { what: "passes if it is urgent", next: { machine: "quorate.catalog" } },
+  { what: "passes after the refusal of an urgent one", first: { machine: "quorate.catalog" } },
+  { what: "passes if it is of another session", next: { session: 8 } },
+  { what: "passes in a keyed group", first: { group: 2 }, next: { group: 2 } },
+  { what: "passes if it releases the refused one", next: { releasedTo: 1 } },
+  { what: "passes long after a refusal", waitMs: 90_000 },
+]) {
+  test(`the next call ${what}`, async () => {
+    const { replica } = scriptedPort();
+    const { clock, exchange } = setUp({ replica: () => replica, limits: { clientSilenceMs: 100_000 } });
+    await exchange(numberedCall(1, 1, first));
+    replica.asked[0].done(error);
+    await clock.pass(waitMs);
+    await exchange();
+    assert.deepEqual(await exchange(numberedCall(2, 2, next)), isRefused ? [`2 ${error.code}`] : []);
+  });
+}
+
+test("calls pass again once the client goes back, even if it has given up the first that was refused", async () => {
+  const { replica, exchange } = setUp();
+  await exchange(numberedCall(1, 1));
+  replica.asked.pop().done(errorOf("NO_LEADER"));
+  assert.deepEqual(await exchange(numberedCall(2, 2)), ["1 NO_LEADER", "2 NO_LEADER"]);
+  assert.deepEqual(await exchange(numberedCall(3, 2), numberedCall(4, 3)), []);
+  assert.equal(replica.asked.length, 2);
+});
+
 test("a client gets one part of a snapshot at a time", async () => {
   const { replica, exchange } = setUp();
   assert.deepEqual(

@@ -177,6 +177,18 @@ test("waiting calls are limited in size, and make room when they pass", () => {
   assert.deepEqual(client.takeShort(), []);
 });
 
+test("no call overtakes one that waits for its session, or that found no room to wait", () => {
+  const { client, grant, takeIds } = setUp();
+  const call = (id, number, size = 0) => frameOf("call", id, { number, releasedTo: 0, command: new Uint8Array(size) });
+  client.say(opening(1), opening(2), call(3, 1));
+  grant(1);
+  client.say(call(4, 2), call(5, 3, 1000), call(6, 4));
+  assert.deepEqual(client.takeShort(), ["5 OVERLOADED", "6 OVERLOADED"]);
+  grant(2, 5);
+  client.say(call(7, 5), call(8, 3, 1000));
+  assert.deepEqual([client.takeShort(), takeIds()], [["7 OVERLOADED"], ["1 2", "3 4", "8"]]);
+});
+
 test("waiting calls are dropped when the connection ends, from either side", () => {
   for (const end of [(client) => client.end(), (client) => client.say(frameOf("ping", 1))]) {
     const { client, takeIds, grant } = setUp();

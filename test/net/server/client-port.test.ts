@@ -80,15 +80,17 @@ test("requests of too many bytes are refused until the replica has answered earl
   const raw = await greeted(url);
   const refused = (): readonly number[] =>
     frames(raw).flatMap((frame) => (frame.kind === "error" && frame.code === "OVERLOADED" ? [frame.id] : []));
-  raw.send(encodeClientFrames([call(1, "12345678"), call(2, "123"), call(3, "12")]));
+  // Within one session, a refusal would also hold back the later calls.
+  const ownCall = (id: number, text: string) => ({ ...call(id, text), session: id });
+  raw.send(encodeClientFrames([ownCall(1, "12345678"), ownCall(2, "123"), ownCall(3, "12")]));
   await until(() => refused().length === 1);
-  raw.send(encodeClientFrames([{ kind: "cancel", id: 1 }, call(4, "1")]));
+  raw.send(encodeClientFrames([{ kind: "cancel", id: 1 }, ownCall(4, "1")]));
   await until(() => refused().length === 2);
   assert.deepEqual(refused(), [2, 4]);
   assert.equal(port.counters()["refused-in-flight"], 2);
   replica.asked[0]!.done(null, { bytes: new Uint8Array(0), revision: 1, logTimeMs: 0 });
   replica.asked[1]!.done(null, { bytes: new Uint8Array(0), revision: 1, logTimeMs: 0 });
-  raw.send(encodeClientFrames([call(5, "more than 10 bytes")]));
+  raw.send(encodeClientFrames([ownCall(5, "more than 10 bytes")]));
   await until(() => replica.asked.length === 3);
   assert.deepEqual(refused(), [2, 4]);
 });

@@ -28,6 +28,7 @@ import {
 } from "@quorate/base";
 import { isUrgent, type ReadLevel, type Reply } from "@quorate/machine";
 import type { ClientFrame, ErrorFrame, ServerFrame } from "../connections/dial.ts";
+import type { OrderedCall } from "./call-order.ts";
 import { parseCode } from "./final-codes.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
@@ -128,6 +129,7 @@ export class Request implements ResponseHandler {
   origin: Origin | undefined = undefined;
   /** Null if it passes the windows of the client, as urgent commands do. */
   place: Place<Request> | null = null;
+  stage: OrderedCall["stage"] = null;
   /** Earliest time for the next attempt. The pause grows with the number of refusals. */
   notBeforeMs = 0;
   #refusals = 0;

@@ -10,6 +10,7 @@ import {
 } from "@quorate/base";
 import { isUrgent, reasonInMessage, refusedError, type Reply } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
+import { CallOrder } from "./call-order.ts";
 import { FINAL_CODES, parseCode } from "./final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
 import type { ClientLimits } from "../limits.ts";
@@ -74,6 +75,7 @@ export class Requests implements RequestOwner {
   #lastSerial = 0;
   /** Calls that wait for a request number. */
   readonly #unnumbered: RequestQueue<Request>;
+  readonly #order = new CallOrder(() => this.#options.wakeAt(0));
   /** Reads that wait for room. Those that any replica may answer must not wait for a group without a leader. */
   readonly #readQueues = new Map<"leader" | "any", RequestQueue<Request>>();
   /** The number of reads in these queues. */
@@ -170,9 +172,12 @@ export class Requests implements RequestOwner {
   advance(nowMs: number): number {
     if (nowMs >= this.#nextDeadlineMs) this.#expire(nowMs);
     let nextMs = this.#nextDeadlineMs;
+    let isRetryHeld = false;
     for (const request of this.#waiting.values()) {
+      if (isRetryHeld && request.stage === "to-retry") continue;
       if (request.notBeforeMs > nowMs) nextMs = Math.min(nextMs, request.notBeforeMs);
       else this.#trySend(request);
+      if (request.stage === "to-retry") isRetryHeld = true;
     }
     this.#sendUnnumbered();
     if (this.#queuedReads > 0) for (const queue of this.#readQueues.values()) this.#sendReads(queue);
@@ -230,12 +235,14 @@ export class Requests implements RequestOwner {
     else if (waitsForSpace) this.#waitForSpace(request, link, frame);
     else if (responder === "leader") links.calls.handleRefusal(link, frame);
     if (request.content.kind === "read" || waitsForSpace) request.pauseAfterRefusal(clock.nowMs(), limits, seed);
+    this.#order.noteRetry(request);
     this.#waiting.set(request.serial, request);
     wakeAt(0);
   }
 
   lost(request: Request): void {
     if (request.place !== null) request.place.isRepeated = true;
+    this.#order.noteRetry(request);
     this.#waiting.set(request.serial, request);
     this.#options.wakeAt(0);
   }
@@ -338,7 +345,7 @@ export class Requests implements RequestOwner {
     const link = this.#options.links.calls.choose();
     if (link === null) this.#retryAfterPause();
     else if (link.isFull) this.#waitForTurn(link);
-    else if (!awaitsClusterId(session, link)) return link;
+    else if (!awaitsClusterId(session, link) && this.#order.mayStart(link)) return link;
     return null;
   }
 
@@ -364,6 +371,7 @@ export class Requests implements RequestOwner {
   }
 
   #send(request: Request, link: Link): void {
+    if (this.group === 1 && request.place?.queue === this.#unnumbered) this.#order.noteSent(request, link);
     const clusterId = request.session?.clusterId ?? 0;
     if (clusterId !== 0 && clusterId !== (link.clusterId ?? clusterId)) return this.#refuseOtherCluster(request, link);
     this.#recentBytes.add(request.content.bytes.length);
@@ -422,6 +430,7 @@ export class Requests implements RequestOwner {
     const isUrgentCall = request.place === null && request.content.kind === "call";
     if (link.isFull && !isUrgentCall) return this.#waitForTurn(link);
     if (request.session !== null && awaitsClusterId(request.session, link)) return;
+    if (request.stage === "to-retry" && !this.#order.mayRetry(link)) return;
     this.#waiting.delete(request.serial);
     this.#send(request, link);
   }
@@ -463,6 +472,7 @@ export class Requests implements RequestOwner {
     if ((isOverloadRefusal || hasSessionEnded) && !request.isInternal && session !== null) {
       session.markFinished(number);
       request.clearNumber();
+      this.#order.remove(request);
       if (request.place !== null) this.#unnumbered.returnTickets(request.place, "repeated");
       if (readReason(code, frame.message) === "key-reserved") return this.#waitForKey(request, link);
       if (request.place === null) this.#waiting.set(request.serial, request);
@@ -511,6 +521,9 @@ export class Requests implements RequestOwner {
     const error = requestError(request, code, outcome, `was refused: ${frame.message}`);
     const { session, number } = request;
     if (!request.mayBeApplied || session === null || request.isInternal) return this.#finish(request, error, null);
+    // On a full disk, the answer may have to wait for a later call that frees space.
+    this.#order.remove(request);
+    this.#options.wakeAt(0);
     this.#options.settle(session, number, (settled) => {
       if (request.isOver) return;
       if (settled === null) this.#abandon(request, "CLOSED", "was cut off: the client is closed");
@@ -575,6 +588,7 @@ export class Requests implements RequestOwner {
   #finish(request: Request, error: QuorateError | null, reply: Reply | null): void {
     this.#unfinished.delete(request.serial);
     this.#waiting.delete(request.serial);
+    this.#order.remove(request);
     if (request.number > 0 && error?.outcome !== "unknown") request.session?.markFinished(request.number);
     const { place } = request;
     if (place?.isWaiting === true && place.queue !== this.#unnumbered) this.#queuedReads -= 1;

@@ -9,6 +9,7 @@ import type { Socket, SocketEnd, SocketEvents } from "../socket.ts";
 import { type RequestFrame, errorFrame, type PortContext, type ServedReplica } from "./port-context.ts";
 import { TOO_OLD, tooOldError } from "./old-clients.ts";
 import { ClientWatches } from "./client-watches.ts";
+import { RefusalFences } from "./refusal-fences.ts";
 
 type NodeRequestFrame = Extract<ClientFrame, { kind: "node-request" }>;
 type ReadFrame = Extract<RequestFrame, { kind: "read" }>;
@@ -56,6 +57,7 @@ export class ClientConnection {
   /** The oldest read that runs again. Its reply is sent in any case, or newer replies could overtake it for ever. */
   #overdueRead = 0;
   readonly #watches: ClientWatches;
+  readonly #fences = new RefusalFences();
   /** Whether a snapshot chunk is being made or read for this client. */
   #isSendingSnapshot = false;
   #hasReceivedHello = false;
@@ -134,9 +136,10 @@ export class ClientConnection {
     this.#end();
   }
 
-  /** Closes the connection if the client has sent nothing for too long. */
+  /** Closes the connection if the client has sent nothing for too long, and forgets old refusals. */
   checkSilence(nowMs: number): void {
     const { limits, counters } = this.#port;
+    this.#fences.removeExpired(nowMs);
     const silentMs = nowMs - this.#lastHeardMs;
     if (silentMs < (this.#hasReceivedHello ? limits.clientSilenceMs : limits.clientHelloMs)) return;
     counters.add(this.#hasReceivedHello ? "closed-silent-clients" : "refused-without-hello");
@@ -307,6 +310,8 @@ export class ClientConnection {
   #handleRequest(frame: RequestFrame): void {
     const { limits, self } = this.#port;
     if (this.#isInUse(frame.id)) return this.#closeForId(frame.id);
+    const fenceError = frame.kind === "call" ? this.#fences.check(frame) : null;
+    if (fenceError !== null) return this.#refuse(frame, fenceError);
     const replica = this.#port.replica(frame.group, frame.passOn);
     if (replica === null) return this.#refuse(frame, notServedError(frame, self.node));
     const bytes = countRequestBytes(frame);
@@ -455,8 +460,10 @@ export class ClientConnection {
     });
   }
 
-  #refuse({ id, group }: RequestFrame, error: QuorateError): void {
+  #refuse(frame: RequestFrame, error: QuorateError): void {
     if (this.#isClosed) return;
+    if (frame.kind === "call") this.#fences.noteRefusal(frame, error);
+    const { id, group } = frame;
     this.#writer.write(errorFrame(id, error, this.#port.replica(group, false)?.status().leader ?? 0));
   }
 

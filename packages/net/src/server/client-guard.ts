@@ -1,4 +1,4 @@
-import { describeUnknownSession } from "@quorate/base";
+import { describeUnknownSession, QuorateError } from "@quorate/base";
 import type { CallFrame, ClientFrame, ErrorFrame, ServerFrame } from "@quorate/client";
 import { SESSION_MACHINE, sessionCommands, sessionResults } from "@quorate/machine";
 import {
@@ -14,6 +14,7 @@ import { CloseCode, toFailure } from "../handshake.ts";
 import type { NetLimits } from "../limits.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
 import type { Access, CertificateOwner, Rights } from "./access.ts";
+import { RefusalFences } from "./refusal-fences.ts";
 
 /** A request that opens a session. */
 interface Opening {
@@ -94,6 +95,8 @@ class ClientGuard {
    * request has succeeded.
    */
   readonly #openingErrors = new Map<number, OpeningError>();
+  /** For the calls that found no room among the delayed ones. The client port never sees these. */
+  readonly #fences = new RefusalFences();
 
   constructor(open: (events: SocketEvents) => Socket, events: SocketEvents, options: GuardOptions) {
     this.#options = options;
@@ -237,13 +240,24 @@ class ClientGuard {
     // This request may renew the session. So the session counts toward the client's session limit
     // for another `ttlMs`.
     if (opening !== undefined && frame.machine === SESSION_MACHINE) this.#countSession(opening);
-    if (this.#rights!.isAdmin || opening !== undefined) return true;
-    if (!this.#isOpeningIn(frame.group)) this.#refuseSession(frame);
-    else if (this.#delayedBytes + frame.command.length <= this.#options.limits.clientFrameBytesMax) {
+    if (this.#rights!.isAdmin) return true;
+    const isFenced = this.#fences.check(frame) !== null;
+    if (opening !== undefined && !isFenced && !this.#wouldOvertake(frame)) return true;
+    if (opening === undefined && !this.#isOpeningIn(frame.group)) this.#refuseSession(frame);
+    else if (!isFenced && this.#delayedBytes + frame.command.length <= this.#options.limits.clientFrameBytesMax) {
       this.#delayedCalls.push(frame);
       this.#delayedBytes += countCallBytes(frame);
-    } else this.#refuse({ id: frame.id, code: "OVERLOADED", message: "too many requests wait for their session" });
+    } else {
+      const message = "too many requests wait for their session";
+      this.#fences.noteRefusal(frame, new QuorateError("OVERLOADED", "not-applied", message));
+      this.#refuse({ id: frame.id, code: "OVERLOADED", message });
+    }
     return false;
+  }
+
+  /** The delayed calls of a session go on only at the end of the turn in which it is proved. */
+  #wouldOvertake({ group, session }: CallFrame): boolean {
+    return this.#delayedCalls.some((call) => call.group === group && call.session === session);
   }
 
   /**

@@ -63,6 +63,11 @@ export interface PortContext {
   removeConnection(connection: object): void;
 }
 
+/** Whether the log has stored an error as the final result of a request. All other errors lack the request or the revision. */
+export function isSettled(error: QuorateError): boolean {
+  return error.request !== null && error.detail["revision"] !== undefined;
+}
+
 /** Returns the frame that reports `error` to the client as the reply to request `id`. */
 export function errorFrame(id: number, error: QuorateError, leader: number): ServerFrame {
   const hint = error.detail["leader"];
@@ -71,9 +76,7 @@ export function errorFrame(id: number, error: QuorateError, leader: number): Ser
     id,
     code: error.code,
     outcome: error.outcome,
-    // If an error has both a request and a revision, the log has stored it as the final result of
-    // the request. All other errors lack at least one of the two.
-    settled: error.request !== null && error.detail["revision"] !== undefined,
+    settled: isSettled(error),
     message: error.message,
     leader: typeof hint === "number" ? hint : leader,
   };

@@ -203,11 +203,12 @@ export class RoutedReplica implements ServedReplica {
   }
 
   #refuse<T>(code: Code, why: string, done: Done<T>): void {
-    const { node, clock } = this.#context;
+    const { node } = this.#context;
     const leader = this.#otherLeader;
     const message = `node ${node} cannot pass a request on to the leader of group ${this.#route.group}: ${why}`;
     const error = new QuorateError(code, "not-applied", message, { leader });
-    clock.endOfTurn(() => done(error, undefined as never));
+    // At once, or a smaller call from the same message could overtake this one (see `RefusalFences`).
+    done(error, undefined as never);
   }
 }
 
