@@ -38,6 +38,7 @@ const COMMANDS = {
   barrier: [3],
   compare: [1],
   reopen: [3, fc.constantFrom(0, 2, 10, Infinity), flag],
+  displaceUpload: [1],
   fillDisk: [1],
   fallBehind: [1, fc.constantFrom(0, 1)],
 } as const;
@@ -48,6 +49,7 @@ function startLogs(run: Run) {
   // An error within a store would only halt its replica, so a violation is reported, not thrown.
   const judge = { world, hit: run.hit, cover: run.cover, fail: world.report };
   const [log, stores] = [new CheckedLog(judge, "events"), new CheckedStores(judge, "store")];
+  const snapshotKeys = rival.client.tenants("log.store").at("snapshots");
   const replicas = new Map<Caller, Promise<OpenStore>>();
 
   function replicaOf(caller: Caller): Promise<OpenStore> {
@@ -110,6 +112,14 @@ function startLogs(run: Run) {
     missEntries: (caller: Caller) => whileCutOff(run, caller, acts.trims),
     barrier: async (caller: Caller) => stores.barrier(await replicaOf(caller)),
     compare: async (caller: Caller) => (await replicaOf(caller)).replica.compare(),
+    /** The key `saving` expires while a slow store saves, so only the manifest keeps two writers apart. */
+    async displaceUpload(caller: Caller) {
+      const { store } = await replicaOf(caller);
+      store.delayMs = 200;
+      await call(caller, 4).then(() => caller.sleep(50));
+      store.delayMs = 1;
+      await caller.shield(() => snapshotKeys.delete("saving").then(() => call(rival, 4)));
+    },
     async fillDisk(caller: Caller) {
       const open = await replicaOf(caller);
       open.store.isFull = true;
@@ -133,12 +143,14 @@ function startLogs(run: Run) {
       for (const caller of run.callers) await Promise.all([log.append(caller.client), call(caller, 1)]);
       await world.until(() => log.describeLag() === "");
       log.verify();
+      // To wait for the default lifetime of this key would cost more than the whole program.
+      if (!("logs.savingMs" in world.lowLimits)) await snapshotKeys.delete("saving");
       // Whoever has died amid an upload, the log is trimmed again, and only two snapshots stay.
       const { last } = stores.log;
       for (let ms = 100; (await rival.client.log("store").read())[0]!.index <= last; ms *= 1.5)
         await call(rival, 4).then(() => world.sleep(ms));
       await world.until(async () => {
-        const { entries } = await rival.client.tenants("log.store").at("snapshots").range({ prefix: "chunk/" });
+        const { entries } = await snapshotKeys.range({ prefix: "chunk/" });
         return new Set(entries.map(({ key }) => key.split("/")[1])).size <= 2;
       });
       await stores.verify(rival.client);
@@ -150,6 +162,7 @@ testModel("a log is one list, and all replicas of a store apply it", {
   runs: 5,
   quickRuns: 1,
   stepsMax: 60,
+  nodes: [1, 1, 1, 1, 1, 1, 3],
   commands: COMMANDS,
   conditions: [...LOG_EVENTS, ...STORE_EVENTS],
   targets: TARGETS,

@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
+import { LOG_KEYSPACES } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { LogEntry, ReplicatedStore, StoreReplica } from "@quorate/sdk";
 import { hashText } from "../../facts/keyed-random.ts";
@@ -177,7 +178,21 @@ export class CheckedStores {
     const fresh = await this.open(client);
     await this.barrier(fresh, PATIENT);
     await fresh.replica.close();
+    await this.#verifySnapshots(client);
     this.log.verify();
+  }
+
+  /** Only a replica that loads at a rare moment would miss the older snapshot. */
+  async #verifySnapshots(client: VirtualClient): Promise<void> {
+    const keys = client.tenants(LOG_KEYSPACES + this.log.name).at("snapshots");
+    const readManifest = async (): Promise<string> => (await keys.get("manifest", PATIENT))?.text ?? "{}";
+    const manifest = await readManifest();
+    const { snapshots = [] } = JSON.parse(manifest) as { snapshots?: { number: number; chunks: number }[] };
+    for (const { number, chunks } of snapshots) {
+      const { count } = await keys.count({ prefix: `chunk/${String(number).padStart(16, "0")}/` }, PATIENT);
+      if (count !== chunks && manifest === (await readManifest()))
+        this.#judge.fail("Q15", `snapshot ${number} has ${count} of ${chunks} chunks`);
+    }
   }
 
   #check(state: StoreState): void {
