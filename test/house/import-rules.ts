@@ -120,7 +120,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/server/portable",
     ],
     libraries: { "fast-check": "", esbuild: "mutants/", "oxc-parser": "mutants/" },
-    nodePlaces: ["cli.ts", "cli/", "node/", "report/", "mutants/", "campaign/"],
+    nodePlaces: ["cli.ts", "cli/", "node/", "report/", "application/", "mutants/", "campaign/"],
   },
   io: {
     folder: "packages/io",
@@ -293,8 +293,8 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
   },
   // The folders form layers. Each may import only those above it in this list.
   sim: layers(
-    ...["facts", "ghost", "invariants", "world", "model", "clients", "faults", "scenarios", "application"],
-    ...["run", "shrink", "report", "campaign", "mutants", ""],
+    ...["facts", "ghost", "invariants", "world", "model", "clients", "faults", "scenarios"],
+    ...["run", "shrink", "report", "application", "campaign", "mutants", ""],
   ),
 };
 
@@ -320,6 +320,7 @@ const LEGACY_CHOOSERS: Readonly<Record<string, readonly string[]>> = {
     "rooms/reducer/room.ts",
     "rooms/reducer/timed-reducer.ts",
   ],
+  sim: ["index.ts", "simulate.ts"],
   app: ["machines/app-machine.ts"],
   kv: ["client/transaction-builder.ts", "client/transaction.ts", "client/watch.ts", "index.ts"],
   check: ["by-revision.ts", "check.ts", "index.ts"],

@@ -1,5 +1,5 @@
 import type { SnapshotHead } from "@quorate/log";
-import type { Composite, SupportedMachine } from "@quorate/machine";
+import { type Composite, findNote, type SupportedMachine } from "@quorate/machine";
 import type { DurableState, Entry, Member, Output } from "@quorate/paxos";
 import type { GhostNode } from "../ghost/ghost-node.ts";
 import { readLiveImage } from "../ghost/live-image.ts";
@@ -111,7 +111,9 @@ export class ApplyChecker extends Checker {
       this.report("D2", `node ${id} applies ${showValue(value)} in slot ${slot}, but ${instead}`);
     }
     this.#compare("D5", { node: id, composite, results: this.ghost.outcomes.all }, slot);
-    if (tookEffect) this.#compareState(id, slot, composite);
+    const isAudited =
+      this.ghost.run.hasUserMachines === true && value.kind === "batch" && findNote(value.bytes) !== null;
+    if (tookEffect) this.#compareState(id, slot, composite, isAudited);
   }
 
   override snapshotInstalled(id: number, head: SnapshotHead, composite: Composite): void {
@@ -202,9 +204,9 @@ export class ApplyChecker extends Checker {
   }
 
   /** Checks D3: compares the whole state at some slots, which are the same for all replicas. */
-  #compareState(node: number, slot: number, composite: Composite): void {
+  #compareState(node: number, slot: number, composite: Composite, isAudited: boolean): void {
     const isFirst = !this.#images.has(slot);
-    if (isFirst && slot < this.#nextHashSlot) return;
+    if (isFirst && slot < this.#nextHashSlot && !isAudited) return;
     const image = this.#readState(node, `node ${node}`, composite);
     if (image === null) return;
     this.#compareImage("D3", slot, image);

@@ -27,6 +27,8 @@ export class Process {
   readonly clock: Clock;
   /** Called when production code reaches a named moment. */
   onReached: (moment: string) => void = doNothing;
+  /** Runs each step of a user's client, so that its callbacks get the client's clocks and timers. */
+  within: ((step: () => void) => void) | null = null;
   readonly #time: VirtualTime;
   /**
    * Callbacks that run at the end of a turn, in order. `#turnEndsAdded` is their number; the first
@@ -79,7 +81,8 @@ export class Process {
       this.#deferred.push({ run, onProcessDead });
       return;
     }
-    run();
+    if (this.within === null) run();
+    else this.within(run);
     this.afterDirectStep();
   }
 
@@ -181,7 +184,7 @@ class Timer {
   readonly #expired = (): void => {
     if (this.#isCancelled) return;
     const process = this.#process;
-    if (!process.isRunning) return process.enter(() => this.#runIfDue());
+    if (!process.isRunning || process.within !== null) return process.enter(() => this.#runIfDue());
     this.#runIfDue();
     process.afterDirectStep();
   };

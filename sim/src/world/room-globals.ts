@@ -1,5 +1,6 @@
 /** The globals that deployed code sees in a runner (deploy rule 22), with seeded random numbers. */
 import { ambient, requireDate } from "@quorate/app";
+import { seededCrypto } from "./seeded-crypto.ts";
 
 type Target = Record<string, unknown>;
 
@@ -17,19 +18,14 @@ export function withRoomGlobals<T>(dateMs: number | null, random: () => number, 
       Reflect.construct(RealDate, input.length === 0 ? [now()] : input, kind === date ? RealDate : kind) as Date,
     get: (_, name) => (name === "now" ? now : (Reflect.get(RealDate, name) as unknown)),
   });
-  const getRandomValues = (array: ArrayBufferView): ArrayBufferView => {
-    const bytes = new Uint8Array(array.buffer, array.byteOffset, array.byteLength);
-    bytes.set(bytes.map(() => 256 * draw()));
-    return array;
-  };
-  const digit = (mark: string): string => Math.floor(mark === "x" ? 16 * draw() : 8 + 4 * draw()).toString(16);
+  const { getRandomValues, randomUUID } = seededCrypto(draw);
   const replacements: readonly (readonly [target: Target, name: string, value: unknown])[] = [
     [globals, "Date", date],
     [globals, "structuredClone", (value: unknown) => clone(ambient().snapshotOf?.(value) ?? value)],
     [Math as unknown as Target, "random", chance("Math.random()", random)],
     [globals.performance, "now", now],
     [globals.crypto, "getRandomValues", getRandomValues],
-    [globals.crypto, "randomUUID", () => "xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx".replace(/[xy]/gu, digit)],
+    [globals.crypto, "randomUUID", randomUUID],
   ];
   const before = replacements.map(([target, name]) => target[name]);
   for (const [target, name, value] of replacements) target[name] = value;

@@ -1,8 +1,8 @@
 /**
  * The platform's `setTimeout`. It needs a type here, because the compiler does not know timers in
- * this folder: simulated code must not use them.
+ * this folder: simulated code must not use them. It is taken before the traps of a run replace it.
  */
-const platform = globalThis as unknown as { setTimeout(run: () => void, afterMs: number): unknown };
+const { setTimeout } = globalThis as unknown as { setTimeout(this: void, run: () => void, afterMs: number): unknown };
 
 /**
  * Resolves in a new task of the platform's event loop. A program must wait for this between two
@@ -14,6 +14,6 @@ const platform = globalThis as unknown as { setTimeout(run: () => void, afterMs:
  */
 export function nextTask(): Promise<void> {
   return new Promise((resolve) => {
-    platform.setTimeout(resolve, 0);
+    setTimeout(resolve, 0);
   });
 }

@@ -24,7 +24,21 @@ interface Forbidden {
   readonly names: readonly string[];
 }
 
-const TIMER_FUNCTIONS = ["setTimeout", "setInterval", "setImmediate"];
+export type PlatformFunction = (...values: never[]) => unknown;
+
+/** Returns what a trapped function does for the present caller: `original`, a virtual form, or undefined to throw. */
+type FindStandIn = (name: string, original: PlatformFunction) => PlatformFunction | undefined;
+
+let areSet = false;
+
+const TIMER_FUNCTIONS = [
+  "setTimeout",
+  "setInterval",
+  "setImmediate",
+  "clearTimeout",
+  "clearInterval",
+  "clearImmediate",
+];
 const RANDOM_FUNCTIONS = ["getRandomValues", "randomUUID"];
 
 /** Returns the forbidden functions. Those that this platform lacks have no target. */
@@ -33,7 +47,7 @@ function listForbidden(): readonly Forbidden[] {
   const timersPromises = findBuiltinModule("node:timers/promises");
   return [
     { target: globals, object: "", names: TIMER_FUNCTIONS },
-    { target: globals, object: "", names: ["Date"] },
+    { target: globals, object: "", names: ["Date", "fetch"] },
     { target: Date, object: "Date", names: ["now"] },
     { target: Math, object: "Math", names: ["random"] },
     { target: performance, object: "performance", names: ["now", "mark"] },
@@ -54,18 +68,23 @@ function listForbidden(): readonly Forbidden[] {
 
 /**
  * Makes the platform's clocks, timers and random sources throw, so that no run can depend on them.
- * Returns the function that restores them. Calls must not be nested.
+ * Returns the function that restores them. A nested call changes nothing.
  *
  * This includes the functions of Node's own modules, even if they were imported by name before.
  * `new Date(0)` still works, but a date without arguments throws. A function that was stored in a
  * variable before the run (`const now = Date.now`) cannot be trapped.
  */
-export function setTraps(): () => void {
+export function setTraps(findStandIn: FindStandIn = () => undefined): () => void {
+  if (areSet) return () => undefined;
+  areSet = true;
   const restores = listForbidden().flatMap(({ target, object, names }) =>
-    target === undefined ? [] : names.map((name) => setTrap(target, name, object === "" ? name : `${object}.${name}`)),
+    target === undefined
+      ? []
+      : names.map((name) => setTrap(target, name, object === "" ? name : `${object}.${name}`, findStandIn)),
   );
   updateImportedNames();
   return () => {
+    areSet = false;
     for (const restore of restores) restore();
     updateImportedNames();
   };
@@ -79,7 +98,7 @@ function updateImportedNames(): void {
   (findBuiltinModule("node:module")?.["syncBuiltinESMExports"] as (() => void) | undefined)?.();
 }
 
-function setTrap(target: Target, name: string, displayName: string): () => void {
+function setTrap(target: Target, name: string, displayName: string, findStandIn: FindStandIn): () => void {
   const originalDescriptor = Object.getOwnPropertyDescriptor(target, name);
   const original = target[name];
   // Some functions cannot be replaced, such as `getRandomValues` of node:crypto. They need no trap,
@@ -87,7 +106,7 @@ function setTrap(target: Target, name: string, displayName: string): () => void 
   if (typeof original !== "function" || originalDescriptor?.configurable === false) return () => undefined;
   const enumerable = originalDescriptor?.enumerable ?? false;
   Object.defineProperty(target, name, {
-    value: createTrap(original, displayName),
+    value: createTrap(original as PlatformFunction, displayName, findStandIn),
     enumerable,
     configurable: true,
     writable: true,
@@ -98,15 +117,22 @@ function setTrap(target: Target, name: string, displayName: string): () => void 
   };
 }
 
-function createTrap(what: object, full: string): object {
-  const refuse = (): never => {
-    throw new Error(`${full} was called inside a simulated run: use the clock or the seed that was handed in`);
+function createTrap(original: PlatformFunction, name: string, findStandIn: FindStandIn): object {
+  const find = (): PlatformFunction => {
+    // Stopping a real timer cannot change a run.
+    const standIn = findStandIn(name, original) ?? (name.includes("clear") ? original : undefined);
+    if (standIn !== undefined) return standIn;
+    throw new Error(`${name} was called inside a simulated run: use the clock or the seed that was handed in`);
   };
-  return new Proxy(what, {
-    apply: refuse,
-    construct: (target, argumentList, newTarget) =>
-      argumentList.length === 0
-        ? refuse()
-        : (Reflect.construct(target as new () => object, argumentList, newTarget) as object),
+  return new Proxy(original, {
+    apply: (_target, self, values) => Reflect.apply(find(), self, values) as unknown,
+    construct(target, values, newTarget) {
+      const isNow = values.length === 0 && find() !== original;
+      return Reflect.construct(
+        target,
+        isNow ? [(globals["Date"]!["now"] as () => number)()] : values,
+        newTarget,
+      ) as object;
+    },
   });
 }

@@ -51,6 +51,8 @@ export interface ClusterSetup {
   readonly bufferBytes: number;
   /** The first part of the nodes' host names. The default is the name of the cluster. */
   readonly host: string;
+  /** The machines whose commands and results the reports show as values. */
+  readonly shownMachines: readonly MachineDefinition<Shape>[];
 }
 
 /** Nodes from `assembleNode` on simulated disks, sockets and clocks, with their observers. */
@@ -91,6 +93,7 @@ export class VirtualCluster {
   /** Decides which disks the faults may destroy. */
   readonly dataLossGuard: DataLossGuard = new DataLossGuard(this);
   readonly #host: string;
+  readonly shownMachines: readonly MachineDefinition<Shape>[];
   readonly #addressBase: number;
   readonly #sources: readonly NodeOptionsSource[];
   readonly #observers: Observer[] = [];
@@ -119,6 +122,7 @@ export class VirtualCluster {
     this.stepTraps = new StepTraps(world.time);
     this.peers = createObjectLinks(this);
     this.observedRun = observedRunOf(this);
+    this.shownMachines = options.setup?.shownMachines ?? [];
     this.#host = setup.host ?? cluster;
     this.#addressBase = world.addCluster(this.observer);
     this.#sources = [
@@ -166,7 +170,7 @@ export class VirtualCluster {
 
   /** Returns the machines whose codecs show the commands of a group in reports. */
   machinesOf(_group: number): readonly MachineDefinition<Shape>[] {
-    return [];
+    return this.shownMachines;
   }
 
   /** Whether a node has every version of the machines that may come into force. */
@@ -377,6 +381,9 @@ function observedRunOf(cluster: VirtualCluster): ObservedRun {
       return clients.length;
     },
     machinesOf: (group) => cluster.machinesOf(group),
+    get hasUserMachines() {
+      return cluster.shownMachines.length > 0;
+    },
     get nowMs() {
       return time.nowMs;
     },

@@ -1,4 +1,4 @@
-import type { Dial } from "@quorate/client";
+import type { ClientLimits, Dial } from "@quorate/client";
 import { dialOver, type OpenSocket, type Socket } from "@quorate/net";
 import { connectFrom, type ConnectOptions, type Quorate } from "@quorate/sdk";
 import type { Report, Violation } from "../facts/catalogue.ts";
@@ -38,6 +38,8 @@ interface DiallingEnd extends End {
 export interface ClientMachine extends DiallingEnd {
   /** `end()` kills the client, `stop()` and `resume()` pause it, `clocks` are those of its machine. */
   readonly process: Process;
+  /** For reports. By default, a client is named after its address. */
+  name?: string;
   /** Kills the client abruptly, and starts another one in its place. Without it, no fault kills the client. */
   replace?: () => void;
   /** Aborts the signals of its calls, or closes it and starts another one. */
@@ -193,7 +195,7 @@ export class VirtualWorld {
   }
 
   /** Starts a client on a new machine. */
-  connect(options: ConnectOptions): VirtualClient {
+  connect(options: ConnectOptions, limits: Partial<ClientLimits> = {}): VirtualClient {
     const address = this.nextAddress();
     const process = new Process(this.time, new MachineClocks(this.time, 1, 0));
     const end = { address, process, sockets: new Set<Socket>() };
@@ -204,7 +206,7 @@ export class VirtualWorld {
         seed: keyedSeed(this.seed, Purpose.clientSeed, address, 0),
         owner: `client ${address - CLIENT_ADDRESS_BASE}`,
         staysAtOneNode: false,
-        limits: limitsOfPart("client", this.lowLimits),
+        limits: { ...limitsOfPart("client", this.lowLimits), ...limits },
       },
       options,
     );

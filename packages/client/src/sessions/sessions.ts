@@ -193,6 +193,7 @@ export class Sessions {
   handleSessionEnd(session: Session): void {
     session.end();
     if (this.#current !== session) return;
+    this.#options.clock.reached?.("session-lost");
     this.#askForLongerLife();
     this.#current = null;
     this.#unansweredRenewals = 0;

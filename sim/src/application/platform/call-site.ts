@@ -1,0 +1,67 @@
+/** Finds the line of the user's code that has called into Quorate. */
+import { basename } from "node:path";
+import type { PlatformFunction } from "../../world/traps.ts";
+
+export interface CallSite {
+  /** Such as `shop.test.ts:12`; empty if the stack has no code of the user. */
+  readonly line: string;
+  /** Differs for each path of calls that leads to the line. */
+  readonly path: string;
+  /** Whether a library of Quorate, such as a recipe, stands between the user's code and the caller. */
+  readonly isIndirect: boolean;
+}
+
+const FRAMES_MAX = 16;
+const FRAME = /^\s+at (?:.*? \(|async )?(?:file:\/\/)?(.+?):(\d+):\d+\)?$/u;
+const OWN_FOLDER = /^(.*)[\\/](?:sim[\\/](?:src|dist)|(?<!sim[\\/])dist)[\\/]/u;
+
+/** Source maps make the text of a stack expensive, so each distinct stack is formatted once. */
+const sites = new Map<string, CallSite>();
+let ownRoot: string | undefined;
+
+/** @param callee - the function whose caller is wanted. */
+export function findCallSite(callee: PlatformFunction = findCallSite): CallSite {
+  const key = captureStack(callee, (_error, frames) =>
+    frames.map((frame) => `${frame.getFileName()}:${frame.getLineNumber()}:${frame.getColumnNumber()}`).join(),
+  );
+  let site = sites.get(key);
+  if (site === undefined) {
+    const frames = captureStack(callee)
+      .split("\n")
+      .filter((text) => FRAME.test(text));
+    const lines = frames
+      .filter(isUsersFrame)
+      .map((text) => FRAME.exec(text)!)
+      .map(([, file, line]) => `${basename(file!)}:${line}`);
+    site = { line: lines[0] ?? "", path: lines.join(), isIndirect: !isUsersFrame(frames[0] ?? "") };
+    sites.set(key, site);
+  }
+  return site;
+}
+
+/** Leaves only the user's frames in the text of an error, if it has any. */
+export function withoutOwnFrames(stack: string): string {
+  const lines = stack.split("\n");
+  return lines.some(isUsersFrame)
+    ? lines.filter((line) => !/^\s+at /u.test(line) || isUsersFrame(line)).join("\n")
+    : stack;
+}
+
+function isUsersFrame(text: string): boolean {
+  const file = FRAME.exec(text)?.[1];
+  if (file === undefined || file.startsWith("node:") || file.includes("node_modules")) return false;
+  ownRoot ??= OWN_FOLDER.exec(FRAME.exec(captureStack(captureStack).split("\n")[1] ?? "")?.[1] ?? "")?.[1] ?? "";
+  return !(file.startsWith(ownRoot) && /^[\\/](?:dist|packages|sim)[\\/]/u.test(file.slice(ownRoot.length)));
+}
+
+function captureStack(callee: PlatformFunction, format?: typeof Error.prepareStackTrace): string {
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  const holder = { stack: "" };
+  Object.assign(Error, { prepareStackTrace: format ?? prepareStackTrace, stackTraceLimit: FRAMES_MAX });
+  try {
+    Error.captureStackTrace(holder, callee);
+    return holder.stack;
+  } finally {
+    Object.assign(Error, { prepareStackTrace, stackTraceLimit });
+  }
+}

@@ -1,0 +1,123 @@
+/** The timers of Node, on the clock of a simulated process. */
+import type { Clock } from "@quorate/base";
+import { limitCall } from "@quorate/client";
+import type { PlatformFunction } from "../../world/traps.ts";
+
+/** Node runs a timer with a longer delay after one millisecond. */
+const DELAY_MS_MAX = 2 ** 31 - 1;
+/** A turn of the event loop takes some time, or a loop that only yields would stop the clock. */
+const TURN_MS = 0.05;
+
+type After = Clock["after"];
+type Callback = (...values: unknown[]) => void;
+
+interface WaitOptions {
+  readonly signal?: AbortSignal;
+}
+
+class VirtualTimer {
+  readonly #start: () => () => void;
+  readonly #register: (timer: VirtualTimer) => number;
+  #cancel: () => void;
+  #id = 0;
+  #isClosed = false;
+  #hasRef = true;
+
+  constructor(start: () => () => void, register: (timer: VirtualTimer) => number) {
+    this.#start = start;
+    this.#register = register;
+    this.#cancel = start();
+  }
+
+  refresh(): this {
+    this.#cancel();
+    if (!this.#isClosed) this.#cancel = this.#start();
+    return this;
+  }
+
+  close(): this {
+    this.#isClosed = true;
+    return this.refresh();
+  }
+
+  ref(): this {
+    this.#hasRef = true;
+    return this;
+  }
+
+  unref(): this {
+    this.#hasRef = false;
+    return this;
+  }
+
+  hasRef(): boolean {
+    return this.#hasRef;
+  }
+
+  [Symbol.toPrimitive](): number {
+    return (this.#id ||= this.#register(this));
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+}
+
+/** Returns the timers by the names of their traps. */
+export function virtualTimers(after: After): Record<string, PlatformFunction> {
+  const numbered: VirtualTimer[] = [];
+  const start = (ms: number, run: () => void): VirtualTimer =>
+    new VirtualTimer(
+      () => after(ms, run),
+      (timer) => numbered.push(timer),
+    );
+  const clear = (given: unknown): void => {
+    const timer = typeof given === "object" ? (given as Partial<VirtualTimer> | null) : numbered[Number(given) - 1];
+    timer?.close?.();
+  };
+  const withCallbacks = {
+    setTimeout: (run: Callback, ms?: number, ...values: unknown[]) => start(delayOf(ms), () => run(...values)),
+    setImmediate: (run: Callback, ...values: unknown[]) => start(TURN_MS, () => run(...values)),
+    setInterval(run: Callback, ms?: number, ...values: unknown[]) {
+      const timer = start(delayOf(ms), () => {
+        timer.refresh();
+        run(...values);
+      });
+      return timer;
+    },
+    clearTimeout: clear,
+    clearInterval: clear,
+    clearImmediate: clear,
+  };
+  return {
+    ...withCallbacks,
+    ...Object.fromEntries(Object.entries(withCallbacks).map(([name, each]) => [`timers.${name}`, each])),
+    "timers/promises.setTimeout": (ms?: number, value?: unknown, options?: WaitOptions) =>
+      wait(after, delayOf(ms), value, options),
+    "timers/promises.setImmediate": (value?: unknown, options?: WaitOptions) => wait(after, TURN_MS, value, options),
+    async *"timers/promises.setInterval"(ms?: number, value?: unknown, options?: WaitOptions) {
+      for (;;) yield await wait(after, delayOf(ms), value, options);
+    },
+    "scheduler.wait": (ms?: number, options?: WaitOptions) => wait(after, delayOf(ms), undefined, options),
+    "scheduler.yield": () => wait(after, TURN_MS, undefined),
+    "AbortSignal.timeout"(ms: number) {
+      const controller = new AbortController();
+      after(ms, () => controller.abort(new DOMException("The operation was aborted due to timeout", "TimeoutError")));
+      return controller.signal;
+    },
+  };
+}
+
+function delayOf(ms: number = 1): number {
+  return ms >= 1 && ms <= DELAY_MS_MAX ? Number(ms) : 1;
+}
+
+function wait(after: After, ms: number, value: unknown, { signal }: WaitOptions = {}): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    limitCall({ after }, ms, signal, (code) => {
+      if (code === "DEADLINE") return resolve(value);
+      const error = new Error("The operation was aborted", { cause: signal?.reason });
+      reject(Object.assign(error, { name: "AbortError", code: "ABORT_ERR" }));
+    });
+  });
+}
