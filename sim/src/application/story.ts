@@ -1,0 +1,116 @@
+/** What has happened in one run, in the user's terms. */
+import type { VirtualWorld } from "../world/virtual-world.ts";
+
+export interface StoryEvent {
+  readonly kind: "call" | "left-out" | "fault" | "note";
+  readonly atMs: number;
+  /** Such as `client 2`; empty for a fault of the cluster. */
+  readonly who: string;
+  readonly what: string;
+  /** The place in the user's code, if there is one. */
+  readonly line: string;
+  /** How often the client has asked `isLoaded()`, which it does between two pieces of work. */
+  readonly round?: number;
+  /** How a call has ended. */
+  result?: string;
+  /** Whether a report should prefer it, as it does a failed call. */
+  isNotable?: boolean;
+}
+
+/** What a simulation counts. Those after `calls` are the conditions under which mistakes tend to show. */
+export const COUNTED = {
+  calls: "calls",
+  locksHeld: "locks held",
+  locksLost: "locks lost",
+  sessionsLost: "sessions lost",
+  unknownOutcomes: "unknown outcomes",
+  pauses: "clients paused",
+  kills: "clients killed",
+  snapshotsRestored: "snapshots restored",
+  dateJumps: "jumps of the date",
+} as const;
+
+const LINES_MAX = 20;
+
+export class Story {
+  readonly events: StoryEvent[] = [];
+  /** By the texts of `COUNTED`, and by the user's own conditions. */
+  readonly counts: Map<string, number> = new Map();
+  /** The ids of the calls that were sent, and that shrinking may leave out. */
+  readonly sentCalls: string[] = [];
+  /** Learns of each event, and again of a call when it ends. */
+  onEvent: (event: StoryEvent) => void = () => undefined;
+  readonly #world: VirtualWorld;
+  readonly #rounds = new Map<string, number>();
+
+  constructor(world: VirtualWorld) {
+    this.#world = world;
+  }
+
+  /** Clients go on for a moment after a violation. That is no part of the story. */
+  add(kind: StoryEvent["kind"], who: string, what: string, line: string = ""): StoryEvent {
+    const event = { kind, atMs: this.#world.nowMs, who, what, line, round: this.#rounds.get(who) ?? 0 };
+    if (this.#world.violation !== null) return event;
+    this.events.push(event);
+    this.onEvent(event);
+    return event;
+  }
+
+  endCall(event: StoryEvent, result: string, isNotable: boolean): void {
+    const tookMs = this.#world.nowMs - event.atMs;
+    event.result = tookMs < 300 ? result : `${result} after ${showSeconds(tookMs)}`;
+    event.isNotable = isNotable;
+    this.onEvent(event);
+  }
+
+  beginRound(who: string): void {
+    this.#rounds.set(who, (this.#rounds.get(who) ?? 0) + 1);
+  }
+
+  count(name: string): void {
+    this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+  }
+}
+
+export function showSeconds(ms: number): string {
+  return `${Number((ms / 1000).toFixed(2))} s`;
+}
+
+export function showEvent({ kind, atMs, who, what, line, result = "no reply" }: StoryEvent): string {
+  const subject = who === "" ? "" : `${who}${kind === "call" || kind === "left-out" ? ":" : ""} `;
+  const ending = kind === "call" ? ` → ${result}` : kind === "left-out" ? " → fails, not-applied" : "";
+  return `${(atMs / 1000).toFixed(3)} s: ${subject}${what}${ending}${line === "" ? "" : `  (${line})`}`;
+}
+
+/** Returns about one screen: the faults, the failed calls and the end, and the events nearest to these. */
+export function tellBriefly(all: readonly StoryEvent[]): readonly string[] {
+  const events = withoutIdleAttempts(all);
+  const anchors = events.flatMap((event, index) => {
+    const isOpen = event.kind === "call" && event.result === undefined;
+    return event.kind === "fault" || event.isNotable === true || isOpen || index === events.length - 1 ? [index] : [];
+  });
+  const distances = events.map(() => Infinity);
+  for (const anchor of anchors) {
+    // An event of another client is further away than one of the same client.
+    for (const direction of [-1, 1]) {
+      let own = events[anchor]!.kind === "fault" ? 0 : 1;
+      let other = own + 1;
+      for (let index = anchor; events[index] !== undefined && own < LINES_MAX; index += direction)
+        distances[index] = Math.min(distances[index]!, events[index]!.who === events[anchor]!.who ? own++ : other++);
+    }
+  }
+  const byDistance = [...events.keys()].sort((one, other) => distances[one]! - distances[other]! || other - one);
+  const shown = byDistance.slice(0, LINES_MAX).sort((one, other) => one - other);
+  return shown.flatMap((index, place) => {
+    const skipped = index - (shown[place - 1] ?? -1) - 1;
+    const gap = skipped === 1 ? showEvent(events[index - 1]!) : `… ${skipped} more`;
+    return [...(skipped === 0 ? [] : [gap]), showEvent(events[index]!)];
+  });
+}
+
+/** A call that was left out matters only if other calls of the same round were sent. */
+function withoutIdleAttempts(events: readonly StoryEvent[]): readonly StoryEvent[] {
+  const roundOf = ({ who, round }: StoryEvent): string => `${who} ${round}`;
+  const begun = new Set(events.filter(({ kind }) => kind === "call").map(roundOf));
+  return events.filter((event) => event.kind !== "left-out" || begun.has(roundOf(event)));
+}
