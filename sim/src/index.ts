@@ -17,14 +17,16 @@ export type { ConfigOptions, Plan, PlantedBug, RunConfig } from "./facts/config.
 export { runOnce, type RunResult } from "./run/run.ts";
 export {
   type ClientProgram,
-  simulate,
   type SimulateOptions,
   type SimulateResult,
   type UserInvariant,
-} from "./simulate.ts";
-export type { ClientTools } from "./clients/client-tools.ts";
+} from "./application/legacy/machine-options.ts";
+export { simulate } from "./simulate.ts";
+export type { ClientTools, ScriptedFaults } from "./clients/client-tools.ts";
 export {
+  type AimedFault,
   APPLICATION_FAULTS,
+  type ReportOptions,
   type ApplicationFailure,
   type ApplicationFault,
   type ApplicationOptions,

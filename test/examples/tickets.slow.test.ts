@@ -22,7 +22,9 @@ test("the shop has at most 250 lines without its page, compiles, and holds in it
   assert.ok(["app.ts", "server.ts", "simulate.ts"].map(read).join("").split("\n").length <= 250);
   const checked = await finished(spawn("npx", ["tsc", "-p", EXAMPLE]));
   assert.equal(checked.code, 0, checked.stdout);
-  assert.deepEqual(await simulate(EXAMPLE), { code: 0, stdout: "The shop held in 3 runs.\n", stderr: "" });
+  const { stdout, stderr } = await simulate(EXAMPLE);
+  assert.equal(stdout, "The shop held in 3 runs.\n", stderr);
+  assert.match(stderr, /^simulate: no failure in 3 runs/u);
 });
 
 test("the mistake in the refund that the README suggests is found, and shrunk to one call", async () => {

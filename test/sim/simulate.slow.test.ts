@@ -149,7 +149,7 @@ test("the faultList names the clients of the user, by number among those that ru
   );
   assert.equal(failure?.witness, "a client died");
   assert.equal(failure.faultList.length, 1);
-  assert.match(failure.faultList[0]!, /: client [12] dies and is replaced by a new client$/u);
+  assert.match(failure.faultList[0]!, /: client [12] is killed /u);
 });
 
 test("a client that depends on something outside the run is found by the first run that is taken twice, with what differs first", async () => {
@@ -157,7 +157,7 @@ test("a client that depends on something outside the run is found by the first r
   const { failure, runs } = await simulatedBeside((tools) => tools.sleep(++outside), []);
   assert.equal(runs, 1);
   assert.equal(failure?.invariant, "L1");
-  assert.match(failure.witness, /two runs of seed 1 differ: the first has .+; the second has .+/u);
+  assert.match(failure.witness, /two different runs.*\n +first: .+counter\.call.+\n +then: .+counter\.call/u);
 });
 
 test("a machine of yours may be named like one of this project: it is not taken for that", async () => {

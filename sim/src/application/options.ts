@@ -1,8 +1,9 @@
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import type { ClientTools } from "../clients/client-tools.ts";
+import type { Repro } from "../report/repro.ts";
 
-/** The faults of a simulation with `machines`. `move` splits or merges the ranges of a keyed machine. */
+/** The faults of a simulation. `move` splits or merges the ranges of a keyed machine. */
 export const APPLICATION_FAULTS = [
   "kill",
   "power-loss",
@@ -34,6 +35,9 @@ export const APPLICATION_FAULTS = [
   "late-reply",
   "repeated-step",
   "unknown-step",
+  "lost-reply",
+  "lost-request",
+  "time-jump",
 ] as const;
 
 export type ApplicationFault = (typeof APPLICATION_FAULTS)[number];
@@ -56,15 +60,25 @@ export interface DeployedOptions extends ApplicationRunOptions {
 /** Either kind of options. */
 export type AnyOptions = Omit<DeployedOptions, "app"> & { readonly app?: object };
 
-/** The options that both kinds share. */
-export interface ApplicationRunOptions {
+/** The options of all forms that concern the report. */
+export interface ReportOptions {
+  /** The rare conditions that clients count by `hit`. The summary names those that no run has met. */
+  readonly conditions?: readonly string[];
+  /** The CPU time for shrinking a failure. The default is 15. */
+  readonly shrinkSeconds?: number;
+  /** Gets the summary of a simulation without a failure, and the progress of shrinking. The default writes to stderr. */
+  readonly print?: (text: string) => void;
+}
+
+/** The options of `simulate` for clients that need no machines of their own. */
+export interface ApplicationRunOptions extends ReportOptions {
   /** All machines of the next release. In each run, the nodes restart with them, one at a time, under load. */
   readonly next?: readonly MachineDefinition<Shape>[];
   /** Runs before the faults and the clients of each run. It must reset the variables that outlive a run. */
   readonly begin?: (quorate: Quorate, tools: ClientTools) => void | Promise<void>;
   /** Each runs in a process of its own, and must catch the `QuorateError` of each call. */
   readonly clients: readonly ((quorate: Quorate, tools: ClientTools) => Promise<void>)[];
-  /** Each is called at the end of a run, and resolves to null or to a description of the violation. */
+  /** Each is called at the end of a run, and throws or resolves to a description if it finds a violation. */
   readonly invariants?: readonly ((quorate: Quorate, tools: ClientTools) => Promise<string | null>)[];
   /** The default is all. */
   readonly faults?: readonly ApplicationFault[];
@@ -78,8 +92,8 @@ export interface ApplicationRunOptions {
   readonly settleSeconds?: number;
   /** The default is 3. */
   readonly nodes?: number;
-  /** `failure.replay` of an earlier result. Only this run is simulated. */
-  readonly replay?: ApplicationRun;
+  /** `failure.replay` of an earlier result, or what `readRepro` returns. Only this run is simulated. */
+  readonly replay?: ApplicationRun | Repro;
 }
 
 /** Identifies one run of a simulation. It survives JSON. */
@@ -89,6 +103,38 @@ export interface ApplicationRun {
   readonly faults: readonly number[] | null;
   /** The ids of the calls that are sent; null for all. The others fail with the outcome `not-applied`. */
   readonly calls: readonly string[] | null;
+  /** The faults at the steps of the clients; null to draw them. The default is none. */
+  readonly aimed?: readonly AimedFault[] | null;
+  /** For how long `isLoaded()` is true, if shrinking has changed that. */
+  readonly loadMs?: number;
+  /** The number of nodes, if shrinking has changed that. */
+  readonly nodes?: number;
+  /** How each drawn value has shrunk. */
+  readonly draws?: Readonly<Record<string, string>>;
+}
+
+/** A part of a replay: a fault that strikes when a client reaches `site` for the `count`-th time. */
+export interface AimedFault {
+  readonly client: number;
+  readonly site: string;
+  readonly count: number;
+  readonly kind:
+    | "long-pause"
+    | "short-pause"
+    | "disconnect"
+    | "crash"
+    | "lost-reply"
+    | "lost-request"
+    | "late-request"
+    | "refusal"
+    | "late-effects"
+    | "wrong-clock"
+    | "time-jump"
+    | "restart"
+    | "cut-off";
+  readonly ms: number;
+  /** Selects the node or the write that it hits. */
+  readonly choice: number;
 }
 
 export interface ApplicationFailure {
@@ -98,7 +144,7 @@ export interface ApplicationFailure {
   /** The calls and faults that remain after shrinking, one line each. Upgrades and deploys count as faults. */
   readonly calls: readonly string[];
   readonly faults: readonly string[];
-  /** All of this, for a terminal. */
+  /** The report: the witness, and the calls and faults that matter most. */
   readonly text: string;
   readonly replay: ApplicationRun;
 }
@@ -108,4 +154,6 @@ export interface ApplicationResult {
   readonly simulatedSeconds: number;
   /** The first failure, after shrinking; null if all runs held. */
   readonly failure: ApplicationFailure | null;
+  /** How often the runs have met each condition, such as `counts["locks lost"]`, and those of `hit`. */
+  readonly counts: Readonly<Record<string, number>>;
 }

@@ -1,8 +1,11 @@
 import { argument, QuorateError } from "@quorate/base";
+import type { Repro } from "../report/repro.ts";
 import { loadModule } from "./deploys.ts";
-import { APPLICATION_FAULTS, type ApplicationFailure, type AnyOptions, type ApplicationResult } from "./options.ts";
+import { type AnyOptions, APPLICATION_FAULTS, type ApplicationResult, type ApplicationRun } from "./options.ts";
+import { describeFailure, summarize, type WholeFailure } from "./report.ts";
 import { runApplication, type RunOutcome } from "./run.ts";
-import { type FailedRun, shrinkApplication } from "./shrink.ts";
+import { Shrinker } from "./shrink.ts";
+import { COUNTED, showEvent } from "./story.ts";
 
 const isMachine = (value: unknown): boolean =>
   typeof (value as { readonly create?: unknown } | null)?.create === "function";
@@ -26,13 +29,18 @@ const ARGUMENTS = {
     seconds,
     settleSeconds: seconds,
     nodes: argument.wholeNumber(1, 9),
+    conditions: argument.listOf(argument.text(1)),
+    shrinkSeconds: (value) => (typeof value === "number" && value >= 0 ? "" : "a number of 0 or more"),
+    print: argument.callback,
     replay: (value) =>
       typeof (value as { readonly seed?: unknown } | null)?.seed === "number" ? "" : "the replay of a failure",
   }),
 };
 
-/** Implements `simulate` with the option `machines` or `app`. */
-export async function simulateApplication(options: AnyOptions): Promise<ApplicationResult> {
+/** Every 25th run, beginning with the first, is repeated to check that it is deterministic. */
+const REPEAT_EVERY = 25;
+
+export function checkOptions(options: AnyOptions): void {
   argument.checkArguments("simulate", ARGUMENTS, [options]);
   if (options.clients === undefined)
     throw new QuorateError("BAD_OPTION", "not-applied", "simulate: clients is missing.");
@@ -46,41 +54,55 @@ export async function simulateApplication(options: AnyOptions): Promise<Applicat
     const message = `simulate: next lacks the machine "${dropped.name}". List all machines, also those that do not change.`;
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   }
-  const { seed = 1, seeds = 20 } = options;
-  const runsMax = options.replay === undefined ? seeds : 1;
-  let simulatedSeconds = 0;
-  for (let runs = 1; runs <= runsMax; runs++) {
-    const replay = options.replay ?? { seed: seed + runs - 1, faults: null, calls: null };
-    let outcome = await runApplication(options, replay);
-    simulatedSeconds += outcome.simulatedMs / 1000;
+}
+
+/** Simulates one seed after the other, and shrinks the first failure. */
+export async function simulateApplication(
+  options: AnyOptions,
+): Promise<ApplicationResult & { readonly failure: WholeFailure | null }> {
+  const { seed = 1, seeds = 20, conditions = [], print = printToStderr } = options;
+  const saved = options.replay === undefined ? undefined : findRun(options.replay);
+  const counts = Object.fromEntries([...Object.values(COUNTED), ...conditions].map((name) => [name, 0]));
+  const result = { runs: 0, simulatedSeconds: 0, counts };
+  while (result.runs < (saved === undefined ? seeds : 1)) {
+    const run = saved ?? { seed: seed + result.runs, faults: null, calls: null, aimed: null };
+    const outcome = await runApplication(options, run);
+    result.runs += 1;
+    result.simulatedSeconds += outcome.simulatedMs / 1000;
+    for (const [name, count] of outcome.story.counts) counts[name] = (counts[name] ?? 0) + count;
     if (outcome.violation !== null) {
-      const failed = { replay, outcome };
-      const shrunk = options.replay === undefined ? await shrinkApplication(options, failed) : failed;
-      return { runs, simulatedSeconds, failure: describeFailure(shrunk) };
+      const shrinker = new Shrinker(options, outcome, print);
+      if (saved === undefined) await shrinker.shrink();
+      return { ...result, failure: await describeFailure(options, shrinker.best, shrinker.log) };
     }
-    if (runs > 1) continue;
-    outcome = compareRuns(outcome, await runApplication(options, replay));
-    if (outcome.violation !== null) return { runs, simulatedSeconds, failure: describeFailure({ replay, outcome }) };
+    const differing =
+      result.runs % REPEAT_EVERY === 1 ? compareRuns(outcome, await runApplication(options, run)) : null;
+    if (differing !== null) return { ...result, failure: await describeFailure(options, differing, []) };
   }
-  return { runs: runsMax, simulatedSeconds, failure: null };
+  print(summarize(result.runs, counts));
+  return { ...result, failure: null };
 }
 
-/** Returns `first`, with a violation if its repetition differs. */
-function compareRuns(first: RunOutcome, second: RunOutcome): RunOutcome {
-  const index = first.calls.findIndex(({ line }, place) => line !== second.calls[place]?.line);
-  if (index < 0 && first.hash === second.hash && second.violation === null) return first;
-  const difference =
-    index < 0 ? "" : ` First: ${first.calls[index]!.line}. Then: ${second.calls[index]?.line ?? "nothing"}.`;
+function printToStderr(text: string): void {
+  console.error(text);
+}
+
+function findRun(replay: ApplicationRun | (Repro & { readonly replay?: ApplicationRun })): ApplicationRun {
+  const run = "format" in replay ? replay.replay : replay;
+  if (run !== undefined) return run;
+  throw new QuorateError(
+    "BAD_OPTION",
+    "not-applied",
+    "simulate: this saved run needs the option machine, with which it was found.",
+  );
+}
+
+/** Returns `first` with a violation if its repetition differs. */
+function compareRuns(first: RunOutcome, second: RunOutcome): RunOutcome | null {
+  const [before, after] = [first, second].map(({ story }) => story.events.map(showEvent)) as [string[], string[]];
+  const index = before.findIndex((line, place) => line !== after[place]);
+  if (index < 0 && first.hash === second.hash && second.violation === null) return null;
+  const difference = index < 0 ? "" : `\n  first: ${before[index]}\n  then:  ${after[index] ?? "nothing"}`;
   const witness = `the same seed gave two different runs. Reset all variables in begin.${difference}`;
-  return { ...first, calls: [], faults: [], upgrades: [], violation: { invariant: "L1", witness, atMs: 0 } };
-}
-
-function describeFailure({ replay, outcome }: FailedRun): ApplicationFailure {
-  const { invariant, witness } = outcome.violation!;
-  const calls = outcome.calls.map(({ line }) => line);
-  const faults = [...outcome.faults.map(({ description }) => description), ...outcome.upgrades];
-  // Each line begins with its time.
-  const events = [...calls, ...faults].sort((one, other) => Number.parseFloat(one) - Number.parseFloat(other));
-  const text = [`${invariant} in seed ${replay.seed}: ${witness}`, ...events.map((line) => `  ${line}`)].join("\n");
-  return { invariant, witness, calls, faults, text, replay };
+  return { ...first, story: { ...first.story, events: [] }, violation: { invariant: "L1", witness, atMs: 0 } };
 }

@@ -1,12 +1,27 @@
 import type { Clock } from "@quorate/base";
-import fc from "fast-check";
+import type fc from "fast-check";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
+import { Draws } from "./draws.ts";
 
-/**
- * Tools that a client program receives in addition to its `Caller`, which sends its calls to the
- * cluster. Use these tools instead of the platform's clocks, timers and random sources, which throw
- * inside a run.
- */
+/** Faults that a test causes itself. They strike whatever the option `faults` says. */
+export interface ScriptedFaults {
+  /** Stops this client's process, with its timers and its session's renewals. Resolves when it goes on. */
+  pause(ms: number): Promise<void>;
+  /** Kills this client, and starts it again with a new `number`. Never resolves. */
+  crash(): Promise<void>;
+  /** Cuts this client off from all nodes. */
+  disconnect(ms: number): void;
+  /** Lets the next write of this client be applied, and withholds its reply until the default time limit is over. */
+  loseReply(): void;
+  /** Kills a node, or the leader of keys, locks and machines. It restarts after `ms`, by default 1,000. */
+  kill(node: number | "leader", ms?: number): Promise<void>;
+  /** Cuts a node off from the other nodes for `ms`, by default 1,000. */
+  cutOff(node: number | "leader", ms?: number): Promise<void>;
+  /** Lets time pass at once on all clocks, as if every process had stalled. */
+  skipTime(ms: number): void;
+}
+
+/** The second argument of a simulated client. The platform's clocks, timers and random sources work too. */
 export interface ClientTools {
   /**
    * A number that identifies this client in the run. The client that replaces a dead one gets a new
@@ -22,23 +37,30 @@ export interface ClientTools {
    * use another `what` for each decision.
    */
   random(what: number): number;
-  /**
-   * Draws a value of a fast-check arbitrary. It depends only on the seed, the client and `what`, so
-   * use another `what` for each draw.
-   */
+  /** Draws a value that depends only on the seed, the client and `what`. */
   draw<T>(arbitrary: fc.Arbitrary<T>, what: number): T;
+  /** Draws the next value of a fast-check arbitrary. It shrinks with a failure. */
+  draw<T>(arbitrary: fc.Arbitrary<T>): T;
   /** Whether the load phase still runs. The program must return soon after this becomes false. */
   isLoaded(): boolean;
   /** Reports a violation of an invariant, described by `witness`, and ends the run. */
   violated(witness: string): void;
+  /** Counts a rare condition of your own for the summary. See the option `conditions`. */
+  hit(condition: string): void;
+  readonly faults: ScriptedFaults;
 }
 
-export function createClientTools(seed: number, tools: Omit<ClientTools, "random" | "draw">): ClientTools {
+export function createClientTools(
+  seed: number,
+  tools: Omit<ClientTools, "random" | "draw">,
+  draws: Draws = new Draws(),
+): ClientTools {
   const { number } = tools;
+  let lastDraw = 0;
   return {
     ...tools,
     random: (what) => keyedFraction(seed, Purpose.program, number, what),
-    draw: (arbitrary, what) =>
-      fc.sample(arbitrary, { seed: keyedBits(seed, Purpose.program, number, what, 1) | 0, numRuns: 1 })[0]!,
+    draw: <T>(arbitrary: fc.Arbitrary<T>, what: number = --lastDraw): T =>
+      draws.draw(arbitrary, keyedBits(seed, Purpose.program, number, what, 1) | 0, number, what),
   };
 }

@@ -165,6 +165,6 @@ function namesOf({ cluster, group, node, peer, client }: FaultTargets): TargetNa
     leader: `the leader${ofGroup}`,
     node: name(node),
     peer: name(peer),
-    client: `client ${client.address - CLIENT_ADDRESS_BASE}`,
+    client: client.name ?? `client ${client.address - CLIENT_ADDRESS_BASE}`,
   };
 }

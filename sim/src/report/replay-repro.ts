@@ -35,9 +35,13 @@ export async function replayRepro(
   repro: Repro,
   systemUnderTestFor: CreateSystemUnderTest = quorateUnderTest,
 ): Promise<ReplayResult> {
-  const { config, machines } = repro;
+  const { config } = repro;
   const systemUnderTest = systemUnderTestFor(config);
-  const ownMachines = machineNames(systemUnderTest);
+  requireSameMachines(repro, machineNames(systemUnderTest));
+  return repro.invariant === "L1" ? replayTwice(repro, systemUnderTestFor) : replayOnce(repro, systemUnderTest);
+}
+
+export function requireSameMachines({ machines }: Repro, ownMachines: readonly string[]): void {
   if (ownMachines.join() !== machines.join()) {
     const [saved, here] = [machines, ownMachines].map((names) => names.map((name) => `"${name}"`).join(" and "));
     throw new ReproError(
@@ -45,7 +49,6 @@ export async function replayRepro(
       `This is a run of ${saved}, and here is ${here}. Replay it in the program that found it: simulate({ …, replay: readRepro(FILE) }).`,
     );
   }
-  return repro.invariant === "L1" ? replayTwice(repro, systemUnderTestFor) : replayOnce(repro, systemUnderTest);
 }
 
 async function replayOnce(repro: Repro, systemUnderTest: SystemUnderTest): Promise<ReplayResult> {

@@ -1,5 +1,6 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { QuorateError } from "@quorate/base";
 import { tracePage } from "./page/trace-page.ts";
 import { type Repro, writeRepro } from "./repro.ts";
 import { traceText } from "./trace/trace-text.ts";
@@ -9,6 +10,8 @@ import { shivizLog } from "./trace/vector-clocks.ts";
 /** A shrunk failure: the saved run and its trace. */
 export interface Failure extends Repro {
   readonly trace: Trace;
+  /** The report of `simulate`. */
+  readonly text?: string;
 }
 
 /**
@@ -17,7 +20,16 @@ export interface Failure extends Repro {
  *
  * @returns the paths of the files, in this order.
  */
-export function writeFailure(folder: string, { trace, ...repro }: Failure): readonly string[] {
+export function writeFailure(folder: string, failure: Failure | { readonly text: string }): readonly string[] {
+  if (!("trace" in failure))
+    throw new QuorateError(
+      "BAD_OPTION",
+      "not-applied",
+      "writeFailure needs the failure that simulate has returned, not a copy.",
+    );
+  // `simulate` hides most fields from printing.
+  const fields = Object.getOwnPropertyNames(failure).map((name) => [name, failure[name as keyof Failure]]);
+  const { trace, ...repro } = Object.fromEntries(fields) as Failure;
   mkdirSync(folder, { recursive: true });
   const name = `${repro.seed}-${repro.invariant}`;
   const files = [`repro-${name}.json`, `trace-${name}.txt`, `trace-${name}.html`, `shiviz-${name}.log`] as const;
@@ -28,7 +40,7 @@ export function writeFailure(folder: string, { trace, ...repro }: Failure): read
     string,
   ];
   writeRepro(reproFile, repro);
-  writeFileSync(textFile, textPage(repro, trace));
+  writeFileSync(textFile, (repro.text === undefined ? "" : `${repro.text}\n\n`) + textPage(repro, trace));
   writeFileSync(pageFile, tracePage(repro, trace));
   writeFileSync(shivizFile, shivizLog(trace));
   return [reproFile, textFile, pageFile, shivizFile];

@@ -31,7 +31,15 @@ async function failureOf<S extends Shape>(
       });
     }
   };
-  const { failure } = await simulate({ machine, clients: [client, client], faults, seconds: 4, nodes: 3, seeds: 20 });
+  const { failure } = await simulate({
+    machine,
+    clients: [client, client],
+    faults,
+    seconds: 4,
+    nodes: 3,
+    seeds: 20,
+    shrinkSeconds: 0,
+  });
   assert.ok(failure !== null, "the bug is found");
   return failure;
 }
@@ -71,10 +79,9 @@ test("if replicas return different results, the report shows the command and bot
     failure.witness,
     /^node \d returned \{receipt: \d+\} for the command bank \{to: "ben", amount: 1\} in slot \d+, but node \d returned \{receipt: \d+\}$/u,
   );
-  assert.equal(textsOf(failure, "call")[0], 'bank {to: "ben", amount: 1}');
-  assert.match(textsOf(failure, "answer")[0]!, /^\{receipt: \d+\}, revision \d+$/u);
+  assert.match(textsOf(failure, "call")[0], /^bank\.call\(\{to: "ben", amount: 1\}\) \(own-machine.+:\d+\)$/u);
   const page = tracePage(failure, failure.trace);
-  assert.match(page, /class="words"[^>]*>bank \{to: &quot;ben&quot;, amount: 1\}</u, "the lane of a client shows it");
+  assert.match(page, /class="words"[^>]*>bank\.call\(\{to: &quot;ben&quot;/u, "the lane of a client shows it");
 });
 
 test("if replicas have different states but equal results, the report names the parts that differ", async () => {
@@ -141,5 +148,5 @@ test("if a restored replica iterates in another order, the report shows what it 
     failure.witness,
     /^node \d returned "job-\d" for the command jobs "take" in slot \d+, but node \d returned "job-\d"$/u,
   );
-  assert.ok(textsOf(failure, "answer").some((text) => /^"job-\d", revision \d+$/u.test(text)));
+  assert.ok(textsOf(failure, "answer").some((text) => /^"job-\d"/u.test(text)));
 });

@@ -1,0 +1,69 @@
+/** The failure and the summary that a simulation returns. */
+import { INVARIANTS } from "../facts/catalogue.ts";
+import type { Failure } from "../report/write-failure.ts";
+import type { AnyOptions, ApplicationFailure } from "./options.ts";
+import { withoutOwnFrames } from "./platform/call-site.ts";
+import { runApplication, type RunOutcome } from "./run.ts";
+import { StoryRecorder } from "./story-recorder.ts";
+import { COUNTED, showEvent, type StoryEvent, tellBriefly } from "./story.ts";
+
+/** `writeFailure` takes it. */
+export type WholeFailure = Failure & ApplicationFailure;
+
+/** Repeats a failed run for its trace. */
+export async function describeFailure(
+  options: AnyOptions,
+  outcome: RunOutcome,
+  shrinkLog: readonly string[],
+): Promise<WholeFailure> {
+  const { replay, story, hash, config, schedule } = outcome;
+  const { invariant, atMs } = outcome.violation!;
+  const witness = withoutOwnFrames(outcome.violation!.witness);
+  const recorder = new StoryRecorder();
+  const repeated = await runApplication(options, replay, { recorder });
+  const linesOf = (wanted: StoryEvent["kind"]): string[] =>
+    story.events.filter(({ kind }) => kind === wanted).map(showEvent);
+  const lines = [
+    `${invariant} in seed ${replay.seed}: ${witness}`,
+    ...tellBriefly(story.events).map((line) => `  ${line}`),
+  ];
+  if (repeated.violation === null && invariant !== "L1")
+    lines.push("This run does not fail each time. Reset all variables in begin.");
+  const faults = linesOf("fault");
+  const saved: Omit<Failure, "invariant" | "witness"> = {
+    format: 2,
+    machines: (options.machines ?? []).map(({ name }) => name),
+    sentence: INVARIANTS[invariant],
+    seed: replay.seed,
+    faultList: faults,
+    whyNecessary: [],
+    trace: recorder.traceOf({ ...repeated, violation: { invariant, witness, atMs } }),
+    atMs,
+    hash,
+    shrinkLog,
+    config,
+    schedule,
+  };
+  return { invariant, witness, calls: linesOf("call"), faults, text: lines.join("\n"), replay, ...saved };
+}
+
+/** Hides what only `writeFailure` needs, so that a failed assertion does not print the whole trace. */
+export function withHiddenTrace(failure: WholeFailure): ApplicationFailure {
+  const shown: readonly string[] = ["invariant", "witness", "calls", "faults", "text", "replay"];
+  for (const name of Object.keys(failure)) Object.defineProperty(failure, name, { enumerable: shown.includes(name) });
+  return failure;
+}
+
+/** Says what the runs without a failure have shown, and what they have not. */
+export function summarize(runs: number, counts: Readonly<Record<string, number>>): string {
+  const { [COUNTED.calls]: calls, [COUNTED.locksHeld]: locksHeld, ...conditions } = counts;
+  const met = Object.entries(conditions).filter(([, count]) => count > 0);
+  const missed = Object.keys(conditions)
+    .filter((name) => conditions[name] === 0)
+    .map((name) => (name === COUNTED.locksLost && locksHeld === 0 ? `${name} (it took none)` : name));
+  return [
+    `simulate: no failure in ${runs} ${runs === 1 ? "run" : "runs"} with ${calls} calls`,
+    ...(met.length === 0 ? [] : [`  ${met.map(([name, count]) => `${name}: ${count}`).join(", ")}`]),
+    ...(missed.length === 0 ? [] : [`  Your code never met: ${missed.join(", ")}`]),
+  ].join("\n");
+}

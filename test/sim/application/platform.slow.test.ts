@@ -1,0 +1,116 @@
+import assert from "node:assert/strict";
+import { randomBytes, randomInt } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { readRepro, simulate, writeFailure } from "@quorate/sim";
+import { fromReducer } from "@quorate/machine";
+import fc from "fast-check";
+
+const ONE_RUN = { faults: [], seeds: 1, seconds: 1, settleSeconds: 0, print() {} };
+const runAlone = (client, options = {}) => simulate({ ...ONE_RUN, nodes: 1, clients: [client], ...options });
+
+test("timers are virtual in a client, also in the callbacks of a lock", async () => {
+  const { failure } = await runAlone(async (q, { faults }) => {
+    const began = [Date.now(), performance.now(), new Date().getTime()];
+    let ticks = 0;
+    const interval = setInterval(() => ticks++, 1_100);
+    clearTimeout(setTimeout(() => assert.fail("a timer was not cleared"), 5));
+    clearTimeout(Number(setTimeout(() => assert.fail("a number did not clear its timer"), 5).unref()));
+    assert.equal(await sleep(1_000, "value"), "value");
+    await promisify(setTimeout)(1_000);
+    await once(AbortSignal.timeout(1_000), "abort");
+    await assert.rejects(sleep(9_000, 0, { signal: AbortSignal.timeout(1_000) }), { name: "AbortError" });
+    clearInterval(interval);
+    const passed = [Date.now(), performance.now(), new Date().getTime()].map((ms, index) =>
+      Math.round(ms - began[index]),
+    );
+    assert.deepEqual({ passed, ticks }, { passed: [4_000, 4_000, 4_000], ticks: 3 });
+    const held = await q.lock.acquire("a");
+    faults.disconnect(20_000);
+    await new Promise((resolve) => held.signal.addEventListener("abort", () => setTimeout(resolve, 1)));
+  });
+  assert.equal(failure?.text, undefined);
+});
+
+test("chance follows the seed in concurrent simulations, and all is real outside of them", async () => {
+  const drawWith = async (seed) => {
+    let drawn;
+    const client = async () =>
+      void (drawn = [Math.random(), crypto.randomUUID(), randomBytes(8).toString("hex"), randomInt(1e9)]);
+    assert.equal((await runAlone(client, { seed, settleSeconds: 60 })).failure, null);
+    return drawn;
+  };
+  const [beganMs, realNow] = [Date.now(), Date.now];
+  const all = Promise.all([1, 1, 2].map(drawWith));
+  while (Date.now === realNow) await nextTurn();
+  assert.ok(Date.now() >= beganMs && new Date().getTime() >= beganMs && Math.random() < 1);
+  const [one, same, other] = await all;
+  assert.deepEqual(one, same);
+  assert.ok(one.every((value, index) => value !== other[index]));
+  assert.equal(Date.now, realNow);
+});
+
+test("real I/O fails with its line, and so does a clock in a machine", async () => {
+  const reading = await runAlone(() => readFile(process.argv[1]));
+  assert.match(reading.failure.witness, /uses a real file at platform\.slow\.test\.ts:\d+/u);
+  const fetching = await runAlone(() => fetch("data:,"));
+  assert.match(fetching.failure.witness, /calls fetch at platform\.slow\.test\.ts:\d+/u);
+  const clock = fromReducer({ name: "clock", version: 1, initial: 0, apply: () => [Date.now(), null] });
+  const { failure } = await runAlone((q) => q.machine(clock).call(1), { machines: [clock] });
+  assert.match(failure.text, /^X3 .*Date\.now was called/u);
+});
+
+test("a script causes each fault, and the summary says what was met and what was not", async () => {
+  const printed = [];
+  async function client(q, { faults, hit, number }) {
+    if (number === 1) await faults.crash();
+    const held = await q.lock.acquire("a");
+    await faults.pause(15_000);
+    if (held.state === "lost") hit("late holder");
+    await q.kv.put("count", "0");
+    faults.loseReply();
+    await assert.rejects(q.kv.increment("count"), { code: "DEADLINE", outcome: "unknown" });
+    await faults.kill("leader", 100);
+    await faults.cutOff("leader");
+    assert.equal((await q.kv.get("count")).text, "1");
+    const beforeMs = Date.now();
+    faults.skipTime(3_600_000);
+    assert.equal(Date.now() - beforeMs, 3_600_000);
+    assert.throws(() => faults.kill(4), { code: "BAD_OPTION" });
+  }
+  const options = { nodes: 3, conditions: ["late holder", "refund"], print: (text) => printed.push(text) };
+  const { failure, counts } = await runAlone(client, options);
+  assert.equal(failure?.text, undefined);
+  for (const name of ["locks lost", "unknown outcomes", "clients killed", "clients paused", "late holder"])
+    assert.equal(counts[name], 1, name);
+  assert.match(
+    printed.join(),
+    /^simulate: no failure in 1 run with 4 calls\n.*locks lost: 1.*\n {2}Your code never met: .*refund$/u,
+  );
+});
+
+test("a drawn value shrinks, and the failure is saved with its picture and replayed", async (t) => {
+  async function client(q, { draw, isLoaded, violated }) {
+    while (isLoaded()) {
+      const list = draw(fc.array(fc.nat(1_000)));
+      const isStored = await q.kv.put("list", list.join()).then(Boolean, () => false);
+      if (isStored && list.length > 2) return violated(list.join());
+    }
+  }
+  const { failure } = await runAlone(client, { shrinkSeconds: Infinity });
+  assert.match(
+    failure.text,
+    /^U1 in seed 1: 0,0,0\n.* client 1: kv\.put\("list", "0,0,0"\) → .*\(platform\.slow\.test\.ts:\d+\)$/u,
+  );
+  const folder = mkdtempSync(join(tmpdir(), "quorate-failure-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const [repro, , page] = writeFailure(folder, failure);
+  assert.match(readFileSync(page, "utf8"), /kv\.put\(/u);
+  assert.deepEqual((await runAlone(client, { replay: readRepro(repro) })).failure, failure);
+});
