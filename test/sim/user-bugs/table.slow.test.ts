@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { simulate } from "quorate/sim";
+import { LOCK_BUGS } from "./locks.ts";
+import { LOG_BUGS } from "./logs.ts";
+import { MACHINE_BUGS } from "./machines.ts";
+import { QUEUE_BUGS } from "./queues.ts";
+import { ROOM_BUGS } from "./rooms.ts";
+
+const BUGS = [...LOCK_BUGS, ...LOG_BUGS, ...MACHINE_BUGS, ...ROOM_BUGS, ...QUEUE_BUGS];
+/** Any change of the product's timing gives other runs, so no single bug is sure to be found. */
+const MISSES_MAX = 2;
+const SCREEN_LINES = 40;
+
+test("with its default runs, the simulator finds the bugs that users make, and passes their fixes", async (t) => {
+  const missed = [];
+  for (const { bug, program } of BUGS) {
+    await t.test(bug, async () => {
+      const quiet = { shrinkSeconds: 0, print: () => undefined };
+      const { failure } = await simulate({ ...program(true), ...quiet });
+      if (failure === null) missed.push(bug);
+      else {
+        assert.equal(failure.invariant, "U1", failure.text);
+        assert.ok(failure.text.split("\n").length <= SCREEN_LINES, failure.text);
+      }
+      const runs = process.env.ALL_SEEDS ? {} : { seed: failure?.replay.seed ?? 1, seeds: 1 };
+      const fixed = await simulate({ ...program(false), ...quiet, ...runs });
+      assert.equal(fixed.failure, null, fixed.failure?.text);
+    });
+  }
+  t.diagnostic(`missed: ${missed.join(" ") || "none"}`);
+  assert.ok(missed.length <= MISSES_MAX, missed.join("\n"));
+});
