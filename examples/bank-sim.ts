@@ -1,8 +1,9 @@
 // A bank under simulated faults. The first two versions each have a deliberate mistake. The
 // simulator finds it, and a short run that shows it. The third version is correct.
-import { type ClientProgram, simulate } from "quorate/sim";
+import { type ClientTools, simulate } from "quorate/sim";
+import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
-import { fromReducer, machineClient, QuorateError } from "quorate";
+import { fromReducer, type Quorate, QuorateError } from "quorate";
 
 type Transfer = { from: number; to: number; amount: number };
 function bank(countsInMemory: boolean) {
@@ -23,11 +24,11 @@ function bank(countsInMemory: boolean) {
 const transfers = fc.record({ from: fc.nat(2), to: fc.nat(2), amount: fc.integer({ min: 1, max: 40 }) });
 
 async function tryBank(title: string, machine: ReturnType<typeof bank>, readsThenWrites: boolean): Promise<void> {
-  const teller: ClientProgram = async (caller, { sleep, random, draw, isLoaded }) => {
-    const remote = machineClient(caller, machine);
-    for (let each = 1; isLoaded(); each++) {
-      await sleep(400 * random(each));
-      const { from, to, amount } = draw(transfers, each);
+  const teller = async (q: Quorate, { draw, isLoaded }: ClientTools): Promise<void> => {
+    const remote = q.machine(machine);
+    while (isLoaded()) {
+      await sleep(400 * Math.random());
+      const { from, to, amount } = draw(transfers);
       try {
         if (!readsThenWrites) await remote.call({ from, to, amount });
         else
@@ -40,15 +41,12 @@ async function tryBank(title: string, machine: ReturnType<typeof bank>, readsThe
       }
     }
   };
-  const holds300 = async (caller: Parameters<ClientProgram>[0]): Promise<string | null> => {
-    const sum = (await machineClient(caller, machine).read(null)).reduce((all, each) => all + each, 0);
+  const holds300 = async (q: Quorate): Promise<string | null> => {
+    const sum = (await q.machine(machine).read(null)).reduce((all, each) => all + each, 0);
     return sum === 300 ? null : `the accounts hold ${sum} together, not 300`;
   };
-  const what = { machine, clients: [teller, teller], invariants: [holds300] };
-  const { runs, failure } = await simulate({ ...what, nodes: 3, seeds: 20, seconds: 5 });
-  if (failure === null) return console.log(`${title}: held in ${runs} runs`);
-  const { invariant, witness, shrinkLog, faultList } = failure;
-  console.log([`${title}: ${invariant}: ${witness}`, ...shrinkLog, ...faultList].join("\n  "));
+  const { runs, failure } = await simulate({ machines: [machine], clients: [teller, teller], invariants: [holds300] });
+  console.log(`${title}: ${failure?.text ?? `held in ${runs} runs`}`);
 }
 
 await tryBank("counts in memory", bank(true), false);

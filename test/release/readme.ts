@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { freePorts } from "quorate";
 import { PrintedLines } from "../examples/chat-servers.ts";
 import type { Installed } from "./guide-examples.ts";
-import { NPM_FLAGS, ROOT, succeeds } from "./installed.ts";
+import { NPM_FLAGS, ROOT, runIn, succeeds } from "./installed.ts";
 
 /** What the reader does: run a `command`, save a `file` with a `text`, or make a `call` from a client. */
 type Step = { readonly command: string } | { readonly file: string; readonly text: string } | { readonly call: string };
@@ -34,6 +34,15 @@ function stepsOf(page: string): Step[] {
     else if (code.startsWith("await q.")) steps.push({ call: code });
   }
   return steps;
+}
+
+/** Times, ids and revisions may change with any release. */
+async function failsAsShown(folder: string, command: string): Promise<void> {
+  const mask = (text: string): string => text.replaceAll(/\w+…|[\d.]*\d/gu, "#");
+  const [, shown] = /```text\n([^]*?)\n```/u.exec(readFileSync(join(ROOT, "README.md"), "utf8"))!;
+  const { code, stdout } = await runIn(folder, "env", "-u", "NODE_TEST_CONTEXT", ...command.split(" "));
+  assert.equal(code, 1, stdout);
+  for (const line of shown!.split("\n")) assert.ok(mask(stdout).includes(mask(line.trim())), `${line}\n${stdout}`);
 }
 
 export function testReadme(installed: () => Installed): void {
@@ -85,6 +94,7 @@ export function testReadme(installed: () => Installed): void {
           imports.push(`import { ${name} } from "./${step.file}";`);
       } else if ("call" in step) printed.push(await call(step.call));
       else if (step.command.startsWith("npx quorate up")) await up(step.command.split(" ").slice(3));
+      else if (step.command.startsWith("node --test")) await failsAsShown(folder, step.command);
       else if (step.command.startsWith("node ")) printed.push(await run(step.command));
       else await run(step.command);
     }

@@ -10,11 +10,9 @@ import { Project } from "./project.ts";
  * examples of other pages do not depend on what they store.
  */
 const PAGES_OF_DOCS_TESTS = [
-  "guide/simulate-application",
   "low-level/changing-your-machine",
   "low-level/dates-and-effects",
   "low-level/own-transport-and-storage",
-  "low-level/simulate-your-own",
   "low-level/testing-your-machine",
   "low-level/transactions",
 ];
