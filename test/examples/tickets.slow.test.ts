@@ -33,7 +33,11 @@ test("the mistake in the refund that the README suggests is found, and shrunk to
   const [mistake] = /\.add\([^`]+/u.exec(read("README.md"))!;
   writeFileSync(join(folder.path, "app.ts"), read("app.ts").replace(".add(PRICE)", mistake));
   const { stdout, stderr } = await simulate(folder.path);
-  assert.match(stdout, /^U1 in seed \d: wallets and tills hold 299, not 300\n.*transact.*hold.*\n$/u, stderr);
+  assert.match(
+    stdout,
+    /^U1 in seed \d: wallets and tills hold 299, not 300\n.*transact.*\n.*tx\.wallets.*\n.*tx\.events.*hold.*\n$/u,
+    stderr,
+  );
 });
 
 test("in a browser, a purchase outlives a killed node, and a hold counts down and expires", { skip }, async (t) => {

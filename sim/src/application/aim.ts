@@ -6,6 +6,7 @@
  * 2. A step is hit with a chance that falls each time that its place in the code is reached. So a rare branch, such as a
  *    retry, is hit as often as a busy loop.
  * 3. A long fault outlasts the session and every lifetime that the code has named, and the load goes on meanwhile.
+ * 4. After a write was hit, the client's next writes mostly pass. Otherwise a second fault would hide the harm of the first.
  *
  * A replay lists the faults that have struck, so that shrinking can drop or move each.
  */
@@ -59,6 +60,9 @@ const THEMES: readonly { readonly kinds: readonly AimedKind[]; readonly hasSched
 
 /** The lock delay, and time for another client to do some work. */
 const TAKEOVER_MS = 1_600;
+const SPARED_WRITES = [0, 1, 2, 4, 4];
+/** The load is extended by at most this much for clients that wait for a lost message. */
+const WAITED_MS_MAX = 10_000;
 const LIFETIME_MS_MAX = 30_000;
 /** The load goes on for this long after a long fault. */
 export const AFTERMATH_MS = 300;
@@ -77,12 +81,15 @@ export class Aim {
   readonly latencyMs: number;
   /** The end of the last long fault. */
   busyUntilMs = 0;
-  /** The sum of the long faults, which does not count as time of the load. */
+  /** The sum of the long faults and waits, which does not count as time of the load. */
   busyMs = 0;
   readonly #seed: number;
   readonly #kinds: readonly AimedKind[];
   readonly #planned: readonly AimedFault[] | null;
+  /** By client. */
+  readonly #sparedWrites: number[] = [];
   #lifetimeMs: number;
+  #waitedMs = 0;
 
   constructor({ seed, aimed = [] }: ApplicationRun, allowed: readonly ApplicationFault[] | undefined) {
     const allows = (name: ApplicationFault): boolean => allowed?.includes(name) ?? true;
@@ -108,6 +115,12 @@ export class Aim {
     if (ms <= LIFETIME_MS_MAX) this.#lifetimeMs = Math.max(this.#lifetimeMs, ms);
   }
 
+  /** Learns of time in which the clients could do nothing. */
+  noteWait(ms: number): void {
+    this.#waitedMs += ms;
+    if (this.#planned === null && this.#waitedMs <= WAITED_MS_MAX) this.busyMs += ms;
+  }
+
   /** Returns the fault for a step, if any. The caller adds it to `struck` once it has hit something. */
   choose(step: ClientStep, nowMs: number, mayDraw: boolean): AimedFault | undefined {
     const { client, site, count } = step;
@@ -115,8 +128,13 @@ export class Aim {
       return this.#planned.find((each) => each.client === client && each.site === site && each.count === count);
     if (!mayDraw || this.#kinds.length === 0) return undefined;
     const random = new Random(this.#seed, `aim ${client} ${site} ${count}`);
+    if (step.beginsWrite && this.#sparedWrites[client]! > 0) {
+      this.#sparedWrites[client]! -= 1;
+      return undefined;
+    }
     const kind = this.#kinds.find((each) => random.fraction() < this.#chanceOf(each, step, nowMs));
     if (kind === undefined) return undefined;
+    if (OF_WRITES.includes(kind)) this.#sparedWrites[client] = random.pick(SPARED_WRITES);
     const fault = { client, site, count, kind, ms: this.#drawMs(kind, random), choice: random.below(2520) };
     if (isLong(fault)) {
       this.busyUntilMs = nowMs + fault.ms + AFTERMATH_MS;

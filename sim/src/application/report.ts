@@ -25,7 +25,7 @@ export async function describeFailure(
     story.events.filter(({ kind }) => kind === wanted).map(showEvent);
   const lines = [
     `${invariant} in seed ${replay.seed}: ${witness}`,
-    ...tellBriefly(story.events).map((line) => `  ${line}`),
+    ...tellBriefly(story.events, witness).map((line) => `  ${line}`),
   ];
   if (repeated.violation === null && invariant !== "L1")
     lines.push("This run does not fail each time. Reset all variables in begin.");

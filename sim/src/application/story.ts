@@ -30,6 +30,7 @@ export const COUNTED = {
   dateJumps: "jumps of the date",
 } as const;
 
+export const UUID: RegExp = /([\da-f]{8})(?:-[\da-f]{4}){3}-[\da-f]{12}/gu;
 const LINES_MAX = 20;
 
 export class Story {
@@ -82,10 +83,12 @@ export function showEvent({ kind, atMs, who, what, line, result = "no reply" }: 
   return `${(atMs / 1000).toFixed(3)} s: ${subject}${what}${ending}${line === "" ? "" : `  (${line})`}`;
 }
 
-/** Returns about one screen: the faults, the failed calls and the end, and the events nearest to these. */
-export function tellBriefly(all: readonly StoryEvent[]): readonly string[] {
+/** Returns about one screen: the faults, the failed calls, those with an id of the witness, the end, and the events nearest to these. */
+export function tellBriefly(all: readonly StoryEvent[], witness: string): readonly string[] {
   const events = withoutIdleAttempts(all);
+  const ids = findIds(witness);
   const anchors = events.flatMap((event, index) => {
+    if (ids.some((id) => event.what.includes(id))) return [index];
     const isOpen = event.kind === "call" && event.result === undefined;
     return event.kind === "fault" || event.isNotable === true || isOpen || index === events.length - 1 ? [index] : [];
   });
@@ -113,4 +116,11 @@ function withoutIdleAttempts(events: readonly StoryEvent[]): readonly StoryEvent
   const roundOf = ({ who, round }: StoryEvent): string => `${who} ${round}`;
   const begun = new Set(events.filter(({ kind }) => kind === "call").map(roundOf));
   return events.filter((event) => event.kind !== "left-out" || begun.has(roundOf(event)));
+}
+
+/** Returns the quoted texts, and the words of both letters and digits. A report shows eight characters of a UUID. */
+function findIds(witness: string): readonly string[] {
+  const [firstLine] = witness.replaceAll(UUID, '"$1"').split("\n");
+  const found = firstLine!.matchAll(/"+([^"]+)"+|\b(?=\w*\d)(?=\w*[a-z])\w+/giu);
+  return Array.from(found, ([word, quoted]) => quoted ?? word);
 }

@@ -16,6 +16,7 @@ import { type CallWatcher, showResult, type WatchedCall, WatchedCalls } from "./
 
 /** Time must pass, or a client that retries at once would never end. */
 const LEFT_OUT_MS = 10;
+const WAIT_TICK_MS = 200;
 /** If shrinking has left no more calls than this, the report shows them all. */
 const FEW_CALLS = 12;
 export const LEFT_OUT = "The simulator has left this call out.";
@@ -143,9 +144,11 @@ export class UserClient implements CallWatcher {
     // Recipes make many calls in the background.
     const event = line === "" ? null : story.add("call", this.#name, call.text, line);
     let endLoss: (() => void) | undefined;
+    let endWait: (() => void) | undefined;
     story.count(COUNTED.calls);
     try {
       endLoss = this.#strike(place, "before", `before it sends ${call.shape}`, line, call.isWrite);
+      if (endLoss !== undefined) endWait = this.#countWait();
       const result = await invoke();
       const isNecessary = call.isOptional && (this.#stage.keptCalls?.size ?? Infinity) <= FEW_CALLS;
       if (event !== null) story.endCall(event, call.shape === "replicate" ? "replica" : call.show(result), isNecessary);
@@ -159,8 +162,21 @@ export class UserClient implements CallWatcher {
       throw error;
     } finally {
       endLoss?.();
+      endWait?.();
       await this.#pass(place, "after", `right after ${call.shape}`, line);
     }
+  }
+
+  /** Without this, one lost reply could use up the whole load. Returns the function that ends the wait. */
+  #countWait(): () => void {
+    const { aim, cluster } = this.#stage;
+    const { clock } = this.machine.process;
+    const tick = (): void => {
+      if (this.#stage.mayDrawFaults()) aim.noteWait(Math.ceil(WAIT_TICK_MS / cluster.clients.length));
+      cancel = clock.after(WAIT_TICK_MS, tick);
+    };
+    let cancel = clock.after(WAIT_TICK_MS, tick);
+    return () => cancel();
   }
 
   async #leaveOut({ text, site }: WatchedCall): Promise<never> {
@@ -260,6 +276,7 @@ export class UserClient implements CallWatcher {
         },
         violated: (witness) => run.fail("U1", witness),
         hit: (condition) => story.count(condition),
+        note: (text) => void story.add("note", this.#name, String(text), findCallSite().line),
         faults: scriptedFaults(this.#stage, this.machine),
       },
       draws,

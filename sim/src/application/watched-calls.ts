@@ -12,6 +12,7 @@ import { type Caller, type MachineDefinition, machineNameOf, type Reply, type Sh
 import type { Quorate } from "@quorate/sdk";
 import { showMessage } from "../facts/show-message.ts";
 import { type CallSite, findCallSite } from "./platform/call-site.ts";
+import { UUID } from "./story.ts";
 
 /** One call, as its watcher sees it. */
 export interface WatchedCall {
@@ -54,7 +55,6 @@ const TAKES_CALLBACK = new Set(["schedule", "transact", "withLock", "work"]);
 const TAKES_DEFINITION = new Set(["actor", "keyed", "machine", "queue", "room", "table"]);
 const CALLER_METHODS = ["call", "read", "watch", "settle", "session"] as const;
 const VALUE_LENGTH_MAX = 110;
-const UUID = /([\da-f]{8})(?:-[\da-f]{4}){3}-[\da-f]{12}/gu;
 
 export class WatchedCalls {
   readonly #watcher: CallWatcher;

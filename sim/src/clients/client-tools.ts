@@ -47,6 +47,8 @@ export interface ClientTools {
   violated(witness: string): void;
   /** Counts a rare condition of your own for the summary. See the option `conditions`. */
   hit(condition: string): void;
+  /** Adds a line to the report of a failure, for a step that the simulator cannot see, such as a write to your database. */
+  note(text: string): void;
   readonly faults: ScriptedFaults;
 }
 

@@ -114,3 +114,16 @@ test("a drawn value shrinks, and the failure is saved with its picture and repla
   assert.match(readFileSync(page, "utf8"), /kv\.put\(/u);
   assert.deepEqual((await runAlone(client, { replay: readRepro(repro) })).failure, failure);
 });
+
+test("a long report keeps the calls and notes with the id that the invariant names", async () => {
+  async function client(q, { note }) {
+    for (let seat = 0; seat < 40; seat++) {
+      await q.kv.put(`seat ${seat}.`, "sold");
+      note(`mails the ticket for seat ${seat}.`);
+    }
+  }
+  const invariants = [async () => '"seat 3." is wrong'];
+  const { failure } = await simulate({ clients: [client], invariants, faults: [], nodes: 1, shrinkSeconds: 0 });
+  assert.match(failure.text, /put\("seat 3\.".*\n.*client 1 mails the ticket for seat 3\. +\(platform/u);
+  assert.doesNotMatch(failure.text, /seat 20/u);
+});

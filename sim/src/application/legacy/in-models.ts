@@ -78,6 +78,7 @@ function createSystemUnderTest<S extends Shape>({
             isLoaded: () => world.isLoaded,
             violated: (witness) => world.report("U1", witness),
             hit: refuseTool,
+            note: refuseTool,
             faults: new Proxy({} as ScriptedFaults, { get: () => refuseTool }),
           }),
         ),
@@ -105,6 +106,6 @@ function refuseTool(): never {
   throw new QuorateError(
     "BAD_OPTION",
     "not-applied",
-    "simulate: hit and faults work only with the faults of APPLICATION_FAULTS.",
+    "simulate: hit, note and faults work only with the faults of APPLICATION_FAULTS.",
   );
 }
