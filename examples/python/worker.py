@@ -18,7 +18,7 @@ async def main(endpoints):
                 break
             await lock.confirm()
             print(job.decode(), "held" if lock.is_held() else "lost", flush=True)
-            await client.put("done", job)
+            await client.put("done", job, lock=lock)  # ends the program if the lock is lost
 
 
 asyncio.run(main(sys.argv[1:]))
