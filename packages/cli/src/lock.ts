@@ -1,8 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 
-import type { LockListing } from "@quorate/lock";
-
 import { PERIOD_MS_MIN } from "@quorate/sdk";
+import { showForcedReleases, showLocks } from "./lock-list.ts";
 import { type LockRunOptions, runUnderLock, runWhileLeader } from "./lock-run.ts";
 import {
   type CommonOptions,
@@ -12,7 +11,7 @@ import {
   wholeNumber,
   withCluster,
 } from "./options.ts";
-import { print, printJson, printTable } from "./output.ts";
+import { print, printJson } from "./output.ts";
 
 interface ReleaseOptions extends CommonOptions {
   readonly force: boolean;
@@ -48,7 +47,7 @@ runs it, quorate waits, unless you set --timeout or --try. If that run succeeds,
 The period begins with the start of the last successful run. It ends a tenth early, so that cron can start
 the command at the same time each day.`;
 
-/** Adds the commands `quorate lock run`, `list` and `release`. */
+/** Adds the commands `quorate lock run`, `list`, `audit` and `release`. */
 export function addLock(program: Command, withCommon: (command: Command) => Command): void {
   const group = program.command("lock");
 
@@ -65,15 +64,13 @@ export function addLock(program: Command, withCommon: (command: Command) => Comm
       process.exitCode = await runUnderLock(name, command, options);
     });
 
-  withCommon(group.command("list").description("show locks with their holders and waiters")).action(
-    async (options: CommonOptions) => {
-      const { locks, more } = await withCluster(options, ({ lock }) => lock.list(timeoutOf(options)));
-      if (options.json) printJson({ locks: locks.map(toJson), more });
-      else if (locks.length === 0) print("no lock is held");
-      else printTable(["lock", "state", "holder", "for", "left", "token", "session"], locks.flatMap(toRows));
-      if (more && !options.json) process.stderr.write("quorate: there are more locks\n");
-    },
-  );
+  withCommon(group.command("list").description("show locks with their holders and waiters"))
+    .argument("[prefix]", "only locks whose names begin with this; a token needs rights only to these")
+    .action((prefix: string | undefined, options: CommonOptions) => showLocks(prefix ?? "", options));
+
+  withCommon(group.command("audit").description("show the last 256 forced releases, oldest first; needs admin rights"))
+    .argument("[prefix]", "only those of locks whose names begin with this")
+    .action((prefix: string | undefined, options: CommonOptions) => showForcedReleases(prefix ?? "", options));
 
   withCommon(
     group
@@ -87,7 +84,7 @@ export function addLock(program: Command, withCommon: (command: Command) => Comm
         wholeNumber(1, Number.MAX_SAFE_INTEGER),
       )
       .option("--now", "do not wait until the holder has stopped; for a while, two clients may hold the lock", false)
-      .option("--reason <text>", "why you do this; stored in the list of forced releases", "quorate lock release"),
+      .option("--reason <text>", "why you do this; quorate lock audit shows it", "quorate lock release"),
   ).action(release);
 }
 
@@ -137,38 +134,4 @@ async function release(name: string, options: ReleaseOptions): Promise<void> {
     );
   }
   if (revoked.length === 0) process.exitCode = 1;
-}
-
-function toJson(lock: LockListing): unknown {
-  const withHolder = <C extends { readonly value: Uint8Array }>({ value, ...claim }: C): unknown => ({
-    ...claim,
-    holder: new TextDecoder().decode(value),
-  });
-  return { ...lock, occupants: lock.occupants.map(withHolder), waiters: lock.waiters.map(withHolder) };
-}
-
-/**
- * Returns one table row per holder and waiter. The column `left` shows how long the client would
- * keep its claim on the lock if it sent nothing from now on.
- */
-function toRows({ name, occupants, waiters, logTimeMs }: LockListing): (string | number)[][] {
-  return [...occupants, ...waiters].map((claim) => {
-    const { state, token, session, value, endsAtMs, sessionTtlMs } = claim;
-    const startedAtMs = token > 0 ? claim.grantedAtMs : claim.queuedAtMs;
-    const leftMs = endsAtMs > 0 ? endsAtMs - logTimeMs : sessionTtlMs;
-    const holder = new TextDecoder().decode(value).replace(/\p{Cc}/gu, " ");
-    return [
-      name,
-      state,
-      holder || "-",
-      formatSeconds(logTimeMs - startedAtMs),
-      formatSeconds(leftMs),
-      token || "-",
-      session,
-    ];
-  });
-}
-
-function formatSeconds(ms: number): string {
-  return `${(Math.max(0, ms) / 1_000).toFixed(1)} s`;
 }

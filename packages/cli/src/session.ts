@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { type ListedSession, SESSION_LIST_MAX, SESSION_MACHINE, sessionListQuery } from "@quorate/machine";
 
 import type { Quorate } from "@quorate/sdk";
+import { listLocks } from "./lock-list.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 
@@ -45,9 +46,8 @@ async function list({ client, lock }: Quorate, timeoutMs: number): Promise<Listi
     const page = sessionListQuery.decodeAnswer(bytes);
     sessions.push(...page);
     if (page.length < SESSION_LIST_MAX) {
-      const { locks } = await lock.list({ timeoutMs });
       const owners = new Map<number, Owner>();
-      for (const { name, occupants, waiters } of locks) {
+      for await (const { name, occupants, waiters } of listLocks(lock, { timeoutMs })) {
         for (const { session, value } of [...occupants, ...waiters]) {
           const knownLocks = owners.get(session)?.locks ?? [];
           owners.set(session, { client: new TextDecoder().decode(value), locks: [...knownLocks, name] });

@@ -11,6 +11,7 @@ import { showNote } from "@quorate/placement";
 import { KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
 import { checkStoredTenant, inUsersWords, type Quorate, TABLE_KEYSPACES, UntypedRooms } from "@quorate/sdk";
 import { listDeployedRooms } from "./named-rooms.ts";
+import { listLocks } from "./lock-list.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printMessage, printTable } from "./output.ts";
 
@@ -105,7 +106,7 @@ async function* readAll(quorate: Quorate, catalog: CatalogState, limit: Limit): 
   });
   const inForce = new Set(groups.flatMap(({ versions }) => versions.map(([name]) => name)));
   yield { kind: "kv", name: "", count: await countOf(quorate.kv.scan(ALL, limit)) };
-  yield { kind: "locks", name: "", count: await countOf(listLocks(quorate, limit)) };
+  yield { kind: "locks", name: "", count: await countOf(listLocks(quorate.lock, limit)) };
   if (inForce.has(KEYSPACE_MACHINE)) {
     await untilRepaired(quorate, createNodeClock(), limit);
     for (const name of await quorate.keyspaces(limit))
@@ -135,15 +136,6 @@ async function countDeployedRooms(quorate: Quorate, limit: Limit): Promise<reado
     throw inUsersWords(error, null);
   }
   return [...counts.keys()].sort().map((name) => ({ kind: "rooms", name, count: counts.get(name)! }));
-}
-
-async function* listLocks({ lock }: Quorate, limit: Limit): AsyncGenerator<unknown> {
-  for (let after = ""; ;) {
-    const { locks, more } = await lock.list({ ...limit, after });
-    yield* locks;
-    if (!more) return;
-    after = locks.at(-1)!.name;
-  }
 }
 
 async function* scanKeyspace(quorate: Quorate, name: string, limit: Limit): AsyncGenerator<unknown> {

@@ -320,6 +320,7 @@ export class AssembledNode {
     const { runs } = this;
     return new GroupMachines({
       ...this.#options,
+      leadsMainGroup: () => this.#replica !== null && this.#replica.state().openBallot !== 0,
       onEffects: (group) => this.effects.wake(group),
       appNode: {
         onChange: () => [deploys, runs].forEach((part) => part.wake()),

@@ -5,3 +5,5 @@
  */
 export * from "./index.ts";
 export { JEOPARDY_FRACTION } from "./client/held-lock.ts";
+export { isCountedLock, LOCK_WAIT_BOUNDS_MS, LockCounts } from "./machine/counts.ts";
+export { countingLockMachine } from "./machine/machine.ts";

@@ -418,6 +418,7 @@ export class NodeParts {
       ranges: this.#node.ranges.counts,
       transactions: this.#node.transactions,
       entries: this.#node.machines.entryCounts,
+      locks: this.#node.machines.lockCounts,
       effects: this.#node.effects.backlog,
       app: this.#node.runs.health.counts,
       runnerQueueMs: Number(this.#node.runs.status()["runnerQueueMs"] ?? 0),

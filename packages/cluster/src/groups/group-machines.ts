@@ -2,7 +2,7 @@ import { type AppNode, CODE_MACHINE, type CodeMachineDefinition } from "@quorate
 import type { RequestId } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { EntryCounts, KEYSPACE_MACHINE, keyspaceMachine, kvMachine } from "@quorate/kv";
-import { lockMachine } from "@quorate/lock";
+import { countingLockMachine, LockCounts } from "@quorate/lock";
 import {
   type CallTracer,
   compose,
@@ -38,6 +38,8 @@ export interface GroupMachinesOptions {
   readonly onFault: (group: number, fault: MachineFault) => void;
   /** See `ComposeOptions.onUnfinished`. */
   readonly onUnfinished?: (group: number) => void;
+  /** See `LockCounts`. */
+  readonly leadsMainGroup?: () => boolean;
   /** See `EffectsOptions.onWork`. */
   readonly onEffects?: (group: number) => void;
   /** See `CodeMachineDefinition.forNode`. */
@@ -51,6 +53,7 @@ export class GroupMachines {
   /** All machines, in the order in which they are added to a new log. */
   readonly definitions: readonly MachineDefinition<Shape>[];
   readonly entryCounts: EntryCounts = new EntryCounts();
+  readonly lockCounts: LockCounts = new LockCounts(() => this.#options.leadsMainGroup?.() ?? false);
   readonly #options: GroupMachinesOptions;
   /** The machines for dates and effects join the logs only if the application needs them. */
   readonly #unneeded: readonly string[];
@@ -58,7 +61,7 @@ export class GroupMachines {
   constructor(options: GroupMachinesOptions) {
     this.#options = options;
     const ownMachines = [
-      ...(options.services ?? [kvMachine(), lockMachine]),
+      ...(options.services ?? [kvMachine(), countingLockMachine(this.lockCounts)]),
       catalogMachine,
       rangesMachine([]),
       keyspaceMachine({}, this.entryCounts),

@@ -1,4 +1,5 @@
 import type { Claim, Want } from "./claim.ts";
+import type { LockCounter } from "./counts.ts";
 import { ClaimEndTimes } from "./delay.ts";
 import { LockQueue } from "./lock-queue.ts";
 
@@ -16,6 +17,8 @@ export class ClaimTable {
    */
   readonly locks: Map<string, LockQueue> = new Map();
   readonly endTimes: ClaimEndTimes = new ClaimEndTimes();
+  /** Null unless a node reports metrics of these claims. */
+  counter: LockCounter | null = null;
   /**
    * The sequence number of each claim, by session and claim id. Lost claims are left out, because
    * they no longer have an owner.

@@ -44,8 +44,10 @@ export function grantWaiting(table: ClaimTable, locks: readonly string[], contex
     for (let claim = findFirstWaiting(table, name); claim !== null; claim = findFirstWaiting(table, name)) {
       if (!context.sessionLives(claim.session)) {
         table.remove(claim);
+        table.counter?.countWait(claim, "abandoned", at);
       } else if (isFirstAndFits(table, claim) && !isPaused(context, claim.wants, at)) {
         table.replace({ ...claim, state: "held", token: at.revision, grantedAtMs: at.logTimeMs });
+        table.counter?.countWait(claim, "granted", at);
       } else {
         break;
       }

@@ -1,5 +1,14 @@
 import { QuorateError } from "@quorate/base";
-import type { At, Image, LockKeeper, MachineDefinition, MachineContext, StateMachine, Watcher } from "@quorate/machine";
+import type {
+  At,
+  Image,
+  LockKeeper,
+  MachineDefinition,
+  MachineContext,
+  Restore,
+  StateMachine,
+  Watcher,
+} from "@quorate/machine";
 
 import { type Claim, isHeld, type Want } from "./claim.ts";
 import { ClaimTable } from "./claim-table.ts";
@@ -12,6 +21,7 @@ import {
   type LockResult,
   resultCodec,
 } from "./command.ts";
+import { LockCounter, type LockCounts } from "./counts.ts";
 import { asLost, asRevoked } from "./delay.ts";
 import { describeLock, listLocks } from "./describe.ts";
 import { findLeader } from "./election.ts";
@@ -87,17 +97,7 @@ export const lockMachine: MachineDefinition<LockShape> = {
     event: eventCodec,
   },
   create: (context) => new LockMachine(context, { claims: [], audit: [] }),
-  restore(context, version) {
-    if (version > LOCK_VERSION || version < 1) {
-      throw new QuorateError(
-        "LOG_NEWER",
-        "not-applied",
-        `The image of the locks has version ${version}; this program reads up to ${LOCK_VERSION}. Start a newer program on this node.`,
-        { version, known: LOCK_VERSION },
-      );
-    }
-    return lockRestore((state) => new LockMachine(context, state));
-  },
+  restore: (context, version) => restoreMachine(context, version),
   lockKeeper: (machine): LockKeeper => {
     if (!(machine instanceof LockMachine))
       throw new TypeError("the lock machine was given a machine that it did not make");
@@ -105,17 +105,39 @@ export const lockMachine: MachineDefinition<LockShape> = {
   },
 };
 
+/** Returns a `lockMachine` that also counts contention in `counts`. */
+export function countingLockMachine(counts: LockCounts): MachineDefinition<LockShape> {
+  return {
+    ...lockMachine,
+    create: (context) => new LockMachine(context, { claims: [], audit: [] }, counts),
+    restore: (context, version) => restoreMachine(context, version, counts),
+  };
+}
+
+function restoreMachine(context: MachineContext, version: number, counts?: LockCounts): Restore<LockMachine> {
+  if (version > LOCK_VERSION || version < 1) {
+    throw new QuorateError(
+      "LOG_NEWER",
+      "not-applied",
+      `The image of the locks has version ${version}; this program reads up to ${LOCK_VERSION}. Start a newer program on this node.`,
+      { version, known: LOCK_VERSION },
+    );
+  }
+  return lockRestore((state) => new LockMachine(context, state, counts));
+}
+
 class LockMachine implements StateMachine<LockShape>, LockKeeper {
   readonly #context: MachineContext;
   readonly #table: ClaimTable;
   readonly #audit: AuditEntry[];
   readonly #watches: Watches;
 
-  constructor(context: MachineContext, state: LockMachineState) {
+  constructor(context: MachineContext, state: LockMachineState, counts?: LockCounts) {
     this.#context = context;
     this.#watches = new Watches(() => this.#table);
     this.#table = new ClaimTable((claim) => this.#watches.wakeWatchersOf(claim));
     for (const claim of state.claims) this.#table.add(claim);
+    if (counts !== undefined) this.#table.counter = new LockCounter(counts);
     this.#audit = [...state.audit];
   }
 
@@ -126,6 +148,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       case "cancel": {
         const claim = this.#table.find(at.session, command.claim);
         if (claim === null) return { kind: "cancelled", was: "none" };
+        if (claim.state === "queued") this.#table.counter?.countWait(claim, "abandoned", at);
         this.#releaseClaim(claim, at);
         return { kind: "cancelled", was: claim.state === "queued" ? "queued" : "held" };
       }
@@ -173,6 +196,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   sessionEnded(session: number, at: At): void {
     const changedLocks: string[] = [];
     for (const claim of this.#table.listClaims(session)) {
+      this.#countSessionEnd(claim, at);
       // If several sessions end in one step, this method is called for each of them. If
       // `sessionLives` still returned true for this session during an earlier call, that call may
       // have granted this claim in the same step. No client has seen that grant. So the claim needs
@@ -228,7 +252,10 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     const mustWait = isPaused(this.#context, wants, at);
     if (mustWait && !wait) return { kind: "busy", delayedUntilMs: this.#context.locksFromMs! };
     const isGrantable = !mustWait && isFree(table, wants);
-    if (!isGrantable && !wait) return { kind: "busy", delayedUntilMs: findDelayEndMs(table, wants, Infinity) };
+    if (!isGrantable && !wait) {
+      table.counter?.countBusyTry(wants, at);
+      return { kind: "busy", delayedUntilMs: findDelayEndMs(table, wants, Infinity) };
+    }
     if (!isGrantable && wants.some(({ lock }) => (table.locks.get(lock)?.waiting.size ?? 0) >= WAITERS_MAX)) {
       return { kind: "refused", reason: "waiters-max" };
     }
@@ -273,6 +300,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       const claim = this.#table.getClaim(sequence);
       if (claim.state === "lost" ? !now || token !== 0 : token !== 0 && claim.token !== token) continue;
       if (claims.length === FORCED_CLAIMS_MAX) break;
+      if (claim.state === "held") this.#table.counter?.countLoss(claim, "forced", at);
       const revoked = claim.state === "held" ? asRevoked(claim, at.logTimeMs) : claim;
       if (now) this.#removeClaim(claim, changedLocks);
       else if (revoked !== claim) this.#table.replace(revoked);
@@ -298,6 +326,14 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     }
     grantWaiting(this.#table, changedLocks, this.#context, at);
     return { kind: "forced", claims };
+  }
+
+  /** A revoked claim was already counted as forced. */
+  #countSessionEnd(claim: Claim, at: At): void {
+    const { counter } = this.#table;
+    const hasExpired = at.revision === this.#context.expiryRevision;
+    if (claim.state === "queued") counter?.countWait(claim, "abandoned", at);
+    else if (claim.state === "held") counter?.countLoss(claim, hasExpired ? "expired" : "closed", at);
   }
 
   #claimResult(session: number, id: number): LockResult {

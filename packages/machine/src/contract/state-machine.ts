@@ -184,6 +184,8 @@ export interface MachineContext {
   readonly position?: { readonly revision: number };
   /** The revision of the image from which this replica has its state. It differs between replicas: no step may use it. */
   readonly restoredRevision?: number;
+  /** In `sessionEnded`, equals `at.revision` if the session has expired. Only for metrics: no image has it. */
+  readonly expiryRevision?: number;
   /** The group that has this log. The default is 1. */
   readonly group?: number;
   /** Absent or null while the log owns all keys, and has no transactions. */

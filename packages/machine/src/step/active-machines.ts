@@ -91,6 +91,7 @@ export class ActiveMachines implements MachineContext, LogServices {
   /** Set by the log that these machines belong to. */
   position: { readonly revision: number; readonly logTimeMs: number } = { revision: 0, logTimeMs: 0 };
   restoredRevision = 0;
+  expiryRevision = 0;
   /** See `Composite.timeline`. */
   timeline = 0;
   locksFromMs = 0;

@@ -12,6 +12,7 @@ export function runClockStep(step: Step): void {
   const { position, machines, calls } = step;
   if (!isAnythingDue(step)) return;
   position.revision++;
+  machines.expiryRevision = position.revision;
   notifyOfEndedSessions(step, machines.table.expire(position.logTimeMs));
   for (const active of machines.all) {
     if (!isDue(step, active)) continue;

@@ -4,6 +4,7 @@ import type { ClientPort, PeerTransport } from "@quorate/net";
 import { findGroupsLackingVoters, type HealthReport, LAG_SLOTS_MAX } from "@quorate/placement";
 import type { GroupCounts, RangeCounts, NodeTransactions } from "@quorate/cluster";
 import type { EntryCounts } from "@quorate/kv";
+import { LOCK_WAIT_BOUNDS_MS, type LockCounts } from "@quorate/lock";
 import type { MemoryGuard } from "../memory-guard.ts";
 import { BUCKET_BOUNDS_MS, type Histogram } from "./histogram.ts";
 import type { JobCounts } from "./job-counts.ts";
@@ -27,6 +28,7 @@ export interface MetricSources {
   readonly ranges: RangeCounts;
   readonly transactions: Pick<NodeTransactions, "outcomes" | "recovered">;
   readonly entries: EntryCounts;
+  readonly locks: LockCounts;
   readonly effects: { readonly pending: number; readonly failed: number };
   readonly app: { readonly failingTimers: number; readonly slowMethods: number; readonly lostRunners: number };
   readonly runnerQueueMs: number;
@@ -82,12 +84,13 @@ function samplesByPeer(
 /** Returns the samples of a histogram, in seconds. */
 function histogramSamples(
   name: string,
-  { counts, sumMs }: Histogram,
+  { counts, sumMs }: Pick<Histogram, "counts" | "sumMs">,
   labels: Sample["labels"] = {},
+  boundsMs: readonly number[] = BUCKET_BOUNDS_MS,
 ): readonly Sample[] {
   let total = 0;
   const samples: Sample[] = [];
-  const bounds = [...BUCKET_BOUNDS_MS.map((ms) => String(ms / 1_000)), "+Inf"];
+  const bounds = [...boundsMs.map((ms) => String(ms / 1_000)), "+Inf"];
   for (const [index, le] of bounds.entries()) {
     total += counts[index]!;
     samples.push({ metricName: `${name}_bucket`, labels: { ...labels, le }, value: total });
@@ -528,6 +531,39 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "Locks in the cluster that are held or waited for. The number may be out of date: by up to 20 s with 10,000 locks, and by several minutes with 100,000 locks.",
     read: ({ state }) => (state === null ? [] : singleSample(state.locks)),
+  },
+  {
+    name: "quorate_lock_waiters",
+    type: "gauge",
+    help: "Waiters in the queues of all locks in the cluster. It may be as out of date as quorate_locks.",
+    read: ({ state }) => (state === null ? [] : singleSample(state.lockWaiters)),
+  },
+  {
+    name: "quorate_lock_longest_wait_seconds",
+    type: "gauge",
+    help: "How long the oldest of these waiters had waited at the last write; 0 if there is none.",
+    read: ({ state }) => (state === null ? [] : singleSample(state.longestLockWaitMs / 1_000)),
+  },
+  {
+    name: "quorate_lock_wait_duration_seconds",
+    type: "histogram",
+    help: "Waits for locks that ended while this node led, by outcome: granted, or abandoned (by a timeout, a cancellation or the end of the session). An immediate grant is not a wait.",
+    read: ({ locks }) =>
+      Object.entries(locks.waits).flatMap(([outcome, waits]) =>
+        histogramSamples("quorate_lock_wait_duration_seconds", waits, { outcome }, LOCK_WAIT_BOUNDS_MS),
+      ),
+  },
+  {
+    name: "quorate_lock_busy_tries_total",
+    type: "counter",
+    help: "Attempts to get a lock without waiting that found it busy while this node led.",
+    read: ({ locks }) => singleSample(locks.busyTries),
+  },
+  {
+    name: "quorate_locks_lost_total",
+    type: "counter",
+    help: "Locks that holders lost while this node led, by cause: expired (the session was not renewed), closed (the client or the cluster ended the session before a release), or forced.",
+    read: ({ locks }) => samplesBy("cause", Object.entries(locks.lost)),
   },
   {
     name: "quorate_main_group_underreplicated",

@@ -1,6 +1,6 @@
 import { KV_NAME } from "@quorate/kv";
 import type { Replica } from "@quorate/log";
-import { LOCK_MACHINE, type LockQuery, lockMachine } from "@quorate/lock";
+import { isCountedLock, LOCK_MACHINE, type LockQuery, lockMachine } from "@quorate/lock";
 import { SESSION_LIST_MAX, SESSION_MACHINE, sessionListQuery } from "@quorate/machine";
 import { JobCounter, type JobCounts } from "./job-counts.ts";
 
@@ -8,6 +8,8 @@ import { JobCounter, type JobCounts } from "./job-counts.ts";
 export interface StateCounts {
   readonly sessions: number;
   readonly locks: number;
+  readonly lockWaiters: number;
+  readonly longestLockWaitMs: number;
 }
 
 /** Maximum number of locks that one read returns. */
@@ -23,7 +25,7 @@ const REUSE_FACTOR = 100;
 export function countState(): StateCounter<StateCounts> {
   return new StateCounter(async (replica) => ({
     sessions: await countSessions(replica),
-    locks: await countLocks(replica),
+    ...(await countLocks(replica)),
   }));
 }
 
@@ -81,15 +83,21 @@ async function countSessions(replica: Replica): Promise<number> {
   }
 }
 
-async function countLocks(replica: Replica): Promise<number> {
+async function countLocks(replica: Replica): Promise<Omit<StateCounts, "sessions">> {
   const { query, answer } = lockMachine.codecs;
-  let count = 0;
+  const { logTimeMs } = replica.state();
+  const counts = { locks: 0, lockWaiters: 0, longestLockWaitMs: 0 };
   for (let lastLockName = ""; ;) {
     const asked: LockQuery = { kind: "list", prefix: "", after: lastLockName, limit: LOCKS_PER_READ };
     const page = answer.decode(await ask(replica, LOCK_MACHINE, query.encode(asked)));
-    if (page.kind !== "list") return count;
-    count += page.locks.length;
-    if (!page.more) return count;
+    if (page.kind !== "list") return counts;
+    counts.locks += page.locks.length;
+    for (const { name, waiters, waiterCount } of page.locks) {
+      if (waiterCount === 0 || !isCountedLock(name)) continue;
+      counts.lockWaiters += waiterCount;
+      counts.longestLockWaitMs = Math.max(counts.longestLockWaitMs, logTimeMs - waiters[0]!.queuedAtMs);
+    }
+    if (!page.more) return counts;
     lastLockName = page.locks.at(-1)!.name;
   }
 }
