@@ -4,7 +4,7 @@ import {
   checkBoolean,
   type Code,
   type Codec,
-  codes,
+  isCode,
   expectBytes,
   expectInt,
   expectObject,
@@ -72,7 +72,7 @@ export const replyCodec: Codec<CallReply> = cbor((value) => {
       return {
         kind,
         // A newer worker may have more codes.
-        code: codes.find(({ code }) => code === fields.code)?.code ?? "ACTOR_FAILED",
+        code: isCode(fields.code) ? fields.code : "ACTOR_FAILED",
         reason: expectText(fields.reason, VALUE_BYTES_MAX),
         mayBeSaved: checkBoolean(fields.mayBeSaved),
       };

@@ -22,7 +22,7 @@ export type {
 export { isPlainObject } from "./definitions/checks.ts";
 export { checksNothing, type Schema, typed, validate } from "./definitions/schema.ts";
 export { table, type TableDefinition } from "./definitions/table.ts";
-export { appMachine, type AppMachineDefinition } from "./machines/app-machine.ts";
+export { appMachine, type AppMachineDefinition, appProtocol } from "./machines/app-machine.ts";
 export { TIMER_RETRY_MS } from "./machines/deployed-rooms.ts";
 export { type AppAnswer, type AppCall, type AppQuery, checkCall } from "./machines/app-messages.ts";
 export {

@@ -60,6 +60,60 @@ export type Code =
   | "PORT_IN_USE"
   | "NOT_WRITABLE";
 
+const CODE_NAMES = /* @__PURE__ */ Object.keys({
+  DEADLINE: 0,
+  ABORTED: 0,
+  CLOSED: 0,
+  SESSION_ENDED: 0,
+  RELEASED: 0,
+  NO_REPLICA: 0,
+  NO_LEADER: 0,
+  OVERLOADED: 0,
+  DISK_FULL: 0,
+  MEMORY_FULL: 0,
+  TOO_LARGE: 0,
+  BAD_COMMAND: 0,
+  UNKNOWN_MACHINE: 0,
+  NOT_ACTIVE: 0,
+  DENIED: 0,
+  WRONG_CLUSTER: 0,
+  COMPACTED: 0,
+  WRONG_GROUP: 0,
+  TOO_STALE: 0,
+  BURNT: 0,
+  REFUSED: 0,
+  MACHINE_FAULT: 0,
+  NO_QUORUM: 0,
+  NO_WORKER: 0,
+  ACTOR_FAILED: 0,
+  TRIMMED: 0,
+  LOG_CHANGED: 0,
+  HALTED: 0,
+  RESULT_LOST: 0,
+  LOCK_LOST: 0,
+  FENCED: 0,
+  LOG_FAILED: 0,
+  LOG_CORRUPT: 0,
+  LOG_NEWER: 0,
+  LOG_OLDER: 0,
+  UPGRADE_FAILED: 0,
+  FOLDER_IN_USE: 0,
+  NOT_FORMED: 0,
+  WIPED: 0,
+  SUPERSEDED: 0,
+  DIVERGED: 0,
+  ASSERTION: 0,
+  OUT_OF_RESOURCES: 0,
+  BAD_OPTION: 0,
+  PORT_IN_USE: 0,
+  NOT_WRITABLE: 0,
+} satisfies Record<Code, 0>) as readonly Code[];
+
+/** Whether this release knows the code. */
+export function isCode(code: unknown): code is Code {
+  return CODE_NAMES.includes(code as Code);
+}
+
 /** Whether the failed request was applied. If this is `unknown`, call `settle` to find out. */
 export type Outcome = "applied" | "not-applied" | "unknown";
 
@@ -136,7 +190,19 @@ export interface CodeEntry {
   readonly action: string;
 }
 
-const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: string] } = {
+type Explanation = readonly [meaning: string, action: string];
+
+const TOO_LARGE: Explanation = [
+  "The request or its result is larger than a limit.",
+  "Split the command, or read in several parts.",
+];
+const MACHINE_FAULT: Explanation = [
+  "Your code threw an error on the nodes, or took too much time or memory, or the state machine did not understand the command. The state is as before.",
+  "Read what it threw, in the message or in the log of a node. Correct the call or the code.",
+];
+
+/** Clients must not refer to this table, or each page would have to load it. */
+const MEANINGS: { readonly [C in Code]: Explanation } = {
   DEADLINE: [
     "No answer came within the time limit of the call.",
     "If the outcome is unknown, call settle. If it is not-applied, call again, perhaps with a higher timeoutMs.",
@@ -171,7 +237,7 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
     "The command needs memory, and the memory of a node is full. Or it would read too much from disk at once.",
     "Restart the node with more memory, or delete data that stays in memory. Reads, locks and commands that need no memory still work. Split a command that reads too much.",
   ],
-  TOO_LARGE: ["The request or its result is larger than a limit.", "Split the command, or read in several parts."],
+  TOO_LARGE,
   BAD_COMMAND: [
     "The state machine does not know this command, query or request.",
     "Check the arguments. Use the same version of Quorate in clients and nodes.",
@@ -209,10 +275,7 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
     "A method, a reducer or an actor has refused the call, or the room's effects have piled up. Nothing was changed.",
     "Read the reason in the message, or in detail.reason.",
   ],
-  MACHINE_FAULT: [
-    "Your code threw an error on the nodes, or took too much time or memory, or the state machine did not understand the command. The state is as before.",
-    "Read what it threw, in the message or in the log of a node. Correct the call or the code.",
-  ],
+  MACHINE_FAULT,
   NO_QUORUM: [
     "Too few stores of the registers have answered, or are known to be intact.",
     "Check the stores that the message names, and run repair(). Or call with a lower w and r.",
@@ -306,14 +369,16 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
 };
 
 /** The entries of all error codes, in the order of `Code`. */
-export const codes: readonly CodeEntry[] = (Object.keys(MEANINGS) as Code[]).map((code) => ({
-  code,
-  meaning: MEANINGS[code][0],
-  action: MEANINGS[code][1],
-}));
+export const codes: readonly CodeEntry[] = /* @__PURE__ */ CODE_NAMES.map(codeEntry);
 
 /** Returns the entry of `code`. */
 export function codeEntry(code: Code): CodeEntry {
   const [meaning, action] = MEANINGS[code];
+  return { code, meaning, action };
+}
+
+/** Like `codeEntry`, for the two errors that an applied request can have. */
+export function appliedCodeEntry(code: Code): CodeEntry {
+  const [meaning, action] = code === "TOO_LARGE" ? TOO_LARGE : MACHINE_FAULT;
   return { code, meaning, action };
 }

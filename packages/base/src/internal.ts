@@ -36,6 +36,8 @@ export {
   type CodeEntry,
   codeEntry,
   codes,
+  appliedCodeEntry,
+  isCode,
   type Detail,
   nameRequest,
   type Outcome,
@@ -88,13 +90,8 @@ export {
   type SplitReason,
 } from "./reasons.ts";
 export { RELEASE } from "./release.ts";
-export {
-  describeRequest,
-  describeSettlement,
-  describeUnknownSession,
-  removeRequestIds,
-  replaceMachineName,
-} from "./request-words.ts";
+export { describeRequest, describeSettlement, describeUnknownSession } from "./request-words.ts";
+export { removeRequestIds, replaceMachineName } from "./replace-words.ts";
 export { isResourceFailure, outOfResources, resourceFailure } from "./resource-failure.ts";
 export { sameBytes } from "./same-bytes.ts";
 export { type DueKey, DueKeys } from "./sorted/due-keys.ts";

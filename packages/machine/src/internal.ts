@@ -33,7 +33,7 @@ export { lostImage, machinesInImage, raiseRevision } from "./compose/raise-revis
 export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.ts";
 export { SESSION_MACHINE } from "./session/command.ts";
 export { type ListedSession, SESSION_LIST_MAX, sessionListQuery } from "./session/query.ts";
-export { settlementError } from "./contract/settlement-error.ts";
+export { appliedError, settlementError } from "./contract/settlement-error.ts";
 export { MACHINE_NAME_LENGTH_MAX, machineNameOf } from "./contract/versions.ts";
 export { findNote, noteActivation } from "./contract/batch.ts";
 export {
@@ -171,7 +171,7 @@ export {
 } from "./rooms/keyed/room-uploads.ts";
 export type { RestartTimers, StoppedTimersAnswer } from "./rooms/keyed/definition.ts";
 export { addressOf } from "./contract/versions.ts";
-export { keyedBy } from "./rooms/keyed/keyed.ts";
+export { keyedBy, keyedCodecs } from "./rooms/keyed/keyed.ts";
 export { DueTable } from "./rows/due-table.ts";
 export { countRow, decodeRowKey, encodeRowKey, noRows, type RowTotals } from "./rows/row-bytes.ts";
 export { type LogRows, type RowCapture, type RowMachine } from "./rows/row-machine.ts";
@@ -193,7 +193,7 @@ export { KEY_RESERVED, RESERVED_WORDS } from "./contract/refuse.ts";
 export { type ExtendedDefinition, hasImmutableStates, type LogServices } from "./contract/extensions.ts";
 export type { RangesState } from "./system/transactions/ranges-state.ts";
 export type { EffectsMachine } from "./system/effects/effects-machine.ts";
-export type { RoomsDefinition } from "./rooms/keyed/definition.ts";
+export type { RoomMessages, RoomsDefinition } from "./rooms/keyed/definition.ts";
 export { KeyedMachine } from "./rooms/keyed/keyed-machine.ts";
 export type { DeployedCode, RoomLogic } from "./rooms/logic/room-logic.ts";
 export { POSTPONED_MS, type TimedState, TimedStates } from "./rooms/logic/timed-states.ts";

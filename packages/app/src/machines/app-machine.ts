@@ -1,5 +1,13 @@
 import { cbor, type Codec, SizeExceeded } from "@quorate/base";
-import { type ExtendedDefinition, isOutcomePiece, keyedBy, type RoomsDefinition, rulesOf } from "@quorate/machine";
+import {
+  type ExtendedDefinition,
+  isOutcomePiece,
+  keyedBy,
+  keyedCodecs,
+  type RoomMessages,
+  type RoomsDefinition,
+  rulesOf,
+} from "@quorate/machine";
 import { InLogLogic } from "../legacy/in-log-logic.ts";
 import { outcomeCodec, outcomeKinds } from "../outcomes/outcome.ts";
 import { type AppAnswer, type AppCall, type AppQuery, checkCall } from "./app-messages.ts";
@@ -10,24 +18,40 @@ import { OutcomeLogic } from "./outcome-logic.ts";
 
 export type AppMachineDefinition = RoomsDefinition<Stored, AppCall, unknown, AppQuery, AppAnswer>;
 
-/** Has the rooms of all names, under keys such as `accounts/ann`. */
-export function appMachine(): AppMachineDefinition {
-  const rooms = keyedBy<Stored, AppCommand, unknown, AppQuery, AppAnswer>({
-    name: APP_MACHINE,
-    version: 1,
-    versionMin: 1,
-    hasUpgrade: false,
-    endsSessionsOnMove: false,
+const VERSION = 1;
+const NEEDS = { dates: true, datedQueries: true, effects: true, timedEffects: true } as const;
+
+function appMessages(): RoomMessages<Stored, AppCommand, unknown, AppQuery> {
+  return {
     takesOutcomePieces: true,
     checkCommand: (value) => (value instanceof Uint8Array ? outcomeCodec.decode(value) : checkCall(value)),
     // `askRoom` checks it.
     checkQuery: (value) => value as AppQuery,
     codecs: { result: passingEncoded(cbor((value) => value)), event: cbor((value) => value as Stored) },
+  };
+}
+
+/** What a client needs of `appMachine`. It lacks `create` and `restore`, so that a page does not load the machine. */
+export function appProtocol(): Omit<AppMachineDefinition, "create" | "restore"> &
+  Pick<ExtendedDefinition, "roomNeeds"> {
+  const codecs = keyedCodecs(appMessages()) as AppMachineDefinition["codecs"];
+  return { name: APP_MACHINE, version: VERSION, codecs, roomNeeds: NEEDS };
+}
+
+/** Has the rooms of all names, under keys such as `accounts/ann`. */
+export function appMachine(): AppMachineDefinition {
+  const rooms = keyedBy<Stored, AppCommand, unknown, AppQuery, AppAnswer>({
+    name: APP_MACHINE,
+    version: VERSION,
+    versionMin: 1,
+    hasUpgrade: false,
+    endsSessionsOnMove: false,
+    ...appMessages(),
     logVersionFor: (command) => (isOutcome(command) ? outcomeKinds.versionOf(command, "log") : 1),
     logicOf: (log) => (rulesOf(log.logVersion).leaderRunsCode ? new OutcomeLogic(log) : new InLogLogic(log)),
   });
   const extensions: Pick<ExtendedDefinition, "roomNeeds" | "needsNoSession"> = {
-    roomNeeds: { dates: true, datedQueries: true, effects: true, timedEffects: true },
+    roomNeeds: NEEDS,
     needsNoSession: ([key, command]: readonly [string, AppCommand]) =>
       key === "" ? isOutcomePiece(command) : isOutcome(command) && command.isFiring,
   };

@@ -1,4 +1,4 @@
-import { type Code, codes } from "@quorate/base";
+import { type Code, isCode } from "@quorate/base";
 
 /** Error codes after which a retry is useless. */
 export const FINAL_CODES: ReadonlySet<Code> = new Set<Code>([
@@ -17,9 +17,7 @@ export const FINAL_CODES: ReadonlySet<Code> = new Set<Code>([
   "SESSION_ENDED",
 ]);
 
-const KNOWN_CODES: ReadonlySet<string> = new Set(codes.map(({ code }) => code));
-
 /** Returns the code if this program knows it, else null. A newer replica may send new codes. */
 export function parseCode(code: string): Code | null {
-  return KNOWN_CODES.has(code) ? (code as Code) : null;
+  return isCode(code) ? code : null;
 }

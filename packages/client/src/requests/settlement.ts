@@ -1,5 +1,5 @@
 import { nameRequest, type QuorateError, type RequestId } from "@quorate/base";
-import { sessionResults, type Settled, settlementError } from "@quorate/machine";
+import { sessionResults, type Settled, appliedError } from "@quorate/machine";
 
 /**
  * The outcome of a request according to the log. A `QuorateError` means that the request was
@@ -12,7 +12,7 @@ export type Settlement = Settled | QuorateError;
 export function decodeSettlement(bytes: Uint8Array, request: RequestId): Settlement {
   const result = sessionResults.decodeSettled(bytes);
   if (result.outcome !== "applied") return result;
-  return settlementError(request, result.settlement) ?? { outcome: "applied", reply: result.settlement };
+  return appliedError(request, result.settlement) ?? { outcome: "applied", reply: result.settlement };
 }
 
 /**

@@ -202,7 +202,7 @@ export function decodeWants(value: unknown): readonly Want[] {
   }));
 }
 
-export const lockCommandVersions: Versions<LockCommand, "lock"> = commandVersions<
+export const lockCommandVersions: Versions<LockCommand, "lock"> = /* @__PURE__ */ commandVersions<
   LockCommand,
   "lock",
   LockCommand["kind"]

@@ -83,9 +83,9 @@ const COMMAND_BYTES_MIN = 5;
 const LOOP_BYTES_MAX = 24;
 
 /** Caches encoded machine names. 16 are enough, since a log has only a handful of machines. */
-const nameCache: TextCache = new TextCache(16, MACHINE_ADDRESS_LENGTH_MAX);
+const nameCache: TextCache = /* @__PURE__ */ new TextCache(16, MACHINE_ADDRESS_LENGTH_MAX);
 
-const logTimeBytes = new Uint8Array(8);
+const logTimeBytes = /* @__PURE__ */ new Uint8Array(8);
 const logTimeView = new DataView(logTimeBytes.buffer);
 
 /**

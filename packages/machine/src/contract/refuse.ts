@@ -44,7 +44,7 @@ export function findUnreadiness(thrown: unknown): string | null {
 }
 
 /** What a command throws if the leader has made it for another state. The log stores no result for it (deploy rule 14). */
-export const STALE: Error = new Error("the room has changed while its method ran");
+export const STALE: Error = /* @__PURE__ */ new Error("the room has changed while its method ran");
 
 /** The text of the `OVERLOADED` refusal of a reserved key. Clients of all releases retry this code. */
 export const RESERVED_WORDS: string = REASONS["key-reserved"].words;

@@ -1,4 +1,11 @@
-import { codeEntry, describeSettlement, type Outcome, QuorateError, type RequestId } from "@quorate/base";
+import {
+  appliedCodeEntry,
+  codeEntry,
+  describeSettlement,
+  type Outcome,
+  QuorateError,
+  type RequestId,
+} from "@quorate/base";
 import type { Settlement } from "./composite.ts";
 import { describeRefusal } from "./refuse.ts";
 
@@ -13,9 +20,18 @@ import { describeRefusal } from "./refuse.ts";
  *   another copy of the request may still open a session.
  */
 export function settlementError(request: RequestId, settlement: Settlement): QuorateError | null {
+  return createError(request, settlement, codeEntry);
+}
+
+/** Like `settlementError`, for a request that was applied. It keeps the texts of all other codes out of clients. */
+export function appliedError(request: RequestId, settlement: Settlement): QuorateError | null {
+  return createError(request, settlement, appliedCodeEntry);
+}
+
+function createError(request: RequestId, settlement: Settlement, explain: typeof codeEntry): QuorateError | null {
   const { error, bytes, reason, revision } = settlement;
   if (error === "") return null;
-  const { meaning, action } = codeEntry(error);
+  const { meaning, action } = explain(error);
   const what = new TextDecoder().decode(bytes);
   const advice = reason === undefined ? `${what === "" ? meaning : `${what}.`} To do: ${action}` : `${what}: ${reason}`;
   const words = error === "REFUSED" ? describeRefusal(what + (reason ?? "")) : advice;

@@ -4,7 +4,8 @@ import {
   type AnyRoom,
   type AppAnswer,
   type AppCall,
-  appMachine,
+  type AppMachineDefinition,
+  appProtocol,
   type AppQuery,
   type Deferred,
   keyOfRoom,
@@ -66,7 +67,8 @@ const LIST_ARGUMENTS = { options: argument.options({ ...READ_OPTIONS, prefix: ke
 const WATCH_ARGUMENTS = { options: argument.options({ ...CALL_OPTIONS, prefix: keyStart, cursor: keyStart }) };
 
 export function connectRooms(client: Client): AllRooms {
-  return anyRoomsClient(client, appMachine()) as AllRooms;
+  // A client never creates or restores a machine.
+  return anyRoomsClient(client, appProtocol() as AppMachineDefinition) as AllRooms;
 }
 
 export function roomsClient(all: AllRooms, room: AnyRoom): Rooms<unknown, unknown, unknown> {

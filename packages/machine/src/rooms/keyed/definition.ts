@@ -195,3 +195,9 @@ export function withAllQueries<State, Command, Result, Query, Answer>(
 ): FullKeyedDefinition<State, Command, Result, Query, Answer> {
   return definition as never;
 }
+
+/** The part of a `RoomKind` that defines its messages. */
+export type RoomMessages<State, Command, Result, Query> = Pick<
+  RoomKind<State, Command, Result, Query, unknown>,
+  "takesOutcomePieces" | "checkCommand" | "checkQuery" | "codecs"
+>;

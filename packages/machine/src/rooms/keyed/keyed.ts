@@ -25,6 +25,7 @@ import {
   type KeyedMachineDefinition,
   type KeyedOptions,
   type RoomKind,
+  type RoomMessages,
   type RoomsDefinition,
 } from "./definition.ts";
 import { restoreKeyStates } from "./image.ts";
@@ -121,7 +122,7 @@ export function keyed<State, Command, Result, Query, Answer>(
 export function keyedBy<State, Command, Result, Query, Answer>(
   kind: RoomKind<State, Command, Result, Query, Answer>,
 ): RoomsDefinition<State, Command, Result, Query, Answer> {
-  const { name, version, versionMin, checkCommand, codecs } = kind;
+  const { name, version, versionMin } = kind;
   const busyKeys = new BusyKeys();
   const createParts = (context: MachineContext): KeyedMachineParts<State, Command, Result, Query, Answer> => {
     const codec = stateCodecOf(kind.logicOf(context), context);
@@ -136,19 +137,7 @@ export function keyedBy<State, Command, Result, Query, Answer>(
     logVersionFor: ([key, command]) =>
       key !== "" ? (kind.logVersionFor?.(command) ?? 1) : machineCommandVersions.versionOf(command, "log"),
     keyMemory: busyKeys,
-    codecs: {
-      command: cbor((value) => {
-        const [key, command] = expectTuple(value, 2);
-        if (key !== "") return [checkKey(key), checkCommand(command)];
-        const isPiece = kind.takesOutcomePieces && isOutcomePiece(command);
-        return [key, (isPiece ? checkOutcomePiece(command) : checkMachineCommand(command, checkKey)) as Command];
-      }),
-      result: codecs.result,
-      query: cbor(createKeyedQueryCheck(kind.checkQuery)),
-      answer: cbor((value) => value as FullKeyedShape<State, Command, Result, Query, Answer>["answer"]),
-      watch: cbor(checkWatch),
-      event: codecs.event,
-    },
+    codecs: keyedCodecs(kind),
     positions: {
       ofCommand: ([key, command]) => {
         const room = key === "" ? editedRoomOf(command) : key;
@@ -177,6 +166,26 @@ export function keyedBy<State, Command, Result, Query, Answer>(
     },
   };
   return keyedDefinition as RoomsDefinition<State, Command, Result, Query, Answer>;
+}
+
+/** Returns the codecs of a keyed machine. A client needs nothing else of it. */
+export function keyedCodecs<State, Command, Result, Query, Answer>(
+  kind: RoomMessages<State, Command, Result, Query>,
+): FullKeyedDefinition<State, Command, Result, Query, Answer>["codecs"] {
+  const { checkCommand, codecs } = kind;
+  return {
+    command: cbor((value) => {
+      const [key, command] = expectTuple(value, 2);
+      if (key !== "") return [checkKey(key), checkCommand(command)];
+      const isPiece = kind.takesOutcomePieces && isOutcomePiece(command);
+      return [key, (isPiece ? checkOutcomePiece(command) : checkMachineCommand(command, checkKey)) as Command];
+    }),
+    result: codecs.result,
+    query: cbor(createKeyedQueryCheck(kind.checkQuery)),
+    answer: cbor((value) => value as FullKeyedShape<State, Command, Result, Query, Answer>["answer"]),
+    watch: cbor(checkWatch),
+    event: codecs.event,
+  };
 }
 
 function stateCodecOf<State>(reducer: Omit<StateCodec<State>, "isLossless">, log: MachineContext): StateCodec<State> {
