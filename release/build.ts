@@ -3,7 +3,7 @@
  *
  * - CommonJS for Node: `import` and `require` then share one copy, so `instanceof QuorateError`
  *   holds everywhere, and test runners that know no ES modules work.
- * - Two ES modules without imports for browsers: the client library, and the Paxos engine.
+ * - ES modules without imports for browsers: the client library, its part for keys and locks, and the Paxos engine.
  * - The live page of a node, as one HTML file.
  * - The module that becomes a part of each deployed application, and the program that runs one.
  * - The type declarations that `tsc -b` made, for every module that an entry needs. Imports between
@@ -120,10 +120,10 @@ async function buildForNode(): Promise<void> {
   write(join(dist, "package.json"), `{ "type": "commonjs" }\n`);
 }
 
-/** The engine's entry for Node shares chunks with the other entries, and those import `node:timers`. */
-async function buildEngineForBrowsers(): Promise<void> {
-  const { outputFiles } = await build({ ...FOR_BROWSERS, entryPoints: [entries.get("paxos")!] });
-  write(join(dist, "paxos.mjs"), outputFiles[0]!.text);
+/** The entries for Node share chunks, and those import `node:timers`. */
+async function buildForBrowsers(name: string, source: string): Promise<void> {
+  const { outputFiles } = await build({ ...FOR_BROWSERS, entryPoints: [source] });
+  write(join(dist, `${name}.mjs`), outputFiles[0]!.text);
 }
 
 /**
@@ -160,7 +160,8 @@ function copyDeclarations(file: string): string {
 const startedMs = Date.now();
 await buildForNode();
 await buildBrowserModule();
-await buildEngineForBrowsers();
+await buildForBrowsers("lite", join(root, "packages/sdk/src/browser-lite.ts"));
+await buildForBrowsers("paxos", entries.get("paxos")!);
 await buildPage();
 write(join(dist, "app-runtime.js"), await buildAppRuntime());
 write(join(dist, "runner/main.js"), await buildRunner());

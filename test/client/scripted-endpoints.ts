@@ -2,6 +2,8 @@
 import { CLIENT_LIMITS } from "@quorate/client";
 import { Endpoints } from "../../packages/client/src/connections/endpoints.ts";
 import { createGroupLinks } from "../../packages/client/src/routing/group-links.ts";
+import { LeaderSearch } from "../../packages/client/src/routing/leader-search.ts";
+import { ReportedLeader } from "../../packages/client/src/routing/reported-leader.ts";
 import { endpointOf, ScriptedNodes } from "./scripted-nodes.ts";
 
 /** The link to the first of `configured` is the current one. */
@@ -25,7 +27,7 @@ export function scriptedEndpoints(configured = [1, 2, 3], { group = 1, ...choice
     nodes,
     clock,
     link,
-    ...createGroupLinks(group, { ...options, endpoints }),
+    ...createGroupLinks(group, { ...options, endpoints, LeaderFinder: group === 1 ? LeaderSearch : ReportedLeader }),
     /** Without `leaders`, the node is of a release that reports none. */
     open(node: number, leaders?: Record<number, number>) {
       link(node).dial();

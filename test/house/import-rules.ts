@@ -237,6 +237,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/ranges",
       "@quorate/sdk",
       "@quorate/sdk/client-exports",
+      "@quorate/sdk/lite-exports",
       "@quorate/server",
       "@quorate/server/connect",
       "@quorate/server/package-file",

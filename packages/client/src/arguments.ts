@@ -1,13 +1,11 @@
 import { argument, type Signature } from "@quorate/base";
-import { CALL_OPTIONS, type Caller, KEY_LENGTH_MAX, READ_OPTIONS } from "@quorate/machine";
+import { CALL_OPTIONS, KEY_LENGTH_MAX } from "@quorate/machine";
+import { bytes, CALLER_ARGUMENTS, machine } from "./caller-arguments.ts";
 import type { Client } from "./client-interface.ts";
 import type { GroupCallers } from "./groups/group-callers.ts";
 import { CLIENT_LIMITS } from "./limits.ts";
 
 const { anything, callback, fields, flag, knownFields, oneOf, optional, options, text, wholeNumber } = argument;
-
-const machine = text(1, 64);
-const bytes = argument.bytes(Infinity);
 
 const clientRules: Signature = {
   endpoints: argument.listOf(text()),
@@ -22,18 +20,6 @@ const clientRules: Signature = {
   limits: options(Object.fromEntries(Object.keys(CLIENT_LIMITS).map((name) => [name, anything]))),
 };
 export const CREATE_CLIENT_ARGUMENTS: Signature = { options: knownFields(clientRules) };
-
-/** Rules that check the arguments of each method of `Caller`. */
-export const CALLER_ARGUMENTS: { readonly [K in keyof Caller]: Signature } = {
-  call: { machine, command: bytes, options: options(CALL_OPTIONS) },
-  read: { machine, query: bytes, options: options(READ_OPTIONS) },
-  watch: { machine, request: callback, options: options({ ...CALL_OPTIONS, newestOnly: flag }) },
-  settle: {
-    request: fields({ session: wholeNumber(0), number: wholeNumber(1), group: optional(wholeNumber(1)) }),
-    options: options(CALL_OPTIONS),
-  },
-  session: { options: options(CALL_OPTIONS) },
-};
 
 /** Rules that check the arguments of each method of `GroupCallers`. */
 export const GROUPS_ARGUMENTS: { readonly [K in keyof GroupCallers]: Signature } = {

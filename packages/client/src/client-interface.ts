@@ -9,6 +9,8 @@ import type { ReplicaReport } from "./connections/replica-report.ts";
 /**
  * Sends calls, reads and watches to a cluster of replicas, and retries them. A client that was
  * declared with `await using` is closed at the end of the block.
+ *
+ * If `connect` has made the client, each `endpoint` may be a URL or `host:port`.
  */
 export interface Client extends Caller, AsyncClosable {
   /**

@@ -28,7 +28,8 @@ export type {
 export { DIRECT_ROUTE } from "./connections/dial.ts";
 export type { GroupCallers, KeyLocation } from "./groups/group-callers.ts";
 export type { Client } from "./client-interface.ts";
-export { type ClientOptions, createClient } from "./client.ts";
+export { createClient } from "./client.ts";
+export type { ClientOptions } from "./client-options.ts";
 export { CLIENT_LIMITS, type ClientLimits, SESSION_TTL_MS } from "./limits.ts";
 export { type EndpointStatus } from "./connections/link.ts";
 export type { SnapshotPart, SnapshotPlace } from "./connections/endpoint-requests.ts";

@@ -22,3 +22,6 @@ export { tryDecode } from "./try-decode.ts";
 export { limitCall, shareTimeLimit } from "./requests/limit-call.ts";
 export type { Origin } from "./requests/origin.ts";
 export { type Place, RequestQueue } from "./requests/request-queue.ts";
+export { createHostedClient } from "./client.ts";
+export { createMainCaller } from "./client-core.ts";
+export type { FollowPage } from "./client-options.ts";

@@ -1,6 +1,12 @@
 import type { Clock } from "@quorate/base";
 import type { ClientFrame, Connection, ConnectionEnd, ConnectionEvents, Dial, ServerHello } from "@quorate/client";
-import { decodeServerFrames, decodeServerHello, encodeClientFrames, encodeClientHello } from "./codec/client-frame.ts";
+import {
+  decodeFramesWithoutStatus,
+  decodeServerFrames,
+  decodeServerHello,
+  encodeClientFrames,
+  encodeClientHello,
+} from "./codec/client-frame.ts";
 import { CloseCode, toRefusal } from "./handshake.ts";
 import { countRequestBytes } from "./request-bytes.ts";
 import { createTurnWriter, TURN_MESSAGE_BYTES_MAX, type TurnWriter } from "./turn-writer.ts";
@@ -29,8 +35,21 @@ export const CLIENT_PATH = "/client";
  * Returns a function that connects a client to replicas at `ws://host:port` or `wss://host:port`.
  */
 export function dialOver(options: DialWebSocketOptions): Dial {
+  return createDial(options, decodeServerFrames);
+}
+
+/** Like `dialOver`, for a client that never asks for the status of a node. Its bundle needs no CBOR library. */
+export function dialWithoutStatus(options: DialWebSocketOptions): Dial {
+  return createDial(options, decodeFramesWithoutStatus);
+}
+
+interface ConnectionOptions extends Required<DialWebSocketOptions> {
+  readonly decodeFrames: typeof decodeServerFrames;
+}
+
+function createDial(options: DialWebSocketOptions, decodeFrames: typeof decodeServerFrames): Dial {
   const { clock, openSocket, cluster = "", credential = "", helloMs = 5000 } = options;
-  const optionsWithDefaults = { clock, openSocket, cluster, credential, helloMs };
+  const optionsWithDefaults = { clock, openSocket, cluster, credential, helloMs, decodeFrames };
   return (endpoint, events) => new DialledConnection(endpoint, events, optionsWithDefaults);
 }
 
@@ -38,7 +57,7 @@ export function dialOver(options: DialWebSocketOptions): Dial {
 class DialledConnection implements Connection {
   readonly #endpoint: string;
   readonly #events: ConnectionEvents;
-  readonly #options: Required<DialWebSocketOptions>;
+  readonly #options: ConnectionOptions;
   /** Null if the URL is invalid. */
   readonly #socket: Socket | null;
   /** Frames that were sent before the connection opened. */
@@ -48,7 +67,7 @@ class DialledConnection implements Connection {
   #isEnded = false;
   #cancelHelloTimeout: () => void = () => undefined;
 
-  constructor(endpoint: string, events: ConnectionEvents, options: Required<DialWebSocketOptions>) {
+  constructor(endpoint: string, events: ConnectionEvents, options: ConnectionOptions) {
     this.#endpoint = endpoint;
     this.#events = events;
     this.#options = options;
@@ -113,7 +132,7 @@ class DialledConnection implements Connection {
       const hello = this.#decode(decodeServerHello, bytes);
       return hello === null ? undefined : this.#receiveHello(hello);
     }
-    for (const frame of this.#decode(decodeServerFrames, bytes) ?? []) {
+    for (const frame of this.#decode(this.#options.decodeFrames, bytes) ?? []) {
       if (this.#isEnded) return;
       this.#events.received(frame);
     }

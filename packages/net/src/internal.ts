@@ -14,3 +14,4 @@ export { guardClient } from "./server/client-guard.ts";
 export type { Access, CertificateOwner, Rights } from "./server/access.ts";
 export { AddressCounts } from "./address-counts.ts";
 export { createCounters } from "./counters.ts";
+export { dialWithoutStatus } from "./dial-websocket.ts";

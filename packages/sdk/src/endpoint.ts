@@ -1,4 +1,5 @@
 import { QuorateError } from "@quorate/base";
+import type { ConnectOptions } from "./connect-options.ts";
 
 const ADDRESS_PATTERN =
   /^(?:(?<scheme>wss?):\/\/)?(?:\[(?<six>[0-9a-f:.%]+)\]|(?<name>[^\s:/@?#[\],]+))(?::(?<port>\d{1,5}))?(?<path>\/[^\s?#,]*)?$/i;
@@ -43,6 +44,19 @@ export function clientEndpointOf(
 ): string {
   const needsTls = tls !== undefined || (token !== undefined && !isLoopback(address));
   return endpointOf(address, needsTls ? "wss" : "ws");
+}
+
+/**
+ * Returns the URL of one node, for a client that has connected with `options`. An address without a scheme takes that of
+ * the same address in `options.endpoints`. Any other one uses TLS if one of these does, or if `connect` would use it.
+ */
+export function nodeEndpointOf(address: string, options: ConnectOptions): string {
+  if (address.includes("://")) return address;
+  const configured = options.endpoints.map((each) => clientEndpointOf(each, options));
+  const withTls = endpointOf(address, "wss");
+  const same = [withTls, endpointOf(address)].find((url) => configured.includes(url));
+  if (same !== undefined) return same;
+  return configured.some((url) => url.startsWith("wss:")) ? withTls : clientEndpointOf(address, options);
 }
 
 /** Returns whether an address can be reached only from this machine. */

@@ -10,7 +10,9 @@
  */
 export { clusterNameRule, endpointRule, type Rules } from "./arguments.ts";
 export { type ConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
-export { connectFrom, type Platform } from "./connect-from.ts";
+export { connectFrom } from "./connect-from.ts";
+export { connectLiteFrom, type QuorateLite } from "./connect-lite.ts";
+export type { Platform } from "./platform.ts";
 export type { Quorate } from "./connection.ts";
 export { clientEndpointOf, endpointOf, isLoopback, isWildcard, parseHostAndPort } from "./endpoint.ts";
 export { keyspaceRoutes } from "./keyspace-router.ts";

@@ -24,6 +24,11 @@ import { readClientTls } from "./security/tls-folder.ts";
  * ```
  */
 export function connect(options: ConnectOptions | readonly string[] | string = LOCAL_ENDPOINTS): Quorate {
+  return connectFrom(nodePlatform(), options);
+}
+
+/** Returns the platform for one client in Node. */
+export function nodePlatform(): Platform {
   const clock = createNodeClock();
   const createDial: Platform["createDial"] = ({ cluster = "", token = "", tls }) => {
     if (tls === undefined) return dialWebSocket({ clock, cluster, credential: token });
@@ -32,8 +37,5 @@ export function connect(options: ConnectOptions | readonly string[] | string = L
   };
   const owner = `${hostname()}:${process.pid}`;
   const onWarning = (message: string): void => process.emitWarning(message, "QuorateWarning");
-  return connectFrom(
-    { clock, createDial, seed: randomSeed(), idSeed: randomSeed(), owner, staysAtOneNode: false, onWarning },
-    options,
-  );
+  return { clock, createDial, seed: randomSeed(), idSeed: randomSeed(), owner, staysAtOneNode: false, onWarning };
 }

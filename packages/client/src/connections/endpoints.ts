@@ -55,6 +55,7 @@ export class Endpoints {
    * link is better. Its connection stays open even if it is not used.
    */
   current: Link;
+  /** Also true between `suspend` and `resume`. */
   isClosed = false;
   #wasConnected = false;
   /** The highest timeline that any node has reported, by `ServedTimeline.clusterId`. */
@@ -239,6 +240,17 @@ export class Endpoints {
       const { endpoint, node, state } = link;
       return { endpoint, node, state, why: link.why || refusals.reasonOf(link) };
     });
+  }
+
+  /** Sends what is buffered, and closes the connections. Requests and watches wait for `resume`. */
+  suspend(): void {
+    this.isClosed = true;
+    for (const link of this.#links) if (link.state !== "idle") link.fail("the page was left");
+  }
+
+  resume(): void {
+    this.isClosed = false;
+    this.#options.connectionsChanged();
   }
 
   close(): void {

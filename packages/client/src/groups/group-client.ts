@@ -231,6 +231,12 @@ export class GroupClient implements Caller {
     this.#sessions.close(done);
   }
 
+  /** Ends the session and its calls because the page is left, unless the session holds nothing (see `endsWithClient`). */
+  giveUpSession(): void {
+    // A call that was made under a lock must not be sent when the page returns without that lock.
+    if (this.#sessions.giveUp()) this.#requests.endCalls("was cut off: the page was left");
+  }
+
   /** Fails the requests that the client itself has sent. `close` does not end them. */
   failAll(): void {
     this.#requests.failAll();

@@ -1,22 +1,20 @@
-import { argument, Knob, LeaseClock, type RequestId } from "@quorate/base";
+import { argument, Knob, type RequestId } from "@quorate/base";
 import type { Caller, CallOptions, Settled } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";
-import { CALLER_ARGUMENTS, GROUPS_ARGUMENTS } from "../arguments.ts";
+import { GROUPS_ARGUMENTS } from "../arguments.ts";
+import { CALLER_ARGUMENTS } from "../caller-arguments.ts";
+import type { ClientCore } from "../client-core.ts";
 import type { GroupCallers, KeyLocation } from "./group-callers.ts";
-import { closedError, GroupClient, type GroupClientOptions } from "./group-client.ts";
+import { closedError, type GroupClient } from "./group-client.ts";
 import { GroupMaps } from "./group-maps.ts";
 import { KeyCaller } from "./key-caller.ts";
 import { RangeRouter, type RangeRouterOptions } from "./range-router.ts";
 import { keyedInteger } from "../keyed-random.ts";
-import { KnownOutcomes } from "../requests/settlement.ts";
+import { ReportedLeader } from "../routing/reported-leader.ts";
 
 /** Options of {@link GroupClients}. */
-export interface GroupClientsOptions extends Omit<
-  GroupClientOptions,
-  "group" | "leaseClock" | "ttlMs" | "endsWithClient" | "outcomes"
-> {
-  /** The lifetime of sessions that end with the client, in milliseconds. */
-  readonly sessionTtlMs: number;
+export interface GroupClientsOptions {
+  readonly core: ClientCore;
   /** Asks any node for its map of groups. */
   askForMap(options: CallOptions): Promise<Uint8Array>;
   readonly askToLocate: RangeRouterOptions["askToLocate"];
@@ -31,25 +29,22 @@ const CALL_SESSION_TTL_MS = new Knob("sessions.callTtlMs", 300_000);
  * for all others. They have different sessions.
  */
 export class GroupClients implements GroupCallers {
-  readonly #options: GroupClientsOptions;
-  readonly #leaseClock: LeaseClock;
-  readonly #outcomes: KnownOutcomes;
+  readonly #core: ClientCore;
   /** The parts, by the result of `numberOf`. */
   readonly #clients = new Map<number, GroupClient>();
   readonly #maps: GroupMaps;
   /** By group: the highest revision that a hint or a transaction has named. */
   readonly #minRevisions = new Map<number, number>();
-  #isClosed = false;
   readonly router: RangeRouter;
   /** The part for the main group, which has `kv`, `lock` and all machines that are not keyed. */
   readonly main: GroupClient;
 
   constructor(options: GroupClientsOptions) {
-    const { clock, limits, askForMap, askToLocate } = options;
-    this.#options = options;
-    this.#leaseClock = new LeaseClock(clock);
-    this.#outcomes = new KnownOutcomes(limits.outcomesMax);
-    this.main = this.#find(1, true);
+    const { core, askForMap, askToLocate } = options;
+    const { clock, limits } = core.mainOptions;
+    this.#core = core;
+    this.main = core.main;
+    this.#clients.set(numberOf(1, true), core.main);
     this.#maps = new GroupMaps({
       clock,
       timeoutMs: limits.timeoutMs,
@@ -101,7 +96,7 @@ export class GroupClients implements GroupCallers {
     argument.checkArguments("locate", GROUPS_ARGUMENTS.locate, [machine, key, options]);
     this.#requireOpen(machine);
     const { group } = await this.router.locate(machine, routingKeyOfRoom(key), options);
-    return { group, leader: this.#options.endpoints.findLeader(group) };
+    return { group, leader: this.#core.endpoints.findLeader(group) };
   }
 
   /** Implements `Caller.settle` for the requests of all groups. */
@@ -112,52 +107,12 @@ export class GroupClients implements GroupCallers {
     return this.main.settle(request, options);
   }
 
-  /**
-   * Does everything that is due in any group. Returns the time at which this method must run again.
-   */
-  advance(nowMs: number): number {
-    const clients = [...this.#clients.values()];
-    // Without this order, a group with large calls could always fill the connection before others.
-    if (this.#options.endpoints.startTurns())
-      clients.sort((one, other) => one.sendingOrder(nowMs) - other.sendingOrder(nowMs));
-    let nextMs = Infinity;
-    for (const client of clients) nextMs = Math.min(nextMs, client.advance(nowMs));
-    return nextMs;
-  }
-
-  get isWaiting(): boolean {
-    for (const client of this.#clients.values()) if (client.isWaiting) return true;
-    return false;
-  }
-
-  /**
-   * Fails all waiting requests and watches. Must be called when every endpoint refuses this client.
-   */
-  failWaiting(): void {
-    for (const client of this.#clients.values()) client.failWaiting();
-  }
-
-  /**
-   * Closes the sessions in all groups. Calls `done` when this is complete (see
-   * `GroupClient.close`).
-   */
-  close(done: () => void): void {
-    this.#isClosed = true;
+  close(): void {
     this.#maps.close();
-    const clients = [...this.#clients.values()];
-    let openCount = clients.length;
-    for (const client of clients) {
-      client.close(() => {
-        openCount -= 1;
-        if (openCount > 0) return;
-        for (const each of clients) each.failAll();
-        done();
-      });
-    }
   }
 
   #requireOpen(machine: string): void {
-    if (this.#isClosed) throw closedError(`To find the groups of "${machine}"`);
+    if (this.#core.isClosed) throw closedError(`To find the groups of "${machine}"`);
   }
 
   #noteRevision(group: number, revision: number): void {
@@ -173,18 +128,17 @@ export class GroupClients implements GroupCallers {
     const known = this.#clients.get(number);
     if (known !== undefined) return known;
     // This client is closed, so all parts refuse all requests.
-    if (this.#isClosed) return this.main;
-    const { seed, sessionTtlMs } = this.#options;
-    const client = new GroupClient({
-      ...this.#options,
+    if (this.#core.isClosed) return this.main;
+    const { seed, ttlMs: sessionTtlMs } = this.#core.mainOptions;
+    const client = this.#core.addGroup({
+      ...this.#core.mainOptions,
       group,
       // The log identifies a request that opens a session by its random number. So the two parts
       // for the same group need different seeds.
-      seed: group === 1 ? seed : keyedInteger(seed, number),
-      leaseClock: this.#leaseClock,
+      seed: keyedInteger(seed, number),
+      LeaderFinder: ReportedLeader,
       ttlMs: endsWithClient ? sessionTtlMs : CALL_SESSION_TTL_MS.value,
       endsWithClient,
-      outcomes: this.#outcomes,
     });
     client.noteRevision(this.#minRevisions.get(group) ?? 0);
     this.#clients.set(number, client);

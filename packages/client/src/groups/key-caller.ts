@@ -1,7 +1,7 @@
 import { argument, type RequestId } from "@quorate/base";
 import type { Caller, CallOptions, ReadOptions, Reply, SessionLease, Settled } from "@quorate/machine";
 import { routingKeyOfRoom } from "@quorate/ranges";
-import { CALLER_ARGUMENTS } from "../arguments.ts";
+import { CALLER_ARGUMENTS } from "../caller-arguments.ts";
 import { type OptionsWithOrigin, ORIGIN } from "../requests/origin.ts";
 import type { RangeRouter, SendInRange } from "./range-router.ts";
 

@@ -190,6 +190,12 @@ export class Requests implements RequestOwner {
     for (const request of this.#unfinished.values()) if (!request.isInternal) this.#abandon(request, code, why);
   }
 
+  /** Fails the calls of the user, whose session the client has given up. */
+  endCalls(why: string): void {
+    for (const request of this.#unfinished.values())
+      if (!request.isInternal && request.content.kind === "call") this.#abandon(request, "SESSION_ENDED", why);
+  }
+
   /** Fails all requests, including session commands. */
   failAll(): void {
     for (const request of this.#unfinished.values())

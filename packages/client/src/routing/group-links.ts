@@ -1,12 +1,11 @@
 import type { Clock } from "@quorate/base";
 import type { CallLinks } from "./call-links.ts";
 import type { Endpoints } from "../connections/endpoints.ts";
-import { LeaderSearch } from "./leader-search.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
 import { Refusals } from "../requests/refusals.ts";
 import { ReplicaChoice } from "./replica-choice.ts";
-import { ReportedLeader } from "./reported-leader.ts";
+import type { ReportedLeaderOptions } from "./reported-leader.ts";
 
 /**
  * Chooses the connections for requests to one group. All groups share the same connections. But
@@ -29,16 +28,15 @@ export interface GroupLinksOptions {
   readonly limits: ClientLimits;
   readonly endpoints: Endpoints;
   readonly staysAtOneNode: boolean;
+  /** `LeaderSearch` for the main group, and `ReportedLeader` for the others. */
+  readonly LeaderFinder: new (options: ReportedLeaderOptions) => CallLinks;
 }
 
 export function createGroupLinks(group: number, options: GroupLinksOptions): GroupLinks {
   const { clock, seed, limits, endpoints, staysAtOneNode } = options;
   const { hedgeMs } = limits;
   const refusals = new Refusals(clock, seed, limits);
-  const calls =
-    group === 1
-      ? new LeaderSearch({ clock, endpoints, refusals, hedgeMs, staysAtOneNode })
-      : new ReportedLeader({ group, clock, endpoints, refusals, hedgeMs, staysAtOneNode });
+  const calls = new options.LeaderFinder({ group, clock, endpoints, refusals, hedgeMs, staysAtOneNode });
   const replicas = new ReplicaChoice({ clock, seed, limits, endpoints, refusals, listLinks: () => calls.listOpen() });
   return { endpoints, refusals, calls, replicas };
 }

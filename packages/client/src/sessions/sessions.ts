@@ -252,6 +252,23 @@ export class Sessions {
   }
 
   /**
+   * Like `close`, but a later call opens a new session. Returns false, and does nothing, if sessions do not end with
+   * the client.
+   */
+  giveUp(): boolean {
+    if (!this.#options.endsWithClient) return false;
+    this.#rejectAll(new QuorateError("SESSION_ENDED", "not-applied", "No session was opened: the page was left."));
+    const givenUp = this.#current;
+    if (givenUp === null) return true;
+    this.#current = null;
+    this.#unansweredRenewals = 0;
+    givenUp.end();
+    // Without a time limit: if the request is lost, a page that returns would wait for its own locks.
+    this.#options.send(givenUp, givenUp.nextNumber(), sessionCommands.encodeClose(), 0, () => undefined);
+    return true;
+  }
+
+  /**
    * Rejects all callers that wait for a session. Called when every endpoint refuses this client.
    */
   rejectWaiters(error: QuorateError): void {

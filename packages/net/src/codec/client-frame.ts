@@ -9,8 +9,20 @@ import {
   type ServerHello,
 } from "@quorate/client";
 import { NODE_MAX } from "@quorate/paxos/ballot";
-import { BadFrame, fitMessage, FRAME_LIMITS, GROUP_MAX, type Item } from "./check.ts";
-import { encodeFrame, readMilliseconds, readNatural, decodeFrame, checkItemSize, readText, readWord } from "./check.ts";
+import {
+  BadFrame,
+  checkItemSize,
+  decodeFrame,
+  encodeFrame,
+  fitMessage,
+  FRAME_LIMITS,
+  GROUP_MAX,
+  type Item,
+  readMilliseconds,
+  readNatural,
+  readText,
+  readWord,
+} from "./check.ts";
 import { decodeStatus, encodeStatus } from "./status.ts";
 import { ClientTag, MEMBER_ACTIONS, OUTCOMES, READ_LEVELS, ServerTag } from "./tags.ts";
 
@@ -314,7 +326,18 @@ export function encodeServerFrames(frames: readonly ServerFrame[]): Uint8Array {
  * @throws BadFrame if any frame is invalid, even if all others are valid.
  */
 export function decodeServerFrames(message: Uint8Array): readonly ServerFrame[] {
+  return decodeFrame(message, (items) => items.map(decodeItemOrStatus).filter((frame) => frame !== null));
+}
+
+/** Skips `status`, the only frame that needs a full CBOR decoder. */
+export function decodeFramesWithoutStatus(message: Uint8Array): readonly ServerFrame[] {
   return decodeFrame(message, (items) => items.map(decodeServerItem).filter((frame) => frame !== null));
+}
+
+function decodeItemOrStatus(item: Item): ServerFrame | null {
+  if (item[0] !== ServerTag.status) return decodeServerItem(item);
+  checkItemSize(item, 3);
+  return { kind: "status", id: readId(item), status: decodeStatus(expectBytes(item[2])) };
 }
 
 /** Returns null for an unknown tag. */
@@ -357,9 +380,6 @@ function decodeServerItem(item: Item): ServerFrame | null {
     case ServerTag.watchEnded:
       checkItemSize(item, 3);
       return { kind: "watch-ended", id: readId(item), why: readText(item[2], FRAME_LIMITS.messageLengthMax) };
-    case ServerTag.status:
-      checkItemSize(item, 3);
-      return { kind: "status", id: readId(item), status: decodeStatus(expectBytes(item[2])) };
     case ServerTag.pong:
       checkItemSize(item, 2);
       return { kind: "pong", id: readId(item) };

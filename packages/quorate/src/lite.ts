@@ -1,0 +1,20 @@
+import { connectLiteFrom, type ConnectOptions, LOCAL_ENDPOINTS, type QuorateLite } from "@quorate/sdk";
+import { nodePlatform } from "@quorate/server/connect";
+
+export * from "@quorate/sdk/lite-exports";
+
+/**
+ * Like `connect` of `quorate`, but with only keys and locks, so that a page loads less code.
+ *
+ * @example
+ * ```ts
+ * import { connect } from "quorate/lite";
+ *
+ * const q = connect("127.0.0.1:7401");
+ * await q.lock.withLock("draft", () => q.kv.put("draft", "hello"));
+ * await q.close();
+ * ```
+ */
+export function connect(options: ConnectOptions | readonly string[] | string = LOCAL_ENDPOINTS): QuorateLite {
+  return connectLiteFrom(nodePlatform(), options);
+}
