@@ -5,7 +5,7 @@ import type { HeldLock, LockClient, LockListing } from "@quorate/lock";
 import { createNodeClock } from "@quorate/log/node";
 import type { CallOptions } from "@quorate/machine";
 
-import { checkPeriod, pauseAfter, type Quorate } from "@quorate/sdk";
+import { checkPeriod, isTransient, pauseAfter, type Quorate } from "@quorate/sdk";
 import { checkCanGuard, GuardedCommand, sharesTerminal } from "./guard/guarded-command.ts";
 import { type CommonOptions, deadlineOf, timeoutOf, withCluster } from "./options.ts";
 import { printMessage } from "./output.ts";
@@ -109,7 +109,15 @@ async function acquireAndRun(
     return 0;
   }
   return runHolding(held, command, async () => {
-    if (await period.record()) return;
+    try {
+      if (await period.record()) return;
+    } catch (error) {
+      // The exit code for a missing cluster would tell a script that the command has not run.
+      if (!isTransient(error)) throw error;
+      return printMessage(
+        `the cluster did not confirm the run, so ${name} may run again in this period: ${(error as Error).message}`,
+      );
+    }
     printMessage(`the lock was lost, so the run was not recorded: ${name} may run again in this period`);
   });
 }
