@@ -35,7 +35,7 @@ export const OUTCOMES: { readonly [C in Code]: readonly Outcome[] | null } = {
   LOG_CHANGED: IN_DOUBT,
   HALTED: ["not-applied", "applied"],
   RESULT_LOST: ["applied"],
-  LOCK_LOST: REFUSED,
+  LOCK_LOST: ["not-applied", "applied"],
   FENCED: REFUSED,
   BAD_OPTION: REFUSED,
   LOG_FAILED: null,
@@ -86,7 +86,7 @@ export function errorsPage(): string {
 
 Every error of Quorate is a \`QuorateError\`. Its \`code\` stays the same across releases, and its message says what to do.
 Before you repeat a call, look at its [\`outcome\`](../guide/client.md#calls-happen-once), not at its code. Commands print
-the code in brackets.
+the code in brackets. A call that [has run your function](../guide/client.md#calls-that-run-your-function) can report any code as \`applied\`.
 
 ## Errors of calls
 

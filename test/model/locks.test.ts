@@ -28,7 +28,7 @@ const waiting = {
   isStubborn: fc.boolean(),
 };
 const mode = fc.constantFrom(
-  ...[{}, {}, {}, { shared: false }, { shared: true }, { shared: true }, { shared: true }],
+  ...[{}, {}, { ifAvailable: true }, { shared: false }, { mode: "shared" }, { shared: true }, { shared: true }],
   ...[1, 1, 2, 3].map((take) => ({ permits: { take, of: 3 } })),
   { permits: { take: 1, of: 2 } },
 );

@@ -303,7 +303,7 @@ const MEANINGS: { readonly [C in Code]: Explanation } = {
   ],
   LOCK_LOST: [
     "The client does not hold the lock any more, or cannot be sure that it does.",
-    "Stop the work that the lock protects. Then acquire the lock again, with a new token.",
+    "Stop the work that the lock protects. If the outcome is applied, check what the work has done. Then acquire the lock again, with a new token.",
   ],
   FENCED: [
     "The protected resource has already seen a higher fencing token.",

@@ -77,6 +77,7 @@ export { namedLimits } from "./named-limits.ts";
 export { nearMissesOf } from "./near-miss.ts";
 export { forwardAbort, onAbort } from "./on-abort.ts";
 export { plainBytes } from "./plain-bytes.ts";
+export { errorAfterWorkBegan, errorAfterWorkEnded } from "./work-outcome.ts";
 export { waitBriefly } from "./wait-briefly.ts";
 export { copyOf } from "./small-copies.ts";
 export {

@@ -17,6 +17,9 @@ export type Reason =
   | "code-does-not-load"
   | "older-node"
   | "not-understood"
+  | "lock-busy"
+  | "lock-held-by-self"
+  | "lock-unanswered"
   | "record-exists"
   | "record-missing"
   | "not-unique"
@@ -83,6 +86,21 @@ export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
     words: "does not understand the",
     otherWords: ["not an empty text", "not all nodes"],
     meaning: "The machine cannot decode the request, or not all nodes run a release that can.",
+  },
+  "lock-busy": {
+    code: "DEADLINE",
+    words: "the lock is busy",
+    meaning: "Another client holds the lock or is ahead in its queue, or a lock delay is running.",
+  },
+  "lock-held-by-self": {
+    code: "DEADLINE",
+    words: "this client holds the lock itself",
+    meaning: "The client has waited for a lock that it holds. Locks are not re-entrant.",
+  },
+  "lock-unanswered": {
+    code: "DEADLINE",
+    words: "the cluster did not answer about the lock",
+    meaning: "The cluster is unreachable, has no leader, or is too slow. The lock may be free.",
   },
   "record-exists": {
     code: "REFUSED",

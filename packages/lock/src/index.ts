@@ -2,7 +2,13 @@ export { type Election, election, type Leadership } from "./client/election.ts";
 export { Fence, type FenceOptions } from "./client/fence.ts";
 export { HeldLock, type HeldLockState } from "./client/held-lock.ts";
 export { DELAY_MS_DEFAULT, lock, type LockClientOptions } from "./client/lock.ts";
-export type { AcquireOptions, ForceOptions, LockClient, LockListing } from "./client/lock-client.ts";
+export type {
+  AcquireOptions,
+  ForceOptions,
+  IfAvailableOptions,
+  LockClient,
+  LockListing,
+} from "./client/lock-client.ts";
 export type { ClaimState, LockMode, Want } from "./machine/claim.ts";
 export type { ForcedClaim, LockCommand, LockRefusal, LockResult } from "./machine/command.ts";
 export type { Leader } from "./machine/election.ts";

@@ -112,6 +112,7 @@ export {
 } from "@quorate/machine";
 export {
   type AcquireOptions,
+  type IfAvailableOptions,
   type AuditEntry,
   type ClaimState,
   type ClaimStatus,

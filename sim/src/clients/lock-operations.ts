@@ -90,15 +90,22 @@ async function acquireAndWork(
   const names = wants.map(({ lock }) => lock);
   const options = optionsOf(wants, turn.randomBits);
   if (turn.kind === "with-lock") {
+    let hasBegun = false;
     let wasLost = false;
-    await turn.locks.withLock(
-      names,
-      async (held) => {
-        await workUnderLock(turn, wants, held, act);
-        wasLost = held.state === "lost";
-      },
-      options,
-    );
+    const work = async (held: HeldLock): Promise<void> => {
+      hasBegun = true;
+      await workUnderLock(turn, wants, held, act);
+      wasLost = held.state === "lost";
+    };
+    try {
+      await turn.locks.withLock(names, work, options);
+    } catch (error) {
+      if (!hasBegun || !(error instanceof QuorateError)) throw error;
+      if (error.outcome === "not-applied")
+        turn.world.report("I6", `withLock of ${names.join(" and ")} is not-applied, but its work has begun`);
+      // The caller judges the outcomes of single requests.
+      throw error.outcome === "applied" && error.cause instanceof QuorateError ? error.cause : error;
+    }
     if (wasLost) turn.world.report("I6", `${names.join(" and ")} was lost under work that withLock calls done`);
     return;
   }

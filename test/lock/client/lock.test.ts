@@ -32,7 +32,7 @@ test("an acquisition of which nobody knows whether it was applied is settled bef
   const controller = new AbortController();
   const refused = assert.rejects(lock(second, clock).acquire("a", { signal: controller.signal }), {
     code: "ABORTED",
-    outcome: "unknown",
+    outcome: "not-applied",
   });
   await settled();
   controller.abort();

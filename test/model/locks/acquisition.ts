@@ -53,11 +53,11 @@ export class Acquisition {
   /** @param value - undefined for the default. */
   constructor(context: Context, caller: Caller, method: string, names: string[], options, value: string | undefined) {
     const { isStubborn, ...others } = options;
-    const { shared, permits, delayMs = 1_000 } = options;
+    const { mode, shared = mode === "shared", permits, delayMs = 1_000 } = options;
     this.#isStubborn = isStubborn;
     this.#context = context;
     this.caller = caller;
-    this.mayWait = method !== "tryAcquire";
+    this.mayWait = method !== "tryAcquire" && options.ifAvailable !== true;
     this.#hearsOfDelays = options.onDelayed === true;
     this.#what = `${method} of ${names.join()} by ${caller.client.owner} at ${context.run.world.nowMs}`;
     this.wish = {
@@ -162,11 +162,15 @@ export class Acquisition {
     const result = new Error("the result of the work");
     const work = async (held: HeldLock) => {
       await this.#hold(held, holdMs);
+      if (throws && held.signal.aborted) held.assertHeld();
       if (throws) throw result;
       return result;
     };
     const [{ value, reason }] = await Promise.allSettled([lock.withLock(names, work, options)]);
+    if (value === null) return assert.deepEqual([this.outcome, this.held], ["busy", null], `${this.#what} is refused`);
     if (this.held === null) throw reason;
+    assert.notEqual(reason?.outcome, "not-applied", `${this.#what} has begun its work`);
+    if (throws && this.held.signal.aborted && reason !== result) return assert.equal(reason.code, "LOCK_LOST");
     if (throws) return assert.equal(reason, result);
     this.#judgeRelease(() => {
       if (reason !== undefined) throw reason;
@@ -223,7 +227,11 @@ export class Acquisition {
     else if (!this.#wasTaken && !this.#isExcused()) assertHeld();
   }
 
-  #explains({ code }, deadlineMs: number): boolean {
+  #explains({ code, reason }, deadlineMs: number): boolean {
+    if (reason === "lock-busy" || reason === "lock-held-by-self") {
+      assert.notEqual(this.outcome, null, `${this.#what} is called busy, but the log has not seen it`);
+      if (!this.mayWait) return this.outcome === "busy";
+    }
     if (code === "ABORTED") return this.#abort.signal.aborted;
     if (code === "DEADLINE") return this.#context.run.world.nowMs >= deadlineMs - 0.001;
     if (code === "BAD_COMMAND") return this.outcome === "refused";

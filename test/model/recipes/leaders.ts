@@ -1,5 +1,6 @@
 /** `whileLeader`: one process leads at a time, and one does as long as there are candidates. */
 import assert from "node:assert/strict";
+import { QuorateError } from "@quorate/base";
 import { whileLeader } from "../../../packages/sdk/src/recipes/index.ts";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 import { goesOn, type Scene, sleep, TAKEOVER_MS, type Work } from "./scene.ts";
@@ -35,7 +36,7 @@ export class Leaders {
   /** @param exit - what the work does after `workMs`, or after its signal. */
   lead(client: VirtualClient, workMs: number, exit: "returns" | "throws" | "throws its signal"): void {
     const candidate = { client, stop: new AbortController(), isOver: false };
-    const failure = new Error("the work has failed");
+    const failure = new QuorateError("REFUSED", "not-applied", "a call of the work has failed");
     const terms = [];
     const work = async (signal: AbortSignal, { token }) => {
       const term = { client, signal, token, beganMs: this.#scene.nowMs, hasEnded: false };
@@ -59,7 +60,8 @@ export class Leaders {
     };
     const judgeEnd = ([{ reason }]) => {
       candidate.isOver = true;
-      assert.equal(reason, exit === "throws" && terms.length > 0 ? failure : undefined);
+      assert.notEqual(reason?.outcome, "not-applied", "the work has begun");
+      assert.equal(reason?.cause ?? reason, exit === "throws" && terms.length > 0 ? failure : undefined);
       assert.ok(
         terms.every(({ hasEnded, signal }) => hasEnded && signal.aborted),
         "work outlives whileLeader",

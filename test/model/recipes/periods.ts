@@ -53,6 +53,7 @@ export class Periods {
     call.freedMs = outcome === undefined || isShaken ? Infinity : scene.nowMs;
     if (outcome === undefined) return;
     const { value: hasRun, reason } = outcome;
+    if (call.work) assert.notEqual(reason?.outcome, "not-applied", "the job has begun");
     if (hasRun) assert.equal((call.counts ??= call.work!.hasEnded), true, "a failed run counts");
     else if (hasRun === false)
       assert.ok(!call.work && (isShaken || this.#explainsRefusal(call)), "a due job does not run");

@@ -65,7 +65,7 @@ function ledger(hasBug) {
           return await q.lock.withLock("books", book, WAIT);
         } catch (error) {
           ignoreQuorateError(error);
-          if (error.outcome !== "not-applied") return;
+          if (error.code !== "LOCK_LOST") return;
         }
       }
     });
@@ -132,7 +132,7 @@ function warehouses(hasBug) {
 export const LOCK_BUGS = [
   { bug: "The holder relies on assertHeld, and sends no fencing token to the outside database.", program: guestList },
   {
-    bug: "The client repeats withLock after a not-applied error, although LOCK_LOST can follow finished work.",
+    bug: "The client repeats withLock after LOCK_LOST, although that error can follow finished work.",
     program: ledger,
   },
   { bug: "A re-elected leader continues from the counter that it cached in its earlier term.", program: invoices },

@@ -1,7 +1,6 @@
-import { type Clock, forwardAbort, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
+import { forwardAbort, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
 import { type Caller, LocalLease, type SessionLease } from "@quorate/machine";
 
-import type { Want } from "../machine/claim.ts";
 import { commandCodec, type LockResult, resultCodec } from "../machine/command.ts";
 import { SESSION_TTL_MS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
@@ -10,6 +9,7 @@ import type { ClaimStatus } from "../machine/status.ts";
 import { lostError, refusedError, unexpectedAnswerError } from "./errors.ts";
 import { HeldLock } from "./held-lock.ts";
 import { type ClaimConfirmer, RETRY_MS } from "./claim-confirmer.ts";
+import { type DiagnosedClaim, WaitDiagnosis } from "./wait-diagnosis.ts";
 
 /**
  * An acquisition sends the acquire command at most this many times. It sends the command again if
@@ -18,17 +18,12 @@ import { type ClaimConfirmer, RETRY_MS } from "./claim-confirmer.ts";
 const ACQUIRE_TRIES_MAX = 3;
 
 /** Parameters of `acquireClaim`. A claim is one request for one or several locks. */
-export interface Acquisition {
+export interface Acquisition extends DiagnosedClaim {
   readonly caller: Caller;
-  readonly clock: Clock;
   readonly getConfirmer: (lease: SessionLease) => ClaimConfirmer;
-  readonly claim: number;
-  /** The locks to acquire, sorted by name. */
-  readonly wants: readonly Want[];
-  readonly wait: boolean;
+  readonly ifBusy: "wait" | "return-null" | "throw";
   readonly delayMs: number;
   readonly value: Uint8Array;
-  readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
   readonly onDelayed: ((remainingMs: number) => void) | undefined;
   readonly drift: number;
@@ -44,30 +39,40 @@ interface CreatedClaim {
 }
 
 /**
- * Acquires the locks and waits until they are granted. Returns null if `wait` is false and the
- * locks are not free.
+ * Acquires the locks. A timeout or an abort is `not-applied`: the caller never gets the locks, and
+ * a claim that the log may have is withdrawn in the background.
  */
 export async function acquireClaim(acquisition: Acquisition): Promise<HeldLock | null> {
   const cancellation = new Cancellation(acquisition);
+  const diagnosis = new WaitDiagnosis(acquisition);
   try {
-    const created = await createClaim(acquisition, cancellation.signal);
-    if (created === null) return null;
+    const created = await createClaim(acquisition, diagnosis, cancellation.signal);
+    if (created === null) {
+      if (acquisition.ifBusy === "throw") throw await diagnosis.createError("at once (ifAvailable)");
+      return null;
+    }
     const { confirmer, status, sentAt } = created;
     if (status.state === "held" && confirmer.lease.remainingMs() > 0 && isRecent(acquisition, confirmer, sentAt))
       return holdClaim(acquisition, confirmer, { token: status.token, sentAt });
+    if (status.state !== "held") diagnosis.noteBusy(confirmer.lease.id);
     return await waitUntilHeld(acquisition, created, cancellation.signal);
   } catch (error) {
-    throw cancellation.errorToThrow(error);
+    throw await cancellation.errorToThrow(error, diagnosis);
   } finally {
+    diagnosis.end();
     cancellation.end();
   }
 }
 
 /**
- * Creates the claim in the log. Returns null if `wait` is false and the locks are not free. After
+ * Creates the claim in the log. Returns null if it must not wait and the locks are not free. After
  * an error, cancels the claim in the background, unless the log cannot have created it.
  */
-async function createClaim(acquisition: Acquisition, signal: AbortSignal): Promise<CreatedClaim | null> {
+async function createClaim(
+  acquisition: Acquisition,
+  diagnosis: WaitDiagnosis,
+  signal: AbortSignal,
+): Promise<CreatedClaim | null> {
   const { caller, getConfirmer } = acquisition;
   let wasCreated = false;
   try {
@@ -79,7 +84,10 @@ async function createClaim(acquisition: Acquisition, signal: AbortSignal): Promi
       const lease = await caller.session({ timeoutMs: 0, signal });
       const sentAt = lease.clock.read();
       const result = await sendAcquire(acquisition, lease, signal);
-      if (result.kind === "busy") return null;
+      if (result.kind === "busy") {
+        if (acquisition.ifBusy === "throw") diagnosis.noteBusy(lease.id);
+        return null;
+      }
       if (result.kind === "refused") throw refusedError(result.reason, joinNames(acquisition));
       if (result.kind !== "claim") throw unexpectedAnswerError("acquire", result.kind);
       wasCreated = true;
@@ -94,7 +102,7 @@ async function createClaim(acquisition: Acquisition, signal: AbortSignal): Promi
 }
 
 async function sendAcquire(
-  { caller, claim, wants, wait, delayMs, value }: Acquisition,
+  { caller, claim, wants, ifBusy, delayMs, value }: Acquisition,
   { ttlMs: sessionTtlMs }: SessionLease,
   signal: AbortSignal,
 ): Promise<LockResult> {
@@ -102,6 +110,7 @@ async function sendAcquire(
     const message = `a lock needs a session that lives at most ${SESSION_TTL_MS_MAX} ms, but this one lives ${sessionTtlMs} ms. Connect with a lower sessionTtlMs (--ttl)`;
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   }
+  const wait = ifBusy === "wait";
   const command = commandCodec.encode({ kind: "acquire", claim, wants, wait, delayMs, sessionTtlMs, value });
   const reply = await caller.call(LOCK_MACHINE, command, { timeoutMs: 0, signal });
   return resultCodec.decode(reply.bytes);
@@ -308,21 +317,13 @@ class Cancellation {
    * Returns the error to throw: `DEADLINE` or `ABORTED` if the timeout or the caller's signal
    * caused `error`, else `error` itself.
    */
-  errorToThrow(error: unknown): unknown {
+  async errorToThrow(error: unknown, diagnosis: WaitDiagnosis): Promise<unknown> {
     const isCancellation = !(error instanceof QuorateError) || error.code === "ABORTED" || error.code === "DEADLINE";
     if (!this.signal.aborted || !isCancellation) return error;
-    const { timeoutMs } = this.#acquisition;
+    const { timeoutMs, signal } = this.#acquisition;
+    if (this.#isTimedOut && signal?.aborted !== true) return diagnosis.createError(`within ${timeoutMs} ms`, error);
     const names = joinNames(this.#acquisition);
-    const byDeadline = this.#isTimedOut && this.#acquisition.signal?.aborted !== true;
-    return new QuorateError(
-      byDeadline ? "DEADLINE" : "ABORTED",
-      "unknown",
-      byDeadline
-        ? `Acquiring ${names}: not granted within ${timeoutMs} ms. It is taken back in the background; acquire again, with more time.`
-        : `Acquiring ${names}: the signal fired. It is taken back in the background.`,
-      { lock: names },
-      null,
-      error,
-    );
+    const message = `Acquiring ${names}: the signal fired. The request is withdrawn in the background.`;
+    return new QuorateError("ABORTED", "not-applied", message, { lock: names }, null, error);
   }
 }

@@ -18,10 +18,17 @@ const name = text(1, LOCK_NAME_LENGTH_MAX);
 const names = anyOf(name, listOf(name, 1, LOCKS_PER_CLAIM_MAX));
 const permitCount = wholeNumber(1, PERMITS_MAX);
 const value = argument.bytes(VALUE_BYTES_MAX);
-const waitOptions = { ...CALL_OPTIONS, delayMs: wholeNumber(0, DELAY_MS_MAX), onDelayed: callback };
+const waitOptions = {
+  ...CALL_OPTIONS,
+  delayMs: wholeNumber(0, DELAY_MS_MAX),
+  onDelayed: callback,
+  ifAvailable: anything,
+};
 const acquireOptions = options({
   ...waitOptions,
   shared: flag,
+  // Programs pass larger objects, whose `mode` may mean something else. `chooseMode` warns of it.
+  mode: anything,
   permits: knownFields({ take: permitCount, of: permitCount }),
   value,
 });

@@ -8,7 +8,7 @@ import { answerCodec, eventCodec, queryCodec, watchCodec } from "../machine/quer
 import { CAMPAIGN_ARGUMENTS } from "./arguments.ts";
 import { lostError, unexpectedAnswerError } from "./errors.ts";
 import type { HeldLock } from "./held-lock.ts";
-import type { AcquireOptions, LockClient } from "./lock-client.ts";
+import type { AcquireOptions, IfAvailableOptions, LockClient } from "./lock-client.ts";
 import { checkName } from "./lock.ts";
 
 /** The leadership of one client, from its election until it resigns or loses the lock. */
@@ -36,7 +36,12 @@ export interface Election {
    * Waits in the queue of candidates and resolves once elected. Takes the same options as
    * `acquire`.
    */
-  campaign(value: Uint8Array, options?: Omit<AcquireOptions, "value" | "shared" | "permits">): Promise<Leadership>;
+  campaign(
+    value: Uint8Array,
+    options?:
+      | Omit<AcquireOptions, "value" | "shared" | "permits" | "mode">
+      | Omit<IfAvailableOptions, "value" | "shared" | "permits" | "mode">,
+  ): Promise<Leadership>;
   /** Returns the current leader, or null if there is none. */
   leader(options?: ReadOptions): Promise<Leader | null>;
   /**
@@ -63,13 +68,10 @@ class LockElection implements Election {
     this.#locks = locks;
   }
 
-  async campaign(
-    value: Uint8Array,
-    options: Omit<AcquireOptions, "value" | "shared" | "permits"> = {},
-  ): Promise<Leadership> {
+  async campaign(value: Uint8Array, options: Partial<IfAvailableOptions> = {}): Promise<Leadership> {
     argument.checkArguments("campaign", CAMPAIGN_ARGUMENTS, [value, options]);
-    const { delayMs, onDelayed } = options;
-    const acquireOptions = { ...callOptionsOf(options), delayMs, onDelayed, value } as AcquireOptions;
+    const { delayMs, onDelayed, ifAvailable } = options;
+    const acquireOptions = { ...callOptionsOf(options), delayMs, onDelayed, ifAvailable, value } as IfAvailableOptions;
     const held = await this.#locks.acquire(this.#name, acquireOptions);
     return {
       held,

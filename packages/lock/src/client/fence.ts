@@ -1,4 +1,4 @@
-import { argument, QuorateError } from "@quorate/base";
+import { argument, errorAfterWorkBegan, QuorateError } from "@quorate/base";
 import { FENCE_ARGUMENTS } from "./arguments.ts";
 
 /** Options of `Fence`. */
@@ -19,7 +19,8 @@ export interface FenceOptions {
 /**
  * Protects a resource from clients that have lost their lock. It refuses each write whose fencing
  * token is lower than the highest one seen so far. Use one fence for each lock, and pass every
- * write to the resource through it.
+ * write through it, and also every read on which a write depends. Otherwise an old holder can still
+ * write between the new holder's read and write, and its update is lost.
  *
  * With a fence, a holder that lost its lock without noticing cannot overwrite the work of the next
  * holder, even if its writes arrive late. Without a fence, the resource is safe only if the clocks
@@ -48,11 +49,12 @@ export class Fence {
   }
 
   /**
-   * Runs `write` unless a higher token was seen. Writes run one at a time, so no write under a
+   * Runs a write or a read unless a higher token was seen. They run one at a time, so none under a
    * lower token is still running when one under a higher token starts.
    *
    * @throws QuorateError `FENCED` if a higher token was seen. Errors of `persist` and `write` are
-   *   passed on. If `persist` fails, `write` does not run.
+   *   passed on. If `persist` fails, `write` does not run. Once `write` has begun, the outcome is
+   *   never `not-applied`.
    */
   run<T>(token: number, write: () => T | Promise<T>): Promise<T> {
     if (!Number.isSafeInteger(token) || token < 1) return Promise.reject(badTokenError(token));
@@ -74,7 +76,11 @@ export class Fence {
       this.#persisted = token;
       this.#refuseLower(token);
     }
-    return write();
+    try {
+      return await write();
+    } catch (error) {
+      throw errorAfterWorkBegan(error);
+    }
   }
 
   #refuseLower(token: number): void {

@@ -54,9 +54,9 @@ export interface GrantedClaim {
  * Not guaranteed: that a write which you send while you hold the lock also _arrives_ while you hold
  * it. Your process may stop between `assertHeld()` and the write, and the network may delay the
  * write for a minute. No lock service can prevent this. But the resource that gets your writes can
- * refuse late ones. For this, send `token` with each write. The resource must refuse each token
- * that is lower than the highest one it has seen. `Fence` does this. For writes to Quorate, use a
- * transaction with the condition `compare.lockHeld`.
+ * refuse late ones. For this, send `token` with the first read and with each write. The resource
+ * must remember the highest token of both, and refuse lower ones. `Fence` does this. For writes to
+ * Quorate, use a transaction with the condition `compare.lockHeld`.
  */
 export class HeldLock implements ConfirmedClaim, AsyncClosable {
   /** Names of the acquired locks, sorted. */

@@ -10,6 +10,8 @@ export interface AcquireOptions extends CallOptions {
    * is exclusive.
    */
   readonly shared?: boolean;
+  /** The Web Locks API's spelling of `shared`. The options `shared` and `permits` take precedence. */
+  readonly mode?: "exclusive" | "shared";
   /**
    * Acquires permits of a counting semaphore instead of the whole lock. `take` is the number of
    * permits to acquire, and `of` is the size of the semaphore.
@@ -32,6 +34,15 @@ export interface AcquireOptions extends CallOptions {
    * delay. Gets the milliseconds that remain.
    */
   readonly onDelayed?: (remainingMs: number) => void;
+}
+
+/** Options of a call that may decline to wait, as in the Web Locks API. */
+export interface IfAvailableOptions extends AcquireOptions {
+  /**
+   * Does not wait for a busy lock. `withLock` then returns null without calling its function.
+   * `acquire` throws `DEADLINE`, so the code after it never runs without the lock.
+   */
+  readonly ifAvailable: boolean | undefined;
 }
 
 /** A lock with its holders and waiters, and the log time at which they were listed. */
@@ -71,17 +82,30 @@ export interface LockClient {
    * can still cause a deadlock.
    *
    * Locks are not re-entrant: a second acquisition by the same session waits like any other.
-   * `timeoutMs` includes the time in the queue (by default 10,000; 0 means no limit).
+   * `timeoutMs` includes the time in the queue (by default 10,000; 0 means no limit). After it,
+   * the call throws `DEADLINE`, whose `reason` says why, and whose `detail` names the holder.
    */
-  acquire(names: string | readonly string[], options?: AcquireOptions): Promise<HeldLock>;
+  acquire(names: string | readonly string[], options?: AcquireOptions | IfAvailableOptions): Promise<HeldLock>;
   /**
    * Acquires the lock without waiting. Resolves to null if others hold it or wait for it, or if a
    * lock delay is running.
    */
-  tryAcquire(names: string | readonly string[], options?: AcquireOptions): Promise<HeldLock | null>;
+  tryAcquire(
+    names: string | readonly string[],
+    options?: AcquireOptions | IfAvailableOptions,
+  ): Promise<HeldLock | null>;
+  /** With `ifAvailable`, returns null if the lock is busy. Unlike the Web Locks API, it does not call `work` then. */
+  withLock<T>(
+    names: string | readonly string[],
+    work: (held: HeldLock) => T | Promise<T>,
+    options: IfAvailableOptions,
+  ): Promise<T | null>;
   /**
    * Runs `work` while holding the lock, then releases it. Throws `LOCK_LOST` if this client lost the
    * lock, or may have lost it, before `work` ended. The result of `work` is then dropped.
+   *
+   * The outcome `not-applied` means that `work` has not begun. If `work` itself throws an error with
+   * that outcome, the call throws a copy with the outcome `applied`, whose `cause` is the original.
    *
    * `timeoutMs` and `signal` limit only the wait for the lock: it must not pass on while `work` runs.
    */

@@ -1,4 +1,12 @@
-import { argument, type Clock, QuorateError, waitBriefly } from "@quorate/base";
+import {
+  argument,
+  type Clock,
+  errorAfterWorkBegan,
+  isFirstWarning,
+  QuorateError,
+  waitBriefly,
+  warn,
+} from "@quorate/base";
 import {
   type Caller,
   callOptionsOf,
@@ -8,17 +16,17 @@ import {
   type SessionLease,
 } from "@quorate/machine";
 
-import type { Want } from "../machine/claim.ts";
+import type { LockMode, Want } from "../machine/claim.ts";
 import { commandCodec, type ForcedClaim, resultCodec } from "../machine/command.ts";
 import { LISTED_LOCKS_MAX, LOCK_NAME_LENGTH_MAX, PERMITS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { answerCodec, type AuditEntry, type LockAnswer, type LockQuery, queryCodec } from "../machine/query.ts";
 import { ClaimConfirmer } from "./claim-confirmer.ts";
-import { acquireClaim } from "./acquire.ts";
+import { acquireClaim, type Acquisition } from "./acquire.ts";
 import { LOCK_ARGUMENTS, LOCK_CLIENT_ARGUMENTS } from "./arguments.ts";
 import { unexpectedAnswerError } from "./errors.ts";
 import type { HeldLock } from "./held-lock.ts";
-import type { AcquireOptions, ForceOptions, LockClient, LockListing } from "./lock-client.ts";
+import type { AcquireOptions, ForceOptions, IfAvailableOptions, LockClient, LockListing } from "./lock-client.ts";
 
 /**
  * Default lock delay, in milliseconds of log time: how long a lock stays closed after its holder
@@ -61,6 +69,8 @@ export function lock(caller: Caller, clock: Clock, given: LockClientOptions | nu
   return argument.withCheckedArguments("lock", new CallerLocks(caller, clock, options) as LockClient, LOCK_ARGUMENTS);
 }
 
+type Work<T> = (held: HeldLock) => T | Promise<T>;
+
 class CallerLocks implements LockClient {
   readonly #caller: Caller;
   readonly #clock: Clock;
@@ -75,22 +85,33 @@ class CallerLocks implements LockClient {
     this.#owner = new TextEncoder().encode(owner);
   }
 
-  async acquire(names: string | readonly string[], options: AcquireOptions = {}): Promise<HeldLock> {
-    const held = await this.#acquire(names, options, true);
+  async acquire(names: string | readonly string[], options: Partial<IfAvailableOptions> = {}): Promise<HeldLock> {
+    const held = await this.#acquire(names, options, options.ifAvailable ? "throw" : "wait");
     if (held === null) throw unexpectedAnswerError("acquire", "busy");
     return held;
   }
 
   async tryAcquire(names: string | readonly string[], options: AcquireOptions = {}): Promise<HeldLock | null> {
-    return this.#acquire(names, options, false);
+    return this.#acquire(names, options, "return-null");
   }
 
+  withLock<T>(names: string | readonly string[], work: Work<T>, options: IfAvailableOptions): Promise<T | null>;
+  withLock<T>(names: string | readonly string[], work: Work<T>, options?: AcquireOptions): Promise<T>;
   async withLock<T>(
     names: string | readonly string[],
-    work: (held: HeldLock) => T | Promise<T>,
-    options: AcquireOptions = {},
-  ): Promise<T> {
-    const held = await this.acquire(names, options);
+    work: Work<T>,
+    options: Partial<IfAvailableOptions> = {},
+  ): Promise<T | null> {
+    const held = await (options.ifAvailable ? this.tryAcquire(names, options) : this.acquire(names, options));
+    if (held === null) return null;
+    try {
+      return await this.#workAndRelease(held, work, options);
+    } catch (error) {
+      throw errorAfterWorkBegan(error);
+    }
+  }
+
+  async #workAndRelease<T>(held: HeldLock, work: Work<T>, options: AcquireOptions): Promise<T> {
     const release = (): Promise<void> =>
       waitBriefly(this.#clock, options.signal, held.release(), () => undefined).catch(() => undefined);
     let result: T;
@@ -141,7 +162,11 @@ class CallerLocks implements LockClient {
     return (await this.#ask("audit", { kind: "audit" }, options)).answer.entries;
   }
 
-  #acquire(names: string | readonly string[], options: AcquireOptions, wait: boolean): Promise<HeldLock | null> {
+  #acquire(
+    names: string | readonly string[],
+    options: AcquireOptions,
+    ifBusy: Acquisition["ifBusy"],
+  ): Promise<HeldLock | null> {
     const caller = this.#caller;
     const clock = this.#clock;
     const drift = this.#drift;
@@ -155,7 +180,8 @@ class CallerLocks implements LockClient {
       getConfirmer: (lease) => this.#getConfirmer(lease),
       claim,
       wants,
-      wait,
+      ifBusy,
+      describe: (name, limits) => this.describe(name, limits),
       delayMs,
       value,
       timeoutMs,
@@ -184,7 +210,8 @@ class CallerLocks implements LockClient {
   }
 }
 
-function createWants(names: readonly string[], { shared = false, permits }: AcquireOptions): readonly Want[] {
+function createWants(names: readonly string[], options: AcquireOptions): readonly Want[] {
+  const { shared = false, permits } = options;
   requireOption(new Set(names).size === names.length, "one lock is named twice");
   requireOption(!(shared && permits !== undefined), "a lock is shared or has permits, not both");
   const { take = 0, of = 0 } = permits ?? {};
@@ -192,10 +219,19 @@ function createWants(names: readonly string[], { shared = false, permits }: Acqu
     const valid = Number.isInteger(take) && Number.isInteger(of) && take >= 1 && take <= of && of <= PERMITS_MAX;
     requireOption(valid, `${take} of ${of} permits; at least 1, and of at most ${PERMITS_MAX}`);
   }
-  const mode = permits !== undefined ? "permits" : shared ? "shared" : "exclusive";
+  const mode = chooseMode(options);
   return [...names]
     .sort(compareCodeUnits)
     .map((name) => ({ lock: checkName(name), mode, permits: take, permitsMax: of }));
+}
+
+function chooseMode({ mode, shared = mode === "shared", permits }: AcquireOptions): LockMode {
+  const chosen = permits !== undefined ? "permits" : shared ? "shared" : "exclusive";
+  if (mode !== undefined && mode !== chosen && isFirstWarning("lock mode")) {
+    const message = `The lock client ignores the option "mode". Pass "shared" or "exclusive", without the options "shared" and "permits".`;
+    warn(new QuorateError("BAD_OPTION", "not-applied", message));
+  }
+  return chosen;
 }
 
 /**

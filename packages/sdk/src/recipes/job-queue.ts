@@ -1,4 +1,4 @@
-import { argument, findJsonLoss, QuorateError, warn } from "@quorate/base";
+import { argument, errorAfterWorkBegan, findJsonLoss, QuorateError, warn } from "@quorate/base";
 import { CLIENT_LIMITS, shareTimeLimit } from "@quorate/client";
 import { compare, type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
@@ -227,7 +227,20 @@ export async function runWorker<T>(
   // worker must stop before that. For this purpose, it holds a lock that belongs to the same
   // session and that nobody else uses. `whileHolding` aborts `lost` before this lock can be lost.
   const name = `${keys.workerLocksPrefix}${toolsOf(quorate).newId()}`;
-  await whileHolding(quorate, name, signal, (lost, held) =>
-    new JobWorker(quorate, keys, runner, allOptions, lost, held).run(),
-  );
+  let hasBegun = false;
+  const watchedRunner: JobRunner<T> = {
+    ...(runner.giveUp && { giveUp: runner.giveUp.bind(runner) }),
+    ...(runner.forget && { forget: runner.forget.bind(runner) }),
+    run: (...values) => {
+      hasBegun = true;
+      return runner.run(...values);
+    },
+  };
+  try {
+    await whileHolding(quorate, name, signal, (lost, held) =>
+      new JobWorker(quorate, keys, watchedRunner, allOptions, lost, held).run(),
+    );
+  } catch (error) {
+    throw hasBegun ? errorAfterWorkBegan(error) : error;
+  }
 }

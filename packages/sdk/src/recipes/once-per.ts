@@ -1,4 +1,4 @@
-import { argument, QuorateError } from "@quorate/base";
+import { argument, errorAfterWorkBegan, errorAfterWorkEnded, QuorateError } from "@quorate/base";
 import { CLIENT_LIMITS, limitWait, shareTimeLimit } from "@quorate/client";
 import type { AcquireOptions, HeldLock } from "@quorate/lock";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
@@ -29,7 +29,7 @@ const OPTIONS = argument.options({ ...CALL_OPTIONS, delayMs: argument.anything }
  * soon.
  * @param options - limit the requests before the job. The lock stays until `job` ends, so that no second run overlaps it.
  * @throws what `job` throws, and QuorateError `LOCK_LOST` if the run could not be recorded, because
- *   the lock was lost. In both cases, the job is due again.
+ *   the lock was lost. In both cases, the job is due again. The outcome `not-applied` means that `job` has not begun.
  * @example
  * ```ts
  * import { connect, oncePer } from "quorate";
@@ -67,8 +67,13 @@ export async function oncePer(
     if (!period.isDue || !guard.mayContinue()) return false;
     hasBegun = true;
     await job(guard.signal, held);
-    if (!(await period.record())) throw notRecordedError(name, held.token);
+    const isRecorded = await period.record().catch((error: unknown) => {
+      throw errorAfterWorkEnded(error);
+    });
+    if (!isRecorded) throw notRecordedError(name, held.token);
     return true;
+  } catch (error) {
+    throw hasBegun ? errorAfterWorkBegan(error) : error;
   } finally {
     const { timeoutMs = 0, signal } = hasBegun ? {} : remaining();
     // After the limits of the call, the release continues in the background.
@@ -78,5 +83,5 @@ export async function oncePer(
 
 function notRecordedError(name: string, token: number): QuorateError {
   const message = `The job ${name} has run, but it lost its lock meanwhile, so the run does not count: another machine may have run it too, or will run it again.`;
-  return new QuorateError("LOCK_LOST", "not-applied", message, { lock: name, token });
+  return new QuorateError("LOCK_LOST", "applied", message, { lock: name, token });
 }

@@ -1,4 +1,4 @@
-import { argument, describeThrown, QuorateError, waitBriefly, warn } from "@quorate/base";
+import { argument, describeThrown, errorAfterWorkBegan, QuorateError, waitBriefly, warn } from "@quorate/base";
 import type { Quorate } from "../connection.ts";
 import { parseCalendar } from "./calendar.ts";
 import type { Calendar, ScheduleOptions } from "./calendar-types.ts";
@@ -36,10 +36,12 @@ export async function schedule(
   argument.checkArguments("schedule", ARGUMENTS, [name, options, run]);
   const { cron, timeZone, signal = new AbortController().signal } = options;
   const nextTime = parseCalendar(options, "schedule");
+  let hasEverBegun = false;
   while (!signal.aborted) {
     let [pauseMs, hasBegun] = [CHECK_MS, false];
     const begin = async (lost: AbortSignal): Promise<void> => {
       hasBegun = true;
+      hasEverBegun = true;
       await run(lost);
     };
     try {
@@ -51,7 +53,7 @@ export async function schedule(
       if (hasBegun) reportFailure(name, options, error);
       else if (signal.aborted) return;
       else if (isTransient(error)) pauseMs = RETRY_MS;
-      else throw error;
+      else throw hasEverBegun ? errorAfterWorkBegan(error) : error;
     }
     await sleep(toolsOf(quorate), Math.max(0, pauseMs), signal);
   }
@@ -72,9 +74,11 @@ async function runIfDue(
   const once = oncePer(quorate, locks + name, calendar, job, { signal: stop });
   await Promise.race([once, ended.catch(() => undefined)]);
   await waitBriefly<unknown>(toolsOf(quorate).clock, stop, once, async () => {
-    await ended;
+    await ended.catch((error: unknown) => {
+      throw errorAfterWorkBegan(error);
+    });
     const message = `The schedule "${name}" was stopped before the cluster had confirmed its run, which may be repeated.`;
-    throw new QuorateError("ABORTED", "unknown", message);
+    throw new QuorateError("ABORTED", "applied", message);
   });
 }
 

@@ -1,4 +1,4 @@
-import { argument, forwardAbort } from "@quorate/base";
+import { argument, errorAfterWorkBegan, forwardAbort } from "@quorate/base";
 import type { HeldLock } from "@quorate/lock";
 import type { Quorate } from "../connection.ts";
 import { whileHolding } from "./holding.ts";
@@ -20,7 +20,7 @@ export interface WhileLeaderOptions {
  * Resolves once `work` has returned. If `options.signal` aborts, resolves as soon as `work` is not
  * running. If this process loses the leadership while `work` runs, the function waits until `work`
  * has ended and this process is elected again. Then it calls `work` again. Rejects if `work` throws
- * while this process leads.
+ * while this process leads. The outcome `not-applied` means that `work` has never begun.
  *
  * @param name - name of the election, and of the lock behind it.
  * @param work - this process is the leader until `work` returns or its promise settles. Its signal then
@@ -45,7 +45,9 @@ export async function whileLeader(
   const rules = { work: argument.callback, options: argument.options({ signal: argument.abortSignal }) };
   argument.checkArguments("whileLeader", rules, [work, options]);
   const { signal = new AbortController().signal } = options;
-  await whileHolding(quorate, name, signal, async (stopSignal, held) => {
+  let hasBegun = false;
+  const lead = async (stopSignal: AbortSignal, held: HeldLock): Promise<void> => {
+    hasBegun = true;
     const controller = new AbortController();
     const stopForwarding = forwardAbort([stopSignal, signal], controller);
     try {
@@ -55,5 +57,10 @@ export async function whileLeader(
       // What `work` has started, such as a timer, must end with the leadership.
       controller.abort();
     }
-  });
+  };
+  try {
+    await whileHolding(quorate, name, signal, lead);
+  } catch (error) {
+    throw hasBegun ? errorAfterWorkBegan(error) : error;
+  }
 }

@@ -1,0 +1,123 @@
+/**
+ * Finds out why a lock is not granted, for the error at the deadline.
+ *
+ * 1. The log answers that the lock is busy. Without that answer, the cluster is at fault.
+ * 2. Shortly before the deadline, the client describes the locks. That needs the same right as acquiring them, and
+ *    nodes of all releases answer it. A claim that is granted earlier costs no read.
+ * 3. At the deadline, the error waits briefly for that read. If it stays unanswered, the cluster has failed meanwhile.
+ */
+import { type Clock, type Detail, QuorateError, type Reason, REASONS } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
+
+import type { Want } from "../machine/claim.ts";
+import { type Blocker, findBlocker } from "./blocker.ts";
+import type { LockListing } from "./lock-client.ts";
+
+/** The read begins at most this long before the deadline. */
+const LEAD_MS = 500;
+/** The error comes at most this long after the deadline. */
+const GRACE_MS = 200;
+
+export interface DiagnosedClaim {
+  readonly clock: Clock;
+  readonly claim: number;
+  /** The locks to acquire, sorted by name. */
+  readonly wants: readonly Want[];
+  readonly timeoutMs: number;
+  readonly describe: (name: string, options: CallOptions) => Promise<LockListing>;
+}
+
+/** `busy` means that the holder is not known. */
+type Finding = Blocker | "busy" | "unanswered";
+
+export class WaitDiagnosis {
+  readonly #claim: DiagnosedClaim;
+  readonly #deadlineMs: number;
+  #busy: { readonly session: number; readonly atMs: number } | null = null;
+  #reading: Promise<Finding> | null = null;
+  /** Cancels the timer, or the read that it has started. */
+  #cancel: (() => void) | null = null;
+
+  constructor(claim: DiagnosedClaim) {
+    this.#claim = claim;
+    this.#deadlineMs = claim.timeoutMs === 0 ? Infinity : claim.clock.nowMs() + claim.timeoutMs;
+  }
+
+  /** The log has queued the claim of this session, or has refused one that must not wait. */
+  noteBusy(session: number): void {
+    const { clock, timeoutMs } = this.#claim;
+    this.#busy = { session, atMs: clock.nowMs() };
+    if (this.#deadlineMs === Infinity) return;
+    const readAtMs = this.#deadlineMs - Math.min(LEAD_MS, timeoutMs / 2);
+    this.#cancel = clock.after(Math.max(0, readAtMs - clock.nowMs()), () => void (this.#reading = this.#read(session)));
+  }
+
+  end(): void {
+    this.#cancel?.();
+  }
+
+  /** @param limit - follows the words "not granted". */
+  async createError(limit: string, cause?: unknown): Promise<QuorateError> {
+    const lock = this.#claim.wants.map((want) => want.lock).join(", ");
+    const { reason, text, detail } = explain(await this.#find());
+    const message = `Acquiring ${lock}: not granted ${limit}, because ${REASONS[reason].words}. ${text}`;
+    const error = new QuorateError("DEADLINE", "not-applied", message, { lock, ...detail }, null, cause);
+    // The name of a lock or an owner may contain the words of another reason.
+    return Object.assign(error, { reason });
+  }
+
+  async #find(): Promise<Finding> {
+    if (this.#busy === null) return "unanswered";
+    const { clock } = this.#claim;
+    const wasJustBusy = clock.nowMs() - this.#busy.atMs < LEAD_MS;
+    const reading = (this.#reading ??= this.#read(this.#busy.session));
+    const finding = await new Promise<Finding>((resolve) => {
+      const cancelTimer = clock.after(GRACE_MS, () => resolve("unanswered"));
+      void reading.then(resolve).then(cancelTimer);
+    });
+    return finding === "unanswered" && wasJustBusy ? "busy" : finding;
+  }
+
+  /** Never rejects: the failure of this read must not replace the error that it explains. */
+  async #read(session: number): Promise<Finding> {
+    const { wants, claim, describe } = this.#claim;
+    const controller = new AbortController();
+    this.#cancel?.();
+    this.#cancel = () => controller.abort();
+    const options = { timeoutMs: 0, signal: controller.signal };
+    try {
+      const found = await Promise.all(
+        wants.map(async (want) => findBlocker(want, await describe(want.lock, options), session, claim)),
+      );
+      const blockers = found.filter((each) => each !== null);
+      const held = blockers.filter(({ holder }) => holder !== undefined);
+      // Without a blocker, the log has granted the claim, but its confirmation has not arrived.
+      return held.find(({ isSelf }) => isSelf) ?? held[0] ?? blockers[0] ?? "unanswered";
+    } catch (error) {
+      return error instanceof QuorateError && error.code === "DENIED" ? "busy" : "unanswered";
+    }
+  }
+}
+
+function explain(finding: Finding): { readonly reason: Reason; readonly text: string; readonly detail?: Detail } {
+  const advice = "Acquire again later, or with more time.";
+  if (finding === "unanswered")
+    return { reason: "lock-unanswered", text: "The lock may be free. Check the nodes with: quorate status" };
+  if (finding === "busy") return { reason: "lock-busy", text: advice };
+  const { listing, holder, isSelf } = finding;
+  const busyLock = listing.name;
+  if (holder === undefined)
+    return { reason: "lock-busy", text: `An earlier request waits for ${busyLock}. ${advice}`, detail: { busyLock } };
+
+  const owner = new TextDecoder().decode(holder.value);
+  const heldForMs = Math.max(0, Math.round(listing.logTimeMs - holder.grantedAtMs));
+  const detail = { busyLock, holder: owner, holderSession: holder.session, holderState: holder.state, heldForMs };
+  const who = owner === "" ? `Session ${holder.session}` : JSON.stringify(owner);
+  const grant = `${who} acquired ${busyLock} ${(heldForMs / 1_000).toFixed(1)} s ago`;
+  if (isSelf) {
+    const text = `${grant}. Locks are not re-entrant: release it first, or pass the held lock to the code that needs it.`;
+    return { reason: "lock-held-by-self", text, detail };
+  }
+  const loss = holder.state === "lost" ? " and has lost it, but its lock delay is still running" : "";
+  return { reason: "lock-busy", text: `${grant}${loss}. ${advice}`, detail };
+}
