@@ -13,10 +13,15 @@ const DEBIAN_VERSIONS = "/usr/lib/postgresql";
 const CALLERS_MAX = 256;
 const SETTINGS = [`max_connections=${CALLERS_MAX + 16}`, "shared_buffers=512MB", "unix_socket_directories="];
 
+/** Returns the folder of the newest version's programs, or "" if they must be on the PATH. */
+export function findPostgresPrograms(): string {
+  const [version] = existsSync(DEBIAN_VERSIONS) ? readdirSync(DEBIAN_VERSIONS).sort().reverse() : [];
+  return version === undefined ? "" : join(DEBIAN_VERSIONS, version, "bin");
+}
+
 /** Returns the reason instead if Postgres is missing. */
 export function findPostgres(): System | string {
-  const [version] = existsSync(DEBIAN_VERSIONS) ? readdirSync(DEBIAN_VERSIONS).sort().reverse() : [];
-  const programs = version === undefined ? "" : join(DEBIAN_VERSIONS, version, "bin");
+  const programs = findPostgresPrograms();
   if (["postgres", "pgbench"].some((name) => spawnSync(join(programs, name), ["--version"]).status !== 0))
     return "postgres or pgbench does not start: install Debian's postgresql";
   const load = fileURLToPath(new URL("postgres-load.mjs", import.meta.url));
@@ -72,7 +77,7 @@ async function startServers(programs: string, folder: string, load: Load): Promi
 }
 
 /** Postgres refuses to run as root, so root gives `folder` to the user postgres. */
-function chooseOwner(folder: string): { uid?: number; gid?: number } {
+export function chooseOwner(folder: string): { uid?: number; gid?: number } {
   if (process.getuid!() !== 0) return {};
   const idOf = (flag: string): number => Number(execFileSync("id", [flag, "postgres"]));
   const [uid, gid] = [idOf("-u"), idOf("-g")];

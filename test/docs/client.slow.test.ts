@@ -12,8 +12,15 @@ const PAGES = {
     ...["[ 'config/color: blue' ]", "blue"],
   ],
   "guide/locks.md": [
-    ...["written: true", "held null", "a writer gets: null", "two more of three: null"],
-    ...["the write with token 8 runs", "FENCED"],
+    ...[
+      "written: true",
+      "held null",
+      "lock-held-by-self",
+      "skipped: null",
+      "a writer gets: null",
+      "two more of three: null",
+    ],
+    ...["the read with token 8 runs", "FENCED"],
   ],
 };
 
@@ -26,7 +33,9 @@ after(() => cluster.stop());
 for (const [page, lines] of Object.entries(PAGES)) {
   test(`the examples of docs/${page} run as one program, and print what they say`, async () => {
     await using folder = exampleFolder();
-    const { code, stdout, stderr } = await runExample(folder.path, examplesOf(page).join("\n"), cluster.endpoints);
+    // fencing.slow.test.ts runs the example that needs PostgreSQL.
+    const examples = examplesOf(page).filter((example) => !example.includes("db.query"));
+    const { code, stdout, stderr } = await runExample(folder.path, examples.join("\n"), cluster.endpoints);
     assert.equal(code, 0, stderr);
     assert.deepEqual(stdout.trimEnd().split("\n"), lines);
   });
