@@ -54,8 +54,9 @@ for (const { what, held, names = "a", options, holder } of [
     scene.log.advanceTo(scene.log.logTimeMs + 7_000);
     const { reason, detail, message } = await scene.timeOut(names, options);
     assert.equal(reason, holder === "self" ? "lock-held-by-self" : "lock-busy");
-    assert.deepEqual([detail.holder, detail.heldForMs, detail.busyLock], [holder, 7_000, held[holder][0]]);
-    assert.match(message, new RegExp(`"${holder}" acquired . 7.0 s ago`, "u"));
+    // The 2 s of the wait count, although the log was idle.
+    assert.deepEqual([detail.holder, detail.heldForMs, detail.busyLock], [holder, 9_000, held[holder][0]]);
+    assert.match(message, new RegExp(`"${holder}" acquired . 9.0 s ago`, "u"));
   });
 
 test("a lock without a holder is busy behind an earlier waiter, and during its delay", async () => {

@@ -36,6 +36,7 @@ interface CreatedClaim {
   readonly status: ClaimStatus;
   /** The time at which the client sent the request that returned `status`. */
   readonly sentAt: LeaseTime;
+  readonly logTimeMs: number;
 }
 
 /**
@@ -54,7 +55,7 @@ export async function acquireClaim(acquisition: Acquisition): Promise<HeldLock |
     const { confirmer, status, sentAt } = created;
     if (status.state === "held" && confirmer.lease.remainingMs() > 0 && isRecent(acquisition, confirmer, sentAt))
       return holdClaim(acquisition, confirmer, { token: status.token, sentAt });
-    if (status.state !== "held") diagnosis.noteBusy(confirmer.lease.id);
+    if (status.state !== "held") diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
     return await waitUntilHeld(acquisition, created, cancellation.signal);
   } catch (error) {
     throw await cancellation.errorToThrow(error, diagnosis);
@@ -83,15 +84,16 @@ async function createClaim(
     for (let tries = 0; tries < ACQUIRE_TRIES_MAX; tries++) {
       const lease = await caller.session({ timeoutMs: 0, signal });
       const sentAt = lease.clock.read();
-      const result = await sendAcquire(acquisition, lease, signal);
+      const { result, logTimeMs } = await sendAcquire(acquisition, lease, signal);
       if (result.kind === "busy") {
-        if (acquisition.ifBusy === "throw") diagnosis.noteBusy(lease.id);
+        if (acquisition.ifBusy === "throw") diagnosis.noteBusy(lease.id, logTimeMs);
         return null;
       }
       if (result.kind === "refused") throw refusedError(result.reason, joinNames(acquisition));
       if (result.kind !== "claim") throw unexpectedAnswerError("acquire", result.kind);
       wasCreated = true;
-      if (result.session === lease.id) return { confirmer: getConfirmer(lease), status: result.status, sentAt };
+      if (result.session === lease.id)
+        return { confirmer: getConfirmer(lease), status: result.status, sentAt, logTimeMs };
     }
     throw sessionEndedError(joinNames(acquisition));
   } catch (error) {
@@ -105,7 +107,7 @@ async function sendAcquire(
   { caller, claim, wants, ifBusy, delayMs, value }: Acquisition,
   { ttlMs: sessionTtlMs }: SessionLease,
   signal: AbortSignal,
-): Promise<LockResult> {
+): Promise<{ readonly result: LockResult; readonly logTimeMs: number }> {
   if (sessionTtlMs > SESSION_TTL_MS_MAX) {
     const message = `a lock needs a session that lives at most ${SESSION_TTL_MS_MAX} ms, but this one lives ${sessionTtlMs} ms. Connect with a lower sessionTtlMs (--ttl)`;
     throw new QuorateError("BAD_OPTION", "not-applied", message);
@@ -113,7 +115,7 @@ async function sendAcquire(
   const wait = ifBusy === "wait";
   const command = commandCodec.encode({ kind: "acquire", claim, wants, wait, delayMs, sessionTtlMs, value });
   const reply = await caller.call(LOCK_MACHINE, command, { timeoutMs: 0, signal });
-  return resultCodec.decode(reply.bytes);
+  return { result: resultCodec.decode(reply.bytes), logTimeMs: reply.logTimeMs };
 }
 
 /**

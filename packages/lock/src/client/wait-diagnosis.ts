@@ -33,7 +33,7 @@ type Finding = Blocker | "busy" | "unanswered";
 export class WaitDiagnosis {
   readonly #claim: DiagnosedClaim;
   readonly #deadlineMs: number;
-  #busy: { readonly session: number; readonly atMs: number } | null = null;
+  #busy: { readonly session: number; readonly atMs: number; readonly logTimeMs: number } | null = null;
   #reading: Promise<Finding> | null = null;
   /** Cancels the timer, or the read that it has started. */
   #cancel: (() => void) | null = null;
@@ -44,9 +44,9 @@ export class WaitDiagnosis {
   }
 
   /** The log has queued the claim of this session, or has refused one that must not wait. */
-  noteBusy(session: number): void {
+  noteBusy(session: number, logTimeMs: number): void {
     const { clock, timeoutMs } = this.#claim;
-    this.#busy = { session, atMs: clock.nowMs() };
+    this.#busy = { session, atMs: clock.nowMs(), logTimeMs };
     if (this.#deadlineMs === Infinity) return;
     const readAtMs = this.#deadlineMs - Math.min(LEAD_MS, timeoutMs / 2);
     this.#cancel = clock.after(Math.max(0, readAtMs - clock.nowMs()), () => void (this.#reading = this.#read(session)));
@@ -59,11 +59,16 @@ export class WaitDiagnosis {
   /** @param limit - follows the words "not granted". */
   async createError(limit: string, cause?: unknown): Promise<QuorateError> {
     const lock = this.#claim.wants.map((want) => want.lock).join(", ");
-    const { reason, text, detail } = explain(await this.#find());
+    const { reason, text, detail } = explain(await this.#find(), this.#estimateLogTimeMs());
     const message = `Acquiring ${lock}: not granted ${limit}, because ${REASONS[reason].words}. ${text}`;
     const error = new QuorateError("DEADLINE", "not-applied", message, { lock, ...detail }, null, cause);
     // The name of a lock or an owner may contain the words of another reason.
     return Object.assign(error, { reason });
+  }
+
+  /** A read reports the time of the last entry, which is old if the log is idle. */
+  #estimateLogTimeMs(): number {
+    return this.#busy === null ? 0 : this.#busy.logTimeMs + this.#claim.clock.nowMs() - this.#busy.atMs;
   }
 
   async #find(): Promise<Finding> {
@@ -99,7 +104,10 @@ export class WaitDiagnosis {
   }
 }
 
-function explain(finding: Finding): { readonly reason: Reason; readonly text: string; readonly detail?: Detail } {
+function explain(
+  finding: Finding,
+  logTimeMs: number,
+): { readonly reason: Reason; readonly text: string; readonly detail?: Detail } {
   const advice = "Acquire again later, or with more time.";
   if (finding === "unanswered")
     return { reason: "lock-unanswered", text: "The lock may be free. Check the nodes with: quorate status" };
@@ -110,7 +118,7 @@ function explain(finding: Finding): { readonly reason: Reason; readonly text: st
     return { reason: "lock-busy", text: `An earlier request waits for ${busyLock}. ${advice}`, detail: { busyLock } };
 
   const owner = new TextDecoder().decode(holder.value);
-  const heldForMs = Math.max(0, Math.round(listing.logTimeMs - holder.grantedAtMs));
+  const heldForMs = Math.round(Math.max(logTimeMs, listing.logTimeMs) - holder.grantedAtMs);
   const detail = { busyLock, holder: owner, holderSession: holder.session, holderState: holder.state, heldForMs };
   const who = owner === "" ? `Session ${holder.session}` : JSON.stringify(owner);
   const grant = `${who} acquired ${busyLock} ${(heldForMs / 1_000).toFixed(1)} s ago`;
