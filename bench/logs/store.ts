@@ -60,7 +60,12 @@ async function withBystander(q: Quorate, run: () => Promise<Figures>): Promise<o
   const watching = seesLastPut();
   const load = new Load(1, () => keys.put("key", "value"), 100);
   const running = run();
-  const puts = await load.measure(running).finally(() => load.stop());
+  let puts;
+  try {
+    puts = await load.measure(running);
+  } finally {
+    await load.stop();
+  }
   await keys.put("last", "");
   const endedWatches = [await watching, await seesLastPut()].filter((hasSeen) => !hasSeen).length;
   const slowestMs = Math.round(puts.percentileMs(100));

@@ -68,7 +68,7 @@ test(
     ];
     for (const [index, [error, ...statement]] of cases.entries()) {
       const results = store.batch("2@2", [insert(2 * index + 1)], [insert(-1), statement], [insert(2 * index + 2)]);
-      assert.match(results[1].error ?? "", error, `${statement[0]}: ${results[1].error}`);
+      assert.match(results[1].error ?? "", error, `${String(statement[0])}: ${results[1].error}`);
     }
     assert.throws(() => store.query("DELETE FROM t"), /readonly/u);
     assert.throws(() => store.query("BEGIN"), /not authorized/u);

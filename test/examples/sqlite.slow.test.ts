@@ -77,7 +77,9 @@ test("three SQLite replicas stay linearizable through kills, a wiped file and a 
   // Replicas keep up so well that only a frozen one would show a stale read.
   shells[0].freeze();
   for (let count = 0; count < 3; count++) await call(shells[1], 1, "append", "b");
-  await Promise.all([call(shells[0], 0, "get", "b"), shells[0].thaw()]);
+  const read = call(shells[0], 0, "get", "b");
+  shells[0].thaw();
+  await read;
 
   // 128 KiB hold the database, but only a few batches in its WAL.
   await restart(0, 256);

@@ -13,6 +13,7 @@
 import { UNSHRUNK } from "../clients/draws.ts";
 import { AFTERMATH_MS } from "./aim.ts";
 import type { AimedFault, AnyOptions, ApplicationRun } from "./options.ts";
+import { cpuSeconds } from "./platform/real-process.ts";
 import { runApplication, type RunOutcome } from "./run.ts";
 import { COUNTED } from "./story.ts";
 import { LEFT_OUT } from "./user-client.ts";
@@ -174,9 +175,4 @@ function signatureOf({ violation, lastInvariant, story }: RunOutcome): string {
 
 function endOf({ kind, ms }: AimedFault, atMs: number): number {
   return atMs + AFTERMATH_MS + (kind === "wrong-clock" || kind === "time-jump" ? 0 : ms);
-}
-
-function cpuSeconds(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1e6;
 }

@@ -2,6 +2,7 @@ import { argument, QuorateError } from "@quorate/base";
 import type { Repro } from "../report/repro.ts";
 import { loadModule } from "./deploys.ts";
 import { type AnyOptions, APPLICATION_FAULTS, type ApplicationResult, type ApplicationRun } from "./options.ts";
+import { printToStderr } from "./platform/real-process.ts";
 import { describeFailure, summarize, type WholeFailure } from "./report.ts";
 import { runApplication, type RunOutcome } from "./run.ts";
 import { Shrinker } from "./shrink.ts";
@@ -81,10 +82,6 @@ export async function simulateApplication(
   }
   print(summarize(result.runs, counts));
   return { ...result, failure: null };
-}
-
-function printToStderr(text: string): void {
-  console.error(text);
 }
 
 function findRun(replay: ApplicationRun | (Repro & { readonly replay?: ApplicationRun })): ApplicationRun {

@@ -62,7 +62,9 @@ export function createClientTools(
   return {
     ...tools,
     random: (what) => keyedFraction(seed, Purpose.program, number, what),
-    draw: <T>(arbitrary: fc.Arbitrary<T>, what: number = --lastDraw): T =>
-      draws.draw(arbitrary, keyedBits(seed, Purpose.program, number, what, 1) | 0, number, what),
+    draw: <T>(arbitrary: fc.Arbitrary<T>, given?: number): T => {
+      const what = given ?? --lastDraw;
+      return draws.draw(arbitrary, keyedBits(seed, Purpose.program, number, what, 1) | 0, number, what);
+    },
   };
 }

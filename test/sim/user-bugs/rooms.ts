@@ -61,7 +61,7 @@ function boxOffice(hasBug) {
         c.setTimer(null);
       },
     },
-    timer: (c) => void c.delete(),
+    timer: (c) => c.delete(),
   });
   const client = (q, { isLoaded }) => {
     let next = tickets.length;
