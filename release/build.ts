@@ -122,7 +122,8 @@ async function buildForNode(): Promise<void> {
 
 /** The entries for Node share chunks, and those import `node:timers`. */
 async function buildForBrowsers(name: string, source: string): Promise<void> {
-  const { outputFiles } = await build({ ...FOR_BROWSERS, entryPoints: [source] });
+  // Constants become `var` in a bundle, so the bundler of the user could no longer inline them.
+  const { outputFiles } = await build({ ...FOR_BROWSERS, entryPoints: [source], minifySyntax: true });
   write(join(dist, `${name}.mjs`), outputFiles[0]!.text);
 }
 

@@ -1,8 +1,28 @@
-import { type Code, codes, type Outcome, REASONS } from "@quorate/base";
+import { type Code, codes, type Outcome, type Reason, REASONS } from "@quorate/base";
 import type { RefusalCode } from "@quorate/kv";
 
 const REFUSED: readonly Outcome[] = ["not-applied"];
 const IN_DOUBT: readonly Outcome[] = ["not-applied", "unknown"];
+
+const REASON_MEANINGS: { readonly [R in Reason]: string } = {
+  "key-reserved": "A transaction or a move holds the key. The client waits for it by itself.",
+  "backlog-full": "The room's effects have piled up. Its own code has not refused the call.",
+  "deploy-behind": "A call or a room comes from a group that has a newer deploy.",
+  "date-unknown": "The group has no date: the clocks of a majority have never agreed, or an upgrade is not complete.",
+  "no-application": "The nodes take no deploys, so there are no rooms with methods.",
+  "needs-admin": "The request needs a token with the role admin.",
+  "needs-pause": "A group can only be saved while transactions pause. A backup then pauses them by itself.",
+  "code-does-not-load": "A node cannot load the bundle of a deploy.",
+  "older-node": "A node of release 0.1.0 does not know the query.",
+  "not-understood": "The machine cannot decode the request, or not all nodes run a release that can.",
+  "lock-busy": "Another client holds the lock or is ahead in its queue, or a lock delay is running.",
+  "lock-held-by-self": "The client has waited for a lock that it holds. Locks are not re-entrant.",
+  "lock-unanswered": "The cluster is unreachable, has no leader, or is too slow. The lock may be free.",
+  "record-exists": "`insert` has found a record with its key.",
+  "record-missing": "`update` has found no record with its key.",
+  "not-unique": "Another record of the tenant has the same values in a unique index.",
+  "bad-record": "A raw write has left something else than a record in a table, or a migration has failed.",
+};
 
 /** The outcomes with which a call can fail. Null stands for a code that reports the state of a node. */
 export const OUTCOMES: { readonly [C in Code]: readonly Outcome[] | null } = {
@@ -77,7 +97,7 @@ export function errorsPage(): string {
     .filter(({ code }) => OUTCOMES[code] === null)
     .map(({ code, meaning, action }) => `| \`${code}\` | ${meaning} | ${withCode(action)} |`);
   const reasons = Object.entries(REASONS).map(
-    ([reason, { code, meaning }]) => `| \`${reason}\` | \`${code}\` | ${meaning} |`,
+    ([reason, { code }]) => `| \`${reason}\` | \`${code}\` | ${REASON_MEANINGS[reason as Reason]} |`,
   );
   const refusals = Object.entries(REFUSALS).map(([refusal, text]) => `| \`${refusal}\` | ${text} |`);
   return `# Error codes

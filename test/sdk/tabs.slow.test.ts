@@ -77,6 +77,7 @@ describe("in Chromium", { skip, timeout: 120_000 }, () => {
     test(`${entry}: a reloaded page gets its lock, and has saved its work`, () => reload(entry));
   test("a page in the back/forward cache holds nothing, and knows that when it returns", leaveAndReturn);
   test("a frozen tab keeps its lock, and a closed one gives it up", freezeAndClose);
+  test("a page can use mode and ifAvailable", shareLock);
   test("a worker can hold a lock", holdInWorker);
 });
 
@@ -150,4 +151,13 @@ async function holdInWorker(): Promise<void> {
     return new Promise((resolve) => (worker.onmessage = worker.onerror = ({ data, message }) => resolve(data ?? message)));`,
   );
   assert.equal(state, "held");
+}
+
+async function shareLock(): Promise<void> {
+  await using page = await openTab("quorate/lite");
+  await other.lock.acquire("book", { mode: "shared" });
+  const attempt = (mode: string): Promise<unknown> =>
+    run(page, `return q.lock.withLock("book", () => "ran", { mode: "${mode}", ifAvailable: true })`);
+  assert.equal(await attempt("shared"), "ran");
+  assert.equal(await attempt("exclusive"), null);
 }

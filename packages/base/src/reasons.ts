@@ -30,7 +30,6 @@ interface ReasonEntry {
   /** A message with this reason contains them. */
   readonly words: string;
   readonly otherWords?: readonly string[];
-  readonly meaning: string;
 }
 
 /** The first entry that fits applies. */
@@ -38,89 +37,72 @@ export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
   "key-reserved": {
     code: "OVERLOADED",
     words: "a transaction or a move has reserved the key",
-    meaning: "A transaction or a move holds the key. The client waits for it by itself.",
   },
   "backlog-full": {
     code: "REFUSED",
     words: "too many effects wait for delivery. Try again later, or see: quorate effect list",
-    meaning: "The room's effects have piled up. Its own code has not refused the call.",
   },
   "deploy-behind": {
     code: "NOT_ACTIVE",
     words: "this group does not have the deploy of the source yet",
-    meaning: "A call or a room comes from a group that has a newer deploy.",
   },
   "date-unknown": {
     code: "NOT_ACTIVE",
     words: "the date is not known yet",
-    meaning: "The group has no date: the clocks of a majority have never agreed, or an upgrade is not complete.",
   },
   "no-application": {
     code: "UNKNOWN_MACHINE",
     words: '"quorate.app"',
-    meaning: "The nodes take no deploys, so there are no rooms with methods.",
   },
   "needs-admin": {
     code: "DENIED",
     words: "it needs the role admin",
-    meaning: "The request needs a token with the role admin.",
   },
   "needs-pause": {
     code: "BAD_OPTION",
     words: "was part of transactions or moves",
-    meaning: "A group can only be saved while transactions pause. A backup then pauses them by itself.",
   },
   "code-does-not-load": {
     code: "BAD_COMMAND",
     words: "the code does not load",
-    meaning: "A node cannot load the bundle of a deploy.",
   },
   // Later releases go on with a colon, and say what is wrong.
   "older-node": {
     code: "BAD_COMMAND",
     words: "it does not understand the request.",
-    meaning: "A node of release 0.1.0 does not know the query.",
   },
   "not-understood": {
     code: "BAD_COMMAND",
     words: "does not understand the",
     otherWords: ["not an empty text", "not all nodes"],
-    meaning: "The machine cannot decode the request, or not all nodes run a release that can.",
   },
   "lock-busy": {
     code: "DEADLINE",
     words: "the lock is busy",
-    meaning: "Another client holds the lock or is ahead in its queue, or a lock delay is running.",
   },
   "lock-held-by-self": {
     code: "DEADLINE",
     words: "this client holds the lock itself",
-    meaning: "The client has waited for a lock that it holds. Locks are not re-entrant.",
   },
   "lock-unanswered": {
     code: "DEADLINE",
     words: "the cluster did not answer about the lock",
-    meaning: "The cluster is unreachable, has no leader, or is too slow. The lock may be free.",
   },
   "record-exists": {
     code: "REFUSED",
     words: "a record with this key exists already",
-    meaning: "`insert` has found a record with its key.",
   },
   "record-missing": {
     code: "REFUSED",
     words: "there is no record with this key",
-    meaning: "`update` has found no record with its key.",
   },
   "not-unique": {
     code: "REFUSED",
     words: "the value of a unique index is taken",
-    meaning: "Another record of the tenant has the same values in a unique index.",
   },
   "bad-record": {
     code: "REFUSED",
     words: "what is stored cannot be read",
-    meaning: "A raw write has left something else than a record in a table, or a migration has failed.",
   },
 };
 

@@ -1,10 +1,10 @@
 import { forwardAbort, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
 import { type Caller, LocalLease, type SessionLease } from "@quorate/machine";
 
-import { commandCodec, type LockResult, resultCodec } from "../machine/command.ts";
+import { encodeCommand, type LockResult, decodeResult } from "../machine/command.ts";
 import { SESSION_TTL_MS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
-import { answerCodec, eventCodec, queryCodec, watchCodec } from "../machine/query.ts";
+import { decodeAnswer, decodeEvent, encodeQuery, encodeWatch } from "../machine/query.ts";
 import type { ClaimStatus } from "../machine/status.ts";
 import { lostError, refusedError, unexpectedAnswerError } from "./errors.ts";
 import { HeldLock } from "./held-lock.ts";
@@ -113,9 +113,9 @@ async function sendAcquire(
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   }
   const wait = ifBusy === "wait";
-  const command = commandCodec.encode({ kind: "acquire", claim, wants, wait, delayMs, sessionTtlMs, value });
+  const command = encodeCommand({ kind: "acquire", claim, wants, wait, delayMs, sessionTtlMs, value });
   const reply = await caller.call(LOCK_MACHINE, command, { timeoutMs: 0, signal });
-  return { result: resultCodec.decode(reply.bytes), logTimeMs: reply.logTimeMs };
+  return { result: decodeResult(reply.bytes), logTimeMs: reply.logTimeMs };
 }
 
 /**
@@ -204,10 +204,10 @@ function holdClaim(acquisition: Acquisition, confirmer: ClaimConfirmer, { token,
  */
 async function waitForGrant(acquisition: Acquisition, confirmer: ClaimConfirmer, signal: AbortSignal): Promise<Grant> {
   const { caller, claim } = acquisition;
-  const request = watchCodec.encode({ kind: "claim", session: confirmer.lease.id, claim });
+  const request = encodeWatch({ kind: "claim", session: confirmer.lease.id, claim });
   for (;;) {
     for await (const reply of caller.watch(LOCK_MACHINE, () => request, { timeoutMs: 0, signal })) {
-      const event = eventCodec.decode(reply.bytes);
+      const event = decodeEvent(reply.bytes);
       if (event.kind !== "claim") throw unexpectedAnswerError("watch", event.kind);
       if (event.status.state === "delayed") await reportDelay(acquisition, confirmer, signal);
       if (event.status.state === "queued" || event.status.state === "delayed") continue;
@@ -228,9 +228,9 @@ async function reportDelay(
   signal: AbortSignal,
 ): Promise<void> {
   if (onDelayed === undefined) return;
-  const query = queryCodec.encode({ kind: "claim", session: lease.id, claim });
+  const query = encodeQuery({ kind: "claim", session: lease.id, claim });
   const reply = await caller.read(LOCK_MACHINE, query, { timeoutMs: 0, signal });
-  const answer = answerCodec.decode(reply.bytes);
+  const answer = decodeAnswer(reply.bytes);
   if (answer.kind !== "claim") throw unexpectedAnswerError("claim", answer.kind);
   const { state, untilMs } = answer.status;
   if (state === "delayed") onDelayed(Math.max(0, untilMs - reply.logTimeMs));

@@ -1,7 +1,7 @@
 import { type Clock, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
 import type { Caller, CallOptions, SessionLease } from "@quorate/machine";
 
-import { commandCodec, resultCodec } from "../machine/command.ts";
+import { encodeCommand, decodeResult } from "../machine/command.ts";
 import { CONFIRMED_CLAIMS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import type { ClaimStatus } from "../machine/status.ts";
@@ -132,7 +132,7 @@ export class ClaimConfirmer {
   async #tryWithdraw(claim: number): Promise<void> {
     const options = { timeoutMs: 0, signal: this.lease.ended };
     try {
-      await this.caller.call(LOCK_MACHINE, commandCodec.encode({ kind: "cancel", claim }), options);
+      await this.caller.call(LOCK_MACHINE, encodeCommand({ kind: "cancel", claim }), options);
     } catch (error) {
       this.lastError = error;
       if (this.lease.ended.aborted || (error instanceof QuorateError && error.code === "CLOSED")) return;
@@ -178,8 +178,8 @@ export class ClaimConfirmer {
   ): Promise<{ readonly statuses: readonly ClaimStatus[]; readonly sent: LeaseTime }> {
     const { caller, lease } = this;
     const sent = lease.clock.read();
-    const reply = await caller.call(LOCK_MACHINE, commandCodec.encode({ kind: "confirm", claims }), options);
-    const result = resultCodec.decode(reply.bytes);
+    const reply = await caller.call(LOCK_MACHINE, encodeCommand({ kind: "confirm", claims }), options);
+    const result = decodeResult(reply.bytes);
     if (result.kind !== "confirmed" || result.statuses.length !== claims.length) {
       throw unexpectedAnswerError("confirm", result.kind);
     }

@@ -1,10 +1,10 @@
 import { argument, type AsyncClosable } from "@quorate/base";
 import { type Caller, type CallOptions, callOptionsOf, type ReadOptions } from "@quorate/machine";
 
-import { commandCodec, resultCodec } from "../machine/command.ts";
+import { encodeCommand, decodeResult } from "../machine/command.ts";
 import type { Leader } from "../machine/election.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
-import { answerCodec, eventCodec, queryCodec, watchCodec } from "../machine/query.ts";
+import { decodeAnswer, decodeEvent, encodeQuery, encodeWatch } from "../machine/query.ts";
 import { CAMPAIGN_ARGUMENTS } from "./arguments.ts";
 import { lostError, unexpectedAnswerError } from "./errors.ts";
 import type { HeldLock } from "./held-lock.ts";
@@ -82,21 +82,17 @@ class LockElection implements Election {
   }
 
   async leader(options: ReadOptions = {}): Promise<Leader | null> {
-    const reply = await this.#caller.read(
-      LOCK_MACHINE,
-      queryCodec.encode({ kind: "leader", lock: this.#name }),
-      options,
-    );
-    const answer = answerCodec.decode(reply.bytes);
+    const reply = await this.#caller.read(LOCK_MACHINE, encodeQuery({ kind: "leader", lock: this.#name }), options);
+    const answer = decodeAnswer(reply.bytes);
     if (answer.kind !== "leader") throw unexpectedAnswerError("leader", answer.kind);
     return answer.leader;
   }
 
   async *observe(options: CallOptions = {}): AsyncGenerator<Leader | null, void, undefined> {
-    const request = watchCodec.encode({ kind: "leader", lock: this.#name });
+    const request = encodeWatch({ kind: "leader", lock: this.#name });
     let lastFingerprint = "";
     for await (const reply of this.#caller.watch(LOCK_MACHINE, () => request, { timeoutMs: 0, ...options })) {
-      const event = eventCodec.decode(reply.bytes);
+      const event = decodeEvent(reply.bytes);
       if (event.kind !== "leader") throw unexpectedAnswerError("watch", event.kind);
       const { leader } = event;
       // After a reconnect the watch reports the current state again, even if nothing changed.
@@ -108,9 +104,9 @@ class LockElection implements Election {
 
   async #proclaim(held: HeldLock, value: Uint8Array, options: CallOptions): Promise<void> {
     held.assertHeld();
-    const command = commandCodec.encode({ kind: "proclaim", claim: held.claim, token: held.token, value });
+    const command = encodeCommand({ kind: "proclaim", claim: held.claim, token: held.token, value });
     const reply = await this.#caller.call(LOCK_MACHINE, command, options);
-    const result = resultCodec.decode(reply.bytes);
+    const result = decodeResult(reply.bytes);
     if (result.kind !== "proclaimed") throw unexpectedAnswerError("proclaim", result.kind);
     if (!result.proclaimed) throw lostError(this.#name, held.token, "the log says that the term is over");
   }

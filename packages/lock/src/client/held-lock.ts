@@ -1,7 +1,7 @@
 import type { AsyncClosable, LeaseTime } from "@quorate/base";
 import { LocalLease, localLeaseMs } from "@quorate/machine";
 
-import { commandCodec, resultCodec } from "../machine/command.ts";
+import { encodeCommand, decodeResult } from "../machine/command.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import type { ClaimStatus } from "../machine/status.ts";
 import { inDoubtError, lostError, unexpectedAnswerError } from "./errors.ts";
@@ -279,9 +279,9 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     const { claim, token } = this;
     const confirmer = this.#confirmer;
     try {
-      const command = commandCodec.encode({ kind: "release", claim, token });
+      const command = encodeCommand({ kind: "release", claim, token });
       const reply = await confirmer.caller.call(LOCK_MACHINE, command, { signal: confirmer.lease.ended });
-      const result = resultCodec.decode(reply.bytes);
+      const result = decodeResult(reply.bytes);
       if (result.kind !== "released") throw unexpectedAnswerError("release", result.kind);
       this.#lossReason = result.released ? WAS_RELEASED : "the log had ended the claim before its release";
     } catch (error) {

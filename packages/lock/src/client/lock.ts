@@ -17,10 +17,10 @@ import {
 } from "@quorate/machine";
 
 import type { LockMode, Want } from "../machine/claim.ts";
-import { commandCodec, type ForcedClaim, resultCodec } from "../machine/command.ts";
+import { encodeCommand, type ForcedClaim, decodeResult } from "../machine/command.ts";
 import { LISTED_LOCKS_MAX, LOCK_NAME_LENGTH_MAX, PERMITS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
-import { answerCodec, type AuditEntry, type LockAnswer, type LockQuery, queryCodec } from "../machine/query.ts";
+import { decodeAnswer, type AuditEntry, type LockAnswer, type LockQuery, encodeQuery } from "../machine/query.ts";
 import { ClaimConfirmer } from "./claim-confirmer.ts";
 import { acquireClaim, type Acquisition } from "./acquire.ts";
 import { LOCK_ARGUMENTS, LOCK_CLIENT_ARGUMENTS } from "./arguments.ts";
@@ -151,9 +151,9 @@ class CallerLocks implements LockClient {
 
   async forceRelease(name: string, options: ForceOptions): Promise<readonly ForcedClaim[]> {
     const { token = 0, now = false, reason } = options;
-    const command = commandCodec.encode({ kind: "force", lock: checkName(name), token, now, reason });
+    const command = encodeCommand({ kind: "force", lock: checkName(name), token, now, reason });
     const reply = await this.#caller.call(LOCK_MACHINE, command, callOptionsOf(options));
-    const result = resultCodec.decode(reply.bytes);
+    const result = decodeResult(reply.bytes);
     if (result.kind !== "forced") throw unexpectedAnswerError("force", result.kind);
     return result.claims;
   }
@@ -203,8 +203,8 @@ class CallerLocks implements LockClient {
     query: LockQuery,
     options: ReadOptions,
   ): Promise<{ readonly answer: Extract<LockAnswer, { kind: K }>; readonly logTimeMs: number }> {
-    const reply = await this.#caller.read(LOCK_MACHINE, queryCodec.encode(query), readOptionsOf(options));
-    const answer = answerCodec.decode(reply.bytes);
+    const reply = await this.#caller.read(LOCK_MACHINE, encodeQuery(query), readOptionsOf(options));
+    const answer = decodeAnswer(reply.bytes);
     if (answer.kind !== kind) throw unexpectedAnswerError(kind, answer.kind);
     return { answer: answer as Extract<LockAnswer, { kind: K }>, logTimeMs: reply.logTimeMs };
   }

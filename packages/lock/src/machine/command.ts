@@ -215,46 +215,47 @@ export const lockCommandVersions: Versions<LockCommand, "lock"> = /* @__PURE__ *
   proclaim: { since: { lock: 1 } },
 });
 
-/** Encodes and decodes commands. Decoding throws `TypeError` if a limit is exceeded. */
-export const commandCodec: Codec<LockCommand> = {
-  encode(command) {
-    switch (command.kind) {
-      case "acquire": {
-        const { claim, wants, wait, delayMs, sessionTtlMs, value } = command;
-        return commandTuples.encode([1, claim, encodeWants(wants), wait, delayMs, sessionTtlMs, value]);
-      }
-      case "cancel":
-        return commandTuples.encode([2, command.claim]);
-      case "release":
-        return commandTuples.encode([3, command.claim, command.token]);
-      case "confirm":
-        return commandTuples.encode([4, command.claims]);
-      case "force":
-        return commandTuples.encode([5, command.lock, command.token, command.now, command.reason]);
-      case "proclaim":
-        return commandTuples.encode([6, command.claim, command.token, command.value]);
+/** Encodes and decodes commands. Decoding throws `TypeError` if a limit is exceeded. Clients import only their half of each codec. */
+export const commandCodec: Codec<LockCommand> = { encode: encodeCommand, decode: decodeCommand };
+
+export function encodeCommand(command: LockCommand): Uint8Array {
+  switch (command.kind) {
+    case "acquire": {
+      const { claim, wants, wait, delayMs, sessionTtlMs, value } = command;
+      return commandTuples.encode([1, claim, encodeWants(wants), wait, delayMs, sessionTtlMs, value]);
     }
-  },
-  decode(bytes) {
-    const tuple = commandTuples.decode(bytes);
-    switch (tuple[0]) {
-      case 1: {
-        const [, claim, wants, wait, delayMs, sessionTtlMs, value] = tuple;
-        return { kind: "acquire", claim, wants: decodeWants(wants), wait, delayMs, sessionTtlMs, value };
-      }
-      case 2:
-        return { kind: "cancel", claim: tuple[1] };
-      case 3:
-        return { kind: "release", claim: tuple[1], token: tuple[2] };
-      case 4:
-        return { kind: "confirm", claims: tuple[1] };
-      case 5:
-        return { kind: "force", lock: tuple[1], token: tuple[2], now: tuple[3], reason: tuple[4] };
-      case 6:
-        return { kind: "proclaim", claim: tuple[1], token: tuple[2], value: tuple[3] };
+    case "cancel":
+      return commandTuples.encode([2, command.claim]);
+    case "release":
+      return commandTuples.encode([3, command.claim, command.token]);
+    case "confirm":
+      return commandTuples.encode([4, command.claims]);
+    case "force":
+      return commandTuples.encode([5, command.lock, command.token, command.now, command.reason]);
+    case "proclaim":
+      return commandTuples.encode([6, command.claim, command.token, command.value]);
+  }
+}
+
+function decodeCommand(bytes: Uint8Array): LockCommand {
+  const tuple = commandTuples.decode(bytes);
+  switch (tuple[0]) {
+    case 1: {
+      const [, claim, wants, wait, delayMs, sessionTtlMs, value] = tuple;
+      return { kind: "acquire", claim, wants: decodeWants(wants), wait, delayMs, sessionTtlMs, value };
     }
-  },
-};
+    case 2:
+      return { kind: "cancel", claim: tuple[1] };
+    case 3:
+      return { kind: "release", claim: tuple[1], token: tuple[2] };
+    case 4:
+      return { kind: "confirm", claims: tuple[1] };
+    case 5:
+      return { kind: "force", lock: tuple[1], token: tuple[2], now: tuple[3], reason: tuple[4] };
+    case 6:
+      return { kind: "proclaim", claim: tuple[1], token: tuple[2], value: tuple[3] };
+  }
+}
 
 const resultTuples = tupleCodec(
   checkKinds({
@@ -270,52 +271,53 @@ const resultTuples = tupleCodec(
 );
 
 /** Encodes and decodes results. */
-export const resultCodec: Codec<LockResult> = {
-  encode(result) {
-    switch (result.kind) {
-      case "claim":
-        return resultTuples.encode([1, result.session, encodeStatus(result.status)]);
-      case "busy":
-        return resultTuples.encode([2, result.delayedUntilMs]);
-      case "refused":
-        return resultTuples.encode([3, REFUSALS.indexOf(result.reason)]);
-      case "cancelled":
-        return resultTuples.encode([4, STATES_BEFORE_CANCEL.indexOf(result.was)]);
-      case "released":
-        return resultTuples.encode([5, result.released]);
-      case "confirmed":
-        return resultTuples.encode([6, result.session, result.statuses.map(encodeStatus)]);
-      case "forced":
-        return resultTuples.encode([
-          7,
-          result.claims.map(({ session, claim, token, endsAtMs }) => [session, claim, token, endsAtMs] as const),
-        ]);
-      case "proclaimed":
-        return resultTuples.encode([8, result.proclaimed]);
-    }
-  },
-  decode(bytes) {
-    const tuple = resultTuples.decode(bytes);
-    switch (tuple[0]) {
-      case 1:
-        return { kind: "claim", session: tuple[1], status: decodeStatus(tuple[2]) };
-      case 2:
-        return { kind: "busy", delayedUntilMs: tuple[1] };
-      case 3:
-        return { kind: "refused", reason: REFUSALS[tuple[1]]! };
-      case 4:
-        return { kind: "cancelled", was: STATES_BEFORE_CANCEL[tuple[1]]! };
-      case 5:
-        return { kind: "released", released: tuple[1] };
-      case 6:
-        return { kind: "confirmed", session: tuple[1], statuses: tuple[2].map(decodeStatus) };
-      case 7:
-        return {
-          kind: "forced",
-          claims: tuple[1].map(([session, claim, token, endsAtMs]) => ({ session, claim, token, endsAtMs })),
-        };
-      case 8:
-        return { kind: "proclaimed", proclaimed: tuple[1] };
-    }
-  },
-};
+export const resultCodec: Codec<LockResult> = { encode: encodeResult, decode: decodeResult };
+
+function encodeResult(result: LockResult): Uint8Array {
+  switch (result.kind) {
+    case "claim":
+      return resultTuples.encode([1, result.session, encodeStatus(result.status)]);
+    case "busy":
+      return resultTuples.encode([2, result.delayedUntilMs]);
+    case "refused":
+      return resultTuples.encode([3, REFUSALS.indexOf(result.reason)]);
+    case "cancelled":
+      return resultTuples.encode([4, STATES_BEFORE_CANCEL.indexOf(result.was)]);
+    case "released":
+      return resultTuples.encode([5, result.released]);
+    case "confirmed":
+      return resultTuples.encode([6, result.session, result.statuses.map(encodeStatus)]);
+    case "forced":
+      return resultTuples.encode([
+        7,
+        result.claims.map(({ session, claim, token, endsAtMs }) => [session, claim, token, endsAtMs] as const),
+      ]);
+    case "proclaimed":
+      return resultTuples.encode([8, result.proclaimed]);
+  }
+}
+
+export function decodeResult(bytes: Uint8Array): LockResult {
+  const tuple = resultTuples.decode(bytes);
+  switch (tuple[0]) {
+    case 1:
+      return { kind: "claim", session: tuple[1], status: decodeStatus(tuple[2]) };
+    case 2:
+      return { kind: "busy", delayedUntilMs: tuple[1] };
+    case 3:
+      return { kind: "refused", reason: REFUSALS[tuple[1]]! };
+    case 4:
+      return { kind: "cancelled", was: STATES_BEFORE_CANCEL[tuple[1]]! };
+    case 5:
+      return { kind: "released", released: tuple[1] };
+    case 6:
+      return { kind: "confirmed", session: tuple[1], statuses: tuple[2].map(decodeStatus) };
+    case 7:
+      return {
+        kind: "forced",
+        claims: tuple[1].map(([session, claim, token, endsAtMs]) => ({ session, claim, token, endsAtMs })),
+      };
+    case 8:
+      return { kind: "proclaimed", proclaimed: tuple[1] };
+  }
+}

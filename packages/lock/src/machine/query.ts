@@ -136,42 +136,43 @@ const queryTuples = tupleCodec(
   }),
 );
 
-/** Encodes and decodes queries. */
-export const queryCodec: Codec<LockQuery> = {
-  encode(query) {
-    switch (query.kind) {
-      case "describe":
-        return queryTuples.encode([1, query.lock]);
-      case "list":
-        return queryTuples.encode([2, query.prefix, query.after, query.limit]);
-      case "validate":
-        return queryTuples.encode([3, query.lock, query.token]);
-      case "claim":
-        return queryTuples.encode([4, query.session, query.claim]);
-      case "leader":
-        return queryTuples.encode([5, query.lock]);
-      case "audit":
-        return queryTuples.encode([6]);
-    }
-  },
-  decode(bytes) {
-    const tuple = queryTuples.decode(bytes);
-    switch (tuple[0]) {
-      case 1:
-        return { kind: "describe", lock: tuple[1] };
-      case 2:
-        return { kind: "list", prefix: tuple[1], after: tuple[2], limit: tuple[3] };
-      case 3:
-        return { kind: "validate", lock: tuple[1], token: tuple[2] };
-      case 4:
-        return { kind: "claim", session: tuple[1], claim: tuple[2] };
-      case 5:
-        return { kind: "leader", lock: tuple[1] };
-      case 6:
-        return { kind: "audit" };
-    }
-  },
-};
+/** Encodes and decodes queries. Clients import only their half of each codec. */
+export const queryCodec: Codec<LockQuery> = { encode: encodeQuery, decode: decodeQuery };
+
+export function encodeQuery(query: LockQuery): Uint8Array {
+  switch (query.kind) {
+    case "describe":
+      return queryTuples.encode([1, query.lock]);
+    case "list":
+      return queryTuples.encode([2, query.prefix, query.after, query.limit]);
+    case "validate":
+      return queryTuples.encode([3, query.lock, query.token]);
+    case "claim":
+      return queryTuples.encode([4, query.session, query.claim]);
+    case "leader":
+      return queryTuples.encode([5, query.lock]);
+    case "audit":
+      return queryTuples.encode([6]);
+  }
+}
+
+function decodeQuery(bytes: Uint8Array): LockQuery {
+  const tuple = queryTuples.decode(bytes);
+  switch (tuple[0]) {
+    case 1:
+      return { kind: "describe", lock: tuple[1] };
+    case 2:
+      return { kind: "list", prefix: tuple[1], after: tuple[2], limit: tuple[3] };
+    case 3:
+      return { kind: "validate", lock: tuple[1], token: tuple[2] };
+    case 4:
+      return { kind: "claim", session: tuple[1], claim: tuple[2] };
+    case 5:
+      return { kind: "leader", lock: tuple[1] };
+    case 6:
+      return { kind: "audit" };
+  }
+}
 
 type DescribedTuple = readonly [
   number,
@@ -309,41 +310,42 @@ const answerTuples = tupleCodec(
 );
 
 /** Encodes and decodes answers. */
-export const answerCodec: Codec<LockAnswer> = {
-  encode(answer) {
-    switch (answer.kind) {
-      case "describe":
-        return answerTuples.encode([1, encodeLock(answer.lock)]);
-      case "list":
-        return answerTuples.encode([2, answer.locks.map(encodeLock), answer.more]);
-      case "validate":
-        return answerTuples.encode([3, answer.held]);
-      case "claim":
-        return answerTuples.encode([4, encodeStatus(answer.status)]);
-      case "leader":
-        return answerTuples.encode([5, encodeLeader(answer.leader)]);
-      case "audit":
-        return answerTuples.encode([6, answer.entries.map(encodeAudit)]);
-    }
-  },
-  decode(bytes) {
-    const tuple = answerTuples.decode(bytes);
-    switch (tuple[0]) {
-      case 1:
-        return { kind: "describe", lock: decodeLock(tuple[1]) };
-      case 2:
-        return { kind: "list", locks: tuple[1].map(decodeLock), more: tuple[2] };
-      case 3:
-        return { kind: "validate", held: tuple[1] };
-      case 4:
-        return { kind: "claim", status: decodeStatus(tuple[1]) };
-      case 5:
-        return { kind: "leader", leader: decodeLeader(tuple[1]) };
-      case 6:
-        return { kind: "audit", entries: tuple[1].map(decodeAudit) };
-    }
-  },
-};
+export const answerCodec: Codec<LockAnswer> = { encode: encodeAnswer, decode: decodeAnswer };
+
+function encodeAnswer(answer: LockAnswer): Uint8Array {
+  switch (answer.kind) {
+    case "describe":
+      return answerTuples.encode([1, encodeLock(answer.lock)]);
+    case "list":
+      return answerTuples.encode([2, answer.locks.map(encodeLock), answer.more]);
+    case "validate":
+      return answerTuples.encode([3, answer.held]);
+    case "claim":
+      return answerTuples.encode([4, encodeStatus(answer.status)]);
+    case "leader":
+      return answerTuples.encode([5, encodeLeader(answer.leader)]);
+    case "audit":
+      return answerTuples.encode([6, answer.entries.map(encodeAudit)]);
+  }
+}
+
+export function decodeAnswer(bytes: Uint8Array): LockAnswer {
+  const tuple = answerTuples.decode(bytes);
+  switch (tuple[0]) {
+    case 1:
+      return { kind: "describe", lock: decodeLock(tuple[1]) };
+    case 2:
+      return { kind: "list", locks: tuple[1].map(decodeLock), more: tuple[2] };
+    case 3:
+      return { kind: "validate", held: tuple[1] };
+    case 4:
+      return { kind: "claim", status: decodeStatus(tuple[1]) };
+    case 5:
+      return { kind: "leader", leader: decodeLeader(tuple[1]) };
+    case 6:
+      return { kind: "audit", entries: tuple[1].map(decodeAudit) };
+  }
+}
 
 const watchTuples = tupleCodec(
   checkKinds({
@@ -353,29 +355,35 @@ const watchTuples = tupleCodec(
 );
 
 /** Encodes and decodes watch requests. */
-export const watchCodec: Codec<LockWatch> = {
-  encode: (watch) =>
-    watch.kind === "claim" ? watchTuples.encode([1, watch.session, watch.claim]) : watchTuples.encode([2, watch.lock]),
-  decode(bytes) {
-    const tuple = watchTuples.decode(bytes);
-    return tuple[0] === 1 ? { kind: "claim", session: tuple[1], claim: tuple[2] } : { kind: "leader", lock: tuple[1] };
-  },
-};
+export const watchCodec: Codec<LockWatch> = { encode: encodeWatch, decode: decodeWatch };
+
+export function encodeWatch(watch: LockWatch): Uint8Array {
+  return watch.kind === "claim"
+    ? watchTuples.encode([1, watch.session, watch.claim])
+    : watchTuples.encode([2, watch.lock]);
+}
+
+function decodeWatch(bytes: Uint8Array): LockWatch {
+  const tuple = watchTuples.decode(bytes);
+  return tuple[0] === 1 ? { kind: "claim", session: tuple[1], claim: tuple[2] } : { kind: "leader", lock: tuple[1] };
+}
 
 const eventTuples = tupleCodec(
   checkKinds({ 1: checkTuple(checkOneOf(1), checkStatus), 2: checkTuple(checkOneOf(2), checkLeader) }),
 );
 
 /** Encodes and decodes events. */
-export const eventCodec: Codec<LockEvent> = {
-  encode: (event) =>
-    event.kind === "claim"
-      ? eventTuples.encode([1, encodeStatus(event.status)])
-      : eventTuples.encode([2, encodeLeader(event.leader)]),
-  decode(bytes) {
-    const tuple = eventTuples.decode(bytes);
-    return tuple[0] === 1
-      ? { kind: "claim", status: decodeStatus(tuple[1]) }
-      : { kind: "leader", leader: decodeLeader(tuple[1]) };
-  },
-};
+export const eventCodec: Codec<LockEvent> = { encode: encodeEvent, decode: decodeEvent };
+
+function encodeEvent(event: LockEvent): Uint8Array {
+  return event.kind === "claim"
+    ? eventTuples.encode([1, encodeStatus(event.status)])
+    : eventTuples.encode([2, encodeLeader(event.leader)]);
+}
+
+export function decodeEvent(bytes: Uint8Array): LockEvent {
+  const tuple = eventTuples.decode(bytes);
+  return tuple[0] === 1
+    ? { kind: "claim", status: decodeStatus(tuple[1]) }
+    : { kind: "leader", leader: decodeLeader(tuple[1]) };
+}
