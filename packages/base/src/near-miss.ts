@@ -36,6 +36,9 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
   when: "if compare conditions",
 };
 
+/** Options that joined a released function. Programs may already pass similar fields, such as `node`, so those only warn. */
+const ADDED_LATER = ["mode", "ifAvailable", "print", "conditions"];
+
 const REMEMBERED_MAX = 256;
 
 /**
@@ -49,7 +52,7 @@ export function nearMissesOf(known: readonly string[]): FindMeantName {
   let remembered: Map<string, readonly string[]> | undefined;
   return (name, isGiven) => {
     if (remembered === undefined || remembered.size >= REMEMBERED_MAX) remembered = new Map();
-    const meant = remembered.get(name) ?? known.filter((each) => isNearMiss(name, each));
+    const meant = remembered.get(name) ?? known.filter((each) => !ADDED_LATER.includes(each) && isNearMiss(name, each));
     remembered.set(name, meant);
     return meant.some(isGiven) ? undefined : meant[0];
   };

@@ -102,3 +102,7 @@ test("with ifAvailable, no call waits, and no code runs without the lock", async
   assert.equal((await self.describe("a")).waiterCount, 0);
   assert.equal(await self.withLock("a", (held) => held.state, { ...options, ...SHARED }), "held");
 });
+
+test("a stray field that resembles an option of the Web Locks API is not refused", async () => {
+  assert.equal((await setUp().self.acquire("a", { node: 1, code: "x" })).state, "held");
+});

@@ -1,0 +1,2 @@
+/** @module quorate/lite */
+export { connect, type QuorateLite } from "../../dist/lite.js";
