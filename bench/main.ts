@@ -23,6 +23,7 @@
 // npm run bench -- scale [--nodes N,...] [--cpu-percent N] [--groups PER_NODE] [--callers PER_NODE] [--warm-up N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- scale-work [--nodes N,...] [--groups PER_NODE] [--rate CALLS_PER_NODE] [--rest N] [--seconds N] [--json]
 // npm run bench -- scale-repair [--nodes N,...] [--groups PER_NODE] [--json]
+// npm run bench -- watchers [--callers N] [--connections N,...] [--rounds N] [--against CHECKOUT] [--folder PATH] [--json]
 // npm run bench -- page [--seconds N] [--folder PATH] [--json]
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -55,6 +56,7 @@ import { measureRepairTime } from "./simulated/repair-time.ts";
 import { measureSites } from "./sites/acceptance.ts";
 import { measurePauses } from "./sites/nines.ts";
 import { measureScale } from "./sites/scale.ts";
+import { measureWatchers } from "./watchers.ts";
 import { windowLines } from "./window.ts";
 
 const { values, positionals } = parseArgs({
@@ -219,6 +221,14 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       loadSeconds: numberOr("seconds", 0.5),
     }),
   "scale-repair": () => measureRepairTime({ sizes: sizesOr("6,12,24"), groupsPerNode: numberOr("groups", 4) }),
+  watchers: () =>
+    measureWatchers({
+      folder,
+      checkouts: values.against === undefined ? [THIS_CHECKOUT] : [THIS_CHECKOUT, resolve(values.against)],
+      watchers: numberOr("callers", 500),
+      connections: (values.connections ?? "1,50,500").split(",").map(Number),
+      changes: numberOr("rounds", 20),
+    }),
   page: () => pageCost(folder, seconds),
 };
 

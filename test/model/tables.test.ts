@@ -184,25 +184,32 @@ class TablesModel {
     return caller.shield(() => this.#during(work));
   }
 
-  /** After each write, the watch must come to show what a read shows. */
+  /** An equal watch joins before each write. After it, all must come to show what a read shows. */
   watchDuringWrites(caller: Caller, selection, paging, writes): Promise<void> {
     return this.#during(async ({ marks }) => {
       marks.add("indexes");
       const handle = this.#handleOf(caller, NAMED_SINCE, MAIN_PLACE);
       const query = handle[selection[0]](...selection.slice(1));
       const stop = new AbortController();
-      let shown;
+      const shown = [];
       const follow = async () => {
-        for await (const page of query.watch({ ...paging, signal: stop.signal })) shown = page;
+        const own = shown.push(undefined) - 1;
+        for await (const page of query.watch({ ...paging, signal: stop.signal })) {
+          shown[own] = structuredClone(page);
+          for (const record of page.records.splice(0)) record.color = "spoilt";
+        }
       };
       // Low limits and the end of a range cut a page short.
       const isCurrent = async () => {
         const all = await perform(handle, ["pages", selection, paging, paging.limit ?? Infinity]);
-        return isDeepStrictEqual(shown?.records, shown?.next ? all.slice(0, shown.records.length) : all);
+        return shown.every((page) =>
+          isDeepStrictEqual(page?.records, page?.next ? all.slice(0, page.records.length) : all),
+        );
       };
-      const following = follow();
-      this.#run.spawn(following);
+      const following = [];
       for (const write of writes) {
+        following.push(follow());
+        this.#run.spawn(following.at(-1));
         await this.call(this.#run.rival, 0, MAIN_PLACE, write);
         const endMs = this.#run.world.nowMs + WATCH_LIMIT_MS;
         for (let pauseMs = 10; !(await isCurrent()); pauseMs *= 2) {
@@ -211,7 +218,7 @@ class TablesModel {
         }
       }
       stop.abort();
-      await following;
+      await Promise.all(following);
     });
   }
 
@@ -358,6 +365,7 @@ class TablesModel {
     await this.tenants(caller, "items");
     await this.#findWhileRecordsLeave(caller);
     await this.#meetKnownRecords(caller);
+    await this.#readWhileRecordMoves(caller);
     await this.#assertNothingLeft(caller);
     this.#history.check();
   }
@@ -368,6 +376,29 @@ class TablesModel {
     const parts = putsOf("red").map((put) => [MAIN_PLACE, put, 0]);
     await this.transact(caller, 0, parts, {});
     await this.readDuringWrites(caller, 0, ["find", ["color", "red"], {}, Infinity], putsOf("re"));
+  }
+
+  /** A record that matches all the time is found once, although its sort field changes before each request. */
+  async #readWhileRecordMoves(caller: Caller): Promise<void> {
+    for (const place of [WHOLE_PLACE, MAIN_PLACE]) {
+      const move = (ms: number) => this.call(this.#run.rival, 0, place, ["put", { id: 0, size: 9, due: new Date(ms) }]);
+      const query = this.#handleOf(caller, NAMED_SINCE, place).query("bySize", { size: 9 });
+      const find = async () =>
+        assert.deepEqual(
+          (await query.page()).records.map(({ id }) => id),
+          [0],
+        );
+      await move(0);
+      await interleave(
+        this.#run,
+        caller,
+        find,
+        [1, 2, 3].map((ms) => () => move(ms)),
+      );
+      const lookup = ["first", "bySize", { size: 9 }];
+      await this.readSeveral(caller, NAMED_SINCE, place, lookup, 0);
+      await this.transact(caller, NAMED_SINCE, [[place, lookup, 0]], {});
+    }
   }
 
   /** Drawn bounds are seldom the value of a record, and drawn updates seldom leave a watched record in its place. */

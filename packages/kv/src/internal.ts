@@ -33,6 +33,12 @@ export { refusalError } from "./keyspace/client/scope.ts";
 export { NAMES_TOPIC, namesCodecs, type NamesPage, type NamesRequest } from "./keyspace/names.ts";
 export * from "./keyspace/tables/layout.ts";
 export type { RecordCommand } from "./keyspace/tables/record-command.ts";
+export {
+  findServingIndex,
+  type SelectAnswer,
+  SELECTED_MAX,
+  type SelectedRecord,
+} from "./keyspace/tables/select-query.ts";
 export { RecordSender } from "./keyspace/tables/record-sender.ts";
 export { describeDuplicate, namePlace, showKey } from "./keyspace/tables/words.ts";
 export {

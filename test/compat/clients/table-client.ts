@@ -30,6 +30,7 @@ export class TableClient {
 
   /** Returns the operations that stand for a drawn one. The last release left gaps in the numbers of a transaction. */
   adapt(operation, isInTransaction: boolean) {
+    if (operation[0] === "first") return [];
     return isInTransaction && operation[0] === "nextNumber" ? [] : [operation];
   }
 
@@ -112,7 +113,7 @@ export class BasicTableClient extends TableClient {
         ["get", String(first)],
         ["delete", String(first)],
       ];
-    if (["pages", "iterate", "countAll"].includes(method))
+    if (["first", "pages", "iterate", "countAll"].includes(method))
       return [
         ["count", ["size", "0"]],
         ["list", {}, Infinity],

@@ -83,7 +83,10 @@ const wanted = fc.constantFrom(1, 3, Infinity, Infinity);
 const [put, update, remove] = [call("put", row), call("update", anyId, some(fields)), call("delete", anyId)];
 const write = fc.oneof(put, put, put, update, update, call("insert", row), remove);
 const single = fc.oneof(call("get", anyId), call("nextNumber"));
+/** What the body of a request may have in place of a value. */
+const operator = fc.constantFrom({}, { gt: "" }, { lte: "z" }, null, undefined, ["red"]);
 const several = fc.oneof(
+  call("first", fc.constant("byColor"), all({ color: fc.oneof(color, color, operator) })),
   call("getMany", fc.array(anyId, { maxLength: 3 })),
   call("list", paging, wanted),
   call("find", byField, paging, wanted),

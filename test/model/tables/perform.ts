@@ -28,6 +28,7 @@ export async function perform(handle, [name, ...drawn], pause = async () => {}) 
   };
   const special = {
     putBad: (record) => handle.put(record),
+    first: async (index, values) => [await handle.first(index, values)].filter((record) => record !== null),
     count: (query) => handle.count(...query),
     list: (...rest) => readPages((options) => handle.list(options), ...rest),
     find: (query, ...rest) => readPages((options) => handle.find(...query, options), ...rest),

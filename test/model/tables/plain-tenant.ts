@@ -165,6 +165,10 @@ const OPERATIONS = {
     const fields = { byColor: ["color"], bySize: SIZE_INDEXES[draft.release], bySlug: ["slug"] }[index];
     return select(draft, fields, where, paging, wanted);
   },
+  first(draft, index, values) {
+    if (Object.values(values).some((value) => rankOf(value) < 0)) return "BAD_OPTION";
+    return OPERATIONS.pages(draft, ["query", index, values], {}, 1);
+  },
   iterate: (draft, selection) => OPERATIONS.pages(draft, selection, {}, Infinity),
   countAll: (draft, selection) => lengthOf(OPERATIONS.iterate(draft, selection)),
 };

@@ -21,6 +21,19 @@ const page = (from: string, end: string) =>
     machine,
     query: keyspaceCodecs.query.encode({ kind: "page", from, end, limit: 0, flags: 0 }),
   } as never);
+const select = (prefix: string) => {
+  const index = { fields: ["to"], indexKind: "named", firstValue: "a" } as const;
+  const query = keyspaceCodecs.query.encode({
+    kind: "select",
+    prefix,
+    ...index,
+    from: "",
+    end: "~",
+    limit: 1,
+    flags: 0,
+  });
+  return framePermissions({ kind: "read", machine, query } as never);
+};
 const watch = (from: string) =>
   framePermissions({
     kind: "watch",
@@ -66,4 +79,10 @@ test("rights in kv and for machines give none in keyspaces", () => {
   const old = { ...none, write: [""], machines: [KEYSPACE_MACHINE] };
   for (const needed of [call(put(`${ann}x`, "")), watch(ann), locatePermissions(ann)])
     assert.equal(may(old, needed), false);
+});
+
+test("a page of an index needs the right to read its whole tenant", () => {
+  assert.equal(may(app, select(ann)), true);
+  assert.equal(may(app, select(ben)), false);
+  assert.equal(may({ ...none, readKeyspace: ["mail/ann/index"] }, select(ann)), false);
 });

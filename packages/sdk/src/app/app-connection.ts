@@ -13,7 +13,7 @@ import { runOnce } from "./once.ts";
 import { deferredQueue, queueClient } from "./queues.ts";
 import { explainRoomError } from "./room-errors.ts";
 import { type AllRooms, connectRooms, deferredRoom, roomsClient } from "./rooms.ts";
-import { deferredTable, tableClient } from "./tables/clients.ts";
+import { deferredTable, tableClient, warnOfOptions } from "./tables/clients.ts";
 import { type Numberings, withNumbering } from "./tables/numbers.ts";
 import type { AnyTable } from "./tables/tenant.ts";
 import { withPreparation } from "./tables/tenant-upkeep.ts";
@@ -47,8 +47,14 @@ export function appMethods(
     table(table) {
       const tenants = tenantsOf(table);
       return {
-        at: (name) =>
-          deferredTable({ table, keyspace: tenants.at(name), sender, transact, options }, run, numberings) as never,
+        at(name, surplus?: unknown) {
+          warnOfOptions("at", surplus);
+          return deferredTable(
+            { table, keyspace: tenants.at(name), sender, transact, options },
+            run,
+            numberings,
+          ) as never;
+        },
       };
     },
     queue: (queue) =>

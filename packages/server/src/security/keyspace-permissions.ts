@@ -7,6 +7,7 @@ import {
   namesCodecs,
   parseRoutingKey,
   prefixSpan,
+  RECORDS,
   spanOfAppend,
   TABLE_KEYSPACES,
   tenantSpanOf,
@@ -26,6 +27,8 @@ export function keyspaceCommandPermissions(command: KeyspaceShape["command"]): r
 
 export function keyspaceQueryPermissions(query: KeyspaceShape["query"]): readonly Permission[] {
   if (query.kind === "tenants") return ADMIN;
+  if (query.kind === "select")
+    return keyspaceSpanPermissions("read", prefixSpan(query.prefix + (query.fields.length === 0 ? RECORDS : "")));
   if (query.kind !== "page") return inKeyspaces(kvQueryPermissions(query));
   const toRead = keyspaceSpanPermissions("read", query);
   if ((query.flags & FLAG_COUNT_ONLY) === 0) return toRead;

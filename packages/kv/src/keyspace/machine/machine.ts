@@ -34,6 +34,7 @@ import type { EntryCounts } from "../logs/entry-counts.ts";
 import { type AppendEntries, planAppend, type Unwatched } from "../logs/log-commands.ts";
 import { KEYSPACE_MACHINE, tenantSpanOf } from "../routing.ts";
 import { TableKeeper } from "../tables/table-keeper.ts";
+import { TableReader } from "../tables/table-reader.ts";
 import {
   asKvCommand,
   keyspaceCodecs,
@@ -111,6 +112,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   readonly #watches: Watches;
   readonly #kv: KvMachine;
   readonly #tables: TableKeeper;
+  readonly #tableReader: TableReader;
   readonly #entryCounts: EntryCounts | undefined;
   readonly #watchers = new Set<KeyspaceWatcher>();
 
@@ -124,6 +126,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     this.#watches = new Watches(history, limits.progressIntervalRevisions);
     this.#kv = new KvMachine(store, history, limits, context, this.#step, this.#watches);
     const tables = (this.#tables = new TableKeeper(this.#step));
+    this.#tableReader = new TableReader(store, limits, context);
     this.rows = describeRows({
       store,
       history,
@@ -222,6 +225,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   }
 
   query(query: KeyspaceShape["query"]): KeyspaceShape["answer"] {
+    if (query.kind === "select") return this.#tableReader.select(query);
     if (query.kind === "tenants") return this.#findTenants(query.from);
     return query.kind === "page" ? this.#readPage(query) : this.#kv.query(query);
   }

@@ -1,9 +1,12 @@
 /** The messages of the keyspace machine: those of the key-value store with routing keys, pages, tenants and moves. */
 import {
+  checkBoolean,
   checkBytes,
   checkInt,
   checkList,
+  checkNullable,
   checkText,
+  checkTuple,
   type Codec,
   commandUnion,
   type Conversion,
@@ -34,7 +37,9 @@ import {
   readOfAppend,
   type Unwatched,
 } from "../logs/log-commands.ts";
+import { parseRoutingKey } from "../routing.ts";
 import { type RecordCommand, toOperation } from "../tables/record-command.ts";
+import { type SelectAnswer, SELECTED_MAX, type SelectQuery } from "../tables/select-query.ts";
 
 /** Reads the keys from `from` up to `end`, as far as the group serves them. So a scan goes on while keys move. */
 export interface PageQuery {
@@ -86,8 +91,8 @@ type OwnCommand = RecordCommand | AppendEntries | Unwatched;
 export interface KeyspaceShape {
   command: Command | OwnCommand;
   result: Result;
-  query: Exclude<Query, { readonly kind: "status" }> | PageQuery | TenantsQuery;
-  answer: Answer | PageAnswer | TenantsAnswer;
+  query: Exclude<Query, { readonly kind: "status" }> | PageQuery | TenantsQuery | SelectQuery;
+  answer: Answer | PageAnswer | TenantsAnswer | SelectAnswer;
   watch: WatchRequest;
   event: Event | MovedEvent;
 }
@@ -154,13 +159,37 @@ export const keyspaceCommands: VersionedField<OwnCommand, "log"> = commandUnion<
     },
   },
 });
-const ownQueries = unionField<PageQuery | TenantsQuery>({
+const ownQueries = unionField<PageQuery | TenantsQuery | SelectQuery>({
   page: [OWN_KIND, { from: text, end: text, limit: count, flags: checkInt(0, 511) }],
   tenants: [OWN_KIND + 1, { from: text }],
+  select: [
+    OWN_KIND + 2,
+    {
+      prefix: text,
+      fields: checkList(text, 4),
+      indexKind: nameField({ plain: 0, named: 1, unique: 2 }),
+      firstValue: text,
+      from: text,
+      end: text,
+      limit: checkInt(1, SELECTED_MAX),
+      flags: checkInt(0, 511),
+    },
+  ],
 });
-const ownAnswers = unionField<PageAnswer | TenantsAnswer>({
+const ownAnswers = unionField<PageAnswer | TenantsAnswer | SelectAnswer>({
   page: [OWN_KIND, { from: text, end: text, entries: kvFields.keys, count, next: text }],
   tenants: [OWN_KIND + 1, { prefixes: checkList(text, TENANTS_PER_ANSWER_MAX), next: text }],
+  select: [
+    OWN_KIND + 2,
+    {
+      layout: checkNullable(checkBytes(Number.MAX_SAFE_INTEGER)),
+      isServed: checkBoolean,
+      records: checkList(checkTuple(text, text, checkBytes(Number.MAX_SAFE_INTEGER)), SELECTED_MAX),
+      count,
+      next: text,
+      neighbors: checkList(text, 2),
+    },
+  ],
 });
 const moved = unionField<MovedEvent>({
   moved: [OWN_KIND, { revision: count, from: text, end: text, group: count, importRevision: count }],
@@ -173,8 +202,8 @@ export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<Keyspa
     checkCommand,
   ),
   result: kvCodecs.result,
-  query: checkedCodec(extended(kvFields.query, ["page", "tenants"], ownQueries), checkQuery),
-  answer: messageCodec(extended(kvFields.answer, ["page", "tenants"], ownAnswers)),
+  query: checkedCodec(extended(kvFields.query, ["page", "tenants", "select"], ownQueries), checkQuery),
+  answer: messageCodec(extended(kvFields.answer, ["page", "tenants", "select"], ownAnswers)),
   watch: checkedCodec(kvFields.watch, (request) => ({ ...request, range: checkRange(request.range) })),
   event: messageCodec(extended(kvFields.event, ["moved"], moved)),
 };
@@ -208,11 +237,13 @@ export function asKvCommand(command: KeyspaceShape["command"]): Command {
   return command.kind === "record" ? toOperation(command) : command;
 }
 
-function checkQuery(query: Query | PageQuery | TenantsQuery): KeyspaceShape["query"] {
+function checkQuery(query: Query | PageQuery | TenantsQuery | SelectQuery): KeyspaceShape["query"] {
   if (query.kind === "status") throw unsupported("status");
   if (query.kind === "tenants") return query;
   if (query.kind === "transaction") checkCommand(query);
-  else if (query.kind === "page") {
+  else if (query.kind === "select") {
+    if (parseRoutingKey(query.prefix)?.key !== "") throw new TypeError("select needs the prefix of a tenant");
+  } else if (query.kind === "page") {
     if (query.from >= query.end) throw new TypeError("the span of the page is empty");
   } else if (query.atRevision !== 0) throw unsupported("reads of past revisions");
   else if (query.kind === "range") checkRange(query.range);

@@ -28,7 +28,7 @@ export function spansOfCommand(command: KeyspaceShape["command"]): readonly Acce
 }
 
 export function spansOfQuery(query: KeyspaceShape["query"]): readonly Span[] {
-  if (query.kind === "page" || query.kind === "tenants") return [];
+  if (query.kind === "page" || query.kind === "tenants" || query.kind === "select") return [];
   return query.kind === "get" ? [spanOfKey(query.key)] : spansOfCommand(query).map(({ span }) => span);
 }
 

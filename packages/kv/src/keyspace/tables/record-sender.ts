@@ -1,18 +1,35 @@
 import { QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
-import { covers } from "@quorate/ranges";
+import { covers, type Span } from "@quorate/ranges";
+import { toKeyRange } from "../../client/entry.ts";
+import { FLAG_COUNT_ONLY, FLAG_DESCENDING } from "../../machine/command.ts";
+import type { Keyspace } from "../client/keyspace.ts";
 import { hasCode, isUnknownCommand, UPGRADE_PAUSE_MS } from "../client/older-nodes.ts";
 import type { KeyspaceRouter } from "../client/router.ts";
+import { Scope } from "../client/scope.ts";
 import { keyspaceCodecs } from "../machine/messages.ts";
 import { KEYSPACE_MACHINE, spanOfTenant } from "../routing.ts";
 import { NO_VALUE } from "../../machine/key-state.ts";
-import { LAYOUT_KEY } from "./layout.ts";
+import { type IndexShape, LAYOUT_KEY } from "./layout.ts";
 import type { RecordCommand } from "./record-command.ts";
+import { anchorOfSelect, type SelectAnswer, type SelectQuery } from "./select-query.ts";
 
-/** Sends the commands that write one record. Each `prefix` is that of the routing keys of a tenant. */
+/** See `SelectQuery`. */
+interface WantedPage {
+  readonly index: IndexShape | null;
+  readonly firstValue: string;
+  readonly range: Span;
+  readonly after: string;
+  readonly limit: number;
+  readonly descending: boolean;
+  readonly onlyCounts: boolean;
+}
+
+/** Sends the requests that write one record, or read one page. Each `prefix` is that of the routing keys of a tenant. */
 export class RecordSender {
   readonly #router: Pick<KeyspaceRouter, "ask" | "nowMs">;
   #pausedUntilMs = -Infinity;
+  #selectsFromMs = -Infinity;
 
   constructor(router: Pick<KeyspaceRouter, "ask" | "nowMs">) {
     this.#router = router;
@@ -31,6 +48,36 @@ export class RecordSender {
       if (isUnknownCommand(error)) this.#pausedUntilMs = this.#router.nowMs() + UPGRADE_PAUSE_MS;
       else if (!hasCode(error, "REFUSED", "TOO_LARGE", "DENIED")) throw error;
       return false;
+    }
+  }
+
+  /** Returns null if the node does not know the query, or the token may read only a part of the tenant. */
+  async select({ name, tenant }: Keyspace, wanted: WantedPage, options: CallOptions): Promise<SelectAnswer | null> {
+    if (this.#router.nowMs() < this.#selectsFromMs) return null;
+    const { index, firstValue, limit, descending } = wanted;
+    const scope = new Scope(name, tenant);
+    const { from, end } = scope.span(toKeyRange(wanted.range), wanted.after, descending);
+    const query: SelectQuery = {
+      kind: "select",
+      prefix: scope.prefix,
+      fields: index?.fields ?? [],
+      indexKind: index?.kind ?? "plain",
+      firstValue,
+      from: scope.key(from),
+      end: scope.key(end),
+      limit,
+      flags: (descending ? FLAG_DESCENDING : 0) | (wanted.onlyCounts ? FLAG_COUNT_ONLY : 0),
+    };
+    const bytes = keyspaceCodecs.query.encode(query);
+    try {
+      const reply = await this.#router.ask(anchorOfSelect(query), options, (caller, _, remaining) =>
+        caller.read(KEYSPACE_MACHINE, bytes, remaining),
+      );
+      return scope.expect("select", keyspaceCodecs.answer.decode(reply.bytes));
+    } catch (error) {
+      if (isUnknownCommand(error)) this.#selectsFromMs = this.#router.nowMs() + UPGRADE_PAUSE_MS;
+      else if (!hasCode(error, "DENIED")) throw error;
+      return null;
     }
   }
 

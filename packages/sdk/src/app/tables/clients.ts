@@ -1,38 +1,41 @@
 /** The clients of tables. A table is stored in the tenants of a keyspace, so it needs no deploy. */
 import { checksNothing } from "@quorate/app";
 import { argument, QuorateError } from "@quorate/base";
-import { isKeptUp, NO_VALUE, type RecordCommand, type Row, type Tenants } from "@quorate/kv";
+import { isKeptUp, namePlace, NO_VALUE, type RecordCommand, type Row, type Tenants } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions } from "@quorate/machine";
 import { tenantPrefix } from "@quorate/ranges";
 import type { TransactionRun } from "../../transactions/transact.ts";
 import { type Numbering, type Numberings, placeOf, SKIPPING } from "./numbers.ts";
-import { countRecords, findBuilt, readPage } from "./read-selection.ts";
+import { countDirectly, readPageDirectly } from "./read-directly.ts";
+import { type Counted, countRecords, type ReadPage, readPage, showPage } from "./read-selection.ts";
 import { checkChanges, checkRecord, keyOf } from "./record-values.ts";
 import {
   checkPageOptions,
-  listTwins,
   selectAll,
   selectByField,
   selectByName,
+  selectByValues,
   type Selection,
   selectList,
-  type Twin,
 } from "./selection.ts";
-import { demandsOf, haveSameFields, readerOf, tableError, type Tenant, warnOnce } from "./tenant.ts";
+import { demandsOf, haveSameFields, readerOf, tableError, type Tenant } from "./tenant.ts";
 import { TenantRecords } from "./tenant-records.ts";
 import { buildAll, deleteTenant, dropIndexes, withPreparation } from "./tenant-upkeep.ts";
-import type { LiveTableQuery, Table, TableHandle } from "./types.ts";
+import type { LiveTableQuery, Table, TableHandle, TablePageOptions } from "./types.ts";
 import { watchPage } from "./watch-page.ts";
+import { checkPageTypes, explainEmpty } from "./wrong-types.ts";
 
 type Named = Readonly<Record<string, unknown>>;
 type Handle<Done> = TableHandle<Row, unknown, string, Done, Named>;
-type Write = Pick<RecordCommand, "action" | "value"> & { readonly recordKey: string };
+type Write = Pick<RecordCommand, "action" | "value">;
 
 /** How a handle reaches its records: within a transaction, or outside of any. */
 interface Access<Done> {
-  read<T>(selection: Selection | null, run: (records: TenantRecords) => Promise<T>): Promise<T>;
+  read<T>(run: (records: TenantRecords) => Promise<T>): Promise<T>;
+  page(selection: Selection, options: TablePageOptions): Promise<ReadPage>;
+  count(selection: Selection): Promise<Counted>;
   /** `command` is null if the nodes cannot do it alone. */
-  write(command: Write | null, run: (records: TenantRecords) => void): Done;
+  write(recordKey: string, command: Write | null, run: (records: TenantRecords) => void): Done;
   nextNumber(): Promise<number>;
   watch(selection: Selection, options: Parameters<LiveTableQuery<Row>["watch"]>[0] & {}): AsyncIterable<unknown>;
 }
@@ -93,11 +96,13 @@ function directHandle(tenant: Tenant): Handle<Promise<void>> {
   const inTransaction = <T>(run: (records: TenantRecords) => T | Promise<T>): Promise<T> =>
     withPreparation(() => transact((tx) => run(bufferOf(tenant, tx, SKIPPING)), options));
   const access: Access<Promise<void>> = {
-    read: (selection, run) => readDirectly(tenant, selection, run),
-    async write(write, run) {
+    read: (run) => withPreparation(() => run(new TenantRecords(tenant, readerOf(tenant)))),
+    page: (selection, paging) => readPageDirectly(tenant, selection, paging),
+    count: (selection) => countDirectly(tenant, selection),
+    async write(recordKey, write, run) {
       if (write !== null) {
         const [prefix, { unique, migration }] = [tenantPrefix(keyspace.name, keyspace.tenant), demandsOf(table)];
-        const { recordKey, action, value } = write;
+        const { action, value } = write;
         const command = {
           kind: "record",
           key: prefix + recordKey,
@@ -109,16 +114,14 @@ function directHandle(tenant: Tenant): Handle<Promise<void>> {
         } as const;
         if (await sender.write(prefix, command, options)) return;
       }
-      await inTransaction(run);
+      await inTransaction(run).catch((error: unknown) => {
+        if (error instanceof QuorateError && error.code === "TOO_LARGE")
+          error.message = `${namePlace(table.name, keyspace.tenant, recordKey)}: ${error.message}`;
+        throw error;
+      });
     },
     nextNumber: () => inTransaction((records) => records.nextNumber()),
-    watch: (selection, { signal, ...page }) =>
-      watchPage(
-        keyspace,
-        (own) => readDirectly({ ...tenant, options: own }, selection, (records) => readPage(records, selection, page)),
-        options,
-        signal,
-      ),
+    watch: (selection, { signal, ...page }) => watchPage(tenant, selection, page, signal),
   };
   const handle = createHandle(tenant, access);
   const { put, insert, update, delete: remove } = handle;
@@ -131,33 +134,14 @@ function directHandle(tenant: Tenant): Handle<Promise<void>> {
   });
 }
 
-function readDirectly<T>(
-  tenant: Tenant,
-  selection: Selection | null,
-  run: (records: TenantRecords) => Promise<T>,
-): Promise<T> {
-  const reader = readerOf(tenant);
-  if (selection === null || selection.index === null) return run(new TenantRecords(tenant, reader));
-  return withPreparation(async () => {
-    for (;;) {
-      const records = new TenantRecords(tenant, reader);
-      const result = await run(records);
-      // Somebody may have begun to drop the index during the read.
-      const [used, present] = [
-        await findBuilt(records, selection),
-        await findBuilt(new TenantRecords(tenant, reader), selection),
-      ];
-      if (JSON.stringify(used) === JSON.stringify(present)) return result;
-    }
-  });
-}
-
 export function deferredTable(tenant: Tenant, run: TransactionRun, numberings: Numberings): Handle<void> {
   const records = bufferOf(tenant, run, numberings.get(placeOf(tenant)));
   const use = (): TenantRecords => (run.noteUse(), records);
   return createHandle(tenant, {
-    read: (_, work) => work(use()),
-    write: (_, work) => work(use()),
+    read: (work) => work(use()),
+    page: (selection, paging) => readPage(records, selection, paging),
+    count: (selection) => countRecords(records, selection),
+    write: (_key, _command, work) => work(use()),
     nextNumber: async () => use().nextNumber(),
     watch() {
       throw tableError(tenant, "", "a transaction cannot watch");
@@ -181,14 +165,19 @@ function createQuery(tenant: Tenant, access: Access<unknown>, selection: Selecti
   const query: LiveTableQuery<Row> = {
     async page(options = {}) {
       checkPageOptions(tenant, selection, "page", options);
-      const { page } = await access.read(selection, (records) => readPage(records, selection, options));
-      if (page.records.length === 0 && page.next === "" && !options.after) await requireRightTypes(tenant, selection);
-      return page;
+      return access.read(async (records) => {
+        const page = await access.page(selection, options);
+        await checkPageTypes(tenant, selection, options.after, page);
+        return showPage(records, selection, page);
+      });
     },
-    async count() {
-      const count = await access.read(selection, (records) => countRecords(records, selection));
-      if (count === 0) await requireRightTypes(tenant, selection);
-      return count;
+    async count(surplus?: unknown) {
+      warnOfOptions("count", surplus);
+      return access.read(async () => {
+        const { count, neighbors } = await access.count(selection);
+        if (count === 0) await explainEmpty(tenant, selection, neighbors);
+        return count;
+      });
     },
     async *[Symbol.asyncIterator]() {
       for (let after: string | undefined; after !== "";) {
@@ -205,49 +194,74 @@ function createQuery(tenant: Tenant, access: Access<unknown>, selection: Selecti
   return query;
 }
 
-/** Call it if nothing was found. The result does not depend on these reads, so they are no part of a transaction. */
-async function requireRightTypes(tenant: Tenant, selection: Selection): Promise<void> {
-  const records = new TenantRecords(tenant, readerOf(tenant));
-  const check = async ({ selection: twin, field, type }: Twin): Promise<void> => {
-    if ((await readPage(records, twin, { limit: 1 })).stored.length === 0) return;
-    const what = `nothing matches, but some records would if the value of ${JSON.stringify(field)} were a ${type}`;
-    if (!selection.isBasic) throw tableError(tenant, "", what);
-    warnOnce(tenant, "", "VALUE_TYPE", what);
-  };
-  await Promise.all(listTwins(tenant, selection).map(check));
+/** For a method that takes no options. `surplus` is the argument after its last one. */
+export function warnOfOptions(method: string, surplus: unknown): void {
+  if (surplus !== undefined) argument.checkArguments(`table.${method}`, {}, [surplus]);
+}
+
+async function readFirst(query: LiveTableQuery<Row>): Promise<Row | null> {
+  for (let after: string | undefined; after !== "";) {
+    const { records, next } = await query.page({ after, limit: 1 });
+    if (records.length > 0) return records[0]!;
+    after = next;
+  }
+  return null;
 }
 
 function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> {
   const queryOf = (selection: Selection): LiveTableQuery<Row> => createQuery(tenant, access, selection);
-  const write = (action: "put" | "insert", record: Row): Done => {
+  const write = (action: "put" | "insert", record: Row, surplus: unknown): Done => {
+    warnOfOptions(action, surplus);
     const checked = checkRecord(tenant, record);
     const needsOld = action === "put" && checked.given !== null && !demandsOf(tenant.table).isBasic;
-    const command = needsOld ? null : { action, recordKey: checked.recordKey, value: checked.bytes };
-    return access.write(command, (records) => records[action](checked));
+    const command = needsOld ? null : { action, value: checked.bytes };
+    return access.write(checked.recordKey, command, (records) => records[action](checked));
   };
   return {
-    get: async (key) => access.read(null, (records) => records.get(key)),
-    async getMany(keys) {
-      if (!Array.isArray(keys)) throw tableError(tenant, "", "getMany needs an array of keys");
-      return access.read(null, (records) => Promise.all(keys.map((key) => records.get(key))));
+    async get(key, surplus?: unknown) {
+      warnOfOptions("get", surplus);
+      return access.read((records) => records.get(key));
     },
-    query: (name, where) => queryOf(selectByName(tenant, name, where)) as never,
-    all: (bounds) => queryOf(selectAll(tenant, bounds)) as never,
+    async getMany(keys, surplus?: unknown) {
+      warnOfOptions("getMany", surplus);
+      if (!Array.isArray(keys)) throw tableError(tenant, "", "getMany needs an array of keys");
+      return access.read((records) => Promise.all(keys.map((key) => records.get(key))));
+    },
+    async first(name, values, surplus?: unknown) {
+      warnOfOptions("first", surplus);
+      return readFirst(queryOf(selectByValues(tenant, name, values)));
+    },
+    query(name, where, surplus?: unknown) {
+      warnOfOptions("query", surplus);
+      return queryOf(selectByName(tenant, name, where)) as never;
+    },
+    all(bounds, surplus?: unknown) {
+      warnOfOptions("all", surplus);
+      return queryOf(selectAll(tenant, bounds)) as never;
+    },
     list: (options) => queryOf(selectList(tenant)).page(options),
     find: async (field, value, options) => queryOf(selectByField(tenant, field, value)).page(options),
-    count: async (field, value) => queryOf(selectByField(tenant, field, value)).count(),
-    insert: (record) => write("insert", record),
-    put: (record) => write("put", record),
-    update(key, changes) {
+    async count(field, value, surplus?: unknown) {
+      warnOfOptions("count", surplus);
+      return queryOf(selectByField(tenant, field, value)).count();
+    },
+    insert: (record, surplus?: unknown) => write("insert", record, surplus),
+    put: (record, surplus?: unknown) => write("put", record, surplus),
+    update(key, changes, surplus?: unknown) {
+      warnOfOptions("update", surplus);
       const recordKey = keyOf(tenant, key);
       const value = checkChanges(tenant, recordKey, changes);
-      const command = checksNothing(tenant.table.record) ? ({ action: "update", recordKey, value } as const) : null;
-      return access.write(command, (records) => records.update(recordKey, value));
+      const command = checksNothing(tenant.table.record) ? ({ action: "update", value } as const) : null;
+      return access.write(recordKey, command, (records) => records.update(recordKey, value));
     },
-    delete(key) {
+    delete(key, surplus?: unknown) {
+      warnOfOptions("delete", surplus);
       const recordKey = keyOf(tenant, key);
-      return access.write({ action: "delete", recordKey, value: NO_VALUE }, (records) => records.delete(recordKey));
+      return access.write(recordKey, { action: "delete", value: NO_VALUE }, (records) => records.delete(recordKey));
     },
-    nextNumber: () => access.nextNumber(),
+    nextNumber(surplus?: unknown) {
+      warnOfOptions("nextNumber", surplus);
+      return access.nextNumber();
+    },
   };
 }

@@ -1,17 +1,32 @@
 /** Reads and counts the records of a selection, with the writes of their transaction. */
-import { entriesOf, LAYOUT_KEY, MISSING, oldEntryKeyOf, RECORDS, type Row, type StoredIndex } from "@quorate/kv";
+import {
+  entriesOf,
+  findServingIndex,
+  LAYOUT_KEY,
+  MISSING,
+  oldEntryKeyOf,
+  RECORDS,
+  type Row,
+  type SelectedRecord,
+  type StoredIndex,
+} from "@quorate/kv";
 import type { Selection } from "./selection.ts";
-import { demandsOf, findIndex, haveSameFields, Unprepared } from "./tenant.ts";
+import { demandsOf, Unprepared } from "./tenant.ts";
 import { rowOf, type TenantRecords } from "./tenant-records.ts";
 import type { TablePage, TablePageOptions } from "./types.ts";
 
-const LIMIT_DEFAULT = 100;
+export const LIMIT_DEFAULT = 100;
 
-export interface ReadPage {
-  readonly page: TablePage<Row>;
-  /** The bytes of its records. */
-  readonly stored: readonly Uint8Array[];
-  /** Whether a record has changed between the read of its entry and its own. */
+export interface Counted {
+  readonly count: number;
+  /** See `SelectAnswer`. Null if they were not read. */
+  readonly neighbors: readonly string[] | null;
+}
+
+export interface ReadPage extends Pick<Counted, "neighbors"> {
+  readonly stored: readonly SelectedRecord[];
+  readonly next: string;
+  /** Whether a record has left the page between the read of its entry and its own. */
   readonly isTorn: boolean;
   /** Whether a change of this key of the tenant may change the page. */
   concerns(key: string): boolean;
@@ -19,6 +34,8 @@ export interface ReadPage {
 
 /** Where the keys of a selection are stored. */
 interface Source {
+  /** Of all entries of the index, or of all records. */
+  readonly start: string;
   /** Cursors follow it. */
   readonly prefix: string;
   readonly range: { readonly from: string; readonly end: string };
@@ -38,29 +55,24 @@ export async function findBuilt(records: TenantRecords, { index, fixed }: Select
   // Entries show what is stored.
   if (!isMigrated || migration !== demandsOf(records.tenant.table).migration)
     throw new Unprepared(records.tenant, null, true);
-  const exact = findIndex(layout, index);
-  if (exact?.state === "built") return exact;
-  // So an index that has got a name, or has become unique, serves while its successor is built.
-  const mayBePlain = (fixed[0] ?? MISSING) !== MISSING;
-  const serving = layout.indexes.find(
-    (each) => each.state === "built" && haveSameFields(each, index) && (each.kind !== "plain" || mayBePlain),
-  );
+  const serving = findServingIndex(layout, index, fixed[0] ?? MISSING);
   if (serving === undefined) throw new Unprepared(records.tenant, index, true);
   return serving;
 }
 
-async function findSource(records: TenantRecords, selection: Selection): Promise<Source> {
+export async function findSource(records: TenantRecords, selection: Selection): Promise<Source> {
   const index = await findBuilt(records, selection);
-  const prefix = index === null ? RECORDS : entriesOf(index) + selection.fixed.join("");
+  const start = index === null ? RECORDS : entriesOf(index);
+  const prefix = start + selection.fixed.join("");
   const [from, end] = [prefix + selection.from, prefix + selection.end];
   const placeOf = (recordKey: string, bytes: Uint8Array | null): string | null => {
     const place = bytes && (index === null ? recordKey : oldEntryKeyOf(index, recordKey, rowOf(bytes)));
     return place !== null && place >= from && place < end ? place : null;
   };
-  return { prefix, range: { from, end }, placeOf };
+  return { start, prefix, range: { from, end }, placeOf };
 }
 
-export async function countRecords(records: TenantRecords, selection: Selection): Promise<number> {
+export async function countRecords(records: TenantRecords, selection: Selection): Promise<Counted> {
   const written = records.writtenKeys.map(async (key) => {
     const [before, after] = await Promise.all([records.storedBytesOf(key), records.bytesOf(key)]);
     return [before, after, key] as const;
@@ -68,7 +80,8 @@ export async function countRecords(records: TenantRecords, selection: Selection)
   const [source, ...changes] = await Promise.all([findSource(records, selection), ...written]);
   const countOf = (key: string, bytes: Uint8Array | null): number => Number(source.placeOf(key, bytes) !== null);
   const { count } = await records.reader.count(source.range);
-  return changes.reduce((sum, [before, after, key]) => sum + countOf(key, after) - countOf(key, before), count);
+  const added = changes.reduce((sum, [before, after, key]) => sum + countOf(key, after) - countOf(key, before), 0);
+  return { count: count + added, neighbors: null };
 }
 
 export async function readPage(
@@ -84,9 +97,7 @@ export async function readPage(
   const after = options.after === undefined || options.after === "" ? "" : prefix + options.after;
   // Each write may remove one of the stored records.
   const page = await records.reader.range(range, { after, descending, limit: limit + written.size });
-  const follows = (one: string, other: string): boolean => (descending ? one < other : one > other);
-  const isWithin = (place: string, last: string): boolean =>
-    (after === "" || follows(place, after)) && (last === "" || !follows(place, last));
+  const compare = (one: string, other: string): number => (follows(one, other, descending) ? 1 : -1);
   if (selection.index === null) records.noteStored(page.entries);
   const found = page.entries.map((entry) => ({
     place: entry.key,
@@ -94,30 +105,67 @@ export async function readPage(
   }));
   const own = [...written].flatMap(([key, bytes]) => {
     const place = placeOf(key, bytes);
-    return place !== null && isWithin(place, page.next) ? { place, key } : [];
+    return place !== null && isInPage(source, options, page.next, place) ? { place, key } : [];
   });
   const all = [...found.filter(({ key }) => !written.has(key)), ...own];
-  const first = all.sort((one, other) => (follows(one.place, other.place) ? 1 : -1)).slice(0, limit);
+  const first = all.sort((one, other) => compare(one.place, other.place)).slice(0, limit);
   const read = await Promise.all(
     first.map(async (each) => ({
       ...each,
       bytes: written.has(each.key) ? written.get(each.key)! : await records.storedBytesOf(each.key),
     })),
   );
-  // Outside of a transaction, a record may have changed since its entry was read. One that is none gets its error.
-  const kept = read.filter(
-    ({ key, place, bytes }) => bytes !== null && (placeOf(key, bytes) === place || !rowOf(bytes)),
-  );
   const last = all.length > limit ? first.at(-1)!.place : page.next;
-  const keys = new Set(first.map(({ key }) => key));
+  // Outside of a transaction, a record may have changed since its entry was read, and may have been met twice.
+  const kept = new Map<string, SelectedRecord>();
+  for (const { key, place, bytes } of read) {
+    if (bytes === null) continue;
+    // A value that is not a record stays, so that the caller gets its error.
+    const present = placeOf(key, bytes) ?? (rowOf(bytes) ? null : place);
+    if (present !== null && isInPage(source, options, last, present)) kept.set(key, [present, key, bytes]);
+  }
+  const stored = [...kept.values()].sort(([one], [other]) => compare(one, other));
+  return { ...toPage(source, options, stored, last, null), isTorn: stored.length < read.length };
+}
+
+/** @param last - the place at which the page ends; empty if no other follows. */
+export function toPage(
+  source: Source,
+  options: TablePageOptions,
+  stored: readonly SelectedRecord[],
+  last: string,
+  neighbors: ReadPage["neighbors"],
+): ReadPage {
+  // The first entry of an index shows whether the query has the right types.
+  const isIndexEmpty = stored.length === 0 && neighbors?.length === 0 && source.range.from < source.range.end;
+  const keys = new Set(stored.map(([, key]) => key));
   return {
-    page: {
-      records: kept.map(({ key, bytes }) => records.show(key, bytes!, selection.isBasic)),
-      next: last.slice(prefix.length),
-    },
-    stored: kept.map(({ bytes }) => bytes!),
-    isTorn: kept.length < read.length,
+    stored,
+    next: last.slice(source.prefix.length),
+    isTorn: false,
+    neighbors,
     concerns: (key) =>
-      key === LAYOUT_KEY || keys.has(key) || (key >= range.from && key < range.end && isWithin(key, last)),
+      key === LAYOUT_KEY ||
+      keys.has(key) ||
+      (isIndexEmpty ? key.startsWith(source.start) : isInPage(source, options, last, key)),
   };
+}
+
+/** Each call decodes the records anew, so the caller may change them. */
+export function showPage(records: TenantRecords, { isBasic }: Selection, { stored, next }: ReadPage): TablePage<Row> {
+  return { records: stored.map(([, key, bytes]) => records.show(key, bytes, isBasic)), next };
+}
+
+function isInPage(
+  { prefix, range }: Source,
+  { after, descending = false }: TablePageOptions,
+  last: string,
+  place: string,
+): boolean {
+  if (place < range.from || place >= range.end) return false;
+  return (!after || follows(place, prefix + after, descending)) && (last === "" || !follows(place, last, descending));
+}
+
+function follows(one: string, other: string, descending: boolean): boolean {
+  return descending ? one < other : one > other;
 }

@@ -12,7 +12,7 @@ import {
   type Row,
   withChanges,
 } from "@quorate/kv";
-import { demandsOf, tableError, type Tenant, withPlace } from "./tenant.ts";
+import { demandsOf, tableError, type Tenant, warnOnce, withPlace } from "./tenant.ts";
 
 /** A record that has passed its schema. */
 export interface Checked {
@@ -30,6 +30,11 @@ export function checkRecord(tenant: Tenant, record: unknown): Checked {
   const row = checkBySchema(tenant, "", record);
   const recordKey = keyOf(tenant, row[tenant.table.key]);
   const bytes = encodeChecked(tenant, recordKey, row);
+  for (const field of demandsOf(tenant.table).dotted) {
+    if (Object.hasOwn(row, field) || !Object.hasOwn(row, field.split(".")[0]!)) continue;
+    const what = `${JSON.stringify(field)} counts as missing, because an index takes no paths. Copy the value into a top-level field`;
+    warnOnce(tenant, recordKey, "NESTED_FIELD", what, field);
+  }
   return { recordKey, bytes, given: isAltered(record, row) ? tryToCopy(record) : null };
 }
 

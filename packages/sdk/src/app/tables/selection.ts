@@ -74,11 +74,34 @@ export function selectByName(tenant: Tenant, name: unknown, where: unknown = {})
       `the index "${String(name)}" cannot select by ${Object.keys(where).join(", ")}: ${rule}`,
     );
   }
+  const field = given[bounded];
+  // A bound that is undefined cannot come from JSON, so the program has left it open.
+  if (field !== undefined && Object.values(where[field] as object).every((bound) => bound === ""))
+    warnOfWideLookup(tenant, field, "has empty bounds, which match any value");
   return select(
     tenant,
     index,
     given.map((field) => where[field]),
   );
+}
+
+/** Refuses all by which input could match more than one value: bounds, null, and missing fields. */
+export function selectByValues(tenant: Tenant, name: unknown, values: unknown): Selection {
+  const refuse = (field: string): never => {
+    throw tableError(tenant, "", `first needs a string, a number, a boolean or a Date for ${JSON.stringify(field)}`);
+  };
+  const where: Readonly<Record<string, unknown>> = { ...(values as object) };
+  for (const [field, value] of Object.entries(where))
+    if (value === undefined || value === null || isPlainObject(value)) refuse(field);
+  const selection = selectByName(tenant, name, where);
+  const { fields, kind } = selection.index!;
+  if (selection.fixed.length < (kind === "unique" ? fields.length : 1)) refuse(fields[selection.fixed.length]!);
+  return selection;
+}
+
+function warnOfWideLookup(tenant: Tenant, field: string, what: string): void {
+  const advice = "If that comes from a request, use first(), which takes only values";
+  warnOnce(tenant, "", "WIDE_LOOKUP", `${JSON.stringify(field)} ${what}. ${advice}`, field);
 }
 
 export function selectByField(tenant: Tenant, field: unknown, value: unknown): Selection {
@@ -87,6 +110,7 @@ export function selectByField(tenant: Tenant, field: unknown, value: unknown): S
   if (index === undefined) throw tableError(tenant, "", `no index begins with ${JSON.stringify(field)}`);
   if (value === null && index.kind === "plain")
     throw tableError(tenant, "", `only an index with a name has the records that lack ${JSON.stringify(field)}`);
+  if (value === null) warnOfWideLookup(tenant, field as string, "is null, which matches all records that lack it");
   const fixed = [encodeValue(tenant, index, field as string, value)];
   return { index, given: [value], fixed, ...WHOLE, isBasic: demandsOf(tenant.table).isBasic };
 }

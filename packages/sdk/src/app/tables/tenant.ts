@@ -38,6 +38,8 @@ export interface Tenant extends Place {
 export interface Demands {
   readonly indexes: readonly IndexShape[];
   readonly unique: readonly (readonly string[])[];
+  /** The indexed fields whose names look like paths. */
+  readonly dotted: readonly string[];
   readonly migrations: readonly string[];
   /** The last of them, or an empty text. */
   readonly migration: string;
@@ -59,7 +61,8 @@ export function demandsOf(table: AnyTable): Demands {
     const unique = indexes.filter(({ kind }) => kind === "unique").map(({ fields }) => fields);
     const migrations = Object.keys(table.migrations ?? {});
     const isBasic = table.named === undefined && table.migrations === undefined;
-    demands.set(table, { indexes, unique, migrations, migration: migrations.at(-1) ?? "", isBasic });
+    const dotted = table.indexes.flat().filter((field) => field.includes("."));
+    demands.set(table, { indexes, unique, dotted, migrations, migration: migrations.at(-1) ?? "", isBasic });
   }
   return demands.get(table)!;
 }
@@ -101,12 +104,12 @@ export function tableError(
 }
 
 /** The code of a warning ends with its topic. */
-type Topic = "KEY_TYPE" | "VALUE_TYPE" | "CURSOR" | "PUT" | "GAP";
+type Topic = "KEY_TYPE" | "VALUE_TYPE" | "CURSOR" | "PUT" | "GAP" | "WIDE_LOOKUP" | "NESTED_FIELD";
 
-/** Warns once for each table and topic. */
-export function warnOnce(tenant: Place, recordKey: string, topic: Topic, what: string): void {
+/** Warns once for each table, topic and field. */
+export function warnOnce(tenant: Place, recordKey: string, topic: Topic, what: string, field: string = ""): void {
   const code = `QUORATE_TABLE_${topic}`;
-  if (!isFirstWarning(`${code} ${tenant.table.name}`)) return;
+  if (!isFirstWarning(`${code} ${tenant.table.name} ${field}`)) return;
   const { message } = tableError(tenant, recordKey, what);
   warn(Object.assign(new Error(message), { name: "QuorateWarning", code }));
 }

@@ -48,12 +48,22 @@ export interface LiveTableQuery<Row> extends TableQuery<Row> {
 
 /**
  * The records of one tenant. Within `transact`, reads see the transaction's own writes, and `Done` is `void`.
- * Outside, each write is atomic, and a read of several records is no snapshot.
+ * Outside, each write is atomic, and so is the read of a page that lies in one group.
  */
 export interface TableHandle<Row, Key, Indexed, Done = Promise<void>, Named = unknown> {
   get(key: Key): Promise<Row | null>;
   getMany(keys: readonly Key[]): Promise<(Row | null)[]>;
-  /** Selects records by an index. This call sends nothing. */
+  /**
+   * Returns the first record with these values in the first fields of an index, or null. A unique index needs all its
+   * fields. Bounds and null are refused, so the values may come from a request.
+   */
+  first<Name extends keyof Named & string>(
+    index: Name,
+    values: {
+      readonly [Field in Extract<Named[Name], readonly unknown[]>[number] & keyof Row]?: NonNullable<Row[Field]>;
+    },
+  ): Promise<Row | null>;
+  /** Selects records by an index. An object acts as bounds, so use `first` for unchecked input. This call sends nothing. */
   query<Name extends keyof Named & string>(
     index: Name,
     where?: TableWhere<Row, Named[Name]>,

@@ -1,39 +1,48 @@
-import { forwardAbort, sameBytes } from "@quorate/base";
-import type { Keyspace, KeyspaceWatch, Row } from "@quorate/kv";
+/**
+ * Watches pages. The equal watches of one connection share a `SharedPage`:
+ * 1. It watches the keys of the whole tenant, which also shows when an index is replaced.
+ * 2. It reads the page again when a key of the page has changed, and some watcher asks for more.
+ * 3. A watcher that joins later reads its first page itself, within its own time limit.
+ *
+ * Invariants:
+ * - A watcher's first page was read after the watcher began, and each further one after the one before.
+ * - Watchers share no record. One that is slow, fails or leaves does not affect the others.
+ */
+import { forwardAbort, onAbort, sameBytes } from "@quorate/base";
+import type { Keyspace, KeyspaceWatch, RecordSender, Row } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
-import type { ReadPage } from "./read-selection.ts";
-import type { TablePage } from "./types.ts";
+import { readPageDirectly } from "./read-directly.ts";
+import { LIMIT_DEFAULT, type ReadPage, showPage } from "./read-selection.ts";
+import type { Selection } from "./selection.ts";
+import { demandsOf, readerOf, type Tenant } from "./tenant.ts";
+import { TenantRecords } from "./tenant-records.ts";
+import { withPreparation } from "./tenant-upkeep.ts";
+import type { TablePage, TablePageOptions } from "./types.ts";
+import { checkPageTypes } from "./wrong-types.ts";
 
 /** A slow reader then reads its page again, whatever has changed. */
 const CHANGED_KEYS_MAX = 10_000;
-/** An entry without its record must not keep a page back for ever. */
-const TORN_READS_MAX = 3;
 
-/**
- * Yields a page, and again after each change. It watches the keys of the whole tenant, which also shows when an index
- * is replaced.
- *
- * @param read - gets the options of its requests.
- */
+type Read = (options: CallOptions, earlier?: ReadPage) => Promise<ReadPage>;
+
+/** Each connection has one sender. */
+const sharedPages = new WeakMap<RecordSender, Map<string, SharedPage>>();
+
+/** Yields a page, and again after each change. */
 export async function* watchPage(
-  keyspace: Keyspace,
-  read: (options: CallOptions) => Promise<ReadPage>,
-  options: CallOptions,
+  tenant: Tenant,
+  selection: Selection,
+  paging: TablePageOptions,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<TablePage<Row>, void, undefined> {
   const stop = new AbortController();
-  const stopForwarding = forwardAbort([options.signal ?? [], signal ?? []].flat(), stop);
-  const changes = new ChangedKeys(keyspace, stop.signal);
+  const stopForwarding = forwardAbort([tenant.options.signal ?? [], signal ?? []].flat(), stop);
   try {
-    await changes.start(options.timeoutMs);
-    for (let shown: ReadPage | null = null, tornReads = 0; ;) {
-      changes.clear();
-      // Like the watch, it outlasts each outage once it has started.
-      const now: ReadPage = await read({ ...options, signal: stop.signal, ...(shown && { timeoutMs: 0 }) });
-      if (now.isTorn && ++tornReads < TORN_READS_MAX) continue;
-      if (shown === null || !isSamePage(shown, now)) yield now.page;
-      [shown, tornReads] = [now, 0];
-      if (!(await changes.until((key) => now.concerns(key)))) return;
+    let shown: ReadPage | null = null;
+    for await (const page of findSharedPage(tenant, selection, paging).follow(stop.signal)) {
+      if (shown === null || !isSamePage(shown, page))
+        yield showPage(new TenantRecords(tenant, readerOf(tenant)), selection, page);
+      shown = page;
     }
   } catch (error) {
     if (!stop.signal.aborted) throw error;
@@ -43,9 +52,113 @@ export async function* watchPage(
   }
 }
 
+function findSharedPage(tenant: Tenant, selection: Selection, paging: TablePageOptions): SharedPage {
+  const { sender, table, keyspace, options } = tenant;
+  const { index, fixed, from, end } = selection;
+  const { after = "", limit = LIMIT_DEFAULT, descending = false } = paging;
+  const definition = [table.name, table.key, demandsOf(table)];
+  const id = JSON.stringify([
+    definition,
+    keyspace.tenant,
+    options.timeoutMs,
+    index,
+    fixed,
+    from,
+    end,
+    after,
+    limit,
+    descending,
+  ]);
+  const pages = sharedPages.get(sender) ?? new Map<string, SharedPage>();
+  sharedPages.set(sender, pages);
+  const read: Read = (own, earlier) =>
+    withPreparation(async () => {
+      const reading = { ...tenant, options: own };
+      const page = await readPageDirectly(reading, selection, paging, earlier);
+      if (!earlier?.stored.length) await checkPageTypes(reading, selection, after, page, true);
+      return page;
+    });
+  if (!pages.has(id)) pages.set(id, new SharedPage(keyspace, read, options, () => pages.delete(id)));
+  return pages.get(id)!;
+}
+
 function isSamePage(one: ReadPage, other: ReadPage): boolean {
-  if (one.page.next !== other.page.next || one.stored.length !== other.stored.length) return false;
-  return one.stored.every((bytes, place) => sameBytes(bytes, other.stored[place]!));
+  if (one.next !== other.next || one.stored.length !== other.stored.length) return false;
+  return one.stored.every((record, at) => record === other.stored[at] || sameBytes(record[2], other.stored[at]![2]));
+}
+
+class SharedPage {
+  readonly #read: Read;
+  readonly #options: CallOptions;
+  readonly #stop = new AbortController();
+  readonly #changes: ChangedKeys;
+  /** Each has the function that wakes it. */
+  readonly #watchers = new Set<{ wake?: () => void }>();
+  #page: ReadPage | undefined;
+  #readsBegun = 0;
+  #readsDone = 0;
+  #isAdvancing = false;
+  #failure: { readonly error: unknown } | null = null;
+
+  constructor(keyspace: Keyspace, read: Read, options: CallOptions, onEnd: () => void) {
+    const { signal } = this.#stop;
+    this.#read = read;
+    this.#options = { ...options, signal };
+    this.#changes = new ChangedKeys(keyspace, signal);
+    onAbort(signal, onEnd);
+  }
+
+  /** The caller must abort `signal` when it leaves. */
+  async *follow(signal: AbortSignal): AsyncGenerator<ReadPage, void, undefined> {
+    const watcher: { wake?: () => void } = {};
+    this.#watchers.add(watcher);
+    onAbort(signal, () => {
+      this.#watchers.delete(watcher);
+      watcher.wake?.();
+      if (this.#watchers.size === 0) this.#stop.abort();
+    });
+    let seen = 0;
+    if (this.#readsBegun > 0) {
+      const doneBefore = this.#readsDone;
+      const first = await this.#read({ ...this.#options, signal }, this.#page);
+      seen = this.#readsBegun;
+      // A shared read that overlapped with this one may be older or newer, so another must follow.
+      if (seen > doneBefore) this.#changes.addAll();
+      yield first;
+    }
+    while (!signal.aborted) {
+      if (this.#readsDone > seen) {
+        seen = this.#readsDone;
+        yield this.#page!;
+        continue;
+      }
+      if (this.#failure !== null) throw this.#failure.error;
+      if (this.#stop.signal.aborted) return;
+      if (!this.#isAdvancing) void this.#advance();
+      await new Promise<void>((resolve) => (watcher.wake = resolve));
+    }
+  }
+
+  /** Reads the next page, or ends the watch. */
+  async #advance(): Promise<void> {
+    const earlier = this.#page;
+    this.#isAdvancing = true;
+    try {
+      if (earlier === undefined) await this.#changes.start(this.#options.timeoutMs);
+      else if (!(await this.#changes.until((key) => earlier.concerns(key)))) return this.#stop.abort();
+      this.#changes.clear();
+      this.#readsBegun += 1;
+      // Like the watch, it outlasts each outage once it has started.
+      this.#page = await this.#read({ ...this.#options, ...(earlier && { timeoutMs: 0 }) }, earlier);
+      this.#readsDone += 1;
+    } catch (error) {
+      this.#failure = { error };
+      this.#stop.abort();
+    } finally {
+      this.#isAdvancing = false;
+      for (const { wake } of this.#watchers) wake?.();
+    }
+  }
 }
 
 /** Collects the changes of a tenant while its page is read or shown, so that many of them cost one read. */
@@ -70,6 +183,11 @@ class ChangedKeys {
       this.#wake();
     };
     this.#ending.then(end, end);
+  }
+
+  addAll(): void {
+    this.#keys = null;
+    this.#wake();
   }
 
   clear(): void {
@@ -105,8 +223,7 @@ class ChangedKeys {
       }
       watch = isCompacted ? await this.#open(0) : null;
       if (watch === null) return;
-      this.#keys = null;
-      this.#wake();
+      this.addAll();
     }
   }
 }

@@ -1,0 +1,191 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { table, typed } from "@quorate/app";
+import { keyspaceCodecs, recordKeyOf } from "@quorate/kv";
+import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
+import { startCluster } from "../virtual-cluster.ts";
+
+const define = (name, indexes) => table({ name, record: typed(), key: "id", indexes });
+const chats = define("chats", { byUser: ["user", "at"], byCode: { unique: ["mail", "code"] } });
+const idsOf = ({ records }) => records.map(({ id }) => id);
+const nextOf = async (watch) => (await watch.next()).value;
+
+async function start(t) {
+  const cluster = await startCluster(t, { nodes: 1, groups: 2 });
+  const q = cluster.connect();
+  const { mock } = t.mock.method(process, "emitWarning", () => undefined);
+  const own = q.table(chats).at("t");
+  for (const id of [1, 2, 3]) await own.insert({ id, user: "ann", at: id, tags: [] });
+  const countReads = async (work) => {
+    const reads = cluster.world.record(
+      ({ kind, from, frame }) => kind === "request" && from === q && frame.kind === "read",
+    );
+    await work();
+    reads.end();
+    return reads.packets.length;
+  };
+  const warningsOf = async (work) => {
+    mock.resetCalls();
+    await work();
+    return mock.calls.map((call) => call.arguments[0].message).join("\n");
+  };
+  const move = (tenant, key, from, to) => {
+    const span = spanOfPrefix(tenantPrefix("table.chats", tenant) + key);
+    return cluster.nodes[0].moveSlice({ machine: KEYSPACE_MACHINE, span, from, to });
+  };
+  return { cluster, q, own, ofAnn: own.query("byUser", { user: "ann" }), countReads, warningsOf, move };
+}
+
+test("a page, a count and a lookup each cost one request", async (t) => {
+  const { q, own, ofAnn, countReads } = await start(t);
+  for (const read of [
+    () => ofAnn.page(),
+    () => ofAnn.count(),
+    () => own.list(),
+    () => own.first("byUser", { user: "nobody" }),
+    () => q.table(chats).at("empty").find("user", "ann"),
+  ])
+    assert.equal(await countReads(read), 1, String(read));
+});
+
+test("a page waits for a committed transaction that its group has not resolved", async (t) => {
+  const { cluster, q, ofAnn, move } = await start(t);
+  // The lower group coordinates, so the intent is in the higher one.
+  await move("first", "", 3, 2);
+  await move("t", "", 2, 3);
+  for (const id of [3, 4]) {
+    const record = { id, user: "ann", at: id, isNew: true };
+    cluster.stepTraps.delay("resolve", 1, 300);
+    await q.transact((tx) => ["first", "t"].forEach((tenant) => tx.table(chats).at(tenant).put(record)));
+    assert.deepEqual((await ofAnn.page()).records.at(-1), record);
+  }
+});
+
+test("a page is complete if its node is old, its tenant is split, or its records are large", async (t) => {
+  const { cluster, own, ofAnn, move, countReads } = await start(t);
+  const check = async () => assert.deepEqual([idsOf(await ofAnn.page()), await ofAnn.count()], [[1, 2, 3], 3]);
+  const { decode } = keyspaceCodecs.query;
+  const old = t.mock.method(keyspaceCodecs.query, "decode", (bytes) => {
+    if (decode(bytes).kind === "select") throw new TypeError("unknown kind");
+    return decode(bytes);
+  });
+  assert.ok((await countReads(check)) > 2);
+  old.mock.restore();
+  await cluster.world.sleep(5_000);
+  await move("t", "", 2, 3);
+  await move("t", "record/", 3, 2);
+  await check();
+  await move("t", "record/", 2, 3);
+  assert.equal(await countReads(check), 2);
+  const ids = Array.from({ length: 75 }, (_, at) => 10 + at);
+  for (const id of ids) await own.put({ id, user: "ben", photo: new Uint8Array(60_000) });
+  assert.deepEqual(idsOf(await own.find("user", "ben")), ids);
+  await assert.rejects(own.put({ id: 9, photo: new Uint8Array(2 << 20) }), {
+    code: "TOO_LARGE",
+    message: /"t", key 9/,
+  });
+});
+
+test("a damaged entry finds no record", async (t) => {
+  const { q, own } = await start(t);
+  for (const [at, value] of [recordKeyOf("id", 1), recordKeyOf("id", 9), "indexes", Uint8Array.of(0xff)].entries())
+    await q.tenants("table.chats").at("t").put(`index/1/sben\0as${at}\0`, value);
+  assert.equal(await own.first("byUser", { user: "ben" }), null);
+});
+
+test("equal watches share their reads, but neither their records nor their end", async (t) => {
+  const { cluster, q, own, ofAnn, countReads } = await start(t);
+  const stop = new AbortController();
+  const [first, slow, ...others] = [ofAnn.watch({ signal: stop.signal }), ofAnn.watch(), ofAnn.watch(), ofAnn.watch()];
+  const expect = async (watches, ids) => {
+    for (const page of await Promise.all(watches.map(nextOf))) {
+      assert.deepEqual(idsOf(page), ids);
+      for (const { tags } of page.records.splice(0)) assert.equal(tags.push("spoilt"), 1);
+    }
+  };
+  await expect([first, slow, ...others], [1, 2, 3]);
+  const ending = first.next();
+  stop.abort();
+  assert.equal((await ending).done, true);
+  assert.equal(await countReads(() => Promise.all([own.update(1, { at: 9 }), expect(others, [2, 3, 1])])), 1);
+  await own.delete(2);
+  const [late, different] = [ofAnn.watch(), ofAnn.watch({ descending: true })];
+  await expect([late], [3, 1]);
+  await expect([different], [1, 3]);
+  await expect(others, [3, 1]);
+  await expect([slow], [3, 1]);
+  cluster.world.cut(q, cluster.nodes);
+  await assert.rejects(ofAnn.watch().next(), { name: "QuorateError", outcome: "not-applied" });
+  for (const watch of [slow, late, different, ...others]) await watch.return();
+});
+
+test("first takes only values, and other lookups warn if input may have widened them", async (t) => {
+  const { own, warningsOf } = await start(t);
+  await own.update(2, { mail: "a", code: "secret" });
+  assert.equal((await own.first("byCode", { mail: "a", code: "secret" })).id, 2);
+  for (const code of [{}, { gt: "" }, Object.create(null), ["secret"], null, undefined])
+    await assert.rejects(own.first("byCode", { mail: "a", code }), { code: "BAD_OPTION", message: /"code"/ });
+  await assert.rejects(own.first("byCode", { mail: "a" }), { message: /first needs .* "code"/ });
+  await assert.rejects(own.first("byUser", {}), { message: /first needs .* "user"/ });
+  assert.equal(await warningsOf(() => own.query("byUser", { user: { lt: undefined } })), "");
+  assert.match(await warningsOf(() => own.query("byUser", { user: { gt: "" } })), /"user" has empty bounds/);
+  assert.match(await warningsOf(() => own.query("byCode", { mail: "a", code: {} })), /"code" has empty bounds/);
+  assert.match(await warningsOf(() => own.find("mail", null)), /"mail" is null/);
+});
+
+test("each kind of read warns of a value exactly if its type differs from the stored one", async (t) => {
+  const { q, warningsOf } = await start(t);
+  const stored = { boolean: true, Date: new Date(5), number: 1.5, string: "x" };
+  const given = { boolean: false, Date: { gt: new Date(9) }, number: { lt: 0 }, string: "1.50" };
+  const reads = {
+    page: (select) => select(q).page(),
+    count: (select) => select(q).count(),
+    transaction: (select) => q.transact((tx) => select(tx).page()),
+    async watch(select) {
+      const watch = select(q).watch();
+      await watch.next();
+      await watch.return();
+    },
+  };
+  const indexes = Object.fromEntries(Object.keys(stored).map((field) => [field, ["board", field]]));
+  for (const [name, read] of Object.entries(reads))
+    for (const [type, value] of Object.entries(given)) {
+      const definition = define(name + type, indexes);
+      await q
+        .table(definition)
+        .at("t")
+        .put({ id: 1, board: "b", ...stored });
+      for (const field of Object.keys(stored)) {
+        const select = (scope) =>
+          scope
+            .table(definition)
+            .at("t")
+            .query(field, { board: "b", [field]: value });
+        const expected = field === type ? /^$/ : new RegExp(`a ${type} for "${field}", where records have a ${field}`);
+        assert.match(await warningsOf(() => read(select)), expected, `${name} of ${field} by a ${type}`);
+      }
+    }
+});
+
+test("an ignored option, a path in an index and a cursor of another type get a warning", async (t) => {
+  const { q, own, ofAnn, warningsOf } = await start(t);
+  const calls = {
+    insert: [{ id: 4 }],
+    put: [{ id: 4 }],
+    update: [4, {}],
+    delete: [4],
+    get: [1],
+    getMany: [[1]],
+    all: [{}],
+    query: ["byUser", {}],
+    first: ["byUser", { user: "ann" }],
+    count: ["user", "ann"],
+    nextNumber: [],
+  };
+  for (const [method, values] of Object.entries(calls))
+    assert.match(await warningsOf(() => own[method](...values, { ttlMs: 1 })), new RegExp(`${method} ignores .*ttlMs`));
+  const places = q.table(define("places", { byCity: ["address.city"], byName: ["name"] })).at("t");
+  assert.match(await warningsOf(() => places.put({ id: 1, name: "a", address: { city: "Oslo" } })), /takes no paths/);
+  const { next } = await ofAnn.page({ limit: 1 });
+  assert.match(await warningsOf(() => places.query("byName").page({ after: next })), /"after" has a number/);
+});
