@@ -6,9 +6,11 @@ import { after, test } from "node:test";
 import fc from "fast-check";
 import { withInputFile } from "@quorate/io";
 import { csvLine } from "@quorate/io/csv";
+import { readRooms } from "../../packages/cli/src/room-files.ts";
 import { addTypes, showCell, showHeader } from "../../packages/cli/src/table/cells.ts";
 import { readJsonLines, surveyCsv } from "../../packages/cli/src/table/read-records.ts";
 import { parseRecord, showRecord } from "../../packages/cli/src/table/record-json.ts";
+import { timeZoneOf } from "../../packages/cli/src/table/timestamps.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-table-files-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -16,7 +18,15 @@ after(() => rmSync(folder, { recursive: true }));
 function read(content, { encoding, isJson, ...hints } = {}) {
   const file = join(folder, "in");
   writeFileSync(file, content);
-  const all = { key: "id", given: new Map(), stored: new Map(), onProgress() {}, onGuessed() {}, ...hints };
+  const all = {
+    key: "id",
+    given: new Map(),
+    stored: new Map(),
+    onProgress() {},
+    onGuessed() {},
+    onWarning() {},
+    ...hints,
+  };
   return withInputFile(file, encoding, async (input) => {
     const records = [];
     for await (const { record } of isJson ? readJsonLines(input) : (await surveyCsv(input, all))())
@@ -68,6 +78,9 @@ test("records keep their values in JSON and in CSV, and no cell begins a formula
   await fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
+const types = (byField) => new Map(Object.entries(byField));
+const STORED_NUMBERS = { stored: types({ id: "number", a: "number" }) };
+const BERLIN = { timeZone: timeZoneOf("Europe/Berlin") };
 const CLEAN = 'id,name,zip,price,due\n1,"Café, €",01067,1234.5,2030-01-20\n2,"a\nb",80331,,\n';
 const RECORDS = [
   { id: 1, name: "Café, €", zip: "01067", price: 1234.5, due: new Date("2030-01-20") },
@@ -81,6 +94,7 @@ for (const { what, content, hints } of [
   { what: "a byte order mark and CRLF", content: `\uFEFF${CLEAN.replaceAll("\n", "\r\n")}` },
   { what: "semicolons and decimal commas", content: GERMAN },
   { what: "a line sep=", content: `sep=;\n${GERMAN}` },
+  { what: "a separator of two bytes", content: `sep=§\n${GERMAN.replaceAll(";", "§")}` },
   { what: "tabs in UTF-16", content: Buffer.from(`\uFEFF${GERMAN.replaceAll(";", "\t")}`, "utf16le") },
   { what: "Windows-1252", content: WINDOWS, hints: { encoding: "windows-1252" } },
   { what: "blank rows", content: `\n${GERMAN};;;;\n \n` },
@@ -100,6 +114,18 @@ for (const { what, content, hints, message } of [
   { what: "an open quote", content: 'id,a\n1,"x\n2,y\n', message: /line 2: a quoted cell .* never ends/ },
   { what: "a stray quote", content: 'id,a\n1,x\n2,"y"z\n', message: /line 3: a quote is out of place/ },
   { what: "a doubtful decimal mark", content: "id;a\n1;1,234", message: /line 2, column "a": .* 1234 or 1.234/ },
+  { what: "positions beside thousands", content: "id;p;a\n1;1.1;1.500", message: /line 2, column "a": .*--decimal/ },
+  { what: "lists beside thousands", content: 'id,p,a\n1,"38,40","1,200"', message: /column "a": .*--decimal/ },
+  { what: "a code for a stored number", content: "id,a\n1,01067", hints: STORED_NUMBERS, message: /line 2, .*a:text/ },
+  { what: "a padded key", content: "id\n007", hints: STORED_NUMBERS, message: /line 2, .*the number 7/ },
+  { what: "a key with a trailing zero", content: "id\n1.10", message: /line 2, .*id:text/ },
+  { what: "versions", content: "id,a\n1,1.1\n2,1.10", message: /line 3, .*same number as "1.1" in line 2/ },
+  { what: "an article number", content: "id,a\n1,12E3", message: /line 2, .*may be a code/ },
+  { what: "microseconds", content: "id,a\n1,2024-03-01 10:00:00.123456+00", message: /line 2, .*--column a:date/ },
+  { what: "a time without a zone", content: "id,a\n1,2024-03-01 10:00:00", message: /line 2, .*--time-zone/ },
+  { what: "a skipped time", content: "id,a\n1,2024-03-31 02:30", hints: BERLIN, message: /line 2, .*skip this/ },
+  { what: "a repeated time", content: "id,a\n1,2024-10-27 02:30", hints: BERLIN, message: /line 2, .*repeat this/ },
+  { what: "a short row after CRLF in a cell", content: 'id,a\r\n\r\n1,"a\r\nb" \r\n2', message: /line 5: the row/ },
   { what: "two decimal marks", content: "id;a\n1;1,5\n2;1.5", message: /line 3, column "a"/ },
   { what: "a date as a count of days", content: "id,dueDate\n1,47503", message: /line 2, .* is no date/ },
   { what: "a rounded code", content: "id,ean\n1,4.00638E+12", message: /line 2, .*--column ean:text/ },
@@ -119,6 +145,101 @@ for (const { what, content, hints, message } of [
   });
 }
 
+for (const { what, content, hints, values, warning = /^$/ } of [
+  { what: "a mark that its column shows", content: "id;a\n1;1,200\n2;3,5", values: [1.2, 3.5] },
+  { what: "a spreadsheet's thousands", content: "id;p;a\n1;2,5;1.200", values: [1200], warning: /--decimal comma/ },
+  { what: "a mark for each column", content: "id;p;a\n1;1.1;2,5", values: [2.5], warning: /"p": .*decimal point/ },
+  { what: "a fixed scale", content: "id,a\n1,1.500\n2,2.250", values: [1.5, 2.25] },
+  { what: "possible versions", content: "id,a\n1,1.9\n2,1.10", values: [1.9, 1.1], warning: /line 3, .*version/ },
+  { what: "plus signs", content: "id,a\n1,+49\n2,+1", values: [49, 1], warning: /^[^\n]*plus sign[^\n]*$/ },
+  { what: "doubles", content: "id,a\n1,1.0e+20\n2,1.5e-07\n3,0.10000000000000001", values: [1e20, 1.5e-7, 0.1] },
+  {
+    what: "numbers by choice",
+    content: "id,a\n1,007\n2,-Inf\n3,NaN\n4,0.33333333333333333333",
+    hints: { given: types({ a: "number" }) },
+    values: [7, -Infinity, NaN, 1 / 3],
+    warning: /line 5, .*rounded/,
+  },
+  { what: "SQL's booleans", content: "id,a:boolean\n1,t\n2,f\n3,1\n4,0", values: [true, false, true, false] },
+  { what: "t and f without a type", content: "id,a\n1,t\n2,f", values: ["t", "f"], warning: /a:boolean/ },
+  {
+    what: "SQL's timestamps",
+    content:
+      "id,a:date\n1,2024-12-31 23:59:59.999999+00\n2,1880-01-01 00:53:28+00:53:28\n3,2024-07-01 02:00:00.5\n4,2024-07-01 00:00-0330",
+    hints: BERLIN,
+    values: ["2024-12-31T23:59:59.999Z", "1880-01-01", "2024-07-01T00:00:00.500Z", "2024-07-01T03:30Z"].map(
+      (iso) => new Date(iso),
+    ),
+    warning: /line 2, .*truncated/,
+  },
+  { what: "a day as the key", content: "a\n2012-01-01", hints: { key: "a" }, values: ["2012-01-01"] },
+  { what: "NULL and the empty text", content: 'id,a\n1,\n2,""', values: [undefined, ""] },
+  { what: "quotes around everything", content: '"id","a"\n"1",""', values: [undefined] },
+  {
+    what: "apostrophes in JSON",
+    content: `id,a\n1,"""x;'=y"""`,
+    hints: { given: types({ a: "json" }) },
+    values: ["x;'=y"],
+  },
+]) {
+  test(`CSV with ${what} is read, with a warning only where a value is in doubt`, async () => {
+    const warnings = [];
+    const records = await read(content, { ...hints, onWarning: (message) => warnings.push(message) });
+    assert.deepEqual(
+      records.map(({ a }) => a),
+      values,
+    );
+    assert.match(warnings.join("\n"), warning);
+  });
+}
+
+test("text as PostgreSQL writes it is kept, or a warning names the option that keeps it", async () => {
+  const unit = fc.oneof(piece, fc.constantFrom("\r", "\r\n", "\n\uFEFF"));
+  const value = fc.option(fc.string({ unit, maxLength: 3 }), { nil: undefined });
+  const copy = (cell) => (cell !== undefined && /^$|[",\r\n]/u.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell);
+  const property = fc.asyncProperty(value, value, fc.boolean(), async (a, b, keepWhitespace) => {
+    const warnings = [];
+    const hints = { given: types({ a: "text", b: "text" }), keepWhitespace, onWarning: (each) => warnings.push(each) };
+    const [record] = await read(`id,a,b\n${[1, copy(a), copy(b)].join()}\n`, hints);
+    const isKept = record.a === a && record.b === b;
+    assert.ok(isKept || !keepWhitespace);
+    assert.match(warnings.join(), isKept ? /^$/ : /--keep-whitespace/);
+  });
+  await fc.assert(property, { seed: 1, numRuns: 400 });
+});
+
+test("a numeral that is accepted can be printed again from its value", async () => {
+  const numeral = fc
+    .tuple(fc.constantFrom("", "-", "0", "-0"), fc.bigInt(0n, 10n ** 22n), fc.nat(20), fc.nat(20))
+    .map(([prefix, digits, length, scale]) => {
+      const fraction = String(digits).slice(length + 1, length + scale);
+      return prefix + String(digits + 1n).slice(0, length + 1) + (fraction === "" ? "" : `.${fraction}1`);
+    });
+  const outcomes = new Set();
+  const property = fc.asyncProperty(
+    numeral,
+    fc.constantFrom({}, STORED_NUMBERS, { isJson: true }),
+    async (cell, hints) => {
+      const content = hints.isJson ? `\n{"a":${cell}}` : `id,a\n1,${cell}`;
+      const result = await read(content, hints).then(
+        ([{ a }]) => a,
+        (error) => error,
+      );
+      outcomes.add(result instanceof Error ? "refused" : typeof result);
+      if (result instanceof Error) assert.match(result.message, /line 2/);
+      else if (String(result) !== cell) assert.equal(result.toFixed(cell.split(".")[1]?.length), cell);
+    },
+  );
+  await fc.assert(property, { seed: 1, numRuns: 400 });
+  assert.deepEqual(outcomes, new Set(["refused", "string", "number"]));
+});
+
+test("an import of rooms refuses a number that would be rounded, but not its digits in a text", async () => {
+  const file = join(folder, "rooms");
+  writeFileSync(file, '{"key":"a", "state":["\\"1e-400",1.50]}\n{"key":"b","state":[1e-400]}');
+  await assert.rejects(readRooms(file, false), { message: /line 2.*rounded to 0.*Nothing was imported/ });
+});
+
 test("the type of a column comes from the flag, the header, stored records, and the cells, in this order", async () => {
   const stored = new Map(["a", "b", "c"].map((field) => [field, field === "c" ? "text" : "date"]));
   const records = await read("id,a:number,b:number,c,d\n1,1,1,1,'=null", { given: new Map([["a", "text"]]), stored });
@@ -131,5 +252,7 @@ test("JSON that would lose something is refused", () => {
   assert.throws(() => parse('{"a":1,"a":2}'), /line 7, "a": this field is there twice/);
   assert.throws(() => parse('{"a":9007199254740993}'), /line 7: .*rounded/);
   assert.throws(() => parse('{"a":{"$date":"2030-01-20 08:30"}}'), /line 7: .*its zone/);
+  assert.throws(() => parse('{"a":[0.12345678901234567890]}'), /line 7: .*rounded/);
+  assert.throws(() => parse('{"a":1e-400}'), /line 7: .*rounded to 0/);
   assert.throws(() => parse("5"), /line 7: expected one JSON object/);
 });

@@ -60,6 +60,6 @@ test("bytes that are no text are named with their line", () => {
 test("a long line is refused without reading to its end", async () => {
   writeFileSync(file, Buffer.concat([Buffer.from("short\n"), Buffer.alloc(2 ** 21, "a"), Buffer.of(0xff)]));
   const lines = readLines(file, 2 ** 20);
-  assert.deepEqual((await lines.next()).value, { text: "short", number: 1, endOffset: 6 });
+  assert.deepEqual((await lines.next()).value, { text: "short", raw: "short", number: 1, endOffset: 6 });
   await assert.rejects(lines.next(), /line 2: the line is longer than 1 MiB/);
 });

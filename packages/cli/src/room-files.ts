@@ -15,6 +15,7 @@ import {
 } from "@quorate/io/json";
 import { checkRoomEdit, decodeSealed, type RoomEdit } from "@quorate/machine";
 import type { UntypedRooms } from "@quorate/sdk";
+import { requireExactNumbers } from "./exact-number.ts";
 import { printMessage } from "./output.ts";
 import { parseRoomJson, toRoomJson } from "./room-json.ts";
 import { writeLines } from "./write-lines.ts";
@@ -79,10 +80,16 @@ function checked<Input, Output>(schema: Schema<Input>, convert: (input: Input) =
   });
 }
 
+function parseState(json: string): unknown {
+  const state = parseRoomJson(json);
+  requireExactNumbers(json);
+  return state;
+}
+
 const lineSchema = checked(
   fields({
     key: text,
-    state: optional(checked(unknown(), (json) => parseRoomJson(json as string))),
+    state: optional(checked(unknown(), (json) => parseState(json as string))),
     cbor: optional(text),
     version: nullish(wholeNumber(1)),
     clockMs: nullish(checked(unknown(), (value) => (value instanceof Numeral ? Number(value.text) : value))),

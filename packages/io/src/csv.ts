@@ -6,8 +6,15 @@ import { CsvError, parse } from "csv-parse";
 import type { InputFile } from "./scratch-file.ts";
 import { inputError, readLines } from "./text-input.ts";
 
+/** How a cell was written. */
+interface CellForm {
+  readonly isQuoted: boolean;
+  readonly hasLostWhitespace: boolean;
+}
+
 export interface CsvRow {
   readonly cells: readonly string[];
+  readonly forms: readonly CellForm[];
   /** The line on which it begins. */
   readonly line: number;
   /** About how many bytes of the file have been read. */
@@ -37,17 +44,27 @@ export async function findSeparator({ path, name }: InputFile): Promise<string> 
 }
 
 /**
- * Yields the rows that are not blank. Spaces outside of quotes are dropped, and CRLF within a cell becomes LF.
+ * Yields the rows that are not blank.
  *
+ * @param keepWhitespace - if false, spaces outside of quotes are dropped, and CRLF within a cell becomes LF.
  * @throws QuorateError `BAD_OPTION`, with the file and the line.
  */
-export async function* readCsv({ path, name }: InputFile, separator: string): AsyncGenerator<CsvRow, void, undefined> {
+export async function* readCsv(
+  { path, name }: InputFile,
+  separator: string,
+  keepWhitespace: boolean,
+): AsyncGenerator<CsvRow, void, undefined> {
   let [nextLine, endOffset] = [1, 0];
   async function* chunks(): AsyncGenerator<string> {
     let chunk = "";
+    let isInQuotes = false;
     for await (const line of readLines(path, ROW_BYTES_MAX, name)) {
       ({ endOffset } = line);
-      chunk += `${line.number === 1 ? line.text.replace(SEPARATOR_LINE, "") : line.text}\n`;
+      // Within quotes, a byte order mark and a carriage return are data.
+      if (isInQuotes && line.raw.startsWith("\uFEFF")) chunk += "\uFEFF";
+      chunk += line.number === 1 ? line.text.replace(SEPARATOR_LINE, "") : line.text;
+      if (hasOddQuotes(line.text)) isInQuotes = !isInQuotes;
+      chunk += isInQuotes && line.raw.endsWith("\r") ? "\r\n" : "\n";
       if (chunk.length < CHUNK_CHARACTERS) continue;
       yield chunk;
       chunk = "";
@@ -58,11 +75,22 @@ export async function* readCsv({ path, name }: InputFile, separator: string): As
     delimiter: separator,
     record_delimiter: ["\n", "\r"],
     relax_column_count: true,
-    trim: true,
+    trim: !keepWhitespace,
+    raw: true,
     max_record_size: ROW_BYTES_MAX,
-    on_record(cells, { lines }) {
-      const row: CsvRow = { cells, line: nextLine, endOffset };
-      nextLine = lines + 1;
+    on_record(parsed) {
+      // The types of the library ignore the option `raw`.
+      const { record, raw } = parsed as unknown as { readonly record: readonly string[]; readonly raw: string };
+      const cells = keepWhitespace ? record : record.map((cell) => cell.replaceAll("\r\n", "\n"));
+      const forms = splitRawRow(raw, separator).map((written, place) => {
+        const isQuoted = written.includes('"');
+        return {
+          isQuoted,
+          hasLostWhitespace: !keepWhitespace && cells[place] !== (isQuoted ? record[place] : written),
+        };
+      });
+      const row: CsvRow = { cells, forms, line: nextLine, endOffset };
+      nextLine += raw.match(/\r\n?|\n/gu)?.length ?? 0;
       return cells.every((cell) => cell.trim() === "") ? null : (row as never);
     },
   });
@@ -74,6 +102,25 @@ export async function* readCsv({ path, name }: InputFile, separator: string): As
     const isUnclosed = error.code === "CSV_QUOTE_NOT_CLOSED" || error.code === "CSV_MAX_RECORD_SIZE";
     throw inputError(name, nextLine, isUnclosed ? UNCLOSED : STRAY_QUOTE);
   }
+}
+
+/** Returns the cells of a valid row as they are written. The library does not tell what it has trimmed. */
+function splitRawRow(raw: string, separator: string): readonly string[] {
+  // Of a separator of several bytes, the raw row has only the first, which is not valid UTF-8.
+  const rawSeparator = Buffer.from(separator).toString("utf8", 0, 1);
+  const cells: string[] = [];
+  let isInQuotes = false;
+  for (const part of raw.replace(/[\r\n]$/u, "").split(rawSeparator)) {
+    cells.push(isInQuotes ? cells.pop()! + separator + part : part);
+    if (hasOddQuotes(part)) isInQuotes = !isInQuotes;
+  }
+  return cells;
+}
+
+function hasOddQuotes(text: string): boolean {
+  let isOdd = false;
+  for (let at = text.indexOf('"'); at >= 0; at = text.indexOf('"', at + 1)) isOdd = !isOdd;
+  return isOdd;
 }
 
 /** Joins cells with commas. It also quotes those that might be taken for another separator or format. */

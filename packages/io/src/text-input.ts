@@ -6,6 +6,8 @@ import { QuorateError } from "@quorate/base";
 /** A line without its line end. */
 export interface InputLine {
   readonly text: string;
+  /** The text with its byte order mark and carriage return, if it has them. */
+  readonly raw: string;
   readonly number: number;
   /** Bytes of the input up to the end of this line. */
   readonly endOffset: number;
@@ -143,7 +145,7 @@ class LineSplitter {
     const text = decoded.slice(decoded.startsWith("\uFEFF") ? 1 : 0, decoded.endsWith("\r") ? -1 : undefined);
     this.#offset += bytes.length + lineEndBytes;
     [this.#parts, this.#partsBytes] = [[], 0];
-    return { text, number: this.#number++, endOffset: this.#offset };
+    return { text, raw: decoded, number: this.#number++, endOffset: this.#offset };
   }
 
   #decodeUtf8(bytes: Buffer): string {

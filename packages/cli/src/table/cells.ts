@@ -1,8 +1,8 @@
 /**
- * Converts between values and the cells of CSV. Spreadsheets add and drop quotes at will, so the type of a cell is that
+ * The notation of the cells of CSV. Spreadsheets add and drop quotes at will, so the type of a cell is that
  * of its column, which an export writes after the name, as in `due:date`.
  */
-import { DATE_FORMS, isPlainNumber, parseDate, parseValue, showValue } from "./record-json.ts";
+import { isPlainNumber, showValue } from "./record-json.ts";
 
 export const COLUMN_TYPES = ["text", "number", "boolean", "date", "json"] as const;
 export type ColumnType = (typeof COLUMN_TYPES)[number];
@@ -55,36 +55,15 @@ export function showCell(value: unknown, type: ColumnType): string {
   return value instanceof Date ? value.toISOString() : showValue(value);
 }
 
-/**
- * Reads a cell that is not empty. Its column is no plain text.
- *
- * @param mark - null if the file does not show which it has.
- * @throws TypeError that says what the cell should be.
- */
-export function parseCell(cell: string, type: ColumnType, mark: DecimalMark | null): unknown {
-  if (type === "text") return cell === "null" ? null : unguard(cell);
-  const text = cell.trim();
-  if (text.toLowerCase() === "null") return null;
-  if (type === "json") return parseValue({ file: "as JSON", text: unguard(text) });
-  if (type === "date") return parseDate(text) ?? fail(`it must be ${DATE_FORMS}`);
-  if (type === "boolean") return parseBoolean(text) ?? fail("it must be true or false");
-  const [withPoint, withComma] = [parseNumber(text, "."), parseNumber(text, ",")];
-  if (mark === null && withPoint !== withComma && withPoint !== null && withComma !== null)
-    fail(`it may be ${withPoint} or ${withComma}. Add --decimal point or --decimal comma`);
-  const number = mark === null ? (withPoint ?? withComma) : mark === "." ? withPoint : withComma;
-  if (number === null) return fail(`it must be a number such as -1234${mark ?? "."}5`);
-  return isPlainNumber(number + 0) ? number + 0 : fail("an integer above 2^53 would be rounded");
-}
-
 export function parseBoolean(text: string): boolean | null {
   return /^(?:true|false)$/iu.test(text) ? text.length === 4 : null;
 }
 
-/** Returns null unless the text is a number with this decimal mark, and perhaps with groups of thousands. */
-export function parseNumber(text: string, mark: DecimalMark): number | null {
+/** Rewrites a number with this decimal mark, and perhaps groups of thousands, as JavaScript reads it; otherwise null. */
+export function toNumeral(text: string, mark: DecimalMark): string | null {
   const plain = text.replace("\u2212", "-").replaceAll(/[\u00A0\u2009\u202F]/gu, " ");
   const match = NUMBERS[mark].exec(plain);
-  return match && Number((match[1] === undefined ? plain : plain.replaceAll(match[1], "")).replace(",", "."));
+  return match && (match[1] === undefined ? plain : plain.replaceAll(match[1], "")).replace(",", ".");
 }
 
 /** Puts an apostrophe before what would be a formula, null or an empty cell, and before what looks guarded already. */
@@ -92,10 +71,6 @@ function guard(text: string): string {
   return text.replace(TO_GUARD, "'");
 }
 
-function unguard(cell: string): string {
+export function unguard(cell: string): string {
   return cell.replace(GUARDS, "");
-}
-
-function fail(why: string): never {
-  throw new TypeError(why);
 }

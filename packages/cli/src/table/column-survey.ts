@@ -1,15 +1,20 @@
-import { type ColumnType, type DecimalMark, parseBoolean, parseNumber } from "./cells.ts";
-import { parseDate } from "./record-json.ts";
+import { type ColumnType, type DecimalMark, parseBoolean, toNumeral } from "./cells.ts";
+import { parseTimestamp } from "./timestamps.ts";
 
 /** A `code` has digits that a number would lose. A `doubtful` cell is text, or a value in a form that is not read. */
 type Look = "text" | "number" | "boolean" | "date" | "code" | "doubtful";
 
-interface Seen {
-  count: number;
+export interface Sample {
   readonly line: number;
   readonly cell: string;
 }
 
+interface Seen extends Sample {
+  count: number;
+}
+
+/** Bounds the memory for each column. A collision among later numbers is reported only as a possible version. */
+const SPELLINGS_MAX = 1_000;
 const CODE = /^(?:0\d+|\+\d{7,}|\d{16,})$/u;
 /** A code of 12 or more digits that a spreadsheet has rounded; a telephone number or an address. */
 const DOUBTFUL_NUMBER = /^\d[.,]\d+E\+1[1-9]$|^\d{1,3}(?:[ .]\d{3}){2,}$/u;
@@ -20,7 +25,7 @@ const DOUBTFUL = [
   DOUBTFUL_NUMBER,
   // Amounts with a currency, a unit, or the minus of accountants.
   /^[-+(]?(?:\p{Sc}|[A-Z]{3} )? ?-?\d[\d.,' ]*(?:\p{Sc}|%| \p{L}{1,3})?[-)]?$/u,
-  // Dates in local forms, or without a zone.
+  // Dates in local forms.
   /^\d{1,4}([-./])\d\d?\1\d{2,4}(?:[T ,].*)?$|^\d{4}([-./])\d\d?\2\d\d?(?:[T ,].*)?$/u,
   /^(?:\d\d?\.?[- ]\p{L}{3,9}\.?|\p{L}{3,9}\.? \d\d?,)[- ]\d{2,4}(?:[ ,]+\d\d?:.*)?$/u,
   // What programs write in place of a value.
@@ -29,21 +34,40 @@ const DOUBTFUL = [
 
 /** Finds the type of a column from all its cells, because a later one may have a leading zero. */
 export class ColumnSurvey {
-  /** The decimal mark of the first number that can be read in only one way. */
-  mark: DecimalMark | null = null;
+  /** The first number that can be read with only one decimal mark. */
+  decisive: (Sample & { readonly mark: DecimalMark }) | null = null;
+  /** The first number whose value depends on the decimal mark. */
+  ambiguous: Sample | null = null;
+  /** The first two cells that differ only in trailing zeros, such as 1.1 and 1.10. */
+  collision: readonly [Sample, Sample] | null = null;
   /** Whether a number has a comma. */
   hasComma = false;
   readonly #seen = new Map<Look, Seen>();
+  readonly #spellings = new Map<string, Sample>();
+  readonly #fractionLengths = new Set<number>();
+  #trailingZero: Sample | null = null;
+  #hasOnlyTAndF = true;
   #mayBeDays: boolean;
 
   constructor(field: string) {
     this.#mayBeDays = DATE_NAME.test(field.replaceAll(/(?<=[a-z])(?=[A-Z])/gu, " "));
   }
 
+  /** A cell such as 1.10 beside 1.2. Programs write numbers with a fixed scale, or without trailing zeros. */
+  get possibleVersion(): Sample | null {
+    return this.#fractionLengths.size > 1 ? this.#trailingZero : null;
+  }
+
+  /** The first cell, if all are booleans as PostgreSQL writes them. */
+  get possibleBoolean(): Sample | null {
+    return this.#hasOnlyTAndF ? (this.#seen.get("text") ?? null) : null;
+  }
+
   add(cell: string, line: number): void {
     if (cell === "") return;
     this.#mayBeDays &&= DAYS.test(cell);
-    const look = this.#lookAt(cell);
+    this.#hasOnlyTAndF &&= cell === "t" || cell === "f";
+    const look = this.#lookAt(cell, line);
     if (!this.#seen.has(look)) this.#seen.set(look, { count: 0, line, cell });
     this.#seen.get(look)!.count += 1;
   }
@@ -61,17 +85,31 @@ export class ColumnSurvey {
     return odd === undefined ? (likely ?? "text") : { ...odd[1], likely: likely ?? null };
   }
 
-  #lookAt(cell: string): Look {
+  #addFraction(cell: string, line: number): void {
+    const [, whole, fraction] = /^(\d{1,15}\.)(\d{1,15})$/u.exec(cell) ?? [];
+    if (fraction === undefined) return;
+    this.#fractionLengths.add(fraction.length);
+    if (/^[1-9]\d*0$/u.test(fraction)) this.#trailingZero ??= { line, cell };
+    const shortest = whole + fraction.replace(/0+$/u, "");
+    const earlier = this.#spellings.get(shortest);
+    if (earlier === undefined && this.#spellings.size < SPELLINGS_MAX) this.#spellings.set(shortest, { line, cell });
+    if (earlier !== undefined && earlier.cell !== cell) this.collision ??= [earlier, { line, cell }];
+  }
+
+  #lookAt(cell: string, line: number): Look {
     if (CODE.test(cell)) return "code";
-    const [withPoint, withComma] = [parseNumber(cell, "."), parseNumber(cell, ",")];
+    const [withPoint, withComma] = [toNumeral(cell, "."), toNumeral(cell, ",")];
     const isNumber = withPoint !== null || withComma !== null;
     if (isNumber && !DOUBTFUL_NUMBER.test(cell)) {
-      if (withPoint === null || withComma === null) this.mark ??= withPoint === null ? "," : ".";
+      if (withPoint === null || withComma === null)
+        this.decisive ??= { line, cell, mark: withPoint === null ? "," : "." };
+      else if (withPoint !== withComma) this.ambiguous ??= { line, cell };
+      this.#addFraction(cell, line);
       this.hasComma ||= cell.includes(",");
       return "number";
     }
     if (parseBoolean(cell) !== null) return "boolean";
-    if (parseDate(cell) !== null) return "date";
+    if (parseTimestamp(cell) !== null) return "date";
     const plain = cell.length > 40 ? "" : cell.normalize("NFKC");
     return DOUBTFUL.some((form) => form.test(plain)) ? "doubtful" : "text";
   }

@@ -18,6 +18,7 @@ import {
   surveyCsv,
 } from "./read-records.ts";
 import { type CheckedRecord, RecordWriter } from "./record-writer.ts";
+import type { TimeZone } from "./timestamps.ts";
 
 const SAMPLE_RECORDS = 200;
 
@@ -25,6 +26,8 @@ export interface ImportFlags {
   readonly format?: Format;
   readonly column: ReadonlyMap<string, ColumnType>;
   readonly decimal?: DecimalMark;
+  readonly timeZone?: TimeZone;
+  readonly keepWhitespace: boolean;
   readonly migration?: string;
   readonly overwrite: boolean;
   readonly dryRun: boolean;
@@ -88,11 +91,12 @@ async function openRecords(
   key: string,
   stored: Types,
   input: InputFile,
-  { format, column, decimal }: ImportFlags,
+  { format, column, decimal, timeZone, keepWhitespace }: ImportFlags,
   progress: LateProgress,
 ): Promise<() => AsyncIterable<ReadRecord>> {
   if ((format ?? formatOfName(input.name) ?? (await formatOfContent(input))) === "jsonl") {
     if (column.size > 0 || decimal !== undefined) throw badOption("--column and --decimal are only for CSV");
+    if (timeZone !== undefined || keepWhitespace) throw badOption("--time-zone and --keep-whitespace are only for CSV");
     return () => readJsonLines(input);
   }
   return surveyCsv(input, {
@@ -100,6 +104,12 @@ async function openRecords(
     given: column,
     stored,
     mark: decimal,
+    timeZone,
+    keepWhitespace,
+    onWarning(message) {
+      progress.end();
+      printMessage(message);
+    },
     onProgress: (endOffset) => progress.show(endOffset / input.bytes, () => "finding the types of the columns"),
     onGuessed(columns) {
       progress.end();

@@ -1,11 +1,13 @@
 /** Reads the records of a file of JSON Lines or CSV. */
 import { reasonOf } from "@quorate/base";
-import { inputError, type InputFile, readLines, shellWord } from "@quorate/io";
+import { inputError, type InputFile, readLines } from "@quorate/io";
 import { type CsvRow, findSeparator, readCsv } from "@quorate/io/csv";
 import { normalName, shown } from "@quorate/io/json";
 import type { Row } from "@quorate/kv";
-import { type ColumnType, type DecimalMark, parseCell, parseHeader } from "./cells.ts";
+import { parseHeader } from "./cells.ts";
+import { CellReporter, chooseColumns, type ColumnHints, type SurveyedColumn } from "./choose-columns.ts";
 import { ColumnSurvey } from "./column-survey.ts";
+import { type Column, readCell } from "./read-cell.ts";
 import { parseRecord } from "./record-json.ts";
 
 /** The largest record takes 6 MiB if JSON escapes each of its bytes. */
@@ -19,23 +21,12 @@ export interface ReadRecord {
   readonly endOffset: number;
 }
 
-export interface CsvHints {
-  readonly key: string;
-  /** The types that the operator has given. */
-  readonly given: ReadonlyMap<string, ColumnType>;
-  /** The types that stored records have. */
-  readonly stored: ReadonlyMap<string, ColumnType | null>;
-  readonly mark: DecimalMark | undefined;
+export interface CsvHints extends ColumnHints {
+  readonly keepWhitespace: boolean;
+  onWarning(message: string): void;
   onProgress(endOffset: number): void;
   /** Gets the columns whose type only their cells have told, as `NAME:TYPE`. */
   onGuessed(columns: readonly string[]): void;
-}
-
-interface Column {
-  readonly field: string;
-  readonly type: ColumnType;
-  /** Whether it is text as other programs write it, in which `null` and apostrophes mean nothing. */
-  readonly isVerbatim: boolean;
 }
 
 export function formatOfName(file: string): Format | undefined {
@@ -63,71 +54,72 @@ export async function* readJsonLines({ path, name }: InputFile): AsyncGenerator<
 /** Reads the file once to find the types of its columns. Returns a function that reads its records. */
 export async function surveyCsv(input: InputFile, hints: CsvHints): Promise<() => AsyncGenerator<ReadRecord>> {
   const separator = await findSeparator(input);
-  const { columns, mark } = await findColumns(input, separator, hints);
+  const readRows = (): AsyncIterable<CsvRow> => readCsv(input, separator, hints.keepWhitespace);
+  const reporter = new CellReporter(input.name, (message) => hints.onWarning(message));
+  const { surveyed, hasEmptyTexts } = await surveyRows(input.name, readRows(), hints);
+  const columns = chooseColumns(surveyed, separator, hints, reporter);
+  const guessed = columns.flatMap((each) => (each?.typeSource === "cells" ? `${each.field}:${each.type}` : []));
+  if (guessed.length > 0) hints.onGuessed(guessed);
+
+  function readField(column: Column, { cells, forms, line }: CsvRow, place: number): [string, unknown][] {
+    const { field, type } = column;
+    const cell = cells[place]!;
+    const { isQuoted, hasLostWhitespace } = forms[place]!;
+    const warn = (why: string): void => reporter.warn(field, { line, cell }, why);
+    if (type === "text" && hasLostWhitespace)
+      warn("is read without its outer spaces or carriage returns. To keep them, add --keep-whitespace");
+    if (type === "text" && cell === "") return isQuoted && hasEmptyTexts ? [[field, ""]] : [];
+    if (type !== "text" && cell.trim() === "") return [];
+    try {
+      return [[field, readCell(cell, column, warn)]];
+    } catch (error) {
+      throw reporter.error(field, { line, cell }, `cannot be read: ${reasonOf(error)}`);
+    }
+  }
+
   return async function* () {
     let header: CsvRow | undefined;
-    for await (const row of readCsv(input, separator)) {
-      const { cells, line, endOffset } = row;
+    for await (const row of readRows()) {
       if ((header ??= row) === row) continue;
-      const fields = columns.flatMap((column, place) => {
-        const cell = cells[place] ?? "";
-        if (column === null || (column.type === "text" ? cell : cell.trim()) === "") return [];
-        try {
-          return [[column.field, column.isVerbatim ? cell : parseCell(cell, column.type, mark)] as const];
-        } catch (error) {
-          throw inputError(input.name, line, `${shown(cell)} cannot be read: ${reasonOf(error)}`, nameOf(column.field));
-        }
-      });
-      yield { record: Object.fromEntries(fields), line, endOffset };
+      const fields = columns.flatMap((column, place) => (column === null ? [] : readField(column, row, place)));
+      yield { record: Object.fromEntries(fields), line: row.line, endOffset: row.endOffset };
     }
   };
 }
 
-/** A column without a name is null. */
-async function findColumns(
-  input: InputFile,
-  separator: string,
+/**
+ * A column without a name is null. `hasEmptyTexts` says whether `""` differs from a missing value, as in the exports of
+ * databases. It does not if the writer quotes all names and all empty cells.
+ */
+async function surveyRows(
+  file: string,
+  rows: AsyncIterable<CsvRow>,
   hints: CsvHints,
-): Promise<{ readonly columns: readonly (Column | null)[]; readonly mark: DecimalMark | null }> {
+): Promise<{ readonly surveyed: readonly (SurveyedColumn | null)[]; readonly hasEmptyTexts: boolean }> {
   let header: CsvRow | undefined;
-  let names: ReturnType<typeof readHeader> = [];
-  let surveys: readonly ColumnSurvey[] = [];
-  for await (const row of readCsv(input, separator)) {
+  let surveyed: readonly (SurveyedColumn | null)[] = [];
+  let hasEmptyTexts = false;
+  for await (const row of rows) {
     if (header === undefined) {
-      names = readHeader(input.name, (header = row), hints);
-      surveys = names.map((name) => new ColumnSurvey(name?.[0] ?? ""));
+      header = row;
+      surveyed = readHeader(file, header, hints).map(
+        (name) => name && { field: name[0], declared: name[1], survey: new ColumnSurvey(name[0]) },
+      );
+      hasEmptyTexts = row.forms.some(({ isQuoted }, place) => !isQuoted && surveyed[place] !== null);
       continue;
     }
-    checkShape(input.name, header, row);
-    for (const [place, survey] of surveys.entries())
-      if ((names[place]?.[1] ?? "number") === "number") survey.add(row.cells[place]?.trim() ?? "", row.line);
+    checkShape(file, header, row);
+    for (const [place, column] of surveyed.entries()) {
+      if (column === null) continue;
+      const cell = row.cells[place]!;
+      const type = hints.given.get(column.field) ?? column.declared;
+      if (type === null || type === "number") column.survey.add(cell.trim(), row.line);
+      hasEmptyTexts ||= cell === "" && !row.forms[place]!.isQuoted;
+    }
     hints.onProgress(row.endOffset);
   }
-  if (header === undefined) throw inputError(input.name, 0, "it is empty, but its first line must name the fields");
-  const guessed: string[] = [];
-  const columns = names.map((name, place): Column | null => {
-    if (name === null) return null;
-    const [field, declared] = name;
-    // A stored field of mixed types says nothing about cells that another program has written.
-    const stored = hints.stored.get(field) === "json" ? null : hints.stored.get(field);
-    const known = hints.given.get(field) ?? declared ?? stored;
-    const type = known ?? surveys[place]!.decide();
-    if (typeof type !== "string") {
-      const what =
-        type.likely === null
-          ? "may be text, or a number or date in a form that cannot be read"
-          : `is no ${type.likely}, which this column seems to have`;
-      const fix = `Correct it (dates as 2030-01-20), or choose a type, as in --column ${shellWord(`${field}:text`)}`;
-      throw inputError(input.name, type.line, `${shown(type.cell)} ${what}. ${fix}`, nameOf(field));
-    }
-    if (type !== known) guessed.push(`${field}:${type}`);
-    return { field, type, isVerbatim: type === "text" && declared === null };
-  });
-  if (guessed.length > 0) hints.onGuessed(guessed);
-  const numbers = surveys.filter((_, place) => columns[place]?.type === "number");
-  // Where the decimal mark is a comma, spreadsheets choose another separator.
-  const usual = separator === "," && !numbers.some(({ hasComma }) => hasComma) ? "." : null;
-  return { columns, mark: hints.mark ?? numbers.find(({ mark }) => mark !== null)?.mark ?? usual };
+  if (header === undefined) throw inputError(file, 0, "it is empty, but its first line must name the fields");
+  return { surveyed, hasEmptyTexts };
 }
 
 function readHeader(
@@ -147,7 +139,7 @@ function readHeader(
       (each) => !fields.includes(each) && normalName(each) === normalName(field),
     );
     if (meant !== undefined && !stored.has(field))
-      fail(`the ${nameOf(field)} is spelt ${shown(meant)} in the table. Rename the column`);
+      fail(`the column ${shown(field)} is spelt ${shown(meant)} in the table. Rename the column`);
   }
   if (!fields.includes(key))
     fail(
@@ -174,8 +166,4 @@ function checkShape(file: string, header: CsvRow, { cells, line }: CsvRow): void
   }
   if (header.cells.every((name, place) => name === (cells[place] ?? "")) && width > 1)
     throw inputError(file, line, "the row repeats the names of the columns. Remove it");
-}
-
-function nameOf(field: string): string {
-  return `column ${shown(field)}`;
 }

@@ -4,15 +4,14 @@ import { decodeCbor, encodeCbor, reasonOf } from "@quorate/base";
 import { escapeControls, inputError } from "@quorate/io";
 import { type JsonSource, Numeral, readJson, shown, unknown } from "@quorate/io/json";
 import type { Row } from "@quorate/kv";
+import { requireExactNumber } from "../exact-number.ts";
+import { DATE_FORMS, parseDate } from "./timestamps.ts";
 
-const DATE =
-  /^(\d{4}|[+-]\d{6})(-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,3}0*)?)?) ?(Z|UTC|[+-]\d\d(?::?\d\d)?))?$/u;
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/u;
-export const DATE_FORMS = "a date such as 2030-01-20, or with a time and its zone, such as 2030-01-20T08:30:00Z";
 
 /** What each tag needs, and its reader, which returns null for anything else. */
 const TAGS: ReadonlyMap<string, readonly [expected: string, read: (json: unknown) => unknown]> = new Map([
-  ["$date", [DATE_FORMS, ofText(parseDate)]],
+  ["$date", [`${DATE_FORMS}, in whole milliseconds`, ofText(parseDate)]],
   ["$bigint", ["digits in quotes", ofText((text) => (/^-?\d+$/u.test(text) ? BigInt(text) : null))]],
   [
     "$number",
@@ -48,17 +47,6 @@ export function parseRecord(source: JsonSource): Row {
 /** @throws QuorateError `BAD_OPTION`, with the file and the line. */
 export function parseValue(source: JsonSource): unknown {
   return parseWith(source, fromJson);
-}
-
-/** Returns null unless the text is ISO 8601, and means the same in all time zones. A day alone is its midnight in UTC. */
-export function parseDate(text: string): Date | null {
-  const [, year, day, time = "00:00", zone = "Z"] = DATE.exec(text) ?? [];
-  if (year === undefined) return null;
-  const offset = /^[ZU]/u.test(zone) ? "Z" : `${zone.slice(0, 3)}:${zone.slice(3).replace(":", "") || "00"}`;
-  const date = new Date(`${year}${day}T${time}${offset}`);
-  // JavaScript takes February 30 for a day in March.
-  const isReal = !Number.isNaN(date.getTime()) && new Date(`${year}${day}T00:00Z`).toJSON()?.includes(`${day}T`);
-  return isReal ? date : null;
 }
 
 /** Whether a number in a file is surely the one that was meant. Larger integers may have been rounded. */
@@ -101,8 +89,10 @@ function toJson(value: unknown): unknown {
 function fromJson(json: unknown): unknown {
   if (typeof json === "number" || json instanceof Numeral) {
     const number = typeof json === "number" ? json : Number(json.text);
-    if (Math.abs(number) <= Number.MAX_SAFE_INTEGER) return number;
-    throw new RangeError('an integer above 2^53 would be rounded. Write it as a text, or as {"$bigint":"DIGITS"}');
+    if (Math.abs(number) > Number.MAX_SAFE_INTEGER)
+      throw new RangeError('an integer above 2^53 would be rounded. Write it as a text, or as {"$bigint":"DIGITS"}');
+    if (json instanceof Numeral) requireExactNumber(json.text);
+    return number;
   }
   if (typeof json !== "object" || json === null) return json;
   if (Array.isArray(json)) return json.map(fromJson);

@@ -24,6 +24,7 @@ import {
 import { type Format, formatOfName } from "./read-records.ts";
 import { parseRecord, showRecord } from "./record-json.ts";
 import { RecordWriter } from "./record-writer.ts";
+import { type TimeZone, timeZoneOf } from "./timestamps.ts";
 
 const JSON_HELP = `
 Values that JSON lacks: {"$date":"2030-01-20T08:30:00Z"}, {"$bigint":"12"}, {"$bytes":"BASE64"}, {"$set":[1,2]},
@@ -74,6 +75,12 @@ export function addTable(program: Command, withCommon: (command: Command) => Com
     )
     .option("--migration <name>", "the last migration that the records have passed, if the file does not say it")
     .option("--decimal <mark>", "point or comma, if the numbers of CSV do not show it", parseMark)
+    .option(
+      "--time-zone <zone>",
+      "UTC, +01:00 or a name such as Europe/Berlin, for times in CSV that have none",
+      parseZone,
+    )
+    .option("--keep-whitespace", "keep the spaces around unquoted text in CSV, and CRLF within cells", false)
     .option("--encoding <name>", "such as windows-1252, for a file that is neither UTF-8 nor UTF-16", parseEncoding)
     .action(importFrom);
   add("repair [table] [tenant]", "make the indexes agree with the records, which it never changes").action(repair);
@@ -230,6 +237,14 @@ function addColumn(text: string, earlier: ReadonlyMap<string, ColumnType>): Read
 function parseMark(text: string): DecimalMark {
   if (["point", "comma", ".", ","].includes(text)) return text === "point" || text === "." ? "." : ",";
   throw new InvalidArgumentError("it must be point or comma");
+}
+
+function parseZone(text: string): TimeZone {
+  try {
+    return timeZoneOf(text);
+  } catch {
+    throw new InvalidArgumentError("not UTC, an offset such as +01:00, or a zone such as Europe/Berlin");
+  }
 }
 
 function parseEncoding(text: string): string {

@@ -1,0 +1,35 @@
+/** Finds decimal numerals that a double cannot hold. */
+import { shown } from "@quorate/io/json";
+
+/** The limit of `toPrecision`. */
+const DIGITS_MAX = 100;
+
+/** Whether the nearest double prints as the same digits. That holds for 0.1, and for C's 0.10000000000000001. */
+export function keepsDigits(numeral: string): boolean {
+  const number = Number(numeral);
+  if (!Number.isFinite(number)) return false;
+  if (String(number) === numeral) return true;
+  const digits = significantDigits(numeral);
+  if (digits === significantDigits(String(number))) return true;
+  return digits.length <= DIGITS_MAX && digits === significantDigits(number.toPrecision(digits.length));
+}
+
+/** @throws RangeError if a double would round the numeral. */
+export function requireExactNumber(numeral: string): void {
+  if (!keepsDigits(numeral))
+    throw new RangeError(`${shown(numeral)} would be rounded to ${Number(numeral)}. Round it, or put it into quotes`);
+}
+
+/** Checks each numeral of a valid JSON text. In Node 20, `JSON.parse` does not show them to a reviver. */
+export function requireExactNumbers(json: string): void {
+  let isInString = false;
+  for (const [token] of json.matchAll(/\\.|"|-?\d[\d.eE+-]*/gu)) {
+    if (token === '"') isInString = !isInString;
+    else if (!isInString) requireExactNumber(token);
+  }
+}
+
+function significantDigits(numeral: string): string {
+  const mantissa = numeral.replace(/e.*/iu, "").replace(".", "");
+  return /[1-9](?:\d*[1-9])?/u.exec(mantissa)?.[0] ?? "";
+}
