@@ -1,4 +1,4 @@
-/** The CPU time that one change of a watched list costs three nodes and all clients. */
+/** The CPU time that one change of a watched list costs a node and all clients. */
 import { loadCheckout } from "./checkout.ts";
 import { cpuMicros } from "./cpu-time.ts";
 
@@ -32,18 +32,20 @@ async function measure(
 ): Promise<object> {
   const { connect, startTestCluster, table, typed } = loadCheckout(checkout);
   const tasks = table({ name: "tasks", record: typed<Task>(), key: "id", indexes: { byRank: ["board", "rank"] } });
-  await using cluster = await startTestCluster({ folder });
+  await using cluster = await startTestCluster({ folder, nodes: 1 });
   await using writer = connect(cluster.endpoints);
   const written = writer.table(tasks).at("main", PATIENT);
-  for (let id = 0; id < RECORDS; id++)
-    await written.insert({ id, board: "shop", rank: id, title: `Task number ${id}` });
+  await writer.transact((tx) => {
+    const records = tx.table(tasks).at("main");
+    for (let id = 0; id < RECORDS; id++) records.put({ id, board: "shop", rank: id, title: `Task number ${id}` });
+  }, PATIENT);
 
   const clients = Array.from({ length: connections }, () => connect(cluster.endpoints));
   const watches = Array.from({ length: watchers }, (_, index) => {
     const records = clients[index % connections]!.table(tasks).at("main", PATIENT);
     return records.query("byRank", { board: "shop" }).watch()[Symbol.asyncIterator]();
   });
-  for (const watch of watches) await watch.next();
+  await Promise.all(watches.map((watch) => watch.next()));
   let rank = RECORDS;
   const change = async (count: number): Promise<void> => {
     for (const end = rank + count; rank < end; rank++) {
