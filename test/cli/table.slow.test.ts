@@ -118,6 +118,22 @@ test("a new tenant gets the key and the indexes of the deploy, whose key does no
   assert.match(await print("deploy next.ts --force --dry-run"), /~ key of table users: from id to mail/);
 });
 
+test("a deploy tries a migration on the records, and status shows how far each tenant is", async () => {
+  const deployWith = (mail: string) => {
+    const migrations = `migrations: { shout: (old: any) => ({ ...old, mail: ${mail} }) }, key:`;
+    writeFileSync(join(folder.path, "next.ts"), APP.replace("key:", migrations));
+    return "deploy next.ts";
+  };
+  await fails(deployWith("old.name.trim()"), /Nothing was deployed: table "users", tenant .*"shout" has failed/);
+  await print(deployWith("old.mail.toUpperCase()"));
+  await fails('table put users b {"id":2,"mail":"X"} --app next.ts', /same mail/);
+  await q.table(define("users", { migrations: { shout: (old) => old } })).dropIndex("mail");
+  const status = await print("table status users");
+  assert.match(status, /^users +a +none; shout: pending +unique byMail\(mail\): missing$/mu);
+  assert.match(status, /^users +b +shout: done /mu);
+  await fails('table put users b {"id":2,"mail":"X"}', /same mail/);
+});
+
 test("find selects by any fields, and builds no index", async () => {
   const notes = q.table(define("notes", { indexes: ["tag"] })).at("a");
   for (const record of [{ id: 1, tag: "x" }, { id: 2, tag: "x" }, { id: 3 }]) await notes.put(record);

@@ -7,6 +7,7 @@ import { History } from "./harness/history.ts";
 import { interleave } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
+import { changeDefinition } from "./tables/change-definition.ts";
 import {
   COMMANDS,
   FILLED_PLACES,
@@ -41,6 +42,9 @@ interface Activity {
 
 /** Longer than all faults that can meet one write. */
 const WATCH_LIMIT_MS = 20_000;
+/** About this many requests try the records, before a build or a migration begins. */
+const INDEX_TRIAL_REQUESTS = 4;
+const MIGRATION_TRIAL_REQUESTS = 12;
 
 const markOf = (place: string, id): string => `${place} ${JSON.stringify(id)}`;
 const firstPutsOf = (place: string) =>
@@ -276,6 +280,10 @@ class TablesModel {
     await migrate();
   }
 
+  changeDefinition(caller: Caller, drawn): Promise<void> {
+    return changeDefinition(this.#run, caller, `tenant ${++this.#stamp}`, drawn);
+  }
+
   /** Lets `gap` requests of `work` pass before each write, and records in which state of the tenant that landed. */
   #writeDuring(caller: Caller, work, release: number, place: string, writes, gap: number): Promise<void> {
     const { rival, hit } = this.#run;
@@ -297,7 +305,8 @@ class TablesModel {
       if (before.isMigrating && after.isMigrating) hit("write during a migration");
     };
     const acts = writes.flatMap((write) => [...Array(gap).fill(() => undefined), () => writeAndObserve(write)]);
-    return interleave(this.#run, caller, work, acts);
+    const trialRequests = migrates(place, release) ? MIGRATION_TRIAL_REQUESTS : INDEX_TRIAL_REQUESTS;
+    return interleave(this.#run, caller, work, [...Array(trialRequests).fill(() => undefined), ...acts]);
   }
 
   /** A record may change between the reads of its index entry and of itself. */
@@ -480,6 +489,7 @@ testModel("tables and their indexes agree with maps, in transactions and outside
     "write during a migration",
     "write during a read of several records",
     "migration shuts out an older client",
+    "trial refuses a migration",
     "unique index refuses a transaction",
     "function of a transaction runs again",
     "idempotency key returns an earlier result",

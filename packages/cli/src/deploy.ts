@@ -16,8 +16,8 @@ export interface DeployFlags extends Pick<CommonOptions, "json" | "timeout"> {
 
 const HELP = `
 The nodes need --allow-deploy, and a cluster with tokens or TLS needs a token with --deploy. The command first loads the
-file on every node, and tries its new migrations on copies of all stored rooms. If that fails, nothing changes. It
-ends once all groups run the new code. Start the clients that need it after that.`;
+file on every node, and tries its new migrations on copies of all stored rooms and records. If that fails, nothing
+changes. It ends once all groups run the new code. Start the clients that need it after that.`;
 
 /** Adds the commands `quorate deploy` and `quorate deploy status`. */
 export function addDeploy(program: Command, withCommon: (command: Command) => Command): void {

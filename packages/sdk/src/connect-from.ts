@@ -5,6 +5,7 @@ import { lock } from "@quorate/lock";
 import { actorClient } from "./actors/actor-client.ts";
 import { appMethods } from "./app/app-connection.ts";
 import { scopeOfToken } from "./app/app-scope.ts";
+import { Preparations } from "./app/tables/preparations.ts";
 import type { ConnectOptions } from "./connect-options.ts";
 import type { Quorate } from "./connection.ts";
 import { attachParts, partsOf } from "./connection-parts.ts";
@@ -45,6 +46,7 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
       (run, callOptions) => transact(transactions, run, callOptions),
       scopeOfToken(connectOptions.token),
       new RecordSender(keyspaces),
+      new Preparations(clock),
     ),
     ...logMethods({
       clock,

@@ -58,6 +58,7 @@ export { withId } from "./app/rooms.ts";
 export { TABLE_KEYSPACES } from "@quorate/kv";
 export {
   checkStoredTenant,
+  findMisfit,
   readStoredTenant,
   standInsFor,
   type StoredTenant,

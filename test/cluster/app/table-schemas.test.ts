@@ -82,9 +82,9 @@ test("duplicates in a renamed field are named by its new unique index, and can b
   for (const id of [1, 2]) await q.table(table(first)).at("t").insert({ id, email: "a" });
   const migrations = { rename: ({ email, ...rest }) => ({ ...rest, mail: email }) };
   const own = q.table(table({ ...first, migrations, indexes: { byMail: { unique: ["mail"] } } })).at("t");
-  await own.insert({ id: 3, mail: "c" });
   await assert.rejects(own.query("byMail").count(), { reason: "not-unique", message: /key 2: .* record 1 / });
-  await own.update(2, { mail: "b" });
+  await q.table(table(first)).at("t").update(2, { email: "b" });
+  await own.insert({ id: 3, mail: "c" });
   assert.equal(await own.query("byMail").count(), 3);
 });
 

@@ -126,6 +126,14 @@ export const COMMANDS = {
   dropIndex: [1, fc.constantFrom(1, 2)],
   buildDuringWrites: [1, fc.constantFrom(1, 2), fc.constantFrom(MAIN_PLACE, WHOLE_PLACE), writes, gap],
   migrateDuringWrites: [1, fc.constantFrom(0, NAMED_SINCE, NAMED_SINCE, UNIQUE_SINCE), writes, gap],
+  changeDefinition: [
+    2,
+    all({
+      requests: fc.oneof(fc.integer({ min: 2, max: 6 }), fc.integer({ min: 7, max: 30 })),
+      mail: fc.constantFrom(null, "a", "E"),
+      givesUp: fc.boolean(),
+    }),
+  ],
   watchDuringWrites: [1, withoutUnique, paging, writes],
   takeSlugTwice: [1, fc.constantFrom(MAIN_PLACE, "items/new"), release],
   readDuringWrites: [

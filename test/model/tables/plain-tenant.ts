@@ -66,6 +66,9 @@ export function commit(tenants: Record<string, Tenant>, release: number, parts, 
     const errors = deletions > 0 ? [] : certain;
     errors.push(...draft.errors);
     if (isOutdated) (isMigrated && changedIds(draft).length > 0 ? errors : possible).push("NOT_ACTIVE");
+    const triesUniqueness = migrates(place, release) && release >= UNIQUE_SINCE && !isMigrated;
+    if (triesUniqueness && [...draft.before.values()].some((each) => sharesSlug(draft.before, each)))
+      possible.push("not-unique");
     if (addsDuplicate(draft)) (isUnique || release >= UNIQUE_SINCE ? errors : possible).push("not-unique");
   }
   if (real?.error !== undefined && [...certain, ...possible].includes(real.error)) return { error: real.error };
@@ -78,7 +81,7 @@ export function commit(tenants: Record<string, Tenant>, release: number, parts, 
     tenant.number = draft.number;
     tenant.isListed ||= tenant.records.size + tenant.number > 0;
     tenant.isUnique ||= release >= UNIQUE_SINCE && changed.some((id) => draft.records.has(id));
-    tenant.isMigrated ||= migrates(place, release) && changed.length > 0;
+    tenant.isMigrated ||= migrates(place, release) && changed.some((id) => draft.records.has(id));
   }
   return { answers };
 }

@@ -50,18 +50,25 @@ export async function withTenant<T>(
     const place = `table "${table}", tenant ${JSON.stringify(name)}`;
     if (stored.isNew && !mayBeNew) throw badOption(`${place} has no records. See: quorate table list ${table}`);
     const needsManifest = own === undefined && stored.key === null;
-    const deployed = needsManifest
-      ? (await readManifest(quorate, limit)).tables.find((each) => each.name === table)
-      : undefined;
-    const [key, ...others] = [stored.key ?? undefined, own?.key, deployed?.key, keyField].filter(
-      (each) => each !== undefined,
-    );
+    // A migration by a client of 0.4.0 leaves a tenant without its unique indexes.
+    const mayLackIndexes = mayBeNew && own === undefined && stored.migration !== "" && stored.isMigrated;
+    const deployed =
+      needsManifest || mayLackIndexes
+        ? (await readManifest(quorate, limit)).tables.find((each) => each.name === table)
+        : undefined;
+    const [key, ...others] = [
+      stored.key ?? undefined,
+      own?.key,
+      needsManifest ? deployed?.key : undefined,
+      keyField,
+    ].filter((each) => each !== undefined);
     if (key === undefined)
       throw badOption(`${place} does not say which field is its key. Add --app FILE or --key-field FIELD`);
     const other = others.find((each) => each !== key);
     if (other !== undefined)
       throw badOption(`${place}: its key is the field ${JSON.stringify(key)}, not ${JSON.stringify(other)}`);
-    const asDeployed = stored.isNew &&
+    const hasDeployedForm = mayLackIndexes && deployed?.migrations?.at(-1) === stored.migration;
+    const asDeployed = (stored.isNew || hasDeployedForm) &&
       deployed?.key !== undefined && {
         indexes: deployed.indexes.map((fields) => fields.split(", ")),
         named: deployed.named ?? [],

@@ -2,13 +2,14 @@ import { once } from "node:events";
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 
+import { QuorateError } from "@quorate/base";
 import { readInput, withInputFile } from "@quorate/io";
 import { keyOfRecord, recordKeyOf } from "@quorate/kv";
-import { checkStoredTenant, type Quorate, TABLE_KEYSPACES } from "@quorate/sdk";
+import { checkStoredTenant, type Quorate, readStoredTenant, TABLE_KEYSPACES } from "@quorate/sdk";
 import { tenantsOf } from "../kv-store.ts";
 import { readManifest } from "../named-rooms.ts";
 import { type CommonOptions, parsePath, timeoutOf, wholeNumber, withCluster } from "../options.ts";
-import { print, printJson, printMessage } from "../output.ts";
+import { print, printJson, printMessage, printTable } from "../output.ts";
 import { COLUMN_TYPES, type ColumnType, type DecimalMark, parseHeader } from "./cells.ts";
 import { exportRecords } from "./export-records.ts";
 import { findRecords } from "./find-records.ts";
@@ -25,7 +26,9 @@ import { type Format, formatOfName } from "./read-records.ts";
 import { parseRecord, showRecord } from "./record-json.ts";
 import { RecordWriter } from "./record-writer.ts";
 import { type TimeZone, timeZoneOf } from "./timestamps.ts";
+import { showIndexes, showMigrations, statusOf } from "./tenant-status.ts";
 
+const PARALLEL_READS = 32;
 const JSON_HELP = `
 Values that JSON lacks: {"$date":"2030-01-20T08:30:00Z"}, {"$bigint":"12"}, {"$bytes":"BASE64"}, {"$set":[1,2]},
 {"$map":[["a",1]]}, {"$number":"NaN"}.`;
@@ -50,6 +53,9 @@ export function addTable(program: Command, withCommon: (command: Command) => Com
   const formatOption = (fallback: string): Option =>
     new Option("--format <format>", `if the name of the file does not say it; ${fallback}`).choices(["jsonl", "csv"]);
   add("list [table]", "list the tables, or the tenants of one").action(list);
+  add("status [table] [tenant]", "show which migration each tenant has reached, and which indexes are built").action(
+    status,
+  );
   addForTenant("get", "<key>", "print a record as JSON", KEY_HELP).action(get);
   addForTenant("find", "[json]", "print all records, or those with these values", FIND_HELP)
     .option("--limit <count>", "print at most this many records", wholeNumber(1, Number.MAX_SAFE_INTEGER))
@@ -105,6 +111,47 @@ async function listTenants(quorate: Quorate, table: string, options: CommonOptio
   const tenants = await tenantsOf(quorate, keyspaceOf(table), options);
   if (tenants.length > 0 || (await listTables(quorate, options)).includes(table)) return tenants;
   throw badOption(`no table "${table}" is deployed or has records. See: quorate table list`);
+}
+
+async function selectTenants(
+  quorate: Quorate,
+  table: string,
+  tenant: string | undefined,
+  options: CommonOptions,
+): Promise<readonly string[]> {
+  const tenants = await listTenants(quorate, table, options);
+  if (tenant === undefined) return tenants;
+  if (tenants.includes(tenant)) return [tenant];
+  throw badOption(`table "${table}" has no tenant ${JSON.stringify(tenant)}. See: quorate table list ${table}`);
+}
+
+function status(table: string | undefined, tenant: string | undefined, options: CommonOptions): Promise<void> {
+  return withCluster(options, async (quorate) => {
+    const manifest = await readManifest(quorate, timeoutOf(options));
+    const rows = [];
+    for (const each of table === undefined ? await listTables(quorate, options) : [table]) {
+      const deployed = manifest.tables.find(({ name }) => name === each);
+      const tenants = await selectTenants(quorate, each, tenant, options);
+      for (let from = 0; from < tenants.length; from += PARALLEL_READS) {
+        const reads = tenants.slice(from, from + PARALLEL_READS).map(async (name) => {
+          const stored = await readStoredTenant(quorate, each, name, timeoutOf(options)).catch(reportDamage);
+          return stored === null ? [] : [{ table: each, tenant: name, ...statusOf(stored, deployed) }];
+        });
+        rows.push(...(await Promise.all(reads)).flat());
+      }
+    }
+    if (options.json) return printJson(rows);
+    const cells = rows.map((row) => [row.table, row.tenant, showMigrations(row), showIndexes(row)]);
+    printTable(["table", "tenant", "migration", "indexes"], cells);
+  });
+}
+
+/** One damaged tenant must not hide the others. */
+function reportDamage(error: unknown): null {
+  if (!(error instanceof QuorateError) || error.reason !== "bad-record") throw error;
+  printMessage(error.message);
+  process.exitCode = 1;
+  return null;
 }
 
 function get(table: string, name: string, text: string, options: TenantOptions): Promise<void> {
@@ -208,10 +255,7 @@ function repair(table: string | undefined, tenant: string | undefined, options: 
   return withCluster(options, async (quorate) => {
     const counts = { tenants: 0, differences: 0, left: 0 };
     for (const each of table === undefined ? await listTables(quorate, options) : [table]) {
-      const tenants = await listTenants(quorate, each, options);
-      if (tenant !== undefined && !tenants.includes(tenant))
-        throw badOption(`table "${each}" has no tenant ${JSON.stringify(tenant)}. See: quorate table list ${each}`);
-      for (const name of tenant === undefined ? tenants : [tenant]) {
+      for (const name of await selectTenants(quorate, each, tenant, options)) {
         const before = counts.differences;
         for await (const text of checkStoredTenant(quorate, each, name, true, timeoutOf(options))) {
           counts.differences += 1;

@@ -6,7 +6,6 @@ import {
   type Deploy,
   DOES_NOT_LOAD,
   EMPTY_MANIFEST,
-  type Manifest,
   type StartRunner,
 } from "@quorate/app";
 import { type Clock, QuorateError } from "@quorate/base";
@@ -18,12 +17,12 @@ import type { Quorate } from "@quorate/sdk";
 import { type About, aboutOf, callCode, queryCode } from "../deploys/code-calls.ts";
 import { findHiddenData } from "./find-hidden-data.ts";
 import { refusal, tryMigrations } from "./try-migrations.ts";
+import { type BundledTables, tryTables } from "./try-tables.ts";
 
-export interface Bundle {
+export interface Bundle extends BundledTables {
   /** Names the source for operators. */
   readonly file: string;
   readonly code: string;
-  readonly manifest: Manifest;
   /** Starts a runner beside this process. */
   readonly startRunner: StartRunner;
 }
@@ -59,7 +58,7 @@ const POLL_MS = 20;
 /**
  * Returns what a deploy would change. Changes nothing.
  *
- * @throws QuorateError `BAD_OPTION` if the bundle does not load on a node, or does not fit the stored rooms.
+ * @throws QuorateError `BAD_OPTION` if the bundle does not load on a node, or does not fit the stored data.
  */
 export async function planDeploy(
   quorate: Quorate,
@@ -82,7 +81,8 @@ export async function planDeploy(
     requireHarmless(changes.needed, await findHiddenData(quorate, clock, { old, bundle }, { timeoutMs }));
   const notes = await loadOnNodes(quorate, bundle, options);
   const tried = await tryMigrations(quorate, clock, { old, bundle, migrating: changes.migrating }, options);
-  return { ...plan, checkedRooms: tried.checkedRooms, notes: [...notes, ...tried.notes] };
+  const tableNotes = await tryTables(quorate, old, bundle, options);
+  return { ...plan, checkedRooms: tried.checkedRooms, notes: [...notes, ...tried.notes, ...tableNotes] };
 }
 
 function requireHarmless(needed: readonly string[], hidden: readonly string[]): void {

@@ -41,6 +41,8 @@ const LOG_RULES = {
   leaderRunsCode: { since: 6 },
   /** Keyspaces keep the indexes of tables. */
   keepsIndexes: { since: 6 },
+  /** Keyspaces refuse records while a migration builds a unique index anew (table rule 8). */
+  guardsUniqueIndexes: { since: 7 },
   /** A transaction within one group is a single command. */
   appliesLoneTransactions: { since: 6 },
   /** A session whose results are at their limit still takes its oldest open request. */

@@ -15,6 +15,7 @@ import { explainRoomError } from "./room-errors.ts";
 import { type AllRooms, connectRooms, deferredRoom, roomsClient } from "./rooms.ts";
 import { deferredTable, tableClient, warnOfOptions } from "./tables/clients.ts";
 import { type Numberings, withNumbering } from "./tables/numbers.ts";
+import type { Preparations } from "./tables/preparations.ts";
 import type { AnyTable } from "./tables/tenant.ts";
 import { withPreparation } from "./tables/tenant-upkeep.ts";
 import type { Transaction } from "./transaction.ts";
@@ -32,6 +33,7 @@ export function appMethods(
   transact: Transact,
   scope: AppScope,
   sender: RecordSender,
+  preparations: Preparations,
 ): Pick<Quorate, "room" | "table" | "queue" | "schedule" | "transact"> {
   let allRooms: AllRooms | undefined;
   const rooms = (): AllRooms => (allRooms ??= connectRooms(connection().client));
@@ -50,7 +52,7 @@ export function appMethods(
         at(name, surplus?: unknown) {
           warnOfOptions("at", surplus);
           return deferredTable(
-            { table, keyspace: tenants.at(name), sender, transact, options },
+            { table, keyspace: tenants.at(name), sender, preparations, transact, options },
             run,
             numberings,
           ) as never;
@@ -64,7 +66,7 @@ export function appMethods(
   });
   return {
     room: (room) => roomsClient(rooms(), requireKind("room", room)) as never,
-    table: (table) => tableClient({ table, sender, transact }, tenantsOf(table)) as never,
+    table: (table) => tableClient({ table, sender, preparations, transact }, tenantsOf(table)) as never,
     queue: (queue) => queueClient(connection(), requireKind("queue", queue)),
     async schedule(name, options, run, ...more: readonly unknown[]) {
       if (more.length > 0)

@@ -36,6 +36,8 @@ export interface TransactionRun extends Targets {
   buffer<T>(name: string, create: () => T, flush: (buffered: T, last: Targets) => Promise<void>): T;
   /** Must be called at each use of a buffer, so that a missing `await` is noticed. */
   noteUse(): void;
+  /** Resolves once this run has committed or failed. */
+  readonly ended: Promise<void>;
 }
 
 export type Transact = <T>(run: (transaction: TransactionRun) => T | Promise<T>, options: CallOptions) => Promise<T>;
@@ -60,8 +62,7 @@ export async function transact<T>(
   return contest.run(async () => {
     for (let claimed: readonly MachineAccess[] | null = null; ;) {
       const scope: Scope = new Scope(context, contest, claimed);
-      const ended = await scope.run(() => run(scope));
-      const abort = ended.status === "fulfilled" ? await scope.commit() : await scope.explain(ended.reason);
+      const { ended, abort } = await scope.attempt(() => run(scope));
       if (abort === null && ended.status === "fulfilled") return ended.value;
       if (abort === null) throw (ended as PromiseRejectedResult).reason;
       if (!mayPass(abort)) throw abortError(abort);
@@ -84,6 +85,8 @@ class Scope implements TransactionRun {
   readonly #writes: PlannedCommand<unknown>[] = [];
   readonly #openReads = new Set<Promise<unknown>>();
   #keysRead = 0;
+  #end = (): void => undefined;
+  readonly ended: Promise<void> = new Promise((resolve) => (this.#end = resolve));
   /**
    * In `left-behind`, the function has returned before its callbacks. The transaction fails, but they may go on:
    * nobody would catch their errors.
@@ -95,6 +98,18 @@ class Scope implements TransactionRun {
     this.in = this.#createTargets(() => this.noteUse()).in;
     this.#contest = contest;
     this.#claimed = claimed;
+  }
+
+  /** Runs the function, and tries to commit. */
+  async attempt<T>(
+    run: () => T | Promise<T>,
+  ): Promise<{ readonly ended: PromiseSettledResult<T>; readonly abort: TryAbort | null }> {
+    try {
+      const ended = await this.run(run);
+      return { ended, abort: ended.status === "fulfilled" ? await this.commit() : await this.explain(ended.reason) };
+    } finally {
+      this.#end();
+    }
   }
 
   /** Throws if the function has returned too early. */

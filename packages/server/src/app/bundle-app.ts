@@ -7,6 +7,7 @@ import { QuorateError, reasonOf } from "@quorate/base";
 import { type Bundle, LocalRunner } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node/clock";
 import { refuse } from "@quorate/machine";
+import type { UntypedTable } from "@quorate/sdk";
 import type { BuildFailure, Message, Metafile, Plugin } from "esbuild";
 import { holdPackageFile } from "../package-file.ts";
 import { findEsbuild } from "./find-esbuild.ts";
@@ -40,13 +41,22 @@ export async function bundleApp(file: string): Promise<BuiltBundle> {
   if (Buffer.byteLength(built.code) > CODE_BYTES_MAX) built = await bundle(folder, name, noting, true);
   const runner = new LocalRunner({ code: built.code, startRunner }, createNodeClock());
   const manifest = await runner.load().finally(() => runner.close());
-  if (typeof manifest !== "string") return { ...built, file: name, manifest, startRunner };
+  const loadTables = (): readonly UntypedTable[] => Object.values(runApp(file, plain.code)).filter(isTable);
+  if (typeof manifest !== "string") return { ...built, file: name, manifest, startRunner, loadTables };
   throw new QuorateError("BAD_OPTION", "not-applied", `${file} does not load: ${manifest}`, { file });
 }
 
 /** Runs the file of an application in this process, and returns its exports. */
 export async function importApp(file: string): Promise<Readonly<Record<string, unknown>>> {
   const { code } = await build(dirname(resolve(file)), basename(file), ignoringSourceMaps, false);
+  return runApp(file, code);
+}
+
+function isTable(exported: unknown): exported is UntypedTable {
+  return (exported as UntypedTable | null | undefined)?.kind === "table";
+}
+
+function runApp(file: string, code: string): Readonly<Record<string, unknown>> {
   const runtime = { queue, refuse, room, table, typed, loadApp: (app: object) => app };
   try {
     return (compileFunction(code, ["$quorate"]) as (given: object) => Record<string, unknown>)(runtime);

@@ -32,9 +32,9 @@ export const tableBugs: readonly Mutant[] = [
     "return !this.#keeps(tenant) &&",
   ]),
   bug("274", "tables", ["U7"], "A query uses the entries of records that are not migrated yet.", [
-    "sdk/src/app/tables/tenant-records.ts",
-    "isMigrated: (isEmpty && layout === null) ||",
-    "isMigrated: layout !== null || isEmpty ||",
+    "sdk/src/app/tables/begin-migration.ts",
+    "migration, isMigrated: false }",
+    "migration, isMigrated: true }",
   ]),
   // Where a tenant lies in one group, the client and the replicas would make up for each other.
   {

@@ -11,6 +11,8 @@ export const RECORDS = "record/";
 /** Has the `Layout`. The first write of a tenant creates it. */
 export const LAYOUT_KEY = "indexes";
 export const NUMBER_KEY = "number";
+/** The keys that record the progress of builds and migrations begin with this. */
+export const PROGRESS = "built/";
 /** With the name of a migration, it has the last record that this has converted. */
 export const MIGRATED = "built/migration ";
 /** Stands for a field that is missing or null. It sorts before all values. */
@@ -27,6 +29,8 @@ export interface StoredIndex extends IndexShape {
   readonly id: number;
   /** A unique index is `filled` from its last entry until a check has found no duplicates. */
   readonly state: "building" | "filled" | "built" | "dropping" | "dropped";
+  /** Set on a unique index that a migration builds anew. See `stopsWrites`. */
+  readonly isGuarded?: true;
 }
 
 /** What all writers of a tenant must agree on. */
@@ -37,6 +41,8 @@ export interface Head {
   readonly migration: string;
   /** Whether all stored records have passed it. */
   readonly isMigrated: boolean;
+  /** Present while a client tries the migration `next` on all records. The other fields restore the head. */
+  readonly fence?: { readonly next: string; readonly migration: string; readonly isMigrated: boolean };
 }
 
 export interface Layout {
@@ -69,10 +75,11 @@ const utf8 = new TextEncoder();
 const double = new DataView(new ArrayBuffer(8));
 
 export function encodeLayout({ head, indexes }: Layout): Uint8Array {
-  const listed = indexes.map(({ id, fields, kind, state }) => ({
+  const listed = indexes.map(({ id, fields, kind, state, isGuarded }) => ({
     id,
     fields,
     state: kind === "plain" ? state : `${kind} ${state}`,
+    ...(isGuarded && state === "building" && { isGuarded }),
   }));
   return encodeCbor(head === null ? listed : [...listed, { state: "head", ...head }]);
 }
@@ -84,15 +91,35 @@ export function decodeLayout(bytes: Uint8Array): Layout | null {
   let head: Head | null = null;
   const indexes: StoredIndex[] = [];
   for (const item of items as readonly (Row | null)[]) {
-    const { id, fields, state, key, migration, isMigrated } = item ?? {};
+    const { id, fields, state, key, migration, isMigrated, fence, isGuarded } = item ?? {};
     const [, kind = "plain", phase] = (typeof state === "string" && STATE.exec(state)) || [];
     if (state === "head" && typeof key === "string" && typeof migration === "string")
-      head = { key, migration, isMigrated: isMigrated === true };
+      head = { key, migration, isMigrated: isMigrated === true, ...(isFence(fence) && { fence }) };
     else if (phase !== undefined && Number.isSafeInteger(id) && isFieldList(fields))
-      indexes.push({ id, fields, kind, state: phase } as StoredIndex);
+      indexes.push({ id, fields, kind, state: phase, ...(isGuarded === true && { isGuarded }) } as StoredIndex);
     else return null;
   }
   return { head, indexes };
+}
+
+function isFence(fence: unknown): fence is NonNullable<Head["fence"]> {
+  const { next, migration, isMigrated } = (fence ?? {}) as Row;
+  return typeof next === "string" && typeof migration === "string" && typeof isMigrated === "boolean";
+}
+
+/** Names of migrations are ASCII, so no writer has this one. That also stops clients and nodes that know no fences. */
+export function fencedHead({ key, migration, isMigrated }: Head, next: string): Head {
+  return { key, migration: `${next} \u2013 on trial`, isMigrated: true, fence: { next, migration, isMigrated } };
+}
+
+export function unfencedHead(head: Head): Head {
+  const { migration, isMigrated } = head.fence ?? head;
+  return { key: head.key, migration, isMigrated };
+}
+
+/** Whether the index must stay unique, but cannot find duplicates yet (table rule 8). */
+export function stopsWrites({ isGuarded, state }: StoredIndex): boolean {
+  return isGuarded === true && state === "building";
 }
 
 function isFieldList(fields: unknown): boolean {

@@ -13,6 +13,7 @@ import { NO_VALUE } from "../../machine/key-state.ts";
 import { type IndexShape, LAYOUT_KEY } from "./layout.ts";
 import type { RecordCommand } from "./record-command.ts";
 import { anchorOfSelect, type SelectAnswer, type SelectQuery } from "./select-query.ts";
+import { NEEDS_TRANSACTION } from "./words.ts";
 
 /** See `SelectQuery`. */
 interface WantedPage {
@@ -35,19 +36,23 @@ export class RecordSender {
     this.#router = router;
   }
 
-  /** Returns false if nothing was changed, and the write needs a transaction. */
-  async write(prefix: string, command: RecordCommand, options: CallOptions): Promise<boolean> {
-    if (this.#pausedUntilMs > -Infinity && this.#router.nowMs() < this.#pausedUntilMs) return false;
+  /** Unless it is `written`, the write needs a transaction. `unprepared` means that this will likely change the layout. */
+  async write(
+    prefix: string,
+    command: RecordCommand,
+    options: CallOptions,
+  ): Promise<"written" | "unprepared" | "declined"> {
+    if (this.#pausedUntilMs > -Infinity && this.#router.nowMs() < this.#pausedUntilMs) return "declined";
     try {
       const bytes = keyspaceCodecs.command.encode(command);
       const reply = await this.#router.ask(command.key, options, async (caller, range, remaining) =>
         covers(range, spanOfTenant(prefix)) ? caller.call(KEYSPACE_MACHINE, bytes, remaining) : null,
       );
-      return reply !== null;
+      return reply === null ? "declined" : "written";
     } catch (error) {
       if (isUnknownCommand(error)) this.#pausedUntilMs = this.#router.nowMs() + UPGRADE_PAUSE_MS;
       else if (!hasCode(error, "REFUSED", "TOO_LARGE", "DENIED")) throw error;
-      return false;
+      return (error as QuorateError).message.includes(NEEDS_TRANSACTION) ? "unprepared" : "declined";
     }
   }
 

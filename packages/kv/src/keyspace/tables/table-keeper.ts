@@ -1,5 +1,5 @@
 /**
- * Maintains the secondary indexes of tables inside the state machine, whoever writes a record (table rules 1 to 5).
+ * Maintains the secondary indexes of tables inside the state machine, whoever writes a record (table rules 1 to 5, and 8).
  * A tenant's records, its index entries and its layout, which lists its indexes, are all keys under one prefix.
  *
  * 1. `plan` turns a command for one record into a put or a delete. Transactions and raw writes skip this step.
@@ -14,6 +14,7 @@
  * Invariants:
  * - A record and its index entries change in the same step, or not at all.
  * - No write of a record adds a duplicate to a unique index that is filled.
+ * - While a guarded index is being built, only the steps of a migration or a build store records.
  * - An entry that the client's transaction has already written is not written again.
  * - In a log without the rule `keepsIndexes`, `keepIndexes` changes nothing, so old logs replay to the same state.
  * - Raw writes can damage layouts and entries. So bad stored data is refused or ignored, and never fails an assertion.
@@ -39,16 +40,18 @@ import {
   LAYOUT_KEY,
   MIGRATED,
   oldEntryKeyOf,
+  PROGRESS,
   recordKeyOf,
   RECORDS,
   type Row,
+  stopsWrites,
   type StoredIndex,
   TABLE_KEYSPACES,
   uniquePartOf,
   withChanges,
 } from "./layout.ts";
 import { type RecordCommand, toOperation } from "./record-command.ts";
-import { describeDuplicate, namePlace } from "./words.ts";
+import { describeDuplicate, namePlace, NEEDS_TRANSACTION } from "./words.ts";
 
 /** The length of the position at the start of a routing key, with its slash. */
 const POSITION_LENGTH = 5;
@@ -104,7 +107,7 @@ export class TableKeeper {
           index.kind === "unique" && isFilled(index) && JSON.stringify(index.fields) === JSON.stringify(fields),
       );
     if (tenant?.head?.key !== keyField || tenant.head.migration !== migration || !unique.every(isEnforced))
-      return refuse("the tenant needs a transaction");
+      return refuse(NEEDS_TRANSACTION);
     if (action === "insert" && this.#store.get(key) !== null) return refuse("the record exists");
     if (action === "delete" && this.#store.get(key) === null) return refuse("the record is absent");
     if (action !== "update") return toOperation(command);
@@ -240,7 +243,19 @@ export class TableKeeper {
       (head.isMigrated || this.#store.get(prefix + MIGRATED + head.migration) !== null)
     )
       fail(`the writer lacks the migration ${JSON.stringify(head.migration)}, or has another`);
+    if (
+      tenant.indexes.some(stopsWrites) &&
+      rulesOf(this.#context.logVersion).guardsUniqueIndexes &&
+      !this.#isUpkeep(prefix)
+    )
+      fail("its unique indexes cannot be checked until the migration has ended. See: quorate table status");
     return row;
+  }
+
+  /** Each step of a migration or a build records its progress, or changes the layout. */
+  #isUpkeep(prefix: string): boolean {
+    const [progress, layout] = [prefix + PROGRESS, prefix + LAYOUT_KEY];
+    return this.#step.changes.some(({ key }) => key === layout || key.startsWith(progress));
   }
 
   /** The transaction of a client may have done it already. */

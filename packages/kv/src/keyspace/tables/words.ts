@@ -2,6 +2,9 @@
 import { REASONS } from "@quorate/base";
 import { type IndexShape, keyOfRecord } from "./layout.ts";
 
+/** The layout of the tenant is missing, or is not what the writer's definition needs. */
+export const NEEDS_TRANSACTION = "the tenant needs a transaction";
+
 /** Begins each message. `recordKey` is empty unless it is about one record. */
 export function namePlace(table: string, tenant: string, recordKey: string): string {
   const place = `table "${table}", tenant ${JSON.stringify(tenant)}`;

@@ -18,7 +18,7 @@ import {
   type Selection,
   selectList,
 } from "./selection.ts";
-import { demandsOf, haveSameFields, readerOf, tableError, type Tenant } from "./tenant.ts";
+import { BeingCreated, demandsOf, goalOf, haveSameFields, readerOf, tableError, type Tenant } from "./tenant.ts";
 import { TenantRecords } from "./tenant-records.ts";
 import { buildAll, deleteTenant, dropIndexes, withPreparation } from "./tenant-upkeep.ts";
 import type { LiveTableQuery, Table, TableHandle, TablePageOptions } from "./types.ts";
@@ -90,8 +90,16 @@ export function tableClient(
   };
 }
 
+function sendWrite(tenant: Tenant, recordKey: string, { action, value }: Write): ReturnType<Tenant["sender"]["write"]> {
+  const { table, keyspace, sender, options } = tenant;
+  const { unique, migration } = demandsOf(table);
+  const prefix = tenantPrefix(keyspace.name, keyspace.tenant);
+  const key = prefix + recordKey;
+  return sender.write(prefix, { kind: "record", key, action, value, keyField: table.key, migration, unique }, options);
+}
+
 function directHandle(tenant: Tenant): Handle<Promise<void>> {
-  const { table, keyspace, sender, transact, options } = tenant;
+  const { table, keyspace, preparations, transact, options } = tenant;
   // Nothing tells what becomes of a number that leaves its transaction, so it may become a key.
   const inTransaction = <T>(run: (records: TenantRecords) => T | Promise<T>): Promise<T> =>
     withPreparation(() => transact((tx) => run(bufferOf(tenant, tx, SKIPPING)), options));
@@ -100,25 +108,21 @@ function directHandle(tenant: Tenant): Handle<Promise<void>> {
     page: (selection, paging) => readPageDirectly(tenant, selection, paging),
     count: (selection) => countDirectly(tenant, selection),
     async write(recordKey, write, run) {
-      if (write !== null) {
-        const [prefix, { unique, migration }] = [tenantPrefix(keyspace.name, keyspace.tenant), demandsOf(table)];
-        const { action, value } = write;
-        const command = {
-          kind: "record",
-          key: prefix + recordKey,
-          action,
-          value,
-          keyField: table.key,
-          migration,
-          unique,
-        } as const;
-        if (await sender.write(prefix, command, options)) return;
-      }
-      await inTransaction(run).catch((error: unknown) => {
-        if (error instanceof QuorateError && error.code === "TOO_LARGE")
-          error.message = `${namePlace(table.name, keyspace.tenant, recordKey)}: ${error.message}`;
-        throw error;
-      });
+      const writeSlowly = (): Promise<void> =>
+        inTransaction(run).catch((error: unknown) => {
+          if (error instanceof QuorateError && error.code === "TOO_LARGE")
+            error.message = `${namePlace(table.name, keyspace.tenant, recordKey)}: ${error.message}`;
+          throw error;
+        });
+      if (write === null) return writeSlowly();
+      const outcome = await sendWrite(tenant, recordKey, write);
+      if (outcome === "written") return;
+      if (outcome === "declined") return writeSlowly();
+      // One write prepares the tenant, after which each of the others is a single command.
+      const goal = goalOf(tenant, "first write");
+      if (!preparations.isRunning(goal)) return preparations.share(goal, writeSlowly());
+      await preparations.wait(goal, options);
+      if ((await sendWrite(tenant, recordKey, write)) !== "written") await writeSlowly();
     },
     nextNumber: () => inTransaction((records) => records.nextNumber()),
     watch: (selection, { signal, ...page }) => watchPage(tenant, selection, page, signal),
@@ -151,10 +155,13 @@ export function deferredTable(tenant: Tenant, run: TransactionRun, numberings: N
 
 function bufferOf(tenant: Tenant, run: TransactionRun, numbering: Numbering | undefined): TenantRecords {
   const { keyspace, table } = tenant;
+  const beforeCreation = (): void => {
+    if (!tenant.preparations.admit(goalOf(tenant, "creation"), run.ended)) throw new BeingCreated(tenant);
+  };
   const records = run.buffer(
     placeOf(tenant),
     () => new TenantRecords(tenant, run.in(keyspace), numbering),
-    (buffered, last) => buffered.flush(last.in(keyspace)),
+    (buffered, last) => buffered.flush(last.in(keyspace), undefined, beforeCreation),
   );
   if (records.tenant.table !== table)
     throw tableError(tenant, "", "the transaction uses two definitions with this name");

@@ -12,7 +12,7 @@ import {
   type Row,
   withChanges,
 } from "@quorate/kv";
-import { demandsOf, tableError, type Tenant, warnOnce, withPlace } from "./tenant.ts";
+import { demandsOf, type Place, tableError, warnOnce, withPlace } from "./tenant.ts";
 
 /** A record that has passed its schema. */
 export interface Checked {
@@ -22,11 +22,11 @@ export interface Checked {
   readonly given: unknown;
 }
 
-export function keyOf(tenant: Tenant, key: unknown): string {
+export function keyOf(tenant: Place, key: unknown): string {
   return withPlace(tenant, "", () => recordKeyOf(tenant.table.key, key));
 }
 
-export function checkRecord(tenant: Tenant, record: unknown): Checked {
+export function checkRecord(tenant: Place, record: unknown): Checked {
   const row = checkBySchema(tenant, "", record);
   const recordKey = keyOf(tenant, row[tenant.table.key]);
   const bytes = encodeChecked(tenant, recordKey, row);
@@ -39,7 +39,7 @@ export function checkRecord(tenant: Tenant, record: unknown): Checked {
 }
 
 /** Checks what can be checked without the record, and returns the CBOR of the changes. */
-export function checkChanges(tenant: Tenant, recordKey: string, changes: unknown): Uint8Array {
+export function checkChanges(tenant: Place, recordKey: string, changes: unknown): Uint8Array {
   const { table } = tenant;
   if (!isPlainObject(changes)) throw tableError(tenant, recordKey, "update needs an object with the fields to change");
   if (Object.hasOwn(changes, table.key) && changes[table.key] !== keyOfRecord(recordKey))
@@ -52,7 +52,7 @@ export function checkChanges(tenant: Tenant, recordKey: string, changes: unknown
 }
 
 /** The schema checks the whole record, but converts only what the caller has changed, and what it derives from that. */
-export function applyChanges(tenant: Tenant, recordKey: string, old: Row, encodedChanges: Uint8Array): Uint8Array {
+export function applyChanges(tenant: Place, recordKey: string, old: Row, encodedChanges: Uint8Array): Uint8Array {
   const changes = decodeCbor(encodedChanges) as Record<string, unknown>;
   const before = tryToCheck(tenant, old);
   const checked = checkBySchema(tenant, recordKey, withChanges(old, changes));
@@ -88,7 +88,7 @@ export function applyChanges(tenant: Tenant, recordKey: string, old: Row, encode
  * @param wasRead - whether this transaction has read the record. Otherwise, an equal value may also be new input.
  */
 export function replaceRecord(
-  tenant: Tenant,
+  tenant: Place,
   { recordKey, bytes, given }: Checked,
   old: Row,
   wasRead: boolean,
@@ -112,7 +112,7 @@ export function keepsStored({ bytes, given }: Checked, old: Row): boolean {
 
 /** Returns a stored record as it is, and as the definition sees it: migrated, and perhaps with the defaults of its schema. */
 export function readRecord(
-  tenant: Tenant,
+  tenant: Place,
   recordKey: string,
   bytes: Uint8Array,
   addsDefaults: boolean = true,
@@ -135,20 +135,20 @@ export function readRecord(
 }
 
 /** Throws unless the definition has this migration, or it is empty. */
-export function requireKnown(tenant: Tenant, recordKey: string, migration: string): void {
+export function requireKnown(tenant: Place, recordKey: string, migration: string): void {
   if (migration === "" || demandsOf(tenant.table).migrations.includes(migration)) return;
   const what = `it has passed the migration "${migration}", which this client's definition lacks. Update the client`;
   throw tableError(tenant, recordKey, what, "NOT_ACTIVE");
 }
 
-export function encodeChecked(tenant: Tenant, recordKey: string, row: Row): Uint8Array {
+export function encodeChecked(tenant: Place, recordKey: string, row: Row): Uint8Array {
   const { indexes, migration } = demandsOf(tenant.table);
   for (const index of indexes)
     withPlace(tenant, recordKey, () => entryKeyOf({ ...index, id: 1, state: "built" }, recordKey, row));
   return encodeOrFail(tenant, recordKey, () => encodeRecord({ row, migration }));
 }
 
-function encodeOrFail(tenant: Tenant, recordKey: string, encode: () => Uint8Array): Uint8Array {
+function encodeOrFail(tenant: Place, recordKey: string, encode: () => Uint8Array): Uint8Array {
   try {
     return encode();
   } catch (error) {
@@ -156,7 +156,7 @@ function encodeOrFail(tenant: Tenant, recordKey: string, encode: () => Uint8Arra
   }
 }
 
-function checkBySchema(tenant: Tenant, recordKey: string, record: unknown): Row {
+function checkBySchema(tenant: Place, recordKey: string, record: unknown): Row {
   const fail = (why: string): never => {
     const key = (record as Row | null | undefined)?.[tenant.table.key];
     const place = recordKey || (typeof key === "string" || Number.isFinite(key) ? keyOf(tenant, key) : "");
@@ -166,7 +166,7 @@ function checkBySchema(tenant: Tenant, recordKey: string, record: unknown): Row 
   return typeof row === "object" && row !== null ? (row as Row) : fail("it must be an object");
 }
 
-function migrate(tenant: Tenant, recordKey: string, stored: Row, passed: string): Row {
+function migrate(tenant: Place, recordKey: string, stored: Row, passed: string): Row {
   requireKnown(tenant, recordKey, passed);
   const { migrations } = demandsOf(tenant.table);
   return migrations.slice(migrations.indexOf(passed) + 1).reduce((old, name) => {
@@ -181,17 +181,17 @@ function migrate(tenant: Tenant, recordKey: string, stored: Row, passed: string)
   }, stored);
 }
 
-function badRecord(tenant: Tenant, recordKey: string, why: string): Error {
+function badRecord(tenant: Place, recordKey: string, why: string): Error {
   return tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED");
 }
 
 /** A schema has no list of its defaults, so this looks at what it adds. */
-function addDefaults(tenant: Tenant, row: Row): Row {
+function addDefaults(tenant: Place, row: Row): Row {
   return withAdded(row, tryToCheck(tenant, row)) as Row;
 }
 
 /** Returns null if the schema does not accept a stored record, as it need not if it has converted it. */
-function tryToCheck({ table }: Tenant, row: Row): Row | null {
+export function tryToCheck({ table }: Place, row: Row): Row | null {
   try {
     const result = table.record["~standard"].validate(row);
     return "then" in result || result.issues !== undefined ? null : (result.value as Row);

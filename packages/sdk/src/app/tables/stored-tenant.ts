@@ -18,13 +18,16 @@ import {
   type Row,
   type StoredIndex,
   TABLE_KEYSPACES,
+  unfencedHead,
 } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../../connection.ts";
+import { liftFence } from "./begin-migration.ts";
 import { checkRecord } from "./record-values.ts";
-import { readerOf, readLayout, type Place, type Reader, type Tenant } from "./tenant.ts";
+import { demandsOf, findIndex, readerOf, readLayout, type Place, type Reader } from "./tenant.ts";
 import { rowOf } from "./tenant-records.ts";
 import { findDuplicates } from "./tenant-upkeep.ts";
+import { isMisfit, tryRecords } from "./try-records.ts";
 
 const PAGE_KEYS = 200;
 
@@ -37,6 +40,10 @@ export interface StoredTenant {
   readonly key: string | null;
   /** Whether no client has written to it since it was deleted. */
   readonly isNew: boolean;
+  /** The last migration that has begun; empty without any. */
+  readonly migration: string;
+  /** The migration for whose trial the tenant is fenced. */
+  readonly onTrial: string | null;
   /** False while a migration is under way. A query by an index would continue it. */
   readonly isMigrated: boolean;
   readonly indexes: readonly StoredIndex[];
@@ -58,15 +65,39 @@ export async function readStoredTenant(
   options: CallOptions,
 ): Promise<StoredTenant> {
   const tenant = tenantOf(q, table, name, options);
-  const layout = await readLayout(tenant, readerOf(tenant));
+  const stored = await readLayout(tenant, readerOf(tenant));
+  const layout = stored?.head ? { ...stored, head: unfencedHead(stored.head) } : stored;
   return {
+    migration: layout?.head?.migration ?? "",
+    onTrial: stored?.head?.fence?.next ?? null,
     key: layout?.head?.key ?? null,
     isNew: layout === null,
     isMigrated: layout?.head?.isMigrated ?? true,
     indexes: layout?.indexes.filter(isKeptUp) ?? [],
     definition: (key) => definitionOf(table, key, layout),
-    check: (definition, record) => checkRecord({ ...tenant, table: definition } as Tenant, record),
+    check: (definition, record) => checkRecord({ ...tenant, table: definition }, record),
   };
+}
+
+/** Tries a definition on a tenant that it would change, and describes the first record that does not fit. Writes nothing. */
+export async function findMisfit(
+  q: Quorate,
+  table: UntypedTable,
+  name: string,
+  options: CallOptions,
+): Promise<{ readonly stops: "a migration" | "an index"; readonly message: string } | null> {
+  const tenant = { ...tenantOf(q, table.name, name, options), table };
+  const { migration, indexes } = demandsOf(table);
+  const layout = (await readLayout(tenant, readerOf(tenant))) ?? { head: null, indexes: [] };
+  const migrates = migration !== "" && layout.head?.migration !== migration;
+  if (!migrates && indexes.every((index) => findIndex(layout, index)?.state === "built")) return null;
+  try {
+    await tryRecords(tenant);
+    return null;
+  } catch (error) {
+    if (!isMisfit(error)) throw error;
+    return { stops: migrates ? "a migration" : "an index", message: error.message };
+  }
 }
 
 function tenantOf(q: Quorate, table: string, name: string, options: CallOptions): Place {
@@ -99,7 +130,7 @@ export function standInsFor(names: readonly string[]): NonNullable<UntypedTable[
 /**
  * Compares the indexes of a tenant with its records, beside other writers. Yields a sentence for each difference.
  *
- * @param mends - whether it corrects the entries, and removes a list of indexes that cannot be read. Records stay.
+ * @param mends - whether it corrects the entries, lifts a fence, and removes an unreadable layout. Records stay.
  */
 export async function* checkStoredTenant(
   q: Quorate,
@@ -117,6 +148,8 @@ export async function* checkStoredTenant(
     if (mends) await forgetIndexes(tenant);
     yield say("", `its list of indexes cannot be read${mends ? ", and was removed. Clients build them again" : ""}`);
   }
+  if (mends && layout?.head?.fence !== undefined && (await liftFence(tenant)))
+    yield say("", `the trial of the migration "${layout.head.fence.next}" was cancelled`);
   const indexes = layout?.indexes.filter((index) => isKeptUp(index) && index.state !== "building") ?? [];
   const reader = readerOf(tenant);
   const confirm = async function* (suspects: readonly Suspect[]): AsyncGenerator<string> {

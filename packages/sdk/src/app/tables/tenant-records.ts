@@ -15,6 +15,7 @@ import {
   RECORDS,
   type Row,
   showKey,
+  stopsWrites,
   type StoredIndex,
   uniquePartOf,
 } from "@quorate/kv";
@@ -170,15 +171,28 @@ export class TenantRecords {
   /** Returns the layout as it is stored; null if the tenant has no records. Throws if the definition does not fit it. */
   layout(): Promise<Layout | null> {
     return (this.#storedLayout ??= readLayout(this.tenant, this.reader).then((layout) => {
-      const { key = this.tenant.table.key, migration = "" } = layout?.head ?? {};
-      requireKnown(this.tenant, "", migration);
+      const { key = this.tenant.table.key, migration = "", fence } = layout?.head ?? {};
+      if (fence === undefined) requireKnown(this.tenant, "", migration);
+      else requireTried(this.tenant, fence.next);
       if (key === this.tenant.table.key) return layout;
       const what = `its key is the field ${JSON.stringify(key)}, but this client's definition has another`;
       throw tableError(this.tenant, "", `${what}. To change the key, copy the records into a new table`);
     }));
   }
 
-  /** Returns the layout that a write of this definition leaves: the same object if it is the stored one. */
+  /** Whether the tenant exists, and the last migration of the definition has not begun in it. */
+  async needsMigration(): Promise<boolean> {
+    const { migration } = demandsOf(this.tenant.table);
+    const layout = await this.layout();
+    if (migration === "" || layout?.head?.migration === migration) return false;
+    return layout !== null || (await this.reader.range({ prefix: RECORDS }, { limit: 1 })).entries.length > 0;
+  }
+
+  /**
+   * Returns the layout that a write of this definition leaves: the same object if it is the stored one.
+   *
+   * @throws Unprepared if a migration must begin first.
+   */
   async layoutForWrite(): Promise<Layout> {
     const { tenant } = this;
     const { indexes, migration } = demandsOf(tenant.table);
@@ -187,13 +201,11 @@ export class TenantRecords {
     const [first] = layout?.head ? [null] : (await this.reader.range({ prefix: RECORDS }, { limit: 1 })).entries;
     // Nothing else says by which key an older client has stored its records.
     if (first && decodeRecord(first.value) !== null) requireKeyField(tenant, first);
-    const isEmpty = first === undefined;
-    const head = { key: tenant.table.key, migration, isMigrated: (isEmpty && layout === null) || migration === "" };
+    const isNew = first === undefined && layout === null;
+    if (!isNew && migration !== "") throw new Unprepared(tenant, null, false, this.writtenKeys);
+    const head = { key: tenant.table.key, migration, isMigrated: true };
     const built = indexes.map((index, place): StoredIndex => ({ ...index, id: place + 1, state: "built" }));
-    if (layout === null) return { head, indexes: isEmpty ? built : [] };
-    // Between converted records and others, no index would be right, and a unique one would find false duplicates.
-    const retire = (index: StoredIndex): StoredIndex => (isKeptUp(index) ? { ...index, state: "dropping" } : index);
-    return { head, indexes: migration === "" ? layout.indexes : layout.indexes.map(retire) };
+    return { head, indexes: isNew ? built : (layout?.indexes ?? []) };
   }
 
   /** Writes a layout. Clients of 0.3.0 would ignore some of it, so the nodes must then be able to watch over them. */
@@ -213,8 +225,9 @@ export class TenantRecords {
    * but only while the tenant lies in one group.
    *
    * @param given - a layout that the caller writes.
+   * @param beforeCreation - is called, and may throw, before this writes the first head of the tenant.
    */
-  async flush(store: KeyspaceInTransaction, given?: Layout): Promise<void> {
+  async flush(store: KeyspaceInTransaction, given?: Layout, beforeCreation?: () => void): Promise<void> {
     this.reader = store;
     const numbers = await this.#numbers.settle();
     const keys = this.writtenKeys;
@@ -231,12 +244,16 @@ export class TenantRecords {
     const [stored, ...all] = await Promise.all([keys.length === 0 ? null : this.layout(), ...records]);
     const written = all.filter(({ before, after }) => before !== null || after !== null);
     if (written.length > 0) {
-      const layout = given ?? (await this.layoutForWrite());
       const puts = written.filter(({ after }) => after !== null);
+      // A delete begins no migration, so it can remove a record that stops one.
+      const layout = given ?? (puts.length === 0 && stored?.head ? stored : await this.layoutForWrite());
       if (given === undefined && puts.length > 0) this.#requireEnforced(layout, puts);
       const moves = written.flatMap(({ key, before, after }) => this.#listMoves(layout, key, before, after));
       await this.#requireUnique(moves);
-      if (given === undefined && layout !== stored) await this.writeLayout(store, layout);
+      if (given === undefined && layout !== stored) {
+        beforeCreation?.();
+        await this.writeLayout(store, layout);
+      }
       for (const { from } of moves) if (from !== null) store.delete(from);
       for (const { to, recordKey } of moves) if (to !== null) store.put(to, recordKey);
       for (const { key, after } of written) {
@@ -258,12 +275,13 @@ export class TenantRecords {
 
   /** A record whose value stops the build must stay correctable. The check at the end finds a duplicate that this lets in. */
   #requireEnforced(layout: Layout, puts: readonly { readonly key: string; readonly before: Bytes }[]): void {
+    if (layout.indexes.some(stopsWrites)) throw new Unprepared(this.tenant, null, true);
     for (const wanted of demandsOf(this.tenant.table).indexes.filter(({ kind }) => kind === "unique")) {
       const index = findIndex(layout, wanted);
       if (index !== undefined && index.state !== "building") continue;
       const stopsBuild = ({ key, before }: (typeof puts)[number]): boolean =>
-        before !== null && oldEntryKeyOf(index!, key, rowOf(before)) === null;
-      if (index === undefined || !puts.every(stopsBuild)) throw new Unprepared(this.tenant, wanted, false);
+        before !== null && oldEntryKeyOf(index ?? { ...wanted, id: 1, state: "building" }, key, rowOf(before)) === null;
+      if (!puts.every(stopsBuild)) throw new Unprepared(this.tenant, wanted, false);
     }
   }
 
@@ -306,6 +324,13 @@ function tryToShow(tenant: Tenant, recordKey: string, bytes: Uint8Array): Row | 
     if ((error as { readonly reason?: unknown }).reason === "bad-record") return null;
     throw error;
   }
+}
+
+function requireTried(tenant: Tenant, migration: string): void {
+  if (demandsOf(tenant.table).migrations.includes(migration)) return;
+  const what = `another client is beginning the migration "${migration}", which this client's definition lacks`;
+  const advice = "Update the client. If that migration was abandoned, run: quorate table repair";
+  throw tableError(tenant, "", `${what}. ${advice}`, "NOT_ACTIVE");
 }
 
 function requireKeyField(tenant: Tenant, { key, value }: KvEntry): void {

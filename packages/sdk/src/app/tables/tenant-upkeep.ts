@@ -7,20 +7,27 @@ import {
   fieldOf,
   type IndexShape,
   isKeptUp,
+  keyOfRecord,
   type KeyspaceInTransaction,
   type KvEntry,
   type Layout,
   MIGRATED,
   nextIdOf,
   oldEntryKeyOf,
+  PROGRESS,
   RECORDS,
+  stopsWrites,
   type StoredIndex,
   uniquePartOf,
 } from "@quorate/kv";
+import { beginMigration } from "./begin-migration.ts";
 import { encodeChecked, readRecord } from "./record-values.ts";
 import {
+  BeingCreated,
+  deleteFirst,
   demandsOf,
   findIndex,
+  goalOf,
   type Place,
   readerOf,
   readLayout,
@@ -30,21 +37,23 @@ import {
   withPlace,
 } from "./tenant.ts";
 import { rowOf, TenantRecords } from "./tenant-records.ts";
+import { isMisfit, tryIndex, withAdvice } from "./try-records.ts";
 
 const STEP_RECORDS = new Knob("tables.buildRecords", 200);
-const STEP_KEYS = 1_000;
 
 /** Returns true if it was the last. It may handle `limit` records. */
 type Step = (records: TenantRecords, store: KeyspaceInTransaction, limit: number) => Promise<boolean>;
 
 /** Runs `work` again after each preparation that it asks for. */
 export async function withPreparation<T>(work: () => Promise<T>): Promise<T> {
-  for (;;) {
+  for (let hasWaited = false; ;) {
     try {
       return await work();
     } catch (error) {
       if (!(error instanceof Unprepared)) throw error;
-      await prepare(error).catch((cause: unknown) => {
+      hasWaited = await prepareOnce(error, hasWaited).catch((cause: unknown) => {
+        // The tenant was deleted and filled again meanwhile.
+        if (cause instanceof Unprepared) return false;
         // Whatever became of a step, the caller's own writes were not applied.
         if (!(cause instanceof QuorateError) || cause.outcome === "not-applied") throw cause;
         throw new QuorateError(cause.code, "not-applied", cause.message, cause.detail, null, cause);
@@ -53,19 +62,48 @@ export async function withPreparation<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-async function prepare({ tenant, index, isForQuery }: Unprepared): Promise<void> {
+/**
+ * Prepares the tenant, or waits for another call that does. Returns whether it has seen such a call end.
+ *
+ * @param hasWaited - whether the running preparation began after the caller did. An earlier one may fail for a record
+ *   that the caller has already corrected.
+ */
+async function prepareOnce(need: Unprepared, hasWaited: boolean): Promise<boolean> {
+  const { tenant, index, isForQuery, written } = need;
+  const { preparations, options } = tenant;
+  if (need instanceof BeingCreated) {
+    await preparations.wait(goalOf(tenant, "creation"), options);
+    return false;
+  }
+  const goal = goalOf(tenant, index, isForQuery);
+  if (!preparations.isRunning(goal)) {
+    await preparations.share(goal, prepare(need));
+    return false;
+  }
+  const ending = await preparations.wait(goal, options);
+  const error: unknown = ending?.status === "rejected" ? ending.reason : null;
+  if (hasWaited && isMisfit(error) && !written.some((key) => keyOfRecord(key) === error.detail["key"])) throw error;
+  return hasWaited || ending !== null;
+}
+
+async function prepare({ tenant, index, isForQuery, written }: Unprepared): Promise<void> {
+  // Without a unique index, a write does not depend on the other records.
+  if (!isForQuery && demandsOf(tenant.table).unique.length === 0)
+    return beginMigration(tenant, { converts: false, replaced: written });
   await migrateRecords(tenant);
   if (index === null) return;
   await fillIndex(tenant, index);
   if (isForQuery) await checkUniqueness(tenant, index);
 }
 
-export async function buildAll(tenant: Tenant): Promise<void> {
-  await migrateRecords(tenant);
-  for (const index of demandsOf(tenant.table).indexes) {
-    await fillIndex(tenant, index);
-    await checkUniqueness(tenant, index);
-  }
+export function buildAll(tenant: Tenant): Promise<void> {
+  return withPreparation(async () => {
+    await migrateRecords(tenant);
+    for (const index of demandsOf(tenant.table).indexes) {
+      await fillIndex(tenant, index);
+      await checkUniqueness(tenant, index);
+    }
+  });
 }
 
 /** Large records or many indexes need smaller steps. */
@@ -101,10 +139,10 @@ async function migrateRecords(tenant: Tenant): Promise<void> {
   const { migration } = demandsOf(tenant.table);
   if (migration === "") return;
   const progressKey = MIGRATED + migration;
+  await beginMigration(tenant, { converts: true, replaced: [] });
   await runSteps(tenant, async (records, store, limit) => {
-    const [stored, layout] = [await records.layout(), await records.layoutForWrite()];
+    const layout = await records.layoutForWrite();
     if (layout.head!.isMigrated) return true;
-    if (layout !== stored) return records.writeLayout(store, layout).then(() => false);
     const { entries, next } = await readNext(records, progressKey, limit);
     for (const { key, value } of entries) {
       const { shown, isMigrated } = readRecord(tenant, key, value);
@@ -118,13 +156,25 @@ async function migrateRecords(tenant: Tenant): Promise<void> {
     }
     return next === "";
   });
+  const guarded = (await readLayout(tenant, readerOf(tenant)))?.indexes.filter(stopsWrites) ?? [];
+  const unique = guarded.map(({ fields, kind }) => ({ fields, kind }));
+  // Writers wait for these, so they come first.
+  for (const index of unique) await fillIndex(tenant, index);
+  for (const index of unique) await checkUniqueness(tenant, index);
   await dropIndexes(tenant, () => false);
 }
 
 /** Writers keep up the index from its first step on, so each record that a later step has passed stays right. */
-function fillIndex(tenant: Tenant, wanted: IndexShape): Promise<void> {
-  return runSteps(tenant, async (records, store, limit) => {
+async function fillIndex(tenant: Tenant, wanted: IndexShape): Promise<void> {
+  const found = await new TenantRecords(tenant, readerOf(tenant)).layout();
+  // A build that cannot end would leave an index that refuses such values from older definitions.
+  if (found === null || findIndex(found, wanted) === undefined)
+    await tryIndex(tenant, wanted).catch((error: unknown) => {
+      throw withAdvice(error, "The index was not added. Correct the record or the definition.");
+    });
+  await runSteps(tenant, async (records, store, limit) => {
     const layout = await records.layoutForWrite();
+    if (!layout.head!.isMigrated) throw new Unprepared(tenant, null, true);
     const index = findIndex(layout, wanted);
     const stored = await records.layout();
     if (stored === null && layout.indexes.length > 0) return true;
@@ -239,16 +289,9 @@ export function deleteTenant(tenant: Tenant): Promise<void> {
   });
 }
 
-/** Returns true if no key with the prefix is left. */
-async function deleteFirst(store: KeyspaceInTransaction, prefix: string): Promise<boolean> {
-  const { next } = await store.range({ prefix }, { limit: STEP_KEYS, keysOnly: true });
-  store.deleteRange(next === "" ? { prefix } : { from: prefix, end: `${next}\0` });
-  return next === "";
-}
-
 /** Has the key of the last record that the build of an index has passed. */
 function progressKeyOf({ id }: StoredIndex): string {
-  return `built/${id}`;
+  return PROGRESS + id;
 }
 
 function setState(

@@ -17,6 +17,7 @@ import {
 } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Transact, TransactionRun } from "../../transactions/transact.ts";
+import type { Preparations } from "./preparations.ts";
 
 export type AnyTable = TableDefinition<unknown, unknown, unknown>;
 export type Reader = Pick<KeyspaceInTransaction, "get" | "range" | "count">;
@@ -32,6 +33,7 @@ export interface Place {
 export interface Tenant extends Place {
   readonly transact: Transact;
   readonly sender: RecordSender;
+  readonly preparations: Preparations;
 }
 
 /** What a definition asks of its tenants. */
@@ -50,6 +52,7 @@ export interface Demands {
   readonly isBasic: boolean;
 }
 
+const STEP_KEYS = 1_000;
 const demands = new WeakMap<AnyTable, Demands>();
 
 export function demandsOf(table: AnyTable): Demands {
@@ -65,6 +68,11 @@ export function demandsOf(table: AnyTable): Demands {
     demands.set(table, { indexes, unique, dotted, migrations, migration: migrations.at(-1) ?? "", isBasic });
   }
   return demands.get(table)!;
+}
+
+/** Names a preparation, which the calls of equal definitions share. */
+export function goalOf({ table, keyspace }: Place, ...work: readonly unknown[]): string {
+  return JSON.stringify([table.name, keyspace.tenant, table.key, demandsOf(table), ...work]);
 }
 
 export function haveSameFields(one: Pick<IndexShape, "fields">, other: Pick<IndexShape, "fields">): boolean {
@@ -92,6 +100,13 @@ export async function readLayout(tenant: Place, reader: Reader): Promise<Layout 
   throw tableError(tenant, "", what, "REFUSED");
 }
 
+/** Returns true if no key with the prefix is left. */
+export async function deleteFirst(store: KeyspaceInTransaction, prefix: string): Promise<boolean> {
+  const { next } = await store.range({ prefix }, { limit: STEP_KEYS, keysOnly: true });
+  store.deleteRange(next === "" ? { prefix } : { from: prefix, end: `${next}\0` });
+  return next === "";
+}
+
 /** @param recordKey - empty unless it is about one record. */
 export function tableError(
   { table, keyspace: { tenant } }: Place,
@@ -104,7 +119,7 @@ export function tableError(
 }
 
 /** The code of a warning ends with its topic. */
-type Topic = "KEY_TYPE" | "VALUE_TYPE" | "CURSOR" | "PUT" | "GAP" | "WIDE_LOOKUP" | "NESTED_FIELD";
+type Topic = "KEY_TYPE" | "VALUE_TYPE" | "CURSOR" | "PUT" | "GAP" | "MIGRATION" | "WIDE_LOOKUP" | "NESTED_FIELD";
 
 /** Warns once for each table, topic and field. */
 export function warnOnce(tenant: Place, recordKey: string, topic: Topic, what: string, field: string = ""): void {
@@ -115,7 +130,7 @@ export function warnOnce(tenant: Place, recordKey: string, topic: Topic, what: s
 }
 
 /** Runs `encode`, and gives a `BadField` its place. */
-export function withPlace<T>(tenant: Tenant, recordKey: string, encode: () => T): T {
+export function withPlace<T>(tenant: Place, recordKey: string, encode: () => T): T {
   try {
     return encode();
   } catch (error) {
@@ -130,8 +145,10 @@ export class Unprepared extends QuorateError {
   readonly index: IndexShape | null;
   /** Whether the index must also be free of duplicates. */
   readonly isForQuery: boolean;
+  /** The keys of the records that the caller wants to write. */
+  readonly written: readonly string[];
 
-  constructor(tenant: Tenant, index: IndexShape | null, isForQuery: boolean) {
+  constructor(tenant: Tenant, index: IndexShape | null, isForQuery: boolean, written: readonly string[] = []) {
     const what =
       index === null ? "its records are not migrated" : `the index of "${index.fields.join(", ")}" is not built`;
     const { message, detail } = tableError(
@@ -144,5 +161,13 @@ export class Unprepared extends QuorateError {
     this.tenant = tenant;
     this.index = index;
     this.isForQuery = isForQuery;
+    this.written = written;
+  }
+}
+
+/** Ends a run of a transaction while another one of this connection creates the tenant. No caller sees it. */
+export class BeingCreated extends Unprepared {
+  constructor(tenant: Tenant) {
+    super(tenant, null, false);
   }
 }
