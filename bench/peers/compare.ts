@@ -4,7 +4,17 @@ import { join, resolve } from "node:path";
 import { THIS_CHECKOUT } from "../checkout.ts";
 import { plotOf } from "./plot.ts";
 import { findPostgres } from "./postgres.ts";
-import { bare, faceOf, findEtcd, type Load, measure, quorateOf, type StepResult, type System } from "./systems.ts";
+import {
+  bare,
+  bareGrpcOf,
+  faceOf,
+  findEtcd,
+  type Load,
+  measure,
+  quorateOf,
+  type StepResult,
+  type System,
+} from "./systems.ts";
 
 export interface PeersOptions {
   readonly folder: string;
@@ -36,7 +46,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "lock-64": { operation: "lock", callers: 64, connections: 8, peers: ["etcd"], isColdOnly: true },
   "face-put-1": { operation: "put", callers: 1, connections: 1, subject: "face", peers: ["etcd"] },
   "face-put-256": { operation: "put", callers: 256, connections: 8, subject: "face", peers: ["etcd"] },
-  "face-get-256": { operation: "get", callers: 256, connections: 8, subject: "face", peers: ["etcd"] },
+  "face-get-256": { operation: "get", callers: 256, connections: 8, subject: "face", peers: ["etcd", "bare gRPC"] },
   "face-watch-1": { operation: "watch", callers: 1, connections: 1, subject: "face", peers: ["etcd"] },
   "call-1-group": { operation: "call", callers: 256, connections: 8, groups: 1, peers: [] },
   "call-64-groups": { operation: "call", callers: 256, connections: 8, groups: 64, peers: [] },
@@ -75,7 +85,7 @@ export async function comparePeers(options: PeersOptions): Promise<object> {
       systems.set("bare", bare);
       const etcd = findEtcd(folder);
       if (typeof etcd === "string") process.stderr.write(`etcd is left out, because ${etcd}\n`);
-      else systems.set("etcd", etcd).set("face", faceOf(THIS_CHECKOUT, etcd));
+      else systems.set("etcd", etcd).set("face", faceOf(THIS_CHECKOUT, etcd)).set("bare gRPC", bareGrpcOf(etcd));
       const postgres = findPostgres();
       if (typeof postgres === "string") process.stderr.write(`Postgres is left out, because ${postgres}\n`);
       else systems.set("Postgres", postgres);

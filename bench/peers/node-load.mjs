@@ -34,7 +34,10 @@ async function connectQuorate(folder, connection) {
   if (operation === "insert" || operation === "update") return prepareOrders(quorate, q, connection);
   const { kv, lock, keyed } = q;
   if (operation === "put") return (_, key) => kv.put(key, value);
-  if (operation === "get") return (_, key) => kv.get(key);
+  if (operation === "get") {
+    if (connection === 0) await fillKeys(kv);
+    return (_, key) => kv.get(key);
+  }
   if (operation === "lock") return (caller) => lock.withLock(`lock-${caller}`, () => undefined);
   const rooms = keyed((await import(pathToFileURL(join(folder, "bench/values-machine.mjs")).href)).keyedValues);
   if (operation === "call") return (_, key) => rooms.at(key).call(text);
@@ -52,6 +55,15 @@ async function connectQuorate(folder, connection) {
       tx.room(accounts).at(to).add(1);
     });
   };
+}
+
+/** @param {import("quorate").Quorate["kv"]} kv */
+async function fillKeys(kv) {
+  const callers = 100;
+  const fill = async (/** @type {unknown} */ _, /** @type {number} */ caller) => {
+    for (let index = caller; index < keys; index += callers) await kv.put(`key-${index}`, value);
+  };
+  await Promise.all(Array.from({ length: callers }, fill));
 }
 
 /**

@@ -111,6 +111,20 @@ export function faceOf(checkout: string, etcd: System): System {
   return { loadCommand: etcd.loadCommand, start: (folder) => startFace(checkout, folder) };
 }
 
+/** One process that answers the load of `etcd` with constants. */
+export function bareGrpcOf(etcd: System): System {
+  return {
+    loadCommand: etcd.loadCommand,
+    async start(_folder, { valueBytes }) {
+      const [port] = await quorate.freePorts(1);
+      const args = [here("bare-grpc.mjs"), String(port), String(valueBytes)];
+      const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
+      await once(child.stdout, "readable");
+      return nodesOf([child], [`127.0.0.1:${port}`]);
+    },
+  };
+}
+
 /** The endpoints are the ports of etcd's API. */
 export async function startFace(checkout: string, folder: string): Promise<Nodes> {
   const addresses = (await quorate.freePorts(6)).map((port) => `127.0.0.1:${port}`);

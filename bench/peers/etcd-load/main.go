@@ -53,6 +53,21 @@ func findLeader(endpoints []string) string {
 	panic("etcd has no leader")
 }
 
+func fillKeys(p plan, leader string) {
+	const keysPerTransaction = 100
+	client := must(clientv3.New(clientv3.Config{Endpoints: []string{leader}}))
+	defer client.Close()
+	value := strings.Repeat("x", p.ValueBytes)
+	var puts []clientv3.Op
+	for index := 0; index < p.Keys; index++ {
+		puts = append(puts, clientv3.OpPut(fmt.Sprint("key-", index), value))
+		if len(puts) == keysPerTransaction || index == p.Keys-1 {
+			must(client.Txn(ctx).Then(puts...).Commit())
+			puts = nil
+		}
+	}
+}
+
 func connect(p plan, leader string) call {
 	client := must(clientv3.New(clientv3.Config{Endpoints: []string{leader}}))
 	value := strings.Repeat("x", p.ValueBytes)
@@ -119,6 +134,9 @@ func main() {
 	var p plan
 	must(0, json.Unmarshal([]byte(os.Args[1]), &p))
 	leader := findLeader(p.Endpoints)
+	if p.Operation == "get" {
+		fillKeys(p, leader)
+	}
 	calls := make([]call, p.Connections)
 	for index := range calls {
 		calls[index] = connect(p, leader)
