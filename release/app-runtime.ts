@@ -11,7 +11,7 @@ export async function buildAppRuntime(): Promise<string> {
     globalName: "$quorate",
     // Each group keeps it in its snapshots.
     minify: true,
-    banner: { js: '"use strict"; // Quorate and Immer, both under the MIT licence' },
+    banner: { js: '"use strict"; // Quorate, under the MIT licence' },
     define: { "process.env.NODE_ENV": '"production"' },
   });
   return outputFiles[0]!.text;

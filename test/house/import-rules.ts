@@ -60,7 +60,7 @@ export const rooms: Readonly<Record<string, Room>> = {
   app: {
     folder: "packages/app",
     arrows: ["@quorate/base", "@quorate/machine"],
-    libraries: { immer: "runtime/" },
+    libraries: {},
     nodePlaces: [],
   },
   log: {

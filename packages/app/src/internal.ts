@@ -60,6 +60,7 @@ export {
   type StampedRoom,
   withTimerAt,
 } from "./outcomes/outcome.ts";
+export { lockBuiltins, watchBuiltins } from "./runner/builtins.ts";
 export { inProcessRunners } from "./runner/in-process.ts";
 export type {
   CallAnswer,

@@ -129,3 +129,4 @@ export type { QueuedRequestId } from "./overload/queued-request.ts";
 export { RecentMax } from "./overload/recent-max.ts";
 export { type Usage, UsageMeter } from "./overload/usage-meter.ts";
 export { type Ticket, type TicketEnd, TimedWindow, type WindowSettings } from "./overload/timed-window.ts";
+export { freezeContainer } from "./value/freeze.ts";

@@ -1,4 +1,4 @@
-import { type AppCode, appMachine, codeMachine, type LoadCode, loadApp } from "@quorate/app";
+import { type AppCode, appMachine, codeMachine, type LoadCode, loadApp, watchBuiltins } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import type { MachineDefinition, Shape } from "@quorate/machine";
@@ -11,11 +11,11 @@ import type { VirtualCluster } from "../world/virtual-cluster.ts";
 const TRY_MS = 2_000;
 
 /** Throws as a runner would, for instance if `state` uses the clock. */
-export function loadModule(module: object): AppCode {
+export function loadModule(module: object, warn?: (text: string) => void): AppCode {
   return withRoomGlobals(
     0,
     () => 0,
-    () => loadApp(module),
+    () => watchBuiltins(loadApp(module, warn)),
   );
 }
 
@@ -23,12 +23,14 @@ export function loadModule(module: object): AppCode {
 export class Deploys {
   /** One line for each deploy after the first. */
   readonly lines: string[] = [];
+  /** The likely mistakes of the code, which a node would log. */
+  readonly warnings: string[] = [];
   readonly machines: readonly MachineDefinition<Shape>[];
   readonly #run: ScenarioRun;
   readonly #apps: readonly AppCode[];
 
   constructor(run: ScenarioRun, modules: readonly object[]) {
-    const apps = modules.map(loadModule);
+    const apps = modules.map((module) => loadModule(module, (text) => this.warnings.push(text)));
     const load: LoadCode = (code) => apps[Number(code)]!;
     this.#run = run;
     this.#apps = apps;

@@ -56,6 +56,7 @@ export interface RunOutcome extends Omit<RunResult, "calls"> {
   /** When each aimed fault has struck, from the start of the load. */
   readonly aimedAtMs: readonly number[];
   readonly draws: readonly Draw[];
+  readonly warnings: readonly string[];
   readonly config: RunConfig;
   readonly schedule: readonly Fault[];
   /** The index of the application's invariant that ran last; −1 if the run ended before them. */
@@ -117,6 +118,7 @@ export async function runApplication(
     story: { events, counts: story.counts, sentCalls: story.sentCalls },
     aimedAtMs: [...aim.struck.values()].map((atMs) => Math.ceil(atMs - application.loadBeganMs)),
     draws: draws.all,
+    warnings: deploys?.warnings ?? [],
     config,
     schedule,
     lastInvariant,

@@ -40,6 +40,8 @@ const ARGUMENTS = {
 
 /** Every 25th run, beginning with the first, is repeated to check that it is deterministic. */
 const REPEAT_EVERY = 25;
+/** Each seed may find the same mistake at another index. */
+const WARNINGS_MAX = 10;
 
 export function checkOptions(options: AnyOptions): void {
   argument.checkArguments("simulate", ARGUMENTS, [options]);
@@ -65,9 +67,14 @@ export async function simulateApplication(
   const saved = options.replay === undefined ? undefined : findRun(options.replay);
   const counts = Object.fromEntries([...Object.values(COUNTED), ...conditions].map((name) => [name, 0]));
   const result = { runs: 0, simulatedSeconds: 0, counts };
+  const warned = new Set<string>();
   while (result.runs < (saved === undefined ? seeds : 1)) {
     const run = saved ?? { seed: seed + result.runs, faults: null, calls: null, aimed: null };
     const outcome = await runApplication(options, run);
+    for (const warning of outcome.warnings) {
+      if (!warned.has(warning) && warned.size < WARNINGS_MAX) print(`simulate: warning: ${warning}`);
+      warned.add(warning);
+    }
     result.runs += 1;
     result.simulatedSeconds += outcome.simulatedMs / 1000;
     for (const [name, count] of outcome.story.counts) counts[name] = (counts[name] ?? 0) + count;

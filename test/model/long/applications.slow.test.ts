@@ -1,3 +1,4 @@
 import "./long.ts";
+import "../methods.test.ts";
 import "../queues.test.ts";
 import "../tables.test.ts";

@@ -68,7 +68,9 @@ export type FromRunner =
       isCutShort: boolean,
     ]
   /** What the code has written to `console`. The key is empty while it loads. */
-  | readonly [kind: "log", key: string, text: string];
+  | readonly [kind: "log", key: string, text: string]
+  /** A likely mistake of the code. */
+  | readonly [kind: "warning", key: string, text: string];
 
 /** Where in its work a runner is. */
 export interface Place {

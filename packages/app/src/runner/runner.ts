@@ -48,7 +48,7 @@ export interface RunnerOptions {
   readonly firstStamp: number;
   /** If set, tasks run one at a time, so that each death has a name. */
   readonly runsAlone?: boolean;
-  readonly onLog: (key: string, text: string) => void;
+  readonly onLog: (key: string, text: string, kind: "log" | "warning") => void;
   /** Called unless it was closed, or has never loaded. */
   readonly onLost?: (why: string) => void;
 }
@@ -155,7 +155,8 @@ export class Runner {
   #receive(message: FromRunner): void {
     if (this.isEnded) return;
     this.signsOfLife++;
-    if (message[0] === "log") return this.#options.onLog(message[1], message[2]);
+    if (message[0] === "log" || message[0] === "warning")
+      return this.#options.onLog(message[1], message[2], message[0]);
     if (message[0] === "unloadable") return this.#fail(message[1]);
     if (message[0] === "loaded") {
       this.#onLoaded!(JSON.parse(message[1]) as Manifest);

@@ -4,6 +4,8 @@ export interface Ambient {
   isRepeatable: boolean;
   /** Returns a value without the drafts in it. */
   snapshotOf?: (value: unknown) => unknown;
+  /** Set by the runner. It logs a warning about the present call. */
+  warn?: (text: string) => void;
 }
 
 const KEY = Symbol.for("quorate.ambient");

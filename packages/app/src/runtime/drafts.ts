@@ -1,51 +1,366 @@
-/** Lets methods change a state in place, although stored states are immutable. */
-import { current, enableMapSet, freeze, Immer, isDraft, isDraftable } from "immer";
+/**
+ * Lets a method change its state in place, although stored states are immutable.
+ *
+ * 1. Reading a container of the stored state creates its draft. The method gets the draft's facade.
+ * 2. The first write makes a shallow copy, and marks the draft and its ancestors as changed.
+ * 3. An object that the method puts into the state gets no draft, and so keeps its identity.
+ * 4. `snapshot.ts` builds the next state from the changed drafts.
+ *
+ * Invariants:
+ * - A method never gets a stored container itself, so no write escapes.
+ * - A draft belongs to a place. An object that is stored in two places gets two drafts.
+ * - A draft cannot be changed after its call.
+ */
+import { describePath, isObject } from "@quorate/base";
+import { type Container, isContainer, shallowCopy } from "./copy-value.ts";
 
-let immer: Immer | null = null;
+type Fields = Record<string | symbol, unknown>;
+type AnyMap = Map<unknown, unknown>;
 
-export function draftOf(state: unknown): unknown {
-  if (!isDraftable(state)) return state;
-  if (immer === null) enableMapSet();
-  // The node seals the states that it keeps.
-  immer ??= new Immer({ autoFreeze: false });
-  return immer.createDraft(state as object);
+/** The call to which drafts belong. */
+export interface DraftOwner {
+  readonly isEnded: boolean;
+  /** The drafts of maps and sets, which cannot intercept a new property. */
+  readonly collections: Draft[];
+  /** The method puts an object into the state, or reads one that it has put there. */
+  noteInserted(object: object): void;
+  noteLateRead(draft: Draft): void;
 }
 
-/** Returns the present content of a value that may contain drafts. An unchanged draft gives its original. */
-export function snapshotOf(value: unknown): unknown {
-  if (typeof value !== "object" || value === null) return value;
-  try {
-    if (isDraft(value)) return current(value);
-    const box = draftOf({}) as { value: unknown };
-    box.value = value;
-    return current(box).value;
-  } catch (error) {
-    if (hasCycle(value)) throw new TypeError("a state, result or argument cannot contain itself");
-    throw error;
+const DRAFT = Symbol("draft");
+const INDEX = /^(?:0|[1-9]\d{0,8})$/u;
+
+export function findDraft(object: object): Draft | undefined {
+  return (object as { readonly [DRAFT]?: Draft })[DRAFT];
+}
+
+export function isIndex(key: unknown): boolean {
+  return typeof key === "string" && INDEX.test(key);
+}
+
+/** Returns what a method gets in place of a stored value. */
+export function facadeOf(value: unknown, owner: DraftOwner, parent: Draft | null = null, key?: unknown): unknown {
+  if (!isObject(value)) return value;
+  // A new property of a Date or typed array would not be stored.
+  return isContainer(value) ? new Draft(value, owner, parent, key).facade : Object.preventExtensions(value);
+}
+
+export class Draft {
+  readonly facade: object;
+  readonly stored: Container;
+  readonly parent: Draft | null;
+  /** Its place in the stored parent. */
+  readonly key: unknown;
+  /** The stored container, or its copy. */
+  content: Container;
+  /** Whether it or one of its parts was written. */
+  isChanged = false;
+  /** By key: the objects that the method has read or written. They take precedence over `content`. */
+  parts: Map<unknown, object> | null = null;
+  /** The indexes that `delete` has removed from a list. */
+  deleted: number[] | null = null;
+  readonly #owner: DraftOwner;
+
+  constructor(stored: Container, owner: DraftOwner, parent: Draft | null, key: unknown) {
+    this.stored = stored;
+    this.content = stored;
+    this.#owner = owner;
+    this.parent = parent;
+    this.key = key;
+    if (stored instanceof Map || stored instanceof Set) {
+      this.facade = stored instanceof Map ? new MapFacade(this) : new SetFacade(this);
+      owner.collections.push(this);
+    } else this.facade = new Proxy(Array.isArray(stored) ? LIST_TARGET : OBJECT_TARGET, new Traps(this));
+  }
+
+  get isCopied(): boolean {
+    return this.content !== this.stored;
+  }
+
+  get path(): string {
+    return this.parent === null ? "state" : this.parent.path + describePath([this.key]);
+  }
+
+  read(): Container {
+    if (this.#owner.isEnded) this.#owner.noteLateRead(this);
+    return this.content;
+  }
+
+  /** Returns what the method gets for `value`, which `content` has at `key`. */
+  partAt(key: unknown, value: unknown): unknown {
+    if (!isObject(value)) return value;
+    const known = this.parts?.get(key);
+    if (known === value) this.#owner.noteInserted(value);
+    if (known !== undefined) return known;
+    const part = facadeOf(value, this.#owner, this, key) as object;
+    (this.parts ??= new Map()).set(key, part);
+    return part;
+  }
+
+  /** Returns the copy. Its members and keys are facades, because sets and maps find them by identity. */
+  copy(): Container {
+    const stored = this.read();
+    if (this.isCopied) return stored;
+    let index = 0;
+    const wrap = (key: unknown): unknown => facadeOf(key, this.#owner, this, index++);
+    if (stored instanceof Map) {
+      const copy: AnyMap = new Map();
+      stored.forEach((value, key) => copy.set(wrap(key), value));
+      this.content = copy;
+    } else this.content = stored instanceof Set ? new Set([...stored].map(wrap)) : shallowCopy(stored);
+    return this.content;
+  }
+
+  /** Also a write that changes nothing here must fail, because the room may differ by now. */
+  requireLive(): void {
+    if (!this.#owner.isEnded) return;
+    throw new TypeError(`${this.path} was kept from an earlier call, so a change would be lost. Get it from c.state`);
+  }
+
+  /** Records a write or a removal, and returns the container in which the caller must make it. */
+  write(key?: unknown, value?: unknown): Container {
+    if (isObject(key)) this.#owner.noteInserted(key);
+    if (isObject(value)) {
+      this.#owner.noteInserted(value);
+      (this.parts ??= new Map()).set(key, value);
+    } else this.parts?.delete(key);
+    this.#markChanged();
+    return this.copy();
+  }
+
+  /** Whether the method would read `value` at `key`, where `content` has `present`. */
+  holds(key: unknown, present: unknown, value: unknown): boolean {
+    return Object.is(isObject(present) ? (this.parts?.get(key) ?? present) : present, value);
+  }
+
+  #markChanged(): void {
+    if (this.isChanged) return;
+    this.isChanged = true;
+    if (this.parent !== null) this.parent.#markChanged();
   }
 }
 
-/** Makes a constant of the application read-only, with all that it contains. */
-export function freezeConstant(value: unknown): void {
-  freeze(value, true);
+/** Node's `console` looks at the target of a proxy. */
+const OBJECT_TARGET: object = {
+  [Symbol.for("nodejs.util.inspect.custom")](this: Container) {
+    return shallowCopy(this);
+  },
+};
+const LIST_TARGET: object = Object.assign([], OBJECT_TARGET);
+
+/** The facade of a plain object or a list. */
+class Traps implements ProxyHandler<object> {
+  readonly #draft: Draft;
+
+  constructor(draft: Draft) {
+    this.#draft = draft;
+  }
+
+  get(_target: object, key: string | symbol): unknown {
+    if (key === DRAFT) return this.#draft;
+    const content = this.#draft.read() as Fields;
+    const value = content[key];
+    return isObject(value) && Object.hasOwn(content, key) ? this.#draft.partAt(key, value) : value;
+  }
+
+  set(target: object, key: string | symbol, value: unknown): boolean {
+    const draft = this.#draft;
+    draft.requireLive();
+    const content = draft.content as Fields;
+    if (Object.hasOwn(content, key)) {
+      if (draft.holds(key, content[key], value)) return true;
+    } else if (target === LIST_TARGET && !isIndex(key)) throw lostProperty(draft.path, content, key);
+    else if (key === "__proto__")
+      throw new TypeError(`${draft.path} cannot have the key "__proto__". Use a Map for keys that users choose`);
+    (draft.write(key, value) as Fields)[key] = value;
+    return true;
+  }
+
+  deleteProperty(target: object, key: string | symbol): boolean {
+    const draft = this.#draft;
+    draft.requireLive();
+    if (!Object.hasOwn(draft.content, key)) return true;
+    if (target === LIST_TARGET) (draft.deleted ??= []).push(Number(key));
+    return Reflect.deleteProperty(draft.write(key), key);
+  }
+
+  has(_target: object, key: string | symbol): boolean {
+    return key in this.#draft.read();
+  }
+
+  ownKeys(): (string | symbol)[] {
+    return Reflect.ownKeys(this.#draft.read());
+  }
+
+  getOwnPropertyDescriptor(target: object, key: string | symbol): PropertyDescriptor | undefined {
+    if (!Object.hasOwn(this.#draft.read(), key)) return undefined;
+    const isField = target !== LIST_TARGET || key !== "length";
+    return { value: this.get(target, key), writable: true, enumerable: isField, configurable: isField };
+  }
+
+  defineProperty(): never {
+    throw new TypeError(`Object.defineProperty cannot change ${this.#draft.path}. Assign the value`);
+  }
+
+  setPrototypeOf(): never {
+    throw new TypeError(`the prototype of ${this.#draft.path} cannot be changed, because only data is stored`);
+  }
+
+  preventExtensions(): never {
+    throw new TypeError(`${this.#draft.path} cannot be frozen or sealed. Do that to a copy`);
+  }
 }
 
-function hasCycle(root: object): boolean {
-  const [path, done] = [new Set<object>(), new Set<object>()];
-  const stack: (readonly [value: object, isLeaving: boolean])[] = [[root, false]];
-  for (let top = stack.pop(); top !== undefined; top = stack.pop()) {
-    const [value, isLeaving] = top;
-    if (isLeaving) {
-      path.delete(value);
-      done.add(value);
-    } else if (path.has(value)) return true;
-    else if (!done.has(value)) {
-      path.add(value);
-      stack.push([value, true]);
-      const parts: Iterable<unknown> =
-        value instanceof Map || value instanceof Set ? value.values() : Object.values(value);
-      for (const part of parts) if (isDraftable(part)) stack.push([part as object, false]);
-    }
+export function lostProperty(path: string, object: object, key: string | symbol): TypeError {
+  let advice = "Use a plain object";
+  if (Array.isArray(object)) advice = "A list has only indexes from 0";
+  else if (object instanceof Map) advice = "It is a Map: use set(key, value)";
+  else if (object instanceof Set) advice = "It is a Set: use add(value)";
+  return new TypeError(`the property ${JSON.stringify(String(key))} of ${path} cannot be stored. ${advice}`);
+}
+
+/** A subclass, because a proxy fails the native checks by which libraries recognize a map. Its own entries stay empty. */
+class MapFacade extends Map<unknown, unknown> {
+  readonly #draft: Draft;
+
+  constructor(draft: Draft) {
+    super();
+    this.#draft = draft;
   }
-  return false;
+
+  get [DRAFT](): Draft {
+    return this.#draft;
+  }
+
+  override get size(): number {
+    return (this.#draft.read() as AnyMap).size;
+  }
+
+  override has(key: unknown): boolean {
+    return (this.#draft.read() as AnyMap).has(key);
+  }
+
+  override get(key: unknown): unknown {
+    return this.#draft.partAt(key, (this.#draft.read() as AnyMap).get(key));
+  }
+
+  override set(key: unknown, value: unknown): this {
+    const draft = this.#draft;
+    draft.requireLive();
+    const isSame = this.has(key) && draft.holds(key, (draft.content as AnyMap).get(key), value);
+    if (!isSame) (draft.write(key, value) as AnyMap).set(key, value);
+    return this;
+  }
+
+  getOrInsert(key: unknown, value: unknown): unknown {
+    return this.getOrInsertComputed(key, () => value);
+  }
+
+  getOrInsertComputed(key: unknown, compute: (key: unknown) => unknown): unknown {
+    if (!this.has(key)) this.set(key, compute(key));
+    return this.get(key);
+  }
+
+  override delete(key: unknown): boolean {
+    this.#draft.requireLive();
+    return this.has(key) && (this.#draft.write(key) as AnyMap).delete(key);
+  }
+
+  override clear(): void {
+    this.#draft.requireLive();
+    if (this.size > 0) (this.#draft.write() as AnyMap).clear();
+  }
+
+  /** It iterates over the copy, so that a loop sees its own writes. */
+  override keys(): MapIterator<unknown> {
+    return (this.#draft.copy() as AnyMap).keys();
+  }
+
+  override values(): MapIterator<unknown> {
+    return mapIterator(this.keys(), (key) => this.get(key));
+  }
+
+  override entries(): MapIterator<[unknown, unknown]> {
+    return mapIterator(this.keys(), (key) => [key, this.get(key)]);
+  }
+
+  override [Symbol.iterator](): MapIterator<[unknown, unknown]> {
+    return this.entries();
+  }
+
+  override forEach(visit: (value: unknown, key: unknown, map: AnyMap) => void, self?: unknown): void {
+    for (const key of this.keys()) visit.call(self, this.get(key), key, this);
+  }
+}
+
+/** Unlike a generator, the result can go on after a `break`. */
+function mapIterator<T>(keys: MapIterator<unknown>, convert: (key: unknown) => T): MapIterator<T> {
+  const iterator = Object.create(Object.getPrototypeOf(keys) as object) as MapIterator<T>;
+  iterator.next = () => {
+    const step = keys.next();
+    return step.done === true ? step : { done: false, value: convert(step.value) };
+  };
+  return iterator;
+}
+
+class SetFacade extends Set<unknown> {
+  readonly #draft: Draft;
+
+  constructor(draft: Draft) {
+    super();
+    this.#draft = draft;
+  }
+
+  get [DRAFT](): Draft {
+    return this.#draft;
+  }
+
+  override get size(): number {
+    return (this.#draft.read() as Set<unknown>).size;
+  }
+
+  override has(member: unknown): boolean {
+    return (this.#draft.read() as Set<unknown>).has(member);
+  }
+
+  override add(member: unknown): this {
+    this.#draft.requireLive();
+    if (!this.has(member)) (this.#draft.write(member) as Set<unknown>).add(member);
+    return this;
+  }
+
+  override delete(member: unknown): boolean {
+    this.#draft.requireLive();
+    return this.has(member) && (this.#draft.write() as Set<unknown>).delete(member);
+  }
+
+  override clear(): void {
+    this.#draft.requireLive();
+    if (this.size > 0) (this.#draft.write() as Set<unknown>).clear();
+  }
+
+  override forEach(visit: (value: unknown, key: unknown, set: Set<unknown>) => void, self?: unknown): void {
+    for (const member of this) visit.call(self, member, member, this);
+  }
+}
+
+// The other methods of a set only read. Which of them exist, such as `union`, depends on the version of Node.
+for (const name of Reflect.ownKeys(Set.prototype)) {
+  if (Object.hasOwn(SetFacade.prototype, name)) continue;
+  const method: unknown = Reflect.get(Set.prototype, name);
+  if (typeof method !== "function") continue;
+  const value = function (this: SetFacade, ...input: unknown[]): unknown {
+    return method.apply(this[DRAFT].copy(), input);
+  };
+  Object.defineProperty(SetFacade.prototype, name, { value, writable: true, configurable: true });
+}
+
+// Libraries clone by `new value.constructor()`.
+MapFacade.prototype.constructor = Map;
+SetFacade.prototype.constructor = Set;
+// All rooms share these, and a key such as `__proto__` reaches them.
+for (const { prototype } of [MapFacade, SetFacade]) {
+  for (const { value } of Object.values(Object.getOwnPropertyDescriptors(prototype)))
+    if (value !== prototype.constructor) Object.freeze(value);
+  Object.freeze(prototype);
 }

@@ -7,11 +7,16 @@ import type { AnyRoom, RoomContext, RoomFunction } from "../definitions/room-typ
 import { validate } from "../definitions/schema.ts";
 import type { TableDefinition } from "../definitions/table.ts";
 import { ambient } from "./ambient.ts";
+import { CallState } from "./call-state.ts";
 import { Constants } from "./constants.ts";
 import { type AppCode, JOB_ROOMS, type Manifest, type RoomHost, type StoredRoom } from "./contract.ts";
-import { contentOf, copyValue, isLeaf, isSameList, objectsIn } from "./copy-value.ts";
-import { draftOf, snapshotOf } from "./drafts.ts";
+import { copyValue, isLeaf, objectsIn } from "./copy-value.ts";
 import { RoomStates } from "./room-states.ts";
+import { SavedObject } from "./saved-object.ts";
+import { snapshotOf } from "./snapshot.ts";
+import { Warnings } from "./warnings.ts";
+
+declare const console: { readonly warn: (text: string) => void };
 
 type Definition = AnyRoom | QueueDefinition<unknown> | TableDefinition<unknown, unknown, unknown>;
 
@@ -21,7 +26,7 @@ type Definition = AnyRoom | QueueDefinition<unknown> | TableDefinition<unknown, 
  * @param module - the exports of its file. Those that are no definitions are left out.
  * @throws QuorateError `BAD_OPTION` if it has no definitions, or two with one name.
  */
-export function loadApp(module: object): AppCode {
+export function loadApp(module: object, warn: (text: string) => void = warnInRunner): AppCode {
   const definitions = [...new Set(Object.values(module) as (Definition | null | undefined)[])];
   const byName = <Kind extends Definition["kind"]>(kind: Kind): Map<string, Extract<Definition, { kind: Kind }>> => {
     const all = definitions.filter((each): each is Extract<Definition, { kind: Kind }> => each?.kind === kind);
@@ -32,7 +37,12 @@ export function loadApp(module: object): AppCode {
   const [rooms, tables, queues] = [byName("room"), byName("table"), byName("queue")];
   if (rooms.size + tables.size + queues.size === 0) throw badApp("exports no room, table or queue");
   ambient().snapshotOf = snapshotOf;
-  return new App([...rooms.values()], [...tables.values()], queues);
+  return new App([...rooms.values()], [...tables.values()], queues, new Warnings(warn));
+}
+
+/** The runners of earlier releases have only the console. */
+function warnInRunner(text: string): void {
+  (ambient().warn ?? console.warn)(text);
 }
 
 function badApp(what: string): QuorateError {
@@ -44,14 +54,17 @@ class App implements AppCode {
   readonly #rooms: ReadonlyMap<string, RoomStates>;
   readonly #queues: ReadonlyMap<string, QueueDefinition<unknown>>;
   readonly #constants: Constants;
+  readonly #warnings: Warnings;
 
   constructor(
     rooms: readonly AnyRoom[],
     tables: readonly TableDefinition<unknown, unknown, unknown>[],
     queues: ReadonlyMap<string, QueueDefinition<unknown>>,
+    warnings: Warnings,
   ) {
+    this.#warnings = warnings;
     this.#rooms = new Map(rooms.map((each) => [each.name, new RoomStates(each, () => this.#constants)]));
-    this.#constants = new Constants();
+    this.#constants = new Constants(warnings);
     this.#queues = queues;
     this.manifest = {
       rooms: [...this.#rooms.values()].map((each) => each.describe()),
@@ -78,19 +91,26 @@ class App implements AppCode {
     const { definition } = states;
     const run = method === null ? definition.timer : findFunction(definition, "methods", method);
     if (run === undefined) throw new TypeError(`room "${name}" has no timer any more`);
+    this.#enter(name, method ?? "timer");
     const checked = method === null ? undefined : checkInput(definition, method, input);
     const before = states.read(stored);
     const timerBeforeMs = stored?.timerMs ?? null;
     const changes = { timerMs: method === null ? null : timerBeforeMs, isDeleted: false };
-    const context = this.#createContext(definition, id, draftOf(before), changes, host);
+    const call = new CallState(before, this.#warnings);
+    const context = this.#createContext(definition, id, call, changes, host);
     // The node protects those of a stored state.
     const requireSameLeaves = before === stored?.state ? null : watchLeaves(before);
     let [result, state]: unknown[] = [];
     try {
       result = snapshotOf(run(context, checked));
-      state = changes.isDeleted ? undefined : snapshotOf(context.state);
+      state = changes.isDeleted ? undefined : call.finish();
     } finally {
-      this.#constants.restore(context.state, () => ([result, state] = copyValue([result, state])));
+      const findInserted = (): ReadonlySet<object> => call.findInserted();
+      const changed = this.#constants.review(findInserted);
+      this.#constants.reviewKept(findInserted);
+      call.end();
+      // Last, because a constant may have changed before it entered the state.
+      for (const saved of changed) saved.restore();
     }
     requireSameLeaves?.();
     if (changes.isDeleted) return [undefined, result];
@@ -102,6 +122,7 @@ class App implements AppCode {
   query(...[stored, query, input, host]: Parameters<AppCode["query"]>): unknown {
     const [name, id] = splitRoomKey(host.key);
     const states = this.#statesOf(name);
+    this.#enter(name, query ?? "read");
     if (query === null) return states.read(stored);
     const run = findFunction(states.definition, "queries", query);
     const context = {
@@ -115,15 +136,27 @@ class App implements AppCode {
     try {
       answer = run(context, checkInput(states.definition, query, input));
     } finally {
-      this.#constants.restore(answer, () => (answer = copyValue(answer)));
+      const changed = this.#constants.review(() => objectsIn(answer));
+      try {
+        if (changed.length > 0) answer = copyValue(answer);
+      } finally {
+        for (const saved of changed) saved.restore();
+      }
     }
     return answer;
   }
 
   /** Operators can still see the rooms of a kind that a deploy has removed. */
   present(...[stored, key, shown]: Parameters<AppCode["present"]>): unknown {
-    const states = this.#rooms.get(splitRoomKey(key)[0]);
+    const [name] = splitRoomKey(key);
+    this.#enter(name, "read");
+    const states = this.#rooms.get(name);
     return states === undefined ? (stored?.state ?? null) : states.read(stored, shown);
+  }
+
+  #enter(room: string, name: string): void {
+    this.#warnings.enter(room, name);
+    this.#constants.beginCall();
   }
 
   #statesOf(name: string): RoomStates {
@@ -133,18 +166,22 @@ class App implements AppCode {
   #createContext(
     { name, timer }: AnyRoom,
     id: string,
-    state: unknown,
+    state: CallState,
     changes: { timerMs: number | null; isDeleted: boolean },
     host: RoomHost,
   ): RoomContext<unknown> {
     return new Context(state, id, host, {
       setTimer(dateMs) {
+        state.requireLive();
         if (timer === undefined && dateMs !== null) throw new TypeError(`c.setTimer: room "${name}" has no "timer"`);
         if (dateMs !== null && !Number.isFinite(dateMs))
           throw new TypeError(`c.setTimer needs milliseconds since 1970, or null, and got ${String(dateMs)}`);
         changes.timerMs = dateMs;
       },
-      delete: () => void (changes.isDeleted = true),
+      delete() {
+        state.requireLive();
+        changes.isDeleted = true;
+      },
       room: (target) => {
         const { methods } = (this.#rooms.get(target.name) ?? notExported(target)).definition;
         const send = (key: string): never =>
@@ -174,9 +211,9 @@ class Context implements RoomContext<unknown> {
   readonly room: Actions["room"];
   readonly queue: Actions["queue"];
   readonly #host: RoomHost;
-  #state: unknown;
+  readonly #state: CallState;
 
-  constructor(state: unknown, id: string, host: RoomHost, actions: Actions) {
+  constructor(state: CallState, id: string, host: RoomHost, actions: Actions) {
     this.#state = state;
     this.id = id;
     this.#host = host;
@@ -184,12 +221,11 @@ class Context implements RoomContext<unknown> {
   }
 
   get state(): unknown {
-    return this.#state;
+    return this.#state.root;
   }
 
-  /** After `c.state = initial`, a method may go on to change its state. */
   set state(state: unknown) {
-    this.#state = Object.isFrozen(state) ? draftOf(state) : state;
+    this.#state.root = state;
   }
 
   get dateMs(): number {
@@ -199,9 +235,9 @@ class Context implements RoomContext<unknown> {
 
 /** Returns a function that throws if a `Date` or typed array in `state` was changed, which no draft would notice. */
 function watchLeaves(state: unknown): () => void {
-  const leaves = [...objectsIn(state, true)].filter(isLeaf).map((leaf) => [leaf, contentOf(leaf)] as const);
+  const leaves = [...objectsIn(state, Object.isFrozen)].filter(isLeaf).map((leaf) => new SavedObject(leaf));
   return () => {
-    if (leaves.some(([leaf, content]) => !isSameList(contentOf(leaf), content)))
+    if (leaves.some((leaf) => leaf.hasChanged))
       throw new TypeError(
         "a Date or typed array in the state cannot be changed in place. Replace it by a changed copy",
       );

@@ -1,10 +1,9 @@
 import { isPlainObject } from "../definitions/checks.ts";
 import type { AnyRoom } from "../definitions/room-types.ts";
 import { repeatably } from "./ambient.ts";
-import type { Constants } from "./constants.ts";
+import { type Constants, freezeConstant } from "./constants.ts";
 import type { RoomManifest, ShownFields, StoredRoom } from "./contract.ts";
-import { copyValue } from "./copy-value.ts";
-import { freezeConstant } from "./drafts.ts";
+import { copyValue, objectsIn } from "./copy-value.ts";
 
 declare function structuredClone<T>(value: T): T;
 
@@ -81,7 +80,7 @@ export class RoomStates {
         // The next migration would convert a shared object twice.
         return copyValue(returned);
       } finally {
-        this.#constants().restore(returned, () => undefined);
+        for (const saved of this.#constants().review(() => objectsIn(returned))) saved.restore();
       }
     }, copyValue(state));
   }

@@ -54,8 +54,11 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
     const code = context.machines.find(({ name }) => name === CODE_MACHINE) as CodeMachineDefinition | undefined;
     if (code === undefined) return;
     const limits = { ...RUNNER_LIMITS, ...context.limits };
-    const onLog = (key: string, text: string): void =>
-      context.warn("room-log", `${key === "" ? "the application" : nameRoom(key)}: ${text}`);
+    const onLog = (key: string, text: string, kind: "log" | "warning"): void =>
+      context.warn(
+        kind === "log" ? "room-log" : "room-warning",
+        `${key === "" ? "the application" : nameRoom(key)}: ${text}`,
+      );
     let nonce = random48Bits(context.seed, "runs");
     this.#shared = {
       ...context,

@@ -28,7 +28,7 @@ const EARLIER_BUNDLES_MAX = 2;
 export interface RunnerPoolContext extends NodeContext {
   readonly limits: RunnerLimits;
   readonly start: StartRunner;
-  readonly onLog: (key: string, text: string) => void;
+  readonly onLog: (key: string, text: string, kind: "log" | "warning") => void;
   readonly onLost: (why: string) => void;
   /** Called if the replacement of a stalled runner has stalled too. */
   readonly onStallsRecur: () => void;

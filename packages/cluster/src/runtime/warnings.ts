@@ -3,6 +3,7 @@ export type WarningKind =
   | "option-ignored"
   | "effect-failed"
   | "room-log"
+  | "room-warning"
   | "method-slow"
   | "runner-busy"
   | "runner-lost"

@@ -21,6 +21,9 @@ const DEFAULT_DATA = /^export default\s*[{[]/mu;
 const UNINDENTED_DECLARATION = /^(?:export\s+)?(?:const|let|var)\s+([\w$]+)/dgmu;
 /** Skips `.name`, and the key in `{ name: … }`. */
 const REFERENCE = /(?<![\w$]|[^.]\.)(?!(?<=[{,]\s*)[\w$]+\s*:)([A-Za-z_$][\w$]*)/dgu;
+const REASSIGNABLE = /\b(?:let|var)\s+([A-Za-z_$][\w$]*)/dgu;
+/** `NAME` or `NAME.field` after `??`, `||` or their assignments, or as a branch of a simple conditional. */
+const FALLBACK = /(?:(?:\?\?|\|\|)=?|\s\?(?=\s)|\s:(?=\s))\s*([A-Za-z_$][\w$.]*)(?![\w$.([])/gu;
 
 interface Word {
   readonly name: string;
@@ -30,17 +33,27 @@ interface Word {
 /** For the first build. With a source map of its own, a file would be missing from that of the bundle. */
 export const ignoringSourceMaps: Plugin = editingOwnFiles(withoutSourceMap);
 
-export function notingConstants(kept: KeptCode): Plugin {
+/** @param ownTexts - all files of the application, because one may use the constant of another. */
+export function notingConstants(kept: KeptCode, ownTexts: readonly string[]): Plugin {
+  const allFallbacks = new Set(Array.from(ownTexts.join("\n").matchAll(FALLBACK), (match) => match[1]!));
   return editingOwnFiles((text, path) => {
     const offsets = kept.offsetsIn(withoutSourceMap(text));
-    const names = new Set([...findVariables(text, offsets), ...findJsonImports(text, offsets, kept)]);
-    const values = [...names].filter(isVariableName).map((name) => `typeof ${name} === "object" && ${name}`);
+    const names = new Set([
+      ...findVariables(text, offsets, [VARIABLE, PATTERN]),
+      ...findJsonImports(text, offsets, kept),
+    ]);
+    const values = [...names].filter(isVariableName).map((name) => `${name}: typeof ${name} === "object" && ${name}`);
     const data = DEFAULT_DATA.exec(text);
     const hasData = data !== null && offsets.has(data.index + data[0].length - 1);
     const ownImport = hasData ? `import * as $own from ${JSON.stringify(path)};` : "";
-    if (hasData) values.push("$own.default");
+    if (hasData) values.push("default: $own.default");
+    const reassignable = new Set(findVariables(text, offsets, [REASSIGNABLE]));
+    const readers = [...reassignable].filter(isVariableName).map((name) => `${name}: () => ${name}`);
+    if (values.length + readers.length === 0) return text;
+    const fallbacks = JSON.stringify([...allFallbacks].filter((each) => names.has(each.split(".")[0]!)));
+    const noted = `{ constants: {${values.join()}}, variables: {${readers.join()}}, fallbacks: ${fallbacks} }`;
     // At the end, so that the lines of the file stay where they are.
-    return values.length === 0 ? text : `${text}\n;${ownImport}$quorate.noteConstants([${values.join()}]);`;
+    return `${text}\n;${ownImport}$quorate.noteConstants(${noted});`;
   });
 }
 
@@ -65,7 +78,7 @@ function withoutSourceMap(text: string): string {
   return text.replaceAll(/(?<=[#@] sourceMappingURL)=/gu, " ");
 }
 
-function findVariables(text: string, keptOffsets: ReadonlySet<number>): readonly string[] {
+function findVariables(text: string, keptOffsets: ReadonlySet<number>, patterns: readonly RegExp[]): readonly string[] {
   const find = (pattern: RegExp): Word[] => [...text.matchAll(pattern)].flatMap(wordsOf);
   const isKept = ({ offset }: Word): boolean => keptOffsets.has(offset);
   // An imported name may be a type, whose import would fail once it is used as a value.
@@ -74,7 +87,7 @@ function findVariables(text: string, keptOffsets: ReadonlySet<number>): readonly
   const topLevel = find(UNINDENTED_DECLARATION);
   const shaken = new Set(namesOf(topLevel));
   for (const { name } of topLevel.filter(isKept)) shaken.delete(name);
-  const declared = namesOf([...find(VARIABLE), ...find(PATTERN)].filter(isKept));
+  const declared = namesOf(patterns.flatMap(find).filter(isKept));
   return declared.filter((name) => !imported.has(name) && !shaken.has(name));
 }
 

@@ -95,6 +95,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "few-resources": WARNING,
   "effect-failed": WARNING,
   "room-log": { level: "info", text: ({ what }) => what },
+  "room-warning": WARNING,
   "method-slow": WARNING,
   "runner-busy": WARNING,
   "avoids-leading": WARNING,

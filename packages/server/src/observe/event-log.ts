@@ -10,7 +10,7 @@ export interface EventLogOptions {
   readonly node: number;
   /** The lowest level that is written. */
   readonly level: LogLevel;
-  /** Whether the `console` output of rooms is written at any `level`. */
+  /** Whether the `console` output and the warnings of rooms are written at any `level`. */
   readonly showsRoomLog?: boolean;
   /** Whether to write readable lines for a terminal, instead of JSON. */
   readonly isReadable: boolean;
@@ -28,7 +28,7 @@ export async function createEventLog(options: EventLogOptions): Promise<(event: 
   const writeLine = options.isReadable ? writeReadable(options, output) : await writeJson(options, output);
   return (event) => {
     const { level, text } = describeEvent(event);
-    const isWanted = event.kind === "room-log" && options.showsRoomLog === true;
+    const isWanted = (event.kind === "room-log" || event.kind === "room-warning") && options.showsRoomLog === true;
     if (!isWanted && LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(options.level)) return;
     const { kind, ...fields } = event;
     writeLine(level, text, { event: kind, ...("error" in fields ? errorFields(fields.error) : fields) });

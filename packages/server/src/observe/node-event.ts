@@ -88,6 +88,8 @@ export type NodeEvent =
   | { readonly kind: "clock-wrong"; readonly what: string }
   /** A deployed room has written to `console`. */
   | { readonly kind: "room-log"; readonly what: string }
+  /** Deployed code has made a likely mistake, such as putting one object in two places of its state. */
+  | { readonly kind: "room-warning"; readonly what: string }
   /** A function of a deployed room needs so much time or memory that its calls run one at a time. */
   | { readonly kind: "method-slow"; readonly what: string }
   /** Calls of deployed rooms wait long for their runner. The text names the method and the room that use most of its time. */

@@ -8,6 +8,7 @@ export interface World {
   /** Called for each use of the clock or of random numbers. */
   noteChance(): void;
   log(text: string): void;
+  warn(text: string): void;
   /** Whether the application's own code, and no library, has called the function that asks. */
   isOwnCaller(stack: string): boolean;
 }
@@ -24,6 +25,7 @@ const FORBIDDEN = {
 
 export function replaceGlobals(world: World): void {
   const shared = ambient();
+  shared.warn = (text) => world.warn(text);
   const chance =
     <Input extends unknown[], Result>(name: string, draw: (...input: Input) => Result) =>
     (...input: Input): Result => {

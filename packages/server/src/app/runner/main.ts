@@ -4,7 +4,7 @@ import { performance } from "node:perf_hooks";
 import process from "node:process";
 import { promiseHooks } from "node:v8";
 import { Worker } from "node:worker_threads";
-import { type AppCode, type FromRunner, requireDate, type RunnerLimits, runTasks } from "@quorate/app";
+import { type AppCode, type FromRunner, lockBuiltins, requireDate, type RunnerLimits, runTasks } from "@quorate/app";
 import { encodeCbor, encodeTuple, sameBytes } from "@quorate/base";
 import { loadCode } from "../load-code.ts";
 import { framesOf, nameFirstPlace } from "../source-places.ts";
@@ -40,8 +40,12 @@ function write(frame: Uint8Array): void {
 function log(text: string): void {
   if (++now.logLines > LOG_LINES_MAX + 1) return;
   const line = now.logLines > LOG_LINES_MAX ? `(this call has logged more than ${LOG_LINES_MAX} lines)` : text;
+  writeLine("log", line);
+}
+
+function writeLine(kind: "log" | "warning", line: string): void {
   const short = line.length > LOG_LENGTH_MAX ? `${line.slice(0, LOG_LENGTH_MAX)}…` : line;
-  write(encodeTuple(["log", now.key, short.replace(/[\uD800-\uDFFF]/gu, "\uFFFD")] satisfies FromRunner));
+  write(encodeTuple([kind, now.key, short.replace(/[\uD800-\uDFFF]/gu, "\uFFFD")] satisfies FromRunner));
 }
 
 /** The rest of an async function would never run, and nobody would learn of it. */
@@ -64,7 +68,22 @@ function load(code: string): AppCode {
   promiseHooks.onInit(
     () => (promised ??= new TypeError("a room cannot use promises or async functions. Add a job for such work")),
   );
-  return app;
+  // Polyfills have run by now. These are the types that a key can reach from a state.
+  const typedArray = Object.getPrototypeOf(Uint8Array) as Uint8ArrayConstructor;
+  return lockBuiltins(app, [
+    Object,
+    Array,
+    Function,
+    Map,
+    Set,
+    Date,
+    String,
+    Number,
+    Boolean,
+    BigInt,
+    Uint8Array,
+    typedArray,
+  ]);
 }
 
 /** A library may use the clock or random numbers while it loads. The state of a new room must not depend on that. */
@@ -111,6 +130,7 @@ replaceGlobals({
   dateMs: () => (now.key === "" ? loadDateMs : requireDate(now.dateMs)),
   noteChance: () => void (now.usesChance = true),
   log,
+  warn: (text) => writeLine("warning", text),
   isOwnCaller: (stack) => nameFirstPlace(now.code, framesOf(stack).slice(0, 1)) !== "",
 });
 

@@ -1,0 +1,109 @@
+/**
+ * The state of a room during one call.
+ *
+ * An object that the method inserts may outlive the call: it may be a default in a closure, in a library or in a cache.
+ * So its content is saved when it enters the state, and restored once the next state has its own copy.
+ */
+import { isObject } from "@quorate/base";
+import { contentOf, isContainer, isLeaf, objectsIn, shallowCopy } from "./copy-value.ts";
+import { type Draft, type DraftOwner, facadeOf, findDraft, lostProperty } from "./drafts.ts";
+import { SavedObject } from "./saved-object.ts";
+import { snapshotOf, snapshotOfState } from "./snapshot.ts";
+import type { Warnings } from "./warnings.ts";
+
+/** Writes to an inserted object are not intercepted, so each read of it looks for new parts, until it has this many values. */
+const RESCANNED_VALUES_MAX = 64;
+/** Bounds that work in a loop. */
+const RESCANS_MAX = 256;
+
+export class CallState implements DraftOwner {
+  isEnded = false;
+  readonly collections: Draft[] = [];
+  readonly #warnings: Warnings;
+  readonly #inserted = new Map<object, SavedObject>();
+  /** The inserted objects that are too large for a rescan. */
+  #large: Set<object> | null = null;
+  #rescans = 0;
+  #root: unknown;
+
+  constructor(stored: unknown, warnings: Warnings) {
+    this.#warnings = warnings;
+    this.#root = facadeOf(stored, this);
+  }
+
+  get root(): unknown {
+    if (this.#inserted.size > 0 && isObject(this.#root)) this.noteInserted(this.#root);
+    return this.#root;
+  }
+
+  set root(state: unknown) {
+    this.requireLive();
+    this.#root = state;
+    if (!isObject(state)) return;
+    // After `c.state = initial`, a method may go on to change its state.
+    if (Object.isFrozen(state) && isContainer(state)) {
+      const hasDrafts = [...objectsIn(state, isFacade)].some(isFacade);
+      this.#root = hasDrafts ? shallowCopy(state) : facadeOf(snapshotOf(state), this);
+    }
+    this.noteInserted(this.#root as object);
+  }
+
+  requireLive(): void {
+    if (this.isEnded) throw new TypeError("this context was kept from an earlier call. Use the c of the present call");
+  }
+
+  noteInserted(root: object): void {
+    if (this.isEnded || isFacade(root) || this.#large?.has(root) === true) return;
+    const isRescan = this.#inserted.has(root);
+    if (isRescan && ++this.#rescans > RESCANS_MAX) return;
+    let count = 0;
+    const pending = [root];
+    for (const object of pending) {
+      // A stored leaf is not extensible, and the node must notice its change.
+      if (isLeaf(object) ? !Object.isExtensible(object) : !isContainer(object)) continue;
+      const saved = this.#inserted.has(object) ? null : new SavedObject(object);
+      if (saved !== null) this.#inserted.set(object, saved);
+      else if (!isRescan || count > RESCANNED_VALUES_MAX) continue;
+      if (isLeaf(object)) continue;
+      const content = (saved?.content ?? contentOf(object)) as readonly unknown[];
+      count += content.length;
+      for (const part of content) if (isObject(part) && !isFacade(part)) pending.push(part);
+    }
+    if (count > RESCANNED_VALUES_MAX) (this.#large ??= new Set()).add(root);
+  }
+
+  noteLateRead({ path }: Draft): void {
+    const text = `reads ${path} as a variable has kept it from an earlier call, perhaps of another room. Get it from c.state`;
+    this.#warnings.add("late-read", "", text);
+  }
+
+  /** Returns the next state; the stored one if nothing was written. */
+  finish(): unknown {
+    for (const draft of this.collections) requireNoBypass(draft);
+    return snapshotOfState(this.#root, this.#warnings);
+  }
+
+  /** Returns the method's own objects that are or were in the state. */
+  findInserted(): ReadonlySet<object> {
+    return objectsIn([...this.#inserted.keys()], isFacade);
+  }
+
+  end(): void {
+    this.isEnded = true;
+    for (const saved of this.#inserted.values()) if (saved.hasChanged) saved.restore();
+  }
+}
+
+export function isFacade(object: object): boolean {
+  return findDraft(object) !== undefined;
+}
+
+/** Refuses the writes to a map or set that have not used its methods. */
+function requireNoBypass(draft: Draft): void {
+  const { facade } = draft;
+  const [key] = Reflect.ownKeys(facade);
+  if (key !== undefined) throw lostProperty(draft.path, facade, key);
+  const { prototype, name } = facade instanceof Map ? Map : Set;
+  if (Reflect.get(prototype, "size", facade) > 0)
+    throw new TypeError(`a change of ${draft.path} through ${name}.prototype cannot be stored. Call its own method`);
+}

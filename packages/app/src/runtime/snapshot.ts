@@ -1,0 +1,167 @@
+/**
+ * Turns a value with drafts in it into plain data.
+ *
+ * An unchanged draft gives its stored container. Of a changed one, only the parts that the method has touched are
+ * visited. The method's own objects are copied, because their changes are undone after the call.
+ */
+import { cannotEncode, describePath, flawOfObject, isObject } from "@quorate/base";
+import { type Container, copyLeaf, isContainer, isLeaf, shallowCopy } from "./copy-value.ts";
+import { type Draft, findDraft, isIndex, lostProperty } from "./drafts.ts";
+import type { Warnings } from "./warnings.ts";
+
+/** The properties of a typed array can be listed only with all its indexes, which is slow. */
+const CHECKED_BYTES_MAX = 1_024;
+/** What `String.prototype.match` adds to its list. Whoever stores that list means its items. */
+const MATCH_FIELDS = new Set(["index", "input", "groups", "indices"]);
+
+interface Place {
+  readonly parent: Place | null;
+  readonly key: unknown;
+  /** Absent while the parts of the object are being visited. */
+  result?: object;
+}
+
+/** For results, arguments and clones. */
+export function snapshotOf(value: unknown): unknown {
+  return isObject(value) ? new Snapshot(null).visit(value, null, "") : value;
+}
+
+/** @throws TypeError if a part of the state cannot be stored. */
+export function snapshotOfState(state: unknown, warnings: Warnings): unknown {
+  const snapshot = new Snapshot(warnings);
+  const next = snapshot.visit(state, null, "");
+  snapshot.findUnvisitedAliases();
+  return next;
+}
+
+class Snapshot {
+  /** Null unless the value is a state. */
+  readonly #warnings: Warnings | null;
+  readonly #places = new Map<object, Place>();
+  /** Visited drafts whose stored parent is unchanged, and so still has them. */
+  readonly #borrowed: Draft[] = [];
+
+  constructor(warnings: Warnings | null) {
+    this.#warnings = warnings;
+  }
+
+  visit(value: unknown, parent: Place | null, key: unknown): unknown {
+    if (!isObject(value)) return value;
+    const place: Place = { parent, key };
+    const first = this.#places.get(value);
+    if (first !== undefined) {
+      if (first.result === undefined) throw new TypeError("a state, result or argument cannot contain itself");
+      if (!isLeaf(value) && !Object.isFrozen(value)) this.#warnOfAlias(keysTo(first), keysTo(place));
+      return first.result;
+    }
+    this.#places.set(value, place);
+    const draft = findDraft(value);
+    place.result = draft === undefined ? this.#copyOwn(value, place) : this.#copyDraft(draft, place);
+    return place.result;
+  }
+
+  /** Finds the objects whose other place is within an unchanged part of the state. */
+  findUnvisitedAliases(): void {
+    for (const draft of this.#borrowed) {
+      const keys = [draft.key];
+      for (let holder = draft.parent; holder !== null && !holder.isChanged; holder = holder.parent) {
+        const [place, other] = [this.#places.get(holder.facade), this.#places.get(draft.facade)];
+        if (place !== undefined && other !== undefined) this.#warnOfAlias([...keysTo(place), ...keys], keysTo(other));
+        keys.unshift(holder.key);
+      }
+    }
+  }
+
+  #copyDraft(draft: Draft, place: Place): object {
+    const content = draft.read();
+    if (draft.parent?.isChanged === false) this.#borrowed.push(draft);
+    if (!draft.isChanged) return draft.stored;
+    if (content instanceof Set) return this.#copySet(content, place);
+    if (content instanceof Map) return this.#copyMap(content, place, draft);
+    const copy = shallowCopy(content) as Record<string, unknown>;
+    draft.parts?.forEach((part, key) => {
+      if (Object.hasOwn(copy, key as string)) copy[key as string] = this.visit(part, place, key);
+    });
+    for (const index of draft.deleted ?? []) {
+      if (index in copy || !(index < (content as unknown[]).length)) continue;
+      copy[index] = undefined;
+      const text = `has left a hole at ${pathOf([...keysTo(place), index])}, which is stored as undefined. Use splice`;
+      this.#warnings?.add("hole", "", text);
+    }
+    return copy;
+  }
+
+  #copyOwn(object: object, place: Place): object {
+    if (isLeaf(object) && !Object.isExtensible(object)) return object;
+    if (this.#warnings !== null) requireStorable(object, place);
+    if (isLeaf(object)) return this.#warnings === null && isSubclassed(object) ? object : copyLeaf(object);
+    if (!isContainer(object)) return object;
+    if (object instanceof Set) return this.#copySet(object, place);
+    if (object instanceof Map) return this.#copyMap(object, place, null);
+    if (Array.isArray(object)) return object.map((item, index) => this.visit(item, place, index));
+    const copy = { ...object };
+    for (const key of Object.keys(copy)) copy[key] = this.visit(copy[key], place, key);
+    return copy;
+  }
+
+  #copySet(set: ReadonlySet<unknown>, place: Place): object {
+    const copy = new Set<unknown>();
+    for (const member of set) copy.add(this.#visitKey(member, copy, place));
+    return copy;
+  }
+
+  #copyMap(map: ReadonlyMap<unknown, unknown>, place: Place, draft: Draft | null): object {
+    const copy = new Map<unknown, unknown>();
+    map.forEach((value, key) => {
+      const touched = draft === null ? value : draft.parts?.get(key);
+      const keptKey = draft?.isCopied === false ? key : this.#visitKey(key, copy, place);
+      copy.set(keptKey, touched === undefined ? value : this.visit(touched, place, key));
+    });
+    return copy;
+  }
+
+  /** Two drafts of one stored object must stay two keys. */
+  #visitKey(key: unknown, copy: ReadonlySet<unknown> | ReadonlyMap<unknown, unknown>, place: Place): unknown {
+    const result = this.visit(key, place, copy.size);
+    return isObject(result) && copy.has(result) ? shallowCopy(result as Container) : result;
+  }
+
+  #warnOfAlias(one: readonly unknown[], other: readonly unknown[]): void {
+    this.#warnings?.add(
+      "alias",
+      describePath([one[0], other[0]]),
+      `has put one object at both ${pathOf(one)} and ${pathOf(other)}. A state is a tree, so later calls find two separate objects. Store an id or a copy in one of the places`,
+    );
+  }
+}
+
+/** A `Buffer` or a library's date has a JSON form of its own, which a job must keep. */
+function isSubclassed(leaf: object): boolean {
+  return ArrayBuffer.isView(leaf) ? "toJSON" in leaf : flawOfObject(leaf) !== null;
+}
+
+/** Refuses what a copy would drop. The node checks the copy for all other flaws. */
+function requireStorable(object: object, place: Place): void {
+  const prototype: unknown = Object.getPrototypeOf(object);
+  const isCollection = object instanceof Map || object instanceof Set;
+  let lost: string | symbol | undefined;
+  if (Array.isArray(object) || (ArrayBuffer.isView(object) && object.byteLength <= CHECKED_BYTES_MAX)) {
+    // Named properties come after the indexes.
+    const isMatch = "input" in object && "groups" in object;
+    const last = Object.keys(object).findLast((key) => !(isMatch && MATCH_FIELDS.has(key)));
+    lost = last === undefined || isIndex(last) ? Object.getOwnPropertySymbols(object)[0] : last;
+  } else if (prototype === Map.prototype || prototype === Set.prototype) lost = Object.keys(object)[0];
+  else if (prototype !== null && !isCollection) {
+    const flaw = flawOfObject(object);
+    if (flaw !== null) throw cannotEncode(["state", ...keysTo(place)], flaw);
+  }
+  if (lost !== undefined) throw lostProperty(pathOf(keysTo(place)), object, lost);
+}
+
+function keysTo({ parent, key }: Place): unknown[] {
+  return parent === null ? [] : [...keysTo(parent), key];
+}
+
+function pathOf(keys: readonly unknown[]): string {
+  return `state${describePath(keys)}`;
+}

@@ -1,0 +1,102 @@
+import assert from "node:assert/strict";
+import { inspect } from "node:util";
+import fc from "fast-check";
+import _ from "lodash";
+import { type AppCode, appMachine, codeMachine, room } from "@quorate/app";
+import { applyDeploy, planDeploy } from "@quorate/cluster";
+import { loadModule } from "../../sim/src/application/deploys.ts";
+import { simulatedRunners } from "../../sim/src/world/runners.ts";
+import type { Caller, Run } from "./harness/run.ts";
+import { testModel } from "./harness/test-model.ts";
+import { initial, methods, objectsOf, runMethod, treeOf } from "./methods/edits.ts";
+
+const ALIAS = "a method puts one object in two places";
+const LOST = "a method sets a property that cannot be stored";
+const DEFAULT = "a method changes a shared default";
+
+const createDefault = () => ({ items: [] });
+const shared = createDefault();
+const shops = room({ name: "shops", state: initial, methods: { run: (c, method) => runMethod(c, method, shared) } });
+
+/** By the room and the place of a call. */
+const warnings = new Map<string, string[]>();
+
+/** Each call loads the code anew, because loaded code does not repeat a warning. */
+const app: AppCode = {
+  ...loadModule({ shops }),
+  call(stored, method, input, host) {
+    const texts: string[] = [];
+    warnings.set(`${host.key} ${input.place}`, texts);
+    return loadModule({ shops }, (text) => texts.push(text)).call(stored, method, input, host);
+  },
+};
+const startRunner = simulatedRunners(() => app);
+
+/** Unlike `deepEqual`, it shows the order of keys. */
+const show = (value: unknown): string => inspect(value, { depth: null });
+
+/** Compares a room with plain objects, which become a tree after each call. */
+class MethodsModel {
+  readonly #run: Run;
+  #rooms = 0;
+
+  constructor(run: Run) {
+    this.#run = run;
+  }
+
+  async callNewRoom({ client }: Caller, calls): Promise<void> {
+    const id = String(this.#rooms++);
+    const shop = client.room(shops).at(id, { timeoutMs: 0 });
+    let state = initial();
+    for (const [place, method] of calls.entries()) {
+      const expected = this.#runPlainly(state, method);
+      const call = shop.run({ ...treeOf(method), place });
+      if (expected instanceof RegExp) await assert.rejects(call, { code: "MACHINE_FAULT", message: expected });
+      else {
+        assert.equal(show(await call), show(expected.answers));
+        const texts = warnings.get(`shops/${id} ${place}`)!;
+        assert.equal(texts.length > 0, expected.hasAlias, `the warnings are: ${texts.join()}`);
+        state = expected.state;
+      }
+      assert.equal(show(await shop.read()), show(state));
+    }
+  }
+
+  /** Returns the message of the failure, if the call must fail. */
+  #runPlainly(before, method) {
+    if (method.ending === "throw") return /on purpose/u;
+    if (method.ending === "pollute") return /cannot change Object/u;
+    const [c, own] = [{ state: treeOf(before) }, createDefault()];
+    const answers = runMethod(c, method, own);
+    const objects = objectsOf(c.state);
+    if (!_.isEqual(own, createDefault())) this.#run.hit(DEFAULT);
+    if (objects.some((object) => !_.isPlainObject(object) && (-1) in object)) {
+      this.#run.hit(LOST);
+      return /the property "-1" of state.* cannot be stored/u;
+    }
+    const hasAlias = new Set(objects).size < objects.length;
+    if (hasAlias) this.#run.hit(ALIAS);
+    return { answers, hasAlias, state: treeOf(c.state) };
+  }
+
+  end(): void {
+    assert.deepEqual(shared, createDefault());
+    assert.equal("polluted" in Object, false);
+  }
+}
+
+testModel("a method changes its room as plain JavaScript would, or fails", {
+  runs: 4,
+  quickRuns: 1,
+  stepsMax: 15,
+  conditions: [ALIAS, LOST, DEFAULT],
+  cluster: { machines: [codeMachine(() => app, startRunner), appMachine()] },
+  commands: { callNewRoom: [1, fc.array(methods, { minLength: 1, maxLength: 10 })] },
+  async start(run) {
+    const operator = run.connect();
+    const { clock } = operator.process;
+    const bundle = { file: "app.ts", code: "the application", manifest: app.manifest, startRunner };
+    await applyDeploy(operator, clock, bundle, await planDeploy(operator, clock, bundle, {}), {});
+    return new MethodsModel(run);
+  },
+});
