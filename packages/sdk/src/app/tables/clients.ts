@@ -110,7 +110,7 @@ function directHandle(tenant: Tenant): Handle<Promise<void>> {
     async write(recordKey, write, run) {
       const writeSlowly = (): Promise<void> =>
         inTransaction(run).catch((error: unknown) => {
-          if (error instanceof QuorateError && error.code === "TOO_LARGE")
+          if (error instanceof QuorateError && (error.code === "TOO_LARGE" || error.message.startsWith("TOO_LARGE")))
             error.message = `${namePlace(table.name, keyspace.tenant, recordKey)}: ${error.message}`;
           throw error;
         });
