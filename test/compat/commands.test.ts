@@ -23,7 +23,12 @@ const PATHS = {
   ranges: rangesCommandKinds.listPaths([]),
   effects: effectsCommandKinds.listPaths([]),
   code: codeCommands.listPaths([]),
-  app: [...machineCommandVersions.listPaths([]), ...outcomeKinds.listPaths([])],
+  app: [
+    ...machineCommandVersions.listPaths([]),
+    ...outcomeKinds.listPaths([]),
+    "call with an idempotency key",
+    "outcome with an idempotency key",
+  ],
 };
 /** Keyspaces take neither nested transactions, nor the conditions that need a single log. */
 const NEVER_TAKEN = /^keyspace transaction\.(?:\w+\.transaction|when\.(?:lockHeld|sessionLives))$/u;

@@ -276,5 +276,10 @@ export const SAMPLES: Readonly<Record<string, Samples>> = {
   app: {
     ...mapSamples(forRooms, "", (command) => ["", command]),
     ...mapSamples(outcomes, "", (outcome) => ["rooms/a", app.outcomeCodec.encode(outcome as never)]),
+    "call with an idempotency key": ["rooms/a", ["add", 1, 0, "key"]],
+    "outcome with an idempotency key": [
+      "rooms/a",
+      { once: ["a", "b", "", ""], outcome: app.encodeFailure(0, { deploy: 1, dateMs: 0 }, "refusal", "no") },
+    ],
   },
 };

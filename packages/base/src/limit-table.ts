@@ -166,5 +166,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "The CPU time after which a method, query or timer of a deployed room is stopped." },
     runnerBytesMax: { default: 512 * MIB, unit: "bytes", min: 128 * MIB,
       meaning: "The memory of a process that runs deployed code; the call that exceeds it is stopped." },
+    roomBytesMax: { default: 32 * MIB, unit: "bytes", min: 1_024,
+      meaning: "The estimated memory of the state of a deployed room; a larger room can be read and changed, but cannot grow." },
   },
 };

@@ -196,7 +196,7 @@ export type { EffectsMachine } from "./system/effects/effects-machine.ts";
 export type { RoomMessages, RoomsDefinition } from "./rooms/keyed/definition.ts";
 export { KeyedMachine } from "./rooms/keyed/keyed-machine.ts";
 export type { DeployedCode, RoomLogic } from "./rooms/logic/room-logic.ts";
-export { POSTPONED_MS, type TimedState, TimedStates } from "./rooms/logic/timed-states.ts";
+export { keyBeside, POSTPONED_MS, type SideRow, type TimedState, TimedStates } from "./rooms/logic/timed-states.ts";
 export { ReducerLogic } from "./rooms/reducer/reducer-logic.ts";
 export { dueMsOfDate } from "./system/date/due-dates.ts";
 export type { AnyReducerDefinition } from "./rooms/reducer/definition.ts";

@@ -13,7 +13,7 @@ export {
   type PositionRange,
 } from "./group-map.ts";
 export { groupMapField, RANGES_MAX } from "./group-map-codec.ts";
-export { positionOf, POSITIONS } from "./position.ts";
+export { keyAtPosition, positionOf, POSITIONS } from "./position.ts";
 export { type Interval, IntervalMap, type Join } from "./interval-map.ts";
 export {
   ALL_KEYS,

@@ -27,6 +27,25 @@ export function positionOf(key: string): number {
   return remainder;
 }
 
+/** By position: the number whose suffix has it. It is built at the first use. */
+let suffixNumbers: Uint16Array | null = null;
+
+/** Returns `start` with four more characters, which give it `position`. Stored keys depend on the result. */
+export function keyAtPosition(start: string, position: number): string {
+  if (suffixNumbers === null) {
+    suffixNumbers = new Uint16Array(POSITIONS);
+    for (let number = 0; number < POSITIONS; number++) suffixNumbers[positionOf(suffixOf(number))] = number;
+  }
+  // A CRC is linear, so the start and the suffix contribute independently.
+  return start + suffixOf(suffixNumbers[position ^ positionOf(`${start}\0\0\0\0`)]!);
+}
+
+/** With these widths, no two numbers of 16 bits have suffixes with the same position. */
+function suffixOf(number: number): string {
+  const digit = (shift: number, bits: number): number => 0x40 + ((number >> shift) % 2 ** bits);
+  return String.fromCharCode(digit(11, 5), digit(8, 3), digit(4, 4), digit(0, 4));
+}
+
 function remainderOf(bytes: Uint8Array): number {
   let remainder = 0;
   for (const byte of bytes) remainder = next(remainder, byte);

@@ -31,7 +31,7 @@ export {
   typed,
 } from "@quorate/app";
 export type { Queue, QueueJob } from "./app/queue-types.ts";
-export type { DeferredRoom, RoomHandle, Rooms } from "./app/rooms.ts";
+export type { DeferredRoom, RoomHandle, RoomOptions, Rooms } from "./app/rooms.ts";
 export type {
   LiveTableQuery,
   Table,

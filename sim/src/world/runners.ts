@@ -87,7 +87,7 @@ class SimulatedRunner {
         return load(code);
       },
       write: (frame) => this.#write(() => listener.received(frame)),
-      nowMs: () => this.#busyMs,
+      nowMs: () => this.#busyMs + spentMs,
       enter: (place, key, dateMs, work) => this.#enter(place, key, dateMs, work),
     });
   }

@@ -36,6 +36,13 @@ test("leader and follower refuse a client's outcome or piece, as a call, in a tr
   const change = [[], encodeCbor(stored)];
   const forgeries = {
     outcome: commandOf("notes/a", outcomeCodec.encode({ ...outcome, value: encodeCbor(0), change, effects: [] })),
+    once: encodeCbor([
+      "notes/a",
+      {
+        once: ["notes/b", "notes/c", "", ""],
+        outcome: outcomeCodec.encode({ ...outcome, value: encodeCbor(0), change, effects: [] }),
+      },
+    ]),
     piece: encodeCbor(["", { outcomePiece: 1, bytes: Uint8Array.of(1) }]),
   };
   const attempt = { id: "forged", coordinator: GROUP, beganAt: 0, patienceMs: 2_000 };

@@ -32,7 +32,7 @@ export function runBundle(t, { code, startRunner: start }, { rooms = new Map(), 
     effects,
     async call(key, method, input) {
       const step = [1, bytesOf(key), encodeCbor([key, [method, input, 0]]), false];
-      const [, [bytes]] = await ask(["call", 1, DATE_MS, 1 << 20, 60_000, [step]]);
+      const [, [bytes]] = await ask(["call", 1, DATE_MS, 1 << 20, 60_000, [step], 32 << 20, null]);
       const { ending, value, change, effects: sent } = outcomeCodec.decode(bytes);
       if (ending !== "result") throw new Error(`${ending}: ${new TextDecoder().decode(value)}`);
       if (change !== null) rooms.set(key, applyChange(roomOf(key), change));

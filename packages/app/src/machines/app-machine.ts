@@ -15,6 +15,7 @@ import { EncodedResult } from "./apply-outcome.ts";
 import { APP_MACHINE } from "./code-messages.ts";
 import { type AppCommand, isOutcome, type Stored } from "./deployed-rooms.ts";
 import { OutcomeLogic } from "./outcome-logic.ts";
+import { checkOnceOutcome, isOnceOutcome, ONCE_LOG_VERSION } from "./stored-results.ts";
 
 export type AppMachineDefinition = RoomsDefinition<Stored, AppCall, unknown, AppQuery, AppAnswer>;
 
@@ -24,7 +25,10 @@ const NEEDS = { dates: true, datedQueries: true, effects: true, timedEffects: tr
 function appMessages(): RoomMessages<Stored, AppCommand, unknown, AppQuery> {
   return {
     takesOutcomePieces: true,
-    checkCommand: (value) => (value instanceof Uint8Array ? outcomeCodec.decode(value) : checkCall(value)),
+    checkCommand(value) {
+      if (value instanceof Uint8Array) return outcomeCodec.decode(value);
+      return isOnceOutcome(value) ? checkOnceOutcome(value) : checkCall(value);
+    },
     // `askRoom` checks it.
     checkQuery: (value) => value as AppQuery,
     codecs: { result: passingEncoded(cbor((value) => value)), event: cbor((value) => value as Stored) },
@@ -47,7 +51,10 @@ export function appMachine(): AppMachineDefinition {
     hasUpgrade: false,
     endsSessionsOnMove: false,
     ...appMessages(),
-    logVersionFor: (command) => (isOutcome(command) ? outcomeKinds.versionOf(command, "log") : 1),
+    logVersionFor(command) {
+      if (isOutcome(command)) return outcomeKinds.versionOf(command, "log");
+      return isOnceOutcome(command) || command[3] !== undefined ? ONCE_LOG_VERSION : 1;
+    },
     logicOf: (log) => (rulesOf(log.logVersion).leaderRunsCode ? new OutcomeLogic(log) : new InLogLogic(log)),
   });
   const extensions: Pick<ExtendedDefinition, "roomNeeds" | "needsNoSession"> = {

@@ -14,10 +14,11 @@ import type { AppCode } from "../runtime/contract.ts";
 import { type AppAnswer, type AppCall, type AppQuery, checkQuery } from "./app-messages.ts";
 import { type AppLog, codeOf, findCode } from "./code-machine.ts";
 import { APP_MACHINE } from "./code-messages.ts";
+import { type OnceOutcome, sideRowsOf } from "./stored-results.ts";
 
 /** Null is a room that is not stored. */
 export type Stored = StampedRoom | null;
-export type AppCommand = AppCall | Outcome | UploadedOutcome;
+export type AppCommand = AppCall | Outcome | UploadedOutcome | OnceOutcome;
 
 export const ROOM_NEEDS: { name: string; dates: true; effects: true } = {
   name: APP_MACHINE,
@@ -31,7 +32,7 @@ export const TIMER_RETRY_MS: Knob = new Knob("app.timerRetryMs", 60_000);
 const PRESENT = encodeCbor({ shown: undefined });
 
 export function isOutcome(command: AppCommand): command is Outcome | UploadedOutcome {
-  return !Array.isArray(command);
+  return "kind" in command;
 }
 
 export function deployedCode(log: AppLog): DeployedCode<Stored> {
@@ -41,6 +42,7 @@ export function deployedCode(log: AppLog): DeployedCode<Stored> {
       if (codeOf(log).id < id) notReady(REASONS["deploy-behind"].words);
     },
     noteTimer: (dateMs) => findCode(log)?.node?.onTimer(log.group!, dateMs),
+    sideRowsOf,
     toExport: withoutStamp,
   };
 }

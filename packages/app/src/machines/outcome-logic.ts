@@ -4,18 +4,22 @@ import {
   CallRoom,
   type DeployedCode,
   dueMsOfDate,
+  KEY_RESERVED,
+  type LeaderView,
   POSTPONED_MS,
   refuse,
   type RoomLogic,
+  rulesOf,
   SEALED_STATES,
   type Soon,
   STALE,
   type TimedState,
   TimedStates,
 } from "@quorate/machine";
-import { withoutStamp } from "../outcomes/outcome.ts";
+import { yieldsTo } from "../outcomes/fast-timers.ts";
+import { type StampedRoom, withoutStamp } from "../outcomes/outcome.ts";
 import type { AppAnswer, AppCall, AppQuery } from "./app-messages.ts";
-import { applyOutcome, joinUploaded } from "./apply-outcome.ts";
+import { applyOutcome, EncodedResult, joinUploaded } from "./apply-outcome.ts";
 import { type AppLog, codeOf, notDeployed, roomsOf } from "./code-machine.ts";
 import {
   type AppCommand,
@@ -26,6 +30,7 @@ import {
   ROOM_NEEDS,
   type Stored,
 } from "./deployed-rooms.ts";
+import { isOnceOutcome, type OnceOutcome, repeatResult, RESULT_ROWS, storeResult } from "./stored-results.ts";
 
 /** Deployed rooms: the leader has run their code and their timers, and each replica applies the outcomes. */
 export class OutcomeLogic
@@ -62,8 +67,10 @@ export class OutcomeLogic
     at: At,
     key: string,
     dueMs: number = Infinity,
-  ): readonly [TimedState<Stored>, unknown] {
+  ): readonly [TimedState<Stored>, EncodedResult] {
+    if (isOnceOutcome(command)) return this.#applyOnce({ state, dueMs }, command, at, key);
     const isFiring = isOutcome(command) && command.isFiring;
+    if (isFiring && roomsOf(this.#log)!.timerYields(key)) throw KEY_RESERVED;
     if (!isFiring && dueMs > at.logTimeMs && dueMs <= at.logTimeMs + POSTPONED_MS) this.refuseIfPostponed(state, at);
     if (!isOutcome(command)) return this.#refuseCall(command);
     const log = this.#log;
@@ -78,6 +85,31 @@ export class OutcomeLogic
     return isFiring ? [{ state, dueMs: at.logTimeMs + POSTPONED_MS }, result] : refuse(BACKLOG_FULL);
   }
 
+  #applyOnce(
+    before: TimedState<Stored>,
+    { once, outcome }: OnceOutcome,
+    at: At,
+    key: string,
+  ): readonly [TimedState<Stored>, EncodedResult] {
+    const rows = roomsOf(this.#log) as LeaderView<StampedRoom>;
+    const [resultKey, usageKey] = once;
+    const earlier = rows.readSideRow(resultKey);
+    if (earlier !== undefined) return [before, new EncodedResult(repeatResult(once, earlier))];
+    const [next, result] = this.apply(before.state, outcome, at, key, before.dueMs);
+    if (result.bytes === null) return [next, result];
+    const sideRows = storeResult(once, result.bytes, rows.readSideRow(usageKey), this.#log.date?.nowMs ?? 0);
+    return [{ ...next, sideRows }, result];
+  }
+
+  isSideRow(key: string): boolean {
+    return rulesOf(this.#log.logVersion).expiresCallResults && key.startsWith(RESULT_ROWS);
+  }
+
+  timerYieldsTo(state: Stored, sinceMs: number): boolean {
+    const { logVersion, date } = this.#log;
+    return rulesOf(logVersion).fastTimersYield && state !== null && yieldsTo(state, sinceMs, date?.nowMs ?? Infinity);
+  }
+
   /** A call reaches the log if the leader could not run it. It gets the reason, or is sent again. */
   #refuseCall([, , deploy]: AppCall): never {
     this.code.require(deploy);
@@ -86,6 +118,7 @@ export class OutcomeLogic
   }
 
   growthOf(command: AppCommand): number {
+    if (isOnceOutcome(command)) return command.outcome.growth < 0 ? -1 : 1;
     return isOutcome(command) ? command.growth : 0;
   }
 

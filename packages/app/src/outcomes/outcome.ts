@@ -24,6 +24,8 @@ import { applyPatch, diff } from "./patch.ts";
 /** A room that an outcome has written. No other state of the room has the same stamp. */
 export interface StampedRoom extends StoredRoom {
   readonly stamp?: number;
+  /** The date of the firing that has set `timerMs`. Only a fast timer has it (see `fast-timers.ts`). */
+  readonly firedMs?: number;
 }
 
 export type Ending = "result" | "too-large" | "refusal" | "not-ready" | "fault";

@@ -16,6 +16,9 @@ export type CallTask = readonly [
   resultBytesMax: number,
   timerRetryMs: number,
   steps: readonly Step[],
+  roomBytesMax: number,
+  /** When the transaction began, if fast timers yield to its claim; otherwise null. */
+  claimSinceMs: number | null,
 ];
 
 /** `request` is the CBOR of an `AppQuery`, or of `{ shown }` for `AppCode.present`. Slot 0 keeps no state. */

@@ -1,5 +1,5 @@
 /** Runs one method or timer, and describes what it has done. */
-import { encodeCbor, findJsonLoss, isObject, isSealed, reasonOf, REASONS, SizeExceeded } from "@quorate/base";
+import { encodeCbor, findJsonLoss, isObject, isSealed, reasonOf, REASONS, SizeExceeded, weightOf } from "@quorate/base";
 import {
   CALL_EFFECTS_MAX,
   CallRoom,
@@ -27,25 +27,32 @@ import {
   type StampedRoom,
   withTimerAt,
 } from "../outcomes/outcome.ts";
+import { nextFiredMs } from "../outcomes/fast-timers.ts";
 import type { QueueAddOptions } from "../definitions/queue.ts";
 import type { AppCode, RoomHost } from "../runtime/contract.ts";
 import { copyValue } from "../runtime/copy-value.ts";
 
-/** A timer that is still due fires again in the same outcome, until it reaches one of these. */
+/** A timer that is still due fires again in the same outcome, up to this count and one of these times. */
 const FIRINGS_MAX = 100;
-const FIRING_MS_MAX = 10;
+const FIRING_MS_MAX = { alone: 10, portionsBeforeCall: 50, catchingUpBeforeCall: 2_000 };
 const NO_EFFECTS: Outcome["effects"] = [];
 
-interface Limits extends Setting {
+export interface Limits extends Setting {
   readonly resultBytesMax: number;
+  readonly roomBytesMax: number;
   readonly timerRetryMs: number;
 }
+
+type Fired =
+  | { readonly next: StampedRoom | null; readonly effects: Outcome["effects"]; readonly tookMs: number }
+  | { readonly failure: string };
 
 export class RoomCalls {
   readonly #app: AppCode;
   readonly #nowMs: () => number;
   /** It checks and encodes effects as it does for a reducer. */
   readonly #sender = new CallRoom({ name: APP_MACHINE, effects: true }, { outbox: {} as never });
+  readonly #rests = new Map<string, { readonly timerMs: number; readonly untilMs: number }>();
   #stamp: number;
 
   constructor(app: AppCode, firstStamp: number, nowMs: () => number) {
@@ -88,35 +95,67 @@ export class RoomCalls {
   /**
    * `failure` is empty unless the timer has thrown, and was moved.
    *
-   * @param precedesCall - if so, it catches up however long that takes. The call must not find a sale open.
+   * @param precedesCall - if so, it gets more time to catch up on missed dates. The call must not find a sale open.
+   * @param enter - runs one firing under the watchdog, so that each has the time limit of a call.
    */
   fire(
     key: string,
     room: StampedRoom,
     limits: Limits,
     precedesCall: boolean,
+    enter: (work: () => Fired) => Fired,
   ): { readonly next: StampedRoom | null; readonly outcome: Uint8Array; readonly failure: string } {
-    const endMs = precedesCall ? Infinity : this.#nowMs() + FIRING_MS_MAX;
     let next: StampedRoom | null = room;
     let effects = NO_EFFECTS;
     let failure = "";
+    let spentMs = 0;
+    let isCatchingUp = false;
     for (let count = 0; isDue(next, limits.dateMs) && count < FIRINGS_MAX; count++) {
-      try {
-        const [fired, , more] = this.#run(key, next, null, undefined, limits);
-        if (fired === next) throw new TypeError("the timer has changed nothing, and has set the same date again");
-        if (effects.length + more.length > CALL_EFFECTS_MAX) break;
-        next = fired;
-        effects = [...effects, ...more];
-      } catch (error) {
+      const before: StampedRoom = next;
+      const fired = enter(() => this.#fireOnce(key, before, limits));
+      if ("failure" in fired) {
         // The earlier firings are kept. The next attempt meets the error first.
         if (count > 0) break;
         next = withTimerAt(room, limits.dateMs! + limits.timerRetryMs, ++this.#stamp);
-        failure = reasonOf(error);
+        failure = fired.failure;
+        break;
       }
-      if (this.#nowMs() >= endMs) break;
+      if (effects.length + fired.effects.length > CALL_EFFECTS_MAX) break;
+      next = fired.next;
+      effects = [...effects, ...fired.effects];
+      spentMs += fired.tookMs;
+      const timerMs = next?.timerMs ?? Infinity;
+      isCatchingUp = before.timerMs! < timerMs && timerMs < limits.dateMs!;
+      const beforeCallMs = isCatchingUp ? FIRING_MS_MAX.catchingUpBeforeCall : FIRING_MS_MAX.portionsBeforeCall;
+      if (spentMs >= (precedesCall ? beforeCallMs : FIRING_MS_MAX.alone)) break;
     }
+    if (precedesCall && !isCatchingUp && isDue(next, limits.dateMs)) this.#beginRest(key, next.timerMs!, spentMs);
     const outcome = encodeFiring(room, next, limits, effects);
     return { next: asInLog(room, next, (outcomeCodec.decode(outcome) as Outcome).change), outcome, failure };
+  }
+
+  /** Whether calls pass the due timer of a room, because it has just done a portion of its work. */
+  isTimerResting(key: string, { timerMs }: StampedRoom): boolean {
+    const rest = this.#rests.get(key);
+    return rest?.timerMs === timerMs && this.#nowMs() < rest.untilMs;
+  }
+
+  /** Calls get as much time as the portions have taken. Otherwise each call of a burst would wait for its own portion. */
+  #beginRest(key: string, timerMs: number, ms: number): void {
+    const nowMs = this.#nowMs();
+    for (const [other, { untilMs }] of this.#rests) if (untilMs <= nowMs) this.#rests.delete(other);
+    this.#rests.set(key, { timerMs, untilMs: nowMs + ms });
+  }
+
+  #fireOnce(key: string, room: StampedRoom, limits: Limits): Fired {
+    const beganMs = this.#nowMs();
+    try {
+      const [next, , effects] = this.#run(key, room, null, undefined, limits);
+      if (next === room) throw new TypeError("the timer has changed nothing, and has set the same date again");
+      return { next, effects, tookMs: this.#nowMs() - beganMs };
+    } catch (error) {
+      return { failure: reasonOf(error) };
+    }
   }
 
   #run(
@@ -124,7 +163,7 @@ export class RoomCalls {
     room: StampedRoom | null,
     method: string | null,
     input: unknown,
-    setting: Setting,
+    setting: Limits,
   ): readonly [next: StampedRoom | null, result: unknown, effects: Outcome["effects"]] {
     const loan = SEALED_STATES.lend(room, "bytes");
     const host = new Host(key, setting, this.#sender.begin(key, true));
@@ -136,12 +175,23 @@ export class RoomCalls {
     if (returned === loan.state || returned === undefined || returned === null)
       return [returned === loan.state ? room : null, result, effects ?? NO_EFFECTS];
     const { state, migration, fields, timerMs } = returned;
-    const next = withPrototypes<StampedRoom | null>(
-      { state, migration, fields, timerMs, stamp: ++this.#stamp },
-      (each) => loan.keep(each as StampedRoom),
+    const stamped = { state, migration, fields, timerMs, stamp: ++this.#stamp };
+    const firedMs = nextFiredMs(room, timerMs, method === null, setting.dateMs);
+    const next = withPrototypes<StampedRoom | null>(firedMs === undefined ? stamped : { ...stamped, firedMs }, (each) =>
+      loan.keep(each as StampedRoom),
     );
+    requireSpace(room, next!, setting.roomBytesMax);
     return [next, result, effects ?? NO_EFFECTS];
   }
+}
+
+/** A room that is above the limit already may still change, as long as it does not grow. */
+function requireSpace(room: StampedRoom | null, next: StampedRoom, bytesMax: number): void {
+  const bytes = weightOf(next.state);
+  if (bytes <= bytesMax || bytes <= weightOf(room?.state)) return;
+  refuse(
+    `the room would grow to about ${bytes} bytes, and roomBytesMax is ${bytesMax}. Spread its data over more rooms or a table, or raise that limit`,
+  );
 }
 
 /** A patch copies an old object that the new state has in a second place. A query must not tell the guess from the log. */

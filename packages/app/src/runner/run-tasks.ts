@@ -15,6 +15,7 @@
 import { decodeCbor, decodeTuple, encodeCbor, encodeTuple, reasonOf, weightOf } from "@quorate/base";
 import { decodeSealed, SEALED_STATES } from "@quorate/machine";
 import type { AppCall, AppQuery } from "../machines/app-messages.ts";
+import { dateBeforeTimer, yieldsTo } from "../outcomes/fast-timers.ts";
 import { baseOf, isDue, type StampedRoom } from "../outcomes/outcome.ts";
 import type { AppCode, ShownFields } from "../runtime/contract.ts";
 import type {
@@ -29,7 +30,7 @@ import type {
   SentState,
   ToRunner,
 } from "./messages.ts";
-import { endingOf, RoomCalls, requireDate, withPrototypes } from "./room-calls.ts";
+import { endingOf, type Limits, RoomCalls, requireDate, withPrototypes } from "./room-calls.ts";
 
 /** Answers wait at most this long for the rest of their batch. */
 export const FLUSH_MS = 10;
@@ -105,20 +106,28 @@ class TaskRunner {
     for (const slot of forgotten) this.#rooms.delete(slot);
   }
 
-  #call([, deploy, dateMs, resultBytesMax, timerRetryMs, steps]: CallTask): CallAnswer {
-    const setting = { deploy, dateMs, resultBytesMax, timerRetryMs };
+  #call([, deploy, dateMs, resultBytesMax, timerRetryMs, steps, roomBytesMax, claimSinceMs]: CallTask): CallAnswer {
+    const setting = { deploy, dateMs, resultBytesMax, roomBytesMax, timerRetryMs };
     const commands = steps.map(([, , call]) =>
       typeof call === "string" ? ([call, null] as const) : (decodeCbor(call) as readonly [string, AppCall]),
     );
     const firings: Firing[] = [];
+    // By step, for the rooms whose timers yield.
+    const backdated: Limits[] = [];
     for (let step = 0; step < steps.length; step++) {
       const [slot, state, , skipsTimer] = steps[step]!;
       const room = this.#load(slot, state);
       const key = commands[step]![0];
       if (skipsTimer || !isDue(room, dateMs) || firings.some(([other]) => steps[other]![0] === slot)) continue;
+      if (claimSinceMs !== null && yieldsTo(room, claimSinceMs, dateMs!)) {
+        backdated[step] = { ...setting, dateMs: dateBeforeTimer(room) };
+        continue;
+      }
+      const precedesCall = commands[step]![1] !== null;
+      if (precedesCall && this.#calls.isTimerResting(key, room)) continue;
       const place = { task: this.#task, step, inTimer: true };
-      const { next, outcome, failure } = this.#host.enter(place, key, dateMs, () =>
-        this.#calls.fire(key, room, setting, commands[step]![1] !== null),
+      const { next, outcome, failure } = this.#calls.fire(key, room, setting, precedesCall, (work) =>
+        this.#host.enter(place, key, dateMs, work),
       );
       this.#store(slot, next);
       firings.push([step, outcome, failure, isDue(next, dateMs)]);
@@ -131,7 +140,10 @@ class TaskRunner {
       if (call === null) continue;
       const room = this.#load(slot, null);
       const place = { task: this.#task, step, inTimer: false };
-      const { next, outcome } = this.#host.enter(place, key, dateMs, () => this.#calls.call(key, room, call, setting));
+      const limits = backdated[step] ?? setting;
+      const { next, outcome } = this.#host.enter(place, key, limits.dateMs, () =>
+        this.#calls.call(key, room, call, limits),
+      );
       outcomes.push(outcome);
       if (next === undefined) {
         for (const earlier of undo.toReversed()) this.#store(...earlier);

@@ -108,6 +108,11 @@ export class CodeHealth {
     if (this.#failedTimers.size > TIMERS_MAX) this.#failedTimers.delete(this.#failedTimers.keys().next().value!);
   }
 
+  /** Whether the timer of a room was still due after its last firing. */
+  isTimerDue(key: string): boolean {
+    return this.#dueTimers.has(key);
+  }
+
   /** Returns why a timer must pause, if it has stayed due through all its firings of a long time. */
   findEndlessness(key: string): string | undefined {
     this.#forgetOld(this.#dueTimers, ({ atMs }) => atMs, ENDLESS_MS / 4);

@@ -1,6 +1,6 @@
 /** Finds the calls of deployed rooms in a command: its own, the parts of a transaction, or an effect. */
-import { APP_MACHINE, checkCall } from "@quorate/app";
-import { decodeCbor, isResourceFailure } from "@quorate/base";
+import { APP_MACHINE, type AppCall, checkCall, describeOnce, isOnceOutcome } from "@quorate/app";
+import { decodeCbor, encodeCbor, isResourceFailure } from "@quorate/base";
 import {
   EFFECTS_MACHINE,
   effectsCommands,
@@ -8,6 +8,7 @@ import {
   innerOfEffect,
   innerOfTransaction,
   isOutcomePiece,
+  isWeak,
   KEY_LENGTH_MAX,
   machineNameOf,
   mayHaveParts,
@@ -20,6 +21,7 @@ export interface Call {
   readonly method: string;
   /** Its command for `quorate.app`; null for a timer. */
   readonly bytes: Uint8Array | null;
+  readonly hasIdempotencyKey?: boolean;
 }
 
 export interface Calls {
@@ -27,6 +29,8 @@ export interface Calls {
   readonly isDelivery?: true;
   /** Set for a transaction that another group has aborted. The log may not reach these calls. */
   readonly mayBeNeedless?: boolean;
+  /** When a transaction with a full claim began. */
+  readonly claimSinceMs?: number | null;
   /** Returns the command in which the first calls are replaced by these. */
   rebuild(replacements: readonly Uint8Array[]): Uint8Array;
 }
@@ -41,11 +45,20 @@ export function findCalls(address: string, command: Uint8Array): Calls | "forged
     if (machine === RANGES_MACHINE) return mayHaveParts(command) ? findInTransaction(command) : null;
     if (machine === EFFECTS_MACHINE) return findInEffect(command);
     const call = machine === APP_MACHINE ? callOf(command) : null;
-    return call && { calls: [call], rebuild: onlyOne };
+    return call && { calls: [call], rebuild: call.hasIdempotencyKey === true ? wrapOnce(command) : onlyOne };
   } catch (error) {
     // The log decodes it in the same way, and tells the sender what is wrong.
     return error === FORGED || isResourceFailure(error) ? "forged" : null;
   }
+}
+
+/** Returns the `rebuild` of a call with an idempotency key (deploy rule 30). */
+function wrapOnce(command: Uint8Array): Calls["rebuild"] {
+  const once = describeOnce(...(decodeCbor(command) as readonly [string, AppCall]));
+  return ([replacement]) => {
+    const [key, outcome] = decodeCbor(replacement!) as readonly [string, Uint8Array];
+    return encodeCbor([key, { once, outcome }]);
+  };
 }
 
 function findInTransaction(command: Uint8Array): Calls | null {
@@ -61,6 +74,7 @@ function findInTransaction(command: Uint8Array): Calls | null {
   if (calls.length === 0) return null;
   return {
     calls,
+    claimSinceMs: step.claimant === null || isWeak(step.claimant) ? null : step.claimant.sinceMs,
     mayBeNeedless: step.kind === "decide" && step.abort !== null,
     rebuild(replacements) {
       let count = 0;
@@ -84,8 +98,9 @@ function findInEffect(command: Uint8Array): Calls | null {
 /** Returns null for the command of an operator, and throws for a malformed one. */
 function callOf(bytes: Uint8Array): Call | null {
   const [key, command, ...rest] = decodeCbor(bytes) as readonly unknown[];
-  if (key === "" ? isOutcomePiece(command) : command instanceof Uint8Array) throw FORGED;
+  if (key === "" ? isOutcomePiece(command) : command instanceof Uint8Array || isOnceOutcome(command)) throw FORGED;
   if (key === "") return null;
   if (typeof key !== "string" || key.length > KEY_LENGTH_MAX || rest.length > 0) throw new TypeError("not a call");
-  return { key, method: checkCall(command)[0], bytes };
+  const [method, , , idempotencyKey] = checkCall(command);
+  return { key, method, bytes, hasIdempotencyKey: idempotencyKey !== undefined };
 }

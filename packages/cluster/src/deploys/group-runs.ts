@@ -16,6 +16,7 @@
  */
 import {
   type CallAnswer,
+  type CallTask,
   encodeFailure,
   encodeFiring,
   type Firing,
@@ -56,6 +57,7 @@ export interface GroupRunsContext extends NodeContext {
   readonly gate: RunnerGate;
   readonly guesses: Guesses;
   readonly health: CodeHealth;
+  readonly roomBytesMax: number;
   readonly nextNonce: () => number;
   /** Calls `dispatch` at the end of this turn. */
   readonly schedule: (runs: GroupRuns) => void;
@@ -230,10 +232,16 @@ export class GroupRuns {
     let lane: Lane = "fast";
     for (const { key, method } of calls) {
       const ofCall = this.#context.health.laneOf(key, method);
-      if (ofCall === "slow") return ofCall;
+      if (ofCall === "slow" || this.#hasSlowPortions(key)) return "slow";
       if (ofCall === "trial") lane = ofCall;
     }
     return lane;
+  }
+
+  /** A call fires the due timer of its room, so a slow portion would end the fast runner. */
+  #hasSlowPortions(key: string): boolean {
+    const { health } = this.#context;
+    return health.laneOf(key, "timer") === "slow" && health.isTimerDue(key);
   }
 
   #addTimer(key: string, firedIn: Lane | null, callbacks: Done<Reply>[], failure?: string): void {
@@ -326,9 +334,8 @@ export class GroupRuns {
       afterwards.push(() => this.#moveTimer(job, state!, leadership));
       return true;
     }
-    const { deploy, dateMs, resultBytesMax } = leadership;
     const task = {
-      message: ["call", deploy.id, dateMs, resultBytesMax, TIMER_RETRY_MS.value, steps] as const,
+      message: this.#describeTask(job, steps, leadership),
       expectedMs: entrant.costMs,
       answered: (answer: unknown, tookMs: number) => this.#submitOutcomes(job, answer as CallAnswer, tookMs),
       lost: (loss: Loss) =>
@@ -336,6 +343,13 @@ export class GroupRuns {
     };
     runner.add(task, applied === null ? 0 : steps.reduce((sum, step) => sum + (step[1]?.length ?? 0), 0));
     return true;
+  }
+
+  #describeTask({ submission }: Job, steps: readonly Step[], leadership: Leadership): CallTask {
+    const { deploy, dateMs, resultBytesMax, fastTimersYield } = leadership;
+    const { roomBytesMax } = this.#context;
+    const claimSinceMs = fastTimersYield ? (submission?.claimSinceMs ?? null) : null;
+    return ["call", deploy.id, dateMs, resultBytesMax, TIMER_RETRY_MS.value, steps, roomBytesMax, claimSinceMs];
   }
 
   /** Whether a timer has been found slow since it was fired, and now belongs in `lane`. */
@@ -357,7 +371,9 @@ export class GroupRuns {
     const { submission, calls, entrant } = job;
     gate.finish(entrant, tookMs);
     for (let step = 0; step < slots.length; step++) guesses.update(job.guesses[step]!, ...slots[step]!);
-    health.noteTime(calls[0]!.key, calls[0]!.method, entrant.lane, tookMs);
+    // The time of a timer must not make the method behind it count as slow.
+    if (submission === null || firings.length === 0)
+      health.noteTime(calls[0]!.key, calls[0]!.method, entrant.lane, tookMs);
     if (submission === null) return this.#submitTimer(job, firings[0]);
     // A full disk takes what frees space, so it must also take the timer that has to go first.
     const freesSpace = firings.length > 0 && outcomes.every((outcome) => outcomeCodec.decode(outcome).growth < 0);

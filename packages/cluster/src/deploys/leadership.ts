@@ -8,6 +8,7 @@ export interface Leadership {
   /** No step from now on has an earlier date; null while the log has none. */
   readonly dateMs: number | null;
   readonly resultBytesMax: number;
+  readonly fastTimersYield: boolean;
   readonly rooms: LeaderView;
 }
 
@@ -19,5 +20,5 @@ export function readLeadership(inspector: Inspector): Leadership | null {
   const [deploy, rooms] = [findCode(log)?.deploy, roomsOf(log)];
   if (!log.rules.leaderRunsCode || deploy === undefined || deploy.id === 0 || rooms === undefined) return null;
   const dateMs = log.date?.dateAt!(Math.max(inspector.logTimeMs, composite.logTimeMs)) ?? null;
-  return { deploy, dateMs, resultBytesMax: log.resultBytesMax, rooms };
+  return { deploy, dateMs, resultBytesMax: log.resultBytesMax, fastTimersYield: log.rules.fastTimersYield, rooms };
 }

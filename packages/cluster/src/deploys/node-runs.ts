@@ -63,6 +63,7 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
     this.#shared = {
       ...context,
       health,
+      roomBytesMax: limits.roomBytesMax,
       pool: new RunnerPool({
         ...context,
         limits,

@@ -11,9 +11,11 @@ export interface RunnerLimits {
   readonly methodMsMax: number;
   /** It is also stopped if its process needs more memory than this. The default is 512 MiB. */
   readonly runnerBytesMax: number;
+  /** A call is refused if the state of its room would grow beyond this estimated size. The default is 32 MiB. */
+  readonly roomBytesMax?: number;
 }
 
-export const RUNNER_LIMITS: RunnerLimits = defaultLimits("runners");
+export const RUNNER_LIMITS: Required<RunnerLimits> = defaultLimits("runners");
 
 /** A call that needs more CPU time runs again in the slow runner (deploy rule 21). */
 export const FAST_MS_MAX = 250;

@@ -96,6 +96,8 @@ export interface LogRanges extends OwnedRanges {
   isEntangled: boolean;
   /** The `waitsUpTo` of the present query. */
   readWaitsUpTo: number;
+  /** Returns when the oldest transaction with a full claim on a routing key began; Infinity if there is none. */
+  claimedSinceMs(machine: string, key: string): number;
   /** Decides about a command outside of transactions. */
   admit(
     machine: string,

@@ -53,6 +53,10 @@ const LOG_RULES = {
   refusesLossyJobs: { since: 7 },
   /** An I/O error that a machine throws fails the replica, and not the command (rule 28). */
   haltsOnIoErrors: { since: 7 },
+  /** A deployed timer that has fired during a transaction yields to its claim (deploy rule 29). */
+  fastTimersYield: { since: 7 },
+  /** Clock steps delete the rows with the results of calls that had an idempotency key (deploy rule 30). */
+  expiresCallResults: { since: 7 },
 } as const;
 
 export type LogRules = Readonly<Record<keyof typeof LOG_RULES, boolean>>;

@@ -1,5 +1,11 @@
 /** The methods of a connection for the definitions of an application. */
-import { keyOfRoom, type QueueDefinition, type RoomDefinition, type TableDefinition } from "@quorate/app";
+import {
+  IDEMPOTENCY_KEY_LENGTH_MAX,
+  keyOfRoom,
+  type QueueDefinition,
+  type RoomDefinition,
+  type TableDefinition,
+} from "@quorate/app";
 import { argument } from "@quorate/base";
 import { type RecordSender, TABLE_KEYSPACES, type Tenants } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
@@ -25,7 +31,7 @@ type Definition =
 
 const TRANSACT_ARGUMENTS = {
   run: argument.callback,
-  options: argument.options({ ...CALL_OPTIONS, idempotencyKey: argument.text(1, 200) }),
+  options: argument.options({ ...CALL_OPTIONS, idempotencyKey: argument.text(1, IDEMPOTENCY_KEY_LENGTH_MAX) }),
 };
 
 export function appMethods(

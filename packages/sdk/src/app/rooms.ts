@@ -8,10 +8,11 @@ import {
   appProtocol,
   type AppQuery,
   type Deferred,
+  IDEMPOTENCY_KEY_LENGTH_MAX,
   keyOfRoom,
   nameRoom,
 } from "@quorate/app";
-import { argument } from "@quorate/base";
+import { argument, isFirstWarning, QuorateError, warnOfIgnored } from "@quorate/base";
 import type { Client } from "@quorate/client";
 import {
   CALL_OPTIONS,
@@ -43,6 +44,15 @@ export type RoomHandle<State, Calls, Reads> = Awaitable<Calls> &
 /** One room within `transact`. Its methods run at the commit; if one refuses, `transact` throws `REFUSED`. */
 export type DeferredRoom<State, Calls, Reads> = Deferred<Calls> & Awaitable<Reads> & { read(): Promise<State> };
 
+/** Options of one room. */
+export interface RoomOptions extends ReadOptions {
+  /**
+   * 1 to 200 characters. For 24 hours, a call of the same method of this room with the same key changes nothing, and
+   * returns the first result. With another argument, it is refused. An error is not stored.
+   */
+  readonly idempotencyKey?: string | undefined;
+}
+
 /** All rooms of one name. A room is listed once a method has changed it. */
 export interface Rooms<State, Calls, Reads> {
   /**
@@ -50,7 +60,7 @@ export interface Rooms<State, Calls, Reads> {
    *
    * @param options - for all calls of the result. `level` and `at` apply only to reads.
    */
-  at(id: string, options?: ReadOptions): RoomHandle<State, Calls, Reads>;
+  at(id: string, options?: ReadOptions | RoomOptions): RoomHandle<State, Calls, Reads>;
   /** Yields the ids in order. The time limit applies to each page. */
   keys(options?: KeysOptions): AsyncIterable<string>;
   entries(options?: KeysOptions): AsyncIterable<[id: string, state: State]>;
@@ -62,6 +72,7 @@ export interface Rooms<State, Calls, Reads> {
 export type AllRooms = KeyedClient<unknown, AppCall, unknown, AppQuery, AppAnswer>;
 
 const AT_ARGUMENTS = { options: argument.options(READ_OPTIONS) };
+const idempotencyKeyRule = argument.text(1, IDEMPOTENCY_KEY_LENGTH_MAX);
 const keyStart = argument.text();
 const LIST_ARGUMENTS = { options: argument.options({ ...READ_OPTIONS, prefix: keyStart, after: keyStart }) };
 const WATCH_ARGUMENTS = { options: argument.options({ ...CALL_OPTIONS, prefix: keyStart, cursor: keyStart }) };
@@ -78,9 +89,11 @@ export function roomsClient(all: AllRooms, room: AnyRoom): Rooms<unknown, unknow
     return { ...options, prefix: start + (options.prefix ?? ""), after: start + (options.after ?? "") };
   };
   return {
-    at(id, options) {
-      if (options !== undefined) argument.checkArguments("room.at", AT_ARGUMENTS, [options]);
-      return roomHandle(all, room, id, options);
+    at(id, options?: RoomOptions) {
+      const key = options?.idempotencyKey;
+      const others = key === undefined ? options : { ...options, idempotencyKey: undefined };
+      if (others !== undefined) argument.checkArguments("room.at", AT_ARGUMENTS, [others]);
+      return roomHandle(all, room, id, others, readIdempotencyKey(key));
     },
     async *keys(options) {
       for await (const key of withRoomErrors(all.keys(listOptions("keys", options)), start))
@@ -111,11 +124,23 @@ export function withId(start: string, event: RoomEvent<unknown>): RoomEvent<unkn
   return event.kind === "synced" ? event : { ...event, key: event.key.slice(start.length) };
 }
 
+/** Earlier releases take any value in this field, so a wrong one gets a warning. */
+function readIdempotencyKey(given: unknown): string | undefined {
+  if (given === undefined || given === null) return undefined;
+  const key = Number.isFinite(given) ? (given as number).toString() : given;
+  const expected = idempotencyKeyRule(key);
+  if (expected === "") return key as string;
+  if (isFirstWarning("room.at idempotencyKey"))
+    warnOfIgnored(`room.at ignores an idempotencyKey that is not ${expected}, so a repetition is applied again.`);
+  return undefined;
+}
+
 function roomHandle(
   all: AllRooms,
   room: AnyRoom,
   id: string,
-  options?: ReadOptions,
+  options: ReadOptions | undefined,
+  idempotencyKey: string | undefined,
 ): RoomHandle<unknown, unknown, unknown> {
   const client = all.at(keyOfRoom(room.name, id));
   const callOptions: CallOptions | undefined = options && callOptionsOf(options);
@@ -124,7 +149,32 @@ function roomHandle(
     client.read(query, options).then((answer) => valueOf(client.key, answer), explain);
   const handle = { id, read: () => ask(null), watch: () => withRoomErrors(client.watch(callOptions), client.key) };
   addCalls(handle, room.queries, (name, input) => ask([name, input]));
-  return addCalls(handle, room.methods, (name, input) => client.call([name, input, 0], callOptions).catch(explain));
+  const send = (call: AppCall): Promise<unknown> => client.call(call, callOptions);
+  return addCalls(handle, room.methods, (name, input) => {
+    if (idempotencyKey === undefined) return send([name, input, 0]).catch(explain);
+    return sendWithKey(send, client.key, [name, input, 0, idempotencyKey]).catch(explain);
+  });
+}
+
+/** A group that is not upgraded does not understand the key. Programs pass it to such groups, and must keep working. */
+async function sendWithKey(send: (call: AppCall) => Promise<unknown>, room: string, call: AppCall): Promise<unknown> {
+  try {
+    return await send(call);
+  } catch (error) {
+    if (
+      !(error instanceof QuorateError) ||
+      error.code !== "BAD_COMMAND" ||
+      error.outcome !== "not-applied" ||
+      error.request === null
+    )
+      throw error;
+  }
+  const [method, input, deploy] = call;
+  if (isFirstWarning(`idempotencyKey of ${method}`))
+    warnOfIgnored(
+      `"${method}" of ${nameRoom(room)} ignores its idempotencyKey until all nodes run release 0.5.0, so a repetition is applied again. See: quorate upgrade status`,
+    );
+  return send([method, input, deploy]);
 }
 
 export function deferredRoom(

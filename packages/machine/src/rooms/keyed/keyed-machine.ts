@@ -22,7 +22,7 @@ import type { LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
 import { isReplicaFailure } from "../../contract/replica-failure.ts";
 import type { RoomLogic } from "../logic/room-logic.ts";
-import type { TimedState } from "../logic/timed-states.ts";
+import type { SideRow, TimedState } from "../logic/timed-states.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
 import type {
   At,
@@ -131,7 +131,12 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#version = version;
     this.#pieces = new AnswerPieces(parts.kind.name, parts.context.resultBytesMax);
     this.#uploads = new RoomUploads(head.uploads);
-    this.leaderView = new LeaderView(parts.states, this.#uploads, () => this.#reservedTest());
+    this.leaderView = new LeaderView(
+      parts.states,
+      this.#uploads,
+      () => this.#reservedTest(),
+      (key) => this.#timerYields(key),
+    );
     parts.states.onDate = (dueMs) => this.#logic.code?.noteTimer(dueMs - DATE_BASE_MS);
     const peek = (stored: StoredKey<State>): Soon<State> => this.#present(this.#peek(stored), stored.key);
     this.#feed = new RoomFeed({ ...parts, name: parts.kind.name, peek });
@@ -158,8 +163,17 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       const nextSessions = keepsSessions ? sessions : [...sessions, at.session].sort((one, other) => one - other);
       this.#set(key, stored, before, this.#contentOf(next, before, nextSessions, at));
     }
+    if (next.sideRows !== undefined) this.#storeSideRows(next.sideRows, at);
     this.#unsend = this.#logic.send(next, at);
     return result;
+  }
+
+  /** They bypass the feed, whose history of deletions they would fill. */
+  #storeSideRows(rows: readonly SideRow<State>[], at: At): void {
+    for (const { key, state, ttlMs } of rows) {
+      const content = this.#contentOf({ state, dueMs: at.logTimeMs + ttlMs }, undefined, NO_SESSIONS, at);
+      this.#states.set(key, this.#states.get(key), content, false);
+    }
   }
 
   undo(): void {
@@ -399,8 +413,15 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     return this.#logic.present(state, key) as Soon<State>;
   }
 
-  #awaitsLeader({ dueMs }: StoredKey<State>): boolean {
-    return this.#logic.timers === null && dueMs - DATE_BASE_MS <= (this.#context.date?.nowMs ?? -1) && isDate(dueMs);
+  #awaitsLeader({ key, dueMs }: StoredKey<State>): boolean {
+    if (this.#logic.timers !== null || !isDate(dueMs)) return false;
+    return dueMs - DATE_BASE_MS <= (this.#context.date?.nowMs ?? -1) && !this.#timerYields(key);
+  }
+
+  /** Deploy rule 29. */
+  #timerYields(key: string): boolean {
+    const sinceMs = this.#context.ranges?.claimedSinceMs?.(this.#kind.name, routingKeyOfRoom(key)) ?? Infinity;
+    return sinceMs < Infinity && this.#logic.timerYieldsTo?.(this.#currentState(key), sinceMs) === true;
   }
 
   /** A strong read must not find a sale open after its end (deploy rule 19). */
@@ -586,6 +607,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   /** Fires the timer of `key`, which is due. */
   #fire(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
+    if (this.#logic.isSideRow?.(key) === true) return this.#states.set(key, this.#states.get(key), undefined, false);
     const before = this.#states.read(this.#states.get(key)!);
     const { timers } = this.#logic;
     if (timers === null) {

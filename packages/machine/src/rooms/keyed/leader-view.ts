@@ -13,6 +13,8 @@ export interface AppliedRoom {
 /** What a leader reads of the rooms whose code it runs. Nothing here changes them. */
 export class LeaderView<State = unknown> {
   readonly uploads: Pick<RoomUploads, "joinOutcome">;
+  /** Whether the timer of a room yields to the claim of a transaction. */
+  readonly timerYields: (key: string) => boolean;
   readonly #states: KeyStates<State>;
   readonly #reservedTest: () => ((key: string) => boolean) | undefined;
 
@@ -20,7 +22,9 @@ export class LeaderView<State = unknown> {
     states: KeyStates<State>,
     uploads: RoomUploads,
     reservedTest: () => ((key: string) => boolean) | undefined,
+    timerYields: (key: string) => boolean,
   ) {
+    this.timerYields = timerYields;
     this.#states = states;
     this.uploads = uploads;
     this.#reservedTest = reservedTest;
@@ -39,13 +43,19 @@ export class LeaderView<State = unknown> {
     return room;
   }
 
+  /** Must be called within a step. */
+  readSideRow(key: string): State | undefined {
+    const stored = this.#states.get(key);
+    return stored === undefined ? undefined : this.#states.cells.peek(stored);
+  }
+
   /** Visits the timers, earliest first, while `visit` returns true. Returns false if some are on their way from the disk. */
   visitTimers(visit: (key: string, dateMs: number, isReserved: boolean) => boolean): boolean {
     const { dates } = this.#states;
     const isReserved = this.#reservedTest();
     return dates.rows.attempt(() => {
       for (const [dueMs, key] of dates.list())
-        if (!visit(key, dueMs - DATE_BASE_MS, isReserved?.(key) === true)) return;
+        if (!visit(key, dueMs - DATE_BASE_MS, isReserved?.(key) === true || this.timerYields(key))) return;
     });
   }
 }

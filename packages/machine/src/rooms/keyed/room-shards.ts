@@ -135,7 +135,11 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
         states.timers.prefetch(logTimeMs, FIRED_MAX.value, prefetch, this.#rooms.reservedTest());
         states.dates.prefetch(DATE_BASE_MS + dateMs, FIRED_MAX.value, prefetch, this.#rooms.reservedTest());
       },
-      prefetchCommand: (command) => roomsOfCommand(decodeCbor(command)).forEach(prefetch),
+      prefetchCommand: (bytes) => {
+        const command = decodeCbor(bytes);
+        roomsOfCommand(command).forEach(prefetch);
+        if (Array.isArray(command)) this.#rooms.code?.sideRowsOf(command[1]).forEach(prefetch);
+      },
       prefetchSpan: (span, keysMax) => states.rows.prefetch(() => this.measure(span, keysMax, Infinity)),
       prefetchChanges: (changes) => checkChanges(decodeTuple(changes)).forEach(([key]) => prefetch(key)),
       prefetchImport: (_span, bytes) => {

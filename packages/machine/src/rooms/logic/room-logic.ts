@@ -19,6 +19,10 @@ export interface RoomLogic<State, Command, Result, Query, Answer> extends TimedS
   ask(state: State, query: Query, key: string): Soon<Answer>;
   /** Returns what watches and lists show in place of a state. */
   present(state: State, key: string): Soon<unknown>;
+  /** Whether the timer of a room yields to the claim of a transaction that began at `sinceMs`. */
+  timerYieldsTo?(state: State, sinceMs: number): boolean;
+  /** Whether `key` is that of a `SideRow`. */
+  isSideRow?(key: string): boolean;
   handlesSessionEnd(version: number): boolean;
   sessionEnded(state: State, session: number, at: At, key: string): TimedState<State>;
   /** Converts a state from the previous version to `version`. */
@@ -40,6 +44,8 @@ export interface DeployedCode<State> {
   require(id: number): void;
   /** Called within a step when a room gets a timer. It must only set a flag. */
   noteTimer(dateMs: number): void;
+  /** Returns the keys of the side rows that a command reads. The command is not checked yet. */
+  sideRowsOf(command: unknown): readonly string[];
   /** Returns a state without what only the logs of this cluster may know. */
   toExport(state: State): State;
 }

@@ -1,4 +1,5 @@
 import { checkNullable, checkNumber } from "@quorate/base";
+import { keyAtPosition, positionOf } from "@quorate/ranges";
 import type { Effect, LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
 import { refuse } from "../../contract/refuse.ts";
@@ -15,6 +16,20 @@ export interface TimedState<State> {
   readonly dueMs: number;
   /** Whoever keeps the state must pass these to `send`. */
   readonly effects?: readonly Effect[];
+  /** Only for a plain command whose result is encoded already, because `undo` does not take them back. */
+  readonly sideRows?: readonly SideRow<State>[];
+}
+
+/** A row that is written with a room, and deleted after `ttlMs`. Its key has the room's position, so both move together. */
+export interface SideRow<State> {
+  readonly key: string;
+  readonly state: State;
+  readonly ttlMs: number;
+}
+
+/** Returns a key that begins with `start`, for a side row of `room`. */
+export function keyBeside(room: string, start: string): string {
+  return keyAtPosition(start, positionOf(room));
 }
 
 const checkDueMs = checkNullable(checkNumber(-Number.MAX_VALUE, Number.MAX_VALUE));

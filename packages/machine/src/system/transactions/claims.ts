@@ -1,6 +1,7 @@
 import { Knob } from "@quorate/base";
 import type { Claimant } from "./commands.ts";
 import { type MachineAccess, SpanIndex } from "./span-index.ts";
+import { isWeak } from "./turn-requests.ts";
 
 const CLAIM_MS = new Knob("transactions.claimMs", 1_000);
 /** Beyond these limits, requests just compete without a claim. */
@@ -60,6 +61,12 @@ export class Claims {
   /** Returns the `sinceMs` of the oldest claim on these spans; Infinity if there is none. */
   oldestMs(accesses: readonly MachineAccess[]): number {
     return this.#rivals(accesses).reduce((oldest, { sinceMs }) => Math.min(oldest, sinceMs), Infinity);
+  }
+
+  /** Like `oldestMs`, without weak claims and those of plain calls. */
+  oldestTransactionMs(accesses: readonly MachineAccess[]): number {
+    const claims = this.#rivals(accesses).filter((claim) => !claim.id.startsWith(CALL_MARK) && !isWeak(claim));
+    return Math.min(...claims.map(({ sinceMs }) => sinceMs));
   }
 
   /**

@@ -108,6 +108,11 @@ export class RangesState implements LogRanges {
     return this.isClosed || (this.intents.size > 0 && this.intents.conflicts(machine, spanOfKey(key), true).length > 0);
   }
 
+  claimedSinceMs(machine: string, key: string): number {
+    if (this.claims.size === 0) return Infinity;
+    return this.claims.oldestTransactionMs([{ machine, span: spanOfKey(key), writes: true }]);
+  }
+
   /** Whether an intent or a repair excludes one of the accesses (rule 30). */
   blocks(accesses: readonly MachineAccess[]): boolean {
     return (
@@ -129,7 +134,7 @@ export class RangesState implements LogRanges {
     if (this.intents.size === 0 && this.claims.size === 0) return "admitted";
     const accesses = accessesOf(machine, spans);
     if (accesses.length === 0) return "admitted";
-    // A timer goes before the transaction that has claimed its room.
+    // The machine decides whether a timer yields to a claim (deploy rule 29).
     if (session === 0) return this.blocks(accesses) ? "blocked" : "admitted";
     return this.claims.admitCall(session, accesses, this.blocks(accesses), logTimeMs) ? "admitted" : "blocked";
   }

@@ -1,0 +1,115 @@
+/**
+ * Applies a call with an idempotency key at most once (deploy rule 30).
+ *
+ * 1. The leader runs the method as usual, and wraps the outcome with the keys of two side rows.
+ * 2. If the first row exists, the log answers with the result in it, and discards the outcome.
+ * 3. Otherwise it applies the outcome and stores the result, in one step. The second row sums up the room's results.
+ *
+ * Invariants:
+ * - The rows have the position of their room, so the same group owns them. They outlast a deletion of the room.
+ * - A failed call stores nothing, and no result is evicted before its time.
+ * - A row has the shape of a room without a timer, so that earlier releases can store and list it.
+ */
+import { checkBytes, checkText, checkTuple, crc32c, encodeCbor, isObject, xxh32 } from "@quorate/base";
+import { KEY_LENGTH_MAX, keyBeside, refuse, SEALED_STATES, type SideRow } from "@quorate/machine";
+import { isPlainObject } from "../definitions/checks.ts";
+import { type Outcome, outcomeCodec, type UploadedOutcome } from "../outcomes/outcome.ts";
+import type { StoredRoom } from "../runtime/contract.ts";
+import type { AppCall } from "./app-messages.ts";
+
+/** The first version of the log that takes an idempotency key. Replays depend on all these constants. */
+export const ONCE_LOG_VERSION = 7;
+/** The name of a room has no dot. */
+export const RESULT_ROWS = "quorate.results/";
+const HOUR_MS = 3_600_000;
+const KEPT_HOURS = 24;
+/** A move cannot divide the results of one room. */
+const ROOM_RESULTS_BYTES_MAX = 32 << 20;
+const ROW_BYTES = 200;
+
+/** `call` names the room, the method and the idempotency key. `resultKey` has only a checksum of it. */
+type Once = readonly [resultKey: string, usageKey: string, call: string, inputChecksum: string];
+
+/** In the log, `outcome` is encoded. */
+export interface OnceOutcome {
+  readonly once: Once;
+  readonly outcome: Outcome | UploadedOutcome;
+}
+
+type StoredResult = readonly [call: string, inputChecksum: string, result: Uint8Array];
+type Usage = readonly (readonly [hour: number, bytes: number])[];
+
+const checkKey = checkText(KEY_LENGTH_MAX);
+const checkOnce = checkTuple(checkKey, checkKey, checkText(Infinity), checkText(Infinity));
+const checkOutcomeBytes = checkBytes(Infinity);
+
+export function isOnceOutcome(command: unknown): command is OnceOutcome {
+  return isObject(command) && "once" in command;
+}
+
+export function checkOnceOutcome({ once, outcome }: Readonly<Record<keyof OnceOutcome, unknown>>): OnceOutcome {
+  return { once: checkOnce(once), outcome: outcomeCodec.decode(checkOutcomeBytes(outcome)) };
+}
+
+const NO_KEYS: readonly string[] = [];
+
+export function sideRowsOf(command: unknown): readonly string[] {
+  if (!isOnceOutcome(command) || !Array.isArray(command.once)) return NO_KEYS;
+  return command.once.slice(0, 2).filter((key) => typeof key === "string");
+}
+
+export function describeOnce(room: string, [method, input, , idempotencyKey]: AppCall): Once {
+  const call = JSON.stringify([room, method, idempotencyKey]);
+  return [
+    keyBeside(room, `${RESULT_ROWS}call/${checksumOf(call)}/`),
+    keyBeside(room, `${RESULT_ROWS}room/${checksumOf(room)}/`),
+    call,
+    checksumOf(withSortedFields(input)),
+  ];
+}
+
+/** Returns the result in the row of `once`. Refuses the call unless it is a repetition. */
+export function repeatResult([, , call, inputChecksum]: Once, row: StoredRoom): Uint8Array {
+  const [firstCall, firstChecksum, result] = row.state as StoredResult;
+  if (firstCall !== call) refuse("this idempotencyKey has the same checksum as another one. Use a new key");
+  if (firstChecksum !== inputChecksum)
+    refuse(
+      "an earlier call with this idempotencyKey was applied with another argument. Repeat it unchanged, or use a new key for a new call",
+    );
+  return result;
+}
+
+/** Returns the rows that store a new result. Refuses the call if the room has too many. */
+export function storeResult(
+  [resultKey, usageKey, call, inputChecksum]: Once,
+  result: Uint8Array,
+  usageRow: StoredRoom | undefined,
+  dateMs: number,
+): readonly SideRow<StoredRoom>[] {
+  const hour = Math.floor(dateMs / HOUR_MS);
+  const usage = new Map(((usageRow?.state ?? []) as Usage).filter(([each]) => each >= hour - KEPT_HOURS));
+  usage.set(hour, (usage.get(hour) ?? 0) + ROW_BYTES + call.length + result.length);
+  if ([...usage.values()].reduce((sum, bytes) => sum + bytes) > ROOM_RESULTS_BYTES_MAX)
+    refuse(
+      `the room has stored ${ROOM_RESULTS_BYTES_MAX >> 20} MiB of results for idempotency keys within a day. Return smaller results, or use the idempotencyKey of transact`,
+    );
+  return [rowOf(resultKey, [call, inputChecksum, new Uint8Array(result)]), rowOf(usageKey, [...usage])];
+}
+
+function rowOf(key: string, state: StoredResult | Usage): SideRow<StoredRoom> {
+  const room = SEALED_STATES.keep({ state, migration: "", fields: "", timerMs: null });
+  return { key, state: room, ttlMs: KEPT_HOURS * HOUR_MS };
+}
+
+function checksumOf(value: unknown): string {
+  const bytes = encodeCbor(value);
+  return `${(xxh32(bytes) >>> 0).toString(36)}.${(crc32c(bytes) >>> 0).toString(36)}`;
+}
+
+/** A repeated request may have its fields in another order. */
+function withSortedFields(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withSortedFields);
+  if (!isPlainObject(value)) return value;
+  const fields = Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1));
+  return Object.fromEntries(fields.map(([name, each]) => [name, withSortedFields(each)]));
+}
