@@ -87,10 +87,17 @@ export function toKeyValue(
 function run<O extends EtcdOperation>(call: Call, operation: O, level: Level = "linearizable"): Promise<DoneOf<O>> {
   const { store, rights } = call;
   if (!allows(rights, operation)) throw etcdError("permission denied");
-  const done = onlyReads(operation)
-    ? read(call, operation, level)
-    : store.command({ kind: "write", operation, scope: rights.write });
+  let done: Promise<unknown>;
+  if (operation.kind === "range" && isPlainGet(operation))
+    done = store.query({ kind: "get", key: operation.range.from }, level);
+  else if (onlyReads(operation)) done = read(call, operation, level);
+  else done = store.command({ kind: "write", operation, scope: rights.write });
   return done as Promise<DoneOf<O>>;
+}
+
+/** Limit and order make no difference to one key. */
+function isPlainGet({ range, revision, returns, filter }: EtcdRange): boolean {
+  return range.kind === "key" && revision === 0 && returns === "entries" && filter.every((bound) => bound === 0);
 }
 
 async function read(call: Call, operation: EtcdOperation, level: Level): Promise<EtcdOperationDone> {

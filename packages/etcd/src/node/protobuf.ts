@@ -60,6 +60,13 @@ class Reader extends protobuf.BufferReader {
   }
 }
 
+class Writer extends protobuf.BufferWriter {
+  /** Most keys have the lease "0", and protobufjs parses decimal text slowly. */
+  override uint64(id: string): protobuf.Writer {
+    return id === "0" ? this.uint32(0) : super.uint64(id);
+  }
+}
+
 /** Its bytes are views of `bytes`. */
 export function decodeMessage<N extends MessageName>(name: N, bytes: Buffer): Received<N> {
   try {
@@ -72,7 +79,7 @@ export function decodeMessage<N extends MessageName>(name: N, bytes: Buffer): Re
 }
 
 export function encodeFrame(name: MessageName, message: object): Buffer {
-  const frame = TYPES[name].encode(message, protobuf.Writer.create().bool(false).fixed32(0)).finish(true) as Buffer;
+  const frame = TYPES[name].encode(message, new Writer().bool(false).fixed32(0)).finish(true) as Buffer;
   frame.writeUInt32BE(frame.length - PREFIX_BYTES, 1);
   return frame;
 }

@@ -165,7 +165,13 @@ export const etcdCodecs: { readonly [K in keyof EtcdShape]: Codec<EtcdShape[K]> 
   command: tagged(etcdCommands),
   result: tagged(result),
   query: tagged(
-    unionField<EtcdQuery>({ read: [1, { operation }], status: [2, {}], leases: [3, {}], imports: [4, { source: id }] }),
+    unionField<EtcdQuery>({
+      read: [1, { operation }],
+      status: [2, {}],
+      leases: [3, {}],
+      imports: [4, { source: id }],
+      get: [5, { key: text }],
+    }),
   ),
   answer: tagged(result),
   watch: tagged(kvFields.watch),

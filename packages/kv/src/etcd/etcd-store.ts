@@ -85,6 +85,7 @@ export class EtcdStore implements EtcdView {
   }
 
   query(query: EtcdQuery): Result {
+    if (query.kind === "get") return this.#get(query.key);
     if (query.kind === "status") return this.#status();
     if (query.kind === "leases") return { kind: "leases", revision: this.revision, ids: this.#state.listLeaseIds() };
     if (query.kind === "imports")
@@ -125,6 +126,12 @@ export class EtcdStore implements EtcdView {
     for (const key of this.step.store.sessionKeys(lease.owner))
       if (!scope.some((prefix) => key.startsWith(prefix))) return { kind: "failed", why: "foreign-lease" };
     return lease;
+  }
+
+  #get(key: string): Result {
+    const state = this.step.store.get(key);
+    const entries = state === null ? [] : [toEtcdEntry(state)];
+    return { kind: "range", revision: this.revision, entries, count: entries.length, next: null };
   }
 
   #write(operation: EtcdOperation, scope: readonly string[], at: At): Result {

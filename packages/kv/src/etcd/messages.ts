@@ -99,6 +99,8 @@ export type ImportedSpan = readonly [from: number, to: number];
 
 export type EtcdQuery =
   | { readonly kind: "read"; readonly operation: EtcdOperation }
+  /** Short for the `read` of one key without options. Older nodes lack it, so it is only for the local replica. */
+  | { readonly kind: "get"; readonly key: string }
   | { readonly kind: "status" }
   | { readonly kind: "leases" }
   | { readonly kind: "imports"; readonly source: string };
