@@ -151,3 +151,18 @@ test("parallel first writes do not run one by one", async (t) => {
     assert.equal(await q.table(users).at(tenant).query("byMail").count(), 101);
   }
 });
+
+test("a transaction that writes the first named index does not wait for its own claim", async (t) => {
+  const { q, old } = await start(t);
+  const users = define();
+  const claimMs = 1_000;
+  let runs = 0;
+  const createTenant = async (tx) => {
+    const user = await tx.table(users).at("t").get(1);
+    // After this conflict, the transaction claims its keys.
+    if (++runs === 1) await old.update(1, { mail: "C" });
+    tx.table(users).at("new").insert(user);
+  };
+  await q.transact(createTenant, { timeoutMs: claimMs });
+  assert.equal(await q.table(users).at("new").count("mail", "C"), 1);
+});

@@ -10,6 +10,8 @@ export const TABLE_KEYSPACES = "table.";
 export const RECORDS = "record/";
 /** Has the `Layout`. The first write of a tenant creates it. */
 export const LAYOUT_KEY = "indexes";
+/** Never stored. It lies next to the layout, and so in its group, but outside of the range by which clients read that. */
+export const PROBE_KEY = "indexes/";
 export const NUMBER_KEY = "number";
 /** The keys that record the progress of builds and migrations begin with this. */
 export const PROGRESS = "built/";

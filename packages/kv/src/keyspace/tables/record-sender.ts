@@ -10,7 +10,7 @@ import { Scope } from "../client/scope.ts";
 import { keyspaceCodecs } from "../machine/messages.ts";
 import { KEYSPACE_MACHINE, spanOfTenant } from "../routing.ts";
 import { NO_VALUE } from "../../machine/key-state.ts";
-import { type IndexShape, LAYOUT_KEY } from "./layout.ts";
+import { type IndexShape, PROBE_KEY } from "./layout.ts";
 import type { RecordCommand } from "./record-command.ts";
 import { anchorOfSelect, type SelectAnswer, type SelectQuery } from "./select-query.ts";
 import { NEEDS_TRANSACTION } from "./words.ts";
@@ -86,12 +86,15 @@ export class RecordSender {
     }
   }
 
-  /** Returns whether the replicas of a tenant keep its indexes. It asks by a command that they must refuse. */
+  /**
+   * Returns whether the replicas of a tenant keep its indexes. It asks by a command that they must refuse.
+   * The caller's transaction may have claimed the layout, so a command for that key would wait for its own caller.
+   */
   async areIndexesKept(prefix: string, options: CallOptions): Promise<boolean> {
     const nothing = { action: "update", value: NO_VALUE, keyField: "", migration: "", unique: [] } as const;
-    const bytes = keyspaceCodecs.command.encode({ kind: "record", key: prefix + LAYOUT_KEY, ...nothing });
+    const bytes = keyspaceCodecs.command.encode({ kind: "record", key: prefix + PROBE_KEY, ...nothing });
     try {
-      await this.#router.ask(prefix + LAYOUT_KEY, options, (caller, _, left) =>
+      await this.#router.ask(prefix + PROBE_KEY, options, (caller, _, left) =>
         caller.call(KEYSPACE_MACHINE, bytes, left),
       );
     } catch (error) {

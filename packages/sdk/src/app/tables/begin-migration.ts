@@ -25,7 +25,16 @@ import {
   type StoredIndex,
   unfencedHead,
 } from "@quorate/kv";
-import { deleteFirst, demandsOf, type Place, type Reader, readerOf, readLayout, type Tenant } from "./tenant.ts";
+import {
+  deleteFirst,
+  demandsOf,
+  LAYOUT_RANGE,
+  type Place,
+  type Reader,
+  readerOf,
+  readLayout,
+  type Tenant,
+} from "./tenant.ts";
 import { TenantRecords } from "./tenant-records.ts";
 import { isMisfit, tryRecords, withAdvice } from "./try-records.ts";
 
@@ -117,6 +126,6 @@ function migratingLayout({ table }: Tenant, layout: Layout): Layout {
 
 /** Differs after each write of the layout, even one that restores its value. */
 async function readLayoutStamp(reader: Reader): Promise<string> {
-  const [entry] = (await reader.range({ prefix: LAYOUT_KEY }, { limit: 1 })).entries;
+  const [entry] = (await reader.range(LAYOUT_RANGE, { limit: 1 })).entries;
   return entry === undefined ? "" : [entry.createRevision, entry.modRevision, entry.version].join();
 }

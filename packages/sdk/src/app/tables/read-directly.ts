@@ -12,7 +12,7 @@ import {
   toPage,
 } from "./read-selection.ts";
 import type { Selection } from "./selection.ts";
-import { readerOf, type Tenant } from "./tenant.ts";
+import { LAYOUT_RANGE, readerOf, type Tenant } from "./tenant.ts";
 import { rowOf, TenantRecords } from "./tenant-records.ts";
 import type { TablePageOptions } from "./types.ts";
 
@@ -83,8 +83,7 @@ function recordsWith(tenant: Tenant, { index }: Selection, answer: SelectAnswer 
   const layout = { entries: [{ key: LAYOUT_KEY, value: answer.layout } as KvEntry], next: "" };
   return new TenantRecords(tenant, {
     ...reader,
-    range: async (range, options) =>
-      "prefix" in range && range.prefix === LAYOUT_KEY ? layout : reader.range(range, options),
+    range: async (range, options) => (range === LAYOUT_RANGE ? layout : reader.range(range, options)),
   });
 }
 

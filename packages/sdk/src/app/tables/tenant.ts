@@ -12,6 +12,7 @@ import {
   type Layout,
   LAYOUT_KEY,
   namePlace,
+  PROBE_KEY,
   type RecordSender,
   type StoredIndex,
 } from "@quorate/kv";
@@ -52,6 +53,8 @@ export interface Demands {
   readonly isBasic: boolean;
 }
 
+/** Clients read the layout as a range, because a read of its key marks a client of 0.3.0 (table rule 4). */
+export const LAYOUT_RANGE: { readonly from: string; readonly end: string } = { from: LAYOUT_KEY, end: PROBE_KEY };
 const STEP_KEYS = 1_000;
 const demands = new WeakMap<AnyTable, Demands>();
 
@@ -91,9 +94,9 @@ export function readerOf({ keyspace, options }: Place): Reader {
   };
 }
 
-/** Returns null for a tenant without records. It reads a range, because a read of the key marks an old client (table rule 4). */
+/** Returns null for a tenant without records. */
 export async function readLayout(tenant: Place, reader: Reader): Promise<Layout | null> {
-  const entry = (await reader.range({ prefix: LAYOUT_KEY })).entries.find(({ key }) => key === LAYOUT_KEY);
+  const entry = (await reader.range(LAYOUT_RANGE)).entries.find(({ key }) => key === LAYOUT_KEY);
   const layout = entry === undefined ? null : decodeLayout(entry.value);
   if (entry === undefined || layout !== null) return layout;
   const what = `${REASONS["bad-record"].words}: its list of indexes was overwritten. Run: quorate table repair`;
