@@ -4,7 +4,7 @@ import { encodeCbor } from "@quorate/base";
 import { decodeLayout, LAYOUT_KEY, recordKeyOf } from "@quorate/kv";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import { History } from "./harness/history.ts";
-import { interleave } from "./harness/rivals.ts";
+import { interleave, interleaveFrom } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { changeDefinition } from "./tables/change-definition.ts";
@@ -42,9 +42,6 @@ interface Activity {
 
 /** Longer than all faults that can meet one write. */
 const WATCH_LIMIT_MS = 20_000;
-/** About this many requests try the records, before a build or a migration begins. */
-const INDEX_TRIAL_REQUESTS = 4;
-const MIGRATION_TRIAL_REQUESTS = 12;
 
 const markOf = (place: string, id): string => `${place} ${JSON.stringify(id)}`;
 const firstPutsOf = (place: string) =>
@@ -288,25 +285,26 @@ class TablesModel {
   #writeDuring(caller: Caller, work, release: number, place: string, writes, gap: number): Promise<void> {
     const { rival, hit } = this.#run;
     const [name, tenant] = place.split("/");
-    const readState = async () => {
-      const keyspace = rival.client.tenants(`table.${name}`).at(tenant!);
-      const { entries } = await keyspace.range({ from: "built/", end: "built0" });
+    const keyspace = rival.client.tenants(`table.${name}`).at(tenant!);
+    const readPhase = async () => {
       const stored = await keyspace.get(LAYOUT_KEY);
       const { head, indexes = [] } = (stored && decodeLayout(stored.value)) ?? {};
       const isBuilding = indexes.some(({ state }) => state === "building");
-      return { isBuilding, isMigrating: head?.isMigrated === false, passed: entries[0]?.text ?? "" };
+      return { isBuilding, isMigrating: head?.isMigrated === false };
     };
     const writeAndObserve = async (write) => {
-      const before = await readState();
+      const [progress] = (await keyspace.range({ prefix: "built/" })).entries;
+      const before = await readPhase();
       if ("error" in (await this.call(rival, release, place, write))) return;
-      const after = await readState();
-      const isPassed = recordKeyOf("id", write[1].id ?? write[1]) <= before.passed;
+      const after = await readPhase();
+      const isPassed = recordKeyOf("id", write[1].id ?? write[1]) <= (progress?.text ?? "");
       if (before.isBuilding && after.isBuilding) hit(isPassed ? "write behind a build" : "write ahead of a build");
       if (before.isMigrating && after.isMigrating) hit("write during a migration");
     };
     const acts = writes.flatMap((write) => [...Array(gap).fill(() => undefined), () => writeAndObserve(write)]);
-    const trialRequests = migrates(place, release) ? MIGRATION_TRIAL_REQUESTS : INDEX_TRIAL_REQUESTS;
-    return interleave(this.#run, caller, work, [...Array(trialRequests).fill(() => undefined), ...acts]);
+    // The records are tried first, and the limits decide how many requests that takes.
+    const hasBegun = () => readPhase().then(({ isBuilding, isMigrating }) => isBuilding || isMigrating);
+    return interleaveFrom(this.#run, caller, work, hasBegun, acts);
   }
 
   /** A record may change between the reads of its index entry and of itself. */

@@ -7,6 +7,8 @@ import type { Caller, Run } from "./run.ts";
 const HOLD_MS = 300;
 /** Enough for a request to arrive, or for the participants of a commit to resolve it. */
 const SETTLE_MS = 15;
+/** Work that takes longer has met a fault, so polling slows down. */
+const QUICK_POLLS = 100;
 /** A session must outlast an outage. */
 const OUTAGE_MS = 500;
 
@@ -35,6 +37,24 @@ export function interleave(run: Run, caller: Caller, work: () => Promise<unknown
       await world.sleep(SETTLE_MS);
     }
     await Promise.all([working, acting]);
+  });
+}
+
+/** Like `interleave`, but `work` runs freely until `hasBegun` returns true. */
+export function interleaveFrom(
+  run: Run,
+  caller: Caller,
+  work: () => Promise<unknown>,
+  hasBegun: () => Promise<boolean>,
+  acts: readonly (() => unknown)[],
+) {
+  return caller.shield(async () => {
+    let isDone = false;
+    const working = work().finally(() => (isDone = true));
+    run.spawn(working);
+    const isDue = async (): Promise<boolean> => isDone || hasBegun();
+    for (let polls = 0; !(await isDue()); polls++) if (polls > QUICK_POLLS) await run.world.sleep(SETTLE_MS);
+    await interleave(run, caller, () => working, acts);
   });
 }
 
