@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { table, typed } from "@quorate/app";
-import { encodeRecord, recordKeyOf } from "@quorate/kv";
+import { encodeRecord, LAYOUT_KEY, recordKeyOf } from "@quorate/kv";
 import { checkStoredTenant, readStoredTenant } from "@quorate/sdk";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect } from "./app-cluster.ts";
@@ -165,4 +165,18 @@ test("a transaction that writes the first named index does not wait for its own 
   };
   await q.transact(createTenant, { timeoutMs: claimMs });
   assert.equal(await q.table(users).at("new").count("mail", "C"), 1);
+});
+
+test("a client gives up if others keep lifting its fence", async (t) => {
+  const { at, old, raw } = await start(t);
+  const unfenced = (await raw.get(LAYOUT_KEY)).value;
+  const lifts = [];
+  const next = withMigration((user) => {
+    assert.ok(lifts.length < 30, "the trials do not end");
+    if (user.id === 1) lifts.push(raw.put(LAYOUT_KEY, unfenced));
+    return lower(user);
+  });
+  await assert.rejects(at(next).put({ id: 3 }), { code: "NOT_ACTIVE", message: /keep cancelling/ });
+  await Promise.all(lifts);
+  await old.put({ id: 3, mail: "C" });
 });

@@ -33,6 +33,7 @@ import {
   type Reader,
   readerOf,
   readLayout,
+  tableError,
   type Tenant,
 } from "./tenant.ts";
 import { TenantRecords } from "./tenant-records.ts";
@@ -40,6 +41,11 @@ import { isMisfit, tryRecords, withAdvice } from "./try-records.ts";
 
 const ADVICE =
   "The migration has not begun, and the older definition still works. Correct the record or the migration.";
+const CANCELLED =
+  "other clients keep cancelling the trial of its migration, probably because a record fails theirs. " +
+  "Their errors name it. Delete that record, or correct it with the older definition";
+/** A client with another definition, or one that does not skip `replaced`, may fail each trial and lift each fence. */
+const FENCES_MAX = 3;
 
 export interface Beginning {
   /** Whether the caller converts all records next. */
@@ -50,7 +56,7 @@ export interface Beginning {
 
 /** Does nothing if the migration has begun, or the tenant is new. */
 export async function beginMigration(tenant: Tenant, { converts, replaced }: Beginning): Promise<void> {
-  for (;;) {
+  for (let fences = 0; ;) {
     const records = new TenantRecords(tenant, readerOf(tenant));
     if (!(await records.needsMigration())) return;
     const isFenced = (await records.layout())?.head?.fence !== undefined;
@@ -64,8 +70,11 @@ export async function beginMigration(tenant: Tenant, { converts, replaced }: Beg
       if (!(await new TenantRecords(tenant, readerOf(tenant)).needsMigration())) return;
       throw withAdvice(error, ADVICE);
     }
-    if (stamp === null) await setFence(tenant);
-    else if (await replaceFence(tenant, stamp, converts)) return;
+    if (stamp === null) {
+      if (fences === FENCES_MAX) throw tableError(tenant, "", CANCELLED, "NOT_ACTIVE");
+      fences += 1;
+      await setFence(tenant);
+    } else if (await replaceFence(tenant, stamp, converts)) return;
   }
 }
 
