@@ -414,6 +414,9 @@ class TablesModel {
       await this.readSeveral(caller, 0, MAIN_PLACE, ["iterate", ["all", { [bound]: IDS[1] }]], 0);
     const updates = [1, 2].map((extra) => ["update", IDS[0], { extra }]);
     await this.watchDuringWrites(caller, ["query", "byColor", { color: "re" }], {}, updates);
+    // Most drawn inserts find their key taken.
+    await this.call(caller, 0, MAIN_PLACE, ["delete", IDS[0]]);
+    await this.call(caller, 0, MAIN_PLACE, ["insert", { id: IDS[0] }]);
   }
 
   /** Without its indexes, a tenant has its records and two keys of its own. */
