@@ -49,7 +49,7 @@ function siteCrowdingAt(nodes: Nodes, voters: GroupState["voters"], except: numb
 }
 
 /** Returns how many voters are in the zone of `node`. Does not count the voter on node `except`. */
-function othersInZone(nodes: Nodes, voters: GroupState["voters"], except: number, node: number): number {
+export function othersInZone(nodes: Nodes, voters: GroupState["voters"], except: number, node: number): number {
   const zone = nodes.zoneOf(node);
   let count = 0;
   for (const { member } of voters) if (member.node !== except && nodes.zoneOf(member.node) === zone) count++;

@@ -1,3 +1,4 @@
+import { findAwaitedNode } from "./awaited-node.ts";
 import { type GroupState, MAIN_GROUP, type MemberState } from "./groups.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { removeVoter } from "./remove-voter.ts";
@@ -23,8 +24,12 @@ export function replaceVoters(
 }
 
 function replaceVoter(draft: PlanDraft, group: GroupState, voter: MemberState, words: string): void {
-  const target = findTarget(draft, group, voter) ?? findNewDisk(draft, group, voter);
+  const best = findTarget(draft, group, voter);
+  const awaited = best === null ? null : findAwaitedNode(draft, group, voter, best.node);
+  const target = best !== null && awaited === null ? best : findNewDisk(draft, group, voter);
   if (target === null && canShrink(draft, group, voter)) removeVoter(draft, group, voter, words);
+  else if (target === null && awaited !== null)
+    draft.notes.add(`${words}, and the group waits for node ${awaited.node}, which is in a better zone`, group.group);
   else if (target === null) draft.notes.add(`${words}, and no other node can take its replica`, group.group);
   else draft.copyTo(group, target, voter, `${words}: node ${target.node} gets a replica`);
 }
@@ -44,7 +49,7 @@ function canShrink(
 }
 
 /**
- * Returns the node of a lost disk if this node has a new disk, and no other node can get the
+ * Returns the node of a lost disk if this node has a new disk, and no other node should get the
  * replica. The lost disk then leaves the group before the new one has caught up. This is safe: the
  * group does not need more of the remaining votes than before.
  */

@@ -1,3 +1,4 @@
+import { findAwaitedNode } from "./awaited-node.ts";
 import { crowdingRise, siteCrowdingRise } from "./crowding.ts";
 import { type GroupState, MAIN_GROUP, type MemberState } from "./groups.ts";
 import { type PlanDraft, sizeOf } from "./plan-draft.ts";
@@ -37,7 +38,7 @@ export function findVoterToReplace(draft: PlanDraft, group: GroupState, by: numb
     const { node } = voter.member;
     const rise = crowdingRise(draft.nodes, group, node, by);
     const reason = reasonToReplace(draft, group, voter, by, rise);
-    if (reason === null) continue;
+    if (reason === null || findAwaitedNode(draft, group, voter, by) !== null) continue;
     // Do not replace the leader if another voter is as good a choice. Otherwise, the choice could
     // change after each hand-over, and the leadership would move back and forth.
     const fullness = draft.bytes.of(node) - (node === group.leader ? sizeOf(group) : 0);
@@ -45,7 +46,10 @@ export function findVoterToReplace(draft: PlanDraft, group: GroupState, by: numb
     if (best === null || compareRanks(rank, best.rank) < 0)
       best = { replacement: { voter, reason, words: `node ${node}, ${WORDS[reason]}` }, rank };
   }
-  return best?.replacement ?? null;
+  if (best === null) return null;
+  // A move that is not urgent would wait for the lost voter, and so prevent its repair.
+  const isUrgent = best.replacement.reason === "lost" || best.replacement.reason === "leaving";
+  return isUrgent || group.voters.every(({ health }) => health !== "lost") ? best.replacement : null;
 }
 
 /** Plans a copy that will replace a voter for this reason, if a node is a better place. */

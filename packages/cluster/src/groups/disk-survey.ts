@@ -9,7 +9,14 @@ import {
   objectField,
   QuorateError,
 } from "@quorate/base";
-import { type CatalogNode, type CatalogState, FIRST_MEMBER_COUNT, isSameDisk, type NodeDisk } from "@quorate/catalog";
+import {
+  type CatalogNode,
+  type CatalogState,
+  FIRST_MEMBER_COUNT,
+  isSameDisk,
+  type NodeDisk,
+  zoneWithSite,
+} from "@quorate/catalog";
 import type { Host, Replica } from "@quorate/log";
 import type { MembershipEpoch } from "@quorate/paxos";
 import { type AskNode, membershipField, NO_MEMBERSHIP } from "@quorate/placement";
@@ -146,11 +153,26 @@ export class DiskSurvey {
     const inStandby = inPrimary.length > 0 ? staying.filter(({ site }) => site === standby!.standby) : [];
     // A synchronous group chooses nothing without a majority of its standby replicas.
     const replicas = preferFit(inStandby, canVote, inStandby.length < FIRST_MEMBER_COUNT ? 1 : FIRST_MEMBER_COUNT);
-    if (2 * fit.length > count) return [...preferFit(possible, canVote, count), ...replicas];
+    if (2 * fit.length > count)
+      return [...preferFit(possible, canVote, count), ...fromMissingZone(fit, unfit), ...replicas];
     const who = unfit.length === 0 ? "no node can vote" : `${nameNodes(unfit.map(({ node }) => node))} cannot vote`;
     const message = `a new group would have no quorum, because ${who}. Start nodes that are down, and replace full or damaged disks`;
     throw new QuorateError("NO_REPLICA", "not-applied", message);
   }
+}
+
+/**
+ * Returns a node of a zone that is down, if the group would otherwise have its majority in one zone. An only node of a
+ * zone does not count, because the placement would replace it instead of waiting for it.
+ */
+function fromMissingZone(fit: readonly CatalogNode[], unfit: readonly CatalogNode[]): readonly CatalogNode[] {
+  if (fit.length < FIRST_MEMBER_COUNT || [...fit, ...unfit].some(({ zone }) => zone === "")) return [];
+  const zones = new Set(fit.map(zoneWithSite));
+  if (zones.size !== FIRST_MEMBER_COUNT - 1) return [];
+  const outside = unfit.filter((node) => !zones.has(zoneWithSite(node)));
+  const sharesZone = (node: CatalogNode): boolean =>
+    outside.some((other) => other !== node && zoneWithSite(other) === zoneWithSite(node));
+  return outside.filter(sharesZone).slice(0, 1);
 }
 
 /** Returns all fit nodes, and others up to `count`. */

@@ -1,3 +1,4 @@
+import { findAwaitedNode } from "../awaited-node.ts";
 import { crowdingAt } from "../crowding.ts";
 import { type GroupState, MAIN_GROUP, type MemberState } from "../groups.ts";
 import { type PlanDraft, sizeOf } from "../plan-draft.ts";
@@ -24,6 +25,8 @@ function finishGroup(draft: PlanDraft, group: GroupState): void {
     if (nonVoter.isLeaving) return remove(draft, group, nonVoter, "its node is leaving");
     const obstacle = findObstacle(draft, nonVoter);
     const isNewVoter = obstacle === null && hasTooFewVoters(draft, group);
+    const takesMainVote = isNewVoter && group.group === MAIN_GROUP;
+    if (takesMainVote && findAwaitedNode(draft, group, null, nonVoter.member.node) !== null) continue;
     const canReplace = obstacle === null && !isNewVoter && !hasTooManyVoters(draft, group);
     const replaced = canReplace ? findVoterToReplace(draft, group, nonVoter.member.node) : null;
     if (replaced === null && !isNewVoter) {
