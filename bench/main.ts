@@ -206,7 +206,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
     measureScale({
       folder,
       sizes: sizesOr("3,6,12"),
-      groupsPerNode: numberOr("groups", 1 / 3),
+      groupsPerNode: numberOr("groups", 0),
       callersPerNode: numberOr("callers", 512),
       cpuPercent: numberOr("cpu-percent", 8),
       warmUpSeconds: numberOr("warm-up", 4),

@@ -50,10 +50,11 @@ export {
   countPositions,
   weightOf,
 } from "./ranges/choose-cut.ts";
-export { countGroupsFor, countGroupsForBytes, countGroupsForNodes } from "./ranges/group-count.ts";
+export { countGroupsFor, countGroupsForBytes, countGroupsForNodes, countLeadingNodes } from "./ranges/group-count.ts";
 export { RANGE_LIMITS, type RangeLimits } from "./ranges/limits.ts";
 export { LoadHistory } from "./ranges/load-history.ts";
-export { adviseMerge, planRanges, type RangePlanView, type RangeStep } from "./ranges/plan-ranges.ts";
+export { adviseMerge, planRanges } from "./ranges/plan-ranges.ts";
+export type { RangePlanView, RangeStep, SplitBy } from "./ranges/plan-view.ts";
 export { type ClosedGroup, planRepair } from "./ranges/plan-repair.ts";
 export {
   bytesOf,

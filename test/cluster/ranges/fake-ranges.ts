@@ -42,6 +42,7 @@ export function fakeRanges(groups: readonly object[], ranges: object = {}, catal
       const led = node === 1 ? { groups: world.groups, moves: world.moves } : { groups: [], moves: [] };
       return rangeCodecs.report.encode({ node, busyMs: world.busyMs[node] ?? 0, ...led } as never);
     },
+    [RANGE_TOPICS.transactions]: () => rangeCodecs.transactions.encode(0),
     [RANGE_TOPICS.survey]: ({ content }) => {
       const request = rangeCodecs.survey.decode(content);
       return rangeCodecs.segments.encode(world.segments[request.by].filter(({ from }) => hasKey(request, from)));

@@ -116,7 +116,7 @@ test("after a split by load, a node must be busy for `splitAfterMs` anew", async
   const splits: boolean[] = [];
   for (let count = 0; count < 6; count++) {
     world.busyMs = { 1: 2_000 * count };
-    world.groups = [sized(2, 200, { commands: 2_000 * count }), groupOf(3)];
+    world.groups = [sized(2, 200, { commands: 2_000 * count }), groupOf(3, [keyspace("", "~", 0, 0)])];
     splits.push((await round()).length > 0);
   }
   assert.deepEqual(splits, [false, false, true, false, false, true]);

@@ -150,6 +150,10 @@ export class NodeRanges implements NodePart {
       const { splitBytes, splitLateBytes = 0 } = { ...RANGE_LIMITS, ...this.#context.limits };
       return rangeCodecs.rules.encode({ splitBytes, splitLateBytes, addsGroups: !this.#context.hasChosenGroups });
     },
+    [RANGE_TOPICS.transactions]: () => {
+      const counts = [...this.#context.transactions.outcomes.values()];
+      return rangeCodecs.transactions.encode(counts.reduce((sum, count) => sum + count, 0));
+    },
     [RANGE_TOPICS.oversized]: () => {
       this.#controller.duty.wake();
       return new Uint8Array(0);

@@ -1,15 +1,18 @@
 import { QuorateError, SPLIT_WORDS } from "@quorate/base";
-import { type CatalogState, mayMove, rangesOf, runnableMoves } from "@quorate/catalog";
+import { type CatalogState, mayMove, type MoveOrder, rangesOf, runnableMoves } from "@quorate/catalog";
 import {
   adviseMerge,
   bytesOf,
   chooseShare,
   countGroupsForNodes,
+  countLeadingNodes,
   LoadHistory,
   nameGroups,
   planRanges,
   type RangeLimits,
+  type RangePlanView,
   type RangeStep,
+  type SplitBy,
 } from "@quorate/placement";
 import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
@@ -19,6 +22,7 @@ import type { NodeContext } from "../runtime/node-context.ts";
 import { writeMetaTable } from "./meta-table.ts";
 import {
   addEmptyGroups,
+  countTransactions,
   coverAllKeys,
   findLowerPart,
   findTail,
@@ -41,6 +45,7 @@ export interface RangeControllerContext extends NodeContext {
 }
 
 const LIMIT = { timeoutMs: 5_000 };
+const SPREAD_WHY = "the leaders are busier than the other nodes";
 /** The pause after a change, and while a repair is needed. */
 const SOON_MS = 200;
 /** Rounds are almost the only work that idle groups cause, so a large cluster has fewer. */
@@ -85,7 +90,7 @@ export class RangeController {
   }
 
   async #control(view: RangeView): Promise<void> {
-    const { clock, client, hasChosenGroups } = this.#context;
+    const { ask, clock, client, hasChosenGroups } = this.#context;
     const { catalog } = view;
     this.mergeAdvice = null;
     const ranges = rangesOf(catalog);
@@ -105,6 +110,8 @@ export class RangeController {
     const isSteady = view.reports.length === catalog.nodes.filter(({ state }) => state !== "removed").length;
     const steadyMs = history.addGroupsForNodes(groupsForNodes, isSteady, nowMs);
     const groupsForNodesMs = hasChosenGroups ? -1 : steadyMs;
+    if (ranges.moves.some(({ why }) => why === SPREAD_WHY)) history.noteSpread(nowMs);
+    const leadersOverloadedMs = history.addLeaders(groups, nodes, nowMs);
     if (ranges.moves.length > 0) return this.#endStalledMoves(view, nowMs);
     this.#stalledMs.clear();
     // A new group would begin with versions that the others lack, and could not give ranges back.
@@ -115,7 +122,22 @@ export class RangeController {
       splitBytes: await this.#chooseSplitBytes(view, groupsForNodes, steadyMs),
     };
     const isMovable = (name: string): boolean => mayMove(catalog, name);
-    const planned = { ...ranges, groups, nodes, groupsForNodes, groupsForNodesMs, mayAddGroup, mayMove: isMovable };
+    const isSpreading = isSteady && history.isSpreading(nowMs);
+    const needsTransactions = isSpreading || leadersOverloadedMs >= 0;
+    const transactions = needsTransactions ? await countTransactions(view, ask) : null;
+    const planned: RangePlanView = {
+      ...ranges,
+      groups,
+      nodes,
+      groupsForNodes,
+      groupsForNodesMs,
+      mayAddGroup,
+      mayMove: isMovable,
+      leadingNodes: countLeadingNodes(catalog),
+      leadersOverloadedMs,
+      isSpreading,
+      transactionsPerSecond: history.addTransactions(transactions, nowMs),
+    };
     const step = planRanges(planned, limits);
     const isBusy = groups.reduce((sum, group) => sum + group.commandsPerSecond, 0) >= limits.mergeCommandsPerSecond;
     if (step === null && mayAddGroup && (isBusy || !hasChosenGroups)) this.mergeAdvice = adviseMerge(planned, limits);
@@ -163,23 +185,20 @@ export class RangeController {
     const { from, to } = step;
     const source = view.groups.find(({ group }) => group === from)!;
     // An import in key order can be faster than any move. Then only giving away its end stops the growth.
-    const tail =
-      step.by === "load" || step.by === "positions" ? null : await findTail(ask, source, this.#writtenMiddles);
+    const tail = step.by === "size" || step.by === "tail" ? await findTail(ask, source, this.#writtenMiddles) : null;
     const by = tail !== null && tail.spans.length > 0 ? "tail" : step.by;
-    const share = by === "size" ? chooseShare(bytesOf(source), limits.splitBytes) : undefined;
-    const part = by === "tail" ? tail! : await findLowerPart(view, ask, source, by, share);
+    const share = by === "size" ? chooseShare(bytesOf(source), limits.splitBytes) : step.share;
+    const part =
+      by === "tail" ? tail! : await findLowerPart(view, ask, source, by === "leaders" ? "positions" : by, share);
     if (part.spans.length === 0) return by === "tail" ? undefined : history.rest(from, clock.nowMs());
+    if (by === "leaders") history.noteSpread(clock.nowMs());
     if (to === null) {
       this.#awaitsGroupUntilMs = clock.nowMs() + limits.rangeRoundMs;
-      return addEmptyGroups(quorate, ask, view, { count: 1, isKept: false }, LIMIT);
+      return addEmptyGroups(quorate, ask, view, { count: step.newGroups ?? 1, isKept: false }, LIMIT);
     }
-    const why =
-      by === "positions"
-        ? { why: "the cluster has more nodes" }
-        : { why: `group ${from} is ${SPLIT_WORDS[by]}`, reason: by };
-    const order = { from, to, ...part, ...why };
+    const order = { from, to, ...part, ...explainSplit(from, by) };
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);
-    if (by === "load") history.forgetNodes();
+    if (by === "load" || by === "leaders") history.forgetNodes();
     if (by === "tail") history.noteTailSplit(from, clock.nowMs());
   }
 
@@ -214,6 +233,12 @@ export class RangeController {
       this.#metaRows = describe(hints);
     }
   }
+}
+
+function explainSplit(from: number, by: SplitBy): Pick<MoveOrder, "why" | "reason"> {
+  if (by === "positions") return { why: "the cluster has more nodes" };
+  if (by === "leaders") return { why: SPREAD_WHY, reason: "load" };
+  return { why: `group ${from} is ${SPLIT_WORDS[by]}`, reason: by };
 }
 
 function describe(hints: readonly RangeHint[]): string {

@@ -74,6 +74,19 @@ export async function readRangeView(catalog: CatalogState, ask: AskNode, measure
   return { catalog, reports, groups: [...new Map(all.map((group) => [group.group, group])).values()] };
 }
 
+/** Returns the attempts that the nodes have coordinated; null if a node is silent, or its release cannot answer. */
+export async function countTransactions({ reports }: RangeView, ask: AskNode): Promise<number | null> {
+  try {
+    const answers = await Promise.all(
+      reports.map(({ node }) => ask(node, RANGE_TOPICS.transactions, new Uint8Array(0))),
+    );
+    return answers.reduce((sum, answer) => sum + rangeCodecs.transactions.decode(answer), 0);
+  } catch (error) {
+    if (error instanceof QuorateError) return null;
+    throw error;
+  }
+}
+
 export function isComplete({ catalog, groups }: RangeView): boolean {
   return groups.length === catalog.groups.length;
 }
@@ -159,7 +172,9 @@ export async function findLowerPart(
     const isByPosition = by === "positions" || (by === "share" && keysOf(machine) < TYPICAL_KEYS_MIN);
     const segments = isByPosition ? [] : await survey(ask, leader, request);
     const isKeyspace = machine === KEYSPACE_MACHINE;
-    const cut = isByPosition ? chooseMiddlePosition(rangesOfMachine(machine)) : chooseCut(segments, isKeyspace, share);
+    const cut = isByPosition
+      ? chooseMiddlePosition(rangesOfMachine(machine), share)
+      : chooseCut(segments, isKeyspace, share);
     if (cut === null) return null;
     return { from: isKeyspace && !dividesAll ? findStart(segments, cut, share) : "", end: cut };
   };

@@ -53,10 +53,10 @@ export function chooseMachines(
   return new Map([[machine, Math.min(1 / 2, wanted / bytes)]]);
 }
 
-/** Returns the bound that divides the positions of ascending spans; null if they have fewer than two. */
-export function chooseMiddlePosition(spans: readonly Span[]): string | null {
+/** Returns the bound that has `share` of the positions of ascending spans below it; null if they have too few. */
+export function chooseMiddlePosition(spans: readonly Span[], share: number = 1 / 2): string | null {
   const ranges = spans.map(positionsOfSpan);
-  let rest = Math.floor(countPositions(spans) / 2);
+  let rest = Math.floor(countPositions(spans) * share);
   if (rest === 0) return null;
   for (const { from, end } of ranges) {
     if (rest < end - from) return positionBound(from + rest);

@@ -1,5 +1,5 @@
 /** Groups follow nodes, not data: where all groups share their nodes, more of them only make calls dearer. */
-import type { CatalogState } from "@quorate/catalog";
+import type { CatalogNode, CatalogState } from "@quorate/catalog";
 import { REPLICAS } from "../limits.ts";
 
 /** Returns how many groups have a set of nodes for themselves, and at least 1. */
@@ -9,9 +9,19 @@ export function countGroupsFor(nodes: number, { sites }: Pick<CatalogState, "sit
 
 /** The same for the nodes that stay, and may vote. */
 export function countGroupsForNodes(catalog: CatalogState): number {
+  return countGroupsFor(findVotingNodes(catalog).length, catalog);
+}
+
+/** Returns how many nodes the placement gives leaders to. */
+export function countLeadingNodes(catalog: CatalogState): number {
+  const voting = findVotingNodes(catalog);
+  const preferred = voting.filter(({ site }) => site !== undefined && catalog.sites?.leaders?.includes(site) === true);
+  return preferred.length > 0 ? preferred.length : voting.length;
+}
+
+function findVotingNodes(catalog: CatalogState): readonly CatalogNode[] {
   const staying = catalog.nodes.filter(({ state }) => state === "up" || state === "drained");
-  const voting = staying.filter(({ site }) => catalog.standby === undefined || site === catalog.standby.primary);
-  return countGroupsFor(voting.length, catalog);
+  return staying.filter(({ site }) => catalog.standby === undefined || site === catalog.standby.primary);
 }
 
 /** Returns how many groups hold `bytes` with room to grow. */

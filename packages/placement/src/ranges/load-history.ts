@@ -1,5 +1,5 @@
 import type { RangeLimits } from "./limits.ts";
-import type { PlannedGroup, PlannedNode } from "./plan-ranges.ts";
+import type { PlannedGroup, PlannedNode } from "./plan-view.ts";
 import { bytesOf, type GroupRanges, type RangeReport } from "./report.ts";
 
 /** A counter at the last round, its rate until then, and since when a condition has held. */
@@ -20,6 +20,10 @@ export class LoadHistory {
   #filled: ReadonlySet<number> = new Set();
   readonly #restsUntilMs = new Map<number, number>();
   #groupsForNodes = { count: 0, sinceMs: 0 };
+  #leadersOverloadedSinceMs: number | null = null;
+  #spreadsUntilMs = -Infinity;
+  /** The last sum of the nodes' counters of transactions, and its rate until then. */
+  #transactions: { readonly count: number; readonly atMs: number; readonly perSecond: number | null } | null = null;
 
   constructor(limits: RangeLimits) {
     this.#limits = limits;
@@ -33,6 +37,39 @@ export class LoadHistory {
   /** The load of a node before a split says nothing about that after it. */
   forgetNodes(): void {
     this.#nodes.clear();
+    this.#leadersOverloadedSinceMs = null;
+  }
+
+  /** Keeps a spread of the leaders going for long enough to elect leaders, and to measure their groups. */
+  noteSpread(nowMs: number): void {
+    const { splitAfterMs, rangeRoundMs } = this.#limits;
+    this.#spreadsUntilMs = nowMs + Math.max(splitAfterMs, 4 * rangeRoundMs);
+  }
+
+  isSpreading(nowMs: number): boolean {
+    return nowMs < this.#spreadsUntilMs;
+  }
+
+  /** Returns `RangePlanView.leadersOverloadedMs`. Callers queue up at the slowest leader, which changes over time. */
+  addLeaders(groups: readonly PlannedGroup[], nodes: readonly PlannedNode[], nowMs: number): number {
+    const leaders = new Set(groups.filter(({ ranges }) => ranges.length > 0).map(({ leader }) => leader));
+    const isOverloaded = nodes.some(({ node, overloadedMs }) => overloadedMs >= 0 && leaders.has(node));
+    this.#leadersOverloadedSinceMs = isOverloaded ? (this.#leadersOverloadedSinceMs ?? nowMs) : null;
+    return durationOf(this.#leadersOverloadedSinceMs, nowMs);
+  }
+
+  /**
+   * Returns `RangePlanView.transactionsPerSecond`.
+   *
+   * @param count - the sum of the counters of all nodes; null if one is not known.
+   */
+  addTransactions(count: number | null, nowMs: number): number | null {
+    const last = this.#transactions;
+    if (count === null) this.#transactions = null;
+    else if (last === null || count < last.count) this.#transactions = { count, atMs: nowMs, perSecond: null };
+    else if (nowMs - last.atMs > this.#limits.rangeRoundMs / 2)
+      this.#transactions = { count, atMs: nowMs, perSecond: (1_000 * (count - last.count)) / (nowMs - last.atMs) };
+    return this.#transactions?.perSecond ?? null;
   }
 
   /**

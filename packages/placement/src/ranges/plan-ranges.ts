@@ -1,56 +1,18 @@
-import type { Cut, MachineRange, MoveOrder } from "@quorate/catalog";
+import type { Cut, MachineRange } from "@quorate/catalog";
 import { GROUPS_MAX, intersect, KEYSPACE_MACHINE, tenantOf } from "@quorate/ranges";
+import { REPLICAS } from "../limits.ts";
 import { countPositions } from "./choose-cut.ts";
 import { countGroupsForBytes } from "./group-count.ts";
 import type { RangeLimits } from "./limits.ts";
-import { bytesOf, type SizedRange } from "./report.ts";
-
-export interface PlannedGroup {
-  readonly group: number;
-  readonly leader: number;
-  readonly ranges: readonly SizedRange[];
-  readonly commandsPerSecond: number;
-  /** For how long it has been below `mergeBytes` and `mergeCommandsPerSecond`; -1 if it is not now. */
-  readonly quietMs: number;
-  /** Whether its keys could not be divided or moved within the last `moveRetryMs`. */
-  readonly isResting: boolean;
-}
-
-export interface PlannedNode {
-  readonly node: number;
-  readonly busyPercent: number;
-  /** For how long it has been above `splitBusyPercent`; -1 if it is not now. */
-  readonly overloadedMs: number;
-}
-
-/** The cluster as `planRanges` sees it. No move is under way. */
-export interface RangePlanView {
-  /** The groups that have a leader. */
-  readonly groups: readonly PlannedGroup[];
-  readonly nodes: readonly PlannedNode[];
-  readonly mayAddGroup: boolean;
-  /** See `RangeCatalog`. */
-  readonly groupsMin: number;
-  /** See `countGroupsForNodes`. */
-  readonly groupsForNodes: number;
-  /** For how long that number has been the same, and all nodes have answered; -1 if new nodes get no groups. */
-  readonly groupsForNodesMs: number;
-  readonly cuts: readonly Cut[];
-  readonly mayMove: (machine: string) => boolean;
-}
-
-/** A split by `positions` makes use of new nodes. */
-type SplitBy = "size" | "load" | "tail" | "positions";
-
-export type RangeStep =
-  /** Gives a part of `from` to `to`, or to a new group if that is null. A survey then finds the cut, if there is one. */
-  | { readonly kind: "split"; readonly from: number; readonly to: number | null; readonly by: SplitBy }
-  | { readonly kind: "move"; readonly order: MoveOrder };
+import type { PlannedGroup, RangePlanView, RangeStep, SplitBy } from "./plan-view.ts";
+import { bytesOf } from "./report.ts";
+import { hasFewTransactions, ledRateOf, spreadLeaders } from "./spread-leaders.ts";
 
 /** Returns the next change of the ranges; null if nothing has to move. */
 export function planRanges(view: RangePlanView, limits: RangeLimits): RangeStep | null {
   return (
     splitBySize(view, limits) ??
+    spreadLeaders(view, limits) ??
     splitByLoad(view, limits) ??
     splitForNodes(view, limits) ??
     joinTenant(view, limits) ??
@@ -74,21 +36,29 @@ function splitBySize(view: RangePlanView, limits: RangeLimits): RangeStep | null
 
 function splitByLoad(view: RangePlanView, limits: RangeLimits): RangeStep | null {
   const idle = view.nodes.filter(({ busyPercent }) => busyPercent < limits.splitIdlePercent);
-  if (idle.length === 0) return null;
+  if (idle.length === 0 || view.isSpreading || keepsOneGroup(view)) return null;
   for (const { node, overloadedMs } of view.nodes) {
     if (overloadedMs < limits.splitAfterMs) continue;
     const led = view.groups.filter(({ leader }) => leader === node);
     const source = least(led, ({ commandsPerSecond }) => -commandsPerSecond);
-    const total = led.reduce((sum, { commandsPerSecond }) => sum + commandsPerSecond, 0);
+    const total = ledRateOf(view, node);
     // Otherwise it is enough to hand over the node's other groups, which the placement does.
     if (source === undefined || 2 * source.commandsPerSecond <= total || !maySplit(view, source)) continue;
     // The node is busy with something else, and the halves would merge again.
     if (source.commandsPerSecond < 4 * limits.mergeCommandsPerSecond) continue;
+    // Under a CPU quota, a node seems idle until it reaches the quota. It must not end up with more than the source has.
+    if (idle.every((other) => 2 * ledRateOf(view, other.node) >= total)) continue;
     const spare = findSpare(view, limits, source);
     const onIdleNodes = spare.filter(({ leader }) => idle.some((other) => other.node === leader));
     return split(view, source, "load", onIdleNodes.length > 0 ? onIdleNodes : spare);
   }
   return null;
+}
+
+/** A second group makes transactions several times dearer, and gains little if it has the nodes of the first. */
+function keepsOneGroup(view: RangePlanView): boolean {
+  if (view.groups.filter(({ ranges }) => ranges.length > 0).length > 1) return false;
+  return view.nodes.length <= REPLICAS || !hasFewTransactions(view);
 }
 
 /** Waits, because new nodes may be about to replace the old ones. */

@@ -20,6 +20,7 @@ export const RANGE_TOPICS = {
   survey: "range-survey",
   oversized: "range-oversized",
   rules: "range-rules",
+  transactions: "range-transactions",
 } as const;
 
 export interface SizedRange extends MachineRange {
@@ -103,8 +104,11 @@ export const rangeCodecs: {
   readonly survey: Codec<SurveyRequest>;
   readonly segments: Codec<readonly Segment[]>;
   readonly rules: Codec<SplitRules>;
+  /** The attempts of transactions that a node has coordinated since it started. */
+  readonly transactions: Codec<number>;
 } = {
   measures: tupleCodec(checkBoolean),
+  transactions: tupleCodec(natural),
   report: messageCodec(
     objectField<RangeReport>({
       node: natural,

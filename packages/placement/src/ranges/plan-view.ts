@@ -1,0 +1,62 @@
+/** The input and the output of `planRanges`. */
+import type { Cut, MoveOrder } from "@quorate/catalog";
+import type { SizedRange } from "./report.ts";
+
+export interface PlannedGroup {
+  readonly group: number;
+  readonly leader: number;
+  readonly ranges: readonly SizedRange[];
+  readonly commandsPerSecond: number;
+  /** For how long it has been below `mergeBytes` and `mergeCommandsPerSecond`; -1 if it is not now. */
+  readonly quietMs: number;
+  /** Whether its keys could not be divided or moved within the last `moveRetryMs`. */
+  readonly isResting: boolean;
+}
+
+export interface PlannedNode {
+  readonly node: number;
+  readonly busyPercent: number;
+  /** For how long it has been above `splitBusyPercent`; -1 if it is not now. */
+  readonly overloadedMs: number;
+}
+
+/** The cluster as `planRanges` sees it. No move is under way. */
+export interface RangePlanView {
+  /** The groups that have a leader. */
+  readonly groups: readonly PlannedGroup[];
+  readonly nodes: readonly PlannedNode[];
+  readonly mayAddGroup: boolean;
+  /** See `RangeCatalog`. */
+  readonly groupsMin: number;
+  /** See `countGroupsForNodes`. */
+  readonly groupsForNodes: number;
+  /** For how long that number has been the same, and all nodes have answered; -1 if new nodes get no groups. */
+  readonly groupsForNodesMs: number;
+  /** See `countLeadingNodes`. */
+  readonly leadingNodes: number;
+  /** For how long some leader, not always the same, has been above `splitBusyPercent`; -1 if none is now. */
+  readonly leadersOverloadedMs: number;
+  /** Whether a spread of the leaders has recently made progress. */
+  readonly isSpreading: boolean;
+  /** The attempts in the whole cluster; null if they were not measured on all nodes. */
+  readonly transactionsPerSecond: number | null;
+  readonly cuts: readonly Cut[];
+  readonly mayMove: (machine: string) => boolean;
+}
+
+/** A split by `positions` makes use of new nodes. For `leaders`, see `spreadLeaders`. */
+export type SplitBy = "size" | "load" | "tail" | "positions" | "leaders";
+
+export type RangeStep =
+  /** Gives a part of `from` to `to`, or to a new group if that is null. A survey then finds the cut, if there is one. */
+  | {
+      readonly kind: "split";
+      readonly from: number;
+      readonly to: number | null;
+      readonly by: SplitBy;
+      /** The part of its positions that `from` gives away in a split for `leaders`. */
+      readonly share?: number;
+      /** How many groups to add if `to` is null. The default is 1. */
+      readonly newGroups?: number;
+    }
+  | { readonly kind: "move"; readonly order: MoveOrder };
