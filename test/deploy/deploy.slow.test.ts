@@ -36,18 +36,31 @@ test("the containers set only variables that quorate knows", async () => {
   for (const variable of used) assert.ok(known.has(variable), variable);
 });
 
-test("systemd accepts the unit", { skip: lacks("systemd-analyze", "--version") }, () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-unit-"));
-  try {
-    const unit = join(folder, "quorate.service");
-    // systemd also checks that the program exists.
-    writeFileSync(unit, read("quorate.service").replace("/usr/local/bin/quorate", BIN));
-    const { status, stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", unit], { encoding: "utf8" });
-    assert.equal(status, 0, stderr);
-    assert.doesNotMatch(stderr, /quorate\.service/u);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+for (const name of ["quorate.service", "quorate@.service"])
+  test(`systemd accepts ${name}`, { skip: lacks("systemd-analyze", "--version") }, () => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-unit-"));
+    try {
+      const unit = join(folder, name);
+      // systemd also checks that the program exists.
+      writeFileSync(unit, read(name).replace("/usr/local/bin/quorate", BIN));
+      const { status, stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", unit], { encoding: "utf8" });
+      assert.equal(status, 0, stderr);
+      assert.doesNotMatch(stderr, /quorate(@\w*)?\.service/u);
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+  });
+
+test("the template has all settings of the plain unit, and its four nodes leave memory for the system", () => {
+  const template = read("quorate@.service");
+  const missing = read("quorate.service")
+    .split("\n")
+    .filter((line) => !template.split("\n").includes(line));
+  assert.deepEqual(
+    missing.map((line) => line.split("=")[0]),
+    ["Description", "ExecStart", "StateDirectory"],
+  );
+  assert.ok(4 * Number(/^MemoryMax=(\d+)%$/mu.exec(template)![1]) <= 90);
 });
 
 test("Kubernetes accepts every resource", () => {
