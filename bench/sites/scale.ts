@@ -3,6 +3,7 @@ import { cpus } from "node:os";
 import { fileURLToPath } from "node:url";
 import { RangeOperator } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
+import { RANGE_LIMITS } from "@quorate/placement";
 import { Load, pause } from "../../packages/cli/src/load.ts";
 import { CpuLimit, cpuMsOf } from "../cpu-limit.ts";
 import { KEYED_VALUES_FILE } from "../keyed-values.ts";
@@ -48,6 +49,8 @@ const KEYS_PER_NODE = 1_000;
 const SETTLE_MS = 3_000;
 /** Shorter than the default, which would only add a minute of waiting to each size. */
 const SPLIT_AFTER_MS = 10_000;
+/** A pause that begins while a node waits for input counts as idle time, so a node at its bound seems less busy. */
+const SPLIT_BUSY_PERCENT = 50;
 const POLL_MS = 5_000;
 /** A cluster gets so many polls under the bound to decide whether it needs more groups. */
 const OVERLOAD_POLLS = 6;
@@ -91,7 +94,11 @@ async function measureSize(options: ScaleOptions, nodes: number, loadedSecondsMi
   const { folder, sizes, groupsPerNode, cpuPercent } = options;
   // Time is slowed like the nodes. Otherwise pauses would cause elections, and heartbeats would eat the small share.
   const args = ["--election-timeout", `${Math.round((100 * ELECTION_TIMEOUT_MS) / cpuPercent)}ms`];
-  args.push("--limit", `splitAfterMs=${SPLIT_AFTER_MS}`);
+  const quietRate = Math.ceil((RANGE_LIMITS.mergeCommandsPerSecond * cpuPercent) / 100);
+  args.push(
+    "--limit",
+    `splitAfterMs=${SPLIT_AFTER_MS},splitBusyPercent=${SPLIT_BUSY_PERCENT},mergeCommandsPerSecond=${quietRate}`,
+  );
   if (groupsPerNode === 0) args.push("--machine", fileURLToPath(KEYED_VALUES_FILE));
   const starts = Array.from({ length: Math.floor(Math.max(...sizes) / nodes) }, () =>
     LocalSites.start({ folder, sites: `here=${nodes}`, groups: Math.ceil(nodes * groupsPerNode), args }),
