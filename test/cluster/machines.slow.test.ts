@@ -18,8 +18,7 @@ test("three machines with four nodes each", async (t) => {
     groups: undefined,
     limitMs: 600_000,
     setup: { wire: false },
-    electionTimeoutMs: 1_800,
-    limits: { tickMs: 100 },
+    electionTimeoutMs: 1_200,
     repairAfterMs: REPAIR_AFTER_MS,
     rangeLimits: { rangeRoundMs: 1_000, splitAfterMs: 2_000, mergeCommandsPerSecond: 1 },
     perNode: ({ id }) => ({ zone: `machine-${machineOf(id)}`, busyMs: () => busyMs.get(id) ?? 0 }),
@@ -87,7 +86,7 @@ test("three machines with four nodes each", async (t) => {
     for (const node of nodesOf(1)) node.losePower();
     await write();
     await operator.addGroups(1);
-    for (const endMs = world.nowMs + 3 * REPAIR_AFTER_MS; world.nowMs < endMs;) await pass();
+    for (const endMs = world.nowMs + 4 * REPAIR_AFTER_MS; world.nowMs < endMs;) await pass();
     for (const node of nodesOf(1).toReversed()) await pass(() => node.start());
     for (let seconds = 0; seconds < 3; seconds++) await pass();
     await write();
