@@ -226,7 +226,8 @@ export function withCheckedArguments<T extends object>(
     const signature = signatures[name] ?? {};
     const calledMethod = `${targetName}.${String(name)}`;
     const method = target[name] as (...values: unknown[]) => unknown;
-    checked[name] = (...values: unknown[]): unknown => {
+    // V8 would pretenure a function literal that is assigned to a property, and handles are often short-lived.
+    const checkedMethod = (...values: unknown[]): unknown => {
       try {
         checkArguments(calledMethod, signature, values);
       } catch (error) {
@@ -236,6 +237,7 @@ export function withCheckedArguments<T extends object>(
       }
       return method.apply(target, values);
     };
+    checked[name] = checkedMethod;
   }
   return checked as T;
 }

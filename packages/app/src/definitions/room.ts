@@ -120,11 +120,14 @@ export function addCalls<Handle extends object>(
   call: (name: string, input: unknown) => unknown,
 ): Handle {
   for (const name in functions) {
-    (handle as Record<string, unknown>)[name] = (input: unknown, ...more: readonly unknown[]) => {
+    // V8 pretenures a function literal that is assigned to a property. It would keep its whole call or transaction
+    // alive until the next full collection, and each scavenge would have to copy them all.
+    const method = (input: unknown, ...more: readonly unknown[]): unknown => {
       if (more.length === 0) return call(name, input);
       const message = `"${name}" takes one argument. A client passes options to at(id, options). Nothing was sent.`;
       throw new QuorateError("BAD_OPTION", "not-applied", message);
     };
+    (handle as Record<string, unknown>)[name] = method;
   }
   return handle;
 }
