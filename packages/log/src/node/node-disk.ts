@@ -20,6 +20,9 @@ const RETRY_MS = 50;
  */
 const FILL_BYTES = 256 * 1024;
 
+/** A new file is synced in steps of this size, because the writes of the log queue behind each sync on the device. */
+const FILL_SYNC_BYTES = 8 * FILL_BYTES;
+
 /**
  * Creates a {@link Disk} that stores its files in `folder`. After it has created, renamed or
  * removed a file, it also syncs the directory.
@@ -358,8 +361,10 @@ function fillFile(
     if (position >= bytes) return fs.fsync(descriptor, done);
     const part = fill(position, Math.min(FILL_BYTES, bytes - position));
     writeAll(descriptor, part, position, (error) => {
+      const end = position + part.length;
       if (error !== null) done(error);
-      else next(position + part.length);
+      else if (end >= bytes || end % FILL_SYNC_BYTES !== 0) next(end);
+      else fs.fdatasync(descriptor, (syncError) => (syncError === null ? next(end) : done(syncError)));
     });
   };
   next(0);
