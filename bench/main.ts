@@ -1,4 +1,4 @@
-// npm run bench -- peers [--rounds N] [--only LOAD,...] [--against CHECKOUT] [--plot FILE.svg] [--keys N] [--value-bytes N] [--folder PATH] [--json]
+// npm run bench -- peers [--rounds N] [--seconds N] [--only LOAD,...] [--against CHECKOUT] [--plot FILE.svg] [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- counts [--only CALL,...] [--against CHECKOUT] [--callers N] [--rounds N] [--folder PATH] [--json]
 // npm run bench -- overload [--only put,method,face,etcd] [--loads MULTIPLE,...] [--seconds N] [--connections N] [--plot FILE.svg] [--folder PATH] [--json]
 // npm run bench -- bystanders [--only KIND,...] [--keys N] [--seconds N] [--folder PATH] [--json]
@@ -116,6 +116,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   peers: () =>
     comparePeers({
       folder,
+      seconds: numberOr("seconds", 60),
       rounds: numberOr("rounds", 3),
       keys: numberOr("keys", 10_000),
       valueBytes,

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { THIS_CHECKOUT } from "../checkout.ts";
+import { findBest, planSearch } from "./best-rate.ts";
 import { plotOf } from "./plot.ts";
 import { findPostgres } from "./postgres.ts";
 import {
@@ -15,12 +16,9 @@ import {
   type StepResult,
   type System,
 } from "./systems.ts";
+import { compareTails, TAIL_CASES, type TailOptions } from "./tail.ts";
 
-export interface PeersOptions {
-  readonly folder: string;
-  readonly rounds: number;
-  readonly keys: number;
-  readonly valueBytes: number;
+export interface PeersOptions extends TailOptions {
   /** Names of the loads to run; all if empty. */
   readonly only: readonly string[];
   /** Another built checkout of Quorate. It takes the place of all peers. */
@@ -67,8 +65,6 @@ const BASELINES: Readonly<Record<string, string>> = {
 /** Cold is seconds 5 to 10. V8 needs about 20 s to compile a node's code, so warm is 25 to 30. */
 const STEP_SECONDS = [5, 5, 15, 5];
 const PHASES = { cold: 1, warm: 3 };
-/** The search for the best rate warms up with the second of these numbers of callers, and then tries each. */
-const SEARCH = { callers: [16, 64, 256, 1_024], warmUpSeconds: 20, seconds: 3 };
 /** The last round of this load goes on with these numbers of callers, for the plot. */
 const CURVE = { name: "put-256", callers: [1, 4, 16, 64, 256, 1_024], seconds: 2 };
 
@@ -76,8 +72,9 @@ const CURVE = { name: "put-256", callers: [1, 4, 16, 64, 256, 1_024], seconds: 2
 type Runs = Map<string, Map<string, StepResult[][]>>;
 
 export async function comparePeers(options: PeersOptions): Promise<object> {
-  const unknown = options.only.find((name) => !Object.hasOwn(CASES, name));
-  if (unknown !== undefined) throw new Error(`--only ${unknown}: the loads are ${Object.keys(CASES).join(", ")}`);
+  const names = Object.keys({ ...CASES, ...TAIL_CASES });
+  const unknown = options.only.find((name) => !names.includes(name));
+  if (unknown !== undefined) throw new Error(`--only ${unknown}: the loads are ${names.join(", ")}`);
   const folder = mkdtempSync(join(resolve(options.folder), "quorate-test-peers-"));
   try {
     const systems = new Map([["Quorate", quorateOf(THIS_CHECKOUT)]]);
@@ -96,7 +93,11 @@ export async function comparePeers(options: PeersOptions): Promise<object> {
       const curves = ofCurve.map(([system, rounds]) => [system, rounds.at(-1)!.slice(STEP_SECONDS.length)] as const);
       writeFileSync(options.plot, plotOf(new Map(curves)));
     }
-    return { rounds: options.rounds, rows: rowsOf(runs) };
+    const rows = rowsOf(runs);
+    for (const name of Object.keys(TAIL_CASES))
+      if (options.only.length === 0 || options.only.includes(name))
+        rows.push(...(await compareTails(name, systems, { ...options, folder })));
+    return { rounds: options.rounds, rows };
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -116,10 +117,8 @@ async function runAll(systems: ReadonlyMap<string, System>, options: PeersOption
       runs.set(name, bySystem);
       for (const [systemName, system] of systems) {
         if (![subject, "other", ...peers].includes(systemName)) continue;
-        const data = mkdtempSync(join(options.folder, "data-"));
         const steps = [...stepsOf(system, callers, isColdOnly), ...curve];
-        const results = await measure(system, { ...load, keys, valueBytes, steps }, data);
-        rmSync(data, { recursive: true });
+        const results = await measure(system, { ...load, keys, valueBytes, steps }, options.folder);
         bySystem.set(systemName, [...(bySystem.get(systemName) ?? []), results]);
         process.stderr.write(
           `round ${round}, ${name}, ${systemName}: ${results.map(({ opsPerSecond }) => Math.round(opsPerSecond)).join(" ")}\n`,
@@ -131,20 +130,13 @@ async function runAll(systems: ReadonlyMap<string, System>, options: PeersOption
 }
 
 function stepsOf(system: System, callers: Case["callers"], isColdOnly: boolean): Load["steps"] {
-  if (callers !== "best")
-    return STEP_SECONDS.slice(0, isColdOnly ? PHASES.cold + 1 : undefined).map((seconds) => ({ callers, seconds }));
-  const { callersMax = Infinity, warmUpSeconds = SEARCH.warmUpSeconds } = system;
-  const tried = SEARCH.callers.filter((each) => each <= callersMax);
-  return [
-    { callers: tried[1]!, seconds: warmUpSeconds },
-    ...tried.map((each) => ({ callers: each, seconds: SEARCH.seconds })),
-  ];
+  if (callers === "best") return planSearch(system);
+  return STEP_SECONDS.slice(0, isColdOnly ? PHASES.cold + 1 : undefined).map((seconds) => ({ callers, seconds }));
 }
 
 /** Returns the phases of a load, each with the function that finds it in the results of one run. */
 function phasesOf({ callers, isColdOnly }: Case): Record<string, (results: StepResult[]) => StepResult> {
-  if (callers === "best")
-    return { best: (results) => results.slice(1).sort((one, other) => other.opsPerSecond - one.opsPerSecond)[0]! };
+  if (callers === "best") return { best: findBest };
   const cold = (results: StepResult[]): StepResult => results[PHASES.cold]!;
   return isColdOnly === true ? { cold } : { cold, warm: (results) => results[PHASES.warm]! };
 }

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { createHistogram } from "node:perf_hooks";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { WebSocket } from "ws";
 
@@ -131,12 +132,14 @@ const calls = await Promise.all(
     checkout === undefined ? connectBare() : connectQuorate(checkout, index),
   ),
 );
-for (const { callers, seconds } of steps) {
-  const latencies = createHistogram();
-  const startMs = performance.now();
+
+/** @typedef {import("node:perf_hooks").RecordableHistogram} Latencies In microseconds. */
+
+/** @param {number} callers @param {number} endMs @param {Latencies} latencies */
+async function runClosedLoop(callers, endMs, latencies) {
   const repeat = async (/** @type {unknown} */ _, /** @type {number} */ caller) => {
     const call = /** @type {Call} */ (calls[caller % connections]);
-    for (let nowMs = startMs; nowMs < startMs + 1_000 * seconds;) {
+    for (let nowMs = performance.now(); nowMs < endMs;) {
       const sentMs = nowMs;
       await call(caller, `key-${draw(keys)}`);
       nowMs = performance.now();
@@ -144,8 +147,38 @@ for (const { callers, seconds } of steps) {
     }
   };
   await Promise.all(Array.from({ length: callers }, repeat));
-  const [p50Ms, p99Ms] = [50, 99].map((percent) => latencies.percentile(percent) / 1_000);
-  console.log(JSON.stringify({ count: latencies.count, seconds: (performance.now() - startMs) / 1_000, p50Ms, p99Ms }));
+}
+
+/** @param {number} rate @param {number} endMs @param {Latencies} latencies */
+async function runOpenLoop(rate, endMs, latencies) {
+  const send = async (/** @type {number} */ index, /** @type {number} */ dueMs) => {
+    const call = /** @type {Call} */ (calls[index % connections]);
+    await call(index, `key-${draw(keys)}`);
+    latencies.record(Math.ceil(1_000 * (performance.now() - dueMs)) || 1);
+  };
+  let sent = 0;
+  let nowMs = performance.now();
+  for (let dueMs = nowMs; dueMs < endMs; dueMs -= (1_000 * Math.log(1 - Math.random())) / rate) {
+    while (nowMs < dueMs) {
+      await sleep(1);
+      nowMs = performance.now();
+    }
+    // A failed call ends the process, as an unhandled rejection.
+    void send(sent++, dueMs);
+  }
+  while (latencies.count < sent) await sleep(1);
+}
+
+for (const { callers, seconds, rate } of steps) {
+  const latencies = createHistogram();
+  const startMs = performance.now();
+  const endMs = startMs + 1_000 * seconds;
+  if (rate === undefined) await runClosedLoop(callers, endMs, latencies);
+  else await runOpenLoop(rate, endMs, latencies);
+  const [p50Ms, p99Ms, p999Ms] = [50, 99, 99.9].map((percent) => latencies.percentile(percent) / 1_000);
+  console.log(
+    JSON.stringify({ count: latencies.count, seconds: (performance.now() - startMs) / 1_000, p50Ms, p99Ms, p999Ms }),
+  );
 }
 // The benchmark still reads the CPU time of this process, and then ends it.
 process.stdin.resume();

@@ -26,19 +26,30 @@ const SCRIPTS = {
     update orders set customer = :customer where tenant = :tenant and id = :id;`,
 };
 
-for (const { callers, seconds } of steps) {
-  const flags = ["--no-vacuum", "--protocol=prepared", "--file=-", `--client=${callers}`, `--time=${seconds}`];
-  const args = [...flags, "--log", "--sampling-rate=0.1", `postgres://postgres@${endpoints[0]}/postgres`];
+/** Each pgbench has new connections, whose first calls are slow. At a fixed rate, these seconds are added and ignored. */
+const SETTLING_SECONDS = 2;
+
+for (const { callers, seconds, rate: offered } of steps) {
+  const flags = ["--no-vacuum", "--protocol=prepared", "--file=-", `--client=${callers}`, "--log"];
+  // With --rate, the logged latency counts from the scheduled time.
+  const pace =
+    offered === undefined
+      ? [`--time=${seconds}`, "--sampling-rate=0.1"]
+      : [`--time=${seconds + SETTLING_SECONDS}`, `--rate=${offered}`];
+  const args = [...flags, ...pace, `postgres://postgres@${endpoints[0]}/postgres`];
   const report = execFileSync(pgbench, args, { input: SCRIPTS[operation], encoding: "utf8" });
   const [count = NaN, rate = NaN] = [/actually processed: (\d+)/u, /^tps = ([\d.]+)/mu].map((pattern) =>
     Number(pattern.exec(report)?.[1]),
   );
   const log = readdirSync(".").find((name) => name.startsWith("pgbench_log")) ?? "";
-  const lines = readFileSync(log, "utf8").trim().split("\n");
+  const lines = readFileSync(log, "utf8")
+    .trim()
+    .split("\n")
+    .slice(SETTLING_SECONDS * (offered ?? 0));
   rmSync(log);
   const latenciesMs = lines.map((line) => Number(line.split(" ")[2]) / 1_000).sort((one, other) => one - other);
-  const [p50Ms, p99Ms] = [0.5, 0.99].map((share) => latenciesMs[Math.floor(share * latenciesMs.length)]);
+  const [p50Ms, p99Ms, p999Ms] = [0.5, 0.99, 0.999].map((share) => latenciesMs[Math.floor(share * latenciesMs.length)]);
   // The rate leaves out the time in which the callers connect.
-  console.log(JSON.stringify({ count, seconds: count / rate, p50Ms, p99Ms }));
+  console.log(JSON.stringify({ count, seconds: count / rate, p50Ms, p99Ms, p999Ms }));
 }
 process.stdin.resume();

@@ -73,7 +73,14 @@ async function startServers(programs: string, folder: string, load: Load): Promi
     await stop();
     throw error;
   }
-  return { endpoints: [`127.0.0.1:${ports[0]}`], pids: servers.map(({ pid }) => pid!), stop };
+  const countCheckpoints = (): number => Number(sql(countCheckpointsQuery(Number(sql("show server_version_num")))));
+  return { endpoints: [`127.0.0.1:${ports[0]}`], pids: servers.map(({ pid }) => pid!), countCheckpoints, stop };
+}
+
+function countCheckpointsQuery(version: number): string {
+  return version < 170_000
+    ? "select checkpoints_timed + checkpoints_req from pg_stat_bgwriter"
+    : "select num_timed + num_requested from pg_stat_checkpointer";
 }
 
 /** Postgres refuses to run as root, so root gives `folder` to the user postgres. */

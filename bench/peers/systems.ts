@@ -1,6 +1,7 @@
 /** Starts three nodes of each system that the benchmark compares, and runs a load on them. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
@@ -8,6 +9,7 @@ import * as quorate from "quorate";
 import { pause } from "../../packages/cli/src/load.ts";
 import { loadCheckout } from "../checkout.ts";
 import { familyCpuMicros } from "../cpu-time.ts";
+import { countSnapshots } from "./snapshot-count.ts";
 
 /** The operations of shop-app.mjs. */
 const SHOP_OPERATIONS = ["change", "transfer"] as const;
@@ -22,8 +24,15 @@ export interface Load {
   /** The number of tenants, for `insert` and `update`. */
   readonly tenants?: number;
   readonly valueBytes: number;
-  /** Each caller makes one call after the other. */
-  readonly steps: readonly { readonly callers: number; readonly seconds: number }[];
+  readonly steps: readonly Step[];
+}
+
+export interface Step {
+  /** Each caller makes one call after the other. With a `rate`, only Postgres uses this, as its number of connections. */
+  readonly callers: number;
+  readonly seconds: number;
+  /** Calls a second in an open loop. Arrivals are a Poisson process, and latency counts from the scheduled time. */
+  readonly rate?: number;
 }
 
 /** The argument of a load process, as JSON. The process prints a line of JSON after each step. */
@@ -38,6 +47,9 @@ export interface StepResult {
   readonly opsPerSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
+  readonly p999Ms: number;
+  /** Those that one node has completed during the step; NaN unless it and the step before have a fixed rate. */
+  readonly checkpoints: number;
   /** Of the nodes and the load together; NaN without `/proc`. */
   readonly cpuMicrosPerOp: number;
 }
@@ -45,6 +57,8 @@ export interface StepResult {
 export interface Nodes {
   readonly endpoints: readonly string[];
   readonly pids: readonly number[];
+  /** Returns a counter of the checkpoints of one node. Only differences are meaningful. */
+  countCheckpoints?(): number;
   stop(): Promise<unknown>;
 }
 
@@ -75,7 +89,8 @@ export function quorateOf(checkout: string): System {
       await using client = connect(cluster.endpoints);
       await client.kv.put("ready", "");
       const pids = cluster.nodes.map((node) => cluster.pid(node));
-      return { endpoints: cluster.endpoints, pids, stop: () => cluster.stop() };
+      const countCheckpoints = countSnapshots(join(cluster.folder, "1/snapshot"));
+      return { endpoints: cluster.endpoints, pids, countCheckpoints, stop: () => cluster.stop() };
     },
   };
 }
@@ -103,7 +118,7 @@ export function findEtcd(folder: string): System | string {
   const env = { GOPATH: "/usr/share/gocode", ...process.env, GO111MODULE: "off" };
   const built = spawnSync("go", ["build", "-o", program], { cwd: here("etcd-load"), env, encoding: "utf8" });
   if (built.status !== 0) return `its client does not compile (${built.error?.message ?? built.stderr}): ${packages}`;
-  return { loadCommand: [program], start: startEtcd };
+  return { loadCommand: [program], warmUpSeconds: 2, start: startEtcd };
 }
 
 /** Quorate behind etcd's API, under the load of `etcd`. */
@@ -168,7 +183,10 @@ export async function startEtcd(folder: string): Promise<Nodes> {
     };
     return startServer("etcd", [], flags);
   });
-  return untilHealthy(children, clients);
+  return {
+    ...(await untilHealthy(children, clients)),
+    countCheckpoints: countSnapshots(join(folder, "0/member/snap")),
+  };
 }
 
 async function untilHealthy(children: readonly ChildProcess[], clients: readonly string[]): Promise<Nodes> {
@@ -200,7 +218,8 @@ async function kill(child: ChildProcess): Promise<void> {
 }
 
 /** Runs `load` on new nodes, and returns a result for each step. Throws if a call fails. */
-export async function measure(system: System, load: Load, folder: string): Promise<StepResult[]> {
+export async function measure(system: System, load: Load, parentFolder: string): Promise<StepResult[]> {
+  const folder = mkdtempSync(join(parentFolder, "data-"));
   const nodes = await system.start(folder, load);
   const { checkout, loadCommand } = system;
   const plan: Plan = { ...load, endpoints: nodes.endpoints, ...(checkout === undefined ? {} : { checkout }) };
@@ -213,14 +232,23 @@ export async function measure(system: System, load: Load, folder: string): Promi
   const results: StepResult[] = [];
   try {
     let cpuBefore = readCpu();
+    let checkpointsBefore = NaN;
     for await (const line of createInterface({ input: child.stdout })) {
       const cpu = readCpu();
-      const { count, seconds, p50Ms, p99Ms } = JSON.parse(line) as Record<
-        "count" | "seconds" | "p50Ms" | "p99Ms",
+      const { count, seconds, ...latencies } = JSON.parse(line) as Record<
+        "count" | "seconds" | "p50Ms" | "p99Ms" | "p999Ms",
         number
       >;
-      const { callers } = load.steps[results.length]!;
-      results.push({ callers, opsPerSecond: count / seconds, p50Ms, p99Ms, cpuMicrosPerOp: (cpu - cpuBefore) / count });
+      const { callers, rate } = load.steps[results.length]!;
+      const checkpoints = rate === undefined ? NaN : (nodes.countCheckpoints?.() ?? NaN);
+      results.push({
+        callers,
+        opsPerSecond: count / seconds,
+        ...latencies,
+        checkpoints: checkpoints - checkpointsBefore,
+        cpuMicrosPerOp: (cpu - cpuBefore) / count,
+      });
+      checkpointsBefore = checkpoints;
       cpuBefore = cpu;
       if (results.length === load.steps.length) return results;
     }
@@ -228,5 +256,6 @@ export async function measure(system: System, load: Load, folder: string): Promi
   } finally {
     await kill(child);
     await nodes.stop();
+    rmSync(folder, { recursive: true });
   }
 }

@@ -21,6 +21,7 @@ import (
 type step struct {
 	Callers int
 	Seconds float64
+	Rate    float64
 }
 
 type plan struct {
@@ -102,7 +103,7 @@ func connect(p plan, leader string) call {
 	panic("unknown operation " + p.Operation)
 }
 
-func run(s step, calls []call, keys int) map[string]float64 {
+func runClosedLoop(s step, calls []call, keys int) []float64 {
 	var all []float64
 	var guard sync.Mutex
 	var callers sync.WaitGroup
@@ -123,10 +124,43 @@ func run(s step, calls []call, keys int) map[string]float64 {
 		}(caller)
 	}
 	callers.Wait()
+	return all
+}
+
+func runOpenLoop(s step, calls []call, keys int) []float64 {
+	var offsets []time.Duration
+	for at := 0.0; at < s.Seconds; at += rand.ExpFloat64() / s.Rate {
+		offsets = append(offsets, time.Duration(at*float64(time.Second)))
+	}
+	all := make([]float64, len(offsets))
+	var pending sync.WaitGroup
+	start := time.Now()
+	for index, offset := range offsets {
+		due := start.Add(offset)
+		time.Sleep(time.Until(due))
+		pending.Add(1)
+		go func(index int) {
+			defer pending.Done()
+			must(0, calls[index%len(calls)](index, fmt.Sprint("key-", rand.Intn(keys))))
+			all[index] = 1000 * time.Since(due).Seconds()
+		}(index)
+	}
+	pending.Wait()
+	return all
+}
+
+func run(s step, calls []call, keys int) map[string]float64 {
+	loop := runClosedLoop
+	if s.Rate > 0 {
+		loop = runOpenLoop
+	}
+	start := time.Now()
+	all := loop(s, calls, keys)
 	seconds := time.Since(start).Seconds()
 	sort.Float64s(all)
 	return map[string]float64{
 		"count": float64(len(all)), "seconds": seconds, "p50Ms": all[len(all)/2], "p99Ms": all[len(all)*99/100],
+		"p999Ms": all[len(all)*999/1000],
 	}
 }
 
