@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { encodeCbor } from "@quorate/base";
-import { encodeSealed, SEALED_STATES } from "@quorate/machine";
+import { encodeSealed, expand, SEALED_STATES } from "@quorate/machine";
 import { applyChange, describeChange, encodeFiring } from "../../packages/app/src/outcomes/outcome.ts";
 
 const roomOf = (state) => SEALED_STATES.keep({ state, migration: "", fields: "", timerMs: null, stamp: 1 });
@@ -65,7 +65,7 @@ test("a change turns the old room into one that encodes like the new room", () =
       const { change } = describeChange(inRunner, next);
       [inRunner, inLog] = [next, applyChange(inLog, change)];
       // Unlike `encodeSealed`, it does not record which objects are one, and neither does a patch.
-      assert.deepEqual(encodeCbor(inLog), encodeCbor(next));
+      assert.deepEqual(encodeCbor(expand(inLog)), encodeCbor(next));
       if (change[0].length > 0) patches++;
     }
   });

@@ -116,7 +116,17 @@ export {
 export { findJsonLoss } from "./value/json-loss.ts";
 export { isObject, keyOfPart, partsOf, withParts } from "./value/parts.ts";
 export { checkState, type KnownContainers, prepareState, prepareValue } from "./value/prepare.ts";
-export { hasBytes, isSealed, levelsOf, seal, VALUE_WEIGHT, weightOf } from "./value/sealed.ts";
+export {
+  factsOfParts,
+  hasBytes,
+  hasChunks,
+  isSealed,
+  levelsOf,
+  seal,
+  sealChunked,
+  VALUE_WEIGHT,
+  weightOf,
+} from "./value/sealed.ts";
 export { showData } from "./value/show-data.ts";
 export { isDatePrototype, SpecialValue } from "./value/special-value.ts";
 export { ignoreRejectionsIn } from "./value/stray-promises.ts";

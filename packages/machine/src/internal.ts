@@ -161,6 +161,8 @@ export {
 export { isInLongExchange, waitingLaneOf } from "./system/effects/next-effects.ts";
 export { CALL_EFFECTS_MAX, CallRoom, jobCodec, needsOf } from "./rooms/reducer/room.ts";
 export { decodeSealed, encodeSealed } from "./rooms/state/state-codec.ts";
+export { Chunked, ContainerBuilder, containerKindOf, expand, trimSharedChunks } from "./rooms/state/chunked.ts";
+export { ChunkedEdit } from "./rooms/state/chunked-edit.ts";
 export type { AnswerPiece } from "./rooms/keyed/answer-pieces.ts";
 export {
   isOutcomePiece,

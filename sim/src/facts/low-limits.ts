@@ -113,6 +113,7 @@ export const KNOBS: Values = {
     departuresMax: [2, 4],
     changedKeysMax: [1],
     busySeconds: [0, 1],
+    chunkEntriesMax: [1, 2, 4],
     idleBatchesMax: [0, 4],
   },
   sessions: { rebuildEntriesMin: [1], ownIdleMs: [0, 100], callTtlMs: [1000, 4000] },

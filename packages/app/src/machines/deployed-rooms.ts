@@ -3,6 +3,7 @@ import { encodeCbor, Knob, QuorateError, REASONS } from "@quorate/base";
 import {
   CallRoom,
   type DeployedCode,
+  expand,
   findRefusal,
   findUnreadiness,
   notReady,
@@ -50,21 +51,21 @@ export function deployedCode(log: AppLog): DeployedCode<Stored> {
 export function askRoom(log: AppLog, stored: Stored, given: AppQuery, key: string): Soon<AppAnswer> {
   const [query, code] = [checkQuery(given), findCode(log)];
   if (code === undefined || code.id === 0 || code.node === null) return askHere(log, stored, query, key);
-  if (query === null && code.fits(stored, key)) return { value: stored!.state };
+  if (query === null && code.fits(stored, key)) return { value: expand(stored!.state) };
   return code.read(stored, key, query?.[0] ?? "read", encodeCbor(query)).map(answerOf);
 }
 
 export function presentRoom(log: AppLog, stored: Stored, key: string): Soon<unknown> {
   const code = findCode(log);
   if (code === undefined || code.id === 0 || code.node === null)
-    return readHere(log, (app) => app.present(stored, key));
-  return code.fits(stored, key) ? stored!.state : code.read(stored, key, "read", PRESENT);
+    return readHere(log, (app) => app.present(expand(stored), key));
+  return code.fits(stored, key) ? expand(stored!.state) : code.read(stored, key, "read", PRESENT);
 }
 
 /** Answers without a runner, as in a tool that reads the folder of a node. */
 function askHere(log: AppLog, stored: Stored, query: AppQuery, key: string): AppAnswer {
   const room = new CallRoom(ROOM_NEEDS, log).begin(key, false);
-  const loan = SEALED_STATES.lend(stored, "small");
+  const loan = SEALED_STATES.lend(expand(stored), "small");
   const answer = answerOf(() => readHere(log, (app) => app.query(loan.state, query?.[0] ?? null, query?.[1], room)));
   return loan.check("query", answer);
 }

@@ -21,7 +21,10 @@ import { decodeSealed, encodeSealed, SEALED_STATES } from "@quorate/machine";
 import type { StoredRoom } from "../runtime/contract.ts";
 import { applyPatch, diff } from "./patch.ts";
 
-/** A room that an outcome has written. No other state of the room has the same stamp. */
+/**
+ * A room that an outcome has written. No other state of the room has the same stamp. The state may have chunks, so
+ * `expand` it before it goes to a client or a query.
+ */
 export interface StampedRoom extends StoredRoom {
   readonly stamp?: number;
   /** The date of the firing that has set `timerMs`. Only a fast timer has it (see `fast-timers.ts`). */

@@ -6,7 +6,8 @@
  *     value := new | changed entry* end
  *     entry := kept FROM COUNT | edited FROM value | added COUNT
  */
-import { isObject, seal, weightOf } from "@quorate/base";
+import { isObject, weightOf } from "@quorate/base";
+import { ContainerBuilder, containerKindOf, expand, trimSharedChunks } from "@quorate/machine";
 
 export interface Patch {
   readonly steps: readonly number[];
@@ -17,45 +18,33 @@ const [NEW, CHANGED, KEPT, EDITED, ADDED, END] = [0, 1, 2, 3, 4, 5];
 /** A lighter container is cheaper to send than to compare. */
 const PATCHED_WEIGHT_MIN = 64;
 
-type Kind = "list" | "set" | "object" | "map";
-
-/** Lists and sets have no keys. */
-interface Entries {
-  readonly keys: readonly unknown[] | null;
-  readonly values: readonly unknown[];
-}
-
-/** Both values must be sealed. It compares references, so it takes time only for the containers that have changed. */
+/** Both values must be sealed. It compares references, so it takes time only for the chunks that have changed. */
 export function diff(old: unknown, next: unknown): Patch {
   const patch = { steps: [], values: [] };
   diffValue(old, next, patch);
-  return patch;
+  return { steps: patch.steps, values: patch.values.map(expand) };
 }
 
-/** `old` and the values of the patch must be sealed, and so is the result. */
+/** `old` and the values of the patch must be sealed, and so is the result. Its parts may be chunked. */
 export function applyPatch(old: unknown, { steps, values }: Patch): unknown {
   let [stepAt, valueAt] = [0, 0];
   const readValue = (before: unknown): unknown => {
     if (steps[stepAt++] === NEW) return values[valueAt++];
-    const kind = kindOf(before);
+    const kind = containerKindOf(before);
     if (kind === null) throw new TypeError("a patch does not fit its state");
-    const from = entriesOf(before as object, kind);
-    const [keys, parts]: [unknown[], unknown[]] = [[], []];
+    const builder = new ContainerBuilder(before as object, kind);
     for (let step = steps[stepAt++]; step !== END; step = steps[stepAt++]) {
       const first = steps[stepAt++]!;
       if (step === ADDED) {
         for (let left = first; left > 0; left--) {
-          if (from.keys !== null) keys.push(values[valueAt++]);
-          parts.push(values[valueAt++]);
+          const key = builder.hasKeys ? values[valueAt++] : undefined;
+          builder.add(key, values[valueAt++]);
         }
-      } else if (step === KEPT || step === EDITED) {
-        for (let at = first, end = first + (step === KEPT ? steps[stepAt++]! : 1); at < end; at++) {
-          if (from.keys !== null) keys.push(from.keys[at]);
-          parts.push(step === KEPT ? from.values[at] : readValue(from.values[at]));
-        }
-      } else throw new TypeError("a patch ends too early");
+      } else if (step === KEPT) builder.keep(first, steps[stepAt++]!);
+      else if (step === EDITED) builder.replace(first, readValue(builder.oldValueAt(first)));
+      else throw new TypeError("a patch ends too early");
     }
-    return build(kind, keys, parts);
+    return before === old ? builder.finishPlain() : builder.finish();
   };
   return readValue(old);
 }
@@ -71,12 +60,11 @@ function diffValue(old: unknown, next: unknown, patch: Draft): void {
     steps.push(NEW);
     return void patch.values.push(next);
   }
-  const kind = kindOf(old)!;
-  const [before, after] = [entriesOf(old as object, kind), entriesOf(next as object, kind)];
+  const { head, before, after, tail } = trimSharedChunks(old as object, next as object);
   const find = finderOf(before.keys ?? before.values);
   steps.push(CHANGED);
   // The place of the last run in `steps`, while the next entry may join it.
-  let run = -1;
+  let run = head > 0 ? pushKept(steps, -1, 0, head) : -1;
   for (let index = 0, expected = 0; index < after.values.length; index++) {
     const value = after.values[index];
     let from = find(after.keys === null ? value : after.keys[index], expected);
@@ -91,14 +79,22 @@ function diffValue(old: unknown, next: unknown, patch: Draft): void {
       continue;
     }
     if (!Object.is(before.values[from], value)) {
-      steps.push(EDITED, from);
+      steps.push(EDITED, head + from);
       diffValue(before.values[from], value, patch);
       run = -1;
-    } else if (steps[run] === KEPT && steps[run + 1]! + steps[run + 2]! === from) steps[run + 2]!++;
-    else run = steps.push(KEPT, from, 1) - 3;
+    } else run = pushKept(steps, run, head + from, 1);
     expected = from + 1;
   }
+  if (tail > 0) pushKept(steps, run, head + before.values.length, tail);
   steps.push(END);
+}
+
+/** Extends the run at `run` if it can. Returns the place of the run that has the entries. */
+function pushKept(steps: number[], run: number, from: number, count: number): number {
+  if (run < 0 || steps[run] !== KEPT || steps[run + 1]! + steps[run + 2]! !== from)
+    return steps.push(KEPT, from, count) - 3;
+  steps[run + 2]! += count;
+  return run;
 }
 
 /** Returns a function that finds an item; −1 if it is absent. Most changes need no index of all items. */
@@ -116,32 +112,10 @@ function finderOf(items: readonly unknown[]): (item: unknown, expected: number) 
 }
 
 function isPatchable(old: unknown, next: unknown): boolean {
-  return isObject(old) && weightOf(old) >= PATCHED_WEIGHT_MIN && kindOf(old) !== null && kindOf(old) === kindOf(next);
-}
-
-function kindOf(value: unknown): Kind | null {
-  if (!isObject(value)) return null;
-  if (Array.isArray(value)) return "list";
-  if (Object.getPrototypeOf(value) === Object.prototype) return "object";
-  return value instanceof Map ? "map" : value instanceof Set ? "set" : null;
-}
-
-function entriesOf(container: object, kind: Kind): Entries {
-  if (kind === "list") return { keys: null, values: container as unknown[] };
-  if (kind === "object") return { keys: Object.keys(container), values: Object.values(container) };
-  const collection = container as Map<unknown, unknown>;
-  return { keys: kind === "map" ? [...collection.keys()] : null, values: [...collection.values()] };
-}
-
-/** Seals each container as it is built. A later `adopt` would copy it again. */
-function build(kind: Kind, keys: readonly unknown[], parts: unknown[]): object {
-  if (kind === "list") return seal(parts, parts);
-  if (kind === "set") return seal(new Set(parts), parts);
-  if (kind === "map") {
-    const pairs = keys.map((key, index) => [key, parts[index]] as const);
-    return seal(new Map(pairs), pairs.flat());
-  }
-  const object: Record<string, unknown> = {};
-  for (let index = 0; index < keys.length; index++) object[keys[index] as string] = parts[index];
-  return seal(object, parts);
+  return (
+    isObject(old) &&
+    weightOf(old) >= PATCHED_WEIGHT_MIN &&
+    containerKindOf(old) !== null &&
+    containerKindOf(old) === containerKindOf(next)
+  );
 }

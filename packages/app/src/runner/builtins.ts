@@ -103,6 +103,7 @@ function guarded(app: AppCode, begin: () => () => string): AppCode {
   };
   return {
     manifest: app.manifest,
+    takesChunks: app.takesChunks === true,
     call: (stored, method, input, host) => guard(() => app.call(stored, method, input, host)),
     query: (stored, name, input, host) => guard(() => app.query(stored, name, input, host)),
     present: (stored, key, shown) => guard(() => app.present(stored, key, shown)),

@@ -1,8 +1,22 @@
 /** Runs one method or timer, and describes what it has done. */
-import { encodeCbor, findJsonLoss, isObject, isSealed, reasonOf, REASONS, SizeExceeded, weightOf } from "@quorate/base";
+import {
+  encodeCbor,
+  findJsonLoss,
+  hasBytes,
+  hasChunks,
+  isObject,
+  isSealed,
+  reasonOf,
+  REASONS,
+  SizeExceeded,
+  weightOf,
+} from "@quorate/base";
 import {
   CALL_EFFECTS_MAX,
   CallRoom,
+  Chunked,
+  ChunkedEdit,
+  expand,
   findRefusal,
   findUnreadiness,
   notReady,
@@ -29,13 +43,19 @@ import {
 } from "../outcomes/outcome.ts";
 import { nextFiredMs } from "../outcomes/fast-timers.ts";
 import type { QueueAddOptions } from "../definitions/queue.ts";
-import type { AppCode, RoomHost } from "../runtime/contract.ts";
+import type { AppCode, Chunks, RoomHost } from "../runtime/contract.ts";
 import { copyValue } from "../runtime/copy-value.ts";
 
 /** A timer that is still due fires again in the same outcome, up to this count and one of these times. */
 const FIRINGS_MAX = 100;
 const FIRING_MS_MAX = { alone: 10, portionsBeforeCall: 50, catchingUpBeforeCall: 2_000 };
 const NO_EFFECTS: Outcome["effects"] = [];
+
+const CHUNKS: Chunks = {
+  isChunked: (value) => value instanceof Chunked,
+  expand,
+  edit: (container, removed, writes) => new ChunkedEdit(container as Chunked, removed, writes),
+};
 
 export interface Limits extends Setting {
   readonly resultBytesMax: number;
@@ -73,7 +93,7 @@ export class RoomCalls {
       if (sentBy > limits.deploy) notReady(REASONS["deploy-behind"].words);
       const [next, result, effects] = this.#run(key, room, method, input, limits);
       const value = withPrototypes(result, (each) => encodeCbor(each, limits.resultBytesMax));
-      const { change, growth } = describeChange(room, next);
+      const { change, growth } = describeChange(next === room ? room : this.#asGiven(room), next);
       const outcome = outcomeCodec.encode({
         kind: "outcome",
         isFiring: false,
@@ -116,7 +136,7 @@ export class RoomCalls {
       if ("failure" in fired) {
         // The earlier firings are kept. The next attempt meets the error first.
         if (count > 0) break;
-        next = withTimerAt(room, limits.dateMs! + limits.timerRetryMs, ++this.#stamp);
+        next = withTimerAt(this.#asGiven(room), limits.dateMs! + limits.timerRetryMs, ++this.#stamp);
         failure = fired.failure;
         break;
       }
@@ -130,7 +150,7 @@ export class RoomCalls {
       if (spentMs >= (precedesCall ? beforeCallMs : FIRING_MS_MAX.alone)) break;
     }
     if (precedesCall && !isCatchingUp && isDue(next, limits.dateMs)) this.#beginRest(key, next.timerMs!, spentMs);
-    const outcome = encodeFiring(room, next, limits, effects);
+    const outcome = encodeFiring(next === room ? room : this.#asGiven(room), next, limits, effects);
     return { next: asInLog(room, next, (outcomeCodec.decode(outcome) as Outcome).change), outcome, failure };
   }
 
@@ -158,6 +178,11 @@ export class RoomCalls {
     }
   }
 
+  /** Returns a room in the form that a method gets. The guard of typed arrays needs plain containers. */
+  #asGiven<Room extends StampedRoom | null>(room: Room): Room {
+    return room !== null && this.#app.takesChunks === true && !hasBytes(room) ? room : expand(room);
+  }
+
   #run(
     key: string,
     room: StampedRoom | null,
@@ -165,8 +190,10 @@ export class RoomCalls {
     input: unknown,
     setting: Limits,
   ): readonly [next: StampedRoom | null, result: unknown, effects: Outcome["effects"]] {
-    const loan = SEALED_STATES.lend(room, "bytes");
-    const host = new Host(key, setting, this.#sender.begin(key, true));
+    const given = this.#asGiven(room);
+    const loan = SEALED_STATES.lend(given, "bytes");
+    const chunks = given !== null && hasChunks(given) ? CHUNKS : undefined;
+    const host = new Host(key, setting, this.#sender.begin(key, true), chunks);
     const [returned, result] = loan.check(method ?? "timer", this.#app.call(loan.state, method, input, host));
     const effects = this.#sender.end()?.map(({ channel, bytes }) => {
       const [, , machine, target] = routeOf(channel);
@@ -201,10 +228,12 @@ function asInLog(room: StampedRoom | null, next: StampedRoom | null, change: Cha
 
 class Host implements RoomHost {
   readonly key: string;
+  readonly chunks: Chunks | undefined;
   readonly #setting: Setting;
   readonly #sender: CallRoom;
 
-  constructor(key: string, setting: Setting, sender: CallRoom) {
+  constructor(key: string, setting: Setting, sender: CallRoom, chunks: Chunks | undefined) {
+    this.chunks = chunks;
     this.key = key;
     this.#setting = setting;
     this.#sender = sender;

@@ -13,7 +13,7 @@
  * - Code of the application runs only inside `RunnerHost.enter`, so that the watchdog can name the call that hangs.
  */
 import { decodeCbor, decodeTuple, encodeCbor, encodeTuple, reasonOf, weightOf } from "@quorate/base";
-import { decodeSealed, SEALED_STATES } from "@quorate/machine";
+import { decodeSealed, expand, SEALED_STATES } from "@quorate/machine";
 import type { AppCall, AppQuery } from "../machines/app-messages.ts";
 import { dateBeforeTimer, yieldsTo } from "../outcomes/fast-timers.ts";
 import { baseOf, isDue, type StampedRoom } from "../outcomes/outcome.ts";
@@ -172,7 +172,7 @@ class TaskRunner {
     };
     return this.#host.enter({ task: this.#task, step: 0, inTimer: false }, key, dateMs, () => {
       try {
-        const loan = SEALED_STATES.lend(room, "small");
+        const loan = SEALED_STATES.lend(expand(room), "small");
         const value =
           request !== null && "shown" in request
             ? this.#app.present(loan.state, key, request.shown)

@@ -5,6 +5,7 @@
  * So its content is saved when it enters the state, and restored once the next state has its own copy.
  */
 import { isObject } from "@quorate/base";
+import type { Chunks } from "./contract.ts";
 import { contentOf, isContainer, isLeaf, objectsIn, shallowCopy } from "./copy-value.ts";
 import { type Draft, type DraftOwner, facadeOf, findDraft, lostProperty } from "./drafts.ts";
 import { SavedObject } from "./saved-object.ts";
@@ -19,6 +20,7 @@ const RESCANS_MAX = 256;
 export class CallState implements DraftOwner {
   isEnded = false;
   readonly collections: Draft[] = [];
+  readonly chunks: Chunks | undefined;
   readonly #warnings: Warnings;
   readonly #inserted = new Map<object, SavedObject>();
   /** The inserted objects that are too large for a rescan. */
@@ -26,7 +28,8 @@ export class CallState implements DraftOwner {
   #rescans = 0;
   #root: unknown;
 
-  constructor(stored: unknown, warnings: Warnings) {
+  constructor(stored: unknown, warnings: Warnings, chunks: Chunks | undefined) {
+    this.chunks = chunks;
     this.#warnings = warnings;
     this.#root = facadeOf(stored, this);
   }

@@ -1,6 +1,6 @@
 /**
  * What a node and a bundle exchange. Logs keep bundles of all releases, so a change here needs a new version of
- * `quorate.app`.
+ * `quorate.app`, unless both sides can do without it.
  */
 import type { QueueAddOptions } from "../definitions/queue.ts";
 
@@ -16,10 +16,32 @@ export interface StoredRoom {
   readonly timerMs: number | null;
 }
 
+/** Stands for a large container in a stored state. Its parts may be chunked too. */
+export interface ChunkedContainer {
+  readonly kind: "list" | "set" | "object" | "map";
+  readonly size: number;
+  /** Returns the position of a key, a member or an index; −1 if it is absent. */
+  find(key: unknown): number;
+  valueAt(position: number): unknown;
+  keys(): readonly unknown[];
+  shallowCopy(): object;
+}
+
+/** Lets a method change large containers without copying them. */
+export interface Chunks {
+  isChunked(value: object): boolean;
+  /** Returns a part of the stored room as plain data. */
+  expand<T>(value: T): T;
+  /** Returns what stands for a changed container in the next state. The removals precede the writes. */
+  edit(container: ChunkedContainer, removed: ReadonlySet<unknown>, writes: ReadonlyMap<unknown, unknown>): object;
+}
+
 /** What a node offers during one call. */
 export interface RoomHost {
   readonly key: string;
   readonly dateMs: number;
+  /** Present if the stored state has chunked containers. */
+  readonly chunks?: Chunks | undefined;
   send(key: string, method: string, input: unknown): void;
   addJob(queue: string, data: unknown, options?: QueueAddOptions): void;
 }
@@ -27,6 +49,8 @@ export interface RoomHost {
 /** A loaded bundle. Null stands for a room that is not stored, and undefined deletes one. */
 export interface AppCode {
   readonly manifest: Manifest;
+  /** Whether `call` accepts a state with chunked containers. Bundles of earlier releases need plain data. */
+  readonly takesChunks?: boolean;
   /** @param method - null runs the timer. */
   call(
     stored: StoredRoom | null,

@@ -30,6 +30,12 @@ export function isContainer(value: object): value is Container {
   return Array.isArray(value) || value instanceof Map || value instanceof Set;
 }
 
+const INDEX = /^(?:0|[1-9]\d{0,8})$/u;
+
+export function isIndex(key: unknown): boolean {
+  return typeof key === "string" && INDEX.test(key);
+}
+
 /** A list keeps its holes. */
 export function shallowCopy(container: Container): Container {
   if (Array.isArray(container)) return ([] as unknown[]).concat(container);

@@ -2,7 +2,8 @@
  * Lets a method change its state in place, although stored states are immutable.
  *
  * 1. Reading a container of the stored state creates its draft. The method gets the draft's facade.
- * 2. The first write makes a shallow copy, and marks the draft and its ancestors as changed.
+ * 2. The first write makes a shallow copy, and marks the draft and its ancestors as changed. A chunked container gets
+ *    an overlay instead, and is copied only for an operation that the overlay lacks.
  * 3. An object that the method puts into the state gets no draft, and so keeps its identity.
  * 4. `snapshot.ts` builds the next state from the changed drafts.
  *
@@ -12,14 +13,18 @@
  * - A draft cannot be changed after its call.
  */
 import { describePath, isObject } from "@quorate/base";
-import { type Container, isContainer, shallowCopy } from "./copy-value.ts";
+import type { ChunkedContainer, Chunks } from "./contract.ts";
+import { type Container, isContainer, isIndex, shallowCopy } from "./copy-value.ts";
+import { Overlay } from "./overlay.ts";
 
 type Fields = Record<string | symbol, unknown>;
 type AnyMap = Map<unknown, unknown>;
+type Content = Container | Overlay;
 
 /** The call to which drafts belong. */
 export interface DraftOwner {
   readonly isEnded: boolean;
+  readonly chunks: Chunks | undefined;
   /** The drafts of maps and sets, which cannot intercept a new property. */
   readonly collections: Draft[];
   /** The method puts an object into the state, or reads one that it has put there. */
@@ -28,31 +33,30 @@ export interface DraftOwner {
 }
 
 const DRAFT = Symbol("draft");
-const INDEX = /^(?:0|[1-9]\d{0,8})$/u;
 
 export function findDraft(object: object): Draft | undefined {
   return (object as { readonly [DRAFT]?: Draft })[DRAFT];
 }
 
-export function isIndex(key: unknown): boolean {
-  return typeof key === "string" && INDEX.test(key);
-}
-
 /** Returns what a method gets in place of a stored value. */
 export function facadeOf(value: unknown, owner: DraftOwner, parent: Draft | null = null, key?: unknown): unknown {
   if (!isObject(value)) return value;
+  if (isContainer(value)) return new Draft(value, owner, parent, key).facade;
+  if (owner.chunks?.isChunked(value) === true)
+    return new Draft(new Overlay(value as ChunkedContainer), owner, parent, key).facade;
   // A new property of a Date or typed array would not be stored.
-  return isContainer(value) ? new Draft(value, owner, parent, key).facade : Object.preventExtensions(value);
+  return Object.preventExtensions(value);
 }
 
 export class Draft {
   readonly facade: object;
-  readonly stored: Container;
+  readonly stored: Container | ChunkedContainer;
   readonly parent: Draft | null;
   /** Its place in the stored parent. */
   readonly key: unknown;
-  /** The stored container, or its copy. */
-  content: Container;
+  /** The stored container, its overlay, or its copy. */
+  content: Content;
+  isCopied = false;
   /** Whether it or one of its parts was written. */
   isChanged = false;
   /** By key: the objects that the method has read or written. They take precedence over `content`. */
@@ -61,27 +65,28 @@ export class Draft {
   deleted: number[] | null = null;
   readonly #owner: DraftOwner;
 
-  constructor(stored: Container, owner: DraftOwner, parent: Draft | null, key: unknown) {
-    this.stored = stored;
-    this.content = stored;
+  constructor(content: Content, owner: DraftOwner, parent: Draft | null, key: unknown) {
+    this.stored = content instanceof Overlay ? content.stored : content;
+    this.content = content;
     this.#owner = owner;
     this.parent = parent;
     this.key = key;
-    if (stored instanceof Map || stored instanceof Set) {
-      this.facade = stored instanceof Map ? new MapFacade(this) : new SetFacade(this);
+    const kind = kindOf(content);
+    if (kind === "map" || kind === "set") {
+      this.facade = kind === "map" ? new MapFacade(this) : new SetFacade(this);
       owner.collections.push(this);
-    } else this.facade = new Proxy(Array.isArray(stored) ? LIST_TARGET : OBJECT_TARGET, new Traps(this));
+    } else this.facade = new Proxy(kind === "list" ? LIST_TARGET : OBJECT_TARGET, new Traps(this));
   }
 
-  get isCopied(): boolean {
-    return this.content !== this.stored;
+  get chunks(): Chunks | undefined {
+    return this.#owner.chunks;
   }
 
   get path(): string {
     return this.parent === null ? "state" : this.parent.path + describePath([this.key]);
   }
 
-  read(): Container {
+  read(): Content {
     if (this.#owner.isEnded) this.#owner.noteLateRead(this);
     return this.content;
   }
@@ -99,16 +104,19 @@ export class Draft {
 
   /** Returns the copy. Its members and keys are facades, because sets and maps find them by identity. */
   copy(): Container {
-    const stored = this.read();
-    if (this.isCopied) return stored;
-    let index = 0;
-    const wrap = (key: unknown): unknown => facadeOf(key, this.#owner, this, index++);
-    if (stored instanceof Map) {
-      const copy: AnyMap = new Map();
-      stored.forEach((value, key) => copy.set(wrap(key), value));
-      this.content = copy;
-    } else this.content = stored instanceof Set ? new Set([...stored].map(wrap)) : shallowCopy(stored);
-    return this.content;
+    const content = this.read();
+    if (this.isCopied) return content as Container;
+    const isChunked = content instanceof Overlay;
+    let copy = isChunked ? (content.stored.shallowCopy() as Container) : shallowCopy(content);
+    if ((copy instanceof Map || copy instanceof Set) && [...copy.keys()].some(isObject)) {
+      const wrap = (key: unknown, index: number): unknown => facadeOf(key, this.#owner, this, index);
+      if (copy instanceof Set) copy = new Set([...copy].map(wrap));
+      else copy = new Map([...copy].map(([key, value], index) => [wrap(key, index), value]));
+    }
+    if (isChunked) content.applyTo(copy);
+    this.content = copy;
+    this.isCopied = true;
+    return copy;
   }
 
   /** Also a write that changes nothing here must fail, because the room may differ by now. */
@@ -118,12 +126,18 @@ export class Draft {
   }
 
   /** Records a write or a removal, and returns the container in which the caller must make it. */
-  write(key?: unknown, value?: unknown): Container {
+  write(key: unknown, value?: unknown): Content {
     if (isObject(key)) this.#owner.noteInserted(key);
     if (isObject(value)) {
       this.#owner.noteInserted(value);
       (this.parts ??= new Map()).set(key, value);
     } else this.parts?.delete(key);
+    this.#markChanged();
+    return this.content instanceof Overlay && this.content.accepts(key) ? this.content : this.copy();
+  }
+
+  /** Records a change that needs the copy, and returns that. */
+  writeCopy(): Container {
     this.#markChanged();
     return this.copy();
   }
@@ -138,6 +152,20 @@ export class Draft {
     this.isChanged = true;
     if (this.parent !== null) this.parent.#markChanged();
   }
+}
+
+function kindOf(content: Content): ChunkedContainer["kind"] {
+  if (Array.isArray(content)) return "list";
+  if (content instanceof Overlay) return content.stored.kind;
+  return content instanceof Map ? "map" : content instanceof Set ? "set" : "object";
+}
+
+function hasField(content: Content, key: string | symbol): boolean {
+  return content instanceof Overlay ? content.has(key) : Object.hasOwn(content, key);
+}
+
+function prototypeOf(target: object): Fields {
+  return Object.getPrototypeOf(target) as Fields;
 }
 
 /** Node's `console` looks at the target of a proxy. */
@@ -156,44 +184,61 @@ class Traps implements ProxyHandler<object> {
     this.#draft = draft;
   }
 
-  get(_target: object, key: string | symbol): unknown {
+  get(target: object, key: string | symbol): unknown {
     if (key === DRAFT) return this.#draft;
-    const content = this.#draft.read() as Fields;
-    const value = content[key];
+    const content = this.#draft.read();
+    if (content instanceof Overlay) {
+      if (content.has(key)) return this.#draft.partAt(key, content.get(key));
+      return Reflect.get(prototypeOf(target), key, target);
+    }
+    const value = (content as Fields)[key];
     return isObject(value) && Object.hasOwn(content, key) ? this.#draft.partAt(key, value) : value;
   }
 
   set(target: object, key: string | symbol, value: unknown): boolean {
     const draft = this.#draft;
     draft.requireLive();
-    const content = draft.content as Fields;
-    if (Object.hasOwn(content, key)) {
-      if (draft.holds(key, content[key], value)) return true;
-    } else if (target === LIST_TARGET && !isIndex(key)) throw lostProperty(draft.path, content, key);
+    const { content } = draft;
+    if (hasField(content, key)) {
+      const present = content instanceof Overlay ? content.get(key) : (content as Fields)[key];
+      if (draft.holds(key, present, value)) return true;
+    } else if (target === LIST_TARGET && !isIndex(key)) throw lostProperty(draft.path, target, key);
     else if (key === "__proto__")
       throw new TypeError(`${draft.path} cannot have the key "__proto__". Use a Map for keys that users choose`);
-    (draft.write(key, value) as Fields)[key] = value;
+    const written = draft.write(key, value);
+    if (written instanceof Overlay) written.set(key, value);
+    else (written as Fields)[key] = value;
     return true;
   }
 
   deleteProperty(target: object, key: string | symbol): boolean {
     const draft = this.#draft;
     draft.requireLive();
-    if (!Object.hasOwn(draft.content, key)) return true;
-    if (target === LIST_TARGET) (draft.deleted ??= []).push(Number(key));
-    return Reflect.deleteProperty(draft.write(key), key);
+    if (!hasField(draft.content, key)) return true;
+    if (target === LIST_TARGET) {
+      (draft.deleted ??= []).push(Number(key));
+      // An overlay cannot record a hole.
+      draft.copy();
+    }
+    const written = draft.write(key);
+    return written instanceof Overlay ? written.delete(key) : Reflect.deleteProperty(written, key);
   }
 
-  has(_target: object, key: string | symbol): boolean {
-    return key in this.#draft.read();
+  has(target: object, key: string | symbol): boolean {
+    const content = this.#draft.read();
+    return content instanceof Overlay ? content.has(key) || key in prototypeOf(target) : key in content;
   }
 
-  ownKeys(): (string | symbol)[] {
-    return Reflect.ownKeys(this.#draft.read());
+  ownKeys(target: object): readonly (string | symbol)[] {
+    const content = this.#draft.read();
+    if (!(content instanceof Overlay)) return Reflect.ownKeys(content);
+    const hasStoredKeys =
+      target === OBJECT_TARGET && content.removed.size === 0 && content.size === content.stored.size;
+    return hasStoredKeys ? (content.stored.keys() as readonly string[]) : Reflect.ownKeys(this.#draft.copy());
   }
 
   getOwnPropertyDescriptor(target: object, key: string | symbol): PropertyDescriptor | undefined {
-    if (!Object.hasOwn(this.#draft.read(), key)) return undefined;
+    if (!hasField(this.#draft.read(), key)) return undefined;
     const isField = target !== LIST_TARGET || key !== "length";
     return { value: this.get(target, key), writable: true, enumerable: isField, configurable: isField };
   }
@@ -233,22 +278,22 @@ class MapFacade extends Map<unknown, unknown> {
   }
 
   override get size(): number {
-    return (this.#draft.read() as AnyMap).size;
+    return (this.#draft.read() as AnyMap | Overlay).size;
   }
 
   override has(key: unknown): boolean {
-    return (this.#draft.read() as AnyMap).has(key);
+    return (this.#draft.read() as AnyMap | Overlay).has(key);
   }
 
   override get(key: unknown): unknown {
-    return this.#draft.partAt(key, (this.#draft.read() as AnyMap).get(key));
+    return this.#draft.partAt(key, (this.#draft.read() as AnyMap | Overlay).get(key));
   }
 
   override set(key: unknown, value: unknown): this {
     const draft = this.#draft;
     draft.requireLive();
-    const isSame = this.has(key) && draft.holds(key, (draft.content as AnyMap).get(key), value);
-    if (!isSame) (draft.write(key, value) as AnyMap).set(key, value);
+    const isSame = this.has(key) && draft.holds(key, (draft.content as AnyMap | Overlay).get(key), value);
+    if (!isSame) (draft.write(key, value) as AnyMap | Overlay).set(key, value);
     return this;
   }
 
@@ -263,12 +308,12 @@ class MapFacade extends Map<unknown, unknown> {
 
   override delete(key: unknown): boolean {
     this.#draft.requireLive();
-    return this.has(key) && (this.#draft.write(key) as AnyMap).delete(key);
+    return this.has(key) && (this.#draft.write(key) as AnyMap | Overlay).delete(key);
   }
 
   override clear(): void {
     this.#draft.requireLive();
-    if (this.size > 0) (this.#draft.write() as AnyMap).clear();
+    if (this.size > 0) (this.#draft.writeCopy() as AnyMap).clear();
   }
 
   /** It iterates over the copy, so that a loop sees its own writes. */
@@ -316,27 +361,27 @@ class SetFacade extends Set<unknown> {
   }
 
   override get size(): number {
-    return (this.#draft.read() as Set<unknown>).size;
+    return (this.#draft.read() as Set<unknown> | Overlay).size;
   }
 
   override has(member: unknown): boolean {
-    return (this.#draft.read() as Set<unknown>).has(member);
+    return (this.#draft.read() as Set<unknown> | Overlay).has(member);
   }
 
   override add(member: unknown): this {
     this.#draft.requireLive();
-    if (!this.has(member)) (this.#draft.write(member) as Set<unknown>).add(member);
+    if (!this.has(member)) (this.#draft.write(member) as Set<unknown> | Overlay).add(member);
     return this;
   }
 
   override delete(member: unknown): boolean {
     this.#draft.requireLive();
-    return this.has(member) && (this.#draft.write() as Set<unknown>).delete(member);
+    return this.has(member) && (this.#draft.write(member) as Set<unknown> | Overlay).delete(member);
   }
 
   override clear(): void {
     this.#draft.requireLive();
-    if (this.size > 0) (this.#draft.write() as Set<unknown>).clear();
+    if (this.size > 0) (this.#draft.writeCopy() as Set<unknown>).clear();
   }
 
   override forEach(visit: (value: unknown, key: unknown, set: Set<unknown>) => void, self?: unknown): void {

@@ -51,6 +51,7 @@ function badApp(what: string): QuorateError {
 
 class App implements AppCode {
   readonly manifest: Manifest;
+  readonly takesChunks = true;
   readonly #rooms: ReadonlyMap<string, RoomStates>;
   readonly #queues: ReadonlyMap<string, QueueDefinition<unknown>>;
   readonly #constants: Constants;
@@ -93,10 +94,11 @@ class App implements AppCode {
     if (run === undefined) throw new TypeError(`room "${name}" has no timer any more`);
     this.#enter(name, method ?? "timer");
     const checked = method === null ? undefined : checkInput(definition, method, input);
-    const before = states.read(stored);
+    const { chunks } = host;
+    const before = states.read(chunks === undefined || states.isCurrent(stored) ? stored : chunks.expand(stored));
     const timerBeforeMs = stored?.timerMs ?? null;
     const changes = { timerMs: method === null ? null : timerBeforeMs, isDeleted: false };
-    const call = new CallState(before, this.#warnings);
+    const call = new CallState(before, this.#warnings, chunks);
     const context = this.#createContext(definition, id, call, changes, host);
     // The node protects those of a stored state.
     const requireSameLeaves = before === stored?.state ? null : watchLeaves(before);

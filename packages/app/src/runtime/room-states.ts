@@ -26,6 +26,11 @@ export class RoomStates {
     this.#fields = isPlainObject(initial) ? Object.keys(initial).join() : "";
   }
 
+  /** Whether a room needs neither a migration nor new fields. */
+  isCurrent(stored: StoredRoom | null): boolean {
+    return stored?.migration === this.#migration && stored.fields === this.#fields;
+  }
+
   read(stored: StoredRoom | null, shown?: ShownFields): unknown {
     if (stored === null) return this.#create();
     const state = stored.migration === this.#migration ? stored.state : this.#migrate(stored, shown);

@@ -2,11 +2,13 @@
  * Turns a value with drafts in it into plain data.
  *
  * An unchanged draft gives its stored container. Of a changed one, only the parts that the method has touched are
- * visited. The method's own objects are copied, because their changes are undone after the call.
+ * visited. The method's own objects are copied, because their changes are undone after the call. Only a state
+ * keeps its chunked containers.
  */
 import { cannotEncode, describePath, flawOfObject, isObject } from "@quorate/base";
-import { type Container, copyLeaf, isContainer, isLeaf, shallowCopy } from "./copy-value.ts";
-import { type Draft, findDraft, isIndex, lostProperty } from "./drafts.ts";
+import { type Container, copyLeaf, isContainer, isIndex, isLeaf, shallowCopy } from "./copy-value.ts";
+import { type Draft, findDraft, lostProperty } from "./drafts.ts";
+import { Overlay } from "./overlay.ts";
 import type { Warnings } from "./warnings.ts";
 
 /** The properties of a typed array can be listed only with all its indexes, which is slow. */
@@ -73,12 +75,20 @@ class Snapshot {
   }
 
   #copyDraft(draft: Draft, place: Place): object {
-    const content = draft.read();
+    let content = draft.read();
     if (draft.parent?.isChanged === false) this.#borrowed.push(draft);
-    if (!draft.isChanged) return draft.stored;
+    if (!draft.isChanged) return this.#keep(draft.stored, draft);
+    if (content instanceof Overlay) {
+      if (this.#warnings !== null) return this.#copyOverlay(content, place, draft);
+      content = draft.copy();
+    }
     if (content instanceof Set) return this.#copySet(content, place);
     if (content instanceof Map) return this.#copyMap(content, place, draft);
     const copy = shallowCopy(content) as Record<string, unknown>;
+    if (this.#warnings === null && draft.chunks !== undefined) {
+      const keys = Object.keys(copy).filter((key) => draft.parts?.has(key) !== true);
+      for (const key of keys) copy[key] = draft.chunks.expand(copy[key]);
+    }
     draft.parts?.forEach((part, key) => {
       if (Object.hasOwn(copy, key as string)) copy[key as string] = this.visit(part, place, key);
     });
@@ -89,6 +99,20 @@ class Snapshot {
       this.#warnings?.add("hole", "", text);
     }
     return copy;
+  }
+
+  #copyOverlay(overlay: Overlay, place: Place, draft: Draft): object {
+    const writes = new Map(overlay.writes);
+    draft.parts?.forEach((part, key) => {
+      const value = this.visit(part, place, key);
+      if (value !== overlay.get(key)) writes.set(key, value);
+    });
+    return draft.chunks!.edit(overlay.stored, overlay.removed, writes);
+  }
+
+  /** Returns the result for a stored value that the method has not changed. */
+  #keep<T>(stored: T, draft: Draft | null): T {
+    return this.#warnings === null && draft?.chunks !== undefined ? draft.chunks.expand(stored) : stored;
   }
 
   #copyOwn(object: object, place: Place): object {
@@ -114,8 +138,8 @@ class Snapshot {
     const copy = new Map<unknown, unknown>();
     map.forEach((value, key) => {
       const touched = draft === null ? value : draft.parts?.get(key);
-      const keptKey = draft?.isCopied === false ? key : this.#visitKey(key, copy, place);
-      copy.set(keptKey, touched === undefined ? value : this.visit(touched, place, key));
+      const keptKey = draft?.isCopied === false ? this.#keep(key, draft) : this.#visitKey(key, copy, place);
+      copy.set(keptKey, touched === undefined ? this.#keep(value, draft) : this.visit(touched, place, key));
     });
     return copy;
   }
@@ -123,7 +147,8 @@ class Snapshot {
   /** Two drafts of one stored object must stay two keys. */
   #visitKey(key: unknown, copy: ReadonlySet<unknown> | ReadonlyMap<unknown, unknown>, place: Place): unknown {
     const result = this.visit(key, place, copy.size);
-    return isObject(result) && copy.has(result) ? shallowCopy(result as Container) : result;
+    if (!isObject(result) || !copy.has(result)) return result;
+    return shallowCopy((findDraft(key as object)?.chunks?.expand(result) ?? result) as Container);
   }
 
   #warnOfAlias(one: readonly unknown[], other: readonly unknown[]): void {

@@ -15,7 +15,7 @@ class Given {
 
 /**
  * Gives a sealed object a private field, which no other code can see or copy. It holds the weight,
- * whether the object contains a typed array, and its levels, packed into one number. A `WeakMap` takes
+ * whether the object contains a typed array or chunks, and its levels, packed into one number. A `WeakMap` takes
  * several times as long, and keeps its table after the objects are gone.
  */
 class Facts extends Given {
@@ -33,7 +33,9 @@ class Facts extends Given {
 }
 
 const HAS_BYTES = 128;
-const WEIGHT_UNIT = 256;
+const HAS_CHUNKS = 256;
+const FLAGS = HAS_BYTES | HAS_CHUNKS;
+const WEIGHT_UNIT = 512;
 /** Shared parts count once for each reference, so weights can grow exponentially. */
 const WEIGHT_MAX = 2 ** 40;
 export const VALUE_WEIGHT = 8;
@@ -41,9 +43,16 @@ const OBJECT_WEIGHT = 32;
 
 /** Seals a new object. Its `parts` must be sealed. */
 export function seal(object: object, parts: readonly unknown[]): object {
-  const isBytes = ArrayBuffer.isView(object);
-  let weight = OBJECT_WEIGHT + (isBytes ? object.byteLength : 0);
-  let bytesFlag = isBytes ? HAS_BYTES : 0;
+  if (ArrayBuffer.isView(object)) return new Facts(object, pack(OBJECT_WEIGHT + object.byteLength, HAS_BYTES, 1));
+  new Facts(object, factsOfParts(parts, OBJECT_WEIGHT));
+  freezeContainer(object);
+  return object;
+}
+
+/** Returns what `parts` contribute to the facts of their container. */
+export function factsOfParts(parts: readonly unknown[], ownWeight: number = 0): number {
+  let weight = ownWeight;
+  let flags = 0;
   let levels = 0;
   for (const part of parts) {
     weight += VALUE_WEIGHT;
@@ -51,13 +60,33 @@ export function seal(object: object, parts: readonly unknown[]): object {
     else if (isObject(part)) {
       const packed = Facts.of(part);
       weight += Math.floor(packed / WEIGHT_UNIT);
-      bytesFlag |= packed & HAS_BYTES;
+      flags |= packed & FLAGS;
       levels = Math.max(levels, packed & (HAS_BYTES - 1));
     }
   }
-  new Facts(object, Math.min(weight, WEIGHT_MAX) * WEIGHT_UNIT + bytesFlag + levels + 1);
-  if (!isBytes) freezeContainer(object);
-  return object;
+  return pack(weight, flags, levels + 1);
+}
+
+/** Seals an object that stands for a container. Each chunk has the `factsOfParts` of some of the parts. */
+export function sealChunked(object: object, chunks: readonly { readonly facts: number }[]): void {
+  let weight = OBJECT_WEIGHT;
+  let flags = HAS_CHUNKS;
+  let levels = 1;
+  for (const { facts } of chunks) {
+    weight += Math.floor(facts / WEIGHT_UNIT);
+    flags |= facts & FLAGS;
+    levels = Math.max(levels, facts & (HAS_BYTES - 1));
+  }
+  new Facts(object, pack(weight, flags, levels));
+}
+
+function pack(weight: number, flags: number, levels: number): number {
+  return Math.min(weight, WEIGHT_MAX) * WEIGHT_UNIT + flags + levels;
+}
+
+/** Whether a sealed object is or contains one from `sealChunked`. */
+export function hasChunks(object: object): boolean {
+  return (Facts.of(object) & HAS_CHUNKS) !== 0;
 }
 
 export function isSealed(object: object): boolean {

@@ -31,6 +31,7 @@ export function loadCode(code: string, guards: Guards = guardsOfSteps()): AppCod
   const app = guard(() => start(guards.count, refuseAsync, guards.checkLocal) as AppCode);
   return {
     manifest: app.manifest,
+    takesChunks: app.takesChunks === true,
     call: (stored, method, input, host) => guard(() => app.call(stored, method, input, host)),
     query: (stored, name, input, host) => guard(() => app.query(stored, name, input, host)),
     present: (stored, key, shown) => guard(() => app.present(stored, key, shown)),

@@ -12,6 +12,7 @@ import {
   VALUE_DEPTH_MAX,
   withParts,
 } from "@quorate/base";
+import { ChunkedEdit } from "./chunked-edit.ts";
 import { ObjectMap } from "./object-map.ts";
 
 /**
@@ -47,8 +48,22 @@ class Adoption {
       if (sealed === null) this.#refuse("a cycle");
       levels = sealed ? levelsOf(sealed) : 1;
     }
+    this.#requireDepth(levels);
+    return sealed ?? (object instanceof ChunkedEdit ? this.#applyEdit(object) : this.#copy(object));
+  }
+
+  #requireDepth(levels: number): void {
     if (this.#parents.length + levels > VALUE_DEPTH_MAX) this.#refuse(`more than ${VALUE_DEPTH_MAX} levels`);
-    return sealed ?? this.#copy(object);
+  }
+
+  #applyEdit(edit: ChunkedEdit): object {
+    const level = this.#parents.push(edit.writes) - 1;
+    const edited = edit.apply(partsOf(edit.writes).map((part, index) => this.#visitPart(part, level, index)));
+    this.#parents.pop();
+    // The container may have moved to a deeper place.
+    this.#requireDepth(levelsOf(edited));
+    this.#replacements.add(edit, edited);
+    return edited;
   }
 
   #copy(object: object): object {

@@ -19,6 +19,7 @@ import {
   withParts,
 } from "@quorate/base";
 import { corruptImage } from "../../contract/record-image.ts";
+import { expand } from "./chunked.ts";
 
 const LINKED = 0xff;
 const HEAD_BYTES = 5;
@@ -42,7 +43,7 @@ export function encodeSealed(state: unknown): Uint8Array {
     const parts = partsOf(value);
     return replaceEach(parts, flatten) ? withParts(value, parts) : value;
   };
-  const tree = encodePreparedAsView(flatten(state));
+  const tree = encodePreparedAsView(flatten(expand(state)));
   if (links.length === 0) return tree;
   const bytes = new Uint8Array(HEAD_BYTES + links.length * 4 + tree.length);
   const view = new DataView(bytes.buffer);
