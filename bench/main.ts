@@ -10,6 +10,7 @@
 // npm run bench -- put|get|lock [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--one-node] [--folder PATH] [--json]
 // npm run bench -- call [--groups N] [--keys N] [--kill] [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- app [--rounds N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- room-sizes [--megabytes N] [--folder PATH] [--json]
 // npm run bench -- rooms|rooms-restart [--data PATH] [--checkout CHECKOUT] [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- idle-groups [--groups N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- kills [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--seconds N] [--folder PATH] [--json]
@@ -50,6 +51,7 @@ import { pageCost } from "./page-cost.ts";
 import { comparePeers } from "./peers/compare.ts";
 import { measureRanges } from "./ranges.ts";
 import { measureRepair } from "./repair.ts";
+import { measureRoomSizes } from "./room-sizes.ts";
 import { measureRooms, measureRoomsRestart, type RoomsOptions } from "./rooms.ts";
 import { measureNodeWork } from "./simulated/node-work.ts";
 import { measureRepairTime } from "./simulated/repair-time.ts";
@@ -149,6 +151,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   lock: () => runLoad({ name: "lock", ...loadSizes(), oneNode }),
   call: () => runKeyedLoad({ ...loadSizes(), groups, keys: numberOr("keys", 10_000), killsNode: kill }),
   app: () => measureApp(folder, numberOr("rounds", 5), numberOr("seconds", 3)),
+  "room-sizes": () => measureRoomSizes(folder, numberOr("megabytes", 200)),
   rooms: () => measureRooms(roomsOptions()),
   "rooms-restart": () => measureRoomsRestart(roomsOptions()),
   "idle-groups": () =>
