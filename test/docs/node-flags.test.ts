@@ -14,6 +14,7 @@ const FILES = [
 
 test("this version of Node knows each flag that the docs and scripts pass to it", () => {
   const known = spawnSync(process.execPath, ["--v8-options"], { encoding: "utf8" }).stdout;
+  const help = spawnSync(process.execPath, ["--help"], { encoding: "utf8" }).stdout;
   const flags = FILES.flatMap((file) =>
     [
       ...readFileSync(join(ROOT, file), "utf8").matchAll(
@@ -24,7 +25,8 @@ test("this version of Node knows each flag that the docs and scripts pass to it"
       .map((flag) => ({ file, flag })),
   );
   assert.ok(flags.some(({ flag }) => flag === "--single-threaded-gc"));
-  const isKnown = (flag: string) => process.allowedNodeEnvironmentFlags.has(flag) || known.includes(`  ${flag} (`);
+  const isKnown = (flag: string) =>
+    process.allowedNodeEnvironmentFlags.has(flag) || known.includes(`  ${flag} (`) || help.includes(`  ${flag}  `);
   assert.deepEqual(
     flags.filter(({ flag }) => !isKnown(flag)),
     [],
