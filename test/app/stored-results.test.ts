@@ -2,31 +2,48 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { APP_MACHINE, appMachine, codeMachine, describeOnce, outcomeCodec } from "@quorate/app";
 import { decodeCbor, encodeCbor } from "@quorate/base";
-import { storeResult } from "../../packages/app/src/machines/stored-results.ts";
-import { Group } from "../machine/keyed-group.ts";
+import { Group, reserveSlice, sliceOf } from "../machine/keyed-group.ts";
 
 const HOUR_MS = 3_600_000;
-const once = describeOnce("accounts/ann", ["charge", 1, 0, "key"]);
+const ROOM = "accounts/ann";
+const OUTCOME = { kind: "outcome", isFiring: false, growth: 0, base: 0, deploy: 0, dateMs: 0, ending: "result" };
+
+const createGroup = () => new Group({ machines: [codeMachine(null), appMachine()] });
+
+/** Returns the reply to a call whose method has returned `result`. */
+function call(group: Group, idempotencyKey: string, result: unknown): unknown {
+  const once = describeOnce(ROOM, ["charge", 1, 0, idempotencyKey]);
+  const outcome = outcomeCodec.encode({ ...OUTCOME, value: encodeCbor(result), change: null, effects: [] });
+  return group.call(ROOM, { once, outcome }, group.log.open(60_000), APP_MACHINE);
+}
 
 test("a result is stored for 24 hours", () => {
-  const group = new Group({ machines: [codeMachine(null), appMachine()] });
-  const fields = { kind: "outcome", isFiring: false, growth: 0, base: 0, deploy: 0, dateMs: 0, ending: "result" };
+  const group = createGroup();
   for (let hours = 0; hours < 25; hours += 0.5) {
-    const outcome = outcomeCodec.encode({ ...fields, value: encodeCbor(hours), change: null, effects: [] });
-    const reply = group.log.call(
-      group.log.open(60_000),
-      1,
-      APP_MACHINE,
-      encodeCbor(["accounts/ann", { once, outcome }]),
-    );
-    assert.equal(decodeCbor(reply.bytes), hours < 24 ? 0 : 24);
+    assert.equal(call(group, "key", hours), hours < 24 ? 0 : 24);
     group.log.pass(HOUR_MS / 2);
   }
 });
 
-test("the results of a room count against its limit for a day", () => {
-  const result = new Uint8Array(17 << 20);
-  const [, usage] = storeResult(once, result, undefined, 0);
-  assert.throws(() => storeResult(once, result, usage.state, 24 * HOUR_MS), /32 MiB of results/);
-  assert.equal(storeResult(once, result, usage.state, 25 * HOUR_MS).length, 2);
+test("a room with too many results for a move obeys further keys, and stays in its group until they expire", () => {
+  const group = createGroup();
+  const slice = sliceOf(ROOM, APP_MACHINE);
+  const measure = () => group.report({ kind: "measure", ...slice, keysMax: 1_000, bytesMax: 1_000 });
+  const large = new Uint8Array(1 << 20);
+  for (let count = 0; count < 31; count++) call(group, `early ${count}`, large);
+  assert.equal(measure().pinned, null);
+  call(group, "first overflow", large);
+  const { keys } = measure();
+  group.log.pass(HOUR_MS / 2);
+  call(group, "last", large);
+  assert.equal(measure().keys, keys, "a move loads no overflow row");
+  assert.equal(group.outcome(reserveSlice("move", slice, { endsSessions: false })), "pinned");
+
+  for (let quarters = 0; quarters < 95; quarters++) group.log.pass(HOUR_MS / 4);
+  group.restart();
+  assert.equal(call(group, "last", "again").length, large.length);
+  assert.deepEqual(measure().pinned, slice.span);
+  group.log.pass(HOUR_MS / 2);
+  assert.equal(measure().pinned, null);
+  assert.equal(call(group, "last", "again"), "again");
 });

@@ -7,7 +7,15 @@ import { routingKeyOfRoom } from "@quorate/ranges";
 import { type Mishap, runnerFaultsOf, simulatedRunners } from "../../sim/src/world/runners.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
-import { definitionsOf, formatOf, loadRelease, MACHINES, RESULT_BYTES_MAX, splitAddress } from "./rooms/code.ts";
+import {
+  definitionsOf,
+  formatOf,
+  loadRelease,
+  MACHINES,
+  RESULT_BYTES_MAX,
+  ROOM_BYTES_MAX,
+  splitAddress,
+} from "./rooms/code.ts";
 import { DEPLOYED_COMMANDS, KEYED_COMMANDS } from "./rooms/commands.ts";
 import { CONDITIONS, type Kind, RoomsModel } from "./rooms/rooms-model.ts";
 
@@ -120,6 +128,7 @@ class DeployedModel extends RoomsModel {
   #inForce = 0;
   #deploys = Promise.resolve();
   #alarms = 0;
+  #tickers = 0;
 
   protected override expectFormat(level?: string) {
     const oldest = level === "stale" || level === "session" ? 1 : this.#inForce;
@@ -144,11 +153,11 @@ class DeployedModel extends RoomsModel {
     }));
   }
 
-  override async call(caller: Pick<Caller, "client">, index: number, drawn) {
+  override async call(caller: Pick<Caller, "client">, index: number, drawn, hasKey = false) {
     const { nodes } = this.run.cluster;
     const faults = nodes.flatMap(({ process }) => (process?.isAlive ? [runnerFaultsOf(process.clock)] : []));
     const killedMs = faults.map((each) => each.killedMs);
-    const answer = await super.call(caller, index, drawn);
+    const answer = await super.call(caller, index, drawn, hasKey);
     if (faults.some((each, place) => each.killedMs > killedMs[place]!))
       this.run.hit("a runner is killed during a call");
     if (this.#begun > this.#inForce) this.run.hit("a call is answered during a deploy");
@@ -186,6 +195,30 @@ class DeployedModel extends RoomsModel {
     for await (const rings of alarm.watch()) if (rings > 0) return assert.equal(rings, 1);
   }
 
+  overfill(caller: Caller, index: number) {
+    return this.call(caller, index, { fails: "grow" });
+  }
+
+  /** A call leaves a fast timer running, and a transaction that is slower than the timer stops it. */
+  async stopTicker(_caller: Caller, periodMs: number): Promise<void> {
+    const [id, options] = [String(++this.#tickers), { timeoutMs: 20_000 }];
+    const ticker = this.witness.room(DEFINITIONS.tickers).at(id, options);
+    await ticker.start(periodMs);
+    const first = await ticker.count();
+    for await (const { ticks } of ticker.watch()) if (ticks > first) break;
+    // Without a claim that lasts, a transaction holds off no writer at all (rule 38).
+    const { lowLimits } = this.run.world;
+    if (lowLimits["transactions.claimsMax"] === 0 || "transactions.claimMs" in lowLimits) return ticker.stop();
+    const seen = await this.witness.transact(async (tx) => {
+      const { ticks } = await tx.room(DEFINITIONS.tickers).at(id).read();
+      await this.run.world.sleep(80);
+      tx.room(DEFINITIONS.tickers).at(id).stop();
+      return ticks;
+    }, options);
+    assert.equal(await ticker.count(), seen);
+    this.run.hit("a transaction holds off a timer");
+  }
+
   override async end(): Promise<void> {
     await this.#deploys;
     await super.end();
@@ -198,7 +231,13 @@ testModel("deployed rooms do what their calls, timers and effects say, once and 
   stepsMax: 110,
   nodes: [1, 1, 1, 1, 1, 3],
   commands: DEPLOYED_COMMANDS,
-  conditions: [...CONDITIONS, "a call is answered during a deploy", "a runner is killed during a call"],
+  conditions: [
+    ...CONDITIONS,
+    "a call is answered during a deploy",
+    "a runner is killed during a call",
+    "a call is repeated with its key",
+    "a transaction holds off a timer",
+  ],
   limits: SESSION_LIMITS,
   async start(run) {
     const model = new DeployedModel(run, deployedKind(run));
@@ -208,7 +247,7 @@ testModel("deployed rooms do what their calls, timers and effects say, once and 
   cluster: {
     ...SMALL_RESULTS,
     machines: [codeMachine(loadRelease, simulatedRunners(loadRelease)), appMachine()],
-    runnerLimits: { methodMsMax: 100 },
+    runnerLimits: { methodMsMax: 100, roomBytesMax: ROOM_BYTES_MAX },
   },
   targets: [...DEPLOYED_ROOMS, "archive:cart:a"].map((room) => ({
     machine: APP_MACHINE,

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { APP_MACHINE, splitRoomKey } from "@quorate/app";
+import { APP_MACHINE, RESULT_ROWS, splitRoomKey } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { type CatalogState, catalogMachine } from "@quorate/catalog";
 import { retryWithin, routerOf } from "@quorate/client";
@@ -129,6 +129,7 @@ async function countDeployedRooms(quorate: Quorate, limit: Limit): Promise<reado
   const counts = new Map((await listDeployedRooms(quorate, limit)).map((name) => [name, 0]));
   try {
     for await (const [key] of new UntypedRooms(quorate.client, APP_MACHINE).records("", limit)) {
+      if (key.startsWith(RESULT_ROWS)) continue;
       const [name] = splitRoomKey(key);
       counts.set(name, (counts.get(name) ?? 0) + 1);
     }

@@ -5,7 +5,7 @@
 import { loadApp, queue, room, typed } from "@quorate/app";
 import { fromReducer, keyed, refuse } from "@quorate/machine";
 import * as v from "valibot";
-import { hang } from "../../../sim/src/world/runners.ts";
+import { hang, spend } from "../../../sim/src/world/runners.ts";
 
 export interface Action {
   /** Unique in a run. */
@@ -20,7 +20,7 @@ export interface Action {
   /** Until the next action, the state is too large for one message. */
   readonly isLarge?: boolean;
   /** It fails after it has done everything else. */
-  readonly fails?: "refuse" | "throw" | "unencodable" | "hang";
+  readonly fails?: "refuse" | "throw" | "unencodable" | "hang" | "grow";
   readonly refusedUntilMs?: number;
   /** It causes its effects, but leaves the state as it is. */
   readonly isSilent?: boolean;
@@ -43,6 +43,7 @@ export interface Entry {
 
 export const RESULT_BYTES_MAX = 16_384;
 export const PADDING = "x".repeat(RESULT_BYTES_MAX);
+export const ROOM_BYTES_MAX = 1 << 20;
 export const ON_PURPOSE = "fails on purpose";
 export const QUEUE = "notes";
 
@@ -132,6 +133,7 @@ export function definitionsOf(release: number) {
       if (action.isSilent) return causeEffects(action, c.dateMs, send, addJob);
       append(c, { tag: action.tag, dateMs: Date.now(), release, format: formatOf(c.state), drawn: Math.random() });
       c.state.padding = action.isLarge ? PADDING : "";
+      if (action.fails === "grow") c.state.padding = "x".repeat(ROOM_BYTES_MAX);
       if (action.deletes) {
         c.delete();
         c.room(all.archive).at(`${name}:${c.id}`).add(c.state.journal);
@@ -165,6 +167,21 @@ export function definitionsOf(release: number) {
       state: 0,
       methods: { set: (c, afterMs) => c.setTimer(afterMs === null ? null : c.dateMs + afterMs) },
       timer: (c) => void (c.state += 1),
+    }),
+    // Its timer sets itself until a call stops it. With a period of 0, it works in portions.
+    tickers: room({
+      name: "tickers",
+      state: { ticks: 0, periodMs: 0 },
+      methods: {
+        start: (c, periodMs) => c.setTimer(c.dateMs + (c.state.periodMs = periodMs)),
+        count: (c) => c.state.ticks,
+        stop: (c) => c.setTimer(null),
+      },
+      timer(c) {
+        if (c.state.periodMs === 0) spend(20);
+        c.state.ticks++;
+        c.setTimer(c.dateMs + c.state.periodMs);
+      },
     }),
     notes: queue({ name: QUEUE, job: typed() }),
   };

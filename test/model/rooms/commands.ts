@@ -85,6 +85,10 @@ export const DEPLOYED_COMMANDS = {
   deploy: [2],
   callHanging: [1, room, hanging, oneIn(3, calls)],
   harmRunners: [3, fc.constantFrom("killed", "full", "slow", "idle")],
+  callWithKey: [3, room, action],
+  repeatCall: [3, fc.nat(9), flag],
+  overfill: [1, room],
+  stopTicker: [1, fc.constantFrom(0, 20, 50)],
   callWrongly: [1, room],
   setAlarm: [1, fc.constantFrom(0, 60), flag],
 } as const;

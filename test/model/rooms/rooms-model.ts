@@ -54,6 +54,8 @@ export class RoomsModel {
   readonly #judges: ((past: Past) => void)[] = [];
   /** The jobs of the actions that no journal has. */
   readonly #silentJobs: string[] = [];
+  /** The calls that have succeeded with their tag as the idempotency key. */
+  readonly #repeatable: { room: string; action: Action; result: unknown }[] = [];
   #tags = 0;
 
   constructor(run: Run, kind: Kind) {
@@ -78,15 +80,17 @@ export class RoomsModel {
 
   // ── writes ──
 
-  async call({ client }: Pick<Caller, "client">, index: number, drawn) {
+  async call({ client }: Pick<Caller, "client">, index: number, drawn, hasKey = false) {
     const [call] = this.#plan(client, [[index, drawn]]);
     const { room, action } = call!;
     const noteWrite = this.#beginWrite(client);
     const { moveCount, startCount } = this.run;
-    const result = await this.#unlessFailing([call!], () => this.#kind.one(client, room).act(action));
+    const options = hasKey ? { idempotencyKey: action.tag } : undefined;
+    const result = await this.#unlessFailing([call!], () => this.#kind.one(client, room, options).act(action));
     if (this.run.moveCount > moveCount) this.run.hit("a move ends during a call");
     if (this.run.startCount > startCount) this.run.hit("a call is answered across a restart");
     if (call!.outcome === "failed") return result;
+    if (hasKey) this.#repeatable.push({ room, action, result });
     const { id, count, drawn: number } = result;
     assert.equal(id, splitAddress(room)[1]);
     this.#judges.push((past) => {
@@ -97,6 +101,19 @@ export class RoomsModel {
     });
     noteWrite(call!);
     return "applied";
+  }
+
+  callWithKey(caller: Caller, index: number, drawn) {
+    return this.call(caller, index, drawn, true);
+  }
+
+  /** The journals reveal a repetition that is applied. */
+  async repeatCall({ client }: Caller, index: number, movesFirst: boolean): Promise<void> {
+    if (this.#repeatable.length === 0) return;
+    const { room, action, result } = this.#repeatable[index % this.#repeatable.length]!;
+    if (movesFirst) await this.run.move(0, this.#kind.rooms.indexOf(room), 0, false);
+    assert.deepEqual(await this.#kind.one(client, room, { idempotencyKey: action.tag }).act(action), result);
+    this.run.hit("a call is repeated with its key");
   }
 
   /** The room moves while its timer runs and its effects are under way. */
@@ -211,8 +228,8 @@ export class RoomsModel {
       return result;
     } catch (error) {
       const explains = (fails) =>
-        error.code === (fails === "refuse" ? "REFUSED" : "MACHINE_FAULT") &&
-        (fails === "unencodable" || error.message.includes(ON_PURPOSE));
+        error.code === (fails === "refuse" || fails === "grow" ? "REFUSED" : "MACHINE_FAULT") &&
+        (fails === "unencodable" || error.message.includes(fails === "grow" ? "roomBytesMax" : ON_PURPOSE));
       if (!failures.some(explains)) throw error;
       for (const call of calls) call.outcome = "failed";
       return calls.length === 1 ? error.code : "failed";

@@ -15,7 +15,7 @@ import type { AppCode } from "../runtime/contract.ts";
 import { type AppAnswer, type AppCall, type AppQuery, checkQuery } from "./app-messages.ts";
 import { type AppLog, codeOf, findCode } from "./code-machine.ts";
 import { APP_MACHINE } from "./code-messages.ts";
-import { type OnceOutcome, sideRowsOf } from "./stored-results.ts";
+import { isOverflowRow, isPinRow, type OnceOutcome, sideRowsOf } from "./stored-results.ts";
 
 /** Null is a room that is not stored. */
 export type Stored = StampedRoom | null;
@@ -44,6 +44,8 @@ export function deployedCode(log: AppLog): DeployedCode<Stored> {
     },
     noteTimer: (dateMs) => findCode(log)?.node?.onTimer(log.group!, dateMs),
     sideRowsOf,
+    isOverflowRow,
+    isPinRow,
     toExport: withoutStamp,
   };
 }

@@ -30,7 +30,14 @@ import {
   ROOM_NEEDS,
   type Stored,
 } from "./deployed-rooms.ts";
-import { isOnceOutcome, type OnceOutcome, repeatResult, RESULT_ROWS, storeResult } from "./stored-results.ts";
+import {
+  isOnceOutcome,
+  type OnceOutcome,
+  repeatResult,
+  RESULT_ROWS,
+  resultKeysOf,
+  storeResult,
+} from "./stored-results.ts";
 
 /** Deployed rooms: the leader has run their code and their timers, and each replica applies the outcomes. */
 export class OutcomeLogic
@@ -93,8 +100,10 @@ export class OutcomeLogic
   ): readonly [TimedState<Stored>, EncodedResult] {
     const rows = roomsOf(this.#log) as LeaderView<StampedRoom>;
     const [resultKey, usageKey] = once;
-    const earlier = rows.readSideRow(resultKey);
-    if (earlier !== undefined) return [before, new EncodedResult(repeatResult(once, earlier))];
+    for (const each of resultKeysOf(resultKey)) {
+      const earlier = rows.readSideRow(each);
+      if (earlier !== undefined) return [before, new EncodedResult(repeatResult(once, earlier))];
+    }
     const [next, result] = this.apply(before.state, outcome, at, key, before.dueMs);
     if (result.bytes === null) return [next, result];
     const sideRows = storeResult(once, result.bytes, rows.readSideRow(usageKey), this.#log.date?.nowMs ?? 0);

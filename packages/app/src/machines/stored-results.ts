@@ -4,9 +4,12 @@
  * 1. The leader runs the method as usual, and wraps the outcome with the keys of two side rows.
  * 2. If the first row exists, the log answers with the result in it, and discards the outcome.
  * 3. Otherwise it applies the outcome and stores the result, in one step. The second row sums up the room's results.
+ * 4. A move takes all rows of a position in one step. So beyond `MOVABLE_BYTES_MAX`, a result goes to an overflow row,
+ *    which moves do not list. A pin row then keeps the position in its group.
  *
  * Invariants:
  * - The rows have the position of their room, so the same group owns them. They outlast a deletion of the room.
+ * - A pin row expires after all overflow rows of its room.
  * - A failed call stores nothing, and no result is evicted before its time.
  * - A row has the shape of a room without a timer, so that earlier releases can store and list it.
  */
@@ -23,8 +26,11 @@ export const ONCE_LOG_VERSION = 7;
 export const RESULT_ROWS = "quorate.results/";
 const HOUR_MS = 3_600_000;
 const KEPT_HOURS = 24;
-/** A move cannot divide the results of one room. */
-const ROOM_RESULTS_BYTES_MAX = 32 << 20;
+const KEPT_MS = KEPT_HOURS * HOUR_MS;
+const PIN_MS = KEPT_MS + 60_000;
+const MOVABLE_BYTES_MAX = 32 << 20;
+const OVERFLOW_ROWS = `${RESULT_ROWS}overflow/`;
+const PIN_ROWS = `${RESULT_ROWS}pin/`;
 const ROW_BYTES = 200;
 
 /** `call` names the room, the method and the idempotency key. `resultKey` has only a checksum of it. */
@@ -55,7 +61,26 @@ const NO_KEYS: readonly string[] = [];
 
 export function sideRowsOf(command: unknown): readonly string[] {
   if (!isOnceOutcome(command) || !Array.isArray(command.once)) return NO_KEYS;
-  return command.once.slice(0, 2).filter((key) => typeof key === "string");
+  const [resultKey, usageKey] = command.once as readonly unknown[];
+  if (typeof resultKey !== "string" || typeof usageKey !== "string") return NO_KEYS;
+  return [...resultKeysOf(resultKey), usageKey, siblingOf(usageKey, PIN_ROWS)];
+}
+
+/** Returns the keys of the rows that may have the result of a call. */
+export function resultKeysOf(resultKey: string): readonly string[] {
+  return [resultKey, siblingOf(resultKey, OVERFLOW_ROWS)];
+}
+
+export function isOverflowRow(key: string): boolean {
+  return key.startsWith(OVERFLOW_ROWS);
+}
+
+export function isPinRow(key: string): boolean {
+  return key.startsWith(PIN_ROWS);
+}
+
+function siblingOf(key: string, prefix: string): string {
+  return keyBeside(key, prefix + key.slice(RESULT_ROWS.length));
 }
 
 export function describeOnce(room: string, [method, input, , idempotencyKey]: AppCall): Once {
@@ -79,7 +104,7 @@ export function repeatResult([, , call, inputChecksum]: Once, row: StoredRoom): 
   return result;
 }
 
-/** Returns the rows that store a new result. Refuses the call if the room has too many. */
+/** Returns the rows that store a new result. */
 export function storeResult(
   [resultKey, usageKey, call, inputChecksum]: Once,
   result: Uint8Array,
@@ -89,16 +114,15 @@ export function storeResult(
   const hour = Math.floor(dateMs / HOUR_MS);
   const usage = new Map(((usageRow?.state ?? []) as Usage).filter(([each]) => each >= hour - KEPT_HOURS));
   usage.set(hour, (usage.get(hour) ?? 0) + ROW_BYTES + call.length + result.length);
-  if ([...usage.values()].reduce((sum, bytes) => sum + bytes) > ROOM_RESULTS_BYTES_MAX)
-    refuse(
-      `the room has stored ${ROOM_RESULTS_BYTES_MAX >> 20} MiB of results for idempotency keys within a day. Return smaller results, or use the idempotencyKey of transact`,
-    );
-  return [rowOf(resultKey, [call, inputChecksum, new Uint8Array(result)]), rowOf(usageKey, [...usage])];
+  const stored: StoredResult = [call, inputChecksum, new Uint8Array(result)];
+  if ([...usage.values()].reduce((sum, bytes) => sum + bytes) > MOVABLE_BYTES_MAX)
+    return [rowOf(siblingOf(resultKey, OVERFLOW_ROWS), stored), rowOf(siblingOf(usageKey, PIN_ROWS), null, PIN_MS)];
+  return [rowOf(resultKey, stored), rowOf(usageKey, [...usage])];
 }
 
-function rowOf(key: string, state: StoredResult | Usage): SideRow<StoredRoom> {
+function rowOf(key: string, state: StoredResult | Usage | null, ttlMs: number = KEPT_MS): SideRow<StoredRoom> {
   const room = SEALED_STATES.keep({ state, migration: "", fields: "", timerMs: null });
-  return { key, state: room, ttlMs: KEPT_HOURS * HOUR_MS };
+  return { key, state: room, ttlMs };
 }
 
 function checksumOf(value: unknown): string {

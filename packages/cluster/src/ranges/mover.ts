@@ -44,7 +44,7 @@ interface Run {
   /** The slice whose last attempt has met a conflict. */
   slice: Slice | null;
   bytes: number;
-  /** The number of spans that stay because of sessions. */
+  /** The number of spans that stay because of sessions, or of stored results (deploy rule 30). */
   pinned: number;
   problem: string;
   progressMs: number;
@@ -105,7 +105,10 @@ export class Mover {
   }
 
   async #end({ move: { id }, spans, pinned, problem: lastProblem }: Run): Promise<void> {
-    const pinnedProblem = pinned === 0 ? "" : "rooms stay because clients have sessions in them";
+    const pinnedProblem =
+      pinned === 0
+        ? ""
+        : "rooms stay because clients have sessions in them, or they store too many results for idempotency keys";
     const problem = (spans.length > 0 ? lastProblem : pinnedProblem)
       .slice(0, MOVE_TEXT_LENGTH_MAX)
       .replace(/[\uD800-\uDFFF]$/u, "");

@@ -57,6 +57,8 @@ const LOG_RULES = {
   fastTimersYield: { since: 7 },
   /** Clock steps delete the rows with the results of calls that had an idempotency key (deploy rule 30). */
   expiresCallResults: { since: 7 },
+  /** The claims of plain calls end when their keys move away (rule 38). */
+  movesEndCallClaims: { since: 7 },
 } as const;
 
 export type LogRules = Readonly<Record<keyof typeof LOG_RULES, boolean>>;

@@ -163,7 +163,7 @@ async function sendWithKey(send: (call: AppCall) => Promise<unknown>, room: stri
   } catch (error) {
     if (
       !(error instanceof QuorateError) ||
-      error.code !== "BAD_COMMAND" ||
+      error.reason !== "not-understood" ||
       error.outcome !== "not-applied" ||
       error.request === null
     )

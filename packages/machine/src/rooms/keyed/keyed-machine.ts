@@ -137,6 +137,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       () => this.#reservedTest(),
       (key) => this.#timerYields(key),
     );
+    parts.states.byPosition.isUnlisted = (key) => this.#logic.code?.isOverflowRow(key) === true;
     parts.states.onDate = (dueMs) => this.#logic.code?.noteTimer(dueMs - DATE_BASE_MS);
     const peek = (stored: StoredKey<State>): Soon<State> => this.#present(this.#peek(stored), stored.key);
     this.#feed = new RoomFeed({ ...parts, name: parts.kind.name, peek });

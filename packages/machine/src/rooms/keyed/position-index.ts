@@ -47,6 +47,8 @@ export interface IndexedKeys {
  * disk, it lists one window of positions at a time. The move empties that, and then asks for the next.
  */
 export class PositionIndex {
+  /** Such keys are only counted, because one position may have millions of them. */
+  isUnlisted: (key: string) => boolean = () => false;
   readonly #source: IndexedKeys;
   #index: Index | null = null;
   #idleBatches = 0;
@@ -68,7 +70,7 @@ export class PositionIndex {
   keysAt(position: number): readonly string[] | undefined {
     const index = this.#use(position, POSITIONS);
     if (index.counts[position] === 0) return undefined;
-    if (!index.keys.has(position)) {
+    if (!index.keys.has(position) && !index.windows.some((window) => contains(window, position))) {
       const end = Math.min(POSITIONS, ...index.windows.flatMap(({ from }) => (from > position ? from : [])));
       index.scan = { from: position, end, lastKey: "", isFirst: false, listed: 0 };
       this.#finishScan(index, index.scan);
@@ -81,7 +83,7 @@ export class PositionIndex {
     if (index === null) return;
     const position = positionOf(key);
     if (isCounted(index, key)) index.counts[position]!++;
-    if (isListed(index, key, position)) list(index, key, position);
+    if (isListed(index, key, position) && !this.isUnlisted(key)) list(index, key, position);
   }
 
   delete(key: string): void {
@@ -89,7 +91,7 @@ export class PositionIndex {
     if (index === null) return;
     const position = positionOf(key);
     if (isCounted(index, key)) index.counts[position]!--;
-    if (!isListed(index, key, position)) return;
+    if (!isListed(index, key, position) || this.isUnlisted(key)) return;
     index.size--;
     const keys = index.keys.get(position)!;
     if (keys.length === 1) index.keys.delete(position);
@@ -122,7 +124,7 @@ export class PositionIndex {
     const [rows, firstKey] = [this.#source.rows(), scan.lastKey];
     const listedMax = rows.isWhole ? Infinity : WINDOW_KEYS_MAX.value;
     try {
-      for (const key of this.#source.keysAfter(firstKey)) visit(index, scan, key, listedMax);
+      for (const key of this.#source.keysAfter(firstKey)) visit(index, scan, key, this.isUnlisted(key), listedMax);
     } catch (thrown) {
       if (scan.lastKey !== firstKey) rows.noteProgress();
       rows.readAhead(scan.lastKey);
@@ -134,11 +136,11 @@ export class PositionIndex {
 }
 
 /** The window shrinks from its end while it has too many keys. */
-function visit(index: Index, scan: Scan, key: string, listedMax: number): void {
+function visit(index: Index, scan: Scan, key: string, isUnlisted: boolean, listedMax: number): void {
   const position = positionOf(key);
   scan.lastKey = key;
   if (scan.isFirst) index.counts[position]!++;
-  if (!contains(scan, position)) return;
+  if (isUnlisted || !contains(scan, position)) return;
   list(index, key, position);
   scan.listed++;
   while (scan.listed > listedMax && scan.end > scan.from + 1) scan.listed -= unlist(index, --scan.end);

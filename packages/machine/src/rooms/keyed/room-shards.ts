@@ -270,6 +270,10 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
         measured.bytes += ROOM_BYTES + stored.key.length + this.#states.cells.sizeOf(stored);
         measured.revision = Math.max(measured.revision, stored.revision);
       }
+      if (!isOneKey(span) && this.#hasPinRow(rooms)) {
+        const overflowRows = this.#states.byPosition.countAt(positionsOfSpan(place).from) - rooms.length;
+        measured.bytes += overflowRows * ROOM_BYTES;
+      }
     }
     return measured;
   }
@@ -281,9 +285,9 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
   }
 
   findPinned(span: Span): Span | null {
-    if (this.#states.pinned.size === 0) return null;
+    if (this.#states.pinned.size === 0 && this.#rooms.code === null) return null;
     for (const [place, rooms] of this.#positions(span))
-      if (rooms.some(({ sessions }) => sessions.length > 0)) return place;
+      if (rooms.some(({ sessions }) => sessions.length > 0) || this.#hasPinRow(rooms)) return place;
     return null;
   }
 
@@ -337,6 +341,11 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
   dropSpan(span: Span): void {
     for (const stored of this.#list(span)) this.#states.set(stored.key, stored, undefined, false);
     this.#rooms.endWatches(span);
+  }
+
+  #hasPinRow(rooms: readonly StoredKey<State>[]): boolean {
+    const { code } = this.#rooms;
+    return code !== null && rooms.some(({ key }) => code.isPinRow(key));
   }
 
   #list(span: Span): StoredKey<State>[] {

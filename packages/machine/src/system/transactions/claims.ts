@@ -1,5 +1,5 @@
 import { Knob } from "@quorate/base";
-import type { Claimant } from "./commands.ts";
+import type { Claimant, MachineSpan } from "./commands.ts";
 import { type MachineAccess, SpanIndex } from "./span-index.ts";
 import { isWeak } from "./turn-requests.ts";
 
@@ -48,6 +48,11 @@ export class Claims {
 
   delete(id: string): void {
     this.#index.delete(id);
+  }
+
+  /** The calls are retried in another group, so their claims would block the keys if these soon came back. */
+  deleteCallsIn(slice: MachineSpan): void {
+    for (const { id } of this.#rivals([{ ...slice, writes: true }])) if (id.startsWith(CALL_MARK)) this.delete(id);
   }
 
   /** Whether a transaction or a move must give way. */

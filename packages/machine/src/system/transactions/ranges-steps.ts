@@ -308,6 +308,7 @@ export class RangesStep {
       const exported = active.shardable!.exportSpan(span, { ...this.#step.at(active), revision, logTimeMs });
       state.keptSlices.set(id, { id, slice, target: coordinator, revision, exported });
     }
+    if (this.#step.machines.rules.movesEndCallClaims) state.claims.deleteCallsIn(slice);
     const forward = { group: coordinator, revision: committedAt };
     state.ownership.set(machine, span, forward);
     this.#step.noteChange(machine);
