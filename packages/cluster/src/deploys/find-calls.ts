@@ -1,7 +1,8 @@
 /** Finds the calls of deployed rooms in a command: its own, the parts of a transaction, or an effect. */
-import { APP_MACHINE, type AppCall, checkCall, describeOnce, isOnceOutcome } from "@quorate/app";
+import { APP_MACHINE, type AppCall, checkCall, describeOnce, isOnceOutcome, resultKeysOf } from "@quorate/app";
 import { decodeCbor, encodeCbor, isResourceFailure } from "@quorate/base";
 import {
+  type Claimant,
   EFFECTS_MACHINE,
   effectsCommands,
   hasParts,
@@ -13,8 +14,10 @@ import {
   machineNameOf,
   mayHaveParts,
   RANGES_MACHINE,
+  type RangesCommand,
   rangesCommands,
 } from "@quorate/machine";
+import { roomOfRoutingKey } from "@quorate/ranges";
 
 export interface Call {
   readonly key: string;
@@ -24,9 +27,22 @@ export interface Call {
   readonly hasIdempotencyKey?: boolean;
 }
 
+export interface TransactionStep {
+  readonly claimant: Claimant | null;
+  /** Whether it leaves an intent on its rooms. */
+  readonly reserves: boolean;
+  /** Its checked reads of deployed rooms. */
+  readonly reads: readonly { readonly key: string; readonly revision: number }[];
+}
+
+export type LockChange = Extract<RangesCommand, { kind: "resolve" | "claim" }>;
+
 export interface Calls {
   readonly calls: readonly Call[];
   readonly isDelivery?: true;
+  readonly transaction?: TransactionStep;
+  /** For a call with an idempotency key: the rows that may have its result. */
+  readonly resultKeys?: readonly string[];
   /** Set for a transaction that another group has aborted. The log may not reach these calls. */
   readonly mayBeNeedless?: boolean;
   /** When a transaction with a full claim began. */
@@ -45,19 +61,36 @@ export function findCalls(address: string, command: Uint8Array): Calls | "forged
     if (machine === RANGES_MACHINE) return mayHaveParts(command) ? findInTransaction(command) : null;
     if (machine === EFFECTS_MACHINE) return findInEffect(command);
     const call = machine === APP_MACHINE ? callOf(command) : null;
-    return call && { calls: [call], rebuild: call.hasIdempotencyKey === true ? wrapOnce(command) : onlyOne };
+    if (call?.hasIdempotencyKey === true) return wrapOnce(call, command);
+    return call && { calls: [call], rebuild: onlyOne };
   } catch (error) {
     // The log decodes it in the same way, and tells the sender what is wrong.
     return error === FORGED || isResourceFailure(error) ? "forged" : null;
   }
 }
 
-/** Returns the `rebuild` of a call with an idempotency key (deploy rule 30). */
-function wrapOnce(command: Uint8Array): Calls["rebuild"] {
+/** Returns the command if it ends an intent or adds a claim; otherwise null. */
+export function findLockChange(address: string, command: Uint8Array): LockChange | null {
+  if (machineNameOf(address) !== RANGES_MACHINE || mayHaveParts(command)) return null;
+  try {
+    const step = rangesCommands.decode(command);
+    return step.kind === "resolve" || step.kind === "claim" ? step : null;
+  } catch {
+    // The log tells the sender what is wrong.
+    return null;
+  }
+}
+
+/** Describes a call with an idempotency key (deploy rule 30). */
+function wrapOnce(call: Call, command: Uint8Array): Calls {
   const once = describeOnce(...(decodeCbor(command) as readonly [string, AppCall]));
-  return ([replacement]) => {
-    const [key, outcome] = decodeCbor(replacement!) as readonly [string, Uint8Array];
-    return encodeCbor([key, { once, outcome }]);
+  return {
+    calls: [call],
+    resultKeys: resultKeysOf(once[0]),
+    rebuild([replacement]) {
+      const [key, outcome] = decodeCbor(replacement!) as readonly [string, Uint8Array];
+      return encodeCbor([key, { once, outcome }]);
+    },
   };
 }
 
@@ -72,8 +105,13 @@ function findInTransaction(command: Uint8Array): Calls | null {
     carriers.push(inner);
   }
   if (calls.length === 0) return null;
+  const reads: TransactionStep["reads"][number][] = [];
+  for (const part of step.parts)
+    if (part.kind === "read" && part.machine === APP_MACHINE)
+      reads.push({ key: roomOfRoutingKey(part.span.from), revision: part.revision });
   return {
     calls,
+    transaction: { claimant: step.claimant, reserves: step.kind === "reserve", reads },
     claimSinceMs: step.claimant === null || isWeak(step.claimant) ? null : step.claimant.sinceMs,
     mayBeNeedless: step.kind === "decide" && step.abort !== null,
     rebuild(replacements) {

@@ -6,6 +6,7 @@
  *
  * 1. A job waits for its turn at the gate, the fair queue in front of the node's runners.
  * 2. If the runner lacks the state of a room, the job is held until the room's outcomes are applied, and its row is in memory.
+ *    If the log will probably turn the command away, it goes there without a run (deploy rule 31).
  * 3. The job becomes a task, a message to the runner. The runner executes it on the guess, and the outcome goes to the log.
  * 4. If the outcome is stale, or the runner has not answered, the job goes back to the gate.
  *
@@ -37,8 +38,9 @@ import { type AppliedRoom, decodeSealed, type Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import type { NodeContext } from "../runtime/node-context.ts";
 import type { Attempts, CodeHealth } from "./code-health.ts";
+import { ConflictForecast, findAbortedRooms, hasOutdatedRead, isRepetition } from "./conflict-forecast.ts";
 import { DueTimers } from "./due-timers.ts";
-import type { Call, Calls } from "./find-calls.ts";
+import type { Call, Calls, LockChange } from "./find-calls.ts";
 import type { Guess, Guesses } from "./guesses.ts";
 import { type Leadership, readLeadership } from "./leadership.ts";
 import { type Envelope, type KeyedOutcome, OutcomeSender, unsettled } from "./outcome-sender.ts";
@@ -47,6 +49,10 @@ import type { Lane, RunnerPool } from "./runner-pool.ts";
 
 /** After so many runs, the client gets the request back, and sends it again after a pause. */
 const RUNS_MAX = 12;
+/** A job that has come back so often runs whatever the forecast says. */
+const FORECASTS_MAX = 4;
+/** No log with code has deploy 0, so this outcome is stale unless a stored result answers its call. */
+const NO_OUTCOME = encodeFailure(null, { deploy: 0, dateMs: 0 }, "fault", "");
 /** While states of this size wait for a runner, no more are read, and the jobs look again after a pause. */
 const QUEUED = { bytesMax: 8 << 20, pauseMs: 5 };
 /** A session with fewer jobs may exceed the limits of the group, up to double. Others have filled them. */
@@ -82,6 +88,8 @@ interface Job extends Attempts {
   readonly callbacks: Done<Reply>[];
   /** How often it has come back as stale, or behind a timer that was stopped. */
   runs: number;
+  /** Whether the log has lacked space for its command without a run. Only an outcome shows that a call frees space. */
+  mustRun: boolean;
   /** Why the last timer that had to go before it was refused. */
   obstacle: QuorateError | null;
   /** Whether its caller has given up. It does not run again then. */
@@ -99,6 +107,8 @@ interface SessionJobs {
   hasEnded: boolean;
 }
 
+const hasRunsInFlight = ({ open, unrun }: Guess): boolean => open > unrun;
+
 export class GroupRuns {
   readonly timers: DueTimers;
   readonly guesses: Map<string, Guess> = new Map();
@@ -108,6 +118,7 @@ export class GroupRuns {
   readonly #served: ServedReplica;
   readonly #inspector: Inspector;
   readonly #sender: OutcomeSender;
+  readonly #forecast = new ConflictForecast();
   readonly #bySession = new Map<number, SessionJobs>();
   readonly #timerJobs = new Map<string, Job>();
   /** The jobs that are admitted or held, in the order of their admission. */
@@ -124,7 +135,10 @@ export class GroupRuns {
     const inspector = (this.#inspector = replica.inspect(() => context.schedule(this)));
     this.#sender = new OutcomeSender({ ...context, served, commandBytesMax: () => inspector.commandBytesMax });
     // A call at the gate does not count, or its caller's backlog would delay the timer.
-    const isBusy = (key: string): boolean => this.#timerJobs.has(key) || (this.guesses.get(key)?.open ?? 0) > 0;
+    const isBusy = (key: string): boolean => {
+      const guess = this.guesses.get(key);
+      return this.#timerJobs.has(key) || (guess !== undefined && hasRunsInFlight(guess));
+    };
     const fire = (key: string, lane: Lane, done: Done<Reply>): void =>
       this.#addTimer(key, lane, [done], context.health.findEndlessness(key));
     this.timers = new DueTimers({ ...context, isBusy, fire }, replica);
@@ -170,6 +184,21 @@ export class GroupRuns {
     if (job.entrant.state === "waiting") this.#drop(job);
   }
 
+  /** Must be called before `change` is submitted. Returns the callback to submit it with. */
+  noteLockChange(change: LockChange, done: Done<Reply>): Done<Reply> {
+    const leadership = readLeadership(this.#inspector);
+    if (leadership === null) return done;
+    for (const key of findAbortedRooms(change, leadership)) {
+      const guess = this.guesses.get(key);
+      if (guess !== undefined) this.#context.guesses.drop(guess);
+    }
+    const noteAnswered = this.#forecast.noteSubmitted(change);
+    return (error, reply) => {
+      noteAnswered();
+      done(error, reply);
+    };
+  }
+
   /** Gives the admitted jobs to the runners, as far as their rooms allow. */
   dispatch(): void {
     const { gate } = this.#context;
@@ -189,7 +218,13 @@ export class GroupRuns {
           continue;
         }
         const isBehind = held.size > 0 && job.guesses.some((guess) => held.has(guess));
-        if (!isBehind && this.#begin(job, leadership, read, afterwards)) continue;
+        const plan = isBehind ? "hold" : this.#plan(job, leadership);
+        if (plan === "skip-run") {
+          this.#openUnrun(job);
+          afterwards.push(() => this.#sendUnrun(job, isRepetition(job.submission!, leadership)));
+          continue;
+        }
+        if (plan === "run" && this.#begin(job, leadership, read, afterwards)) continue;
         this.#waiting.push(job);
         gate.hold(job.entrant);
         for (const guess of job.guesses) held.add(guess);
@@ -216,6 +251,7 @@ export class GroupRuns {
       guesses: calls.map(({ key }) => this.#context.guesses.use(this.guesses, key)),
       callbacks,
       runs: 0,
+      mustRun: false,
       obstacle: null,
       isSlow: false,
       deaths: 0,
@@ -283,6 +319,26 @@ export class GroupRuns {
     this.#end(job, new QuorateError("OVERLOADED", "unknown", "the client has given up this call"));
   }
 
+  /** Deploy rule 31. A job is held only for commands in flight to this log, never for an intent. */
+  #plan({ submission, guesses, runs, mustRun }: Job, leadership: Leadership): "run" | "skip-run" | "hold" {
+    if (submission === null) return "run";
+    if (guesses.some((guess) => guess.isReserving)) return "hold";
+    if (runs < FORECASTS_MAX && !mustRun) {
+      const hasGuesses = guesses.every((guess) => guess.runner !== null);
+      const isInVain =
+        this.#forecast.isBlocked(submission, submission.request.session, leadership, hasGuesses) ||
+        hasOutdatedRead(submission, leadership) ||
+        isRepetition(submission, leadership);
+      // The runs in flight may end the claims that are in the way, and must not be overtaken.
+      if (isInVain) return guesses.some(hasRunsInFlight) ? "hold" : "skip-run";
+    }
+    // A refused command leaves a claim, and an outcome may outdate a read.
+    for (const { key, open, unrun } of guesses)
+      if (unrun > 0 || (open > 0 && submission.transaction?.reads.some((read) => read.key === key) === true))
+        return "hold";
+    return "run";
+  }
+
   /** Returns false if the job must wait: for outcomes that its rooms have under way, or for the disk. */
   #begin(
     job: Job,
@@ -321,6 +377,7 @@ export class GroupRuns {
     job.isSlow = lane === "slow";
     const steps = job.guesses.map((guess, index): Step => {
       const room = applied?.get(guess);
+      guess.isReserving = submission?.transaction?.reserves === true;
       guess.open++;
       if (room !== undefined && guess.runner !== runner) guesses.drop(guess);
       guess.runner = runner;
@@ -388,17 +445,50 @@ export class GroupRuns {
   /** A follower refuses it. A log without `leaderRunsCode` runs it. Any other answers what needs no outcome, or finds it stale. */
   #submitAsItIs(job: Job): void {
     if (job.submission === null) return this.#end(job, null);
-    const { request, releasedTo, machine, command } = job.submission;
+    if (job.submission.mayBeNeedless !== true) {
+      this.#openUnrun(job);
+      return this.#sendUnrun(job, false);
+    }
+    // An abort skips the gate. If it counted as open, a stream of aborts could hold the jobs of its rooms for ever.
     this.#context.gate.leave(job.entrant);
-    for (const guess of job.guesses) guess.open++;
+    const { request, releasedTo, machine, command } = job.submission;
     this.#served.submit(request, releasedTo, machine, command, (error, reply) =>
-      this.#settle(job, false, error, reply),
+      this.#endOrRunAgain(job, error, reply),
     );
+  }
+
+  #openUnrun(job: Job): void {
+    this.#context.gate.leave(job.entrant);
+    for (const guess of job.guesses) {
+      guess.open++;
+      guess.unrun++;
+    }
+  }
+
+  /** The guesses stay even if the command is stale, because it has not used them. */
+  #sendUnrun(job: Job, hasStoredResult: boolean): void {
+    const done: Done<Reply> = (error, reply) => {
+      for (const guess of job.guesses) guess.unrun--;
+      this.#close(job.guesses, false);
+      const lacksSpace = error?.code === "DISK_FULL" || error?.code === "MEMORY_FULL";
+      if (!lacksSpace || job.mustRun) return this.#endOrRunAgain(job, error, reply);
+      job.mustRun = true;
+      this.#sendBack(job);
+    };
+    const submission = job.submission!;
+    if (hasStoredResult) return this.#sender.send(submission, [[job.calls[0]!.key, NO_OUTCOME]], done);
+    const { request, releasedTo, machine, command } = submission;
+    this.#served.submit(request, releasedTo, machine, command, done);
   }
 
   #settle(job: Job, hasChanged: boolean, error: QuorateError | null, reply: Reply): void {
     const isStale = error?.code === "TOO_STALE";
     this.#close(job.guesses, isStale || (error !== null && hasChanged));
+    this.#endOrRunAgain(job, error, reply);
+  }
+
+  #endOrRunAgain(job: Job, error: QuorateError | null, reply: Reply): void {
+    const isStale = error?.code === "TOO_STALE";
     if (error?.code === "SESSION_ENDED") this.#skipRuns(job.submission!.request.session);
     if (!isStale) return this.#end(job, error, reply);
     this.#context.clock.reached?.("outcome-stale");
@@ -500,7 +590,9 @@ export class GroupRuns {
   #close(rooms: readonly Guess[], dropsGuesses: boolean): void {
     for (const guess of rooms) {
       if (dropsGuesses) this.#context.guesses.drop(guess);
-      if (--guess.open === 0 && guess.users > 1 && this.#waiting.length > 0) this.#context.schedule(this);
+      guess.open--;
+      if (!hasRunsInFlight(guess)) guess.isReserving = false;
+      if (guess.open === 0 && guess.users > 1 && this.#waiting.length > 0) this.#context.schedule(this);
     }
   }
 

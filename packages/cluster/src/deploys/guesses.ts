@@ -16,6 +16,10 @@ export interface Guess {
   base: number;
   /** The outcomes that a runner or the log works on. */
   open: number;
+  /** How many of `open` are commands that went to the log without a run. */
+  unrun: number;
+  /** Whether one of `open` will leave an intent on the room. */
+  isReserving: boolean;
   /** The jobs that use the room, also those that wait. */
   users: number;
   weight: number;
@@ -45,6 +49,8 @@ export class Guesses {
         runner: null,
         base: 0,
         open: 0,
+        unrun: 0,
+        isReserving: false,
         users: 0,
         weight: 0,
         isRecent: false,

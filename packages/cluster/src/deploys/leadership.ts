@@ -1,6 +1,6 @@
 import { type Deploy, findCode, roomsOf } from "@quorate/app";
 import type { Inspector } from "@quorate/log";
-import { type LeaderView, machinesOf } from "@quorate/machine";
+import { type LeaderView, machinesOf, type RangesState } from "@quorate/machine";
 
 /** What a leader needs to run the code of a group, at one moment. */
 export interface Leadership {
@@ -10,6 +10,7 @@ export interface Leadership {
   readonly resultBytesMax: number;
   readonly fastTimersYield: boolean;
   readonly rooms: LeaderView;
+  readonly ranges: RangesState | null;
 }
 
 /** Returns null unless this node leads the group, and its log takes outcomes of a deploy. */
@@ -20,5 +21,13 @@ export function readLeadership(inspector: Inspector): Leadership | null {
   const [deploy, rooms] = [findCode(log)?.deploy, roomsOf(log)];
   if (!log.rules.leaderRunsCode || deploy === undefined || deploy.id === 0 || rooms === undefined) return null;
   const dateMs = log.date?.dateAt!(Math.max(inspector.logTimeMs, composite.logTimeMs)) ?? null;
-  return { deploy, dateMs, resultBytesMax: log.resultBytesMax, fastTimersYield: log.rules.fastTimersYield, rooms };
+  const ranges = log.ranges as RangesState | null;
+  return {
+    deploy,
+    dateMs,
+    resultBytesMax: log.resultBytesMax,
+    fastTimersYield: log.rules.fastTimersYield,
+    rooms,
+    ranges,
+  };
 }

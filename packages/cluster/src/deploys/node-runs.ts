@@ -15,7 +15,7 @@ import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { CodeHealth } from "./code-health.ts";
-import { findCalls } from "./find-calls.ts";
+import { findCalls, findLockChange } from "./find-calls.ts";
 import { GroupRuns, type GroupRunsContext } from "./group-runs.ts";
 import { Guesses } from "./guesses.ts";
 import { RoomReads } from "./room-reads.ts";
@@ -110,6 +110,9 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
           const error = new QuorateError("BAD_COMMAND", "not-applied", "a room takes calls, not their outcomes");
           return this.#context.clock.endOfTurn(() => done(error, undefined as never));
         }
+        const change = found === null && runs.guesses.size > 0 ? findLockChange(machine, command) : null;
+        if (change !== null)
+          return served.submit(request, releasedTo, machine, command, runs.noteLockChange(change, done));
         if (found === null || request.session === 0) return served.submit(request, releasedTo, machine, command, done);
         runs.submit({ request, releasedTo, machine, command, ...found }, done);
       },

@@ -59,6 +59,8 @@ const LOG_RULES = {
   expiresCallResults: { since: 7 },
   /** The claims of plain calls end when their keys move away (rule 38). */
   movesEndCallClaims: { since: 7 },
+  /** A `decide` after a participant's conflict needs no outcomes of deployed rooms (deploy rule 31). */
+  conflictsNeedNoOutcomes: { since: 7 },
 } as const;
 
 export type LogRules = Readonly<Record<keyof typeof LOG_RULES, boolean>>;

@@ -43,6 +43,11 @@ export class LeaderView<State = unknown> {
     return room;
   }
 
+  /** Returns the revision of a row's last change; 0 if it is absent, or only on the disk. */
+  revisionInMemory(key: string): number {
+    return this.#states.cells.get(key)?.revision ?? 0;
+  }
+
   /** Must be called within a step. */
   readSideRow(key: string): State | undefined {
     const stored = this.#states.get(key);

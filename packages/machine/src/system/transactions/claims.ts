@@ -96,6 +96,19 @@ export class Claims {
     return false;
   }
 
+  /** Predicts `outrank` or `admitCall` after some claims have ended and others have come. It changes nothing. */
+  wouldRefuse(
+    request: { readonly claimant: Claimant | null } | { readonly session: number },
+    accesses: readonly MachineAccess[],
+    { ending, coming }: { readonly ending: readonly string[]; readonly coming: readonly Claimant[] },
+  ): boolean {
+    const isCall = "session" in request;
+    const own = isCall ? (this.#index.get(idOfCall(request.session, accesses)) ?? null) : request.claimant;
+    return [...this.#rivals(accesses), ...coming]
+      .filter(({ id }) => id !== own?.id && !ending.includes(id) && !(isCall && id.startsWith(CALL_MARK)))
+      .some((other) => own === null || isOlder(other, own));
+  }
+
   dueMs(): number {
     for (const { untilMs } of this.values()) return untilMs;
     return Infinity;

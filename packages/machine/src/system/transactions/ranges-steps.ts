@@ -193,7 +193,7 @@ export class RangesStep {
     const writes = all.length > 1 ? all : undefined;
     const result: RangesResult = { kind: "committed", id: attempt.id, votes, results, writes };
     const abort =
-      earlierAbort<LocalAbort>(ownAbort, command.abort) ??
+      this.#chooseAbort(ownAbort, command.abort) ??
       this.#findCommitObstacle(attempt, votes) ??
       this.#findOversize(result);
     this.#updateClaim(claimant, staging.accesses, abort !== null && mayPass(abort));
@@ -201,6 +201,12 @@ export class RangesStep {
     this.#commit(staging.changes);
     this.#keepOutcome(attempt, votes, writes);
     return result;
+  }
+
+  /** The client retries after a conflict, so the leader need not run methods to find an earlier failure. */
+  #chooseAbort(own: LocalAbort | null, ofParticipant: LocalAbort | null): LocalAbort | null {
+    const isBlocked = ofParticipant?.cause === "blocked" && this.#step.machines.rules.conflictsNeedNoOutcomes;
+    return isBlocked && own?.cause === "stale" ? ofParticipant : earlierAbort(own, ofParticipant);
   }
 
   /** Returns the writes of the staged parts, and `others`. */

@@ -1,0 +1,68 @@
+/**
+ * Predicts whether the log will turn a command away without using the outcomes of its calls (deploy rule 31).
+ *
+ * It reads the applied intents and claims, and corrects them by the `resolve` and `claim` commands in flight. A wrong
+ * prediction costs only a needless run of a method, or a further entry in the log.
+ */
+import { APP_MACHINE } from "@quorate/app";
+import { type Claimant, type MachineAccess, SpanIndex } from "@quorate/machine";
+import { roomOfRoutingKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
+import type { Calls, LockChange } from "./find-calls.ts";
+import type { Leadership } from "./leadership.ts";
+
+export class ConflictForecast {
+  /** By the id of the attempt: whether it commits. */
+  readonly #resolves = new Map<string, boolean>();
+  readonly #claims = new SpanIndex<Claimant & { readonly accesses: readonly MachineAccess[] }>();
+
+  /** Returns the function to call when the log has answered the command. */
+  noteSubmitted(change: LockChange): () => void {
+    if (change.kind === "resolve") {
+      this.#resolves.set(change.id, change.committedAt > 0);
+      return () => void this.#resolves.delete(change.id);
+    }
+    const { claimant, spans } = change;
+    this.#claims.set(claimant.id, { ...claimant, accesses: spans.map((each) => ({ ...each, writes: false })) });
+    return () => this.#claims.delete(claimant.id);
+  }
+
+  /** @param hasGuesses - whether the runner has the states that the commits in flight will produce. */
+  isBlocked({ calls, transaction }: Calls, session: number, { ranges }: Leadership, hasGuesses: boolean): boolean {
+    if (ranges === null || ranges.intents.size + ranges.claims.size + this.#claims.size === 0) return false;
+    const accesses = calls.map(({ key }) => ({
+      machine: APP_MACHINE,
+      span: spanOfKey(routingKeyOfRoom(key)),
+      writes: true,
+    }));
+    const ending: string[] = [];
+    const coming: Claimant[] = [];
+    for (const { span } of accesses) {
+      for (const { holder, writes } of ranges.intents.conflicts(APP_MACHINE, span, true)) {
+        const commits = this.#resolves.get(holder.attempt.id);
+        if (commits === undefined || (commits && writes && !hasGuesses)) return true;
+        if (commits) ending.push(holder.claim);
+      }
+      for (const { holder } of this.#claims.conflicts(APP_MACHINE, span, true)) coming.push(holder);
+    }
+    return ranges.claims.wouldRefuse(transaction ?? { session }, accesses, { ending, coming });
+  }
+}
+
+/** Whether a transaction has read a room that has changed since. */
+export function hasOutdatedRead({ transaction }: Calls, { rooms }: Leadership): boolean {
+  return transaction?.reads.some(({ key, revision }) => rooms.revisionInMemory(key) > revision) === true;
+}
+
+/** Whether the log has a result for the idempotency key of a call. */
+export function isRepetition({ resultKeys }: Calls, { rooms }: Leadership): boolean {
+  return resultKeys?.some((key) => rooms.revisionInMemory(key) > 0) === true;
+}
+
+/** Returns the rooms whose reserved changes `change` discards. */
+export function findAbortedRooms(change: LockChange, { ranges }: Leadership): readonly string[] {
+  if (change.kind !== "resolve" || change.committedAt > 0) return [];
+  const intent = ranges?.intents.get(change.id);
+  if (intent === undefined || intent.slice !== null) return [];
+  const written = intent.accesses.filter(({ machine, writes }) => machine === APP_MACHINE && writes);
+  return written.map(({ span }) => roomOfRoutingKey(span.from));
+}
