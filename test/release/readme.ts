@@ -20,6 +20,8 @@ function stepsOf(page: string): Step[] {
     /```(?<language>\w+)\n(?<block>[^]*?)```|`(?<code>[^`\n]+)`/gu,
   )) {
     const { language, block, code = "" } = groups!;
+    // The links in the table of tests name commands for a clone.
+    if (page[index - 1] === "[") continue;
     // `npm ci` begins the commands for a clone, which CI and `installRelease` run.
     if (language === "sh" && !block!.startsWith("npm ci"))
       steps.push(
@@ -98,7 +100,7 @@ export function testReadme(installed: () => Installed): void {
       else if (step.command.startsWith("node ")) printed.push(await run(step.command));
       else await run(step.command);
     }
-    assert.deepEqual(printed, ["1\n", "hello\na token: true\n", "5\n"]);
+    assert.deepEqual(printed, ["1\n", "1\n", "hello\na token: true\n", "5\n"]);
     const key = JSON.stringify({ key: btoa("greeting") });
     const fromEtcd = await fetch(`http://127.0.0.1:${etcdPorts[0]}/v3/kv/range`, { method: "POST", body: key });
     assert.match(await fromEtcd.text(), new RegExp(btoa("hello")));
@@ -106,7 +108,7 @@ export function testReadme(installed: () => Installed): void {
     // The next day, an `up` without flags has all of it.
     await up([]);
     const calls = steps.flatMap((step) => ("call" in step ? [step.call] : []));
-    assert.equal(await call(calls.join()), "2 10\n");
+    assert.equal(await call(calls.join()), "2 2 10\n");
 
     // The project of `init` needs nothing of the installation that wrote it.
     await stop();
