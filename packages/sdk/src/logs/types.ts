@@ -56,7 +56,7 @@ export interface ReplicatedStore<Command = unknown, Result = unknown> {
   apply(entries: readonly LogEntry<Command>[]): readonly Result[] | void | Promise<readonly Result[] | void>;
   /** Called once when the replica ends, also after a failure. */
   close?(): unknown;
-  /** Returns the data and the position as they are now. `apply` goes on after the first chunk. */
+  /** Returns the data and the position as they are now. `apply` resumes once the first 256 KiB are read. */
   save?(): StoreSnapshot | Promise<StoreSnapshot>;
   /** Replaces the data and the position by what `save` has returned. If the stream throws, the store must stay as it was. */
   load?(stream: AsyncIterable<Uint8Array>): unknown;
