@@ -5,23 +5,23 @@ const REFUSED: readonly Outcome[] = ["not-applied"];
 const IN_DOUBT: readonly Outcome[] = ["not-applied", "unknown"];
 
 const REASON_MEANINGS: { readonly [R in Reason]: string } = {
-  "key-reserved": "A transaction or a move holds the key. The client waits for it by itself.",
-  "backlog-full": "The room's effects have piled up. Its own code has not refused the call.",
-  "deploy-behind": "A call or a room comes from a group that has a newer deploy.",
+  "key-reserved": "A transaction or a move holds the key. The client retries automatically.",
+  "backlog-full": "The room's effects have piled up. The refusal comes from Quorate, not from your code.",
+  "deploy-behind": "The call or the moved room comes from a newer deploy, which this group does not have yet.",
   "date-unknown": "The group has no date: the clocks of a majority have never agreed, or an upgrade is not complete.",
-  "no-application": "The nodes take no deploys, so there are no rooms with methods.",
+  "no-application": "The nodes do not allow deploys, so there are no rooms with methods.",
   "needs-admin": "The request needs a token with the role admin.",
-  "needs-pause": "A group can only be saved while transactions pause. A backup then pauses them by itself.",
+  "needs-pause": "The group can be backed up only while transactions are paused. A backup does that automatically.",
   "code-does-not-load": "A node cannot load the bundle of a deploy.",
   "older-node": "A node of release 0.1.0 does not know the query.",
   "not-understood": "The machine cannot decode the request, or not all nodes run a release that can.",
   "lock-busy": "Another client holds the lock or is ahead in its queue, or a lock delay is running.",
   "lock-held-by-self": "The client has waited for a lock that it holds. Locks are not re-entrant.",
   "lock-unanswered": "The cluster is unreachable, has no leader, or is too slow. The lock may be free.",
-  "record-exists": "`insert` has found a record with its key.",
-  "record-missing": "`update` has found no record with its key.",
+  "record-exists": "`insert` found that a record with this key already exists.",
+  "record-missing": "`update` found no record with this key.",
   "not-unique": "Another record of the tenant has the same values in a unique index.",
-  "bad-record": "A raw write has left something else than a record in a table, or a migration has failed.",
+  "bad-record": "A direct write to the table's keyspace stored a value that is not a record, or a migration failed.",
 };
 
 /** The outcomes with which a call can fail. Null stands for a code that reports the state of a node. */
@@ -125,7 +125,7 @@ ${ofNodes.join("\n")}
 
 ## Reasons
 
-Some errors have a \`reason\`, which is more exact than the code, and as stable. For all others, it is \`null\`.
+Some errors have a \`reason\`, which is more specific than the code, and equally stable across releases. For all others, it is \`null\`.
 What your own code has passed to \`refuse\` is in \`detail.reason\`.
 
 | reason | code | cause |

@@ -14,7 +14,7 @@ Except for \`moveRestPercent\` and \`splitLateBytes\`, the values on the leader 
 [when ranges move](../operating/ranges.md#when-ranges-move).`,
   clients: `## Clients
 
-With a \`connectionsPerAddressMax\` of 0, a node takes no clients, so \`serve\` refuses that for a node without peers.`,
+With a \`connectionsPerAddressMax\` of 0, a node takes no clients, so \`serve\` refuses 0 for a node without peers.`,
   memory: `## Memory
 
 See [how much a node needs](../operating/cluster.md#plan-memory-and-disk), and
@@ -43,7 +43,9 @@ npx quorate serve --cluster demo --id 1 --peers 1=127.0.0.1:7401 --data data --l
 and snapshots. Nodes may have different limits, and a restart may change them. A value is a plain number in its unit, or \`Infinity\`.
 
 A value outside its range is refused with \`BAD_OPTION\`, before the node touches its folder. The ranges exclude only what
-cannot work: near their ends, a node may be very slow, or wait very long after a fault. If a value counts as another one, the node
+cannot work: near their ends, a node may be very slow, or wait very long after a fault. A _turn_ is one iteration of a node's main loop.
+
+Where a range says "counts as", the node accepts the value, but uses the stated one instead, and
 logs \`option-ignored\`.
 
 ${sections.join("\n")}`;

@@ -161,7 +161,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_transactions_recovered_total",
     type: "counter",
-    help: "Intents and commits that this node has finished because their driver did not.",
+    help: "Intents and commits of transactions that this node has finished because the node that drove them did not.",
     read: ({ transactions }) => singleSample(transactions.recovered),
   },
   {
@@ -197,7 +197,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_jobs_late",
     type: "gauge",
-    help: "Jobs that are due and wait for a worker, and whose adding or due date is over a minute ago, by queue.",
+    help: "Jobs that wait for a worker more than a minute after they were added or became due, by queue.",
     read: fromQueues("late"),
   },
   {
@@ -209,7 +209,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_schedules_missed",
     type: "gauge",
-    help: "1 if a time of a schedule is over a minute ago and no run has succeeded since, otherwise 0. The label schedule is the name of its lock.",
+    help: "1 if a scheduled run was due over a minute ago and no run has succeeded since, otherwise 0. The label schedule is the name of its lock.",
     read: ({ jobs }) =>
       samplesBy(
         "schedule",
@@ -423,7 +423,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_cache_bytes",
     type: "gauge",
-    help: "Estimate of the memory that rooms, keyspaces and their blocks take, without what must stay in memory.",
+    help: "Estimated memory of the rooms, keys and cached blocks that the node can evict.",
     read: fromData(({ memoryBytes }) => memoryBytes),
   },
   {
@@ -435,13 +435,13 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_cold_reads_total",
     type: "counter",
-    help: "Reads of such rooms and keys from disk, during which the node went on working.",
+    help: "Non-blocking disk reads of rooms and keys that were not in memory.",
     read: fromData(({ coldReads }) => coldReads),
   },
   {
     name: "quorate_cold_read_seconds_total",
     type: "counter",
-    help: "Time that these reads have taken, without the wait for a free thread.",
+    help: "Time spent in non-blocking disk reads of rooms and keys, excluding the wait for a free thread.",
     read: fromData(({ coldReadMs }) => coldReadMs / 1_000),
   },
   {
@@ -465,19 +465,19 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_memory_used_bytes",
     type: "gauge",
-    help: "Memory that counts against the limit that the node is closest to, without garbage.",
+    help: "Memory in use that counts against quorate_memory_limit_bytes, excluding garbage.",
     read: ({ memory }) => singleSample(memory.use.usedBytes),
   },
   {
     name: "quorate_memory_limit_bytes",
     type: "gauge",
-    help: "That limit. The node warns at 60 % of it, and is full at 75 %. The cache counts for at most 10 %.",
+    help: "The memory limit that the node is closest to reaching. It warns at 60 %, and is full at 75 %. Evictable data counts for at most 10 % of the limit.",
     read: ({ memory }) => singleSample(memory.use.limitBytes),
   },
   {
     name: "quorate_memory_full",
     type: "gauge",
-    help: "1 if the memory of this node is full, otherwise 0. Groups that have no quorum without it refuse writes that need memory.",
+    help: "1 if the memory of this node is full, otherwise 0. A group refuses writes that add data once no quorum of its voters has free memory.",
     read: ({ memory }) => flagSample(memory.level === "full"),
   },
   {
@@ -541,7 +541,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_lock_longest_wait_seconds",
     type: "gauge",
-    help: "How long the oldest of these waiters had waited at the last write; 0 if there is none.",
+    help: "How long the oldest waiter for any lock had waited at the last write; 0 if there is none.",
     read: ({ state }) => (state === null ? [] : singleSample(state.longestLockWaitMs / 1_000)),
   },
   {
@@ -660,7 +660,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_moved_bytes_total",
     type: "counter",
-    help: "Bytes in these slices.",
+    help: "Bytes of ranges that this node has moved between groups.",
     read: ({ ranges }) => singleSample(ranges.bytes),
   },
   {
