@@ -294,16 +294,16 @@ const MEANINGS: { readonly [C in Code]: Explanation } = {
     "Rescue what you need from the data that was built from the log. Then delete that data, and read the log anew.",
   ],
   HALTED: [
-    "The store of this replica has thrown. The other replicas go on.",
+    "A function of your store has thrown an error, so this replica has stopped. The other replicas go on.",
     "Remove the cause, and call replicate again. If the outcome is applied, do not repeat the call.",
   ],
   RESULT_LOST: [
-    "The call was applied, but this replica has got it within a snapshot.",
+    "The call was applied. But this replica caught up by loading a snapshot, so it never computed the result.",
     "Read the store. Do not repeat the call.",
   ],
   LOCK_LOST: [
     "The client does not hold the lock any more, or cannot be sure that it does.",
-    "Stop the work that the lock protects. If the outcome is applied, check what the work has done. Then acquire the lock again, with a new token.",
+    "Stop the work that the lock protects. If the outcome is applied, check what the work has done. Then acquire the lock again, with a new fencing token.",
   ],
   FENCED: [
     "The protected resource has already seen a higher fencing token.",
