@@ -77,7 +77,7 @@ export function showSeconds(ms: number): string {
   return `${Number((ms / 1000).toFixed(2))} s`;
 }
 
-export function showEvent({ kind, atMs, who, what, line, result = "no reply" }: StoryEvent): string {
+export function showEvent({ kind, atMs, who, what, line, result = "has not returned" }: StoryEvent): string {
   const subject = who === "" ? "" : `${who}${kind === "call" || kind === "left-out" ? ":" : ""} `;
   const ending = kind === "call" ? ` → ${result}` : kind === "left-out" ? " → fails, not-applied" : "";
   return `${(atMs / 1000).toFixed(3)} s: ${subject}${what}${ending}${line === "" ? "" : `  (${line})`}`;

@@ -166,7 +166,7 @@ test("a token with --deploy learns whether a table has records, and cannot read 
   assert.equal((await as("admin", "table", "put", "full", "ann", '{"id":1}')).code, 0);
   const { stderr } = await as("ci", "deploy", write("no-empty.ts", "full", "kept"));
   // On a busy machine, the trial load takes longer than the command waits for it.
-  assert.equal(stderr.replace("quorate: node 1 has not tried to load it (DEADLINE)\n", ""), "");
+  assert.equal(stderr.replace(/quorate: node 1 has not confirmed that the code loads \(DEADLINE\).*\n/u, ""), "");
   assert.match((await as("ci", "deploy", write("no-full.ts", "kept"))).stderr, /tenant "ann" has records/u);
   await using q = connect({ endpoints: [node.endpoint], token: tokens.ci });
   await assert.rejects(q.tenants("table.full").at("ann").range({ prefix: "" }), { code: "DENIED" });

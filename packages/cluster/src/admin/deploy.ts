@@ -172,7 +172,7 @@ async function loadOnNodes(
         throw error;
       if (error.reason === "code-does-not-load")
         throw refusal(`on node ${node}, ${error.message.slice(error.message.indexOf(DOES_NOT_LOAD))}`);
-      notes.push(`node ${node} has not tried to load it (${error.code})`);
+      notes.push(`node ${node} has not confirmed that the code loads (${error.code}); that does not stop the deploy`);
     });
     onProgress?.("nodes have loaded it", ++done, nodes.length);
   };
