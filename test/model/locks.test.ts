@@ -159,7 +159,7 @@ class LocksModel {
       this.#proclaimed.add(textOf(command.value));
       this.#locks.change(own.claim, { value: textOf(command.value), valueRevision: step.revision });
     } else if (own.claim.state !== "lost") {
-      assert.ok(own.withdrawsAtMs <= this.run.world.nowMs + 0.001, "a claim is withdrawn early");
+      assert.ok(own.hasTimedOut || own.withdrawsAtMs <= this.run.world.nowMs + 0.001, "a claim is withdrawn early");
       own.wasWithdrawn = true;
       this.#locks.remove(own.claim);
     }

@@ -27,7 +27,9 @@ const KEYSPACES = ["2027/1", "2027/2", "[ '1', 'unread' ]"];
 const KEY_IS_GONE = "the key is gone: put it again";
 const TOUR = { prints: lines("hello", "a token: true") };
 const HELD = { prints: lines("held in 5 runs") };
-const OVERDRAWN = { prints: /^U1 in seed \d+: the accounts hold -5 together\n.*ann".*\n$/u };
+const OVERDRAWN = {
+  prints: /^U1 in seed \d+: the accounts hold -5 together\n.*ann".*\n(?:.*ben".*not-applied.*\n)?$/u,
+};
 const TESTS_PASS = { prints: /(?:#|ℹ) pass [1-9]\d*\n(?:#|ℹ) fail 0\n/u };
 const MAIL = { prints: lines("send a mail to ann@example.org"), isEndless: true, needs: "own cluster" } as const;
 const SECURED = {

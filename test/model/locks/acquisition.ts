@@ -34,6 +34,7 @@ export class Acquisition {
   /** From this time on, the client may take the claim out of the log. */
   withdrawsAtMs = Infinity;
   isOver = false;
+  #deadlineMs = Infinity;
   readonly #context: Context;
   readonly #what: string;
   readonly #abort = new AbortController();
@@ -74,6 +75,11 @@ export class Acquisition {
 
   get isAnswered(): boolean {
     return this.#isAnswered;
+  }
+
+  /** The client withdraws at once, but its error may still wait for the name of the holder. */
+  get hasTimedOut(): boolean {
+    return this.held === null && this.#context.run.world.nowMs >= this.#deadlineMs - 0.001;
   }
 
   /** Stops waiting, or releases. */
@@ -131,7 +137,7 @@ export class Acquisition {
     const lock = run.cover("LockClient", this.caller.client.lock);
     const options = { ...drawn, signal: this.#abort.signal, ...(onDelayed && { onDelayed: this.#onDelayed }) };
     const given = [names.length === 1 ? names[0]! : names, { ...options, ...(value && { value: bytesOf(value) }) }];
-    const deadlineMs = run.world.nowMs + (drawn.timeoutMs || Infinity);
+    this.#deadlineMs = run.world.nowMs + (drawn.timeoutMs || Infinity);
     if (drawn.timeoutMs > 0) this.#expect("its deadline", () => this.#isAnswered, drawn.timeoutMs);
     if (!this.mayWait) this.#expect("an answer", () => this.#isAnswered);
     try {
@@ -147,7 +153,7 @@ export class Acquisition {
       else await (this.leadership?.resign() ?? Promise.all([this.held!.release(), this.held!.release()]));
       this.#judgeRelease(() => this.held!.assertHeldUntilRelease());
     } catch (error) {
-      if (!this.#explains(error, deadlineMs)) throw error;
+      if (!this.#explains(error)) throw error;
       this.withdrawsAtMs = Math.min(this.withdrawsAtMs, run.world.nowMs);
     } finally {
       this.#isAnswered = true;
@@ -227,13 +233,13 @@ export class Acquisition {
     else if (!this.#wasTaken && !this.#isExcused()) assertHeld();
   }
 
-  #explains({ code, reason }, deadlineMs: number): boolean {
+  #explains({ code, reason }): boolean {
     if (reason === "lock-busy" || reason === "lock-held-by-self") {
       assert.notEqual(this.outcome, null, `${this.#what} is called busy, but the log has not seen it`);
       if (!this.mayWait) return this.outcome === "busy";
     }
     if (code === "ABORTED") return this.#abort.signal.aborted;
-    if (code === "DEADLINE") return this.#context.run.world.nowMs >= deadlineMs - 0.001;
+    if (code === "DEADLINE") return this.#context.run.world.nowMs >= this.#deadlineMs - 0.001;
     if (code === "BAD_COMMAND") return this.outcome === "refused";
     if (code === "LOCK_LOST" && this.held === null) return this.wasForcedNow || this.#wasRevoked || this.#isExcused();
     return (code === "SESSION_ENDED" || code === "CLOSED") && this.#isExcused();

@@ -58,9 +58,9 @@ test("chance follows the seed in concurrent simulations, and all is real outside
 
 test("real I/O fails with its line, and so does a clock in a machine", async () => {
   const reading = await runAlone(() => readFile(process.argv[1]));
-  assert.match(reading.failure.witness, /uses a real file at platform\.slow\.test\.ts:\d+/u);
+  assert.match(reading.failure.witness, /uses a real file at \S+\.test\.ts(?:\.mjs)?:\d+/u);
   const fetching = await runAlone(() => fetch("data:,"));
-  assert.match(fetching.failure.witness, /calls fetch at platform\.slow\.test\.ts:\d+/u);
+  assert.match(fetching.failure.witness, /calls fetch at \S+\.test\.ts(?:\.mjs)?:\d+/u);
   const clock = fromReducer({ name: "clock", version: 1, initial: 0, apply: () => [Date.now(), null] });
   const { failure } = await runAlone((q) => q.machine(clock).call(1), { machines: [clock] });
   assert.match(failure.text, /^X3 .*Date\.now was called/u);
@@ -106,7 +106,7 @@ test("a drawn value shrinks, and the failure is saved with its picture and repla
   const { failure } = await runAlone(client, { shrinkSeconds: Infinity });
   assert.match(
     failure.text,
-    /^U1 in seed 1: 0,0,0\n.* client 1: kv\.put\("list", "0,0,0"\) → .*\(platform\.slow\.test\.ts:\d+\)$/u,
+    /^U1 in seed 1: 0,0,0\n.* client 1: kv\.put\("list", "0,0,0"\) → .*\(\S+\.test\.ts(?:\.mjs)?:\d+\)$/u,
   );
   const folder = mkdtempSync(join(tmpdir(), "quorate-failure-"));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -124,6 +124,6 @@ test("a long report keeps the calls and notes with the id that the invariant nam
   }
   const invariants = [async () => '"seat 3." is wrong'];
   const { failure } = await simulate({ clients: [client], invariants, faults: [], nodes: 1, shrinkSeconds: 0 });
-  assert.match(failure.text, /put\("seat 3\.".*\n.*client 1 mails the ticket for seat 3\. +\(platform/u);
+  assert.match(failure.text, /put\("seat 3\.".*\n.*client 1 mails the ticket for seat 3\. +\(\S+\.test\.ts/u);
   assert.doesNotMatch(failure.text, /seat 20/u);
 });

@@ -79,7 +79,7 @@ test("if replicas return different results, the report shows the command and bot
     failure.witness,
     /^node \d returned \{receipt: \d+\} for the command bank \{to: "ben", amount: 1\} in slot \d+, but node \d returned \{receipt: \d+\}$/u,
   );
-  assert.match(textsOf(failure, "call")[0], /^bank\.call\(\{to: "ben", amount: 1\}\) \(own-machine.+:\d+\)$/u);
+  assert.match(textsOf(failure, "call")[0], /^bank\.call\(\{to: "ben", amount: 1\}\) \(.*own-machine.+:\d+\)$/u);
   const page = tracePage(failure, failure.trace);
   assert.match(page, /class="words"[^>]*>bank\.call\(\{to: &quot;ben&quot;/u, "the lane of a client shows it");
 });
