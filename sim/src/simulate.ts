@@ -8,7 +8,7 @@ import type {
   ApplicationRunOptions,
   DeployedOptions,
 } from "./application/options.ts";
-import { withHiddenTrace } from "./application/report.ts";
+import { withHiddenTrace, withStatesAsD5 } from "./application/report.ts";
 import { checkOptions, simulateApplication } from "./application/simulate-application.ts";
 
 /**
@@ -44,5 +44,5 @@ export async function simulate<S extends Shape>(
   if ("machine" in options && !("machines" in options) && !("app" in options)) return simulateMachine(options);
   checkOptions(options as AnyOptions);
   const result = await simulateApplication(options as AnyOptions);
-  return { ...result, failure: result.failure && withHiddenTrace(result.failure) };
+  return { ...result, failure: result.failure && withHiddenTrace(withStatesAsD5(result.failure)) };
 }

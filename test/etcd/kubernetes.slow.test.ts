@@ -43,6 +43,8 @@ for (const tls of [false, true]) {
       const watched = createInterface({ input: watch.stdout! })[Symbol.asyncIterator]();
       create("full", "x".repeat(2 ** 20));
       assert.equal((await watched.next()).value, "configmap/full");
+      // The compactor of Kubernetes panics if its key has vanished, so the backup must have it.
+      await bed.until(async () => assert.match(await quorate("kv", "get", "compact_rev_key"), /\d/u));
       await quorate("snapshot", "save", "backup");
 
       await nodes.kill(JSON.parse(await quorate("status", "--json"))[0].leader);

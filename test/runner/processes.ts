@@ -18,6 +18,7 @@ const LONG_FILES = [
   /^compat\/(?:upgrade-|last-manual)/u,
   /^(?:release|crash)\/.*\.slow\./u,
   /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|scenario|shares|shrink|calls))\.slow\./u,
+  /^sim\/user-bugs\//u,
   /^docs\/(?:simulate|site|standby)\.slow\./u,
   /^compat\/earlier-manuals\./u,
   /^model\/long\//u,

@@ -47,6 +47,12 @@ export async function describeFailure(
   return { invariant, witness, calls: linesOf("call"), faults, text: lines.join("\n"), replay, ...saved };
 }
 
+/** With `machines` or `app`, users know replicas that differ as D5, whether in their results or only in their states. */
+export function withStatesAsD5(failure: WholeFailure): WholeFailure {
+  if (failure.invariant !== "D3") return failure;
+  return { ...failure, invariant: "D5", text: failure.text.replace("D3", "D5") };
+}
+
 /** Hides what only `writeFailure` needs, so that a failed assertion does not print the whole trace. */
 export function withHiddenTrace(failure: WholeFailure): ApplicationFailure {
   const shown: readonly string[] = ["invariant", "witness", "calls", "faults", "text", "replay"];

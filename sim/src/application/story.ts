@@ -31,7 +31,7 @@ export const COUNTED = {
 } as const;
 
 export const UUID: RegExp = /([\da-f]{8})(?:-[\da-f]{4}){3}-[\da-f]{12}/gu;
-const LINES_MAX = 20;
+const LINES_MAX = 18;
 
 export class Story {
   readonly events: StoryEvent[] = [];
