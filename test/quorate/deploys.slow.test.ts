@@ -8,19 +8,21 @@ import { exampleFolder } from "../docs/run-examples.ts";
 import { limitMs, limitText } from "../real-time.ts";
 import { quorate } from "./command.ts";
 
-const DEPLOYS = 50;
+/** Each costs about nine CPU seconds. The default kills each node once. */
+const DEPLOYS = Number(process.env["QUORATE_DEPLOYS"] ?? 12);
+const DEPLOYS_PER_MIGRATION = 3;
 const IDS = ["a", "b", "c", "d", "e", "f"];
 /** Without a pause, the callers would take the CPU time that the deploys need. */
 const CALL_PAUSE_MS = 300;
 const PATIENT = { timeoutMs: limitMs(120_000) };
 
-/** Every tenth release has a further migration. A call also tells the next room, by an effect. */
+/** A call also tells the next room, by an effect. */
 const sourceOf = (release) => `
 import { room } from "quorate";
 export const counters = room({
   name: "counters",
   state: { count: 0, told: 0, releases: [], migrated: [] },
-  migrations: { ${Array.from({ length: Math.floor(release / 10) }, (_, at) => `m${at}: (old) => ({ ...old, migrated: [...old.migrated, ${at}] })`).join()} },
+  migrations: { ${Array.from({ length: Math.floor(release / DEPLOYS_PER_MIGRATION) }, (_, at) => `m${at}: (old) => ({ ...old, migrated: [...old.migrated, ${at}] })`).join()} },
   methods: {
     add(c, next) {
       if (c.state.releases.at(-1) !== ${release}) c.state.releases.push(${release});
@@ -32,7 +34,7 @@ export const counters = room({
 });`;
 const counters = room({ name: "counters", state: {}, methods: { add() {}, tell() {} } });
 
-test("50 deploys under load, with kills and moves, fail no call, lose nothing and leave equal replicas", async (t) => {
+test("deploys under load, with kills and moves, fail no call, lose nothing and leave equal replicas", async (t) => {
   await using folder = exampleFolder();
   const app = join(folder.path, "app.ts");
   writeFileSync(app, sourceOf(0));
@@ -66,7 +68,7 @@ test("50 deploys under load, with kills and moves, fail no call, lose nothing an
     repeat(async (turn) => {
       writeFileSync(app, sourceOf(turn + 1));
       const node = 1 + (turn % 3);
-      const restart = turn % 7 === 3 && cluster.kill(node).then(() => cluster.start(node));
+      const restart = turn % 4 === 2 && cluster.kill(node).then(() => cluster.start(node));
       await Promise.all([cluster.deploy(app), restart]).finally(() => (release = turn + 1));
     }).finally(() => (release = DEPLOYS)),
   ]);
@@ -74,6 +76,7 @@ test("50 deploys under load, with kills and moves, fail no call, lose nothing an
   await Promise.all(IDS.map((_, index) => call(index)));
   t.diagnostic(`${counts.reduce((sum, count) => sum + count)} calls, ${moves} moves`);
   assert.ok(moves >= 2);
+  const migrated = Array.from({ length: Math.floor(DEPLOYS / DEPLOYS_PER_MIGRATION) }, (_, at) => at);
   for (const [index, id] of IDS.entries())
     for await (const { told } of roomOf(nextOf(index)).watch()) {
       assert.ok(told <= counts[index], id);
@@ -81,7 +84,7 @@ test("50 deploys under load, with kills and moves, fail no call, lose nothing an
     }
   for (const [index, id] of IDS.entries()) {
     const state = await roomOf(id).read();
-    assert.deepEqual([state.count, state.releases.at(-1), state.migrated], [counts[index], DEPLOYS, [0, 1, 2, 3, 4]]);
+    assert.deepEqual([state.count, state.releases.at(-1), state.migrated], [counts[index], DEPLOYS, migrated]);
     assert.deepEqual(
       state.releases,
       state.releases.toSorted((one, other) => one - other),
