@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -71,6 +71,19 @@ class Upgrade {
   }
 }
 
+/** Returns what a start needs of each group. Any release may remove unfinished and superseded files before it refuses. */
+async function describeData(nodes: Processes, folder: string): Promise<object[]> {
+  const { faults, groups, snapshots } = JSON.parse(await nodes.run(PRESENT, "log", "inspect", folder, "--json"));
+  assert.deepEqual(faults, []);
+  assert.ok(snapshots.length > 0);
+  return groups
+    .toSorted((one, other) => one.group - other.group)
+    .map(({ group, promised, slotTo }) => {
+      const snapshotSlot = Math.max(0, ...snapshots.filter((each) => each.group === group).map(({ slot }) => slot));
+      return { group, promised, snapshotSlot, lastSlot: Math.max(snapshotSlot, slotTo) };
+    });
+}
+
 /** Each release has a file of its own, because one upgrade takes minutes. */
 export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): void {
   test(
@@ -121,15 +134,11 @@ export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): vo
 
       await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
         await nodes.stop(1, "SIGTERM");
-        // Earlier releases would not keep the roster up to date, so its name makes them delete it.
-        const listFiles = () =>
-          ["snapshot", "wal"]
-            .flatMap((name) => readdirSync(join(folder, "1", name)))
-            .filter((name) => name !== "roster.new");
-        const before = listFiles();
-        assert.ok(before.includes("shared.space"), "no snapshot has format 2");
+        const data = join(folder, "1");
+        assert.ok(existsSync(join(data, "snapshot/shared.space")), "no snapshot has format 2");
+        const before = await describeData(nodes, data);
         await assert.rejects(nodes.start(1, old), /LOG_NEWER/u);
-        assert.deepEqual(listFiles(), before);
+        assert.deepEqual(await describeData(nodes, data), before);
       });
     },
   );
