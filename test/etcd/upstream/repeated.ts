@@ -21,5 +21,6 @@ export const REPEATED: ReadonlyMap<string, string> = reasonsByName({
   "It gives a member a few seconds to notice that it has no leader.": `
     GRPCRequireLeader GRPCStreamRequireLeader KVPutWithRequireLeader V3LeaseRequireLeader LeaseWithRequireLeader
     WatchWithRequireLeader BalancerUnderNetworkPartitionWatchLeader BalancerUnderNetworkPartitionWatchFollower`,
+  "It gives two restarted members two seconds to find a leader and renew a lease.": `LeaseRenewLostQuorum`,
   "It keeps a lease of a second or two alive.": `V3LeaseKeepAlive LeasingSessionExpire LeasingSessionExpireCancel`,
 });
