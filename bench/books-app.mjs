@@ -1,6 +1,7 @@
 // The application of `bench room-sizes`. An entry has about 83 bytes.
 import { room } from "quorate";
 
+const keyOf = (id) => `k${id}`;
 const entryOf = (id) => ({
   id,
   cents: 100 + id,
@@ -14,12 +15,12 @@ export const books = room({
   methods: {
     fill(c, { shape, count }) {
       const list = Array.from({ length: count }, (_, id) => entryOf(id));
-      const pairs = list.map((entry) => [`k${entry.id}`, entry]);
+      const pairs = list.map((entry) => [keyOf(entry.id), entry]);
       if (shape === "list") c.state.entries = list;
       else c.state.entries = shape === "map" ? new Map(pairs) : Object.fromEntries(pairs);
     },
     list: (c, id) => ++c.state.entries[id].cents,
-    map: (c, id) => ++c.state.entries.get(`k${id}`).cents,
-    object: (c, id) => ++c.state.entries[`k${id}`].cents,
+    map: (c, id) => ++c.state.entries.get(keyOf(id)).cents,
+    object: (c, id) => ++c.state.entries[keyOf(id)].cents,
   },
 });

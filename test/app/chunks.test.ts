@@ -23,9 +23,9 @@ function appOf(more: object = {}): AppCode {
 
 /** One room in a runner, in a replica that keeps it decoded, and in one that decodes it for each call. */
 class Copies {
-  inRunner: any = null;
-  busy: any = null;
-  #idle: any = null;
+  inRunner = null;
+  busy = null;
+  #idle = null;
   calls: RoomCalls;
 
   constructor(state: unknown, app: AppCode = appOf()) {
@@ -33,7 +33,7 @@ class Copies {
     this.call((c) => void (c.state = state));
   }
 
-  call(work: (c: any) => unknown): unknown {
+  call(work: (c) => unknown): unknown {
     const run = () => this.calls.call("any/a", this.inRunner, ["run", work, 1], LIMITS);
     return decodeCbor(this.apply(withRoomGlobals(0, () => 0, run)));
   }
@@ -51,7 +51,7 @@ class Copies {
 }
 
 /** Returns how many of the calls have met chunks. */
-function compareWithPlain(first: unknown, works: readonly ((c: any) => unknown)[]): number {
+function compareWithPlain(first: unknown, works: readonly ((c) => unknown)[]): number {
   const copies = new Copies(treeOf(first));
   const plain = { state: first };
   let count = 0;

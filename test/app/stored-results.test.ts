@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { APP_MACHINE, appMachine, codeMachine, describeOnce, outcomeCodec } from "@quorate/app";
-import { decodeCbor, encodeCbor } from "@quorate/base";
+import { encodeCbor } from "@quorate/base";
 import { Group, reserveSlice, sliceOf } from "../machine/keyed-group.ts";
 
 const HOUR_MS = 3_600_000;

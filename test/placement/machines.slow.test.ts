@@ -8,7 +8,7 @@ const ROUND_MS = 15_000;
 
 function start(keyedGroups: number) {
   const cluster = new ModelCluster({
-    zones: [..."abcabcabcabc"],
+    zones: "abcabcabcabc".split(""),
     groups: Array.from({ length: 1 + keyedGroups }, () => ({ bytes: 1e6, commandsPerSecond: 10 })),
     firstGroup: 1,
   });
@@ -88,7 +88,7 @@ test("the groups get three voters on two machines once an operator removes the t
 
 test("a copy in a crowded zone does not prevent the repair on a disk that was replaced meanwhile", () => {
   const groups = Array.from({ length: 12 }, (_, index) => ({ bytes: (1 + index) * 1e8, commandsPerSecond: 10 }));
-  const cluster = new ModelCluster({ zones: [..."bbba"], groups, copiedPerMs: 5_000 });
+  const cluster = new ModelCluster({ zones: "bbba".split(""), groups, copiedPerMs: 5_000 });
   cluster.wipe(cluster.nodes[3]!);
   cluster.control(LONG_MS, ROUND_MS);
   cluster.replaceDisk(cluster.nodes[3]!);

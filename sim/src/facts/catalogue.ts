@@ -147,7 +147,7 @@ export const INVARIANTS = {
   V1: "A counter has every acknowledged increment, and none that was refused or never sent.",
   V2: "A request takes effect at most once in all groups, and its reported outcome is true.",
   V3: "The reads and conditions of a transaction hold at its commit.",
-  V4: "Ten seconds after healing, no intent, decision, claim, upload, pause or ordered move is left.",
+  V4: "Ten seconds after healing, no intent, outcome, claim, upload, pause or ordered move is left.",
   V5: "A restored cluster has the newest surviving copy of each key and, if no entries were lost, whole transactions.",
   V6: "The one command of a transaction in one group commits on no key that an intent holds.",
   V10: "A keyspace gives the same results as kv, also in an export and a followed map.",
@@ -186,7 +186,7 @@ export const INVARIANTS = {
   U7: "An index that is built agrees with the records, and with the writes of the transaction that reads it.",
   U8: "A transaction with an idempotency key commits once, and its job is completed once, also after a restore.",
   U9: "All results, refusals and reads of a deployed room belong to one chain of its states.",
-  U10: "The log applies only run records that a leader has made, under the deploy in force, and at no later date than its own.",
+  U10: "The log applies only outcomes that a leader has made, under the deploy in force, and at no later date than its own.",
   U11: "No call with a date after the timer of its room precedes the firing.",
   U12: "A call that hangs fails, and other rooms are served meanwhile.",
 } as const;

@@ -23,7 +23,7 @@ const accounts = room({
 
 /** The group with the lower half of the positions coordinates. */
 const [low, high] = [false, true].map((isHigh) =>
-  [..."abcdefghijklmnop"].find((id) => positionOf(`accounts/${id}`) >= POSITIONS / 2 === isHigh),
+  "abcdefghijklmnop".split("").find((id) => positionOf(`accounts/${id}`) >= POSITIONS / 2 === isHigh),
 );
 
 const withKey = (q, hot, idempotencyKey) => q.transact((tx) => tx.room(accounts).at(hot).add(), { idempotencyKey });

@@ -62,7 +62,7 @@ test("a migration that one record cannot pass changes nothing", async (t) => {
 
 test("a bad record that is written behind the trial stops the migration, until it is deleted", async (t) => {
   const { at, old } = await start(t);
-  let written;
+  let written: Promise<unknown> | undefined;
   const next = at(
     withMigration((user) => {
       written ??= old.put({ id: 0 });

@@ -56,5 +56,5 @@ test("a run is recorded once there is disk space again, but not after its lock i
     lost.become("lost");
     return refuse();
   };
-  await assert.rejects(runOnce([loseLock], lost), diskFull);
+  await assert.rejects(runOnce([loseLock], lost), { code: "DISK_FULL", outcome: "applied", cause: diskFull });
 });

@@ -17,6 +17,18 @@ type Thrown = Readonly<Record<string | symbol, unknown>>;
  * If all replicas fail, they skip the command, and the caller gets `MACHINE_FAULT`.
  *
  * @param cause - an error or a text, for the node's log.
+ * @example
+ * ```ts
+ * import { failReplica } from "quorate";
+ *
+ * export function allocate(bytes: number): Uint8Array {
+ *   try {
+ *     return new Uint8Array(bytes);
+ *   } catch (error) {
+ *     return failReplica(error);
+ *   }
+ * }
+ * ```
  */
 export function failReplica(cause: unknown): never {
   throw Object.assign(new Error(`this replica has failed: ${reasonOf(cause)}`, { cause }), { [FAILED]: true });
