@@ -40,7 +40,10 @@ export async function measureRoomSizes(folder: string, megabytes: number): Promi
       await change(id);
     });
     await repeat(CALLS, () => change(randomInt(rooms)));
-    return microsPerCall(cluster, () => change(randomInt(rooms)));
+    const rounds = [];
+    for (let round = 0; round < ROUNDS; round++)
+      rounds.push(await microsPerCall(cluster, () => change(randomInt(rooms))));
+    return median(rounds);
   };
   const microsIn10Mb = await inManyRooms(FEW_MEGABYTES * ROOMS_PER_MEGABYTE);
   const micros = await inManyRooms(megabytes * ROOMS_PER_MEGABYTE);

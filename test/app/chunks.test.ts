@@ -4,8 +4,8 @@ import { inspect } from "node:util";
 import fc from "fast-check";
 import { type AppCode, loadApp, room } from "@quorate/app";
 import { decodeCbor, hasChunks, levelsOf, lowerKnobs, weightOf } from "@quorate/base";
-import { Chunked, decodeSealed, encodeSealed, expand } from "@quorate/machine";
-import { applyChange, type Outcome, outcomeCodec } from "../../packages/app/src/outcomes/outcome.ts";
+import { Chunked, decodeSealed, encodeChunked, encodeSealed, expand } from "@quorate/machine";
+import { applyChange, decodeRoom, type Outcome, outcomeCodec } from "../../packages/app/src/outcomes/outcome.ts";
 import { RoomCalls } from "../../packages/app/src/runner/room-calls.ts";
 import { withRoomGlobals } from "../../sim/src/world/room-globals.ts";
 import { initial, methods, runMethod, treeOf } from "../model/methods/edits.ts";
@@ -21,11 +21,13 @@ function appOf(more: object = {}): AppCode {
   );
 }
 
-/** One room in a runner, in a replica that keeps it decoded, and in one that decodes it for each call. */
+/** One room in a runner, in a replica that keeps it decoded, and in two that decode it for each call: at once, and lazily. */
 class Copies {
   inRunner = null;
   busy = null;
   #idle = null;
+  #lazy = null;
+  #changes = 0;
   calls: RoomCalls;
 
   constructor(state: unknown, app: AppCode = appOf()) {
@@ -42,9 +44,13 @@ class Copies {
     const { ending, value, change } = outcomeCodec.decode(outcome) as Outcome;
     if (ending !== "result") throw new Error(new TextDecoder().decode(value));
     if (change === null) return value;
-    this.inRunner = next;
+    const bytes = new Uint8Array(encodeChunked(applyChange(this.#lazy, change)));
+    this.#lazy = decodeRoom(bytes);
+    const isEvicted = ++this.#changes % 3 === 0;
+    this.inRunner = isEvicted ? decodeRoom(bytes) : next;
     this.busy = applyChange(this.busy, change);
     this.#idle = decodeSealed(bytesOf(applyChange(this.#idle, change)));
+    assert.deepEqual(bytes, bytesOf(this.#idle));
     for (const describe of [bytesOf, weightOf, levelsOf]) assert.deepEqual(describe(this.busy), describe(this.#idle));
     return value;
   }
@@ -65,7 +71,7 @@ function compareWithPlain(first: unknown, works: readonly ((c) => unknown)[]): n
 }
 
 test("random methods work on chunked containers as on plain ones", (t) => {
-  t.after(lowerKnobs({ "rooms.chunkEntriesMax": 2 }));
+  t.after(lowerKnobs({ "rooms.chunkEntriesMax": 2, "rooms.eagerBytesMax": 0 }));
   let count = 0;
   const property = fc.property(fc.array(methods, { minLength: 8 }), (calls) => {
     const works = calls.map(({ edits }) => (c) => [runMethod(c, { edits, ending: "return" }, { items: [] }), c.state]);
@@ -96,7 +102,7 @@ const BY_KEY = [
 ];
 
 test("changes by key keep the order of keys, across the borders of chunks", (t) => {
-  t.after(lowerKnobs({ "rooms.chunkEntriesMax": 4 }));
+  t.after(lowerKnobs({ "rooms.chunkEntriesMax": 4, "rooms.eagerBytesMax": 0 }));
   const key = fc.oneof(
     fc.nat(20),
     fc.constantFrom("a", "b", "01", -1, -0, NaN, undefined, 2 ** 32 - 2, 2 ** 32 - 1, 2 ** 40),

@@ -140,3 +140,4 @@ export { RecentMax } from "./overload/recent-max.ts";
 export { type Usage, UsageMeter } from "./overload/usage-meter.ts";
 export { type Ticket, type TicketEnd, TimedWindow, type WindowSettings } from "./overload/timed-window.ts";
 export { freezeContainer } from "./value/freeze.ts";
+export { CborCursor, type ContainerKind, encodeContainerHead, isKeyedKind } from "./value/cbor-cursor.ts";

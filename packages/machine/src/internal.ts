@@ -162,6 +162,7 @@ export { isInLongExchange, waitingLaneOf } from "./system/effects/next-effects.t
 export { CALL_EFFECTS_MAX, CallRoom, jobCodec, needsOf } from "./rooms/reducer/room.ts";
 export { decodeSealed, encodeSealed } from "./rooms/state/state-codec.ts";
 export { Chunked, ContainerBuilder, containerKindOf, expand, trimSharedChunks } from "./rooms/state/chunked.ts";
+export { decodeChunked, encodeChunked } from "./rooms/state/chunked-codec.ts";
 export { ChunkedEdit } from "./rooms/state/chunked-edit.ts";
 export type { AnswerPiece } from "./rooms/keyed/answer-pieces.ts";
 export {

@@ -114,6 +114,7 @@ export const KNOBS: Values = {
     changedKeysMax: [1],
     busySeconds: [0, 1],
     chunkEntriesMax: [1, 2, 4],
+    eagerBytesMax: [0],
     idleBatchesMax: [0, 4],
   },
   sessions: { rebuildEntriesMin: [1], ownIdleMs: [0, 100], callTtlMs: [1000, 4000] },

@@ -17,7 +17,7 @@ import {
   TimedStates,
 } from "@quorate/machine";
 import { yieldsTo } from "../outcomes/fast-timers.ts";
-import { type StampedRoom, withoutStamp } from "../outcomes/outcome.ts";
+import { decodeRoom, type StampedRoom, withoutStamp } from "../outcomes/outcome.ts";
 import type { AppAnswer, AppCall, AppQuery } from "./app-messages.ts";
 import { applyOutcome, EncodedResult, joinUploaded } from "./apply-outcome.ts";
 import { type AppLog, codeOf, notDeployed, roomsOf } from "./code-machine.ts";
@@ -58,6 +58,10 @@ export class OutcomeLogic
 
   initialState(): Stored {
     return null;
+  }
+
+  override decodeOwn(bytes: Uint8Array): Stored {
+    return decodeRoom(bytes);
   }
 
   timed(state: Stored): TimedState<Stored> {

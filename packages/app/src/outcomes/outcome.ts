@@ -17,7 +17,7 @@ import {
   weightOf,
   xxh32,
 } from "@quorate/base";
-import { decodeSealed, encodeSealed, SEALED_STATES } from "@quorate/machine";
+import { decodeChunked, decodeSealed, encodeSealed, expand, SEALED_STATES } from "@quorate/machine";
 import type { StoredRoom } from "../runtime/contract.ts";
 import { applyPatch, diff } from "./patch.ts";
 
@@ -107,6 +107,12 @@ export function baseOf(room: StampedRoom | null): number {
     checksums.set(room, -1 - xxh32(bytes) - (crc32c(bytes) >>> 12) * 2 ** 32);
   }
   return checksums.get(room)!;
+}
+
+/** Only a stamped room may have chunks. Side rows have no stamp, and their readers expect plain values. */
+export function decodeRoom(bytes: Uint8Array): StampedRoom | null {
+  const room = bytes.length === 0 ? null : (decodeChunked(bytes) as StampedRoom | null);
+  return room?.stamp === undefined ? expand(room) : room;
 }
 
 export function withoutStamp(room: StampedRoom | null): StoredRoom | null {

@@ -13,10 +13,10 @@
  * - Code of the application runs only inside `RunnerHost.enter`, so that the watchdog can name the call that hangs.
  */
 import { decodeCbor, decodeTuple, encodeCbor, encodeTuple, reasonOf, weightOf } from "@quorate/base";
-import { decodeSealed, expand, SEALED_STATES } from "@quorate/machine";
+import { expand, SEALED_STATES } from "@quorate/machine";
 import type { AppCall, AppQuery } from "../machines/app-messages.ts";
 import { dateBeforeTimer, yieldsTo } from "../outcomes/fast-timers.ts";
-import { baseOf, isDue, type StampedRoom } from "../outcomes/outcome.ts";
+import { baseOf, decodeRoom, isDue, type StampedRoom } from "../outcomes/outcome.ts";
 import type { AppCode, ShownFields } from "../runtime/contract.ts";
 import type {
   Batch,
@@ -193,8 +193,4 @@ class TaskRunner {
     if (room === null) this.#rooms.delete(slot);
     else this.#rooms.set(slot, room);
   }
-}
-
-function decodeRoom(bytes: Uint8Array): StampedRoom | null {
-  return bytes.length === 0 ? null : (decodeSealed(bytes) as StampedRoom);
 }

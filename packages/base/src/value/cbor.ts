@@ -3,8 +3,9 @@ import type { Check } from "../check.ts";
 import { type Codec, SizeExceeded } from "../codec.ts";
 import { plainBytes } from "../plain-bytes.ts";
 import { doubleLostMarks } from "./byte-order-mark.ts";
+import { SPECIAL_VALUE_TAG } from "./cbor-types.ts";
 import { prepareValue } from "./prepare.ts";
-import { scanValue, SPECIAL_VALUE_TAG } from "./scan.ts";
+import { scanValue } from "./scan.ts";
 import { SpecialValue, decodeSpecialValue } from "./special-value.ts";
 
 addExtension({

@@ -1,19 +1,18 @@
+import {
+  ARRAY,
+  BYTES,
+  EXPLICIT_MAP_TAG,
+  MAP,
+  NEGATIVE_BIGINT_TAG,
+  POSITIVE_BIGINT_TAG,
+  SET_TAG,
+  SIMPLE,
+  SPECIAL_VALUE_TAG,
+  TAG,
+  TEXT,
+} from "./cbor-types.ts";
 import { BIGINT_BITS_MAX, VALUE_DEPTH_MAX } from "./flaws.ts";
 
-// Major types of CBOR items (RFC 8949, section 3.1).
-const BYTES = 2;
-const TEXT = 3;
-const ARRAY = 4;
-const MAP = 5;
-const TAG = 6;
-const SIMPLE = 7;
-
-/** The CBOR tag of a `SpecialValue`. IANA has not assigned this number. */
-export const SPECIAL_VALUE_TAG = 2001;
-const SET_TAG = 258;
-const EXPLICIT_MAP_TAG = 259;
-const POSITIVE_BIGINT_TAG = 2;
-const NEGATIVE_BIGINT_TAG = 3;
 /**
  * The only tags that a value may contain: those of bigints, sets, maps, typed arrays and special
  * values. cbor-x also supports tags that are dangerous in hostile input: some create instances of
@@ -137,7 +136,7 @@ class Scan {
   }
 }
 
-function isAscii(view: DataView, from: number, end: number): boolean {
+export function isAscii(view: DataView, from: number, end: number): boolean {
   let bits = 0;
   let at = from;
   for (; at + 8 <= end; at += 8) bits |= view.getInt32(at, true) | view.getInt32(at + 4, true);

@@ -32,14 +32,14 @@ class Facts extends Given {
   }
 }
 
-const HAS_BYTES = 128;
+export const HAS_BYTES = 128;
 const HAS_CHUNKS = 256;
 const FLAGS = HAS_BYTES | HAS_CHUNKS;
 const WEIGHT_UNIT = 512;
 /** Shared parts count once for each reference, so weights can grow exponentially. */
 const WEIGHT_MAX = 2 ** 40;
 export const VALUE_WEIGHT = 8;
-const OBJECT_WEIGHT = 32;
+export const OBJECT_WEIGHT = 32;
 
 /** Seals a new object. Its `parts` must be sealed. */
 export function seal(object: object, parts: readonly unknown[]): object {
@@ -80,7 +80,7 @@ export function sealChunked(object: object, chunks: readonly { readonly facts: n
   new Facts(object, pack(weight, flags, levels));
 }
 
-function pack(weight: number, flags: number, levels: number): number {
+export function pack(weight: number, flags: number, levels: number): number {
   return Math.min(weight, WEIGHT_MAX) * WEIGHT_UNIT + flags + levels;
 }
 

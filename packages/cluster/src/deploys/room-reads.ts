@@ -9,7 +9,7 @@ import {
   valueOfRead,
 } from "@quorate/app";
 import { QuorateError, weightOf } from "@quorate/base";
-import { encodeSealed } from "@quorate/machine";
+import { encodeChunked } from "@quorate/machine";
 import type { Attempts } from "./code-health.ts";
 import type { GroupRuns, GroupRunsContext } from "./group-runs.ts";
 import type { Guess } from "./guesses.ts";
@@ -89,7 +89,7 @@ export class RoomReads {
     if (runner.isEnded) return this.#fail(pending, explainLack(runner, runner.failure));
     pending.isSlow = entrant.lane === "slow";
     const { guess, slot, isKept } = this.#keep(runner, pending);
-    const encodeState = (): Uint8Array => (stored === null ? NO_BYTES : new Uint8Array(encodeSealed(stored)));
+    const encodeState = (): Uint8Array => (stored === null ? NO_BYTES : new Uint8Array(encodeChunked(stored)));
     runner.add({
       // Until then, all waiting reads share the state of the replica.
       get message() {

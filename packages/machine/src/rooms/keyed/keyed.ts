@@ -12,6 +12,7 @@ import {
 import { positionOf, POSITIONS, routingKeyOfRoom, type Span, spanOfKey } from "@quorate/ranges";
 import { rulesOf } from "../../contract/log-rules.ts";
 import type { Access, Shardable } from "../../contract/shardable.ts";
+import type { TimedStates } from "../logic/timed-states.ts";
 import type { ReducerMachineDefinition } from "../reducer/definition.ts";
 import { createCommandCheck, createQueryCheck } from "../reducer/message-checks.ts";
 import { checkRoomParameters } from "../legacy/room-passing.ts";
@@ -188,10 +189,10 @@ export function keyedCodecs<State, Command, Result, Query, Answer>(
   };
 }
 
-function stateCodecOf<State>(reducer: Omit<StateCodec<State>, "isLossless">, log: MachineContext): StateCodec<State> {
+function stateCodecOf<State>(reducer: TimedStates<State>, log: MachineContext): StateCodec<State> {
   return {
     encode: (state) => reducer.encode(state),
-    decode: (bytes) => reducer.decode(bytes),
+    decode: (bytes) => reducer.decodeOwn(bytes),
     weigh: (state) => reducer.weigh(state),
     // Otherwise an encoding loses shared references, so changed keys must stay decoded for old entries to replay alike.
     isLossless: () => rulesOf(log.logVersion).sealsStates,

@@ -72,6 +72,11 @@ export abstract class TimedStates<State> {
     return this.rules.decode(bytes) as State;
   }
 
+  /** The same for bytes from `encode`, which need no validation. */
+  decodeOwn(bytes: Uint8Array): State {
+    return this.decode(bytes);
+  }
+
   /** Returns the rough size of a state in bytes, in constant time from log version 3 on. */
   weigh(state: State): number {
     return weighState(state);

@@ -3,7 +3,7 @@
  *
  * 1. `ContainerBuilder` makes a new version of a container. If that has many entries, it is a `Chunked`.
  * 2. The next version shares all chunks that its change does not touch.
- * 3. `expand` builds the plain value for those who need it: encoders, queries and watchers.
+ * 3. `expand` builds the plain value for those who need it, such as queries and watchers.
  *
  * Invariants:
  * - No version ever changes, and none refers to an earlier one.
@@ -11,14 +11,23 @@
  * - Each object has one expansion, so shared references survive.
  * - Therefore no result or stored byte shows which form a replica has.
  */
-import { factsOfParts, hasChunks, isObject, Knob, partsOf, seal, sealChunked, withParts } from "@quorate/base";
+import {
+  type ContainerKind,
+  factsOfParts,
+  hasChunks,
+  isKeyedKind,
+  isObject,
+  Knob,
+  partsOf,
+  seal,
+  sealChunked,
+  withParts,
+} from "@quorate/base";
 
 /** A container with more entries is chunked. All chunks but the last are at least half full. */
-const CHUNK_ENTRIES_MAX = new Knob("rooms.chunkEntriesMax", 32);
+export const CHUNK_ENTRIES_MAX: Knob = new Knob("rooms.chunkEntriesMax", 32);
 /** An index of the keys costs about as much as this many linear searches. */
 const SEARCHES_MAX = 16;
-
-export type ContainerKind = "list" | "set" | "object" | "map";
 
 export interface Entries {
   /** Null for lists and sets. */
@@ -26,7 +35,9 @@ export interface Entries {
   readonly values: readonly unknown[];
 }
 
-interface Chunk extends Entries {
+/** Its keys and values may be decoded at their first use (`chunked-codec.ts`). */
+export interface Chunk extends Entries {
+  readonly length: number;
   readonly facts: number;
 }
 
@@ -48,9 +59,9 @@ export class Chunked {
     this.kind = kind;
     this.chunks = chunks;
     this.index = index;
-    for (const { values } of chunks) {
+    for (const { length } of chunks) {
       this.starts.push(this.size);
-      this.size += values.length;
+      this.size += length;
     }
     sealChunked(this, chunks);
   }
@@ -64,8 +75,8 @@ export class Chunked {
       index.positions = new Map(this.keys().map((each, position) => [each, position]));
     if (index.positions !== null) return index.positions.get(key) ?? -1;
     for (let at = 0; at < chunks.length; at++) {
-      const { keys, values } = chunks[at]!;
-      const offset = (keys ?? values).indexOf(key);
+      const chunk = chunks[at]!;
+      const offset = (chunk.keys ?? chunk.values).indexOf(key);
       if (offset >= 0) return this.starts[at]! + offset;
     }
     return -1;
@@ -93,8 +104,9 @@ export class Chunked {
 
   /** For a set, these are its members. */
   keys(): readonly unknown[] {
-    const { keys, values } = entriesOf(this);
-    return keys ?? values;
+    const keys: unknown[] = [];
+    for (const chunk of this.chunks) keys.push(...(chunk.keys ?? chunk.values));
+    return keys;
   }
 
   /** Returns a plain container that is not sealed. Its parts may have chunks. */
@@ -117,7 +129,7 @@ export class ContainerBuilder {
   #hasSameKeys = true;
 
   constructor(old: object, kind: ContainerKind) {
-    this.hasKeys = isKeyed(kind);
+    this.hasKeys = isKeyedKind(kind);
     this.#kind = kind;
     this.#old = old instanceof Chunked ? old : entriesOf(old);
     this.#oldSize = this.#old instanceof Chunked ? this.#old.size : this.#old.values.length;
@@ -138,7 +150,7 @@ export class ContainerBuilder {
     for (let at = old.chunkAt(from); at < old.chunks.length && old.starts[at]! < end; at++) {
       const chunk = old.chunks[at]!;
       const start = old.starts[at]!;
-      const { length } = chunk.values;
+      const { length } = chunk;
       const mustMerge = length < entriesMin || (this.#values.length > 0 && this.#values.length < entriesMin);
       if (start < from || start + length > end || mustMerge) {
         this.#copy(chunk, Math.max(0, from - start), Math.min(length, end - start));
@@ -199,7 +211,8 @@ export class ContainerBuilder {
       const end = from + Math.ceil((length - from) / left);
       const keys = this.hasKeys ? this.#keys.slice(from, end) : null;
       const values = this.#values.slice(from, end);
-      this.#chunks.push({ keys, values, facts: factsOfParts(weighedParts(this.#kind, { keys, values })) });
+      const facts = factsOfParts(weighedParts(this.#kind, { keys, values }));
+      this.#chunks.push({ keys, values, length: values.length, facts });
       from = end;
     }
     this.#keys = [];
@@ -252,11 +265,7 @@ export function trimSharedChunks(
   return { head, before, after: middleOf(next), tail: old.size - head - before.values.length };
 }
 
-function isKeyed(kind: ContainerKind): boolean {
-  return kind === "object" || kind === "map";
-}
-
-function entriesOf(container: object): Entries {
+export function entriesOf(container: object): Entries {
   if (Array.isArray(container)) return { keys: null, values: container };
   if (container instanceof Chunked) return joinEntries(container.kind, container.chunks);
   if (container instanceof Map) return { keys: [...container.keys()], values: [...container.values()] };
@@ -268,7 +277,7 @@ function entriesOf(container: object): Entries {
 }
 
 function joinEntries(kind: ContainerKind, runs: readonly Entries[]): Entries {
-  const keys: unknown[] | null = isKeyed(kind) ? [] : null;
+  const keys: unknown[] | null = isKeyedKind(kind) ? [] : null;
   const values: unknown[] = [];
   for (const run of runs) {
     for (let at = 0; at < run.values.length; at++) {
@@ -284,7 +293,7 @@ function weighedParts(kind: ContainerKind, { keys, values }: Entries): readonly 
   return kind === "map" ? keys!.concat(values) : values;
 }
 
-function sealEntries(kind: ContainerKind, entries: Entries): object {
+export function sealEntries(kind: ContainerKind, entries: Entries): object {
   return seal(containerOf(kind, entries), weighedParts(kind, entries));
 }
 

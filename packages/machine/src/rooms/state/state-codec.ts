@@ -25,24 +25,37 @@ const LINKED = 0xff;
 const HEAD_BYTES = 5;
 const LINK_BYTES = 8;
 
-/** Use the result at once, or copy it: it may be a view of a buffer of cbor-x. */
-export function encodeSealed(state: unknown): Uint8Array {
-  const indexes = new Map<object, number>();
-  const links: number[] = [];
-  let count = 0;
-  const flatten = (value: unknown): unknown => {
+/** Prepares sealed values without chunks for cbor-x, and replaces each repeated reference by a link. */
+export class Linker {
+  readonly links: number[] = [];
+  readonly #indexes = new Map<object, number>();
+  #count = 0;
+
+  /** Returns false, and adds a link, if `object` was visited before. */
+  visit(object: object): boolean {
+    const first = this.#indexes.get(object);
+    if (first === undefined) this.#indexes.set(object, this.#count++);
+    else this.links.push(this.#count++, first);
+    return first === undefined;
+  }
+
+  readonly flatten = (value: unknown): unknown => {
     if (!isObject(value))
       return Number.isNaN(value) || Object.is(value, -0) ? new SpecialValue(value as number) : value;
-    const first = indexes.get(value);
-    if (first !== undefined) {
-      links.push(count++, first);
-      return [];
-    }
-    indexes.set(value, count++);
+    if (!this.visit(value)) return [];
     if (isDatePrototype(Object.getPrototypeOf(value))) return new SpecialValue(value as Date);
     const parts = partsOf(value);
-    return replaceEach(parts, flatten) ? withParts(value, parts) : value;
+    return replaceEach(parts, this.flatten) ? withParts(value, parts) : value;
   };
+}
+
+export function hasLinks(bytes: Uint8Array): boolean {
+  return bytes[0] === LINKED;
+}
+
+/** Use the result at once, or copy it: it may be a view of a buffer of cbor-x. */
+export function encodeSealed(state: unknown): Uint8Array {
+  const { links, flatten } = new Linker();
   const tree = encodePreparedAsView(flatten(expand(state)));
   if (links.length === 0) return tree;
   const bytes = new Uint8Array(HEAD_BYTES + links.length * 4 + tree.length);
@@ -73,7 +86,7 @@ export function decodeSealed(bytes: Uint8Array): unknown {
 }
 
 function readLinks(bytes: Uint8Array): ReadonlyMap<number, number> | null {
-  if (bytes[0] !== LINKED) return null;
+  if (!hasLinks(bytes)) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const end = bytes.length < HEAD_BYTES ? Infinity : HEAD_BYTES + view.getUint32(1) * LINK_BYTES;
   if (end > bytes.length) throw corruptImage("a state ends too early");

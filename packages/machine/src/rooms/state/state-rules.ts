@@ -9,8 +9,9 @@ import {
   weightOf,
 } from "@quorate/base";
 import { adopt } from "./adopt.ts";
+import { encodeChunked } from "./chunked-codec.ts";
 import { type Copied, Decoy } from "./decoy.ts";
-import { decodeSealed, encodeSealed } from "./state-codec.ts";
+import { decodeSealed } from "./state-codec.ts";
 
 /**
  * A state up to this weight, a few objects, is always handed out as a decoy. That costs a microsecond.
@@ -53,7 +54,7 @@ const sealedForms = new WeakMap<object, unknown>();
 /** Encodes a state of either rules. Use the result at once, or copy it. */
 export function encodeState(state: unknown): Uint8Array {
   return isObject(state) && isSealed(state)
-    ? encodeSealed(state)
+    ? encodeChunked(state)
     : encodePreparedAsView(prepareState(state, knownParts));
 }
 

@@ -1,0 +1,14 @@
+// Major types of CBOR items (RFC 8949, section 3.1).
+export const BYTES = 2;
+export const TEXT = 3;
+export const ARRAY = 4;
+export const MAP = 5;
+export const TAG = 6;
+export const SIMPLE = 7;
+
+/** The CBOR tag of a `SpecialValue`. IANA has not assigned this number. */
+export const SPECIAL_VALUE_TAG = 2001;
+export const SET_TAG = 258;
+export const EXPLICIT_MAP_TAG = 259;
+export const POSITIVE_BIGINT_TAG = 2;
+export const NEGATIVE_BIGINT_TAG = 3;
