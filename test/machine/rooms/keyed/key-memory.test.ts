@@ -31,6 +31,14 @@ test("above the limit, a sweep encodes the keys that were not used since the las
   assert.deepEqual(evicted, [1, 2]);
 });
 
+test("a small key is encoded after ten idle seconds, and a large one after a minute", () => {
+  const { busyKeys, evicted } = busyKeysOf([100, 100_000]);
+  busyKeys.sweep(10_000, Infinity);
+  assert.deepEqual(evicted, [0]);
+  busyKeys.sweep(60_000, Infinity);
+  assert.deepEqual(evicted, [0, 1]);
+});
+
 test("a step makes room by encoding other keys than its own, and visits at most 16", () => {
   const few = busyKeysOf([10, 10, 10], 20);
   few.busyKeys.makeRoom(few.keys[0]);

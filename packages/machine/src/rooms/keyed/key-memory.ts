@@ -2,6 +2,9 @@ import { Knob } from "@quorate/base";
 
 /** A key stays decoded once it is used twice within this time, and until it is unused for this time. */
 const BUSY_SECONDS = new Knob("rooms.busySeconds", 10);
+/** A large state costs more to decode and encode than the rest of a call, so it counts as busy for longer. */
+const LARGE_BYTES = 16 << 10;
+const LARGE_BUSY_FACTOR = 6;
 /** The limit for decoded states until the first `sweep`, which only a node calls. */
 const DECODED_BYTES_DEFAULT = 32 << 20;
 /** These limit the pause that one step and one sweep cause. */
@@ -77,9 +80,9 @@ export class BusyKeys implements KeyMemory {
     return usage;
   }
 
-  /** Whether a key that was last used in `second` counts as busy. */
-  isBusy(second: number): boolean {
-    return this.second - second < BUSY_SECONDS.value;
+  /** Whether a key of this rough size that was last used in `second` counts as busy. */
+  isBusy(second: number, bytes: number): boolean {
+    return this.second - second < BUSY_SECONDS.value * (bytes < LARGE_BYTES ? 1 : LARGE_BUSY_FACTOR);
   }
 
   add(key: BusyKey): void {
@@ -116,7 +119,7 @@ export class BusyKeys implements KeyMemory {
     const weightMin = this.#weight - SWEEP_BYTES_MAX;
     for (let visits = Math.min(SWEEP_VISITS_MAX, this.#keys.size); visits > 0 && this.#weight > weightMin; visits--) {
       const key = this.#next();
-      if (!this.isBusy(key.usedSecond) || (this.#weight > this.#weightMax && !key.isRecent)) key.evict();
+      if (!this.isBusy(key.usedSecond, key.weight) || (this.#weight > this.#weightMax && !key.isRecent)) key.evict();
       key.isRecent = false;
     }
   }

@@ -167,7 +167,7 @@ export class StateCells<State> {
     if (decoded instanceof Decoded) decoded.isRecent = true;
     if (decoded !== null) return decoded.state;
     const state = this.peek(stored);
-    if (!busyKeys.isBusy(usedSecond) && !this.isWatched(stored.key)) {
+    if (!busyKeys.isBusy(usedSecond, this.sizeOf(stored)) && !this.isWatched(stored.key)) {
       writeUsedSecond(this.#arena, stored);
       return state;
     }
