@@ -7,5 +7,8 @@ const { join } = require("node:path");
 // A node reads cold data through Node's thread pool. Its size must be set before its first use.
 if (["serve", "up"].includes(process.argv[2])) process.env.UV_THREADPOOL_SIZE ??= "16";
 
-if (existsSync(join(__dirname, "../packages/cli/src/main.ts"))) void import("./from-workspace.mjs");
+// `npm test` has just built. Checking that would take a quarter of the time of each command that its tests start.
+const mayBeOutdated =
+  process.env.QUORATE_BUILT !== __dirname && existsSync(join(__dirname, "../packages/cli/src/main.ts"));
+if (mayBeOutdated) void import("./from-workspace.mjs");
 else require("../dist/cli.js");

@@ -64,6 +64,7 @@ process.env["GOGC"] ??= "400";
 
 const needsBuild = files.some((file) => !isUnitTest(file) || /from "quorate\b/u.test(readFileSync(file, "utf8")));
 if (needsBuild) runScript("dist");
+const builtCommand = needsBuild ? { QUORATE_BUILT: join(ROOT, "bin") } : {};
 
 const folder = mkdtempSync(join(ROOT, ".tests-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
@@ -82,7 +83,7 @@ const nodeFlags = ["--no-turbo-inlining", ...(hasSourceMap ? ["--enable-source-m
 writeFileSync(join(folder, "order.json"), JSON.stringify(order));
 const { status } = spawnSync(process.execPath, [...nodeFlags, executor, join(folder, "order.json")], {
   stdio: "inherit",
-  env: environmentOfTests,
+  env: { ...environmentOfTests, ...builtCommand },
 });
 if (timesLog !== undefined) printTimes(timesLog);
 process.exitCode = status ?? 1;
