@@ -51,6 +51,8 @@ const SETTLE_MS = 3_000;
 const SPLIT_AFTER_MS = 10_000;
 /** A pause that begins while a node waits for input counts as idle time, so a node at its bound seems less busy. */
 const SPLIT_BUSY_PERCENT = 50;
+/** Moves make V8 discard compiled code, and new leaders have none yet. Compiling it would use up a bounded node. */
+const RECOMPILE_SECONDS = 7;
 const POLL_MS = 5_000;
 /** A cluster gets so many polls under the bound to decide whether it needs more groups. */
 const OVERLOAD_POLLS = 6;
@@ -182,7 +184,10 @@ async function prepare(
       layout = await poll(cluster, load, layout);
   }
   // Under the bound, the moves would take minutes.
-  if (layout.version !== first.version) await settle(cluster, load, layout);
+  if (layout.version !== first.version) {
+    await settle(cluster, load, layout);
+    await warmUp(meanCpuSeconds(children) - coldSeconds + RECOMPILE_SECONDS);
+  }
   await warmUp(loadedSecondsMin);
   return Number((meanCpuSeconds(children) - coldSeconds).toFixed(1));
 }
