@@ -60,6 +60,8 @@ const OVERLOAD_POLLS = 6;
 const STILL_POLLS = 3;
 const POLLS_MAX = 60;
 const ELECTION_TIMEOUT_MS = 300;
+/** In one sample, a cluster may miss its bound by chance, for example because its leader changes. */
+const SAMPLES_MAX = 4;
 const BOUND_TOLERANCE = 0.05;
 const SHARED_USAGE_MAX = 0.9;
 
@@ -118,7 +120,7 @@ async function measureClusters(
   nodes: number,
   loadedSecondsMin: number,
 ): Promise<Row> {
-  const { callersPerNode, cpuPercent, seconds } = options;
+  const { callersPerNode, cpuPercent } = options;
   const children = clusters.flatMap(({ processes }) => processes.replicas.map(({ process }) => process));
   const callers = nodes * callersPerNode;
   await Promise.all(clusters.map((cluster) => cluster.write("key")));
@@ -129,41 +131,53 @@ async function measureClusters(
     const loadedSeconds = await prepare(options, { cluster: clusters[0]!, children, load }, loadedSecondsMin);
     using _limit = new CpuLimit(children, cpuPercent / 100);
     await pause(SETTLE_MS);
-    const [beforeMs, idleBeforeMs, loopBefore] = [
-      children.map(cpuMsOf),
-      readIdleMs(),
-      performance.eventLoopUtilization(),
-    ];
-    const measured = await load.measure(seconds * 1_000);
-    const ms = measured.seconds * 1_000;
-    const used = children.map((child, at) => (cpuMsOf(child) - beforeMs[at]!) / ((ms * cpuPercent) / 100));
-    const shared = {
-      machine: 1 - (readIdleMs() - idleBeforeMs) / ms,
-      load: performance.eventLoopUtilization(loopBefore).utilization,
-    };
-    const { leaders } = await readLayout(clusters[0]!);
-    process.stderr.write(`percent of each node's bound: ${used.map(percent).join(" ")}\n`);
-    const [why] = [
-      ...(measured.failed > 0 ? [`calls failed: ${String(measured.firstError)}`] : []),
-      ...clusters.flatMap(
-        (_, at) => findOtherLimit({ ...shared, nodes: used.slice(at * nodes, (at + 1) * nodes) }) ?? [],
-      ),
-    ];
-    if (why !== undefined) throw new Error(`no rate for ${nodes} nodes, because ${why}`);
-    return {
-      nodes,
-      clusters: clusters.length,
-      loadedSeconds,
-      groups: leaders.length,
-      leadingNodes: new Set(leaders).size,
-      callsPerSecond: Math.round(measured.count / measured.seconds / clusters.length),
-      p50Ms: Math.round(measured.percentileMs(50)),
-      idlestNodePercent: percent(Math.min(...used)),
-      machinePercent: percent(shared.machine),
-    };
+    for (let samples = 1; ; samples++) {
+      const { callsPerSecond, p50Ms, usage } = await takeSample(options, children, load);
+      const [why] = clusters.flatMap(
+        (_, at) => findOtherLimit({ ...usage, nodes: usage.nodes.slice(at * nodes, (at + 1) * nodes) }) ?? [],
+      );
+      if (why !== undefined && samples < SAMPLES_MAX) continue;
+      if (why !== undefined) throw new Error(`no rate for ${nodes} nodes, because ${why}`);
+      const { leaders } = await readLayout(clusters[0]!);
+      return {
+        nodes,
+        clusters: clusters.length,
+        loadedSeconds,
+        groups: leaders.length,
+        leadingNodes: new Set(leaders).size,
+        callsPerSecond: Math.round(callsPerSecond / clusters.length),
+        p50Ms,
+        idlestNodePercent: percent(Math.min(...usage.nodes)),
+        machinePercent: percent(usage.machine),
+      };
+    }
   } finally {
     await load.stop();
   }
+}
+
+/** Measures all clusters together. */
+async function takeSample(
+  { cpuPercent, seconds }: ScaleOptions,
+  children: readonly ChildProcess[],
+  load: Load,
+): Promise<{ callsPerSecond: number; p50Ms: number; usage: Usage }> {
+  const beforeMs = children.map(cpuMsOf);
+  const idleBeforeMs = readIdleMs();
+  const loopBefore = performance.eventLoopUtilization();
+  const measured = await load.measure(seconds * 1_000);
+  if (measured.failed > 0) throw new Error(`no rate, because calls failed: ${String(measured.firstError)}`);
+  const ms = measured.seconds * 1_000;
+  const usage = {
+    nodes: children.map((child, at) => (cpuMsOf(child) - beforeMs[at]!) / ((ms * cpuPercent) / 100)),
+    machine: 1 - (readIdleMs() - idleBeforeMs) / ms,
+    load: performance.eventLoopUtilization(loopBefore).utilization,
+  };
+  const callsPerSecond = Math.round(measured.count / measured.seconds);
+  process.stderr.write(
+    `${callsPerSecond} calls a second in all; percent of each bound ${usage.nodes.map(percent).join(" ")}\n`,
+  );
+  return { callsPerSecond, p50Ms: Math.round(measured.percentileMs(50)), usage };
 }
 
 /** Warms the nodes up, and lets them spread their leaders. Returns the CPU seconds that the mean node has spent on that. */
