@@ -7,7 +7,7 @@ export const reducersChanged: readonly Mutant[] = [
     patches: [
       {
         file: "packages/machine/src/rooms/state/state-codec.ts",
-        anchor: "    indexes.set(value, count++);\n",
+        anchor: "    if (!this.visit(value)) return [];\n",
         replacement: "",
       },
     ],
