@@ -37,7 +37,7 @@ function headOf(major: number, argument: number): number[] {
   return [first | 26, argument >>> 24, argument >>> 16, argument >>> 8, argument];
 }
 
-/** The bytes must come from `encodeCbor`. It checks only that they do not end too early. */
+/** The bytes must come from `encodeCbor`. Unlike `scanValue`, it does not validate them. */
 export class CborCursor {
   position = 0;
   readonly #bytes: Uint8Array;

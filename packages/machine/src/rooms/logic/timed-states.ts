@@ -72,7 +72,7 @@ export abstract class TimedStates<State> {
     return this.rules.decode(bytes) as State;
   }
 
-  /** The same for bytes from `encode`, which need no validation. */
+  /** Like `decode`, for bytes from `encode`. They need no validation, so a subclass may decode them lazily. */
   decodeOwn(bytes: Uint8Array): State {
     return this.decode(bytes);
   }
