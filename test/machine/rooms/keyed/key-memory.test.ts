@@ -39,6 +39,15 @@ test("a small key is encoded after ten idle seconds, and a large one after a min
   assert.deepEqual(evicted, [0, 1]);
 });
 
+test("a sweep visits few busy keys while memory suffices, and later sweeps still reach the idle ones", () => {
+  const { busyKeys, keys, evicted } = busyKeysOf(Array(1_000).fill(10));
+  for (const key of keys.slice(0, -1)) key.usedSecond = 10;
+  busyKeys.sweep(10_000, Infinity);
+  assert.ok(keys.filter(({ isRecent }) => isRecent).length > keys.length / 2);
+  for (let sweeps = 0; sweeps < 10; sweeps++) busyKeys.sweep(10_000, Infinity);
+  assert.deepEqual(evicted, [999]);
+});
+
 test("a step makes room by encoding other keys than its own, and visits at most 16", () => {
   const few = busyKeysOf([10, 10, 10], 20);
   few.busyKeys.makeRoom(few.keys[0]);

@@ -86,6 +86,22 @@ test("a frozen copy keeps the state of a busy key that changes again, and of one
   assert.deepEqual([read("a"), [...cells.entries.keys()]], ["third", ["a"]]);
 });
 
+test("a busy key is copied once for each frozen copy, however often it changes", () => {
+  const { cells, add, write, read } = createCells();
+  add("a", "first");
+  read("a");
+  const older = cells.freeze();
+  write("a", "second");
+  const copy = cells.get("a");
+  write("a", "third");
+  assert.equal(cells.get("a"), copy);
+
+  const newer = cells.freeze();
+  write("a", "fourth");
+  const stateIn = (frozen) => Buffer.from(frozen.bytesOf(frozen.get("a"))).toString();
+  assert.deepEqual([stateIn(older), stateIn(newer), read("a")], ["first", "third", "fourth"]);
+});
+
 test("a key that was looked up before it became busy is read and written as it is now", () => {
   const { cells, add, write, read } = createCells();
   add("a", "first");

@@ -11,6 +11,8 @@ const DECODED_BYTES_DEFAULT = 32 << 20;
 const STEP_VISITS_MAX = 16;
 const SWEEP_VISITS_MAX = 2_000;
 const SWEEP_BYTES_MAX = 4 << 20;
+/** While memory suffices, a sweep ends after so many keys that are still busy. Each visit is a cache miss. */
+const SWEEP_BUSY_MAX = 200;
 const WARNINGS_MAX = 10;
 
 /** What a node sees of the memory of one keyed machine, summed over all its replicas in the process. */
@@ -117,10 +119,13 @@ export class BusyKeys implements KeyMemory {
     this.second = Math.floor(nowMs / 1_000);
     this.#weightMax = decodedBytesMax;
     const weightMin = this.#weight - SWEEP_BYTES_MAX;
+    let busyCount = 0;
     for (let visits = Math.min(SWEEP_VISITS_MAX, this.#keys.size); visits > 0 && this.#weight > weightMin; visits--) {
       const key = this.#next();
       if (!this.isBusy(key.usedSecond, key.weight) || (this.#weight > this.#weightMax && !key.isRecent)) key.evict();
+      else busyCount++;
       key.isRecent = false;
+      if (busyCount >= SWEEP_BUSY_MAX && this.#weight <= this.#weightMax) return;
     }
   }
 

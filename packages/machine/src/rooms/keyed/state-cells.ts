@@ -45,7 +45,7 @@ export interface FrozenKeyStates<State> {
   get(key: string): StoredKey<State> | undefined;
   /** Returns the encoded state of one of `keys`, as a view that is valid until the next call or step. */
   bytesOf(stored: StoredKey<State>): Uint8Array;
-  /** Until this is called, each change copies its key. */
+  /** Until this is called, the first change of each key copies it. */
   release(): void;
 }
 
@@ -126,6 +126,8 @@ export class StateCells<State> {
   readonly #self = new WeakRef(this);
   readonly #readableBytesMax: number;
   readonly #oversized = new Set<string>();
+  /** The number of calls of `freeze`. */
+  #generation = 0;
 
   /** @param answerBytesMax - a state that does not fit into an answer of this size is reported. */
   constructor(codec: StateCodec<State>, busyKeys: BusyKeys, answerBytesMax: number) {
@@ -281,6 +283,7 @@ export class StateCells<State> {
 
   /** Returns the present keys, without copying their states. Later changes do not affect the result. */
   freeze(): FrozenKeyStates<State> {
+    this.#generation++;
     const entries = this.#entries.clone();
     const { view, release } = this.#arena.freeze();
     const bytesOf = (stored: StoredKey<State>): Uint8Array => this.#bytesOf(view, stored);
@@ -305,7 +308,7 @@ export class StateCells<State> {
 
   /** Returns an object that may be changed. Frozen copies keep `cell`. */
   #unshare(cell: StoredKey<State>): StoredKey<State> {
-    if (!cell.isListed || !this.#arena.isFrozen) return cell;
+    if (!cell.isListed || cell.generation === this.#generation || !this.#arena.isFrozen) return cell;
     const { key, handle, decoded, usedSecond } = cell;
     const copy = createStoredKey<State>(key, cell, handle, usedSecond);
     copy.decoded = decoded;
@@ -320,6 +323,7 @@ export class StateCells<State> {
 
   #setEntry(cell: StoredKey<State>): void {
     cell.isListed = !isIdle(cell);
+    cell.generation = this.#generation;
     this.#entries.set(cell.key, cell.isListed ? cell : cell.handle);
   }
 

@@ -36,6 +36,8 @@ export interface StoredKey<State> extends KeyFacts {
   usedSecond: number;
   /** Whether the map of all keys has this very object. */
   isListed: boolean;
+  /** How often that map had been frozen when it got this object. Only later frozen copies share it. */
+  generation: number;
 }
 
 /** The offsets in a record: five doubles, then the encoded state. A clock offset of NaN means null. */
@@ -55,7 +57,19 @@ export function createStoredKey<State>(
   handle: number = NO_HANDLE,
   usedSecond: number = NEVER_USED,
 ): StoredKey<State> {
-  return { key, dueMs, version, sessions, revision, extras, handle, decoded: null, usedSecond, isListed: false };
+  return {
+    key,
+    dueMs,
+    version,
+    sessions,
+    revision,
+    extras,
+    handle,
+    decoded: null,
+    usedSecond,
+    isListed: false,
+    generation: 0,
+  };
 }
 
 /** Whether the record of a key says all about it. */
