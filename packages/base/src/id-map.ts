@@ -3,9 +3,9 @@ const PLACES_MIN = 8;
 /**
  * A table of up to this many places never shrinks. A typical table stores the requests that wait
  * for a reply. It is almost empty after many replies have arrived at once, and soon fills again.
- * Without this limit, it would shrink and grow each time.
+ * Without this limit, it would shrink and grow each time. It covers a full window of one session.
  */
-const NEVER_SHRINK_PLACES_MAX = 256;
+const NEVER_SHRINK_PLACES_MAX = 2_048;
 /** 2^32 divided by the golden ratio. Multiplying by it spreads consecutive ids over the table. */
 const SPREAD = 0x9e3779b1;
 

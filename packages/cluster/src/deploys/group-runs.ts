@@ -32,7 +32,7 @@ import {
   TIMER_RETRY_MS,
   withTimerAt,
 } from "@quorate/app";
-import { QuorateError } from "@quorate/base";
+import { IdMap, QuorateError } from "@quorate/base";
 import type { Done, GroupReplica, Inspector } from "@quorate/log";
 import { type AppliedRoom, decodeSealed, type Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
@@ -103,7 +103,7 @@ interface Job extends Attempts {
 interface SessionJobs {
   /** Names the session at the gate. */
   readonly caller: string;
-  readonly byNumber: Map<number, Job>;
+  readonly byNumber: IdMap<Job>;
   hasEnded: boolean;
 }
 
@@ -119,7 +119,7 @@ export class GroupRuns {
   readonly #inspector: Inspector;
   readonly #sender: OutcomeSender;
   readonly #forecast = new ConflictForecast();
-  readonly #bySession = new Map<number, SessionJobs>();
+  readonly #bySession = new IdMap<SessionJobs>();
   readonly #timerJobs = new Map<string, Job>();
   /** The jobs that are admitted or held, in the order of their admission. */
   #waiting: Job[] = [];
@@ -154,7 +154,7 @@ export class GroupRuns {
     const { request, command, calls } = submission;
     const ofSession = this.#bySession.get(request.session) ?? {
       caller: `session ${this.#group}/${request.session}`,
-      byNumber: new Map<number, Job>(),
+      byNumber: new IdMap<Job>(),
       hasEnded: false,
     };
     const earlier = ofSession.byNumber.get(request.number);
@@ -300,7 +300,7 @@ export class GroupRuns {
 
   /** The clients should learn at once that they must ask another node. */
   #skipGate(): void {
-    const jobsOfSessions = [...this.#bySession.values()].flatMap(({ byNumber }) => [...byNumber.values()]);
+    const jobsOfSessions = this.#bySession.values().flatMap(({ byNumber }) => byNumber.values());
     for (const job of [...jobsOfSessions, ...this.#timerJobs.values()]) {
       if (job.entrant.state !== "waiting") continue;
       this.#context.gate.force(job.entrant);
