@@ -47,7 +47,7 @@ export function messageCodec<T>({ encode, decode }: Conversion<T>): Codec<T> {
 export function objectField<T extends object>(fields: Fields<T>): Conversion<T> {
   const properties = propertiesOf(fields);
   return {
-    encode: (value) => itemsOf(value, properties, []),
+    encode: (value) => itemsOf(value, properties, 0),
     decode: (value) => {
       const object = {};
       readInto(object, properties, value, 0);
@@ -70,7 +70,9 @@ export function unionField<U extends { readonly kind: string }>(kinds: Kinds<U>)
       const kindEntry = byKind.get(value.kind);
       if (kindEntry === undefined)
         throw new TypeError(`Cannot encode a message: it has the unknown kind ${value.kind}.`);
-      return itemsOf(value, kindEntry[1], [kindEntry[0]]);
+      const items = itemsOf(value, kindEntry[1], 1);
+      items[0] = kindEntry[0];
+      return items;
     },
     decode: (value) => {
       const items = expectList(value, Infinity);
@@ -126,11 +128,14 @@ function propertiesOf(fields: object): readonly Property[] {
   );
 }
 
-function itemsOf(value: object, properties: readonly Property[], items: unknown[]): unknown[] {
-  for (const { name, encode, isOptional } of properties) {
+/** Leaves the places before `from` to the caller. A growing array would allocate 17 places, however few it needs. */
+function itemsOf(value: object, properties: readonly Property[], from: number): unknown[] {
+  const items = new Array<unknown>(from + properties.length);
+  for (let index = 0; index < properties.length; index++) {
+    const { name, encode, isOptional } = properties[index]!;
     const item = (value as Record<string, unknown>)[name];
-    if (item === undefined && isOptional) break;
-    items.push(encode === null ? item : encode(item));
+    if (item === undefined && isOptional) return items.slice(0, from + index);
+    items[from + index] = encode === null ? item : encode(item);
   }
   return items;
 }

@@ -69,15 +69,16 @@ function write(value: unknown, depth: number, bytesMax: number): void {
   reserve(0, bytesMax);
   if (typeof value === "number") return writeNumber(value);
   if (typeof value === "string") return writeText(value, bytesMax);
-  if (value instanceof Uint8Array) {
+  if (Array.isArray(value)) {
+    if (depth >= DEPTH_MAX) throw new TypeError(`Cannot encode a tuple: it has more than ${DEPTH_MAX} levels.`);
+    const { length } = value;
+    writeHead(ARRAY, length);
+    for (let index = 0; index < length; index++) write(value[index], depth + 1, bytesMax);
+  } else if (value instanceof Uint8Array) {
     reserve(value.length, bytesMax);
     writeHead(BYTES, value.length);
     scratch.set(value, writtenBytes);
     writtenBytes += value.length;
-  } else if (Array.isArray(value)) {
-    if (depth >= DEPTH_MAX) throw new TypeError(`Cannot encode a tuple: it has more than ${DEPTH_MAX} levels.`);
-    writeHead(ARRAY, value.length);
-    for (let index = 0; index < value.length; index++) write(value[index], depth + 1, bytesMax);
   } else {
     if (value !== null && typeof value !== "boolean")
       throw new TypeError(`Cannot encode a ${typeof value} in a tuple.`);

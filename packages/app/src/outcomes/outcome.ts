@@ -17,7 +17,7 @@ import {
   weightOf,
   xxh32,
 } from "@quorate/base";
-import { decodeChunked, decodeSealed, encodeSealed, expand, SEALED_STATES } from "@quorate/machine";
+import { decodeChunked, decodeSealed, decodeSealedItems, encodeSealed, expand, SEALED_STATES } from "@quorate/machine";
 import type { StoredRoom } from "../runtime/contract.ts";
 import { applyPatch, diff } from "./patch.ts";
 
@@ -133,8 +133,8 @@ export function describeChange(old: StampedRoom | null, next: StampedRoom | null
 /** Returns undefined if the change deletes the room. */
 export function applyChange(old: StampedRoom | null, [steps, bytes]: Change): StampedRoom | undefined {
   if (bytes.length === 0) return undefined;
-  const values = decodeSealed(bytes);
-  return (steps.length === 0 ? values : applyPatch(old, { steps, values: values as unknown[] })) as StampedRoom;
+  if (steps.length === 0) return decodeSealed(bytes) as StampedRoom;
+  return applyPatch(old, { steps, values: decodeSealedItems(bytes) }) as StampedRoom;
 }
 
 /** The deploy and the date under which an outcome is made. The date is null while the log has none. */

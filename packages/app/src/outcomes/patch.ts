@@ -27,7 +27,8 @@ export function diff(old: unknown, next: unknown): Patch {
 
 /** `old` and the values of the patch must be sealed, and so is the result. Its parts may be chunked. */
 export function applyPatch(old: unknown, { steps, values }: Patch): unknown {
-  let [stepAt, valueAt] = [0, 0];
+  let stepAt = 0;
+  let valueAt = 0;
   const readValue = (before: unknown): unknown => {
     if (steps[stepAt++] === NEW) return values[valueAt++];
     const kind = containerKindOf(before);

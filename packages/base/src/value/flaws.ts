@@ -22,6 +22,12 @@ export const TYPED_ARRAYS: ReadonlySet<unknown> = new Set(
   ].map((type) => type.prototype as object),
 );
 
+/** Unlike `getOwnPropertyDescriptor`, it allocates nothing. Bound now, because deployed code may replace `call`. */
+const findGetter = Function.prototype.call.bind(Reflect.get(Object.prototype, "__lookupGetter__")) as (
+  object: object,
+  key: PropertyKey,
+) => unknown;
+
 /** Returns why a value that is not an object cannot be encoded; null if it can. */
 export function flawOfPrimitive(value: unknown): string | null {
   switch (typeof value) {
@@ -61,7 +67,7 @@ export function flawOfObject(value: object): string | null {
 export function flawOfProperty(object: object, key: string | number): string | null {
   if (key === "__proto__") return `a property with the key "__proto__"`;
   if (typeof key === "string" && !isWellFormed(key)) return "a property whose key has half a surrogate pair";
-  return Object.getOwnPropertyDescriptor(object, key)?.get === undefined ? null : "a property with a getter";
+  return findGetter(object, key) === undefined ? null : "a property with a getter";
 }
 
 /** @param path - the keys that lead from the whole value to the part that has the flaw. */

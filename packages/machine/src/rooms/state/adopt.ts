@@ -4,6 +4,7 @@ import {
   flawOfPrimitive,
   flawOfProperty,
   isObject,
+  isSealed,
   keyOfPart,
   levelsOf,
   partsOf,
@@ -23,6 +24,7 @@ import { ObjectMap } from "./object-map.ts";
  * @throws TypeError with the path to the part that cannot be encoded.
  */
 export function adopt<T>(value: T, replacements?: ObjectMap<object | null>): T {
+  if (isObject(value) && isSealed(value) && levelsOf(value) <= VALUE_DEPTH_MAX) return value;
   if (isObject(value)) return new Adoption(replacements ?? new ObjectMap()).visit(value) as T;
   const flaw = flawOfPrimitive(value);
   if (flaw !== null) throw cannotEncode([], flaw);

@@ -20,7 +20,6 @@ import {
   isKeyedKind,
   isObject,
   Knob,
-  partsOf,
 } from "@quorate/base";
 import {
   type Chunk,
@@ -31,7 +30,7 @@ import {
   entriesOf,
   sealEntries,
 } from "./chunked.ts";
-import { decodeSealed, encodeSealed, hasLinks, Linker } from "./state-codec.ts";
+import { decodeSealed, decodeSealedItems, encodeSealed, hasLinks, Linker } from "./state-codec.ts";
 
 /** A smaller state is faster to decode at once. */
 const EAGER_BYTES_MAX = new Knob("rooms.eagerBytesMax", 8 << 10);
@@ -192,7 +191,6 @@ function toEntries(kind: ContainerKind, items: readonly unknown[]): Entries {
   return { keys: items.filter((_, index) => index % 2 === 0), values: items.filter((_, index) => index % 2 === 1) };
 }
 
-/** The list is not frozen, because V8 reads frozen lists slowly. */
 function decodeItems(count: number, bytes: Uint8Array): readonly unknown[] {
-  return partsOf(decodeSealed(concatenate([encodeContainerHead("list", count), bytes])) as object);
+  return decodeSealedItems(concatenate([encodeContainerHead("list", count), bytes]));
 }

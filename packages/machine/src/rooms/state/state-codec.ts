@@ -70,6 +70,17 @@ export function encodeSealed(state: unknown): Uint8Array {
 /** Returns a sealed state that shares no memory with `bytes`. */
 export function decodeSealed(bytes: Uint8Array): unknown {
   const links = readLinks(bytes);
+  return sealDecoded(decodeCbor(links === null ? bytes : bytes.subarray(HEAD_BYTES + links.size * LINK_BYTES)), links);
+}
+
+/** Returns the sealed items of an encoded list. The list is not frozen, because V8 reads frozen lists slowly. */
+export function decodeSealedItems(bytes: Uint8Array): readonly unknown[] {
+  if (hasLinks(bytes)) return partsOf(decodeSealed(bytes) as object);
+  const items = decodeCbor(bytes) as unknown[];
+  return items.some(isObject) ? partsOf(sealDecoded(items, null) as object) : items;
+}
+
+function sealDecoded(decoded: unknown, links: ReadonlyMap<number, number> | null): unknown {
   const objects: (object | undefined)[] = [];
   const revive = (value: unknown): unknown => {
     if (!isObject(value)) return value;
@@ -82,7 +93,7 @@ export function decodeSealed(bytes: Uint8Array): unknown {
     const parts = partsOf(value);
     return (objects[index] = seal(replaceEach(parts, revive) ? withParts(value, parts) : value, parts));
   };
-  return revive(decodeCbor(links === null ? bytes : bytes.subarray(HEAD_BYTES + links.size * LINK_BYTES)));
+  return revive(decoded);
 }
 
 function readLinks(bytes: Uint8Array): ReadonlyMap<number, number> | null {
