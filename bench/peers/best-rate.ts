@@ -1,7 +1,7 @@
 import type { Step, StepResult, System } from "./systems.ts";
 
-/** V8 needs about this long to compile a node's code. */
-export const WARM_UP_SECONDS = 20;
+/** On two cores, V8 needs about 40 s to compile the code of three nodes, a runner and a client. */
+export const WARM_UP_SECONDS = 50;
 const CALLERS = [16, 64, 256, 1_024];
 const STEP_SECONDS = 3;
 

@@ -23,6 +23,8 @@ export interface TailOptions extends Pick<Load, "keys" | "valueBytes"> {
 const CONNECTIONS = 8;
 /** For the warm-up, and the size of Postgres's connection pool. */
 const CALLERS = 64;
+/** At the fixed rate, before the measured time. */
+const SETTLE_SECONDS = 5;
 
 /** Returns a row for each side, with the medians over all rounds. */
 export async function compareTails(
@@ -41,8 +43,8 @@ export async function compareTails(
     for (const [side, results] of bySide) {
       const system = systems.get(side)!;
       // A cold node could not keep up with the fixed rate, so the warm-up begins with a closed loop.
-      const warmUp = { callers: CALLERS, seconds: (system.warmUpSeconds ?? WARM_UP_SECONDS) / 2 };
-      const steps = [warmUp, { ...warmUp, rate }, { callers: CALLERS, seconds, rate }];
+      const warmUp = { callers: CALLERS, seconds: system.warmUpSeconds ?? WARM_UP_SECONDS };
+      const steps = [warmUp, { callers: CALLERS, seconds: SETTLE_SECONDS, rate }, { callers: CALLERS, seconds, rate }];
       const result = (await run(system, steps)).at(-1)!;
       results.push(result);
       process.stderr.write(`round ${round}, ${name}, ${side} at ${rate}: ${JSON.stringify(summarize([result]))}\n`);
