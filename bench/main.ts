@@ -21,7 +21,7 @@
 // npm run bench -- disk [--only keys-1024,keys-100,rooms] [--nodes N] [--mebibytes N] [--against CHECKOUT] [--seconds N] [--load-seconds N] [--folder PATH] [--json]
 // npm run bench -- sites [--only PART,...] [--rtt MS,...] [--groups N] [--calls N] [--load-seconds N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- nines [--only LAYOUT_OR_FAULT,...] [--rtt MS] [--groups N] [--rounds N] [--folder PATH] [--json]
-// npm run bench -- scale [--nodes N,...] [--cpu-percent N] [--groups PER_NODE] [--callers PER_NODE] [--warm-up N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- scale [--nodes N,...] [--cpu-percent N] [--groups PER_NODE] [--callers PER_NODE] [--warm-up N] [--rounds N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- scale-work [--nodes N,...] [--groups PER_NODE] [--rate CALLS_PER_NODE] [--rest N] [--seconds N] [--json]
 // npm run bench -- scale-repair [--nodes N,...] [--groups PER_NODE] [--json]
 // npm run bench -- watchers [--callers N] [--connections N,...] [--rounds N] [--against CHECKOUT] [--folder PATH] [--json]
@@ -212,9 +212,10 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       sizes: sizesOr("3,6,12"),
       groupsPerNode: numberOr("groups", 0),
       callersPerNode: numberOr("callers", 512),
-      cpuPercent: numberOr("cpu-percent", 8),
-      warmUpSeconds: numberOr("warm-up", 4),
-      seconds: numberOr("seconds", 15),
+      cpuPercent: numberOr("cpu-percent", 0),
+      warmUpSeconds: numberOr("warm-up", 20),
+      rounds: numberOr("rounds", 3),
+      seconds: numberOr("seconds", 30),
     }),
   "scale-work": () =>
     measureNodeWork({

@@ -5,8 +5,8 @@ import { catalogMachine } from "@quorate/catalog";
 import { createAskNode, readClusterView, StandbyOperator } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { readSiteStatus, type SiteStatus } from "@quorate/placement";
-import type { Quorate } from "@quorate/sdk";
-import { connect } from "@quorate/server/connect";
+import { connectFrom, type Quorate } from "@quorate/sdk";
+import { nodePlatform } from "@quorate/server/connect";
 import { freePorts } from "quorate";
 import { AvailabilityMeter } from "../../packages/cli/src/availability.ts";
 import { pause } from "../../packages/cli/src/load.ts";
@@ -17,6 +17,7 @@ import type { UpReplica } from "../../packages/cli/src/up-replica.ts";
 import { setUpSites, SITE_ARGUMENTS, type UpSiteOptions } from "../../packages/cli/src/up-sites.ts";
 import { performAction } from "../../packages/cli/src/up-standby.ts";
 import { KEYED_VALUES_FILE, keyedValues } from "../keyed-values.ts";
+import { slowClock, type SlowTime, slowTimeVariables } from "./slow-time.ts";
 
 /** Options of {@link LocalSites}: those of `quorate up`. */
 export interface LocalSitesOptions extends Omit<UpSiteOptions, "sites"> {
@@ -28,6 +29,8 @@ export interface LocalSitesOptions extends Omit<UpSiteOptions, "sites"> {
   readonly groups: number;
   /** More arguments of `quorate serve`. */
   readonly args?: readonly string[];
+  /** Applies to the nodes and the client. */
+  readonly slowTime?: SlowTime;
 }
 
 export const LIMIT = { timeoutMs: 60_000 };
@@ -45,7 +48,9 @@ export class LocalSites {
     this.options = options;
     this.#data = data;
     this.processes = processes;
-    this.quorate = connect(processes.endpoints);
+    const platform = nodePlatform();
+    const clock = options.slowTime === undefined ? platform.clock : slowClock(platform.clock, options.slowTime);
+    this.quorate = connectFrom({ ...platform, clock }, processes.endpoints);
     this.operator = new StandbyOperator(this.quorate, createNodeClock(), SETTLE_MS_MAX);
   }
 
@@ -60,7 +65,7 @@ export class LocalSites {
       layout: layoutOf({ ...options, sites, ports }),
       data,
       args: [...machines, ...SITE_ARGUMENTS, ...args],
-      env: {},
+      env: options.slowTime === undefined ? {} : slowTimeVariables(options.slowTime),
       onEnded: () => undefined,
     });
     const cluster = new LocalSites(options, data, processes);
