@@ -82,6 +82,7 @@ describe("the V8 flags of a node", () => {
     assert.deepEqual(underLoad({ machineBytes: 512 * MIB }), ["--interrupt-budget=8000"]);
     assert.deepEqual(underLoad({ options: ["--interrupt_budget=1"] }), ["--heap-growing-percent=400"]);
     assert.deepEqual(underLoad({ v8Version: "12.4.254.21-node.27" }), []);
+    assert.deepEqual(underLoad({ v8Version: "13.6.233.17-node.44" }), ["--heap-growing-percent=400"]);
   });
 
   it("Exist in this version of V8, if they are set in it.", () => {

@@ -3,6 +3,8 @@ import { totalmem } from "node:os";
 import { performance } from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 
+/** The versions of V8 in which each flag is known to help: 11.3 is that of Node 20, and 13.6 that of Node 24. */
+const VERSIONS_BY_FLAG = { "--interrupt-budget": ["11.3."], "--heap-growing-percent": ["11.3.", "13.6."] };
 const PERIOD_MS = 500;
 /** A process is under load once it has used this share of a core in each of `LOADED_PERIODS` periods in a row. */
 const LOADED_SHARE = 0.15;
@@ -48,16 +50,16 @@ export interface Runtime {
  *   default they need some 10,000 slots to get hot. Compiling them all takes seconds of CPU time, so
  *   this holds only while there is time to spare. Otherwise, the compiler would starve the first calls.
  * - A small heap may grow more. Log entries are buffers, which count towards the limit of the heap.
- *   By default, every 8 MB of them would cause a full collection.
+ *   By default, they would cause a full collection every few seconds.
  *
- * Flags that the operator has set stay. Other versions of V8 than that of Node 20 have other flags and
- * heuristics, and are left alone.
+ * Flags that the operator has set stay. Versions of V8 that `VERSIONS_BY_FLAG` does not list are left alone.
  */
 export function tuneV8UnderLoad(runtime: Runtime = describeThisProcess()): void {
-  if (!runtime.v8Version.startsWith("11.3.")) return;
+  const isAmong = (versions: readonly string[]): boolean => versions.some((each) => runtime.v8Version.startsWith(each));
+  if (!Object.values(VERSIONS_BY_FLAG).some(isAmong)) return;
   const values = new Map([["--interrupt-budget", INTERRUPT_BUDGET_DEFAULT]]);
-  const set = (name: string, value: number): void => {
-    if (value === (values.get(name) ?? 0)) return;
+  const set = (name: keyof typeof VERSIONS_BY_FLAG, value: number): void => {
+    if (!isAmong(VERSIONS_BY_FLAG[name]) || value === (values.get(name) ?? 0)) return;
     values.set(name, value);
     const isChosen = runtime.options.some((option) => option.replaceAll("_", "-").startsWith(`${name}=`));
     if (!isChosen) runtime.setFlag(`${name}=${value}`);
