@@ -212,6 +212,43 @@ const FOUND: readonly { readonly broke: string; readonly setup: Setup; readonly 
       ["change", 557, 3, 427],
     ],
   },
+  {
+    broke:
+      "a voter that had lost its promise kept asking a removed leader with a higher ballot than the present one (K1)",
+    setup: {
+      voters: 5,
+      spare: 2,
+      leaseMs: 200,
+      drifts: false,
+      messageEntriesMax: 1,
+      windowSlots: 3,
+      damages: false,
+      forgets: true,
+      leaves: false,
+      seed: 766698,
+    },
+    rows: [
+      ["starve", 2, 0, 1],
+      ["solicit", 499, 753, 214],
+      ["starve", 120, 853, 280],
+      ["solicit", 490, 35, 858],
+      ["change", 843, 298, 424],
+      ["starve", 769, 360, 324],
+      ["solicit", 315, 130, 978],
+      ["rival", 854, 544, 310],
+      ["confide", 312, 21, 798],
+      ["propose", 39, 153, 434],
+      ["starve", 434, 988, 697],
+      ["starve", 122, 861, 68],
+      ["starve", 420, 987, 47],
+      ["starve", 224, 234, 7],
+      ["heal", 161, 622, 616],
+      ["starve", 633, 150, 452],
+      ["starve", 455, 890, 535],
+      ["starve", 396, 202, 510],
+      ["rival", 706, 581, 683],
+    ],
+  },
 ];
 
 for (const { broke, setup, rows } of FOUND) {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ballotOf } from "@quorate/paxos";
 import { type Lab, labOf } from "./lab.ts";
 import type { LabNode } from "./lab-node.ts";
 import { majorityOf } from "./nodes.ts";
@@ -107,4 +108,72 @@ test("a candidate does not count a promise that answers an earlier prepare of it
   lab.settle();
   assert.equal(candidate.openBallot, 0);
   assert.equal(lab.elect().id, candidate.id);
+});
+
+test("a node regains its vote under a leader whose ballot is lower than that of a removed one", () => {
+  const lab = labOf(majorityOf(1, 2, 3, 4, 5));
+  const [removed, damaged, leader] = [1, 3, 4].map((id) => lab.node(id)) as [LabNode, LabNode, LabNode];
+  elect(lab, leader);
+  // Nodes 1 and 2 vote for their removal, but do not hear that it is chosen.
+  lab.turn(leader, () => assert.equal(leader.engine.changeMembers(majorityOf(3, 4, 5), { force: true }), null));
+  lab.deliver(({ to }) => to <= 2);
+  lab.deliver(({ from }) => from.node <= 2);
+  lab.wire = [];
+  // Node 1 proposes the change again, in a high ballot that node 3 promises and then loses.
+  lab.cuts.clear();
+  lab.isolate(1, 2, 3);
+  for (let round = 0; round < 5; round++) lab.turn(removed, () => removed.engine.campaignNow());
+  lab.deliver(({ message }) => message.kind === "prepare");
+  lab.deliver(({ message }) => message.kind === "promise");
+  const late = lab.pick(({ to, message }) => to === damaged.id && message.kind === "heartbeat");
+  assert.ok(late.length > 0 && removed.durable.promised > leader.openBallot);
+  lab.crash(removed);
+  lab.crash(lab.node(2));
+  lab.wire = [];
+  losePromise(lab, damaged);
+  for (const flying of late) lab.arrive(flying);
+  lab.cuts.clear();
+  lab.run(3_000);
+  assert.ok(lab.leader!.openBallot < removed.durable.promised);
+  assert.equal(damaged.durable.promisedLost, false);
+});
+
+test("a read index counts only if it comes from the process that was heard leading", () => {
+  const lab = labOf(majorityOf(1, 2, 3));
+  const [leader, damaged] = lab.nodes as [LabNode, LabNode];
+  elect(lab, leader);
+  lab.proposeOne(leader, "chosen");
+  lab.run(100);
+  lab.checkpoint(damaged);
+  losePromise(lab, damaged);
+  lab.pass(50);
+  // An earlier disk of node 1 has led in a higher ballot. Its heartbeat is the only one that arrives.
+  const { from, to, message } = lab.pick((flying) => flying.to === damaged.id).at(-1)!;
+  assert.ok(message.kind === "heartbeat");
+  const earlier = { ...from, incarnation: from.incarnation - 100 };
+  lab.arrive({ from: earlier, to, message: { ...message, ballot: ballotOf(9, leader.id) } });
+  assert.ok(lab.wire.some((flying) => flying.message.kind === "read-request"));
+  while (lab.wire.length > 0) {
+    lab.pick((flying) => flying.to === damaged.id && flying.message.kind === "heartbeat");
+    lab.deliver(() => true);
+  }
+  assert.equal(damaged.durable.promisedLost, true, "the present leader can still count a lost vote");
+  lab.run(3_000);
+  assert.equal(damaged.durable.promisedLost, false);
+});
+
+test("a node does not wait for a read index that the next leader's log never reaches", () => {
+  const lab = labOf(majorityOf(1, 2, 3));
+  const [leader, damaged, next] = lab.nodes as [LabNode, LabNode, LabNode];
+  elect(lab, leader);
+  losePromise(lab, damaged);
+  lab.pass(50);
+  while (!lab.wire.some(({ message }) => message.kind === "read-bound")) lab.arrive(lab.wire.shift()!);
+  // As after a failover that has lost entries.
+  const [answer] = lab.pick(({ message }) => message.kind === "read-bound");
+  assert.ok(answer?.message.kind === "read-bound");
+  lab.arrive({ ...answer, message: { ...answer.message, bound: 1_000 } });
+  lab.turn(next, () => next.engine.campaignNow());
+  lab.run(3_000);
+  assert.equal(damaged.durable.promisedLost, false);
 });

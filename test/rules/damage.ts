@@ -2,6 +2,8 @@ import type { Removal } from "./removal.ts";
 import { removal } from "./rows.ts";
 
 const SCHEDULES = "test/paxos/lost-promises.slow.test.ts";
+const FOUND_SCHEDULES = "test/paxos/found-schedules.test.ts";
+const RECOVERIES = "test/paxos/vote-recovery.test.ts";
 const FILES = "test/model/files.test.ts";
 const LOG = "test/log/wal/damage-model.slow.test.ts";
 const VOTE_RECOVERY = "paxos/src/acceptor/vote-recovery.ts";
@@ -18,7 +20,7 @@ export const DAMAGE: readonly Removal[] = [
     "if (this.lostBallotMax !== null) return",
     "if (survey.number > 0) return",
   ]),
-  removal(5, "a candidate counts a promise that leaves out its first slots", "test/paxos/vote-recovery.test.ts", [
+  removal(5, "a candidate counts a promise that leaves out its first slots", RECOVERIES, [
     "paxos/src/leader/leadership.ts",
     "isFirstPage && page.slotFrom > Math.max(this.core.learner.chosenTo, page.chosenTo) + 1",
     "isFirstPage && page.slotFrom < 0",
@@ -27,6 +29,21 @@ export const DAMAGE: readonly Removal[] = [
     VOTE_RECOVERY,
     "if (silent.length > 0)",
     "if (!quorum.isPrepareQuorum(survey.answered))",
+  ]),
+  removal(5, "a node that has lost its promise asks only the leader of the highest ballot", FOUND_SCHEDULES, [
+    VOTE_RECOVERY,
+    "    this.leaderBallot = ballot;\n",
+    "    if (ballot < this.leaderBallot) return;\n    this.leaderBallot = ballot;\n",
+  ]),
+  removal(5, "a survey takes its read index from any process of the leader's node", RECOVERIES, [
+    VOTE_RECOVERY,
+    "this.survey.bound < 0 && this.isLeader(peer)",
+    "this.survey.bound < 0 && peer.node > 0",
+  ]),
+  removal(5, "a survey waits for the read index of a leader that is gone", RECOVERIES, [
+    VOTE_RECOVERY,
+    "if (this.survey.polled === null) this.beginRead();",
+    "if (this.readNumber === 0) this.beginRead();",
   ]),
   removal(58, "the log is not scrubbed", FILES, [
     "log/src/host/upkeep/upkeep.ts",

@@ -521,7 +521,7 @@ class PaxosEngine implements Engine, EngineActions {
           return leadership.read(message.token, peer.node, from.life, false);
         return core.send([peer.node], { kind: "read-bound", life: from.life, token: message.token, bound: -1 });
       case "read-bound":
-        if (this.voteRecovery?.onReadBound(message) === true) return;
+        if (this.voteRecovery?.onReadBound(peer, message) === true) return;
         if (message.life !== core.config.life || !core.reads.answerForwarded(message.token, message.bound))
           core.ignore(from.node, message.kind, "not asked for");
         return;

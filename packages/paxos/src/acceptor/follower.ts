@@ -176,7 +176,7 @@ export class Follower {
           return false;
         }
       }
-      this.actions.voteRecovery?.onLeaderMessage(peer.node, ballot);
+      this.actions.voteRecovery?.onLeaderMessage(peer, ballot);
       this.election.onLeaderMessage(peer, ballot);
       return true;
     }

@@ -1,3 +1,25 @@
+/**
+ * Lets an acceptor that has lost its promised ballot vote again (rule 5). It takes two surveys. Each is a read at the
+ * leader and, once this node knows all slots up to the read's bound, a poll of all other voters.
+ *
+ * 1. The first survey finds `lostBallotMax`, which is at least as high as any ballot in which this node has voted.
+ * 2. The node rejects leaders up to that ballot, until the other voters have elected a higher one on their own. That
+ *    leader has proposed again all that the lost votes may have chosen.
+ * 3. The second survey reads from that leader. The node then promises the highest ballot that any voter has reported.
+ *
+ * "The leader" is the process that was heard last, even if its ballot is lower than an earlier one. The last leader of
+ * the old members, or of an old timeline, can have a higher ballot than the present leader, and never answers.
+ *
+ * Invariants:
+ * - A read belongs to one process: only that process's answer counts, and another leader gets another token.
+ * - The second read is sent only after its process has led above `lostBallotMax`. The ballots of a process only rise, so
+ *   the answer comes from such a ballot, although it names none. Safety needs nothing else from the choice of the leader.
+ *
+ * It sends only reads, pre-votes and rejects, which every release answers. It needs no timer, because a leader keeps
+ * sending heartbeats to a member that does not answer.
+ *
+ * Source: B. Liskov, J. Cowling, *Viewstamped Replication Revisited*, section 4.3.
+ */
 import { type Ballot, ballotOf, NO_BALLOT, roundOf } from "../ballot.ts";
 import type { Core } from "../core.ts";
 import type { MembershipEpoch } from "../membership/members.ts";
@@ -13,6 +35,8 @@ export function isPoll(ballot: Ballot): boolean {
   return roundOf(ballot) >= POLL_ROUND_MIN;
 }
 
+type Process = Pick<Peer, "node" | "incarnation" | "life">;
+
 /** A read, and then a poll of all other voters. */
 interface Survey {
   /** Tells the answers of this survey from those of earlier ones. */
@@ -26,16 +50,6 @@ interface Survey {
   askedMs: number;
 }
 
-/**
- * Lets an acceptor that has lost its promised ballot vote again (rule 5). The first survey finds a ballot that is at
- * least as high as any in which it has voted. The second one runs under a leader of a higher ballot, whom the other
- * voters have elected alone. That leader has proposed again all that the lost votes may have chosen.
- *
- * It sends only reads, pre-votes and rejects, which every release answers. It needs no timer, because a leader keeps
- * sending heartbeats to a member that does not answer.
- *
- * Source: B. Liskov, J. Cowling, *Viewstamped Replication Revisited*, section 4.3.
- */
 export class VoteRecovery {
   /** See `Engine.allowVoteRecovery`. */
   isAllowed: boolean = false;
@@ -43,8 +57,11 @@ export class VoteRecovery {
   private highestPromised: Ballot = NO_BALLOT;
   /** `highestPromised` at the end of the first survey; null before. */
   private lostBallotMax: Ballot | null = null;
-  private leader = 0;
+  /** The sender of the last `accept` or heartbeat, and that message's ballot. */
+  private leader: Process | null = null;
   private leaderBallot: Ballot = NO_BALLOT;
+  /** Tells the answer to the present read from those to earlier ones. */
+  private readNumber = 0;
   private survey: Survey = createSurvey(1);
   private readonly core: Core;
 
@@ -52,17 +69,20 @@ export class VoteRecovery {
     this.core = core;
   }
 
-  onLeaderMessage(node: number, ballot: Ballot): void {
-    if (ballot < this.leaderBallot) return;
+  onLeaderMessage(peer: Peer, ballot: Ballot): void {
+    // A read causes a heartbeat. If a lower ballot were asked at once too, two leaders could keep each other busy.
     if (ballot > this.leaderBallot) this.survey.askedMs = -Infinity;
-    this.leader = node;
     this.leaderBallot = ballot;
+    if (this.isLeader(peer)) return;
+    this.leader = { node: peer.node, incarnation: peer.incarnation, life: peer.life };
+    // Even an answered read starts over: after a failover that lost entries, the log may never reach its bound.
+    if (this.survey.polled === null) this.beginRead();
   }
 
   /** Returns false if the message answers another read. */
-  onReadBound({ life, token, bound }: ReadBound): boolean {
+  onReadBound(peer: Peer, { life, token, bound }: ReadBound): boolean {
     if (life !== this.core.config.life || token !== this.readToken) return false;
-    if (this.survey.bound < 0) this.survey.bound = bound;
+    if (this.survey.bound < 0 && this.isLeader(peer)) this.survey.bound = bound;
     return true;
   }
 
@@ -78,7 +98,7 @@ export class VoteRecovery {
   takePossibleSteps(): void {
     const { learner, acceptor, config } = this.core;
     const { survey } = this;
-    if (!this.isAllowed || this.leader === 0 || learner.pendingTakeover !== null) return;
+    if (!this.isAllowed || this.leader === null || learner.pendingTakeover !== null) return;
     if (survey.polled === null && survey.bound >= 0 && learner.chosenTo >= survey.bound) {
       survey.polled = learner.membership;
       survey.askedMs = -Infinity;
@@ -94,12 +114,24 @@ export class VoteRecovery {
       this.lostBallotMax = this.highestPromised;
     }
     this.survey = createSurvey(survey.number + 1);
+    this.beginRead();
     this.ask([]);
+  }
+
+  private beginRead(): void {
+    this.readNumber++;
+    this.survey.bound = -1;
+  }
+
+  private isLeader({ node, incarnation, life }: Process): boolean {
+    const { leader } = this;
+    return leader !== null && leader.node === node && leader.incarnation === incarnation && leader.life === life;
   }
 
   /** Sends the request for which the survey waits, at most once per election timeout. */
   private ask(silentVoters: readonly number[]): void {
-    const { core, survey, leader, leaderBallot, lostBallotMax } = this;
+    const { core, survey, leaderBallot, lostBallotMax } = this;
+    const leader = this.leader!.node;
     if (core.nowMs - survey.askedMs < core.config.electionTimeoutMs) return;
     survey.askedMs = core.nowMs;
     if (lostBallotMax !== null && leaderBallot <= lostBallotMax)
@@ -110,7 +142,7 @@ export class VoteRecovery {
 
   /** The host counts its tokens up from 1. */
   private get readToken(): number {
-    return EAGER_TOKEN - this.survey.number;
+    return EAGER_TOKEN - this.readNumber;
   }
 
   /** An answer names no process, but repeats the ballot. So the ballot must differ from those of earlier processes. */
