@@ -170,6 +170,7 @@ class FilesModel {
 }
 
 testModel("the files of a group keep its rows for all their readers, and go when nobody needs them", {
+  small: false,
   runs: 5,
   quickRuns: 1,
   commands: COMMANDS,

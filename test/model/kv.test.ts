@@ -412,7 +412,6 @@ const isRead = ([name]): boolean => name === "get" || name === "range";
 
 testModel("the key-value store and its watches agree with a map", {
   runs: 17,
-  quickRuns: 3,
   stepsMax: 140,
   commands: COMMANDS,
   conditions: [

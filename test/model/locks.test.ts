@@ -418,7 +418,6 @@ class LocksModel {
 
 testModel("locks and elections agree with a list of claims", {
   runs: 16,
-  quickRuns: 4,
   commands: COMMANDS,
   conditions: [
     "a holder is revoked",

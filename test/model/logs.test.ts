@@ -160,7 +160,6 @@ function startLogs(run: Run) {
 
 testModel("a log is one list, and all replicas of a store apply it", {
   runs: 5,
-  quickRuns: 1,
   stepsMax: 60,
   nodes: [1, 1, 1, 1, 1, 1, 3],
   commands: COMMANDS,

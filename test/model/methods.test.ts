@@ -87,7 +87,6 @@ class MethodsModel {
 
 testModel("a method changes its room as plain JavaScript would, or fails", {
   runs: 4,
-  quickRuns: 1,
   stepsMax: 15,
   conditions: [ALIAS, LOST, DEFAULT],
   cluster: { machines: [codeMachine(() => app, startRunner), appMachine()] },

@@ -244,6 +244,7 @@ testModel("two sites with an arbiter end with one primary, however their failove
   stepsMax: 3,
   nodes: [4, 4, 6],
   isCalm: true,
+  small: false,
   runs: 4,
   quickRuns: 1,
   layout,

@@ -479,7 +479,6 @@ function allowUnknownIndex(error): void {
 
 testModel("tables and their indexes agree with maps, in transactions and outside", {
   runs: 6,
-  quickRuns: 1,
   stepsMax: 95,
   // Three nodes cost thrice as much.
   nodes: [1, 1, 1, 1, 1, 1, 1, 3],

@@ -229,7 +229,6 @@ class TransactionsModel {
 
 testModel("transactions over rooms and keyspaces in several groups are strictly serializable", {
   runs: 12,
-  quickRuns: 1,
   stepsMax: 90,
   commands: COMMANDS,
   conditions: [

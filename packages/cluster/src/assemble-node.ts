@@ -430,7 +430,7 @@ export class AssembledNode {
   #createHost(): Host {
     const { cluster, id, initialNodes, join, disk, transport, clock, seed, nodeJs, hostLimits, hooks } = this.#options;
     transport.onSlowFrame?.((node) => this.clients.noteSlowFrame?.(node));
-    return createHost({
+    return (hooks.createHost ?? createHost)({
       cluster,
       id,
       initialNodes,

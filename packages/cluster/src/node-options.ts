@@ -1,6 +1,6 @@
 import type { Clock, QuorateError } from "@quorate/base";
 import type { Dial, StatusFields } from "@quorate/client";
-import type { Disk, HostOptions, Replica, ReplicaOptions, Transport } from "@quorate/log";
+import type { Disk, Host, HostOptions, Replica, ReplicaOptions, Transport } from "@quorate/log";
 import type { MachineCall, MachineFault } from "@quorate/machine";
 import type { ClientPortOptions, PeerTransport, ServedReplica } from "@quorate/net";
 import type { RangeLimits, startStep } from "@quorate/placement";
@@ -91,6 +91,8 @@ export interface NodeHooks {
   readonly wrapOwnDial?: (dial: Dial) => Dial;
   /** Wraps `startStep` of the placement, which it must call unless it refuses the step. */
   readonly startStep?: (step: Parameters<typeof startStep>[0], replica: Replica, done: StepDone) => void;
+  /** Replaces `createHost`, so that a test can run the node without Paxos and disks. */
+  readonly createHost?: (options: HostOptions) => Host;
   readonly relayObserver?: NonNullable<ClientPortOptions["relays"]>["observer"];
 }
 

@@ -87,6 +87,7 @@ export class Patience {
   }
 
   #isCalm(): boolean {
+    if (this.#run.world.nowMs <= this.#run.troubledUntilMs + TICK_MS) return false;
     const roles = this.#run.cluster.nodes.map((node) => node.replica()?.state().role);
     return roles.includes("leader") && !roles.includes(undefined) && this.#run.startCount === this.#knownStartCount;
   }

@@ -16,23 +16,35 @@ export interface Step {
   readonly pauseMs: number;
 }
 
+/** `cluster` has whole nodes. `small` has the same nodes over logs in memory: see `SmallWorld`. */
+export type WorldName = "small" | "cluster";
+
+/**
+ * How a caller reaches the leaders: by itself, through the node to which it has connected first, or through the only
+ * node that it can reach, whose index the number is.
+ */
+export type Route = "direct" | "relayed" | number;
+
 export interface Program {
+  readonly world: WorldName;
   /** Determines the delays of the network and the disks. */
   readonly seed: number;
   readonly nodes: number;
   /** With one caller, the faults wait for its commands, so the answers do not depend on chance. */
   readonly callers: number;
+  /** By lane. Callers without one are direct. */
+  readonly routes: readonly Route[];
   readonly limits: Readonly<Record<string, number>>;
   readonly steps: readonly Step[];
 }
 
 export interface ProgramShape {
   readonly commands: Commands;
-  /** The default is 160. */
+  /** The default is 160, and 40 in the small world. */
   readonly stepsMax?: number;
   /** The default is 0. No failure shrinks below it. */
   readonly stepsMin?: number;
-  /** The sizes of the cluster. By default, one run of four has three nodes, and the others one. */
+  /** The sizes of the cluster. By default, one run of four has three nodes, and one of three in the small world. */
   readonly nodes?: readonly number[];
   /** Whether the programs have no faults. */
   readonly isCalm?: boolean;
@@ -46,6 +58,12 @@ const FAULT_SHARE = 10;
 
 /** A session must outlast the longest stall. */
 const SESSION_LIMITS = { "sessions.callTtlMs": [4_000, 4_000] };
+
+/** The limits of the parts that the small world lacks. */
+const CLUSTER_LIMITS =
+  /^(?:wal|snapshot|engine|heartbeats)\.|^log\.(?:inbox|supply|checkpoint|replay|close|held|digest|turnRounds)/u;
+/** Of the limits of data on disk, it has only these. */
+const SMALL_DATA_LIMITS = /^rows\.(?:dataBytes|checkpointEntries|windowKeys|sliceBytes|deadSpans|headRows)/u;
 
 /** `Run` has a method for each. A model may list one among its commands, to have more of it. */
 export const FAULTS: Commands = {
@@ -62,15 +80,63 @@ export const FAULTS: Commands = {
   ],
 };
 
-export function programsOf(shape: ProgramShape) {
+const briefMs = fc.constantFrom(5, 30, 150);
+
+/** Only the small world has these. `SmallWorld` has a method for each. */
+export const LOG_FAULTS: Commands = {
+  slowLog: [2, fc.nat(11), briefMs],
+  refuse: [2, fc.constantFrom(0.3, 0.6, 1), briefMs],
+  changeLeader: [
+    5,
+    fc.nat(11),
+    fc.nat(2),
+    fc.constantFrom(0, 2, 10, 40),
+    fc.constantFrom(0, 0.5, 1, 1),
+    fc.constantFrom(0, 0, 20, 250),
+    fc.constantFrom(1, 1, 30),
+  ],
+  lag: [2, fc.nat(2), briefMs, fc.boolean()],
+  loseRelays: [1, fc.nat(2), fc.boolean(), briefMs],
+};
+
+export function isFault({ name }: Step): boolean {
+  return name in FAULTS || name in LOG_FAULTS;
+}
+
+/** The programs of the small world are short, and have more faults. */
+export function smallProgramsOf(shape: ProgramShape): fc.Arbitrary<Program> {
+  const { commands, stepsMax = 40, nodes = [1, 1, 3], limits = {}, isCalm = false } = shape;
+  const step = fc.oneof(
+    { weight: 100 - 2 * FAULT_SHARE, arbitrary: stepsOf(commands) },
+    { weight: isCalm ? 0 : 2 * FAULT_SHARE, arbitrary: stepsOf({ ...FAULTS, ...LOG_FAULTS }) },
+  );
+  // The sum of two lengths is seldom near 0, but can still shrink to it.
+  const half = fc.array(step, { maxLength: Math.ceil(stepsMax / 2), size: "max" });
+  const route = fc.constantFrom<Route>("direct", "direct", "relayed", 0, 1, 2);
+  const low = [...ALL_LOW_VALUES].filter(([name]) => !CLUSTER_LIMITS.test(name));
+  const onDisk = Object.entries(DATA_LIMITS).filter(([name]) => SMALL_DATA_LIMITS.test(name));
+  return fc.record<Program>({
+    world: fc.constant("small"),
+    steps: fc.tuple(half, half).map((halves) => halves.flat()),
+    limits: limitsOf({ ...Object.fromEntries(low), ...SESSION_LIMITS, ...limits }, Object.fromEntries(onDisk)),
+    nodes: fc.constantFrom(...nodes),
+    callers: fc.integer({ min: 1, max: CALLERS_MAX }),
+    routes: fc.array(route, { minLength: CALLERS_MAX, maxLength: CALLERS_MAX }),
+    seed: fc.noShrink(fc.nat()),
+  });
+}
+
+export function programsOf(shape: ProgramShape): fc.Arbitrary<Program> {
   const { commands, stepsMin = 0, stepsMax = 160, nodes = [1, 1, 1, 3], limits = {}, isCalm = false } = shape;
   const step = fc.oneof(
     { weight: 100 - FAULT_SHARE, arbitrary: stepsOf(commands) },
     { weight: isCalm ? 0 : FAULT_SHARE, arbitrary: stepsOf(FAULTS) },
   );
   return fc.record<Program>({
+    world: fc.constant("cluster"),
+    routes: fc.constant([]),
     steps: fc.array(step, { minLength: stepsMin, maxLength: stepsMax, size: "max" }),
-    limits: limitsOf({ ...Object.fromEntries(ALL_LOW_VALUES), ...SESSION_LIMITS, ...limits }),
+    limits: limitsOf({ ...Object.fromEntries(ALL_LOW_VALUES), ...SESSION_LIMITS, ...limits }, DATA_LIMITS),
     nodes: fc.constantFrom(...nodes),
     callers: fc.integer({ min: 1, max: CALLERS_MAX }),
     seed: fc.noShrink(fc.nat()),
@@ -94,21 +160,24 @@ export function stepsOf(commands: Commands): fc.Arbitrary<Step> {
 }
 
 /** Lowers any number of the limits. Two programs of three also have their rows on disk. */
-function limitsOf(low: Readonly<Record<string, readonly number[]>>) {
+function limitsOf(low: Readonly<Record<string, readonly number[]>>, dataLimits: typeof DATA_LIMITS) {
   const pairs = Object.entries(low).flatMap(([name, values]) => values.map((value) => [name, value] as const));
   const lowered = fc.array(fc.constantFrom(...pairs), { maxLength: pairs.length, size: "max" });
   const onDisk = fc.tuple(
-    ...Object.entries(DATA_LIMITS).map(([name, values]) => fc.tuple(fc.constant(name), fc.constantFrom(...values))),
+    ...Object.entries(dataLimits).map(([name, values]) => fc.tuple(fc.constant(name), fc.constantFrom(...values))),
   );
   return fc
     .tuple(lowered, fc.option(onDisk, { freq: 3 }))
     .map(([some, others]) => Object.fromEntries([...(others ?? []), ...some].filter(([, value]) => value !== null)));
 }
 
-export function showProgram({ seed, nodes, callers, limits, steps }: Program): string {
+export function showProgram({ seed, nodes, callers, routes, limits, steps }: Program): string {
   const lines = steps.map(({ name, parameters, lane, pauseMs }) => {
     const call = `${name}(${parameters.map((each) => fc.stringify(each).replaceAll("__proto__:null,", "")).join(", ")})`;
     return `  ${lane % callers}: ${call}${pauseMs === 0 ? "" : `, then ${pauseMs} ms`}`;
   });
-  return [`${nodes} nodes, ${callers} callers, delays ${seed}, limits ${JSON.stringify(limits)}`, ...lines].join("\n");
+  const ways = routes.length === 0 ? "" : ` (${routes.slice(0, callers).join(", ")})`;
+  return [`${nodes} nodes, ${callers} callers${ways}, delays ${seed}, limits ${JSON.stringify(limits)}`, ...lines].join(
+    "\n",
+  );
 }

@@ -16,9 +16,10 @@ import {
   type VirtualNode,
   VirtualWorld,
 } from "../../cluster/virtual-cluster.ts";
+import { SmallWorld } from "../small-world/small-world.ts";
 import type { Conditions } from "./conditions.ts";
 import type { Interfaces } from "./interfaces.ts";
-import { FAULTS, type Program, type Step } from "./program.ts";
+import { FAULTS, isFault, LOG_FAULTS, type Program, type Step } from "./program.ts";
 
 /** A process that runs commands, one after the other. If it vanishes, a new one takes its lane. */
 export class Caller {
@@ -80,6 +81,8 @@ export interface Component {
 const LANE_WAIT_MS = 100;
 /** A twin is restored from a snapshot after about so many batches. */
 const TWIN_BATCHES = 6;
+/** A twin costs as much as the rest of a small program, so only one of so many has twins. */
+const SMALL_TWINS_ONE_IN = 4;
 /** All steps must have ended by then. */
 const LIMIT_MS = 600_000;
 
@@ -87,6 +90,8 @@ export class Run {
   readonly world: VirtualWorld;
   readonly cluster: VirtualCluster;
   readonly layout: Layout | undefined;
+  /** The logs and their faults; null if the program runs on whole nodes. */
+  readonly small: SmallWorld | null;
   /** Whether only one step runs at a time. The answers must then not depend on limits, faults or delays. */
   readonly isSerial: boolean;
   /** Whether the program has any fault. Without one, a model can demand tight times. */
@@ -99,7 +104,6 @@ export class Run {
   readonly callers: Caller[] = [];
   /** The slices that have changed their group. */
   moveCount = 0;
-  longestMoveMs = 0;
   readonly #program: Program;
   readonly #component: Component;
   readonly #answers: unknown[] = [];
@@ -113,14 +117,15 @@ export class Run {
     this.#program = program;
     this.#component = component;
     this.isSerial = program.callers === 1;
-    this.hasFaults = program.steps.some(({ name }) => name in FAULTS);
+    this.hasFaults = program.steps.some(isFault);
     this.cover = interfaces.cover.bind(interfaces);
     this.hit = conditions.beginRun();
     this.world = new VirtualWorld({ seed: program.seed, limitMs: LIMIT_MS });
     this.world.lowLimits = program.limits;
     this.layout = component.layout?.(this.world, program.nodes);
-    this.cluster =
-      this.layout?.cluster ?? new VirtualCluster(this.world, { nodes: program.nodes, ...component.cluster });
+    const options = { nodes: program.nodes, ...component.cluster };
+    this.small = program.world === "small" ? new SmallWorld(this.world, options, component.agesMs) : null;
+    this.cluster = (this.layout ?? this.small)?.cluster ?? new VirtualCluster(this.world, options);
   }
 
   /** Returns the answers of the commands, in the order of the steps. */
@@ -143,6 +148,14 @@ export class Run {
     return this.cluster.connect({ ...this.#component.client, ...options });
   }
 
+  /** Starts a process for a lane, with the route of that lane. */
+  createCaller(lane: number): Caller {
+    const { nodes } = this.cluster;
+    const route = nodes.length === 1 ? "direct" : (this.#program.routes[lane] ?? "direct");
+    if (typeof route === "string") return new Caller(this.connect(route === "relayed" ? { staysAtOneNode: true } : {}));
+    return new Caller(this.connect({ endpoints: [nodes[route % nodes.length]!.endpoint], staysAtEndpoints: true }));
+  }
+
   /** A caller that has no lane, and that no fault hits. */
   get rival(): Caller {
     return (this.#rival ??= new Caller(this.connect()));
@@ -151,6 +164,16 @@ export class Run {
   /** How often nodes have started. If it grows during a call, the call has met a restart. */
   get startCount(): number {
     return this.cluster.nodes.reduce((sum, node) => sum + node.startCount, 0);
+  }
+
+  /** When the last fault of the small world's logs and links ends; -Infinity if there was none. */
+  get troubledUntilMs(): number {
+    return this.small?.troubledUntilMs ?? -Infinity;
+  }
+
+  /** Whether a node has restarted, or a log had a fault. */
+  get wasUpset(): boolean {
+    return this.startCount > this.cluster.nodes.length || this.troubledUntilMs > -Infinity;
   }
 
   /** Fails the run if `work` fails. Nothing waits for it. */
@@ -164,20 +187,23 @@ export class Run {
   }
 
   async #runSteps(): Promise<void> {
-    const { callers, steps } = this.#program;
+    const { seed, callers, steps } = this.#program;
     const prepared = this.#component.prepare?.(this);
-    if (this.#component.hasTwins !== false) this.#addTwins();
-    if (this.#component.agesMs !== undefined) await this.#ageGroups(this.#component.agesMs);
+    const { hasTwins = true, agesMs } = this.#component;
+    if (hasTwins && (this.small === null || seed % SMALL_TWINS_ONE_IN === 0)) this.#addTwins();
+    if (agesMs !== undefined && this.small === null) await this.#ageGroups(agesMs);
     await (this.layout ?? this.cluster).start();
-    while (this.callers.length < callers) this.callers.push(new Caller(this.connect()));
+    while (this.callers.length < callers) this.callers.push(this.createCaller(this.callers.length));
     this.#model = await this.#component.start(this, prepared);
     for (const step of steps) {
       const lane = step.lane % callers;
       if (step.name in FAULTS) await this[step.name](lane, ...step.parameters);
+      else if (step.name in LOG_FAULTS) this.small![step.name](...step.parameters);
       else await this.#enqueue(lane, this.#commandOf(step, lane));
       if (step.pauseMs > 0) await this.world.sleep(step.pauseMs);
     }
     await this.untilIdle();
+    if (this.troubledUntilMs > this.world.nowMs) await this.world.sleep(this.troubledUntilMs - this.world.nowMs);
     await this.#model.end();
   }
 
@@ -252,9 +278,7 @@ export class Run {
       // A group that does not own the target refuses.
       for (const source of groups.length < 2 ? [] : groups) {
         const to = groups.filter((group) => group !== source)[choice % (groups.length - 1)]!;
-        const beganMs = this.world.nowMs;
         const result = await whileAlive(node!, node!.moveSlice({ machine, span, from: source, to }));
-        this.longestMoveMs = Math.max(this.longestMoveMs, this.world.nowMs - beganMs);
         if (result?.kind === "moved") this.moveCount += 1;
         if (result?.kind !== "aborted") return;
       }
@@ -282,7 +306,7 @@ export class Run {
     const caller = this.callers[lane]!;
     // Its next command may begin at once, so the test must not yield between the check and the end.
     while (caller.isShielded) await this.world.sleep(1);
-    this.callers[lane] = new Caller(this.connect());
+    this.callers[lane] = this.createCaller(lane);
     caller.client.process.end();
     this.#model.vanished?.(caller);
   }

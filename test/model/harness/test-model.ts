@@ -1,36 +1,69 @@
 /**
  * Defines a model test. `docs/internals/model-tests.md` says how to write one.
  *
- * - `MODEL_SEED=7`: other programs than the fixed ones
+ * - `QUORATE_SEED=7`: other programs than the fixed ones
+ * - `MODEL_WORLD=small`, `MODEL_WORLD=cluster`: only that world
  * - `MODEL_RUNS=500`: that many programs
- * - `MODEL_SECONDS=60`: one program of each seed from `MODEL_SEED` on, for that long. Failures are listed, not shrunk.
+ * - `MODEL_SECONDS=60`: one program of each seed from `QUORATE_SEED` on, for that long. Failures are listed, not shrunk.
  * - `MODEL_PATH=3:0:1`: only the shrunk program that a failure has printed
  * - `MODEL_SHRINK=0`: reports the first failure as it is
  * - `MODEL_REPORT=file`: with `MODEL_SECONDS`, appends a `Report` to the file, as a line of JSON
  */
 import assert from "node:assert/strict";
-import { appendFileSync } from "node:fs";
+import { appendFileSync, readFileSync } from "node:fs";
+import { relative } from "node:path";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import fc from "fast-check";
+import { ROOT, testFilesNamed } from "../../runner/find.ts";
 import { Conditions } from "./conditions.ts";
 import { Interfaces } from "./interfaces.ts";
-import { FAULTS, type Program, type ProgramShape, programsOf, showProgram } from "./program.ts";
+import {
+  isFault,
+  type Program,
+  type ProgramShape,
+  programsOf,
+  showProgram,
+  smallProgramsOf,
+  type WorldName,
+} from "./program.ts";
 import { type Component, Run } from "./run.ts";
 import type { Report } from "./tally.ts";
 
-export interface ModelTest extends Component, ProgramShape {
-  /** The number of programs in `npm run test:slow`. Together they must use every method. */
+interface RunCounts {
+  /** The number of programs in `npm run test:slow`. */
   readonly runs: number;
-  /** How many of them `npm test` runs. The default is 2. */
+  /** How many of them `npm test` runs. */
+  readonly quickRuns: number;
+}
+
+/** The shape and the counts at the top are those of whole clusters. */
+export interface ModelTest extends Component, ProgramShape {
+  /** The number of programs in `npm run test:slow`. With 0, the model has only the small world. */
+  readonly runs: number;
+  /** How many of them `npm test` runs. The default is 0, or 2 if the model has no small world. */
   readonly quickRuns?: number;
+  /** The same for the small world, which shares `commands`, `limits` and `isCalm`. False if the model needs disks. */
+  readonly small?: false | Partial<RunCounts & Omit<ProgramShape, "stepsMin">>;
   /** Rare states in which bugs hide. `run.hit` records that one holds. The soak fails for one that never held. */
   readonly conditions?: readonly string[];
 }
 
+/** The programs of a model in one world. */
+interface Plan extends RunCounts {
+  readonly world: WorldName;
+  readonly programs: fc.Arbitrary<Program>;
+  /** Whether the fixed programs together must use every method. */
+  readonly usesAll: boolean;
+}
+
+/** Returns the command line that runs the model in its world with these variables. */
+type CommandFor = (settings: string) => string;
+
+const SMALL_RUNS: RunCounts = { runs: 20, quickRuns: 2 };
 const SHRINK_MS = 60_000;
 const FIXED_SEED = 1;
-const { MODEL_SEED, MODEL_RUNS, MODEL_SECONDS, MODEL_PATH, MODEL_SHRINK, MODEL_REPORT } = process.env;
+const { QUORATE_SEED, MODEL_WORLD, MODEL_RUNS, MODEL_SECONDS, MODEL_PATH, MODEL_SHRINK, MODEL_REPORT } = process.env;
 
 /** Runs the programs of one model, and counts what they have reached. */
 class Trial {
@@ -38,8 +71,10 @@ class Trial {
   readonly conditions: Conditions;
   readonly work = { programs: 0, commands: 0, moves: 0 };
   readonly #model: ModelTest;
+  readonly #programs: fc.Arbitrary<Program>;
 
-  constructor(model: ModelTest) {
+  constructor(model: ModelTest, programs: fc.Arbitrary<Program>) {
+    this.#programs = programs;
     this.#model = model;
     this.conditions = new Conditions(model.conditions);
   }
@@ -47,7 +82,7 @@ class Trial {
   /** @param shrinkMs - a failure must be reported before the time limit of its process. */
   check(seed: number, numRuns: number, shrinkMs: number, path = ""): Promise<fc.RunDetails<[Program]>> {
     let shrinksUntilMs = Infinity;
-    const property = fc.asyncProperty(programsOf(this.#model), async (program) => {
+    const property = fc.asyncProperty(this.#programs, async (program) => {
       if (performance.now() > shrinksUntilMs) return;
       await this.#judge(program).catch((error: unknown) => {
         const isSkipped = fc.PreconditionFailure.isFailure(error);
@@ -66,7 +101,7 @@ class Trial {
     this.work.commands += answers.length;
     if (program.callers > 1 || answers.every((answer) => answer === undefined)) return;
     // The same commands must have the same answers without limits and faults.
-    const steps = program.steps.filter((step) => !(step.name in FAULTS));
+    const steps = program.steps.filter((step) => !isFault(step));
     const plain = await this.#execute({ ...program, nodes: 1, limits: {}, steps });
     assert.deepEqual({ answers }, { answers: plain });
   }
@@ -79,39 +114,65 @@ class Trial {
   }
 }
 
+/** Registers a test for each world of the model. */
 export function testModel(name: string, model: ModelTest): void {
+  assert.ok([undefined, "small", "cluster"].includes(MODEL_WORLD), "MODEL_WORLD must be small or cluster");
+  const { small = {}, runs, quickRuns = small === false ? 2 : 0 } = model;
+  if (small !== false) {
+    const { commands, limits, isCalm } = model;
+    const programs = smallProgramsOf({ commands, limits, isCalm, ...small });
+    testInWorld(name, model, { ...SMALL_RUNS, ...small, world: "small", programs, usesAll: true });
+  }
+  if (runs > 0)
+    testInWorld(name, model, { runs, quickRuns, world: "cluster", programs: programsOf(model), usesAll: !small });
+}
+
+function testInWorld(modelName: string, model: ModelTest, plan: Plan): void {
   const isLong = process.env["MODEL_LONG"] !== undefined;
-  const seed = Number(MODEL_SEED ?? FIXED_SEED);
-  const runs = Number(MODEL_RUNS ?? (isLong || MODEL_SEED !== undefined ? model.runs : (model.quickRuns ?? 2)));
+  const seed = Number(QUORATE_SEED ?? FIXED_SEED);
+  const runs = Number(MODEL_RUNS ?? (isLong || QUORATE_SEED !== undefined ? plan.runs : plan.quickRuns));
+  if ((MODEL_WORLD ?? plan.world) !== plan.world || (runs === 0 && MODEL_SECONDS === undefined)) return;
+  const name = plan.world === "small" ? `${modelName}, in the small world` : modelName;
+  const commandFor = (settings: string): string =>
+    `MODEL_WORLD=${plan.world} ${settings} npm test -- ${findFileOf(modelName)}`;
   test(name, async (t) => {
-    const trial = new Trial(model);
-    if (MODEL_SECONDS === undefined) await runPrograms(trial, seed, runs);
-    else await runForTime(trial, name, seed, 1000 * Number(MODEL_SECONDS));
+    const trial = new Trial(model, plan.programs);
+    const before = process.cpuUsage();
+    if (MODEL_SECONDS === undefined) await runPrograms(trial, seed, runs, commandFor);
+    else await runForTime(trial, name, seed, 1000 * Number(MODEL_SECONDS), commandFor);
 
     const { work, conditions, interfaces } = trial;
-    t.diagnostic(`${work.programs} programs, ${work.commands} commands, ${work.moves} moves`);
-    if (!isLong && MODEL_SEED === undefined) return;
+    const { user, system } = process.cpuUsage(before);
+    const seconds = ((user + system) / 1e6).toFixed(1);
+    t.diagnostic(`${work.programs} programs, ${work.commands} commands, ${work.moves} moves, ${seconds} CPU seconds`);
+    if (!isLong && QUORATE_SEED === undefined) return;
     for (const [condition, count] of Object.entries(conditions.counts)) t.diagnostic(`${condition}: ${count}`);
     // Any few programs may miss a method by chance. The fixed ones must not.
-    if (seed !== FIXED_SEED || runs < model.runs || (MODEL_PATH ?? MODEL_SECONDS) !== undefined) return;
+    if (!plan.usesAll || seed !== FIXED_SEED || runs < plan.runs || (MODEL_PATH ?? MODEL_SECONDS) !== undefined) return;
     assert.deepEqual(interfaces.unused, [], `no command has used ${interfaces.unused.join(", ")} with success`);
     assert.ok(model.targets === undefined || work.moves > 0, "no move has succeeded");
   });
 }
 
-async function runPrograms(trial: Trial, seed: number, runs: number): Promise<void> {
+/** The tests run as bundles, so a stack does not name the file. */
+function findFileOf(modelName: string): string {
+  const file = testFilesNamed("model").find((each) => readFileSync(each, "utf8").includes(`("${modelName}"`));
+  return file === undefined ? "model" : relative(ROOT, file);
+}
+
+async function runPrograms(trial: Trial, seed: number, runs: number, commandFor: CommandFor): Promise<void> {
   const result = await (MODEL_PATH === undefined
     ? trial.check(seed, runs, MODEL_SHRINK === "0" ? 0 : SHRINK_MS)
     : trial.check(seed, 1, 0, MODEL_PATH));
   if (!result.failed) return;
   const { counterexample, counterexamplePath, errorInstance } = result;
   const program = counterexample === null ? "too many programs were skipped" : showProgram(counterexample[0]);
-  throw new Error(`MODEL_SEED=${seed} MODEL_PATH=${counterexamplePath} fails with ${program}`, {
+  throw new Error(`${commandFor(`QUORATE_SEED=${seed} MODEL_PATH=${counterexamplePath}`)} fails with ${program}`, {
     cause: errorInstance,
   });
 }
 
-async function runForTime(trial: Trial, name: string, firstSeed: number, ms: number): Promise<void> {
+async function runForTime(trial: Trial, name: string, firstSeed: number, ms: number, commandFor: CommandFor) {
   const endMs = performance.now() + ms;
   const failures: Report["failures"][number][] = [];
   for (let seed = firstSeed; seed === firstSeed || performance.now() < endMs; seed++) {
@@ -120,6 +181,8 @@ async function runForTime(trial: Trial, name: string, firstSeed: number, ms: num
   }
   const report: Report = { name, programs: trial.work.programs, conditions: trial.conditions.counts, failures };
   if (MODEL_REPORT !== undefined) appendFileSync(MODEL_REPORT, `${JSON.stringify(report)}\n`);
-  const lines = failures.map(({ seed, error }) => `MODEL_SEED=${seed} MODEL_RUNS=1 fails with ${error}`);
+  const lines = failures.map(
+    ({ seed, error }) => `${commandFor(`QUORATE_SEED=${seed} MODEL_RUNS=1`)} fails with ${error}`,
+  );
   assert.ok(failures.length === 0, lines.join("\n"));
 }

@@ -380,10 +380,8 @@ export class RoomsModel {
 
   /** Waits until no effect is left in any group, and no timer or session is due. */
   async #awaitRest(): Promise<Past> {
-    const { world, cluster } = this.run;
-    const isCalm = cluster.nodes.every(({ startCount }) => startCount === 1);
-    // A move claims its keys, and may itself wait a second for the claim of a call that has ended.
-    const lateMs = isCalm ? LATE_MS + this.run.longestMoveMs : LATE_AFTER_RESTART_MS;
+    const { world, wasUpset } = this.run;
+    const lateMs = wasUpset ? LATE_AFTER_RESTART_MS : LATE_MS;
     const rules = { ...this.#kind, lateMs, gone: this.gone };
     let [before, pending] = [undefined, ["rest"]];
     for (const endMs = world.nowMs + LATE_AFTER_RESTART_MS; world.nowMs < endMs;) {
