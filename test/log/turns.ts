@@ -1,5 +1,10 @@
 import type { Clock } from "@quorate/base";
 import type { Done } from "../../packages/log/src/disk/disk.ts";
+import type { DiskOperation } from "../../packages/log/src/disk/disk-fault.ts";
+import { keyedFraction, Purpose } from "../../sim/src/facts/keyed-random.ts";
+
+/** A slow operation of a disk takes up to this many turns. Each doubling is equally likely. */
+const SLOW_TURNS_MAX = 256;
 
 interface Timer {
   readonly dueMs: number;
@@ -12,6 +17,9 @@ export class Turns implements Clock {
   #nowMs = 1_000;
   readonly #queue: (() => void)[] = [];
   #timers: Timer[] = [];
+  #turn = 0;
+  /** In the order in which they complete. */
+  readonly #slow: { readonly dueTurn: number; readonly run: () => void }[] = [];
 
   nowMs(): number {
     return this.#nowMs;
@@ -42,13 +50,31 @@ export class Turns implements Clock {
     this.#queue.push(run);
   };
 
+  /**
+   * Returns a scheduler for a memory disk on which half of the reads and a fifth of the other operations are slow.
+   * Later operations overtake them, also on the same file, as in the thread pool of Node. With seed 0, none is slow.
+   */
+  slowDisk(seed: number): (run: () => void, operation: DiskOperation) => void {
+    let operations = 0;
+    return (run, { kind }) => {
+      const share = seed === 0 ? 0 : kind === "read" ? 0.5 : 0.2;
+      const fraction = keyedFraction(seed, Purpose.diskDelay, ++operations);
+      if (fraction >= share) return this.later(run);
+      this.#slow.push({ dueTurn: this.#turn + SLOW_TURNS_MAX ** (fraction / share), run });
+      this.#slow.sort((left, right) => left.dueTurn - right.dueTurn);
+    };
+  }
+
   get pending(): number {
-    return this.#queue.length;
+    return this.#queue.length + this.#slow.length;
   }
 
   /** Runs one turn. Returns false if none was queued. */
   step(): boolean {
-    const run = this.#queue.shift();
+    const isSlowNext = this.#queue.length === 0 || (this.#slow[0]?.dueTurn ?? Infinity) <= this.#turn;
+    const slow = isSlowNext ? this.#slow.shift() : undefined;
+    this.#turn = Math.max(this.#turn + 1, slow?.dueTurn ?? 0);
+    const run = slow?.run ?? this.#queue.shift();
     run?.();
     return run !== undefined;
   }

@@ -6,6 +6,7 @@ const FOUND_SCHEDULES = "test/paxos/found-schedules.test.ts";
 const RECOVERIES = "test/paxos/vote-recovery.test.ts";
 const FILES = "test/model/files.test.ts";
 const LOG = "test/log/wal/damage-model.slow.test.ts";
+const WAL_MODEL = "test/log/wal/model.test.ts";
 const VOTE_RECOVERY = "paxos/src/acceptor/vote-recovery.ts";
 
 /** Removals of the rules for a damaged log. */
@@ -54,6 +55,11 @@ export const DAMAGE: readonly Removal[] = [
     "log/src/wal/wal.ts",
     "segment === this.#commit.current.number",
     "segment > this.#commit.current.number",
+  ]),
+  removal(58, "a read looks for its record at the offset to which it was copied meanwhile", WAL_MODEL, [
+    "log/src/wal/open-segments.ts",
+    "const at = offsets[index - first]!;",
+    "const at = wanted[index]!.offset;\nconst isStale = (_index: number): boolean => offsets.length === 0;",
   ]),
   removal(59, "the log writes no witnesses", FILES, ["log/src/wal/wal.ts", "this.#parts.size > 1", "false"]),
   removal(59, "a witness clears a group whose last record is in the first lost sector", LOG, [

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { LOSE_ALL } from "../../../packages/log/src/disk/memory-disk.ts";
-import { accepted, FORMED, Process, promised, SMALL } from "./logs.ts";
+import { accepted, FORMED, type Process, promised, SMALL, startOnSlowDisk } from "./logs.ts";
 
 const LIMITS = { ...SMALL, segmentBytes: 32 << 10, unitBytesMax: 16 << 10 };
 const RUNS = Number(process.env["MODEL_RUNS"] ?? 120);
@@ -17,13 +17,16 @@ interface Told {
 }
 
 class Model {
-  #log = new Process(null, LIMITS);
+  #log: Process;
+  #diskSeed: number;
   readonly #told = new Map<number, Told>();
   /** The groups whose promise a start has reported as lost. */
   readonly #abstaining = new Set<number>();
   readonly #groupCount: number;
 
-  constructor(groupCount: number) {
+  constructor(groupCount: number, diskSeed: number) {
+    this.#diskSeed = diskSeed;
+    this.#log = startOnSlowDisk(diskSeed, LIMITS);
     this.#groupCount = groupCount;
   }
 
@@ -98,7 +101,7 @@ class Model {
 
   restart(): void {
     this.#log.disk.crash(LOSE_ALL);
-    this.#log = new Process(this.#log.disk, LIMITS);
+    this.#log = startOnSlowDisk(++this.#diskSeed, LIMITS, this.#log.disk);
     const { groups, initialState, wal } = this.#log.opened;
     for (const [group, { ballot, base, slotLast }] of this.#told) {
       const durable = groups.get(group)?.durable ?? initialState;
@@ -127,7 +130,7 @@ const commands = fc.tuple(
 test("whatever part of a shared log is lost, no group forgets a promise or a vote without knowing it", () => {
   const programs = fc.array(commands, { maxLength: 120, size: "max" });
   const property = fc.property(fc.constantFrom(2, 5, 24), programs, (groupCount, program) => {
-    const model = new Model(groupCount);
+    const model = new Model(groupCount, program[0]?.[1] ?? 0);
     for (const [name, one, other] of program) model[name](one, other);
     model.restart();
   });

@@ -71,3 +71,13 @@ test("a group that was left and started again has left no more, and keeps its ne
     [22],
   );
 });
+
+test("no copy of a vote follows the record by which its group leaves", () => {
+  const log = new Process();
+  log.write(2, promised(77), { kind: "members", membership: LAST }, accepted(11, 60));
+  for (let slot = 1; slot <= 8; slot++) log.write(1, accepted(slot, 3, "x".repeat(900)));
+  log.opened.wal.freeOldestSegment();
+  log.opened.wal.group(2).leave(10, LAST, () => undefined);
+  log.turns.run();
+  assertLeft(log.reopen().opened.groups.get(2)!.durable);
+});

@@ -25,10 +25,13 @@ export class Process {
   readonly disk: MemoryDisk;
   readonly opened: OpenedWal;
   readonly failures: QuorateError[] = [];
+  readonly #diskSeed: number;
 
-  constructor(disk: MemoryDisk | null = null, limits: WalLimits = SMALL, cluster: string = CLUSTER, open = openWal) {
+  /** @param diskSeed - see `Turns.slowDisk`. */
+  constructor(disk: MemoryDisk | null = null, limits = SMALL, cluster = CLUSTER, open = openWal, diskSeed = 0) {
     this.turns = new Turns();
-    const { later: runLater } = this.turns;
+    this.#diskSeed = diskSeed;
+    const runLater = this.turns.slowDisk(diskSeed);
     this.disk = disk === null ? new MemoryDisk({ runLater }) : disk.copy(runLater);
     this.disk.kill();
     this.opened = this.turns.finish<OpenedWal>((done) => {
@@ -57,6 +60,11 @@ export class Process {
     return unit;
   }
 
+  /** Like `write`, but leaves all other work of the log in progress. */
+  writeOnly(group: number, ...records: DurableRecord[]): void {
+    this.turns.finish<void>((done) => this.opened.wal.group(group).append(records, () => done(null, undefined)));
+  }
+
   read(group: number, slotFrom: number, slotTo: number, bytesMax = 1 << 20): readonly Entry[] {
     return this.turns.finish<readonly Entry[]>((done) => {
       this.opened.wal.group(group).entries(slotFrom, slotTo, bytesMax, done);
@@ -77,7 +85,7 @@ export class Process {
   /** Cuts the power, and starts the next process on the same disk. */
   crash(decide: PowerLoss): Process {
     this.disk.crash(decide);
-    return new Process(this.disk);
+    return this.#startNext();
   }
 
   /** Closes the log, and starts the next process on the same disk. */
@@ -85,8 +93,17 @@ export class Process {
     this.turns.finish<void>((done) => {
       this.opened.wal.close(done);
     });
-    return new Process(this.disk);
+    return this.#startNext();
   }
+
+  #startNext(): Process {
+    return new Process(this.disk, SMALL, CLUSTER, openWal, this.#diskSeed === 0 ? 0 : this.#diskSeed + 1);
+  }
+}
+
+/** Starts a process on a disk whose operations can be slow. See `Turns.slowDisk`. */
+export function startOnSlowDisk(diskSeed: number, limits: WalLimits = SMALL, disk: MemoryDisk | null = null): Process {
+  return new Process(disk, limits, CLUSTER, openWal, diskSeed);
 }
 
 export function entry(slot: number, ballot: number, text: string): Entry {

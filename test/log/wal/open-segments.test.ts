@@ -10,7 +10,13 @@ const TEXT = "8 bytes!";
 const vote = (slot) => accepted(slot, 5, TEXT);
 
 /** The place of a record in the first unit of a segment. */
-const place = (segment, position) => ({ slot: 0, segment, offset: 536 + position * 72, payloadBytes: 8, entry: null });
+const place = (segment, position) => ({
+  slot: 3 * segment - 2 + position,
+  segment,
+  offset: 536 + position * 72,
+  payloadBytes: 8,
+  entry: null,
+});
 
 /** Segment 1 has the slots 1 to 3 and then a promise, and segment 2 the slots 4 to 7. */
 function setUp() {
@@ -29,7 +35,7 @@ function setUp() {
     ),
   );
   operations.length = 0;
-  const read = (...wanted) => turns.finish((done) => segments.read(wanted, done)).map(({ slot }) => slot);
+  const read = (...wanted) => turns.finish((done) => segments.read(1, wanted, done)).map(({ slot }) => slot);
   return { turns, disk, operations, segments, read };
 }
 
@@ -62,7 +68,7 @@ test("a read stops before a segment that is gone, and passes on an error of the 
 
 test("a removed segment is closed when its last reader has finished, and only once", () => {
   const { turns, operations, segments } = setUp();
-  for (const position of [0, 1]) segments.read([place(1, position)], () => operations.push("was read"));
+  for (const position of [0, 1]) segments.read(1, [place(1, position)], () => operations.push("was read"));
   for (let count = 0; count < 2; count++) segments.remove(1, () => operations.push("was removed"));
   turns.run();
   assert.deepEqual(operations.slice(2), ["was read", "close 1", "was read", "was removed"]);
@@ -73,6 +79,7 @@ test("entries are read together only if they are at most 64 KiB apart, and withi
     const sizes = [];
     const segments = new OpenSegments([{ number: 1, key: keyOf(1), file: { read: (_, bytes) => sizes.push(bytes) } }]);
     segments.read(
+      1,
       places.map(([offset, payloadBytes]) => ({ segment: 1, offset, payloadBytes, entry: null })),
       assert.fail,
     );
@@ -81,4 +88,38 @@ test("entries are read together only if they are at most 64 KiB apart, and withi
   const [gap, most] = [64 << 10, 1 << 20];
   assert.ok(readBytes([0, 0], [64 + gap, 0]) > gap && readBytes([0, 0], [64, most - 128]) > most);
   assert.deepEqual([readBytes([0, 0], [72 + gap, 0]), readBytes([0, 0], [64, most - 120])], [512, 512]);
+});
+
+test("a read returns no vote of another group or slot", () => {
+  const { turns, segments, read } = setUp();
+  assert.throws(() => turns.finish((done) => segments.read(2, [place(1, 0)], done)), { code: "LOG_CORRUPT" });
+  assert.throws(() => read({ ...place(1, 0), slot: 2 }), { code: "LOG_CORRUPT" });
+});
+
+for (const { what, spoil } of [
+  { what: "intact", spoil: () => undefined },
+  { what: "damaged", spoil: (disk) => disk.flipBit(segmentPath(1), 512 + 32 + 64, 0) },
+  { what: "unreadable", spoil: (disk) => disk.makeBlockUnreadable(segmentPath(1), 512) },
+])
+  test(`a record that is copied during its read arrives, if its old place is ${what}`, () => {
+    const { turns, disk, segments } = setUp();
+    disk.overwrite(segmentPath(2), 0, segmentFile(2, [[2, vote(4), vote(1)]]));
+    spoil(disk);
+    const indexed = place(1, 0);
+    const entries = turns.finish((done) => {
+      segments.read(1, [indexed], done);
+      Object.assign(indexed, { segment: 2, offset: place(2, 1).offset });
+      segments.remove(1, () => undefined);
+    });
+    assert.deepEqual(entries, [entry(1, 5, TEXT)]);
+  });
+
+test("damage in a segment that is removed during the read only ends the read", () => {
+  const { turns, disk, segments } = setUp();
+  disk.flipBit(segmentPath(1), 512 + 32 + 64, 0);
+  const entries = turns.finish((done) => {
+    segments.read(1, [place(1, 0)], done);
+    segments.remove(1, () => undefined);
+  });
+  assert.deepEqual(entries, []);
 });

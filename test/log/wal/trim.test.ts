@@ -29,7 +29,7 @@ function setUp(payloadBytes: readonly number[], results = {}) {
   const segments = {
     count: 3,
     oldest: 1,
-    read: (votes, done) => step("read", () => done(...(results.reads?.shift() ?? [null, votes]))),
+    read: (_group, votes, done) => step("read", () => done(...(results.reads?.shift() ?? [null, votes]))),
     remove(number, done) {
       segments.oldest++;
       segments.count--;
@@ -93,4 +93,9 @@ test("a failure to reuse the file is reported, unless the log is closed, which s
     trimmer.close();
     assert.equal(run(), all.slice(0, taken).join(", "));
   }
+});
+
+test("if the read of one group fails, the next attempt waits until the other groups have ended", () => {
+  const { run } = setUp([10, 10], { reads: [[new Error("damaged"), []]] });
+  assert.equal(run(), `read, read, copy, read, copy, ${REMOVALS}`);
 });

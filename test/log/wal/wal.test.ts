@@ -139,3 +139,17 @@ test("a close whose last write fails reports that, and the owner hears only of t
   assert.equal(log.failures.length, 1);
   log.turns.finish((done) => log.opened.wal.close(done));
 });
+
+test("a log closes no file while it reads it, and reads none afterwards", () => {
+  const log = new Process();
+  for (let slot = 1; slot <= 20; slot++) log.write(1, accepted(slot, 5, "x".repeat(900)));
+  log.turns.advance(SMALL.sealMs);
+  const operations: string[] = [];
+  // The first read never ends.
+  log.disk.fault = ({ kind }) => (operations.push(kind), kind === "read" ? { kind: "stall", position: 0 } : null);
+  log.opened.wal.group(1).entries(1, 1, 1 << 20, () => undefined);
+  log.opened.wal.close(() => undefined);
+  log.turns.run();
+  log.opened.wal.group(1).entries(1, 1, 1 << 20, () => undefined);
+  assert.deepEqual(operations, ["read"]);
+});

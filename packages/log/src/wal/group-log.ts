@@ -28,7 +28,8 @@ export interface GroupLog {
   /**
    * Reads the latest appended entries of slots `slotFrom` to `slotTo`, durable or not. Returns
    * consecutive entries, as many as fit in `bytesMax` but at least one. Stops before a gap and
-   * before a damaged entry; fails with `LOG_CORRUPT` if the first entry is damaged.
+   * before a damaged entry; fails with `LOG_CORRUPT` if the first entry is damaged. Also stops, even before the
+   * first entry, at one that the log has dropped during the read, or if the log was closed.
    */
   entries(slotFrom: number, slotTo: number, bytesMax: number, done: Done<readonly Entry[]>): void;
   /** Records that the entries of these slots, as they were appended last, are the chosen ones (rule 62). */

@@ -35,6 +35,8 @@ export class GroupPart implements GroupLog, CommitListener {
   readonly facts: GroupFacts;
   readonly index: SlotIndex;
   waitsForSpace = false;
+  /** Whether the record of `leave` is being written. */
+  isLeaving = false;
   readonly #shared: SharedLog;
   /** Facts that the next record repeats, in case the records before it are lost. */
   #summary: GroupSummary;
@@ -96,7 +98,7 @@ export class GroupPart implements GroupLog, CommitListener {
     }
     const { segments, runLater } = this.#shared;
     if (!areAllCached) {
-      segments.read(wanted, done);
+      segments.read(this.group, wanted, done);
       return;
     }
     const entries = wanted.map((indexed) => indexed.entry!);
@@ -126,10 +128,12 @@ export class GroupPart implements GroupLog, CommitListener {
 
   leave(base: number, membership: MembershipEpoch, left: (state: DurableState) => void): void {
     const record = { kind: "trim", base: Math.max(base, this.facts.base), membership, hasLeft: true } as const;
+    this.isLeaving = true;
     // Unlike other `trim` records, this one must not overtake earlier records of the group. So it
     // waits for disk space if they do.
     this.#shared.commit.append([
       this.#createWaiting(record, () => {
+        this.isLeaving = false;
         left(this.facts.toDurable(this.index, 0, this.#shared.unitAtStart));
         this.#shared.onTrimmed();
       }),

@@ -1,5 +1,6 @@
 import type { Entry } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
+import { runInOrder } from "../disk/in-turn.ts";
 import { logCorrupt } from "../errors.ts";
 import { RECORD_HEADER_BYTES, segmentPath } from "./format.ts";
 import { getRecord, recordBytesOf } from "./record-codec.ts";
@@ -19,10 +20,11 @@ export class OpenSegments {
   /** Number of reads in progress, by segment. */
   readonly #readers = new Map<number, number>();
   /**
-   * For each removed segment that is still being read: a function that closes its file. It is
+   * For each segment that must be closed, but is still being read: a function that closes its file. It is
    * called after the last read.
    */
   readonly #closeAfterReads = new Map<number, () => void>();
+  #isClosed = false;
 
   constructor(segments: readonly Segment[]) {
     for (const segment of segments) this.#segments.set(segment.number, segment);
@@ -60,20 +62,30 @@ export class OpenSegments {
     const segment = this.#segments.get(number);
     if (segment === undefined) return;
     this.#segments.delete(number);
-    const close = (): void => {
-      segment.file.close(() => {
-        removed(segment);
-      });
-    };
+    this.#afterReads(number, () => segment.file.close(() => removed(segment)));
+  }
+
+  #afterReads(number: number, close: () => void): void {
     if ((this.#readers.get(number) ?? 0) === 0) close();
     else this.#closeAfterReads.set(number, close);
   }
 
   /**
-   * Reads the entries in the given order. Stops early at an entry that is damaged or whose segment
+   * Closes all files, each after its last read, because the system may give its descriptor to another file. Later reads
+   * stop at the first entry that is not cached.
+   */
+  close(done: Done): void {
+    this.#isClosed = true;
+    const close = (segment: Segment, next: Done): void =>
+      this.#afterReads(segment.number, () => segment.file.close(next));
+    runInOrder([...this.#segments.values()], close, done);
+  }
+
+  /**
+   * Reads the entries of `group` in the given order. Stops early at an entry that is damaged or whose segment
    * was removed meanwhile. Fails with `LOG_CORRUPT` if the first entry is damaged.
    */
-  read(wanted: readonly IndexedEntry[], done: Done<readonly Entry[]>): void {
+  read(group: number, wanted: readonly IndexedEntry[], done: Done<readonly Entry[]>): void {
     const entries: (Entry | null)[] = wanted.map((indexed) => indexed.entry);
     const next = (from: number): void => {
       let first = from;
@@ -81,20 +93,24 @@ export class OpenSegments {
       if (first === wanted.length) return done(null, entries as Entry[]);
       const { segment: number, offset } = wanted[first]!;
       const segment = this.#segments.get(number);
-      if (segment === undefined) return done(null, entries.slice(0, first) as Entry[]);
+      if (segment === undefined || this.#isClosed) return done(null, entries.slice(0, first) as Entry[]);
       const last = this.#findSpanEnd(wanted, entries, first);
       const end = wanted[last]!.offset + recordBytesOf(wanted[last]!.payloadBytes);
-      this.readPart(segment, offset, end, (error, found) => {
-        if (error !== null) return done(error, []);
+      // Trimming may copy these records during the read, which changes their places in the index.
+      const offsets = wanted.slice(first, last + 1).map((indexed) => indexed.offset);
+      // A place that the log no longer uses proves no damage. The record is elsewhere, or is not needed.
+      const isStale = (index: number): boolean => wanted[index]!.segment !== number || !this.#segments.has(number);
+      this.readPart(segment, offset, end, (error, content) => {
+        if (error !== null) return isStale(first) ? next(first) : done(error, []);
         for (let index = first; index <= last; index++) {
-          const place = wanted[index]!;
-          const result = getRecord(found.bytes, segment.key, place.offset, place.offset - found.from);
-          if (result.state !== "whole" || result.found.record.kind !== "accepted") {
-            const why = `the record of slot ${place.slot} (${RECORD_HEADER_BYTES} + ${place.payloadBytes} bytes) is damaged`;
-            if (index > 0) return done(null, entries.slice(0, index) as Entry[]);
-            return done(logCorrupt(segmentPath(number), fileOffset(place.offset), why), []);
-          }
-          entries[index] = result.found.record.entry;
+          const { slot, payloadBytes } = wanted[index]!;
+          const at = offsets[index - first]!;
+          entries[index] = findEntry(getRecord(content.bytes, segment.key, at, at - content.from), group, slot);
+          if (entries[index] !== null) continue;
+          if (isStale(index)) return next(index);
+          if (index > 0) return done(null, entries.slice(0, index) as Entry[]);
+          const why = `the record of slot ${slot} (${RECORD_HEADER_BYTES} + ${payloadBytes} bytes) is damaged`;
+          return done(logCorrupt(segmentPath(number), fileOffset(at), why), []);
         }
         next(last + 1);
       });
@@ -138,4 +154,11 @@ export class OpenSegments {
     this.#closeAfterReads.get(number)?.();
     this.#closeAfterReads.delete(number);
   }
+}
+
+/** Returns null unless the record is intact, and is a vote of this group in this slot. */
+function findEntry(result: ReturnType<typeof getRecord>, group: number, slot: number): Entry | null {
+  if (result.state !== "whole" || result.found.group !== group) return null;
+  const { record } = result.found;
+  return record.kind === "accepted" && record.entry.slot === slot ? record.entry : null;
 }

@@ -109,29 +109,32 @@ export class Trimmer {
     if ([...votesByPart.values()].some((votes) => votes.some((vote) => vote.segment !== segment))) return;
     this.#isBusy = true;
     let remaining = pinning.length;
-    const onPartMoved = (): void => {
+    let isKept = false;
+    // The trimmer stays busy until all groups have ended, or a late one could end the busy time of the next step.
+    const onPartEnded = (): void => {
       remaining -= 1;
       if (remaining > 0) return;
       this.#isBusy = false;
-      this.removeOldestIfUnneeded();
+      if (!isKept) this.removeOldestIfUnneeded();
     };
     for (const [part, votes] of votesByPart) {
-      this.#options.segments.read(votes, (error, entries) => {
+      this.#options.segments.read(part.group, votes, (error, entries) => {
         if (this.#isClosed) return;
-        if (error !== null || entries.length < votes.length || part.isRepairing) {
-          // Keep the segment for now, for one of two reasons:
+        if (error !== null || entries.length < votes.length || part.isRepairing || part.isLeaving) {
+          // Keep the segment for now, for one of three reasons:
           // - A record is damaged, so it cannot be copied. Its slot first needs a new vote.
           // - A new vote for a damaged slot is being written. The list of damaged slots still
           //   contains this slot. A copy of the list would follow the new vote in the log, so the
           //   next recovery would treat the slot as damaged again.
-          this.#isBusy = false;
-          return;
+          // - The group is leaving. Copies would follow that record, so the next recovery would keep its votes.
+          isKept = true;
+          return onPartEnded();
         }
         // Skip votes that were replaced during the read: the newer votes are being written.
         const latestVotes = votes.flatMap((indexed, at) =>
           part.index.get(indexed.slot) === indexed ? [{ indexed, entry: entries[at]! }] : [],
         );
-        part.appendAgain(segment, latestVotes, onPartMoved);
+        part.appendAgain(segment, latestVotes, onPartEnded);
       });
     }
   }

@@ -316,8 +316,10 @@ class SharedWal implements Wal {
       this.#onClosed = null;
       this.#stop();
       this.#supply.close(() => {
-        const files = [...this.#segments.values(), ...this.#supply.spares].map((segment: Segment) => segment.file);
-        runInOrder(files, (file, next) => file.close(next), done);
+        this.#segments.close((error) => {
+          if (error !== null) return done(error, undefined);
+          runInOrder(this.#supply.spares, ({ file }, next) => file.close(next), done);
+        });
       });
     });
   }
