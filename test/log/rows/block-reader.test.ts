@@ -57,3 +57,21 @@ for (const [operation, fault] of [
     folder.turns.advance(1_000);
     assert.deepEqual(arrived, [true, true]);
   });
+
+test("a retry does not open a file that a checkpoint has replaced during its pause", (t) => {
+  const { folder, part, root, reader } = setUp(t);
+  const arrived: unknown[] = [];
+  folder.fail("read");
+  reader.request(
+    part,
+    [pointerAt(root, 0)],
+    reader.indexBlocks,
+    { arrived: (_id, block) => void arrived.push(block) },
+    false,
+  );
+  folder.turns.run();
+  reader.forget(part);
+  folder.disk.fault = ({ kind }) => assert.fail(`the file is used: ${kind}`);
+  folder.turns.advance(1_000);
+  assert.deepEqual(arrived, [null]);
+});

@@ -34,13 +34,15 @@ const VERSIONS = {
 
 /** A replica that evicts rows and has no cache. It gets the batches and queries of a whole one, and must agree with it. */
 class ColdReplica {
-  readonly folder = new Folder();
-  readonly #store = this.folder.createStore();
+  readonly folder: Folder;
+  readonly #store: ReturnType<Folder["createStore"]>;
   composite: Composite;
   readonly #whole: Composite;
   #slot = 10;
 
-  constructor(whole: Composite) {
+  constructor(whole: Composite, diskSeed: number) {
+    this.folder = new Folder(diskSeed);
+    this.#store = this.folder.createStore();
     this.#whole = whole;
     this.composite = restored(whole);
     this.#store.open(this, { onLost() {}, onDetached() {} });
@@ -137,14 +139,14 @@ class ColdReplica {
   }
 }
 
-function createGroup(group: number) {
+function createGroup(group: number, diskSeed = 0) {
   const machines = [
     keyspace,
     keyed(fromReducer({ ...mailer, ...release })),
     keyed(fromReducer({ ...mailer, ...release, name: "social", sessionEnded, sessionEndedSince: 1 })),
   ];
   const whole = new MailGroup({ group, machines, versions: VERSIONS });
-  return { whole, cold: new ColdReplica(whole.composite) };
+  return { whole, cold: new ColdReplica(whole.composite, diskSeed) };
 }
 
 const TENANTS = ["a", "b", "c"].map((tenant) => tenantPrefix("space", tenant));
@@ -153,13 +155,14 @@ const ROOMS = [..."abcdefghijk".split(""), "\0", "😀", "\uffff"];
 
 /** Two groups, between which rooms and tenants move. Each public method is one operation. */
 class Pair {
-  readonly #groups = [2, 3].map(createGroup);
+  readonly #groups: ReturnType<typeof createGroup>[];
   /** The index of the group that has a room or a tenant, if it has moved. */
   readonly #owners = new Map<string, number>();
   #reserved: { whole: MailGroup; id: string }[] = [];
   #lastId = 0;
 
-  constructor() {
+  constructor(diskSeed: number) {
+    this.#groups = [2, 3].map((group) => createGroup(group, diskSeed));
     for (const { cold } of this.#groups) cold.follow();
     for (const key of KEYS) this.change(key, put(key, "1"));
     for (const room of ROOMS) for (const machine of ["rooms", "social"]) this.call(machine, room, "x", 5);
@@ -296,7 +299,7 @@ const operations = fc.oneof(
 test("a cold replica has the results, images and audit digests of a whole one, and foresees all reads of its steps", () => {
   fc.assert(
     fc.property(fc.array(operations, { maxLength: 80, size: "max" }), (all) => {
-      const pair = new Pair();
+      const pair = new Pair(all.length);
       for (const [name, ...parameters] of all) pair[name](...parameters);
       pair.cold("compare", "restart", "compare");
     }),

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { DueKeys, lowerKnobs } from "@quorate/base";
 import { countRow, encodeRowKey, noRows } from "@quorate/machine";
 import fc from "fast-check";
+import { Folder } from "../store/folder.ts";
 import { ALL_ROWS, isInSpan, Tables, type TextRow, textRows, TINY_KNOBS } from "./tables.ts";
 
 /** UTF-8 would order the surrogates after U+FFFF, or lose the lone ones. The longest key needs several calls to decode. */
@@ -23,7 +24,7 @@ function totalsOf(rows: Iterable<readonly [string, string | Uint8Array | null]>,
 
 /** Does the same to tables on disk and to plain maps. Each public method is one operation. */
 class Model {
-  #tables = new Tables();
+  #tables: Tables;
   #texts = new Map<string, string>();
   #times = new Map<string, number>();
   #slot = 10;
@@ -31,6 +32,10 @@ class Model {
   readonly #captured = new Map([[0, { texts: new Map(this.#texts), times: new Map(this.#times) }]]);
   /** The first one is being written. */
   #checkpoints: (() => void)[] = [];
+
+  constructor(diskSeed: number) {
+    this.#tables = new Tables(new Folder(diskSeed));
+  }
 
   set(rows: readonly (readonly [string, string | null])[]): void {
     for (const [name, text] of rows) {
@@ -174,7 +179,7 @@ test("tables agree with plain maps, wherever their rows are, and whatever become
   t.after(lowerKnobs(TINY_KNOBS));
   fc.assert(
     fc.property(fc.array(operations, { maxLength: 150, size: "max" }), (all) => {
-      const model = new Model();
+      const model = new Model(all.length);
       for (const [name, ...parameters] of all) model[name](...parameters);
       model.end();
     }),

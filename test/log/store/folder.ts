@@ -10,9 +10,23 @@ import { head, LIMITS, TextImage } from "./images.ts";
 
 export class Folder {
   readonly turns = new Turns();
-  readonly disk = new MemoryDisk({ runLater: this.turns.later });
-  readonly blocks = new BlockReader(this.disk, this.turns, 2);
-  snapshots = this.open();
+  readonly disk: MemoryDisk;
+  readonly blocks: BlockReader;
+  snapshots: Snapshots;
+  /** If this returns true, the operation ends only when the test calls `complete`. */
+  holds: (operation: DiskOperation, complete: () => void) => boolean = () => false;
+
+  /** @param diskSeed - see `Turns.slowDisk`. */
+  constructor(diskSeed = 0) {
+    const schedule = this.turns.slowDisk(diskSeed);
+    this.disk = new MemoryDisk({
+      runLater: (run, operation) => {
+        if (!this.holds(operation, run)) schedule(run, operation);
+      },
+    });
+    this.blocks = new BlockReader(this.disk, this.turns, 2);
+    this.snapshots = this.open();
+  }
 
   open(): Snapshots {
     this.snapshots = this.turns.finish<Snapshots>((done) =>

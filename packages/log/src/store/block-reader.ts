@@ -141,6 +141,8 @@ export class BlockReader {
 
   #enqueue(load: Load, isUrgent: boolean): void {
     if (this.#isClosed) return;
+    // Its part may have been forgotten during the pause before a retry.
+    if (this.#forgotten.has(load.part)) return this.#finish(load, null);
     if (this.#running < this.#runningMax) this.#begin(load);
     else this.#queues[isUrgent ? 1 : 0].push(load);
   }

@@ -328,6 +328,7 @@ export class GroupStore {
     if (snapshot === null) return done();
     this.check((error) => {
       done();
+      if (snapshot.isReplaced) return;
       if (error !== null && error.code !== "OVERLOADED" && this.#listener !== null) this.reportDamage(snapshot, error);
     });
   }

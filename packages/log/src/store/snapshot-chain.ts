@@ -40,7 +40,7 @@ export class Snapshot {
     return fits ? new Snapshot(file, previous) : null;
   }
 
-  /** Returns the snapshot of the full file that a mend has put in place of its own. That has the same rows and pins. */
+  /** Returns the snapshot of the full file that a mend or a checkpoint has put in place of its own. That has the same rows and pins. */
   replaceBy(file: SnapshotFile): Snapshot {
     const mended = new Snapshot(file, null);
     mended.#pins = this.#pins;

@@ -29,6 +29,11 @@ export class SnapshotReserve {
   readonly #paths = new Map<number, string>();
   /** The groups whose file is out of `#paths`, but keeps its name, because `extend` works on it. */
   readonly #extending = new Set<number>();
+  /**
+   * The groups whose file is being renamed, each with the work that waits for that. Operations on one name may complete
+   * in any order, so a second one could give the same file to two writers, or list one that is gone.
+   */
+  readonly #renaming = new Map<number, (() => void)[]>();
   /** The size of the file after the last `extend`; Infinity if it is unknown, because an earlier process has left it. */
   extendedBytes = 0;
 
@@ -73,7 +78,7 @@ export class SnapshotReserve {
     const reservedPath = this.#paths.get(group);
     this.#paths.delete(group);
     if (reservedPath === undefined) return this.#disk.create(path, 0, () => NO_BYTES, done);
-    this.#disk.rename(reservedPath, path, (renameError) => {
+    this.#rename(group, reservedPath, path, (renameError) => {
       if (renameError !== null) {
         if (hasChangedNothing(renameError)) this.#paths.set(group, reservedPath);
         return done(renameError, undefined as never);
@@ -111,8 +116,8 @@ export class SnapshotReserve {
   recycle(path: string, done: Done): void {
     const group = this.#ownerOf(groupOfFile(path.slice(SNAPSHOT_FOLDER.length + 1)));
     const isTaken = this.#paths.has(group) || (this.#extending.has(group) && path !== reservePath(group));
-    if (group === 0 || isTaken) return this.#disk.remove(path, done);
-    this.#disk.rename(path, reservePath(group), (error) => {
+    if (group === 0 || isTaken || this.#renaming.has(group)) return this.#disk.remove(path, done);
+    this.#rename(group, path, reservePath(group), (error) => {
       if (error !== null && !hasChangedNothing(error)) return done(error, undefined);
       this.#paths.set(group, error === null ? reservePath(group) : path);
       done(null, undefined);
@@ -128,6 +133,8 @@ export class SnapshotReserve {
    */
   extend(user: number, snapshotBytes: number, onEnded: () => void, keptBytes: number = 0): void {
     const group = this.#ownerOf(user);
+    const waiting = this.#renaming.get(group);
+    if (waiting !== undefined) return void waiting.push(() => this.extend(user, snapshotBytes, onEnded, keptBytes));
     const path = reservePath(group);
     const reservedPath = this.#paths.get(group);
     // There was no space to rename the file, so there is none to extend it.
@@ -146,6 +153,16 @@ export class SnapshotReserve {
     };
     if (reservedPath === undefined) this.#disk.create(path, 0, () => NO_BYTES, onOpened);
     else this.#disk.open(path, onOpened);
+  }
+
+  #rename(group: number, from: string, to: string, done: Done): void {
+    const waiting: (() => void)[] = [];
+    this.#renaming.set(group, waiting);
+    this.#disk.rename(from, to, (error) => {
+      this.#renaming.delete(group);
+      done(error, undefined);
+      for (const run of waiting) run();
+    });
   }
 
   #ownerOf(group: number): number {

@@ -264,6 +264,8 @@ export class Snapshots {
         this.#damaged.add(path);
         return end(new QuorateError("TOO_STALE", "not-applied", `${path} builds on a file that is damaged`));
       }
+      // The same state has another length if a peer has cut it into other chunks.
+      if (existing !== undefined && existing.bytes !== snapshot.bytes) this.#replace(existing, snapshot.files[0]!);
       this.#add(snapshot);
       image.rows?.onSaved(snapshot);
       this.#cleanUpAfter(snapshot, end);
@@ -306,17 +308,22 @@ export class Snapshots {
         if (error !== null) return end(error);
         const all = this.#snapshots.get(group) ?? [];
         must(!all.some(({ previous }) => previous === snapshot), "no snapshot builds on one that is mended");
-        const mended = snapshot.replaceBy({ path, head, bytes: written.bytes, parts: [written.value] });
-        this.#snapshots.set(
-          group,
-          all.filter((one) => one !== snapshot),
-        );
-        this.#add(mended);
+        const mended = this.#replace(snapshot, { path, head, bytes: written.bytes, parts: [written.value] });
         this.writtenBytes += written.bytes;
         onReplaced();
         this.#cleanUpAfter(mended, end);
       });
     });
+  }
+
+  /** Must be called when `file` has taken the path of `snapshot`. */
+  #replace(snapshot: Snapshot, file: SnapshotFile): Snapshot {
+    const { group } = snapshot.head;
+    const others = (this.#snapshots.get(group) ?? []).filter((one) => one !== snapshot);
+    const replacement = snapshot.replaceBy(file);
+    this.#snapshots.set(group, others);
+    this.#add(replacement);
+    return replacement;
   }
 
   #writeFile(head: SnapshotHead, image: CheckpointImage, done: Done<Snapshot>): void {
@@ -351,7 +358,8 @@ export class Snapshots {
 
   /**
    * Reads the group's newest snapshot; the result is `null` if there is none. `push` gets the state of the machines in
-   * chunks. Discard them unless `done` reports success.
+   * chunks. Discard them unless `done` reports success. The error is `TOO_STALE` if the read has failed because its file
+   * was replaced.
    *
    * @param omitsRows - whether to read only the image of a snapshot of format 2.
    */
@@ -369,9 +377,11 @@ export class Snapshots {
     );
   }
 
-  /** Like `read`, but only checks the files. */
+  /** Like `read`, but only checks the files. Begins again if they are replaced meanwhile. */
   check(group: number, done: Done<SnapshotHead | null>): void {
-    this.#readNewest(group, (files) => readWhole(files, this.#options.cluster, null), done);
+    const onRead: Done<SnapshotHead | null> = (error, head) =>
+      error?.code === "TOO_STALE" ? this.check(group, done) : done(error, head);
+    this.#readNewest(group, (files) => readWhole(files, this.#options.cluster, null), onRead);
   }
 
   #readNewest(
@@ -385,17 +395,22 @@ export class Snapshots {
     const files = new OpenReads(this.#options.disk);
     runReads(read(snapshot.files), files.read, (error) => {
       pin.release();
-      files.close(() => done(error, error === null ? snapshot.head : null));
+      files.close(() => {
+        if (error === null) done(null, snapshot.head);
+        else done(snapshot.isReplaced ? sameSlot(group, snapshot.head.slot) : error, null);
+      });
     });
   }
 
-  /** Reads a part of the snapshot of `slot`; the result is `null` if it is gone. */
+  /** Reads a part of the snapshot of `slot`; the result is `null` if it is gone, or was replaced meanwhile. */
   readBytes(group: number, slot: number, position: number, bytesMax: number, done: Done<SnapshotBytes | null>): void {
     const snapshot = this.#find(group, slot);
     if (snapshot === undefined) return this.#later((error) => done(error, null));
     const pin = snapshot.pin("transfer");
     readerOf(this.#options.disk)(snapshot.locate(position, bytesMax), (error, bytes) => {
       pin.release();
+      // The position was one in the old files. Neither these bytes nor an error say anything about the new one.
+      if (snapshot.isReplaced) return done(null, null);
       done(error, error === null ? { bytesTotal: snapshot.bytes, bytes } : null);
     });
   }
