@@ -8,6 +8,7 @@ import {
   type Identity,
   readIdentity,
   writeIdentity,
+  writeIdentityInOrder,
 } from "../../../packages/log/src/host/identity.ts";
 import { breakDisk } from "./fakes.ts";
 
@@ -63,6 +64,17 @@ describe("identity", () => {
   beforeEach(() => {
     later = [];
     disk = new MemoryDisk({ runLater: (each) => later.push(each) });
+  });
+
+  it("A write that begins during another one succeeds, and both copies have its identity.", () => {
+    const retired: Identity = { ...IDENTITY, state: "old-copy" };
+    for (let steps = 0; steps < 8; steps++) {
+      writeIdentityInOrder(disk, IDENTITY, assert.ifError);
+      run(steps);
+      writeIdentityInOrder(disk, retired, assert.ifError);
+      run();
+      for (const path of disk.paths()) assert.deepEqual(disk.bytes(path), new Uint8Array(encodeIdentity(retired)));
+    }
   });
 
   it("A power loss at any step of a write leaves the identity before or the one after, whole, and both files alike.", () => {

@@ -4,7 +4,7 @@ import type { Counters } from "../replica/context/counters.ts";
 import type { Forming } from "../transport/transport.ts";
 import { FormingState } from "./forming.ts";
 import type { HostOptions } from "./host-options.ts";
-import { type Identity, writeIdentity } from "./identity.ts";
+import { type Identity, writeIdentityInOrder } from "./identity.ts";
 
 /** What `ClusterFormation` needs from the host. */
 export interface FormationContext {
@@ -96,7 +96,7 @@ export class ClusterFormation {
       this.#isWriting = false;
       wake();
     };
-    writeIdentity(options.disk, nextIdentity, (writeError) => {
+    writeIdentityInOrder(options.disk, nextIdentity, (writeError) => {
       if (isEnded()) return;
       if (writeError?.code === "DISK_FULL") return void options.clock.after(SPACE_RETRY_MS, stepAgain);
       this.#isWriting = false;

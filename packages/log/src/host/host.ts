@@ -34,7 +34,7 @@ import { DataFolder, type OpenedFolder } from "./data-folder.ts";
 import { stopsOnlyGroup, withGroup } from "./failure-scope.ts";
 import { checkOptions, type HostOptions, type ReplicaOptions } from "./host-options.ts";
 import type { Host, HostStatus, StoredGroup } from "./host-interface.ts";
-import { writeIdentity } from "./identity.ts";
+import { writeIdentityInOrder } from "./identity.ts";
 import { random48Bits } from "./keyed-random.ts";
 import { PendingGroups } from "./pending-groups.ts";
 import { SleepGuard } from "./sleep-guard.ts";
@@ -423,7 +423,7 @@ class RunningHost implements Host {
     const { disk, onFailed } = this.#options;
     const { identity } = this.#parts!.formation;
     this.#stopWithError(createError(""));
-    writeIdentity(disk, { ...identity, state }, (error) => {
+    writeIdentityInOrder(disk, { ...identity, state }, (error) => {
       if (this.#state === "closed") return;
       if (error !== null) this.#error = createError(`. It cannot be written down: ${error.message}`);
       onFailed(this.#error!);

@@ -263,3 +263,23 @@ export function writeIdentity(disk: Disk, identity: Identity, done: Done): void 
   const bytes = encodeIdentity(identity);
   runInOrder([IDENTITY_FILE, COPY_FILE], (path, next) => replaceFile(disk, path, bytes, next), done);
 }
+
+/** For the disk of each running host: the write in progress, and those that wait for it. */
+const queuedWrites = new WeakMap<Disk, (() => void)[]>();
+
+/**
+ * Like `writeIdentity`, but after the earlier calls for this disk. A host may retire while it stores a timeline or its
+ * members. Both writes use the same temporary files, and the later one must win.
+ */
+export function writeIdentityInOrder(disk: Disk, identity: Identity, done: Done): void {
+  const queue = queuedWrites.get(disk) ?? [];
+  queuedWrites.set(disk, queue);
+  queue.push(() =>
+    writeIdentity(disk, identity, (error) => {
+      queue.shift();
+      queue[0]?.();
+      done(error, undefined);
+    }),
+  );
+  if (queue.length === 1) queue[0]!();
+}

@@ -6,7 +6,7 @@ import type { Announcement, PeerMessage, TimelineName } from "../transport/trans
 import type { ClusterFormation } from "./cluster-formation.ts";
 import type { Groups } from "./groups.ts";
 import type { HostOptions } from "./host-options.ts";
-import { writeIdentity } from "./identity.ts";
+import { writeIdentityInOrder } from "./identity.ts";
 import type { SnapshotTransfers } from "./snapshot-transfers.ts";
 import {
   findEmptyStart,
@@ -106,7 +106,7 @@ export class TimelineFence implements Timelines {
     const createClosedError = (): QuorateError => closed(`node ${options.id}`, "unknown", null);
     if (stopError() !== null) return options.clock.endOfTurn(() => done(createClosedError(), undefined));
     const identity = { ...formation.identity, timeline };
-    writeIdentity(options.disk, identity, (error) => {
+    writeIdentityInOrder(options.disk, identity, (error) => {
       if (error !== null || stopError() !== null) return done(error ?? createClosedError(), undefined);
       const { current } = this;
       options.clock.reached?.(timeline.isOpen ? "timeline-opened" : "timeline-entered");

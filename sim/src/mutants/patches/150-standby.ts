@@ -100,8 +100,8 @@ export const standbyBugs: readonly Mutant[] = [
     ["Y1", "Y3", "Y14"],
     [
       FENCE,
-      "writeIdentity(options.disk, identity,",
-      "writeIdentity(options.disk, timeline.notes === '' ? identity : { ...identity, timeline: FIRST_TIMELINE },",
+      "writeIdentityInOrder(options.disk, identity,",
+      "writeIdentityInOrder(options.disk, timeline.notes === '' ? identity : { ...identity, timeline: FIRST_TIMELINE },",
     ],
   ),
   bug(
