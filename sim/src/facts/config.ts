@@ -170,6 +170,11 @@ export interface RunConfig {
    * processes of nodes ignore them, so they differ between nodes and change at restarts.
    */
   readonly lowLimits?: Readonly<Record<string, number>>;
+  /**
+   * While faults strike, this share of the operations of all disks takes 1 to 500 ms longer, and later operations
+   * overtake them. The default is 0.
+   */
+  readonly slowDiskShare?: number;
   /** The named moment at which the fault `at-moment` strikes. */
   readonly moment?: string;
   /**
@@ -182,8 +187,8 @@ export interface RunConfig {
   readonly omittedCalls: readonly string[];
   readonly plant: PlantedBug;
   /**
-   * Makes the run a scenario. Of the other fields, only `kinds`, `wire` and `lowLimits` then count. Without it, the run
-   * compares the store, the locks and keyed machines with models.
+   * Makes the run a scenario. Of the other fields, only `kinds`, `wire`, `lowLimits` and `slowDiskShare` then count.
+   * Without it, the run compares the store, the locks and keyed machines with models.
    */
   readonly plan?: Plan;
 }

@@ -38,6 +38,7 @@ export const Purpose = {
   outdatedRequest: 35,
   nodeZone: 37,
   runner: 38,
+  diskTail: 39,
 } as const;
 
 /** One of the values of {@link Purpose}. */

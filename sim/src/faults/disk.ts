@@ -1,4 +1,6 @@
+import type { RunConfig } from "../facts/config.ts";
 import type { Fault } from "../facts/fault.ts";
+import { keyedBits, Purpose } from "../facts/keyed-random.ts";
 import type { SpaceShortage } from "../world/faulty-disk.ts";
 import { REPAIR_AFTER_MS } from "../model/placement.ts";
 import { cutOffOnceOpened } from "./newcomer.ts";
@@ -11,6 +13,12 @@ import {
   undoAll,
   type Undo,
 } from "./strike.ts";
+
+/** Gives half of the seeds slow disks. */
+export function slowDisksOf(seed: number): Pick<RunConfig, "slowDiskShare"> {
+  const slowDiskShare = [0, 0, 0.05, 0.2][keyedBits(seed, Purpose.diskTail, 0) % 4]!;
+  return slowDiskShare === 0 ? {} : { slowDiskShare };
+}
 
 /** Stalls a disk: no operation completes. */
 export const diskStall: FaultDefinition = {

@@ -69,6 +69,7 @@ export class Injector {
     const period = (this.#period = { clusters, own });
     this.#world.areFaultsActive = true;
     this.#beganMs = time.nowMs;
+    this.#slowDownDisks(clusters);
     let atMs = time.nowMs - this.#passedMs;
     for (const [index, fault] of this.#schedule.entries()) {
       atMs += fault.gapMs;
@@ -88,6 +89,18 @@ export class Injector {
     this.#passedMs += this.#world.nowMs - this.#beganMs;
     this.#world.areFaultsActive = false;
     for (const undo of [...this.#active]) undo();
+  }
+
+  /** This ends with the other faults, so that the bounds on time after healing need no allowance for it. */
+  #slowDownDisks(clusters: readonly VirtualCluster[]): void {
+    const { slowDiskShare = 0 } = this.#config;
+    if (slowDiskShare === 0) return;
+    const undos = clusters.flatMap(({ nodes }) => nodes.map(({ disk }) => disk.slowDown(slowDiskShare)));
+    const end = (): void => {
+      this.#active.delete(end);
+      for (const undo of undos) undo();
+    };
+    this.#active.add(end);
   }
 
   #reached(moment: string, at: object, group: number): void {

@@ -5,6 +5,7 @@ import { FAULT_KINDS, type FaultKind, SCENARIO_KINDS } from "../facts/fault.ts";
 import { LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
 import { dataLimitsOf } from "../facts/data-limits.ts";
 import { aimOf, withAim } from "./aims.ts";
+import { slowDisksOf } from "./disk.ts";
 import { type Draws, evenDraws, independentDraws } from "./draws.ts";
 import { type Scale, scaleOf } from "./scale.ts";
 
@@ -319,6 +320,8 @@ function aimedConfigOf(seed: number, options: ConfigOptions): RunConfig {
   if (scaleOf(seed, options).seeksRareCases === true && config.calmSeconds === 0 && options.isPlain !== true) {
     config = { ...config, lowLimits: lowLimitsOf(seed, draws, config) };
     aim ??= aimOf(seed);
+    // Slow disks are a fault, and would blur a run that aims at something else or must do without some faults.
+    if (aim === undefined && options.without.length === 0) config = { ...config, ...slowDisksOf(seed) };
   }
   if (aim === undefined) return config;
   const aimed = withAim(config, aim);

@@ -89,7 +89,11 @@ function parseRepro(text: string, file: string): Repro {
   const fields: Json = { backupClients: 0, ...(config as Json) };
   for (const [name, sample] of Object.entries(SAMPLE)) mustBeLike(name, sample, fields[name], must);
   must(((config as Json)["nodes"] as number) <= 9, `"config.nodes" must be 9 at most`);
-  const { lowLimits = {}, moment = "", ticksPerTimeout = 1 } = fields;
+  const { lowLimits = {}, moment = "", ticksPerTimeout = 1, slowDiskShare = 0 } = fields;
+  must(
+    typeof slowDiskShare === "number" && slowDiskShare >= 0 && slowDiskShare <= 1,
+    `"config.slowDiskShare" must be a number from 0 to 1`,
+  );
   must(Number(ticksPerTimeout) >= 1, `"config.ticksPerTimeout" must be a number of 1 or more`);
   must(
     isObject(lowLimits) && Object.entries(lowLimits).every(([name, value]) => isKnownLimit(name) && Number(value) >= 0),

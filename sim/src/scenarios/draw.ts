@@ -3,6 +3,7 @@ import type { Plan, RunConfig } from "../facts/config.ts";
 import { type Fault, FAULT_FAMILIES, type FaultKind, ROW_KINDS, SCENARIO_KINDS } from "../facts/fault.ts";
 import { dataLimitsOf, hasDataOnDisk } from "../facts/data-limits.ts";
 import { ALL_LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
+import { slowDisksOf } from "../faults/disk.ts";
 import { scheduleOf } from "../faults/schedule.ts";
 import { configOf } from "../faults/swarm.ts";
 import { findScenario, SCENARIOS } from "./index.ts";
@@ -131,6 +132,8 @@ export function caseOf(seed: number, plan: Plan): ScenarioCase {
     valueBytes: 0,
     wire: !used.some((kind) => OBJECT_KINDS.has(kind)),
     lowLimits,
+    // The checks of these runs allow for a disk that keeps its node waiting.
+    ...(used.includes("disk-stall") ? slowDisksOf(seed) : {}),
     plan,
   };
   return { config, schedule };

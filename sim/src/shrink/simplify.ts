@@ -23,7 +23,7 @@ const SMALLER_SIZES: readonly (readonly [LoadSize | "nodes", number])[] = [
   ["keys", 1],
 ];
 
-/** Reduces the number of clients, nodes, keys and low limits. */
+/** Reduces the number of clients, nodes, keys and low limits, and tries disks that are never slow. */
 export async function reduceLoad(attempts: Attempts): Promise<void> {
   for (const [size, value] of attempts.best.config.plan === undefined ? SMALLER_SIZES : []) {
     const { config } = attempts.best;
@@ -33,6 +33,8 @@ export async function reduceLoad(attempts: Attempts): Promise<void> {
     if (attempts.systemUnderTestFor(smaller).programs.length > 0)
       await attempts.try({ ...attempts.best, config: smaller });
   }
+  const { slowDiskShare = 0, ...withFastDisks } = attempts.best.config;
+  if (slowDiskShare > 0) await attempts.try({ ...attempts.best, config: withFastDisks });
   await restoreLimits(attempts, Object.keys(attempts.best.config.lowLimits ?? {}));
 }
 

@@ -52,6 +52,14 @@ function sectorsKeptOf8(randomBits: number): number {
   return [2, 4, 7][(randomBits >>> 20) % 3]!;
 }
 
+const SLOW_MS_MAX = 500;
+
+/** A Pareto distribution from 1 ms on: a fifth of the delays exceed 10 ms, and a twentieth 100 ms. */
+function slowMsOf(fraction: number): number {
+  // Unlike `**`, a square root gives the same result on each version of Node.
+  return Math.min(SLOW_MS_MAX, 1 / (fraction * Math.sqrt(fraction)));
+}
+
 /** The disk of one machine. It decides how long operations take and which of them fail. */
 export class FaultyDisk {
   readonly damage: DiskDamage;
@@ -83,6 +91,9 @@ export class FaultyDisk {
   #writtenBytesPerMs = Infinity;
   /** Operations that wait for the end of the stall, in order. */
   #stalledOperations: (() => void)[] = [];
+  #slowShare = 0;
+  /** Operations that have had their usual time, and wait for their extra delay. */
+  readonly #slowOperations = new Set<() => void>();
 
   /** @param onOperation - called when each operation begins. */
   constructor(world: DiskWorld, owner: Owner, onOperation: (operation: DiskOperation) => void) {
@@ -178,6 +189,15 @@ export class FaultyDisk {
     };
   }
 
+  /** Delays a share of all operations until the returned function is called. The delayed ones complete then. */
+  slowDown(share: number): () => void {
+    this.#slowShare = share;
+    return () => {
+      this.#slowShare = 0;
+      for (const complete of this.#slowOperations) this.#world.time.after(0, complete);
+    };
+  }
+
   /** Limits the speed at which each file is written, until the returned function is called. */
   limitWrites(bytesPerMs: number): () => void {
     this.#writtenBytesPerMs = bytesPerMs;
@@ -257,7 +277,7 @@ export class FaultyDisk {
     return position < last.position + last.bytes && position + SECTOR_BYTES > last.position;
   }
 
-  /** Schedules the completion of an operation. Operations on one file complete in order. */
+  /** Schedules the completion of an operation. Operations on one file complete in order, unless one is slow. */
   #schedule(run: () => void, { kind, path, position, bytes }: DiskOperation): void {
     const world = this.#world;
     const { process } = this.#owner;
@@ -292,6 +312,22 @@ export class FaultyDisk {
         this.#stalledOperations.push(completeUnlessStalled);
       else if (process === this.#owner.process) process?.enter(complete);
     };
-    world.time.at(atMs, completeUnlessStalled);
+    const number = this.#operations;
+    world.time.at(
+      atMs,
+      this.#slowShare === 0 ? completeUnlessStalled : () => this.#delay(number, completeUnlessStalled),
+    );
+  }
+
+  /** Node runs operations in a thread pool, so a slow one holds up no other, not even on its own file. */
+  #delay(operationNumber: number, complete: () => void): void {
+    const { seed, time } = this.#world;
+    const fraction = keyedFraction(seed, Purpose.diskTail, this.#owner.id, operationNumber);
+    if (fraction >= this.#slowShare) return complete();
+    const completeOnce = (): void => {
+      if (this.#slowOperations.delete(completeOnce)) complete();
+    };
+    this.#slowOperations.add(completeOnce);
+    time.after(slowMsOf(fraction / this.#slowShare), completeOnce);
   }
 }

@@ -21,7 +21,7 @@ function setUp() {
     file.writeThrough(0, new Uint8Array(512), (error) => events.push(error?.code ?? "written"));
     settle();
   };
-  return { disk, events, write };
+  return { disk, events, write, file, time, settle };
 }
 
 test("observers learn of a failed sync before the writer does", () => {
@@ -39,4 +39,35 @@ test("if a write finds no space, neither its sync nor the next one counts as fai
   free();
   write();
   assert.deepEqual(events, ["DISK_FULL", "written"]);
+});
+
+/** Begins 200 reads of one file, and returns when each has ended, in the order of their ends. */
+function readMany({ file, time }) {
+  const [ends, beganMs] = [[], time.nowMs];
+  for (let index = 0; index < 200; index++) file.read(0, 1, () => ends.push({ index, ms: time.nowMs - beganMs }));
+  return ends;
+}
+
+test("on a slow disk, a few operations take very long, and later ones on the same file overtake them", () => {
+  const [fast, slow] = [0, 0.5].map((share) => {
+    const bench = setUp();
+    bench.disk.slowDown(share);
+    const ends = readMany(bench);
+    bench.settle();
+    return ends;
+  });
+  assert.ok(fast.every(({ index, ms }, at) => index === at && ms < 25));
+  assert.equal(slow.length, 200);
+  assert.ok(slow.some(({ index }, at) => index !== at));
+  assert.ok(slow[100].ms < 25 && slow.at(-1).ms > 100 && slow.at(-1).ms < 525);
+});
+
+test("when a disk stops being slow, the delayed operations complete at once, and only once", () => {
+  const bench = setUp();
+  const end = bench.disk.slowDown(1);
+  const ends = readMany(bench);
+  bench.time.after(10, end);
+  bench.settle();
+  assert.equal(ends.length, 200);
+  assert.ok(ends.at(-1).ms < 25);
 });
