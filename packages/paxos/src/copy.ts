@@ -3,39 +3,52 @@
  * config, memberships, and everything with a `kind` (messages, entries, records and events).
  */
 export function copyOf<T>(value: T): T {
-  return copyDeep(value, new Map()) as T;
+  return isObject(value) ? (copyDeep(value, new Map()) as T) : value;
 }
 
-function copyDeep(value: unknown, seen: Map<object, unknown>): unknown {
-  if (typeof value !== "object" || value === null || isShared(value)) return value;
+function copyDeep(value: object, seen: Map<object, unknown>): unknown {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype ? isShared(value) : value instanceof Uint8Array) return value;
   const existingCopy = seen.get(value);
   if (existingCopy !== undefined) return existingCopy;
-  if (value instanceof Map) {
+  if (prototype === Map.prototype) {
     const copy = new Map();
     seen.set(value, copy);
-    for (const [key, item] of value) copy.set(key, copyDeep(item, seen));
+    for (const [key, item] of value as Map<unknown, unknown>)
+      copy.set(key, isObject(item) ? copyDeep(item, seen) : item);
     return copy;
   }
-  if (value instanceof Set) {
-    const copy = new Set(value);
+  if (prototype === Set.prototype) {
+    const copy = new Set(value as Set<unknown>);
     seen.set(value, copy);
     return copy;
   }
   if (Array.isArray(value)) {
-    const copy: unknown[] = new Array(value.length);
+    const copy: unknown[] = value.slice();
     seen.set(value, copy);
-    for (let index = 0; index < value.length; index++) copy[index] = copyDeep(value[index], seen);
+    for (let index = 0; index < copy.length; index++) {
+      const item = copy[index];
+      if (isObject(item)) copy[index] = copyDeep(item, seen);
+    }
     return copy;
   }
-  const copy = Object.create(Object.getPrototypeOf(value)) as Record<string, unknown>;
+  // A spread is much faster than adding the properties one by one.
+  const copy: Record<string, unknown> = { __proto__: prototype, ...value };
   seen.set(value, copy);
-  for (const key in value) copy[key] = copyDeep((value as Record<string, unknown>)[key], seen);
+  for (const key in copy) {
+    const item = copy[key];
+    if (isObject(item)) copy[key] = copyDeep(item, seen);
+  }
   return copy;
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null;
 }
 
 function isShared(value: object): boolean {
   // Recognize the config by `electionTimeoutMs`, and a membership by `members`.
-  return "kind" in value || value instanceof Uint8Array || "electionTimeoutMs" in value || "members" in value;
+  return "kind" in value || "electionTimeoutMs" in value || "members" in value;
 }
 
 /**
