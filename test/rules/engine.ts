@@ -14,7 +14,7 @@ const VOTE_RECOVERY = "test/paxos/vote-recovery.test.ts";
 const MEMBER_QUORUM = "test/paxos/member-quorum.test.ts";
 
 function ofBug(number: number): readonly Patch[] {
-  const bug = BUGS.find((one) => one.number === number);
+  const bug = BUGS.find((one) => one.name === String(number));
   if (bug === undefined) throw new Error(`there is no bug ${number}`);
   return bug.patches;
 }

@@ -403,6 +403,13 @@ class PaxosEngine implements Engine, EngineActions {
       future.ticks ? election.state() : election.nextBallot(),
       leadership?.state() ?? null,
       leadership?.accepts?.watermarks() ?? null,
+      this.voteRecovery?.state() ?? null,
+      core.reads.waiting.map(({ token, node, bound, round }) => {
+        const confirmedBy = core
+          .otherDisks()
+          .map((disk) => core.peers.findOrCreate(disk.node, disk.incarnation).answeredRound >= round);
+        return [token, node, bound, confirmedBy];
+      }),
     ]);
   }
 

@@ -4,15 +4,18 @@ import { test } from "node:test";
 import { BUGS } from "./bugs.ts";
 import { explorePlanted } from "./run-planted.ts";
 
-for (const [number, invariants] of [
-  [5, ["A3"]],
-  [6, ["A3"]],
-  [7, ["B3", "C1"]],
-  [11, ["B3", "B2", "C1"]],
-  [12, ["C2"]],
-  [35, ["B3", "C1"]],
+for (const [name, invariants] of [
+  ["5", ["A3"]],
+  ["6", ["A3"]],
+  ["7", ["B3", "C1"]],
+  ["11", ["B3", "B2", "C1"]],
+  ["12", ["C2"]],
+  ["35", ["B3", "C1"]],
+  ["early", ["B3", "C1"]],
+  ["no-promise", ["A1"]],
+  ["campaigns", ["B1"]],
 ] as const) {
-  const bug = BUGS.find((one) => one.number === number)!;
+  const bug = BUGS.find((one) => one.name === name)!;
   test(`the explorer finds it when ${bug.what}`, async () => {
     const { violations, violated } = await explorePlanted(bug, ["--states-max", "300000"]);
     assert.equal(violations, 1);

@@ -22,7 +22,7 @@ export const NO_NEWS: News = { votes: [], known: [], asked: [] };
 
 /** Everything learned about one node so far. A crash does not remove any of it. */
 export interface Facts extends News {
-  /** The promised ballot on the node's disk. */
+  /** The highest ballot that the node has promised on its disk, even if it has lost that promise. */
   readonly promised: Ballot;
 }
 

@@ -15,11 +15,24 @@ import {
   type Output,
   type Sender,
 } from "@quorate/paxos";
+import { recovered, withoutPromise } from "../disk.ts";
 import { configOf, incarnationOf, majorityOf, member } from "../nodes.ts";
 import { notOnDisk, wrongVote } from "./at-the-boundary.ts";
 import { synced, type Unsynced } from "./disk.ts";
 import type { Violation } from "./explorer.ts";
 import { type News, NO_NEWS, valueOf } from "./facts.ts";
+import {
+  type Awaited,
+  awaitedBy,
+  brokenPromise,
+  expireRequest,
+  type FirstLife,
+  NO_BALLOTS,
+  NOTHING_AWAITED,
+  readsBegunBy,
+  withRealRound,
+  wrongReuse,
+} from "./loss.ts";
 import type { Scope } from "./scope.ts";
 
 /**
@@ -30,6 +43,11 @@ import type { Scope } from "./scope.ts";
  */
 export interface Local {
   readonly node: number;
+  /** 2 once the node has lost its promise, else 1. */
+  readonly life: number;
+  /** Stays empty unless this is the node that loses its promise. */
+  readonly firstLife: FirstLife;
+  readonly awaited: Awaited;
   /** Never receives an input itself: each input goes to a copy. */
   readonly engine: Engine;
   readonly durable: DurableState;
@@ -61,6 +79,8 @@ export interface Local {
 /** A message in flight to one node. */
 export interface Addressed {
   readonly from: number;
+  /** The sender's life. */
+  readonly life: number;
   readonly to: number;
   readonly message: Message;
 }
@@ -82,12 +102,13 @@ interface Taken extends Outcome {
 
 /**
  * An input of a node. `crash`: loses the records that are not durable, except for this many of the
- * oldest group. `stand still`: stalls the disk until the crash.
+ * oldest group. `stand still`: stalls the disk until the crash. `lose`: restarts without the promise.
  */
 export type Input =
   | "campaign"
   | "propose"
   | "change"
+  | "lose"
   | "sync"
   | "stand still"
   | { readonly crash: number }
@@ -97,7 +118,7 @@ const NOTHING_LEARNED: ReadonlySet<Entry> = new Set();
 
 /** Returns the first state of a node in a new group. */
 export function firstLocal(node: number, scope: Scope): Outcome {
-  return outcomeOf(started(node, emptyDurableState(firstMembers(scope))), scope, NOTHING_LEARNED);
+  return outcomeOf(started(node, 1, emptyDurableState(firstMembers(scope))), scope, NOTHING_LEARNED);
 }
 
 function firstMembers({ nodes, change }: Scope): Members {
@@ -110,8 +131,10 @@ function firstMembers({ nodes, change }: Scope): Members {
 /**
  * Returns the effect of `input` on `local`, or `null` if that input is impossible or outside the
  * scope.
+ *
+ * @param spare - a copy of the node's engine, which this call may change.
  */
-export function outcome(local: Local, input: Input, scope: Scope): Outcome | null {
+export function outcome(local: Local, input: Input, scope: Scope, spare?: Engine): Outcome | null {
   if (local.violation !== null) return null;
   if (input === "sync") return local.unsynced.length === 0 ? null : sync(local, scope);
   if (input === "stand still") {
@@ -121,23 +144,29 @@ export function outcome(local: Local, input: Input, scope: Scope): Outcome | nul
       : { local: { ...local, still: true, unsynced: [unsynced[0]!] }, says: [], news: NO_NEWS };
   }
   if (typeof input === "object" && "crash" in input) return crash(local, input.crash, scope);
-  const engine = local.engine.copy();
+  if (input === "lose") return mayLose(local, scope) ? lose(local, scope) : null;
+  if (input === "propose" && (local.openBallot === 0 || scope.hasBatches === false)) return null;
+  if (input === "change" && (local.openBallot === 0 || scope.change === undefined)) return null;
+  if (typeof input === "object" && !mayReceive(local, input.receive.message, scope)) return null;
+  const engine = spare ?? local.engine.copy();
   let { startSlot } = local;
   let learned = NOTHING_LEARNED;
   try {
     if (input === "campaign") {
       engine.campaignNow();
     } else if (input === "propose") {
-      if (local.openBallot === 0 || engine.propose(local.openBallot, Uint8Array.of(local.node)) !== "taken")
-        return null;
+      if (engine.propose(local.openBallot, Uint8Array.of(local.node)) !== "taken") return null;
     } else if (input === "change") {
       if (!requestChange(engine, scope)) return null;
     } else {
-      const { from, message } = input.receive;
+      const { message } = input.receive;
       if (message.kind === "learn") learned = new Set(message.entries);
-      if ((message.kind === "accept" || message.kind === "heartbeat") && message.ballot >= local.promised)
-        startSlot = message.startSlot;
-      engine.receive(senderOf(from), message);
+      if ((message.kind === "accept" || message.kind === "heartbeat") && message.ballot >= local.promised) {
+        if (local.durable.promisedLost) expireRequest(engine);
+        else startSlot = message.startSlot;
+      }
+      engine.receive(senderOf(input.receive), withRealRound(engine, message));
+      if (readsBegunBy(engine) > (scope.loss?.reads ?? 0)) return null;
     }
   } catch (error) {
     return brokenBy(local, error);
@@ -151,6 +180,12 @@ export function outcome(local: Local, input: Input, scope: Scope): Outcome | nul
     if (after.votedTo > scope.slots) return null;
   }
   return after;
+}
+
+function mayReceive(local: Local, message: Message, scope: Scope): boolean {
+  if (scope.loss?.isCutOff === true && mayLose(local, scope)) return false;
+  // A leader confirms one read at a time.
+  return message.kind !== "read-request" || local.awaited.confirming === 0;
 }
 
 /**
@@ -173,6 +208,9 @@ export function keyOf(local: Local): string {
   const waiting = unsynced.map(({ records, learned }) => records.map((record) => recordKey(record, learned)));
   return `${node} ${engine.fingerprint({ ticks: false, syncs: !still })} ${JSON.stringify([
     still,
+    local.life,
+    Object.values(local.firstLife),
+    durable.promisedLost,
     durable.promised,
     durable.chosenTo,
     held,
@@ -191,11 +229,15 @@ function ballotMax({ ballots, nodes }: Scope): Ballot {
   return ballotOf(1 + Math.floor((ballots - 1) / nodes), 1 + ((ballots - 1) % nodes));
 }
 
-function started(node: number, durable: DurableState): Local {
-  const engine = createEngine(configOf(node, 1, { heartbeatMs: 0, electionTimeoutMs: 1e9 }), durable);
+function started(node: number, life: number, durable: DurableState): Local {
+  const engine = createEngine(configOf(node, life, { heartbeatMs: 0, electionTimeoutMs: 1e9 }), durable);
+  engine.allowVoteRecovery!();
   engine.tick(0);
   return {
     node,
+    life,
+    firstLife: NO_BALLOTS,
+    awaited: NOTHING_AWAITED,
     engine,
     durable,
     unsynced: [],
@@ -221,8 +263,17 @@ function crash(local: Local, kept: number, scope: Scope): Outcome | null {
     durable = synced(durable, some);
     news = { ...NO_NEWS, votes: votesIn(some) };
   }
-  const after = outcomeOf(started(local.node, durable), scope, NOTHING_LEARNED);
+  const after = outcomeOf(started(local.node, local.life, durable), scope, NOTHING_LEARNED);
   return { ...after, news: { ...after.news, votes: news.votes } };
+}
+
+/** Whether the node may still lose its promise. */
+export function mayLose({ node, life }: Local, { loss }: Scope): boolean {
+  return node === loss?.node && life === 1;
+}
+
+function lose({ node, durable, firstLife }: Local, scope: Scope): Outcome {
+  return outcomeOf({ ...started(node, 2, recovered(withoutPromise(durable))), firstLife }, scope, NOTHING_LEARNED);
 }
 
 function sync(local: Local, scope: Scope): Outcome {
@@ -232,13 +283,18 @@ function sync(local: Local, scope: Scope): Outcome {
     const violation = { invariant: "A1", why: "the durable promise goes back" };
     return { local: { ...local, violation }, says: [], news: NO_NEWS };
   }
+  let { firstLife } = local;
+  if (mayLose(local, scope) && nodeOf(durable.promised) !== local.node)
+    firstLife = { ...firstLife, owed: durable.promised };
+  const violation =
+    local.durable.promisedLost && !durable.promisedLost ? brokenPromise(firstLife, durable.promised) : null;
   const engine = local.engine.copy();
   try {
     engine.persisted(oldest!.seq, 0);
   } catch (error) {
     return brokenBy(local, error);
   }
-  const after = outcomeOf({ ...local, engine, durable, unsynced }, scope, NOTHING_LEARNED);
+  const after = outcomeOf({ ...local, engine, durable, unsynced, firstLife, violation }, scope, NOTHING_LEARNED);
   return { ...after, news: { ...after.news, votes: votesIn(oldest!) } };
 }
 
@@ -253,8 +309,8 @@ function votesIn({ learned, records }: Unsynced): News["votes"] {
  * Carries out the engine's output until there is none left. Chosen entries are applied immediately.
  */
 function outcomeOf(local: Local, scope: Scope, learned: ReadonlySet<Entry>): Taken {
-  const { engine, node } = local;
-  let { promised, violation, campaigned } = local;
+  const { engine, node, life } = local;
+  let { promised, violation, campaigned, firstLife } = local;
   const unsynced = [...local.unsynced];
   const chosen = [...local.chosen];
   const says: Addressed[] = [];
@@ -262,7 +318,10 @@ function outcomeOf(local: Local, scope: Scope, learned: ReadonlySet<Entry>): Tak
   const known: { slot: number; value: string }[] = [];
   const asked: { slot: number; ballot: Ballot; value: string }[] = [];
   const say = (to: number, message: Message): void => {
-    if (!isBeyond(message, scope.slots)) says.push({ from: node, to, message: withoutCounters(message) });
+    if (isBeyond(message, scope.slots)) return;
+    says.push({ from: node, life, to, message: withoutCounters(message) });
+    const round = message.kind === "heartbeat" ? awaitedBy(engine).confirming : 0;
+    if (round !== 0) says.push({ from: node, life, to, message: { ...message, round } as Message });
   };
   let out: Output;
   try {
@@ -282,7 +341,10 @@ function outcomeOf(local: Local, scope: Scope, learned: ReadonlySet<Entry>): Tak
         unsynced.push({ seq: out.seq, records: [...out.records], learned });
       }
       for (const { to, message } of out.sends) {
-        if (isBeyond(message, scope.slots) || message.kind === "resign" || message.kind === "pre-vote") continue;
+        if (isBeyond(message, scope.slots) || message.kind === "resign") continue;
+        if (message.kind === "pre-vote" && !local.durable.promisedLost) continue;
+        if (message.kind === "prepare" && mayLose(local, scope)) firstLife = { ...firstLife, prepared: message.ballot };
+        if (message.kind === "prepare" && life > 1) violation ??= wrongReuse(firstLife, message.ballot);
         violation ??= notOnDisk(local, message);
         if (message.kind === "accept")
           for (const entry of message.entries)
@@ -306,12 +368,26 @@ function outcomeOf(local: Local, scope: Scope, learned: ReadonlySet<Entry>): Tak
   const { openBallot, leader, chosenTo } = out;
   const leads = leader === node;
   if (local.still) unsynced.length = 1;
-  const after = { ...local, promised, openBallot, campaigned, leads, chosenTo, chosen, unsynced, violation };
+  if (leads && mayLose(local, scope)) firstLife = { ...firstLife, led: campaigned };
+  const awaited = awaitedBy(engine);
+  const after = {
+    ...local,
+    firstLife,
+    awaited,
+    promised,
+    openBallot,
+    campaigned,
+    leads,
+    chosenTo,
+    chosen,
+    unsynced,
+    violation,
+  };
   return { local: after, says, news: { votes: [], known, asked }, votedTo };
 }
 
-function senderOf(node: number): Sender {
-  return { node, incarnation: incarnationOf(node), life: 1, unit: 0, unitAtStart: 0 };
+function senderOf({ from: node, life }: Addressed): Sender {
+  return { node, incarnation: incarnationOf(node), life, unit: 0, unitAtStart: 0 };
 }
 
 /** Turns a failed assertion of the engine into a violation. Rethrows other errors. */
@@ -323,13 +399,15 @@ function brokenBy(local: Local, error: unknown): Taken {
 
 /**
  * Removes details on which the receiver's behaviour does not depend, so that fewer messages differ.
- * Rounds are only counters. From a reject, the receiver only derives its own next ballot. So
- * `promised` is replaced with the highest ballot that gives the same next one.
+ * Rounds are only counters (but see `withRealRound`). A poll asks only for the promised ballot. From a reject,
+ * the receiver only derives its own next ballot. So `promised` is replaced with the highest ballot that gives the same next one.
  */
 function withoutCounters(message: Message): Message {
   if (message.kind === "reject")
     return { ...message, promised: nextBallot(message.promised, nodeOf(message.ballot)) - 1 };
-  return "round" in message ? { ...message, round: 0 } : message;
+  if (message.kind === "pre-vote") return { ...message, chosenTo: 0 };
+  if (message.kind === "pre-vote-answer") return { ...message, granted: false, chosenTo: 0 };
+  return message.kind === "heartbeat" ? { ...message, round: 0 } : message;
 }
 
 function isBeyond(message: Message, slots: number): boolean {

@@ -1,6 +1,9 @@
 import type { Ballot, Message } from "@quorate/paxos";
-import type { Addressed, Local } from "./local.ts";
+import { type Addressed, type Local, mayLose } from "./local.ts";
+import type { Awaited } from "./loss.ts";
 import { Numbered } from "./numbered.ts";
+import { PairMap } from "./pair-map.ts";
+import type { Scope } from "./scope.ts";
 
 /**
  * The part of a node's state that decides which messages can no longer have an effect on it. It
@@ -22,17 +25,21 @@ export interface Ear {
    * removed node answers even an old `prepare` with the change.
    */
   readonly votersChange: boolean;
+  readonly awaited: Awaited;
 }
 
 /**
  * Returns the {@link Ear} of a node. `mayCrash`: the node may still lose the records that are not
- * durable. `votersChange`: the voters may change.
+ * durable.
  */
-export function earOf(local: Local, mayCrash: boolean, votersChange: boolean): Ear {
-  const { durable, campaigned, leads } = local;
+export function earOf(local: Local, mayCrash: boolean, scope: Scope): Ear {
+  const { durable, campaigned, leads, awaited } = local;
+  const votersChange = scope.change !== undefined;
+  if (mayLose(local, scope))
+    return { promised: 0, campaigned: 0, leads: false, chosenTo: durable.chosenTo, votersChange, awaited };
   return mayCrash
-    ? { promised: durable.promised, campaigned, leads, chosenTo: durable.chosenTo, votersChange }
-    : { promised: local.promised, campaigned, leads, chosenTo: local.chosenTo, votersChange };
+    ? { promised: durable.promised, campaigned, leads, chosenTo: durable.chosenTo, votersChange, awaited }
+    : { promised: local.promised, campaigned, leads, chosenTo: local.chosenTo, votersChange, awaited };
 }
 
 /**
@@ -89,7 +96,8 @@ export class Mail {
   private readonly addressed = new Numbered<Addressed>();
   private readonly sets = new Numbered<readonly number[]>();
   private readonly ears = new Numbered<Ear>();
-  private readonly unions = new Map<number, number>();
+  private readonly setsOfOne: number[] = [];
+  private readonly unions = new PairMap();
   readonly empty: number = this.setOf([]);
 
   /** Number of different messages found. */
@@ -101,14 +109,14 @@ export class Mail {
     return this.addressed.at(number);
   }
 
-  messageNumber(addressed: Addressed): number {
-    const { from, to, message } = addressed;
-    const text = JSON.stringify(message, (_, item: unknown) => (item instanceof Uint8Array ? item.join() : item));
-    return this.addressed.of(`${from} ${to} ${text}`, () => addressed);
+  /** Returns the number of the set that holds only this message. */
+  setOfOne(addressed: Addressed): number {
+    const number = this.addressed.of(JSON.stringify(addressed), () => addressed);
+    return (this.setsOfOne[number] ??= this.setOf([number]));
   }
 
   earNumber(ear: Ear): number {
-    return this.ears.of(`${ear.promised} ${ear.campaigned} ${ear.leads} ${ear.chosenTo}`, () => ear);
+    return this.ears.of(JSON.stringify(ear), () => ear);
   }
 
   ear(number: number): Ear {
@@ -128,11 +136,7 @@ export class Mail {
   union(one: number, other: number): number {
     if (one === other || other === this.empty) return one;
     if (one === this.empty) return other;
-    const key = one * 2 ** 26 + other;
-    const known = this.unions.get(key);
-    if (known !== undefined) return known;
-    const union = this.setOf([...this.at(one), ...this.at(other)]);
-    this.unions.set(key, union);
-    return union;
+    const known = this.unions.get(one, other);
+    return known >= 0 ? known : this.unions.add(one, other, this.setOf([...this.at(one), ...this.at(other)]));
   }
 }

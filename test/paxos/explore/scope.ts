@@ -10,6 +10,15 @@ export interface VoterChange {
   readonly to: readonly number[];
 }
 
+/** One node, at any moment, loses its promise and its undecided votes, restarts, and runs the vote recovery (rule 5). */
+export interface Loss {
+  readonly node: number;
+  /** How many reads the recovery may begin. It needs 3, and one more for each further change of the leader that it hears. */
+  readonly reads: number;
+  /** Whether the node receives nothing before the loss, so that it can lose only its own ballot. The default is false. */
+  readonly isCutOff?: boolean;
+}
+
 /** The limits of a model that the explorer searches completely. */
 export interface Scope {
   /** Number of nodes. All of them are voters, unless `change` says otherwise. */
@@ -28,6 +37,12 @@ export interface Scope {
    * restarts.
    */
   readonly crashes: boolean;
+  /** By default, no node loses its promise. A scope with a loss has neither crashes nor a change. */
+  readonly loss?: Loss;
+  /** Whether the search begins when node 1 leads in the first ballot and all know its first slot. The default is false. */
+  readonly isElected?: boolean;
+  /** Whether leaders propose batches, besides the no-op with which they open. The default is true. */
+  readonly hasBatches?: boolean;
   /**
    * Which reductions of the search are on.
    *

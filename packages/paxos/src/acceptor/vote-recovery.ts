@@ -118,6 +118,13 @@ export class VoteRecovery {
     this.ask([]);
   }
 
+  /** Returns the state that determines future behaviour, for `Engine.fingerprint` in tests. */
+  state(): readonly unknown[] {
+    const { number, bound, polled, answered } = this.survey;
+    const progress = [number, this.readNumber, bound, polled?.slot, answered];
+    return [this.isAllowed, this.highestPromised, this.lostBallotMax, this.leader, this.leaderBallot, progress];
+  }
+
   private beginRead(): void {
     this.readNumber++;
     this.survey.bound = -1;
