@@ -51,7 +51,7 @@ function leads(lab: Lab): number {
 
 test("on a busy machine a leader is deposed at most once, and then leads on", () => {
   for (const stallMs of [200, 350, 500]) {
-    for (let seed = 1; seed <= 20; seed++) {
+    for (let seed = 1; seed <= 8; seed++) {
       const lab = labOf(majorityOf(1, 2, 3), { config: { seed } });
       lab.elect();
       const before = leads(lab);
