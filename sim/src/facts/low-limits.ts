@@ -158,8 +158,9 @@ export const LOW_VALUES: ReadonlyMap<string, readonly number[]> = byFullName(LOW
 /** The same for scenarios, which have these limits and more. */
 export const ALL_LOW_VALUES: typeof LOW_VALUES = byFullName(LOW_LIMITS, SCENARIO_LIMITS, KNOBS);
 
+/** The limits that put data on disk do not count: the manual promises the same times for such data. */
 export function areDefaults(limits: LowLimits = {}): boolean {
-  return Object.keys(limits).length === 0;
+  return Object.keys(limits).every((name) => Object.hasOwn(DATA_LIMITS, name));
 }
 
 export function isKnownLimit(name: string): boolean {
