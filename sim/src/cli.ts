@@ -4,7 +4,7 @@
  *
  * Exit codes:
  * - 0: no invariant was violated. With `--replay`: the run was the same as the saved one.
- * - 1: an invariant was violated, a repeated run differed, a workload did too little, or a soak or long campaign missed a
+ * - 1: an invariant was violated, a repeated run differed, or a campaign that is not a soak did too little work or missed a
  *   rare condition. With `--replay`: the run differed from the saved one.
  * - 2: wrong usage, or a file that cannot be replayed.
  */
@@ -29,7 +29,7 @@ import { type PlantedBug, PLANTED_BUGS } from "./facts/config.ts";
 import { SCENARIO_NAMES } from "./scenarios/draw.ts";
 
 const USAGE = `npm run sim -- [soak] [options]
-  soak              runs for an hour by default, and fails for each rare condition that never held
+  soak              runs for an hour by default, and fails only for a violation; it lists what it has missed
   --seeds N         number of runs (default 20)
   --seed S          seed of the first run (default 1); each further run uses the next one
   --seconds T       simulated seconds of load and faults in each run (default: drawn from the seed, mostly 2 to 5, at most 30)
@@ -137,6 +137,7 @@ function showRepro({ invariant, sentence, witness, seed, faultList, config }: Re
       ? []
       : [`\nScenario: ${[config.plan.scenario, ...config.plan.workloads].join(", ")}`]),
     ...(config.moment === undefined ? [] : [`\nMoment: ${config.moment}`]),
+    ...(config.slowDiskShare === undefined ? [] : [`\nShare of slow disk operations: ${config.slowDiskShare}`]),
     ...Object.entries(config.lowLimits ?? {}).map(([name, value]) => `\nLimit: ${name} = ${value}`),
   ];
   return `seed ${seed}: ${invariant}: ${sentence}\n  ${witness}\nFaults:\n${faults}${rare.join("")}`;
@@ -192,7 +193,6 @@ async function main(words: readonly string[]): Promise<number> {
     throw new UsageError(`"${positionals.at(-1)}" is not a command; the only one is "soak"`);
   const forText = values.for ?? (isSoak ? "1h" : null);
   const options: CampaignOptions & DefaultCampaignOptions = {
-    isSoak,
     ...parseScenario(words, values.scenario, values.faults),
     seed: parseNumber("seed", values.seed, 0, 2 ** 31 - 1),
     seeds: values.seeds !== undefined ? parseNumber("seeds", values.seeds, 1, 1e9) : forText === null ? 20 : Infinity,
@@ -234,7 +234,9 @@ async function main(words: readonly string[]): Promise<number> {
         );
   if (process.stderr.isTTY) process.stderr.write("\n");
   console.log(values.json ? JSON.stringify(result) : describe(result));
-  return result.violations + result.divergedRuns + result.missed.length === 0 ? 0 : 1;
+  // What a soak reaches depends on its seed and on the speed of the machine.
+  const hasMissed = !isSoak && result.missed.length > 0;
+  return result.violations + result.divergedRuns > 0 || hasMissed ? 1 : 0;
 }
 
 try {

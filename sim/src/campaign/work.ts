@@ -19,8 +19,6 @@ const CALLS_UNDER_FAULTS_PER_RUN_MIN = 1;
 const LONG_CAMPAIGN = { runs: 2000, simulatedSeconds: 5000 };
 
 export interface JudgedOptions extends ConfigOptions {
-  /** Whether every condition must hold, however short the campaign is. */
-  readonly isSoak?: boolean;
   /** The numbers of the faults that may strike, from 1. By default, all may. */
   readonly onlyFaults?: readonly number[] | undefined;
 }
@@ -57,13 +55,13 @@ export function findUnreached(counts: Counts): readonly string[] {
 
 /** Returns what a campaign of its length should have done, but has not. One with restricted runs owes nothing. */
 export function findMissed(counts: Counts, length: typeof LONG_CAMPAIGN, options: JudgedOptions): readonly string[] {
-  const { nodes, without, plant, aim, isPlain = false, onlyFaults, isSoak = false } = options;
+  const { nodes, without, plant, aim, isPlain = false, onlyFaults } = options;
   if (nodes + without.length > 0 || plant !== "none" || (aim ?? onlyFaults) !== undefined || isPlain) return [];
   const parts = findPartsRun(counts);
   const measure = parts.join() === MODELS ? "simulatedSeconds" : "runs";
   return [
     ...parts.flatMap((part) => findShortfalls(counts, part)),
-    ...(isSoak || length[measure] >= LONG_CAMPAIGN[measure] ? findUnreached(counts) : []),
+    ...(length[measure] >= LONG_CAMPAIGN[measure] ? findUnreached(counts) : []),
   ];
 }
 

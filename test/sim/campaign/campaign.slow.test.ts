@@ -32,6 +32,7 @@ test("a campaign counts its runs, takes some of them twice, and tells what they 
 
 const FREE = { seconds: 0, nodes: 0, without: [], plant: "none" } as const;
 const SHORT = { runs: 10, simulatedSeconds: 4999 };
+const LONG = { runs: 10, simulatedSeconds: 5000 };
 const workOf = (part, work) =>
   Object.fromEntries(Object.entries({ runs: 10, ...work }).map(([what, count]) => [`work: ${what} of ${part}`, count]));
 
@@ -45,13 +46,12 @@ test("a campaign fails for a workload with too few successful calls, and for a s
   assert.match(missed("bank", { runs: 1 }), /^bank has had 0 calls in/u);
 });
 
-test("a soak or a long campaign fails for a condition that never held, unless its runs were restricted", () => {
+test("only a long campaign fails for a condition that never held, unless its runs were restricted", () => {
   const work = workOf("models", { calls: 2000, "calls under faults": 2000 });
   const never = ["ballot rejected", "moment inbox-full"];
   const counts = { ...work, ...Object.fromEntries(findUnreached(work).map((name) => [name, +!never.includes(name)])) };
   assert.deepEqual(findMissed(counts, SHORT, FREE), []);
-  assert.deepEqual(findMissed(counts, SHORT, { ...FREE, isSoak: true }), never);
-  assert.deepEqual(findMissed(counts, { ...SHORT, simulatedSeconds: 5000 }, FREE), never);
+  assert.deepEqual(findMissed(counts, LONG, FREE), never);
   for (const restriction of [{ nodes: 1 }, { without: ["kill"] }, { plant: "reads-are-stale" }, { aim: "opened" }])
-    assert.deepEqual(findMissed(counts, SHORT, { ...FREE, isSoak: true, ...restriction }), []);
+    assert.deepEqual(findMissed(counts, LONG, { ...FREE, ...restriction }), []);
 });
