@@ -1,10 +1,25 @@
+/** The seeds of the tests. They are fixed, unless `QUORATE_SEED` is set: by hand, by `npm test -- --fresh`, or by the soak. */
+
+function readSeed(): number | undefined {
+  const text = process.env["QUORATE_SEED"];
+  if (text === undefined) return undefined;
+  if (/^\d+$/u.test(text) && Number(text) < 2 ** 31) return Number(text);
+  throw new Error(`QUORATE_SEED must be a whole number from 0 to ${2 ** 31 - 1}, not "${text}"`);
+}
+
+export const CHOSEN_SEED: number | undefined = readSeed();
+export const SEED: number = CHOSEN_SEED ?? 1;
+
+/** A prime, so that tests which count their seeds up from 1 share none of them between two values of `SEED`. */
+const STRIDE = 1_000_003;
+
 /**
- * Returns a generator of numbers from 0 to less than 1 that depend only on the seed.
+ * Returns a generator of numbers from 0 to less than 1 that depend only on `seed` and `SEED`.
  *
  * Source: mulberry32 (T. Ettinger, public domain).
  */
 export function seededRandom(seed: number): () => number {
-  let state = seed | 0;
+  let state = (seed + Math.imul(SEED - 1, STRIDE)) | 0;
   return () => {
     state = (state + 0x6d2b79f5) | 0;
     let mixed = Math.imul(state ^ (state >>> 15), 1 | state);

@@ -1,6 +1,6 @@
 /**
  * Runs random programs of the models of tables and queues twice on today's nodes: with the client of a release, and with
- * today's. The answers must be the same, so the release is the model. MODEL_SEED chooses other programs.
+ * today's. The answers must be the same, so the release is the model. QUORATE_SEED chooses other programs.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -11,12 +11,12 @@ import { startTestCluster } from "quorate";
 import { type Commands, stepsOf } from "../model/harness/program.ts";
 import { COMMANDS as QUEUE_COMMANDS } from "../model/queues/commands.ts";
 import { COMMANDS as TABLE_COMMANDS } from "../model/tables/commands.ts";
+import { SEED } from "../seeded-random.ts";
 import { QUEUE_APP, QueueClient } from "./clients/queue-client.ts";
 import { BasicTableClient, TableClient } from "./clients/table-client.ts";
 import { type Commit, FOURTH_RELEASE, PRESENT, RELEASES, ROOT, useRelease, withoutHistory } from "./releases.ts";
 
 const LAST_RELEASE = RELEASES.at(-1)!;
-const SEED = Number(process.env["MODEL_SEED"] ?? 1);
 
 /** The program has those of `commands` for which `Client` has a method. */
 async function compare(t: TestContext, commit: Commit, Client, commands: Commands, length: number): Promise<void> {

@@ -6,7 +6,7 @@ import { lacks } from "../deploy/files.ts";
 import { programs, runProgram, watches } from "./programs.ts";
 import { Testbed } from "./servers.ts";
 
-const { QUORATE_PROGRAMS = "40", QUORATE_SEED = "1" } = process.env;
+const { QUORATE_PROGRAMS = "40" } = process.env;
 
 test(
   "random programs get the responses, errors and events of etcd",
@@ -24,7 +24,6 @@ test(
     });
     await fc.assert(property, {
       numRuns: Number(QUORATE_PROGRAMS),
-      seed: Number(QUORATE_SEED),
       includeErrorInReport: true,
     });
   },

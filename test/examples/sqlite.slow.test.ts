@@ -8,7 +8,6 @@ import { exampleFolder, runExample } from "../docs/run-examples.ts";
 import { seededRandom } from "../seeded-random.ts";
 import { NEEDS_SQLITE, startShell, STORE_URL } from "./sqlite-shell.ts";
 
-const SEED = Number(process.env["SEED"] ?? 1);
 const KEYS = ["a", "b", "c", "d", "e"];
 const REPLICAS = [0, 1, 2];
 
@@ -42,7 +41,7 @@ test("three SQLite replicas stay linearizable through kills, a wiped file and a 
   const shells = REPLICAS.map((replica) => startShell(fileOf(replica), cluster.endpoints));
   t.after(() => Promise.all(shells.map((shell) => shell.kill())));
   const { recorder, call } = recordCalls();
-  const randoms = REPLICAS.map((replica) => seededRandom(10 * SEED + replica));
+  const randoms = REPLICAS.map((replica) => seededRandom(10 + replica));
   const callAtRandom = (replica: number) => {
     const random = randoms[replica];
     return call(shells[replica], replica, random() < 0.6 ? "append" : "get", KEYS[Math.floor(random() * KEYS.length)]);
@@ -60,7 +59,7 @@ test("three SQLite replicas stay linearizable through kills, a wiped file and a 
   while ((await q.log("shop").read({ limit: 1 }))[0].index === 1) await workAll(10);
 
   // Another replica's calls time each kill, so that it hits the victim at any point of its own.
-  const moments = seededRandom(SEED);
+  const moments = seededRandom(1);
   for (const [round, victim] of [...REPLICAS, ...REPLICAS].entries()) {
     const [timer, other] = REPLICAS.filter((replica) => replica !== victim);
     const callUntilKilled = async () => {

@@ -6,7 +6,6 @@ import type { Setup, Step } from "./world.ts";
 
 /** Number of random schedules. For a longer run, set `SCHEDULES=20000`. */
 const RUNS = Number(process.env["SCHEDULES"] ?? 250);
-const SEED = Number(process.env["SCHEDULES_SEED"] ?? 1);
 
 /** Nodes lose the votes and promises on which others rely, and regain their vote while the faults go on. */
 const steps = stepsBy({
@@ -56,7 +55,7 @@ test("no schedule in which nodes lose promises and regain votes breaks an invari
         if (idOf(error) === first) throw error;
       }
     }),
-    { numRuns: RUNS, seed: SEED, unbiased: true, endOnFailure: process.env["SCHEDULES_FAST"] === "1" },
+    { numRuns: RUNS, seed: 1, unbiased: true, endOnFailure: process.env["SCHEDULES_FAST"] === "1" },
   );
   for (const what of [
     "regained vote",

@@ -6,7 +6,6 @@ import type { Setup, Step } from "./world.ts";
 
 /** Number of random schedules. For a longer run, set `SCHEDULES=100000`. */
 const RUNS = Number(process.env["SCHEDULES"] ?? 700);
-const SEED = Number(process.env["SCHEDULES_SEED"] ?? 1);
 
 /** Removes node 3 of three, lets the others go on, and ends with `last`. */
 function afterRemoval(leaves: boolean, last: Step): [Setup, Step[]] {
@@ -45,7 +44,7 @@ test("no schedule of loss, delay, duplication, crashes, contending ballots and c
         if (idOf(error) === first) throw error;
       }
     }),
-    { numRuns: RUNS, seed: SEED, examples, endOnFailure: process.env["SCHEDULES_FAST"] === "1" },
+    { numRuns: RUNS, seed: 1, examples, endOnFailure: process.env["SCHEDULES_FAST"] === "1" },
   );
   for (const what of [
     "promise with votes",

@@ -7,9 +7,6 @@ import type { Caller } from "@quorate/machine";
 import fc from "fast-check";
 import { connect, createNode, restoreSnapshot, saveFolders, saveSnapshot, startTestCluster } from "quorate";
 
-// A fixed seed, so that every run tests the same cases.
-fc.configureGlobal({ seed: 20240229 });
-
 /** In a full test run, `quorate` and `@quorate/machine` are built separately, so each has this class. */
 function isQuorateError(error: unknown): error is QuorateError {
   return error instanceof Error && error.name === "QuorateError";

@@ -20,6 +20,7 @@ function findLocatedFiles(): string[] {
     .filter((path) => readFileSync(path, "utf8").includes("import.meta"));
 }
 const LOCATED_FILES = findLocatedFiles();
+const SEEDED_FAST_CHECK = join(TEST_FOLDER, "runner", "seeded-fast-check.ts");
 
 function matchPaths(paths: readonly string[]): RegExp {
   return new RegExp(`^(?:${paths.map((path) => path.replaceAll(/[\\^$.*+?()[\]{}|]/gu, "\\$&")).join("|")})$`);
@@ -29,6 +30,9 @@ function matchPaths(paths: readonly string[]): RegExp {
 const WORKSPACE: Plugin = {
   name: "workspace",
   setup(bundler) {
+    bundler.onResolve({ filter: /^fast-check$/ }, ({ importer }) =>
+      importer.startsWith(TEST_FOLDER) && importer !== SEEDED_FAST_CHECK ? { path: SEEDED_FAST_CHECK } : undefined,
+    );
     bundler.onResolve({ filter: /^(?:[^./@]|@[^q])/ }, () => ({ external: true }));
     bundler.onLoad({ filter: matchPaths(LOCATED_FILES) }, ({ path }) => {
       const url = JSON.stringify(pathToFileURL(path).href);

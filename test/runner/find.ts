@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -26,6 +26,11 @@ export function isSlow(file: string): boolean {
   return file.endsWith(".slow.test.ts");
 }
 
+/** Whether `QUORATE_SEED` changes the inputs of a test in this file. */
+export function hasProperties(file: string): boolean {
+  return /\bfc\.assert\(|\/seeded-random\.ts"|^testModel\(/mu.test(readFileSync(file, "utf8"));
+}
+
 /** The tests in these folders need no build, and change nothing in their own process. */
 const UNIT_FOLDERS = [
   "actor",
@@ -45,6 +50,7 @@ const UNIT_FOLDERS = [
   "ranges",
   "reach",
   "sim",
+  "soak",
 ];
 
 export function isUnitTest(file: string): boolean {

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c } from "@quorate/base";
 import { compose, type Composite, fromReducer } from "@quorate/machine";
+import { SEED as FIRST_SEED } from "../../seeded-random.ts";
 import { MemoryCluster, type Word, type WordCommand, wordsDefinition } from "../memory-cluster.ts";
 
 const SEEDS = Number(process.env["QUORATE_SEEDS"] ?? 6);
-const FIRST_SEED = Number(process.env["QUORATE_FIRST_SEED"] ?? 1);
 const STEPS = 60;
 
 /**

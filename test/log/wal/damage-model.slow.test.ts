@@ -7,7 +7,6 @@ import { accepted, FORMED, type Process, promised, SMALL, startOnSlowDisk } from
 
 const LIMITS = { ...SMALL, segmentBytes: 32 << 10, unitBytesMax: 16 << 10 };
 const RUNS = Number(process.env["MODEL_RUNS"] ?? 120);
-const SEED = Number(process.env["MODEL_SEED"] ?? 1);
 
 /** What a group was told is durable. */
 interface Told {
@@ -136,7 +135,7 @@ test("whatever part of a shared log is lost, no group forgets a promise or a vot
   });
   fc.assert(property, {
     numRuns: RUNS,
-    seed: SEED,
+    seed: 1,
     unbiased: true,
     endOnFailure: process.env["SCHEDULES_FAST"] === "1",
   });

@@ -12,7 +12,6 @@ interface Model {
 }
 
 const GROUPS = 3;
-const SEED = Number(process.env["MODEL_SEED"] ?? 7);
 
 const action = fc.oneof(
   fc.record({ kind: fc.constant("vote" as const), group: fc.nat(GROUPS - 1), gap: fc.nat(2), length: fc.nat(1_200) }),
@@ -171,6 +170,6 @@ test("appending, reading, trimming, idling, closing and losing power leave what 
       compare(run.models, run.log, false);
       run.reopen();
     }),
-    { numRuns: Number(process.env["MODEL_RUNS"] ?? 40), seed: SEED, includeErrorInReport: true },
+    { numRuns: Number(process.env["MODEL_RUNS"] ?? 40), seed: 7, includeErrorInReport: true },
   );
 });

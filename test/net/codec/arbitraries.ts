@@ -3,9 +3,6 @@ import { type PeerMessage, RULING_STATES } from "@quorate/log";
 import type { Entry, Sender } from "@quorate/paxos";
 import fc from "fast-check";
 
-// A fixed seed, so that every run tests the same cases.
-fc.configureGlobal({ seed: 20240229 });
-
 function record<T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> {
   return fc.record<T>(model, { noNullPrototype: true }) as fc.Arbitrary<T>;
 }
