@@ -6,7 +6,6 @@ import { testFilesNamed } from "../../runner/find.ts";
 import { Conditions } from "./conditions.ts";
 import { History } from "./history.ts";
 import { Interfaces } from "./interfaces.ts";
-import { Tally } from "./tally.ts";
 
 const write = (value: number) => (state) => void (state.value = value);
 const read = (state) => state.value;
@@ -62,28 +61,6 @@ test("a condition counts once for each whole run in which it held, and must be d
   conditions.endRun();
   assert.deepEqual(conditions.counts, { rain: 1, snow: 0 });
   assert.throws(() => hit("hail"), /"hail" is not among the conditions/u);
-});
-
-test("a soak lists each failure, and each condition that has held in none of its turns", () => {
-  const tally = new Tally();
-  const failures = [7, 8].map((seed) => ({ seed, error: "wrong\n at a place" }));
-  tally.add("a.ts", { name: "a", programs: 2, conditions: { rain: 1, snow: 0, hail: 0 }, failures });
-  tally.add("a.ts", { name: "a", programs: 3, conditions: { rain: 0, snow: 2, hail: 0 }, failures: [] });
-  tally.add("b.ts", { name: "b", programs: 1, conditions: { hail: 1 }, failures: [] });
-  assert.deepEqual(tally.problems, [
-    "FAILED: MODEL_SEED=7 MODEL_RUNS=1 npm test -- a.ts\n  wrong",
-    "FAILED: MODEL_SEED=8 MODEL_RUNS=1 npm test -- a.ts\n  wrong",
-    "MISSED: a.ts: hail",
-  ]);
-  assert.deepEqual(tally.filesInDebt, ["a.ts"]);
-  assert.deepEqual(tally.describe().slice(0, 3), ["a: 5 programs", "      1  rain", "      2  snow"]);
-});
-
-test("of the models that lack a condition, the one with the fewest programs gets the next turn", () => {
-  const tally = new Tally();
-  tally.add("a.ts", { name: "a", programs: 40, conditions: { rain: 0 }, failures: [] });
-  tally.add("b.ts", { name: "b", programs: 1, conditions: { snow: 0 }, failures: [] });
-  assert.deepEqual(tally.filesInDebt, ["b.ts", "a.ts"]);
 });
 
 test("the slow tests have the long run of each model", () => {

@@ -27,8 +27,8 @@ import {
   smallProgramsOf,
   type WorldName,
 } from "./program.ts";
+import type { Report } from "./report.ts";
 import { type Component, Run } from "./run.ts";
-import type { Report } from "./tally.ts";
 
 interface RunCounts {
   /** The number of programs in `npm run test:slow`. */
@@ -45,7 +45,7 @@ export interface ModelTest extends Component, ProgramShape {
   readonly quickRuns?: number;
   /** The same for the small world, which shares `commands`, `limits` and `isCalm`. False if the model needs disks. */
   readonly small?: false | Partial<RunCounts & Omit<ProgramShape, "stepsMin">>;
-  /** Rare states in which bugs hide. `run.hit` records that one holds. The soak fails for one that never held. */
+  /** Rare states in which bugs hide. `run.hit` records that one holds. The soak lists those that never held. */
   readonly conditions?: readonly string[];
 }
 

@@ -1,0 +1,72 @@
+/** The parts of the soak that run the models of `test/model` on new programs. Each file has its own turns. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, relative } from "node:path";
+import type { WorldName } from "../model/harness/program.ts";
+import type { Report } from "../model/harness/report.ts";
+import { ROOT, TEST_FOLDER, testFilesNamed } from "../runner/find.ts";
+import { Tally } from "./tally.ts";
+import type { Turns } from "./turns.ts";
+
+/** A turn starts a process, which a shorter one does not pay for. The test runner stops one after ten minutes. */
+const TURN_SECONDS = { min: 15, max: 200 };
+
+interface ModelFile {
+  readonly path: string;
+  readonly modelCount: number;
+}
+
+/** A model lacks the small world if it says `small: false`, and whole clusters if it says `runs: 0`. */
+function findFiles(world: WorldName): ModelFile[] {
+  const optOut = world === "small" ? /^ {2}small: false,/mu : /^ {2}runs: 0,/mu;
+  return testFilesNamed("model")
+    .filter((file) => dirname(file) === join(TEST_FOLDER, "model"))
+    .map((file) => {
+      const models = readFileSync(file, "utf8")
+        .split(/^testModel\(/mu)
+        .slice(1);
+      return { path: relative(ROOT, file), modelCount: models.filter((model) => !optOut.test(model)).length };
+    })
+    .filter(({ modelCount }) => modelCount > 0);
+}
+
+/** Runs each model at least once, and then further rounds until `endMs`. Returns the lines of a summary. */
+export async function soakModels(turns: Turns, world: WorldName, endMs: number): Promise<string[]> {
+  const files = findFiles(world);
+  const tally = new Tally();
+  const secondsLeft = (): number => Math.max(0, endMs - performance.now()) / 1000;
+  do {
+    const waiting = [...files];
+    await turns.onEachJob(async () => {
+      while (waiting.length > 0) {
+        // Starting a process and ending the last program take time too, so each turn divides what is left.
+        const modelsLeft = waiting.reduce((sum, { modelCount }) => sum + modelCount, 0);
+        const file = waiting.shift()!;
+        const limit = Math.min(secondsLeft(), TURN_SECONDS.max) / file.modelCount;
+        const seconds = Math.min((turns.jobs * secondsLeft()) / modelsLeft, limit);
+        for (const report of await runTurn(turns, world, file, seconds)) tally.add(report);
+      }
+    });
+  } while (turns.jobs * secondsLeft() > files.length * TURN_SECONDS.min);
+  return tally.describe();
+}
+
+async function runTurn(turns: Turns, world: WorldName, file: ModelFile, secondsPerModel: number): Promise<Report[]> {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-soak-"));
+  const reportFile = join(folder, "reports");
+  writeFileSync(reportFile, "");
+  const settings = { MODEL_WORLD: world, MODEL_SECONDS: secondsPerModel.toFixed(1) };
+  const { command, hasPassed } = await turns.run([file.path], settings, { MODEL_REPORT: reportFile });
+  const lines = readFileSync(reportFile, "utf8").split("\n").filter(Boolean);
+  rmSync(folder, { recursive: true });
+
+  const reports = lines.map((line) => JSON.parse(line) as Report);
+  const failures = reports.flatMap((report) => report.failures);
+  for (const { seed, error } of failures) {
+    const repetition = `MODEL_WORLD=${world} QUORATE_SEED=${seed} MODEL_RUNS=1 npm test -- ${file.path}`;
+    turns.addFailure(repetition, error.split("\n")[0]!);
+  }
+  const isExplained = hasPassed || failures.length > 0;
+  if (!isExplained || reports.length < file.modelCount) turns.addFailure(command, "its process failed: see above");
+  return reports;
+}

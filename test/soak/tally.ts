@@ -1,0 +1,28 @@
+/** Adds up what the turns of a soak have reported about each model. */
+import type { Report } from "../model/harness/report.ts";
+
+interface Total {
+  programs: number;
+  readonly conditions: Record<string, number>;
+}
+
+export class Tally {
+  readonly #totals = new Map<string, Total>();
+
+  add({ name, programs, conditions }: Report): void {
+    const total = this.#totals.get(name) ?? { programs: 0, conditions: {} };
+    this.#totals.set(name, total);
+    total.programs += programs;
+    for (const [condition, count] of Object.entries(conditions))
+      total.conditions[condition] = (total.conditions[condition] ?? 0) + count;
+  }
+
+  describe(): string[] {
+    return [...this.#totals].flatMap(([name, { programs, conditions }]) => [
+      `${name}: ${programs} programs`,
+      ...Object.entries(conditions).map(
+        ([condition, count]) => `${String(count || "MISSED").padStart(8)}  ${condition}`,
+      ),
+    ]);
+  }
+}
