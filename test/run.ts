@@ -2,33 +2,49 @@
  * Runs the tests.
  *
  * - no argument: the build, which checks the types, then the quick tests, which need nothing but Node
- * - `--slow`: the other tests, which are in the files `*.slow.test.ts`
+ * - `--slow`: the tests in the files `*.slow.test.ts`
+ * - `--release`: the tests in the files `*.release.test.ts`
  * - `paxos log`, `test/paxos/ballot.test.ts`: all tests of these folders or files, with source maps
  * - `--fresh`: only the files with property tests, also the slow ones, under a new seed. `QUORATE_SEED` repeats it.
  * - `--jobs 1`: the number of processes at a time
  * - `--no-build`: uses the build that is there
- * - `--times`: lists the CPU time of each file
+ * - `--times`: lists the times of each file
  * - `--no-skips`: fails if a test is skipped, for example because a program is not installed
  *
  * This program finds the test files itself. Otherwise, a run without any test would count as a
  * success.
  */
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
 import { build } from "esbuild";
 import { limitMs } from "./real-time.ts";
 import { bundle } from "./runner/bundle.ts";
 import type { Order } from "./runner/execute.ts";
-import { hasProperties, isSlow, isUnitTest, ROOT, TEST_FOLDER, testFilesNamed, testFilesUnder } from "./runner/find.ts";
-import { planProcesses } from "./runner/processes.ts";
+import { hasProperties, isUnitTest, ROOT, TEST_FOLDER, testFilesNamed, testFilesUnder, tierOf } from "./runner/find.ts";
+import { isInRealTime, planProcesses } from "./runner/processes.ts";
 import { printTimes } from "./runner/times.ts";
 import { CHOSEN_SEED } from "./seeded-random.ts";
 
 /** A process with tests that takes longer is stopped, and counts as failed. */
 const PROCESS_TIMEOUT_MS = limitMs(600_000);
+
+/**
+ * A process with tests ends before most optimizations have paid for their time in the compiler, and it has no core to
+ * spare for a parallel garbage collector. Node 20 lacks the compiler Maglev, which makes Turbofan less urgent.
+ */
+const V8_FLAGS = [
+  "--no-turbo-inlining",
+  "--single-threaded-gc",
+  "--min-semi-space-size=32",
+  ...(Number.parseInt(process.versions.node) >= 24
+    ? ["--no-maglev-inlining", "--invocation-count-for-turbofan=30000"]
+    : []),
+];
 
 function fail(exitCode: number, message: string): never {
   console.error(`npm test: ${message}`);
@@ -48,22 +64,30 @@ function named(argument: string): string[] {
 
 const flag = { type: "boolean", default: false } as const;
 const { values: flags, positionals: names } = parseArgs({
-  options: { slow: flag, fresh: flag, jobs: { type: "string" }, "no-build": flag, times: flag, "no-skips": flag },
+  options: {
+    slow: flag,
+    release: flag,
+    fresh: flag,
+    jobs: { type: "string" },
+    "no-build": flag,
+    times: flag,
+    "no-skips": flag,
+  },
   allowPositionals: true,
 });
 
 function isWanted(file: string): boolean {
   if (flags.fresh && !hasProperties(file)) return false;
-  if (flags.slow) return isSlow(file);
-  return !isSlow(file) || flags.fresh || names.length > 0;
+  const tier = tierOf(file);
+  if (flags.slow || flags.release) return tier !== "quick" && flags[tier];
+  return tier === "quick" || flags.fresh || names.length > 0;
 }
 
 const files = (names.length === 0 ? testFilesUnder(TEST_FOLDER) : [...new Set(names.flatMap(named))]).filter(isWanted);
 if (files.length === 0) fail(2, "no test file found");
 
-// Tests wait for much of their time, the slow ones more so.
-const concurrency = Number(flags.jobs ?? (flags.slow ? 4 : 3));
-if (!Number.isInteger(concurrency) || concurrency < 1) fail(2, `--jobs must be 1 or more, not "${flags.jobs}"`);
+if (flags.jobs !== undefined && !/^[1-9]\d*$/u.test(flags.jobs))
+  fail(2, `--jobs must be 1 or more, not "${flags.jobs}"`);
 
 const seed = CHOSEN_SEED ?? (flags.fresh ? randomInt(2 ** 30) : undefined);
 if (seed !== undefined) process.env["QUORATE_SEED"] = String(seed);
@@ -87,19 +111,34 @@ process.on("exit", () => rmSync(folder, { recursive: true }));
 const execArgv = [...(needsBuild ? [] : ["--conditions=quorate-source"]), "--import", "tsx"];
 const hasSourceMap = names.length > 0 && !flags.times;
 const timesLog = flags.times ? join(folder, "times") : undefined;
-const timeoutMs = PROCESS_TIMEOUT_MS;
-const programs = await bundle(planProcesses(files), { folder, execArgv, hasSourceMap, timeoutMs, timesLog });
 const executor = join(folder, "execute.mjs");
 await build({ entryPoints: [join(TEST_FOLDER, "runner", "execute.ts")], outfile: executor });
+const nodeFlags = [...V8_FLAGS, ...(hasSourceMap ? ["--enable-source-maps"] : [])];
 
-const order: Order = { programs, concurrency, timeoutMs, refusesSkips: flags["no-skips"] };
-// A process with tests ends before inlining has paid for its time in the compiler.
-const nodeFlags = ["--no-turbo-inlining", ...(hasSourceMap ? ["--enable-source-maps"] : [])];
-writeFileSync(join(folder, "order.json"), JSON.stringify(order));
-const { status } = spawnSync(process.execPath, [...nodeFlags, executor, join(folder, "order.json")], {
-  stdio: "inherit",
-  env: { ...environmentOfTests, ...builtCommand },
-});
+/** Runs some of the files. In the background, it returns their report instead of printing it. */
+async function runLane(laneFiles: readonly string[], concurrency: number, isInBackground = false) {
+  // In the background, a process may get little of the CPU.
+  const timeoutMs = PROCESS_TIMEOUT_MS * (isInBackground ? 2 : 1);
+  const programs = await bundle(planProcesses(laneFiles), { folder, execArgv, hasSourceMap, timeoutMs, timesLog });
+  const order: Order = { programs, concurrency, timeoutMs, refusesSkips: flags["no-skips"], isInBackground };
+  const orderFile = join(folder, isInBackground ? "background.json" : "order.json");
+  writeFileSync(orderFile, JSON.stringify(order));
+  const child = spawn(process.execPath, [...nodeFlags, executor, orderFile], {
+    stdio: ["inherit", isInBackground ? "pipe" : "inherit", "inherit"],
+    env: { ...environmentOfTests, ...builtCommand },
+  });
+  const [report, [status]] = await Promise.all([child.stdout === null ? "" : text(child.stdout), once(child, "close")]);
+  return { report, hasPassed: status === 0 };
+}
+
+// A real node uses the CPU even while it waits, so a test with real nodes costs more the longer it takes. Few of them run
+// at a time, and they get the CPU first. The tests in virtual time use what is left.
+const [inRealTime, others] = [files.filter(isInRealTime), files.filter((file) => !isInRealTime(file))];
+const hasTwoLanes = flags.jobs === undefined && inRealTime.length > 0 && others.length > 0;
+const results = await Promise.all(
+  hasTwoLanes ? [runLane(inRealTime, 2), runLane(others, 2, true)] : [runLane(files, Number(flags.jobs ?? 3))],
+);
+for (const { report } of results) process.stdout.write(report);
 if (timesLog !== undefined) printTimes(timesLog);
 if (seed !== undefined) console.log(`QUORATE_SEED=${seed}`);
-process.exitCode = status ?? 1;
+process.exitCode = results.every(({ hasPassed }) => hasPassed) ? 0 : 1;

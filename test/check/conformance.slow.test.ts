@@ -8,7 +8,7 @@ import { check, checkListAppend, readHistory, readTransactions } from "../../pac
 const folder = fileURLToPath(new URL("../../../shared/histories/", import.meta.url));
 const missing = existsSync(`${folder}verdicts.json`)
   ? false
-  : `the known histories are not beside this repository (${folder})`;
+  : `optional: the known histories are not beside this repository (${folder})`;
 
 interface KnownVerdict {
   readonly file: string;

@@ -3,6 +3,7 @@
  * runner on to each process with tests, and `--import tsx` would slow all of them down.
  */
 import { appendFileSync, readFileSync } from "node:fs";
+import { getPriority, setPriority } from "node:os";
 import { basename } from "node:path";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
@@ -12,6 +13,8 @@ export interface Order {
   readonly concurrency: number;
   readonly timeoutMs: number;
   readonly refusesSkips: boolean;
+  /** Whether other tests, which run at the same time, get the CPU first. */
+  readonly isInBackground: boolean;
 }
 
 /** The error in which Node's runner wraps what a test has thrown, or how its process has ended. */
@@ -23,6 +26,9 @@ interface TestFailure {
   readonly signal?: string | null;
 }
 
+/** A test may give this reason for a skip if it needs data that is not in the repository, and cannot be installed. */
+const OPTIONAL = /^optional: /u;
+const BACKGROUND_NICENESS = 10;
 const ERROR_LINES_MAX = 5;
 const LINE_LENGTH_MAX = 300;
 
@@ -42,13 +48,15 @@ function fail(message: string): void {
   process.exitCode = 1;
 }
 
-const { programs, concurrency, timeoutMs, refusesSkips } = JSON.parse(readFileSync(process.argv[2]!, "utf8")) as Order;
+const order = JSON.parse(readFileSync(process.argv[2]!, "utf8")) as Order;
+const { programs, concurrency, timeoutMs, refusesSkips } = order;
+if (order.isInBackground) setPriority(Math.max(getPriority(), BACKGROUND_NICENESS));
 const tests = run({ files: programs, concurrency, timeout: timeoutMs });
 let passed = 0;
 const skipped: string[] = [];
 tests.on("test:pass", ({ name, skip }) => {
   if (skip === undefined || skip === false) passed += 1;
-  else skipped.push(`${name} (${skip})`);
+  else if (!OPTIONAL.test(String(skip))) skipped.push(`${name} (${skip})`);
 });
 tests.on("test:fail", (event) => {
   if (event.todo === undefined || event.todo === false) process.exitCode = 1;

@@ -22,8 +22,12 @@ export function testFilesNamed(argument: string): string[] {
   return [];
 }
 
-export function isSlow(file: string): boolean {
-  return file.endsWith(".slow.test.ts");
+/** `npm test` runs the quick files. CI adds the slow ones, and before a release also those that rarely find anything. */
+export type Tier = "quick" | "slow" | "release";
+
+export function tierOf(file: string): Tier {
+  if (file.endsWith(".release.test.ts")) return "release";
+  return file.endsWith(".slow.test.ts") ? "slow" : "quick";
 }
 
 /** Whether `QUORATE_SEED` changes the inputs of a test in this file. */

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { relative, sep } from "node:path";
-import { isSlow, isUnitTest, TEST_FOLDER } from "./find.ts";
+import { isUnitTest, TEST_FOLDER, tierOf } from "./find.ts";
 
 const QUICK_FILES_PER_PROCESS_MAX = 100;
 const SLOW_FILES_PER_PROCESS_MAX = 10;
@@ -19,7 +19,7 @@ const LONG_FILES = [
   /^(?:release|crash)\/.*\.slow\./u,
   /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|scenario|shares|shrink|calls))\.slow\./u,
   /^sim\/user-bugs\//u,
-  /^docs\/(?:simulate|site|standby)\.slow\./u,
+  /^docs\/(?:simulate|site|standby)\./u,
   /^compat\/earlier-manuals\./u,
   /^model\/long\//u,
   /^server\/(?:small-heap|full-memory)\./u,
@@ -40,10 +40,14 @@ function rankOf(file: string): number {
   return index < 0 ? LONG_FILES.length : index;
 }
 
+/** Such a file starts real nodes, and waits for much of its time. */
+export function isInRealTime(file: string): boolean {
+  return tierOf(file) !== "quick" && !isUnitTest(file);
+}
+
 function canShare(file: string): boolean {
   if (rankOf(file) < LONG_FILES.length) return false;
-  // Slow tests with real nodes mostly wait, so they gain from running side by side.
-  if (isSlow(file) && !isUnitTest(file)) return false;
+  if (isInRealTime(file)) return false;
   return !NEEDS_OWN_PROCESS.test(readFileSync(file, "utf8"));
 }
 
@@ -56,8 +60,8 @@ export function planProcesses(files: readonly string[]): string[][] {
       processes.push([file]);
       continue;
     }
-    const kind = `${nameOf(file).split("/")[0]} ${isSlow(file)}`;
-    const filesMax = isSlow(file) ? SLOW_FILES_PER_PROCESS_MAX : QUICK_FILES_PER_PROCESS_MAX;
+    const kind = `${nameOf(file).split("/")[0]} ${tierOf(file)}`;
+    const filesMax = tierOf(file) === "quick" ? QUICK_FILES_PER_PROCESS_MAX : SLOW_FILES_PER_PROCESS_MAX;
     const last = lastOfKind.get(kind);
     if (last !== undefined && last.length < filesMax) last.push(file);
     else {

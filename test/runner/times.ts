@@ -15,13 +15,14 @@ function cpuSeconds(): number {
 }
 
 let countedSeconds = 0;
+let countedWallSeconds = 0;
 
 /** Runs in a process with tests, after `file` has declared its own. Appends the time of `file` to `log`. */
 export function measure(file: string, log: string, isLast: boolean): void {
   const record = (): void => {
-    const seconds = cpuSeconds();
-    appendFileSync(log, `${JSON.stringify([seconds - countedSeconds, file])}\n`);
-    countedSeconds = seconds;
+    const [seconds, wallSeconds] = [cpuSeconds(), process.uptime()];
+    appendFileSync(log, `${JSON.stringify([seconds - countedSeconds, wallSeconds - countedWallSeconds, file])}\n`);
+    [countedSeconds, countedWallSeconds] = [seconds, wallSeconds];
   };
   if (isLast) process.on("exit", record);
   else test(`end of ${file}`, record);
@@ -29,8 +30,10 @@ export function measure(file: string, log: string, isLast: boolean): void {
 
 export function printTimes(log: string): void {
   const lines = readFileSync(log, "utf8").trimEnd().split("\n");
-  const times = lines.map((line) => JSON.parse(line) as [seconds: number, file: string]);
-  times.push([times.reduce((sum, [seconds]) => sum + seconds, 0), "CPU time of all files"]);
-  for (const [seconds, file] of times.sort(([one], [other]) => one - other))
-    console.log(`${seconds.toFixed(1).padStart(6)} s  ${file}`);
+  const times = lines.map((line) => JSON.parse(line) as [seconds: number, wallSeconds: number, file: string]);
+  const sumOf = (column: 0 | 1): number => times.reduce((sum, row) => sum + row[column], 0);
+  times.push([sumOf(0), sumOf(1), "all files"]);
+  console.log("   CPU s   wall s");
+  for (const [seconds, wallSeconds, file] of times.sort(([one], [other]) => one - other))
+    console.log(`${seconds.toFixed(1).padStart(8)} ${wallSeconds.toFixed(1).padStart(8)}  ${file}`);
 }
