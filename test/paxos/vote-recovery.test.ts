@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ballotOf } from "@quorate/paxos";
 import { type Lab, labOf } from "./lab.ts";
 import type { LabNode } from "./lab-node.ts";
-import { majorityOf } from "./nodes.ts";
+import { majorityOf, member } from "./nodes.ts";
 
 function elect(lab: Lab, node: LabNode): void {
   lab.turn(node, () => node.engine.campaignNow());
@@ -177,3 +177,49 @@ test("a node does not wait for a read index that the next leader's log never rea
   lab.run(3_000);
   assert.equal(damaged.durable.promisedLost, false);
 });
+
+/** Runs the lab while every message takes `delayMs`. */
+function runWithDelay(lab: Lab, ms: number, delayMs: number): void {
+  const delayed = [];
+  for (const endMs = lab.nowMs + ms; lab.nowMs < endMs; lab.pass(10)) {
+    while (delayed[0]?.dueMs <= lab.nowMs) lab.arrive(delayed.shift().flying);
+    delayed.push(...lab.wire.splice(0).map((flying) => ({ flying, dueMs: lab.nowMs + delayMs })));
+  }
+}
+
+for (const { ballot, campaigns } of [
+  { ballot: "lower", campaigns: 0 },
+  { ballot: "higher", campaigns: 8 },
+])
+  test(`a node regains its vote although a removed leader with a ${ballot} ballot never resigns`, () => {
+    const standby = { nonVoters: [{ ...member(6), isStandby: true }], standby: { mode: "protection", arbiter: "" } };
+    const lab = labOf({ ...majorityOf(1, 2, 3), ...standby }, { spare: [4, 5] });
+    const [removed, damaged, leader] = [1, 3, 4].map((id) => lab.node(id));
+    const changeTo = (members) =>
+      lab.turn(damaged, () => assert.equal(damaged.engine.changeMembers(members, { force: true }), null));
+    const campaign = (node, times) => {
+      for (let round = 0; round < times; round++) lab.turn(node, () => node.engine.campaignNow());
+      lab.run(100);
+    };
+    elect(lab, damaged);
+    // Nodes 1 and 2 vote for their removal, but do not hear that it is chosen. Their next leader waits for the standby.
+    changeTo(majorityOf(3));
+    lab.deliver(() => true);
+    lab.deliver(({ to }) => to === damaged.id);
+    lab.wire = [];
+    lab.isolate(1, 2);
+    lab.crash(lab.node(6));
+    lab.run(50);
+    changeTo(majorityOf(3, 4, 5));
+    lab.run(1_000);
+    campaign(removed, campaigns);
+    campaign(leader, 3);
+    losePromise(lab, damaged);
+    assert.ok(
+      [1, 2].some((id) => lab.node(id).leader === id),
+      "a removed node still leads",
+    );
+    lab.cuts.clear();
+    runWithDelay(lab, 3_000, 20);
+    assert.equal(damaged.durable.promisedLost, false);
+  });

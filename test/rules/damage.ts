@@ -36,6 +36,11 @@ export const DAMAGE: readonly Removal[] = [
     "    this.leaderBallot = ballot;\n",
     "    if (ballot < this.leaderBallot) return;\n    this.leaderBallot = ballot;\n",
   ]),
+  removal(5, "a node that has lost its promise asks a leader that does not know its members", RECOVERIES, [
+    "paxos/src/acceptor/follower.ts",
+    "if (chosenTo >= core.learner.membership.slot) this.actions",
+    "this.actions",
+  ]),
   removal(5, "a survey takes its read index from any process of the leader's node", RECOVERIES, [
     VOTE_RECOVERY,
     "this.survey.bound < 0 && this.isLeader(peer)",

@@ -176,7 +176,8 @@ export class Follower {
           return false;
         }
       }
-      this.actions.voteRecovery?.onLeaderMessage(peer, ballot);
+      // A removed leader may never resign. It does not know the present members, and would interrupt every survey.
+      if (chosenTo >= core.learner.membership.slot) this.actions.voteRecovery?.onLeaderMessage(peer, ballot);
       this.election.onLeaderMessage(peer, ballot);
       return true;
     }

@@ -2,18 +2,19 @@
  * Lets an acceptor that has lost its promised ballot vote again (rule 5). It takes two surveys. Each is a read at the
  * leader and, once this node knows all slots up to the read's bound, a poll of all other voters.
  *
- * 1. The first survey finds `lostBallotMax`, which is at least as high as any ballot in which this node has voted.
+ * 1. The first survey finds `lostBallotMax`, which is at least as high as any ballot in which this node has voted
+ *    for a slot above the bound of that survey's read.
  * 2. The node rejects leaders up to that ballot, until the other voters have elected a higher one on their own. That
  *    leader has proposed again all that the lost votes may have chosen.
  * 3. The second survey reads from that leader. The node then promises the highest ballot that any voter has reported.
  *
- * "The leader" is the process that was heard last, even if its ballot is lower than an earlier one. The last leader of
- * the old members, or of an old timeline, can have a higher ballot than the present leader, and never answers.
+ * "The leader" is the process that was heard last, of those that know this node's membership. Its ballot may be lower
+ * than an earlier one: the last leader of the old members can have a higher ballot, and never confirms a read.
  *
  * Invariants:
  * - A read belongs to one process: only that process's answer counts, and another leader gets another token.
- * - The second read is sent only after its process has led above `lostBallotMax`. The ballots of a process only rise, so
- *   the answer comes from such a ballot, although it names none. Safety needs nothing else from the choice of the leader.
+ * - The second read is sent only after its process has led in a ballot above `lostBallotMax`. The ballots of a process
+ *   only rise, so the answer comes from such a ballot. Safety needs nothing else from the choice of the leader.
  *
  * It sends only reads, pre-votes and rejects, which every release answers. It needs no timer, because a leader keeps
  * sending heartbeats to a member that does not answer.
@@ -70,12 +71,12 @@ export class VoteRecovery {
   }
 
   onLeaderMessage(peer: Peer, ballot: Ballot): void {
-    // A read causes a heartbeat. If a lower ballot were asked at once too, two leaders could keep each other busy.
+    // Each read triggers a heartbeat, so asking at every switch between two leaders would loop without a pause.
     if (ballot > this.leaderBallot) this.survey.askedMs = -Infinity;
     this.leaderBallot = ballot;
     if (this.isLeader(peer)) return;
     this.leader = { node: peer.node, incarnation: peer.incarnation, life: peer.life };
-    // Even an answered read starts over: after a failover that lost entries, the log may never reach its bound.
+    // Even an answered read starts over: if a host has let a failover lose entries, the log may never reach its bound.
     if (this.survey.polled === null) this.beginRead();
   }
 
@@ -135,7 +136,7 @@ export class VoteRecovery {
     return leader !== null && leader.node === node && leader.incarnation === incarnation && leader.life === life;
   }
 
-  /** Sends the request for which the survey waits, at most once per election timeout. */
+  /** Sends the request for which the survey waits, once per election timeout and for each higher ballot. */
   private ask(silentVoters: readonly number[]): void {
     const { core, survey, leaderBallot, lostBallotMax } = this;
     const leader = this.leader!.node;
