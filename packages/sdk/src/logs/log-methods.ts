@@ -1,5 +1,5 @@
 /** `q.log` and `q.replicate`: the public objects, which check their arguments. */
-import { argument, QuorateError } from "@quorate/base";
+import { argument, Knob, QuorateError } from "@quorate/base";
 import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
 import { CALL_OPTIONS, callOptionsOf, PARTICIPANT, type TransactionScope } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
@@ -40,20 +40,20 @@ const REPLICA_ARGUMENTS = {
   compare: { options: OPTIONS },
   close: null,
 };
-const IDLE_APPENDERS_MAX = 256;
+const IDLE_APPENDERS_MAX = new Knob("logs.idleAppendersMax", 256);
 
 /** By the name of the log. A transaction may reach one log through several objects. */
 const appendsOfRuns = new WeakMap<TransactionScope, Map<string, TransactionAppends>>();
 
 export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "replicate"> {
   const appenders = new Map<string, Appender>();
-  let sweepAt = IDLE_APPENDERS_MAX;
+  let sweepAt = IDLE_APPENDERS_MAX.value;
   const appendTo =
     (log: StoredLog): AppendEntry =>
     (entry, options) => {
       if (appenders.size > sweepAt) {
         for (const [name, { isIdle }] of appenders) if (isIdle) appenders.delete(name);
-        sweepAt = 2 * appenders.size + IDLE_APPENDERS_MAX;
+        sweepAt = 2 * appenders.size + IDLE_APPENDERS_MAX.value;
       }
       if (!appenders.has(log.name)) appenders.set(log.name, new Appender(log));
       return appenders.get(log.name)!.append(entry, options);

@@ -11,6 +11,7 @@
  * - An answer shows each write that was acknowledged before the query, and no part of a transaction without the rest.
  * - It shows only records of the query's tenant, whatever raw writes have put into the entries.
  */
+import { Knob } from "@quorate/base";
 import type { MachineContext } from "@quorate/machine";
 import { intersect, type Span, spanOfKey } from "@quorate/ranges";
 import { FLAG_COUNT_ONLY, type KeyTuple } from "../../machine/command.ts";
@@ -31,7 +32,7 @@ type Page = Omit<SelectAnswer, "kind" | "layout" | "isServed">;
 
 const EMPTY: Page = { records: [], count: 0, next: "", neighbors: [] };
 /** Of the limit for an answer. The rest is for the layout and the encoding. */
-const RECORDS_SHARE = 0.75;
+const RECORDS_SHARE = /* @__PURE__ */ new Knob("tables.recordsShare", 0.75);
 const UTF8_BYTES_PER_UNIT = 3;
 const utf8 = /* @__PURE__ */ new TextDecoder();
 
@@ -100,7 +101,7 @@ export class TableReader {
       if (value === undefined) continue;
       const place = entries[at]![0].slice(prefix.length);
       bytes += value.length + UTF8_BYTES_PER_UNIT * (place.length + recordKey.length);
-      if (bytes > RECORDS_SHARE * resultBytesMax) return null;
+      if (bytes > RECORDS_SHARE.value * resultBytesMax) return null;
       records.push([place, recordKey, value]);
     }
     return records;

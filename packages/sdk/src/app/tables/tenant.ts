@@ -1,6 +1,6 @@
 /** One tenant as a definition sees it, and the errors about it. */
 import type { TableDefinition } from "@quorate/app";
-import { type Code, isFirstWarning, QuorateError, REASONS, warn } from "@quorate/base";
+import { type Code, isFirstWarning, Knob, QuorateError, REASONS, warn } from "@quorate/base";
 import {
   BadField,
   decodeLayout,
@@ -55,7 +55,7 @@ export interface Demands {
 
 /** Clients read the layout as a range, because a read of its key marks a client of 0.3.0 (table rule 4). */
 export const LAYOUT_RANGE: { readonly from: string; readonly end: string } = { from: LAYOUT_KEY, end: PROBE_KEY };
-const STEP_KEYS = 1_000;
+const STEP_KEYS = new Knob("tables.stepKeys", 1_000);
 const demands = new WeakMap<AnyTable, Demands>();
 
 export function demandsOf(table: AnyTable): Demands {
@@ -105,7 +105,7 @@ export async function readLayout(tenant: Place, reader: Reader): Promise<Layout 
 
 /** Returns true if no key with the prefix is left. */
 export async function deleteFirst(store: KeyspaceInTransaction, prefix: string): Promise<boolean> {
-  const { next } = await store.range({ prefix }, { limit: STEP_KEYS, keysOnly: true });
+  const { next } = await store.range({ prefix }, { limit: STEP_KEYS.value, keysOnly: true });
   store.deleteRange(next === "" ? { prefix } : { from: prefix, end: `${next}\0` });
   return next === "";
 }

@@ -8,7 +8,7 @@
  * - A watcher's first page was read after the watcher began, and each further one after the one before.
  * - Watchers share no record. One that is slow, fails or leaves does not affect the others.
  */
-import { forwardAbort, onAbort, sameBytes } from "@quorate/base";
+import { forwardAbort, Knob, onAbort, sameBytes } from "@quorate/base";
 import type { Keyspace, KeyspaceWatch, RecordSender, Row } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import { readPageDirectly } from "./read-directly.ts";
@@ -21,7 +21,7 @@ import type { TablePage, TablePageOptions } from "./types.ts";
 import { checkPageTypes } from "./wrong-types.ts";
 
 /** A slow reader then reads its page again, whatever has changed. */
-const CHANGED_KEYS_MAX = 10_000;
+const CHANGED_KEYS_MAX = new Knob("tables.changedKeysMax", 10_000);
 
 type Read = (options: CallOptions, earlier?: ReadPage) => Promise<ReadPage>;
 
@@ -218,7 +218,7 @@ class ChangedKeys {
       for await (const event of watch) {
         isCompacted = event.kind === "compacted";
         if (event.kind === "changes") for (const { key } of event.changes) this.#keys?.add(key);
-        if (this.#keys !== null && this.#keys.size > CHANGED_KEYS_MAX) this.#keys = null;
+        if (this.#keys !== null && this.#keys.size > CHANGED_KEYS_MAX.value) this.#keys = null;
         this.#wake();
       }
       watch = isCompacted ? await this.#open(0) : null;
