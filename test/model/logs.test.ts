@@ -1,88 +1,114 @@
-import assert from "node:assert/strict";
 import { entryKey } from "@quorate/kv";
 import fc from "fast-check";
 import { isOutage } from "../../packages/sdk/src/logs/failures.ts";
 import { CheckedLog, LOG_EVENTS } from "../../sim/src/scenarios/workloads/checked-log.ts";
-import { CheckedStores, type OpenStore, STORE_EVENTS } from "../../sim/src/scenarios/workloads/checked-stores.ts";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
-import { interleave, whileCutOff } from "./harness/rivals.ts";
+import { whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
-
-/** Moves aim at so many entries of each log. */
-const TARGETED = 150;
-const entryTargets = (name: string) =>
-  Array.from({ length: TARGETED }, (_, index) => keyTarget(entryKey(index), `log.${name}`));
-const TARGETS = [...entryTargets("events"), ...entryTargets("store"), keyTarget("manifest", "log.store", "snapshots")];
+import { appendBurst, burst, flood, floodCount } from "./logs/appends.ts";
+import { KNOWN_TARGETS, KnownLog } from "./logs/known-log.ts";
+import { place, Readers } from "./logs/readers.ts";
+import { amid, bindActs, DELAYED, racesOf, WITH_OUTAGES } from "./races/amid.ts";
+import { inTurns } from "./races/turns.ts";
 
 const flag = fc.boolean();
 const back = fc.constantFrom(0, 0, 1, 3, 10);
-/** The time limit of each append, if it has a short one, and the pause after it. */
-const burst = fc.array(fc.tuple(fc.constantFrom(null, null, 1, 3), fc.constantFrom(0, 0, 2)), {
-  minLength: 1,
-  maxLength: 4,
-});
-const rivalActs = fc.array(fc.constantFrom("appends", "trims", "splits"), { minLength: 1, maxLength: 3 });
+const splitOffset = fc.constantFrom(-1, 0, 1, 2, 2, 3);
 
-const COMMANDS = {
-  append: [8, burst],
-  appendPair: [3, flag],
-  read: [4, fc.option(back), fc.constantFrom(1, 2, 100)],
-  readEnd: [2],
-  trim: [3, back],
-  follow: [1, fc.constantFrom(0, 40, 300)],
-  split: [3, flag, fc.constantFrom(-1, 0, 1, 2, 2, 3), flag],
-  race: [3, fc.constantFrom("append", "appendPair", "read", "end", "trim"), rivalActs],
-  missEntries: [1],
-  call: [8, fc.constantFrom(1, 1, 4)],
-  barrier: [3],
-  compare: [1],
-  reopen: [3, fc.constantFrom(0, 2, 10, Infinity), flag],
-  displaceUpload: [1],
-  fillDisk: [1],
-  fallBehind: [1, fc.constantFrom(0, 1)],
-} as const;
+// ── one call at a time, amid races ──
+
+const few = fc.constantFrom(1, 1, 2, 3);
+const act = (name: string, ...parameters: fc.Arbitrary<unknown>[]) => fc.tuple(fc.constant(name), ...parameters);
+const harmless = [
+  act("grows", few, flag),
+  act("outruns", few, flag, fc.nat(2)),
+  act("trims", fc.nat(2)),
+  act("splits", splitOffset, flag),
+];
+const withoutLoss = fc.oneof(...harmless);
+const anyAct = fc.oneof(...harmless, act("loses", few), act("replaces", few, few, flag));
+const sometimes = (races) => fc.oneof(fc.constant([]), races, races);
+
+async function startRaces(run: Run) {
+  const known = new KnownLog(run);
+  const readers = new Readers(run, known);
+  const { client } = run.rival;
+  const acts = {
+    grows: (count, inTransaction) => known.grow(client, count, inTransaction),
+    outruns: (count, inTransaction, kept) => acts.grows(count + kept, inTransaction).then(() => known.trim(kept)),
+    trims: (kept) => known.trim(kept),
+    splits: (offset, isWide) => known.split(offset, isWide),
+    loses: (count) => known.lose(count),
+    replaces: (lost, count, inTransaction) => known.lose(lost).then(() => acts.grows(count, inTransaction)),
+    waits: (ms) => run.world.sleep(ms),
+  };
+  const perform = ([name, ...parameters]) => acts[name](...parameters);
+  const bind = (races) => bindActs(races, perform);
+  const commands = {
+    change: (_caller, drawn) => perform(drawn),
+    grow: (caller, count, inTransaction, races) =>
+      amid(run, caller.client, bind(races), () => known.grow(caller.client, count, inTransaction)),
+    /** The transaction writes to both sides of a split. */
+    leaveSeam: (caller, count) => known.split(2, true).then(() => known.grow(caller.client, count + 1, true)),
+    append: (caller, plan, races) => appendBurst(run, known, caller, plan, bind(races)),
+    flood: (caller, count) => flood(run, caller, count),
+    read: (caller, after, limit, races) => readers.read(caller, after, limit, bind(races)),
+    readEnd: (caller, races) => readers.end(caller, bind(races)),
+    trim: (caller, before, races) => readers.trim(caller, before, bind(races)),
+    follow: (caller, after, workMs, races) => readers.follow(caller, after, workMs, bind(races)),
+  };
+  // Few programs need an empty log.
+  if (run.world.seed % 5 > 0) await acts.grows(3, false);
+  return inTurns(commands, { end: () => known.verifyKeys() });
+}
+
+testModel("each call of a log fits its history, whatever happens between two requests", {
+  runs: 0,
+  small: { runs: 16, quickRuns: 1, stepsMax: 40 },
+  commands: {
+    change: [12, anyAct],
+    grow: [8, few, flag, sometimes(racesOf(withoutLoss, 3, 2))],
+    leaveSeam: [4, few],
+    append: [
+      16,
+      burst,
+      sometimes(
+        racesOf(fc.oneof(withoutLoss, act("waits", fc.constantFrom(10, 130, 400))), 2, 2, [
+          ...DELAYED,
+          "one request",
+          "outage",
+        ]),
+      ),
+    ],
+    flood: [1, floodCount],
+    read: [24, fc.option(place), fc.constantFrom(1, 2, null, null), sometimes(racesOf(anyAct, 4))],
+    readEnd: [5, racesOf(anyAct, 2)],
+    trim: [10, place, sometimes(racesOf(withoutLoss, 6))],
+    follow: [12, fc.option(place), fc.constantFrom(0, 0, 100), racesOf(anyAct, 5, 4, WITH_OUTAGES)],
+  },
+  conditions: [
+    "transaction leaves a seam",
+    "unknown append is in the log",
+    "unknown append is absent",
+    "lost position has a new entry",
+    "follower ends with TRIMMED",
+    "follower ends with LOG_CHANGED",
+  ],
+  // The usual low value would cut a large entry into hundreds of commands when it moves.
+  limits: { "logs.idleAppendersMax": [0, 0, 0], "logs.pageEntries": [1, 2, 3], "moves.pieceBytesMax": [30_000] },
+  targets: KNOWN_TARGETS,
+  start: startRaces,
+});
+
+// ── many callers at once ──
 
 /** The checks are those of the simulator's workload. But here, only an append with a short time limit may fail. */
-function startLogs(run: Run) {
+function startCallers(run: Run) {
   const { world, rival } = run;
-  // An error within a store would only halt its replica, so a violation is reported, not thrown.
-  const judge = { world, hit: run.hit, cover: run.cover, fail: world.report };
-  const [log, stores] = [new CheckedLog(judge, "events"), new CheckedStores(judge, "store")];
-  const snapshotKeys = rival.client.tenants("log.store").at("snapshots");
-  const replicas = new Map<Caller, Promise<OpenStore>>();
-
-  function replicaOf(caller: Caller): Promise<OpenStore> {
-    if (!replicas.has(caller)) replicas.set(caller, stores.open(caller.client));
-    return replicas.get(caller)!;
-  }
-
-  async function call(caller: Caller, count: number) {
-    const open = await replicaOf(caller);
-    await Promise.all(Array.from({ length: count }, () => stores.call(open)));
-  }
-
-  async function reopen(caller: Caller, lostCount: number, disposes = false) {
-    const { replica, store } = await replicaOf(caller);
-    await (disposes ? replica[Symbol.asyncDispose]() : replica.close());
-    replicas.set(caller, stores.open(caller.client, store.state.count - lostCount));
-  }
-
-  function split(_caller: Caller, isOfStore: boolean, offset: number, isWide: boolean) {
-    const index = isOfStore ? TARGETED + stores.log.last : log.last;
-    return run.move(0, Math.max(0, index + offset), 0, isWide);
-  }
-
-  const acts = {
-    appends: () => log.appendPair(rival.client),
-    trims: () => acts.appends().then(() => log.trim(rival.client, 0)),
-    splits: () => split(rival, false, 1, true),
-  };
-
+  const log = new CheckedLog({ world, hit: run.hit, cover: run.cover, fail: world.report }, "events");
   return {
-    call,
-    reopen,
-    split,
+    split: (_caller: Caller, offset: number, isWide: boolean) => run.move(0, Math.max(0, log.last + offset), 0, isWide),
     async append(caller: Caller, plan) {
       const appends = [];
       for (const [timeoutMs, pauseMs] of plan) {
@@ -95,75 +121,42 @@ function startLogs(run: Run) {
       }
       await Promise.all(appends);
     },
-    appendPair: ({ client }: Caller, isOfStore: boolean) => (isOfStore ? stores.log : log).appendPair(client),
+    appendPair: ({ client }: Caller) => log.appendPair(client),
     read: ({ client }: Caller, distance, limit) => log.read(client, distance, limit),
     readEnd: ({ client }: Caller) => log.end(client),
     trim: ({ client }: Caller, distance) => log.trim(client, distance),
     follow: (caller: Caller, workMs: number) => run.spawn(log.follow(caller.client, () => caller.sleep(workMs))),
-    race(caller: Caller, method: string, names: string[]) {
-      const parameters = { read: [0, 100], trim: [0] }[method] ?? [];
-      return interleave(
-        run,
-        caller,
-        () => log[method](caller.client, ...parameters),
-        names.map((name) => acts[name]),
-      );
-    },
-    missEntries: (caller: Caller) => whileCutOff(run, caller, acts.trims),
-    barrier: async (caller: Caller) => stores.barrier(await replicaOf(caller)),
-    compare: async (caller: Caller) => (await replicaOf(caller)).replica.compare(),
-    /** The key `saving` expires while a slow store saves, so only the manifest keeps two writers apart. */
-    async displaceUpload(caller: Caller) {
-      const { store } = await replicaOf(caller);
-      store.delayMs = 200;
-      await call(caller, 4).then(() => caller.sleep(50));
-      store.delayMs = 1;
-      await caller.shield(() => snapshotKeys.delete("saving").then(() => call(rival, 4)));
-    },
-    async fillDisk(caller: Caller) {
-      const open = await replicaOf(caller);
-      open.store.isFull = true;
-      await assert.rejects(stores.call(open), { code: "HALTED" });
-      await reopen(caller, 0);
-    },
-    /** A store that has lost its commands is slow to load, while another one saves snapshots. */
-    async fallBehind(caller: Caller, keptCount: number) {
-      await call(caller, 1);
-      await reopen(caller, (await replicaOf(caller)).store.state.count - keptCount);
-      const { store } = await replicaOf(caller);
-      store.loadMs = 800;
-      const outrun = async () => {
-        for (let round = 0; round < 3; round++) await call(rival, 4).then(() => world.sleep(200));
-        store.loadMs = 1;
-      };
-      await caller.shield(() => Promise.all([call(caller, 1), outrun()]));
-    },
-
+    missEntries: (caller: Caller) =>
+      whileCutOff(run, caller, () => log.appendPair(rival.client).then(() => log.trim(rival.client, 0))),
     async end() {
-      for (const caller of run.callers) await Promise.all([log.append(caller.client), call(caller, 1)]);
+      for (const caller of run.callers) await log.append(caller.client);
       await world.until(() => log.describeLag() === "");
       log.verify();
-      // To wait for the default lifetime of this key would cost more than the whole program.
-      if (!("logs.savingMs" in world.lowLimits)) await snapshotKeys.delete("saving");
-      // Whoever has died amid an upload, the log is trimmed again, and only two snapshots stay.
-      const { last } = stores.log;
-      for (let ms = 100; (await rival.client.log("store").read())[0]!.index <= last; ms *= 1.5)
-        await call(rival, 4).then(() => world.sleep(ms));
-      await world.until(async () => {
-        const { entries } = await snapshotKeys.range({ prefix: "chunk/" });
-        return new Set(entries.map(({ key }) => key.split("/")[1])).size <= 2;
-      });
-      await stores.verify(rival.client);
     },
   };
 }
 
-testModel("a log is one list, and all replicas of a store apply it", {
-  runs: 5,
-  stepsMax: 60,
-  nodes: [1, 1, 1, 1, 1, 1, 3],
-  commands: COMMANDS,
-  conditions: [...LOG_EVENTS, ...STORE_EVENTS],
-  targets: TARGETS,
-  start: startLogs,
+/** The time limit of each append, if it has a short one, and the pause after it. */
+const appends = fc.array(fc.tuple(fc.constantFrom(null, null, 1, 3), fc.constantFrom(0, 0, 2)), {
+  minLength: 1,
+  maxLength: 4,
+});
+
+testModel("a log is one list for callers that run at once", {
+  runs: 1,
+  stepsMax: 40,
+  small: { runs: 20, quickRuns: 1, stepsMax: 40 },
+  commands: {
+    append: [8, appends],
+    appendPair: [4],
+    read: [4, fc.option(back), fc.constantFrom(1, 2, 100)],
+    readEnd: [2],
+    trim: [3, back],
+    follow: [2, fc.constantFrom(0, 40, 300)],
+    split: [3, splitOffset, flag],
+    missEntries: [1],
+  },
+  conditions: LOG_EVENTS,
+  targets: Array.from({ length: 80 }, (_, index) => keyTarget(entryKey(index), "log.events")),
+  start: startCallers,
 });

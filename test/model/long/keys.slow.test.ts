@@ -3,3 +3,4 @@ import "../etcd.test.ts";
 import "../kv.test.ts";
 import "../locks.test.ts";
 import "../logs.test.ts";
+import "../stores.test.ts";
