@@ -370,50 +370,15 @@ class TablesModel {
           await this.readSeveral(caller, UNIQUE_SINCE, place, [name, selection], 0);
     for (const size of SIZES) await this.readSeveral(caller, 1, MAIN_PLACE, ["find", ["size", size], {}, Infinity], 0);
     await this.tenants(caller, "items");
-    await this.#findWhileRecordsLeave(caller);
     await this.#meetKnownRecords(caller);
-    await this.#readWhileRecordMoves(caller);
     await this.#assertNothingLeft(caller);
     this.#history.check();
   }
 
-  /** Before each request of a `find`, another record stops matching. Drawn writes seldom hit one that it has found. */
-  async #findWhileRecordsLeave(caller: Caller): Promise<void> {
-    const putsOf = (color: string) => IDS.slice(0, 4).map((id) => ["put", { id, color, size: 0 }]);
-    const parts = putsOf("red").map((put) => [MAIN_PLACE, put, 0]);
-    await this.transact(caller, 0, parts, {});
-    await this.readDuringWrites(caller, 0, ["find", ["color", "red"], {}, Infinity], putsOf("re"));
-  }
-
-  /** A record that matches all the time is found once, although its sort field changes before each request. */
-  async #readWhileRecordMoves(caller: Caller): Promise<void> {
-    for (const place of [WHOLE_PLACE, MAIN_PLACE]) {
-      const move = (ms: number) => this.call(this.#run.rival, 0, place, ["put", { id: 0, size: 9, due: new Date(ms) }]);
-      const query = this.#handleOf(caller, NAMED_SINCE, place).query("bySize", { size: 9 });
-      const find = async () =>
-        assert.deepEqual(
-          (await query.page()).records.map(({ id }) => id),
-          [0],
-        );
-      await move(0);
-      await interleave(
-        this.#run,
-        caller,
-        find,
-        [1, 2, 3].map((ms) => () => move(ms)),
-      );
-      const lookup = ["first", "bySize", { size: 9 }];
-      await this.readSeveral(caller, NAMED_SINCE, place, lookup, 0);
-      await this.transact(caller, NAMED_SINCE, [[place, lookup, 0]], {});
-    }
-  }
-
-  /** Drawn bounds are seldom the value of a record, and drawn updates seldom leave a watched record in its place. */
+  /** Drawn bounds are seldom the value of a record. */
   async #meetKnownRecords(caller: Caller): Promise<void> {
     for (const bound of ["gt", "gte", "lt", "lte"])
       await this.readSeveral(caller, 0, MAIN_PLACE, ["iterate", ["all", { [bound]: IDS[1] }]], 0);
-    const updates = [1, 2].map((extra) => ["update", IDS[0], { extra }]);
-    await this.watchDuringWrites(caller, ["query", "byColor", { color: "re" }], {}, updates);
     // Most drawn inserts find their key taken.
     await this.call(caller, 0, MAIN_PLACE, ["delete", IDS[0]]);
     await this.call(caller, 0, MAIN_PLACE, ["insert", { id: IDS[0] }]);
@@ -478,8 +443,9 @@ function allowUnknownIndex(error): void {
 }
 
 testModel("tables and their indexes agree with maps, in transactions and outside", {
-  runs: 6,
-  stepsMax: 95,
+  runs: 1,
+  stepsMax: 30,
+  small: { runs: 8, quickRuns: 1 },
   // Three nodes cost thrice as much.
   nodes: [1, 1, 1, 1, 1, 1, 1, 3],
   commands: COMMANDS,

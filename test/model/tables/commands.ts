@@ -67,7 +67,7 @@ const boundsOf = (value: fc.Arbitrary<unknown>) =>
     );
 const query = (index: string, ...wheres) => call("query", fc.constant(index), fc.oneof(...wheres.map(all)));
 const text = fc.constantFrom("", "a", "a\0", "re", "red");
-const withoutUnique = fc.oneof(
+export const withoutUnique = fc.oneof(
   call("all", fc.oneof(boundsOf(size), boundsOf(text))),
   query("byColor", { color: orNull(color) }, { color: boundsOf(text) }),
   query("bySize", {}, { size: orNull(size) }, { size: boundsOf(size) }),
@@ -81,11 +81,11 @@ const paging = some({ limit: fc.integer({ min: 1, max: 4 }), descending: fc.bool
 const wanted = fc.constantFrom(1, 3, Infinity, Infinity);
 
 const [put, update, remove] = [call("put", row), call("update", anyId, some(fields)), call("delete", anyId)];
-const write = fc.oneof(put, put, put, update, update, call("insert", row), remove);
+export const write = fc.oneof(put, put, put, update, update, call("insert", row), remove);
 const single = fc.oneof(call("get", anyId), call("nextNumber"));
 /** What the body of a request may have in place of a value. */
 const operator = fc.constantFrom({}, { gt: "" }, { lte: "z" }, null, undefined, ["red"]);
-const several = fc.oneof(
+export const several = fc.oneof(
   call("first", fc.constant("byColor"), all({ color: fc.oneof(color, color, operator) })),
   call("getMany", fc.array(anyId, { maxLength: 3 })),
   call("list", paging, wanted),

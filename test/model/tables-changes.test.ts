@@ -1,0 +1,89 @@
+import fc from "fast-check";
+import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
+import type { Run } from "./harness/run.ts";
+import { testModel } from "./harness/test-model.ts";
+import { racesAtWrites } from "./races/amid.ts";
+import { inTurns } from "./races/turns.ts";
+import { conversions, convertValues } from "./tables/convert-values.ts";
+import { INDEXES } from "./tables/releases.ts";
+import { numbering, takeNumbers } from "./tables/take-numbers.ts";
+import { TENANT, Upgrade } from "./tables/upgrade-tenant.ts";
+
+const flag = fc.boolean();
+const all = (fields) => fc.record(fields, { noNullPrototype: true });
+const call = (name: string, ...parameters: fc.Arbitrary<unknown>[]) => fc.tuple(fc.constant(name), ...parameters);
+
+/** The number of migrations of the old definition, the next and the latest. */
+const levels = fc.constantFrom([0, 0, 0], [0, 0, 1], [0, 1, 1], [0, 1, 1], [0, 1, 2], [0, 2, 2], [1, 2, 2], [1, 1, 1]);
+const indexes = fc.constantFrom(...Object.keys(INDEXES), "unique");
+/** The first migration throws for null, and turns "A" into "a". */
+const mail = fc.constantFrom("a", "A", "b", "B", "E", "f", null);
+const mails = fc.constantFrom(
+  ["A", "B", "C"],
+  ["A", "b", "C", "D"],
+  ["A", "b", "C", "D"],
+  ["A"],
+  [],
+  ["A", "B", "a"],
+  ["A", null, "C"],
+  ["B", "C", "B"],
+);
+/** Before the first records, among them, and after them. */
+const id = fc.constantFrom(0, 1, 2, 3, 5);
+const write = fc.oneof(
+  call("put", id, all({ mail, trail: fc.constant("new") })),
+  call("put", id, all({ mail, trail: fc.constant("new") })),
+  call("update", id, fc.oneof(all({ mail }), fc.constant({ note: 1 }))),
+  call("delete", id),
+);
+const act = fc.oneof(
+  { weight: 8, arbitrary: call("writes", fc.constantFrom(0, 0, 1, 1, 2), write, flag) },
+  {
+    weight: 2,
+    arbitrary: call(
+      "writes",
+      fc.constant(0),
+      call("put", id, all({ mail: fc.constantFrom(null, "a"), trail: fc.constant("") })),
+      flag,
+    ),
+  },
+  { weight: 2, arbitrary: call("aborts") },
+  call("builds", fc.constantFrom(1, 2)),
+  call("repairs"),
+  call("splits", fc.nat(), flag),
+);
+const story = all({
+  mails,
+  /** Three such records exceed a command, so a step must shrink. */
+  areLarge: fc.constantFrom(...Array(9).fill(false), true),
+  trigger: fc.tuple(fc.constantFrom("put", "transaction", "two puts", "query", "query", "build"), mail),
+  races: racesAtWrites(act, 3, 30, 5),
+  damage: fc.constantFrom(null, null, null, "lacks it", "has a wrong entry"),
+});
+
+function startChanges(run: Run) {
+  let tenants = 0;
+  const commands = {
+    upgrade: (caller, drawnLevels, drawnIndexes, drawn) =>
+      new Upgrade(run, drawnLevels, drawnIndexes).tell(caller, drawn),
+    takeNumbers: (caller, drawn) => takeNumbers(caller, String(++tenants), drawn),
+    convertValues: (caller, drawn) => convertValues(caller, String(++tenants), drawn),
+  };
+  return inTurns(commands);
+}
+
+testModel("a change of definition keeps every record, whoever writes or gives up at any of its requests", {
+  runs: 0,
+  small: { runs: 20, quickRuns: 1, stepsMax: 12 },
+  commands: {
+    upgrade: [10, levels, fc.tuple(indexes, indexes, indexes), story],
+    takeNumbers: [7, numbering],
+    convertValues: [4, conversions],
+  },
+  conditions: ["race at a fence", "race during a migration", "race during a build", "record stops a change"],
+  limits: { "tables.buildRecords": [1, 1, 2, 2, 3], "tables.stepKeys": [1, 2], "moves.pieceBytesMax": [30_000] },
+  targets: ["index/", "index/3/", "indexes", "record/", "record/nc"].map((key) =>
+    keyTarget(key, "table.users", TENANT),
+  ),
+  start: startChanges,
+});
