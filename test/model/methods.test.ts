@@ -18,15 +18,15 @@ const createDefault = () => ({ items: [] });
 const shared = createDefault();
 const shops = room({ name: "shops", state: initial, methods: { run: (c, method) => runMethod(c, method, shared) } });
 
-/** By the room and the place of a call. */
-const warnings = new Map<string, string[]>();
+/** Those of each run, by the room and the place of a call. A call that is sent again may run on its own result. */
+const warnings = new Map<string, string[][]>();
 
 /** Each call loads the code anew, because loaded code does not repeat a warning. */
 const app: AppCode = {
   ...loadModule({ shops }),
   call(stored, method, input, host) {
     const texts: string[] = [];
-    warnings.set(`${host.key} ${input.place}`, texts);
+    warnings.get(`${host.key} ${input.place}`)?.push(texts);
     return loadModule({ shops }, (text) => texts.push(text)).call(stored, method, input, host);
   },
 };
@@ -50,12 +50,14 @@ class MethodsModel {
     let state = initial();
     for (const [place, method] of calls.entries()) {
       const expected = this.#runPlainly(state, method);
+      const runs: string[][] = [];
+      warnings.set(`shops/${id} ${place}`, runs);
       const call = shop.run({ ...treeOf(method), place });
       if (expected instanceof RegExp) await assert.rejects(call, { code: "MACHINE_FAULT", message: expected });
       else {
         assert.equal(show(await call), show(expected.answers));
-        const texts = warnings.get(`shops/${id} ${place}`)!;
-        assert.equal(texts.length > 0, expected.hasAlias, `the warnings are: ${texts.join()}`);
+        const isRight = runs.some((texts) => texts.length > 0 === expected.hasAlias);
+        assert.ok(isRight, `the warnings are: ${JSON.stringify(runs)}`);
         state = expected.state;
       }
       assert.equal(show(await shop.read()), show(state));
@@ -86,7 +88,8 @@ class MethodsModel {
 }
 
 testModel("a method changes its room as plain JavaScript would, or fails", {
-  runs: 4,
+  runs: 1,
+  small: { runs: 10, quickRuns: 1, stepsMax: 10 },
   stepsMax: 15,
   conditions: [ALIAS, LOST, DEFAULT],
   cluster: { machines: [codeMachine(() => app, startRunner), appMachine()] },

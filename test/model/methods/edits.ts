@@ -1,4 +1,7 @@
 /** Random methods. The same code runs on the state of a room and on plain objects. */
+import assert from "node:assert/strict";
+import { inspect } from "node:util";
+import { encodeCbor } from "@quorate/base";
 import fc from "fast-check";
 import _ from "lodash";
 
@@ -16,9 +19,20 @@ export const initial = () => ({
 /** Returns a deep copy in which no object occurs twice. */
 export function treeOf(value) {
   if (Array.isArray(value)) return value.map(treeOf);
+  if (value instanceof Date || ArrayBuffer.isView(value)) return structuredClone(value);
   if (value instanceof Map) return new Map([...value].map(treeOf));
   if (value instanceof Set) return new Set([...value].map(treeOf));
   return _.isObject(value) ? Object.fromEntries(Object.entries(value).map(treeOf)) : value;
+}
+
+/** Unlike `deepEqual`, this sees the order of keys. */
+export const fingerprintOf = (value: unknown): string => Buffer.from(encodeCbor(value)).toString("latin1");
+
+export function assertSameData(real: unknown, expected: unknown): void {
+  if (fingerprintOf(real) === fingerprintOf(expected)) return;
+  const [one, other] = [real, expected].map((each) => inspect(each, { depth: null, maxStringLength: 40 }));
+  assert.equal(one, other);
+  assert.fail(`long texts differ in ${one}`);
 }
 
 function partsOf(value): unknown[] {
