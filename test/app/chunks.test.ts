@@ -1,124 +1,58 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { inspect } from "node:util";
 import fc from "fast-check";
-import { type AppCode, loadApp, room } from "@quorate/app";
-import { decodeCbor, hasChunks, levelsOf, lowerKnobs, weightOf } from "@quorate/base";
-import { Chunked, decodeSealed, encodeChunked, encodeSealed, expand } from "@quorate/machine";
-import { applyChange, decodeRoom, type Outcome, outcomeCodec } from "../../packages/app/src/outcomes/outcome.ts";
+import type { AppCode } from "@quorate/app";
+import { hasChunks, lowerKnobs } from "@quorate/base";
+import { Chunked, expand } from "@quorate/machine";
 import { RoomCalls } from "../../packages/app/src/runner/room-calls.ts";
-import { withRoomGlobals } from "../../sim/src/world/room-globals.ts";
-import { initial, methods, runMethod, treeOf } from "../model/methods/edits.ts";
+import { assertSameData, treeOf } from "../model/methods/edits.ts";
+import { appOf, Copies, LIMITS } from "../model/rooms/copies.ts";
+import { applyEdits, largeEdits, shapes, stateOf } from "../model/rooms/large-edits.ts";
 
-const LIMITS = { deploy: 1, dateMs: 9, resultBytesMax: 1e9, roomBytesMax: 1e9, timerRetryMs: 1 };
-const show = (value: unknown): string => inspect(value, { depth: null, breakLength: Infinity });
-const bytesOf = (stored: unknown): Uint8Array => new Uint8Array(encodeSealed(stored));
-
-function appOf(more: object = {}): AppCode {
-  return loadApp(
-    { any: room({ name: "any", state: null, methods: { run: (c, work) => work(c) }, ...more }) },
-    () => {},
-  );
-}
-
-/** One room in a runner, in a replica that keeps it decoded, and in two that decode it for each call: at once, and lazily. */
-class Copies {
-  inRunner = null;
-  busy = null;
-  #idle = null;
-  #lazy = null;
-  #changes = 0;
-  calls: RoomCalls;
-
-  constructor(state: unknown, app: AppCode = appOf()) {
-    this.calls = new RoomCalls(app, 1, () => 0);
-    this.call((c) => void (c.state = state));
-  }
-
-  call(work: (c) => unknown): unknown {
-    const run = () => this.calls.call("any/a", this.inRunner, ["run", work, 1], LIMITS);
-    return decodeCbor(this.apply(withRoomGlobals(0, () => 0, run)));
-  }
-
-  apply({ next, outcome }): Uint8Array {
-    const { ending, value, change } = outcomeCodec.decode(outcome) as Outcome;
-    if (ending !== "result") throw new Error(new TextDecoder().decode(value));
-    if (change === null) return value;
-    const bytes = new Uint8Array(encodeChunked(applyChange(this.#lazy, change)));
-    this.#lazy = decodeRoom(bytes);
-    const isEvicted = ++this.#changes % 3 === 0;
-    this.inRunner = isEvicted ? decodeRoom(bytes) : next;
-    this.busy = applyChange(this.busy, change);
-    this.#idle = decodeSealed(bytesOf(applyChange(this.#idle, change)));
-    assert.deepEqual(bytes, bytesOf(this.#idle));
-    for (const describe of [bytesOf, weightOf, levelsOf]) assert.deepEqual(describe(this.busy), describe(this.#idle));
-    return value;
-  }
-}
+const rarely = fc.constantFrom(false, false, false, false, true);
+const calls = fc.array(fc.record({ edits: largeEdits, isEvicted: rarely, throws: rarely, showsState: rarely }), {
+  minLength: 4,
+  maxLength: 12,
+});
 
 /** Returns how many of the calls have met chunks. */
-function compareWithPlain(first: unknown, works: readonly ((c) => unknown)[]): number {
+function compareWithPlain(first: unknown, drawn, chunkEntries: number): number {
   const copies = new Copies(treeOf(first));
-  const plain = { state: first };
-  let count = 0;
-  for (const work of works) {
+  let [plain, count] = [first, 0];
+  for (const { edits, isEvicted, throws, showsState } of drawn) {
+    if (isEvicted) copies.evict();
     if (hasChunks(copies.inRunner)) count++;
-    plain.state = treeOf(plain.state);
-    assert.equal(show(copies.call(work)), show(work(plain)));
-    assert.equal(show(expand(copies.busy.state)), show(plain.state));
+    const work = ({ state }) => [applyEdits(state, edits), showsState && state];
+    // The next call must find the state as it was, and the index of its keys too.
+    if (throws) assert.throws(() => copies.call((c) => work(c) && assert.fail("on purpose")), /on purpose/u);
+    assertSameData(copies.call(work), work({ state: plain }));
+    plain = treeOf(plain);
+    // An expansion decodes all chunks.
+    if (showsState) assertSameData(expand(copies.busy.state), plain);
+    for (const part of Object.values(copies.busy.state)) {
+      const lengths = part instanceof Chunked ? part.chunks.map(({ length }) => length) : [];
+      const isFilled = (length, at) =>
+        length <= chunkEntries && (2 * length >= chunkEntries || at === lengths.length - 1);
+      assert.ok(lengths.every(isFilled), `chunks of ${lengths.join()} entries`);
+    }
   }
+  assertSameData(expand(copies.busy.state), plain);
   return count;
 }
 
-test("random methods work on chunked containers as on plain ones", (t) => {
-  t.after(lowerKnobs({ "rooms.chunkEntriesMax": 2, "rooms.eagerBytesMax": 0 }));
+test("random methods work on chunked containers as on plain ones, with chunks of any size", () => {
   let count = 0;
-  const property = fc.property(fc.array(methods, { minLength: 8 }), (calls) => {
-    const works = calls.map(({ edits }) => (c) => [runMethod(c, { edits, ending: "return" }, { items: [] }), c.state]);
-    count += compareWithPlain(initial(), works);
+  const limits = fc.tuple(fc.constantFrom(1, 2, 2, 3, 4, 4, 8, 32), fc.constantFrom(0, 0, 0, 8 << 10));
+  const property = fc.property(limits, shapes, calls, ([chunkEntries, eagerBytes], shape, drawn) => {
+    const restore = lowerKnobs({ "rooms.chunkEntriesMax": chunkEntries, "rooms.eagerBytesMax": eagerBytes });
+    try {
+      count += compareWithPlain(stateOf(shape, chunkEntries), drawn, chunkEntries);
+    } finally {
+      restore();
+    }
   });
-  fc.assert(property, { seed: 1, numRuns: 15 });
-  assert.ok(count > 100);
-});
-
-const BY_KEY = [
-  ({ object }, key) => (object[key] ??= { n: 0 }).n++,
-  ({ object }, key) => [key in object, delete object[key], object[key]],
-  ({ object }, key) => [delete object[key], (object[key] = { n: 7 })],
-  ({ object }) => Object.keys(object),
-  ({ map }, key) =>
-    map
-      .set(key, map.get(key) ?? [])
-      .get(key)
-      .push(1, 2, 3),
-  ({ map }, key) => [map.delete(key), map.has(key), map.size],
-  ({ map }, key) => [map.delete(key), map.set(key, []).size],
-  ({ set }, key) => set.add(key).size,
-  ({ set }, key) => [set.delete(key), set.has(key)],
-  ({ list }, key) => list.push(key, key),
-  ({ list }, key) => key in list && (list[key] = list.length),
-  ({ list }) => list.pop(),
-  (state) => void (state.map = new Map(state.map)),
-];
-
-test("changes by key keep the order of keys, across the borders of chunks", (t) => {
-  t.after(lowerKnobs({ "rooms.chunkEntriesMax": 4, "rooms.eagerBytesMax": 0 }));
-  const key = fc.oneof(
-    fc.nat(20),
-    fc.constantFrom("a", "b", "01", -1, -0, NaN, undefined, 2 ** 32 - 2, 2 ** 32 - 1, 2 ** 40),
-  );
-  const call = fc.array(fc.tuple(fc.constantFrom(...BY_KEY), key));
-  const list = Array.from({ length: 10 }, (_, index) => 2 * index);
-  const object = Object.fromEntries(list.map((n) => [n, { n }]));
-  const first = { list, object, map: new Map(list.map((n) => [n, []])), set: new Set(list) };
-  const property = fc.property(fc.array(call, { minLength: 20 }), (calls) => {
-    const works = calls.map((edits) => (c) => [
-      edits.map(([edit, at]) => edit(c.state, at)),
-      edits.length < 3 && c.state,
-    ]);
-    assert.ok(compareWithPlain(first, works) > 0);
-  });
-  fc.assert(property, { seed: 1, numRuns: 10 });
+  fc.assert(property, { seed: 1, numRuns: 25 });
+  assert.ok(count > 25, `only ${count} calls have met chunks`);
 });
 
 function chunkedCopies(app?: AppCode): Copies {
@@ -177,7 +111,7 @@ test("a chunked container refuses what a plain one refuses", () => {
   const copies = chunkedCopies();
   const nest = (value: unknown, levels: number): unknown => (levels === 0 ? value : [nest(value, levels - 1)]);
   const cases = [
-    { work: ({ object }) => (object.k1 = show), error: /\["object"\]\["k1"\]: it is a function/u },
+    { work: ({ object }) => (object.k1 = nest), error: /\["object"\]\["k1"\]: it is a function/u },
     { work: ({ object }) => (object["\uD800"] = 1), error: /half a surrogate pair/u },
     { work: ({ object }) => (object[Symbol.iterator] = 1), error: /with symbols/u },
     { work: ({ object }) => (object.self = object), error: /contain itself/u },
