@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { AppCode } from "@quorate/app";
-import { hasChunks, lowerKnobs } from "@quorate/base";
+import { hasChunks, isObject, lowerKnobs } from "@quorate/base";
 import { Chunked, expand } from "@quorate/machine";
 import { RoomCalls } from "../../packages/app/src/runner/room-calls.ts";
 import { assertSameData, treeOf } from "../model/methods/edits.ts";
@@ -15,6 +15,23 @@ const calls = fc.array(fc.record({ edits: largeEdits, isEvicted: rarely, throws:
   maxLength: 12,
 });
 
+const fieldOf = (object, key) => (object instanceof Chunked ? object.valueAt(object.find(key)) : object[key]);
+const keyedPartsOf = (state) => [
+  fieldOf(state, "object"),
+  ...["map", "set"].map((key) => fieldOf(fieldOf(state, "inner"), key)),
+];
+const keysOf = (part): unknown[] => (part instanceof Map || part instanceof Set ? [...part.keys()] : Object.keys(part));
+
+/** Many lookups give a container an index of its keys, which the next version may take over. */
+function compareLookups(state, plain, oldKeys: readonly unknown[][]): void {
+  for (const [at, part] of keyedPartsOf(state).entries()) {
+    if (!(part instanceof Chunked)) continue;
+    const positions = new Map(keysOf(keyedPartsOf(plain)[at]).map((key, position) => [key, position]));
+    for (const key of [...oldKeys[at]!, ...positions.keys()].filter((each) => !isObject(each)))
+      assert.equal(part.find(key), positions.get(key) ?? -1, `the position of ${String(key)}`);
+  }
+}
+
 /** Returns how many of the calls have met chunks. */
 function compareWithPlain(first: unknown, drawn, chunkEntries: number): number {
   const copies = new Copies(treeOf(first));
@@ -25,7 +42,9 @@ function compareWithPlain(first: unknown, drawn, chunkEntries: number): number {
     const work = ({ state }) => [applyEdits(state, edits), showsState && state];
     // The next call must find the state as it was, and the index of its keys too.
     if (throws) assert.throws(() => copies.call((c) => work(c) && assert.fail("on purpose")), /on purpose/u);
+    const oldKeys = keyedPartsOf(plain).map(keysOf);
     assertSameData(copies.call(work), work({ state: plain }));
+    if (!isEvicted) compareLookups(copies.inRunner.state, plain, oldKeys);
     plain = treeOf(plain);
     // An expansion decodes all chunks.
     if (showsState) assertSameData(expand(copies.busy.state), plain);
@@ -51,7 +70,7 @@ test("random methods work on chunked containers as on plain ones, with chunks of
       restore();
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 25 });
+  fc.assert(property, { seed: 1, numRuns: 35 });
   assert.ok(count > 25, `only ${count} calls have met chunks`);
 });
 

@@ -52,6 +52,21 @@ async function startRaces(run: Run) {
     /** The transaction writes to both sides of a split. */
     leaveSeam: (caller, count) => known.split(2, true).then(() => known.grow(caller.client, count + 1, true)),
     append: (caller, plan, races) => appendBurst(run, known, caller, plan, bind(races)),
+    /** The first append gives up while its request is late, or while its outcome cannot be settled. */
+    appendLate: (caller, [first, ...others], delayed) =>
+      appendBurst(
+        run,
+        known,
+        caller,
+        [{ ...first, limit: "timeout", limitMs: 20, pauseMs: 2, visitsAnother: false }, ...others],
+        [{ passed: 0, awaitsWrite: true, delayed, act: () => acts.waits(200) }],
+      ),
+    /** The reader returns to a lost position. Its index may now lie within a batch. */
+    async returnAfterLoss(caller, replacing, method: "read" | "follow" | "trim", distance: number) {
+      await perform(replacing);
+      const lost = ["lost", "last", distance];
+      await (method === "trim" ? readers.trim(caller, lost, []) : readers[method](caller, lost, null, []));
+    },
     flood: (caller, count) => flood(run, caller, count),
     read: (caller, after, limit, races) => readers.read(caller, after, limit, bind(races)),
     readEnd: (caller, races) => readers.end(caller, bind(races)),
@@ -80,6 +95,13 @@ testModel("each call of a log fits its history, whatever happens between two req
           "outage",
         ]),
       ),
+    ],
+    appendLate: [8, burst, fc.constantFrom("one request", "one request", "request", "reply", "outage")],
+    returnAfterLoss: [
+      8,
+      act("replaces", few, fc.nat(4), flag),
+      fc.constantFrom("read", "read", "follow", "trim"),
+      fc.nat(2),
     ],
     flood: [1, floodCount],
     read: [24, fc.option(place), fc.constantFrom(1, 2, null, null), sometimes(racesOf(anyAct, 4))],

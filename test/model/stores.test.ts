@@ -20,7 +20,7 @@ const SNAPSHOT_BYTES = [1, 1, 1, 150, 250];
 const LIMITS = { "logs.chunkBytes": [32, 64], "logs.savingMs": [600, 600, 600, 600] };
 
 const flag = fc.boolean();
-const habits = fc.record({ form: fc.constantFrom(...FORMS), delayMs: fc.constantFrom(0, 1, 5, 30) });
+const habits = fc.record({ form: fc.constantFrom("buffer", ...FORMS), delayMs: fc.constantFrom(0, 1, 5, 30) });
 
 // ── one replica amid races ──
 
@@ -69,6 +69,7 @@ const STORIES = {
     }),
     habits,
   }),
+  capture: story(12, sizes, { form: fc.constantFrom(...FORMS) }),
   saveLarge: story(2, largeSizes, { habits }),
 };
 
@@ -81,7 +82,7 @@ function startStories(run: Run) {
 
 testModel("a store survives a rival, a death or a restore at any request of a snapshot", {
   runs: 0,
-  small: { runs: 20, quickRuns: 1, stepsMax: 12 },
+  small: { runs: 20, quickRuns: 1, stepsMax: 16 },
   commands: STORIES,
   conditions: [
     ...["overtakes", "appends", "joins", "closes", "dies"].map((act) => `${act} amid an upload`),

@@ -36,36 +36,43 @@ const write = fc.oneof(
   call("update", id, fc.oneof(all({ mail }), fc.constant({ note: 1 }))),
   call("delete", id),
 );
+const misfit = all({ mail: fc.constantFrom(null, "a"), trail: fc.constant("") });
+const spoil = call("writes", fc.constant(0), call("put", fc.constantFrom(0, 5), misfit), flag);
 const act = fc.oneof(
   { weight: 8, arbitrary: call("writes", fc.constantFrom(0, 0, 1, 1, 2), write, flag) },
-  {
-    weight: 2,
-    arbitrary: call(
-      "writes",
-      fc.constant(0),
-      call("put", id, all({ mail: fc.constantFrom(null, "a"), trail: fc.constant("") })),
-      flag,
-    ),
-  },
+  spoil,
   { weight: 2, arbitrary: call("aborts") },
   call("builds", fc.constantFrom(1, 2)),
   call("repairs"),
   call("splits", fc.nat(), flag),
 );
-const story = all({
-  mails,
-  /** Three such records exceed a command, so a step must shrink. */
-  areLarge: fc.constantFrom(...Array(9).fill(false), true),
-  trigger: fc.tuple(fc.constantFrom("put", "transaction", "two puts", "query", "query", "build"), mail),
-  races: racesAtWrites(act, 3, 30, 5),
-  damage: fc.constantFrom(null, null, null, "lacks it", "has a wrong entry"),
+const storyWith = (fields) =>
+  all({
+    mails,
+    /** Three such records exceed a command, so a step must shrink. */
+    areLarge: fc.constantFrom(...Array(9).fill(false), true),
+    trigger: fc.tuple(fc.constantFrom("put", "transaction", "two puts", "query", "query", "build"), mail),
+    races: racesAtWrites(act, 3, 30, 5),
+    damage: fc.constantFrom(null, null, null, "lacks it", "has a wrong entry"),
+    ...fields,
+  });
+/** All records pass the first trial. Before one of the next writes, an old client stores one that does not. */
+const spoilt = storyWith({
+  mails: fc.constant(["A", "B"]),
+  races: fc
+    .tuple(fc.constantFrom(0, 0, 1, 2), spoil, racesAtWrites(act, 1, 4, 2))
+    .map(([passed, first, others]) => [{ passed, awaitsWrite: true, delayed: "request", act: first }, ...others]),
 });
 
-function startChanges(run: Run) {
+async function startChanges(run: Run) {
+  // A fault while the groups are being formed can delay a lookup beyond the time limit of a call.
+  for (const { client } of run.callers) await client.tenants("table.users").at(TENANT).count({ prefix: "" });
   let tenants = 0;
+  const upgrade = (caller, drawnLevels, drawnIndexes, drawn) =>
+    new Upgrade(run, drawnLevels, drawnIndexes).tell(caller, drawn);
   const commands = {
-    upgrade: (caller, drawnLevels, drawnIndexes, drawn) =>
-      new Upgrade(run, drawnLevels, drawnIndexes).tell(caller, drawn),
+    upgrade,
+    spoilTrial: upgrade,
     takeNumbers: (caller, drawn) => takeNumbers(caller, String(++tenants), drawn),
     convertValues: (caller, drawn) => convertValues(caller, String(++tenants), drawn),
   };
@@ -76,12 +83,18 @@ testModel("a change of definition keeps every record, whoever writes or gives up
   runs: 0,
   small: { runs: 20, quickRuns: 1, stepsMax: 12 },
   commands: {
-    upgrade: [10, levels, fc.tuple(indexes, indexes, indexes), story],
+    upgrade: [10, levels, fc.tuple(indexes, indexes, indexes), storyWith({})],
+    spoilTrial: [4, fc.constantFrom([0, 1, 1], [0, 1, 2]), fc.tuple(indexes, indexes, indexes), spoilt],
     takeNumbers: [7, numbering],
     convertValues: [4, conversions],
   },
   conditions: ["race at a fence", "race during a migration", "race during a build", "record stops a change"],
-  limits: { "tables.buildRecords": [1, 1, 2, 2, 3], "tables.stepKeys": [1, 2], "moves.pieceBytesMax": [30_000] },
+  limits: {
+    "tables.buildRecords": [1, 1, 2, 2, 3],
+    "tables.stepKeys": [1, 2],
+    // The usual low value would cut a large record into hundreds of commands when it moves.
+    "moves.pieceBytesMax": [30_000],
+  },
   targets: ["index/", "index/3/", "indexes", "record/", "record/nc"].map((key) =>
     keyTarget(key, "table.users", TENANT),
   ),

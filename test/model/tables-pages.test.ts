@@ -7,7 +7,7 @@ import { testModel } from "./harness/test-model.ts";
 import { amidBackground, bindActs, racesOf, WITH_OUTAGES } from "./races/amid.ts";
 import { inTurns } from "./races/turns.ts";
 import { IDS, NAMED_SINCE, several, SIZE_INDEXES, TABLES, withoutUnique, write } from "./tables/commands.ts";
-import { KnownTenant } from "./tables/known-tenant.ts";
+import { KnownTenant, TENANT } from "./tables/known-tenant.ts";
 import { PageWatchers } from "./tables/page-watchers.ts";
 import { countAmid, walkPages } from "./tables/walk-pages.ts";
 
@@ -29,6 +29,8 @@ const nearWrite = fc.oneof(
   write,
 );
 const writes = fc.array(nearWrite, { minLength: 1, maxLength: 3 });
+/** A page waits for a record that it shows anyway. It must also wait for one that it would miss. */
+const newcomer = fc.tuple(call("put", all({ id: fc.integer({ min: -9, max: 9 }), color, size, due })));
 /** A client without the named indexes sends single commands. One with a schema needs transactions. */
 const release = fc.constantFrom(0, 0, NAMED_SINCE);
 
@@ -107,6 +109,10 @@ async function startPages(run: Run) {
     transact: (caller, operations, reading) =>
       tenant.change(caller.client, NAMED_SINCE, [...operations, reading], true),
     walk: (caller, drawn, races) => walkPages(run, tenant, caller, drawn, bind(races)),
+    async walkOverIntent(caller, operations, drawn) {
+      await acts.writes(0, operations, "across groups");
+      await walkPages(run, tenant, caller, drawn, []);
+    },
     count: (caller, drawn, races) => countAmid(run, tenant, caller, drawn, bind(races)),
     async watch(caller, drawn, skips, ms, races) {
       await amidBackground(run, caller.client, bind(races), () => watch(caller, drawn, skips, ms));
@@ -135,6 +141,11 @@ testModel("pages and their watches show a tenant as it is, whatever happens betw
       fc.oneof(several, call("pages", wide, paging, fc.constant(Infinity))),
     ],
     walk: [16, wanted, fc.oneof(fc.constant([]), racesOf(act, 5), racesOf(act, 5))],
+    walkOverIntent: [
+      8,
+      fc.oneof(writes, newcomer),
+      all({ selection: wide, paging: fc.oneof(paging, fc.constant({})) }),
+    ],
     count: [4, wanted, racesOf(act, 3)],
     watch: [14, wanted, flag, readerMs, fc.oneof(fc.constant([]), racesOf(act, 4, 2))],
     joinAmid: [
@@ -158,7 +169,7 @@ testModel("pages and their watches show a tenant as it is, whatever happens betw
     "keyspace.historyRevisionsMax": [1, 2],
   },
   targets: ["", "index/1/sred", "index/2/", "indexes", "record/", "record/nc", "record/s"].map((key) =>
-    keyTarget(key, "table.items", "a"),
+    keyTarget(key, "table.items", TENANT),
   ),
   start: startPages,
 });

@@ -102,6 +102,11 @@ const ACTIONS = {
     numbersFrom(n % 4, source < 2 ? MANY : source)
       .toReversed()
       .map(remove),
+  /** Without a look at the keys, which would copy the container. The last key of a new one is among these. */
+  removeLast: ({ has, remove }) => {
+    const candidates = numbersFrom(0, 66).map((at) => (at % 4 === 3 ? `k${at}` : 2 * at));
+    return remove(candidates.findLast((each) => [has(each)].flat()[0]));
+  },
   keys: ({ keys }) => keys(),
   copy: ({ copy }, _edit, holder, kind) => void (holder[kind] = copy()),
   show: (_access, _edit, holder, kind) => structuredClone(holder[kind]),

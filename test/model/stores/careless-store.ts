@@ -41,7 +41,7 @@ const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 export const indexOf = (position: string): number => Number(position.split("@")[0]);
 
 /** All bytes depend on the state, so a snapshot that mixes two states is wrong. Chunks end within characters. */
-function textOf(state: State, length: number): string {
+export function textOf(state: State, length: number): string {
   const head = JSON.stringify(state);
   const rest = length - head.length;
   return head + String.fromCharCode(0x100 + (state[1] % 0x600)).repeat(rest >> 1) + "!".repeat(rest % 2);
@@ -54,6 +54,8 @@ export class CarelessStore implements ReplicatedStore<number, { index: number; v
   /** The methods wait for this. */
   gate: Promise<unknown> | null = null;
   isSkewed = false;
+  /** Is called at the next `save`. */
+  onSave: (() => void) | null = null;
   activity: "idle" | "busy" | "failed" | "closed" = "idle";
   /** The streams of `save` that have begun and not ended. */
   openStreams = 0;
@@ -97,6 +99,8 @@ export class CarelessStore implements ReplicatedStore<number, { index: number; v
 
   save(): Promise<StoreSnapshot> {
     const { form } = this.#habits;
+    this.onSave?.();
+    this.onSave = null;
     return this.#work("save", () => {
       if (this.failsIn === "stream") return this.#stream(false);
       if (form === "buffer") return this.#buffer;

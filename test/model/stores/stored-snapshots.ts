@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { ENTRIES_END, entryKey, indexOfEntryKey, type Keyspace } from "@quorate/kv";
 import { eventually } from "../races/eventually.ts";
-import { indexOf } from "./careless-store.ts";
+import { indexOf, textOf } from "./careless-store.ts";
 import type { Replica, Replicas } from "./replicas.ts";
 
 /** What a command of the model counts towards the next snapshot. */
@@ -56,7 +56,8 @@ export class StoredSnapshots {
   async audit(): Promise<void> {
     const listed = await this.list();
     const first = await this.#readFirst();
-    const counts = await Promise.all(listed.map(async ({ prefix }) => (await this.keys.count({ prefix })).count));
+    const contents = await Promise.all(listed.map(({ prefix }) => this.#readChunks(prefix)));
+    const counts = contents.map(({ length }) => length);
     if (JSON.stringify(listed) !== JSON.stringify(await this.list())) return;
     const [newer, older] = listed;
     const context = JSON.stringify({ listed, first, counts });
@@ -65,6 +66,10 @@ export class StoredSnapshots {
       listed.every(({ bytes }) => bytes === this.#replicas.snapshotLength),
       context,
     );
+    for (const [at, { index }] of listed.entries()) {
+      const state = this.#replicas.states.find(([position]) => indexOf(position) === index)!;
+      assert.equal(Buffer.concat(contents[at]!).toString(), textOf(state, this.#replicas.snapshotLength));
+    }
     assert.ok(first <= (older?.index ?? 1), `the log is trimmed too far: ${context}`);
     const isTooEarly = older !== undefined && (newer!.index - older.index) * ENTRY_BYTES.max <= this.#dueBytes;
     assert.ok(!isTooEarly, `a snapshot was not due: ${context}`);
@@ -85,6 +90,12 @@ export class StoredSnapshots {
       assert.equal(await this.#readFirst(), listed[1]?.index ?? 1, "the log is not trimmed to the older snapshot");
     });
     await this.audit();
+  }
+
+  async #readChunks(prefix: string): Promise<Uint8Array[]> {
+    const chunks = [];
+    for await (const { value } of this.keys.scan({ prefix })) chunks.push(value);
+    return chunks;
   }
 
   async #readFirst(): Promise<number> {

@@ -1,9 +1,11 @@
 /** Each story has a new store, so that one known replica saves or loads at a known moment. */
 import assert from "node:assert/strict";
+import { encodeCbor } from "@quorate/base";
+import { GuardedStore } from "../../../packages/sdk/src/logs/guarded-store.ts";
 import type { Caller, Run } from "../harness/run.ts";
 import { amid, amidBackground, bindActs } from "../races/amid.ts";
 import { eventually } from "../races/eventually.ts";
-import { FAILURE } from "./careless-store.ts";
+import { CarelessStore, FAILURE, textOf } from "./careless-store.ts";
 import { QUICK, type Replica, Replicas, type Sizes } from "./replicas.ts";
 import { StoredSnapshots } from "./stored-snapshots.ts";
 
@@ -30,6 +32,8 @@ export class Story {
     for (let count = 0; count < earlier; count++) await snapshots.causeAnother();
     await snapshots.untilNobodySaves();
     writer.store.failsIn = failsIn;
+    // The store changes while its snapshot is read.
+    writer.store.onSave = () => this.#run.spawn(replicas.append(1));
     if (failsIn !== null) writer.allowed.push(new RegExp(`could not save a snapshot.*${FAILURE}`, "u"));
     const acts = {
       overtakes: () => this.#saveAsRival(1),
@@ -163,6 +167,31 @@ export class Story {
       await eventually(this.#run, () => assert.equal(count(), differences));
     }
     for (const replica of both) await replicas.close(replica);
+  }
+
+  /** Without a cluster: the chunks show the store as it was at their position, although it changes before each. */
+  async capture({ client }: Caller, { form }): Promise<void> {
+    const { snapshotLength, chunkBytes } = this.#replicas;
+    const witness = {
+      snapshotLength,
+      chunkBytes,
+      fail: assert.fail,
+      applied: () => undefined,
+      loaded: () => undefined,
+    };
+    const store = new CarelessStore(witness, client, { form, delayMs: 0 }, ["1@1", 1, 0]);
+    const guarded = new GuardedStore("store", store);
+    await guarded.open();
+    const expected = textOf(store.state, snapshotLength);
+    const capturing = guarded.capture();
+    const applyNext = () =>
+      guarded.apply([{ index: store.index + 1, revision: 1, link: 0, tag: "", bytes: encodeCbor(0) }]);
+    await applyNext();
+    const { place, chunks } = await capturing;
+    const read = [];
+    for await (const chunk of chunks) await applyNext().then(() => read.push(chunk));
+    assert.deepEqual([place.index, Buffer.concat(read).toString()], [1, expected]);
+    assert.equal(read.length, Math.ceil(snapshotLength / chunkBytes));
   }
 
   /** A snapshot that exceeds a command is stored in smaller chunks. */

@@ -16,7 +16,8 @@ export interface Wanted {
   readonly cursor?: object;
 }
 
-const TENANT = MAIN_PLACE.split("/")[1]!;
+/** It begins in the second group, and the other tenant in the first, which coordinates a transaction of both. */
+export const TENANT = "h";
 const OTHER_TENANT = WHOLE_PLACE.split("/")[1]!;
 const FIELDS = { byColor: ["color"], bySize: SIZE_INDEXES[NAMED_SINCE] };
 const LIMIT_DEFAULT = 100;

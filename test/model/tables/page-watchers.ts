@@ -71,7 +71,8 @@ export class PageWatchers {
     let oldest = this.#tenant.acknowledged;
     const pages = this.#tenant.queryOf(caller.client, wanted).watch({ ...wanted.paging, after, signal: stop.signal });
     for await (const page of pages) {
-      assert.notEqual(show(page), show(watcher.shown), "a watch repeats its page");
+      const isSame = page.next === watcher.shown?.next && show(page.records) === show(watcher.shown.records);
+      assert.ok(!isSame, `a watch repeats ${show(page)}`);
       oldest = this.#tenant.judgeSnapshot(oldest, wanted, page);
       watcher.shown = structuredClone(page);
       for (const record of page.records.splice(0)) record.color = "spoilt";

@@ -54,6 +54,8 @@ export class Upgrade {
       await acts[name](...parameters);
     };
     await amid(this.#run, client, bindActs(races, perform), () => this.#pull(client, next, trigger, stop.signal));
+    const { onTrial } = await readStoredTenant(this.#rival, "users", TENANT, {});
+    assert.ok(onTrial === null || stop.signal.aborted, "a call has ended, and left its fence");
     await this.#removeMisfits();
     await this.#verifyRecords();
     await this.#verifyKeys(damage);
