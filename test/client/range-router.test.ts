@@ -85,6 +85,18 @@ test("a lookup without a time limit gives each node three seconds, and ends when
   assert.deepEqual([lookups[0].timeoutMs, result.state], [3000, "ABORTED not-applied"]);
 });
 
+test("a call that waits for the lookup of another keeps its own time limit and signal", async () => {
+  const { clock, lookups, locate } = setUp();
+  const controller = new AbortController();
+  locate("a");
+  await clock.settle();
+  const [hurried, aborted] = [locate("a", { timeoutMs: 10 }), locate("a", { signal: controller.signal })];
+  controller.abort();
+  await clock.pass(10);
+  assert.deepEqual([hurried.state, aborted.state], ["DEADLINE not-applied", "ABORTED not-applied"]);
+  assert.equal(lookups.length, 1);
+});
+
 test("some answers end a lookup at once", async () => {
   const bug = Object.assign(new TypeError("bug"), { code: "BAD_COMMAND" });
   for (const [result, code] of [

@@ -2,6 +2,7 @@ import { backoffMs, type Clock, type Code, nextBackoffMs, QuorateError } from "@
 import type { Caller, CallOptions } from "@quorate/machine";
 import { type GroupMap, hasKey, hintsOfMap, KEYSPACE_MACHINE, type RangeHint, type Span } from "@quorate/ranges";
 import { limitCall, shareTimeLimit } from "../requests/limit-call.ts";
+import { limitWait } from "../requests/limit-wait.ts";
 import type { GroupMaps } from "./group-maps.ts";
 import { locateCodecs } from "./locate-messages.ts";
 import { RangeCache } from "./range-cache.ts";
@@ -164,12 +165,23 @@ export class RangeRouter {
   /** Asks nodes, unless another lookup brings a hint for `key` above the revision `outdated`. */
   async #lookUp(machine: string, key: string, outdated: number, remaining: () => CallOptions): Promise<RangeHint> {
     const name = `${key.slice(0, POSITION_LENGTH)} ${machine}`;
-    await this.#lookups.get(name);
+    await this.#joinLookup(machine, name, remaining());
     const known = this.find(machine, key);
     if (known !== null && known.revision > outdated) return known;
     const lookup = this.#askUntilFound(machine, key, remaining());
     if (!this.#lookups.has(name)) this.#share(name, lookup);
     return lookup;
+  }
+
+  /** Waits for the lookup of another call, if there is one. Its limits are not those of this call. */
+  #joinLookup(machine: string, name: string, options: CallOptions): Promise<void> | undefined {
+    const shared = this.#lookups.get(name);
+    if (shared === undefined) return undefined;
+    const { clock, timeoutMs: defaultMs } = this.#options;
+    const { timeoutMs = defaultMs, signal } = options;
+    return limitWait(clock, timeoutMs, signal, shared, (code, why) =>
+      notFound(machine, new QuorateError(code, "not-applied", `A lookup ended: ${why}.`)),
+    );
   }
 
   #share(name: string, lookup: Promise<unknown>): void {
