@@ -1,5 +1,5 @@
 import type { ClaimTable } from "./claim-table.ts";
-import { DESCRIBED_CLAIMS_MAX, DESCRIBED_VALUE_BYTES_MAX } from "./limits.ts";
+import { DESCRIBED_VALUE_BYTES_MAX, LOCK_LIMITS } from "./limits.ts";
 import type { DescribedClaim, DescribedLock } from "./query.ts";
 import { findWant } from "./status.ts";
 
@@ -16,13 +16,15 @@ export function describeLock(table: ClaimTable, name: string): DescribedLock {
   occupants.sort((a, b) => a.token - b.token || a.sequence - b.sequence);
   const waiters: DescribedClaim[] = [];
   for (const sequence of lock.waiting) {
-    if (waiters.length === DESCRIBED_CLAIMS_MAX) break;
+    if (waiters.length === LOCK_LIMITS.described.value) break;
     waiters.push(describeClaim(table, name, sequence));
   }
   return {
     name,
     permitsMax: lock.permitsMax,
-    occupants: occupants.slice(0, DESCRIBED_CLAIMS_MAX).map((claim) => describeClaim(table, name, claim.sequence)),
+    occupants: occupants
+      .slice(0, LOCK_LIMITS.described.value)
+      .map((claim) => describeClaim(table, name, claim.sequence)),
     occupantCount: lock.occupants.size,
     waiters,
     waiterCount: lock.waiting.size,

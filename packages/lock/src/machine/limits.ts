@@ -2,6 +2,7 @@
  * Limits of the lock service. A command that exceeds one either fails to decode, or is refused with
  * a reason.
  */
+import { Knob } from "@quorate/base";
 
 /** Maximum length of a lock's name in UTF-16 code units. The minimum is 1. */
 export const LOCK_NAME_LENGTH_MAX = 256;
@@ -43,3 +44,17 @@ export const LISTED_LOCKS_MAX = 100;
 export const DESCRIBED_CLAIMS_MAX = 16;
 /** Maximum number of holders that one forced release revokes. Repeat the command for the rest. */
 export const FORCED_CLAIMS_MAX = 100;
+
+/** The limits that a few dozen calls cannot reach, as the machine and the client obey them. Codecs use the constants. */
+export const LOCK_LIMITS: Readonly<
+  Record<"locks" | "waiters" | "claimsPerSession" | "claims" | "confirmed" | "audit" | "described" | "forced", Knob>
+> = {
+  locks: new Knob("locks.locksMax", LOCKS_MAX),
+  waiters: new Knob("locks.waitersMax", WAITERS_MAX),
+  claimsPerSession: new Knob("locks.claimsPerSessionMax", CLAIMS_PER_SESSION_MAX),
+  claims: new Knob("locks.claimsMax", CLAIMS_MAX),
+  confirmed: new Knob("locks.confirmedMax", CONFIRMED_CLAIMS_MAX),
+  audit: new Knob("locks.auditMax", AUDIT_ENTRIES_MAX),
+  described: new Knob("locks.describedMax", DESCRIBED_CLAIMS_MAX),
+  forced: new Knob("locks.forcedMax", FORCED_CLAIMS_MAX),
+};

@@ -27,14 +27,7 @@ import { describeLock, listLocks } from "./describe.ts";
 import { findLeader } from "./election.ts";
 import { grantWaiting, isFree, isPaused } from "./grant.ts";
 import { lockImage, lockRestore, type LockMachineState } from "./image.ts";
-import {
-  AUDIT_ENTRIES_MAX,
-  CLAIMS_MAX,
-  CLAIMS_PER_SESSION_MAX,
-  FORCED_CLAIMS_MAX,
-  LOCKS_MAX,
-  WAITERS_MAX,
-} from "./limits.ts";
+import { LOCK_LIMITS } from "./limits.ts";
 import {
   answerCodec,
   type AuditEntry,
@@ -256,7 +249,10 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       table.counter?.countBusyTry(wants, at);
       return { kind: "busy", delayedUntilMs: findDelayEndMs(table, wants, Infinity) };
     }
-    if (!isGrantable && wants.some(({ lock }) => (table.locks.get(lock)?.waiting.size ?? 0) >= WAITERS_MAX)) {
+    if (
+      !isGrantable &&
+      wants.some(({ lock }) => (table.locks.get(lock)?.waiting.size ?? 0) >= LOCK_LIMITS.waiters.value)
+    ) {
       return { kind: "refused", reason: "waiters-max" };
     }
     table.add({
@@ -280,15 +276,15 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   #findRefusal(wants: readonly Want[], at: At): LockRefusal | null {
     const table = this.#table;
     if (at.session === 0 || !this.#context.sessionLives(at.session)) return "no-session";
-    if (table.countClaims(at.session) >= CLAIMS_PER_SESSION_MAX) return "claims-per-session-max";
-    if (at.version >= LIMITS_CLAIMS_SINCE && table.claims.size >= CLAIMS_MAX) return "locks-max";
+    if (table.countClaims(at.session) >= LOCK_LIMITS.claimsPerSession.value) return "claims-per-session-max";
+    if (at.version >= LIMITS_CLAIMS_SINCE && table.claims.size >= LOCK_LIMITS.claims.value) return "locks-max";
     let lockCount = table.locks.size;
     for (const want of wants) {
       const lock = table.locks.get(want.lock);
       if (lock === undefined) lockCount += 1;
       else if (!lock.hasSameSemaphoreSize(want)) return "permits-differ";
     }
-    return lockCount > LOCKS_MAX ? "locks-max" : null;
+    return lockCount > LOCK_LIMITS.locks.value ? "locks-max" : null;
   }
 
   #forceRelease(command: Extract<LockCommand, { kind: "force" }>, at: At): LockResult {
@@ -299,7 +295,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     for (const sequence of [...(this.#table.locks.get(lock)?.occupants ?? [])].sort((a, b) => a - b)) {
       const claim = this.#table.getClaim(sequence);
       if (claim.state === "lost" ? !now || token !== 0 : token !== 0 && claim.token !== token) continue;
-      if (claims.length === FORCED_CLAIMS_MAX) break;
+      if (claims.length === LOCK_LIMITS.forced.value) break;
       if (claim.state === "held") this.#table.counter?.countLoss(claim, "forced", at);
       const revoked = claim.state === "held" ? asRevoked(claim, at.logTimeMs) : claim;
       if (now) this.#removeClaim(claim, changedLocks);
@@ -322,7 +318,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
         reason,
         taken: forcedClaims,
       });
-      if (this.#audit.length > AUDIT_ENTRIES_MAX) this.#audit.shift();
+      if (this.#audit.length > LOCK_LIMITS.audit.value) this.#audit.shift();
     }
     grantWaiting(this.#table, changedLocks, this.#context, at);
     return { kind: "forced", claims };

@@ -1,4 +1,4 @@
-import { type Code, QuorateError } from "@quorate/base";
+import { type Code, Knob, QuorateError } from "@quorate/base";
 import type { EventFrame, Link, ResponseHandler, ServerFrame } from "@quorate/client";
 import type { ServedWatcher } from "./port-context.ts";
 import type { BufferingWatch, RelayedEvents } from "./relayed-events.ts";
@@ -7,7 +7,7 @@ import type { BufferingWatch, RelayedEvents } from "./relayed-events.ts";
  * The node that serves a watch may send this many bytes of events in advance. It then waits until
  * this node has pulled some of them.
  */
-export const RELAYED_WINDOW_BYTES: number = 256 * 1024;
+export const RELAYED_WINDOW_BYTES: Knob = new Knob("relays.windowBytes", 256 * 1024);
 
 /** Each event counts one more byte than its size, as in `ServedWatch` on the other node. */
 const EVENT_OVERHEAD_BYTES = 1;
@@ -101,7 +101,7 @@ export class RelayedWatch implements ResponseHandler, ServedWatcher, BufferingWa
 
   #extendWindow(bytes: number): void {
     this.#pulledBytes += bytes;
-    if (this.#pulledBytes < RELAYED_WINDOW_BYTES / 2) return;
+    if (this.#pulledBytes < RELAYED_WINDOW_BYTES.value / 2) return;
     this.#link.send({ kind: "more", id: this.#id, bytes: this.#pulledBytes });
     this.#pulledBytes = 0;
   }

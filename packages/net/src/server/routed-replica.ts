@@ -1,4 +1,4 @@
-import { type Clock, type Code, QuorateError, type RequestId } from "@quorate/base";
+import { type Clock, type Code, Knob, QuorateError, type RequestId } from "@quorate/base";
 import type { ClientFrame, ErrorFrame, Link, ResponseHandler, Route, ServerFrame } from "@quorate/client";
 import type { Done, SnapshotChunk } from "@quorate/log";
 import { isUrgent, Reader, type ReadLevel, type Reply } from "@quorate/machine";
@@ -26,14 +26,14 @@ export interface RoutingContext {
  * more than the entries and snapshots that a lagging node gets may occupy (`supplyQueuedBytesMax` in
  * the log). Otherwise, clients could not use this node until the other one has caught up.
  */
-const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
+const QUEUED_BYTES_MAX = new Knob("relays.queuedBytesMax", 8 * 1024 * 1024);
 
 /**
  * Maximum total size, in bytes, of the calls and reads that wait for a reply from one node. This
  * limit is needed because many requests may arrive in one turn, before `QUEUED_BYTES_MAX` takes
  * effect.
  */
-const UNANSWERED_BYTES_MAX = 4 * 1024 * 1024;
+const UNANSWERED_BYTES_MAX = new Knob("relays.unansweredBytesMax", 4 * 1024 * 1024);
 
 /**
  * A request or watch that this node passes on. It waits for a connection to the leader, or for a
@@ -98,7 +98,8 @@ export class RoutedReplica implements ServedReplica {
       this.#useLeader(done, (link) => {
         const { relayedEvents } = this.#context;
         const watch = new RelayedWatch(link, relayedEvents, wake, (ended) => this.#pendingForwards.delete(ended));
-        const start = { kind: "watch", minRevision, windowBytes: RELAYED_WINDOW_BYTES, machine, request } as const;
+        const windowBytes = RELAYED_WINDOW_BYTES.value;
+        const start = { kind: "watch", minRevision, windowBytes, machine, request } as const;
         watch.setId(link.ask((id) => ({ ...start, ...this.#route, id }), watch));
         this.#pendingForwards.add(watch);
         done(null, watch);
@@ -158,7 +159,7 @@ export class RoutedReplica implements ServedReplica {
     reader?: Reader,
   ): void {
     const leader = this.#context.linkTo(this.#otherLeader);
-    if (bytes > 0 && leader.unansweredBytes > 0 && leader.unansweredBytes + bytes > UNANSWERED_BYTES_MAX) {
+    if (bytes > 0 && leader.unansweredBytes > 0 && leader.unansweredBytes + bytes > UNANSWERED_BYTES_MAX.value) {
       return this.#refuse("OVERLOADED", "too many requests wait for replies", done);
     }
     leader.unansweredBytes += bytes;
@@ -183,7 +184,7 @@ export class RoutedReplica implements ServedReplica {
   #useLeader<T>(done: Done<T>, send: (link: Link) => void): void {
     const { linkTo, queuedBytes, counters } = this.#context;
     const leader = this.#otherLeader;
-    if (queuedBytes(leader) > QUEUED_BYTES_MAX) {
+    if (queuedBytes(leader) > QUEUED_BYTES_MAX.value) {
       return this.#refuse("OVERLOADED", "too many bytes wait to be sent", done);
     }
     const waiting: PendingForward = {
