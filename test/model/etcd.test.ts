@@ -292,7 +292,8 @@ class EtcdModel {
 }
 
 testModel("etcd's API agrees with etcd's rules on a map", {
-  runs: 12,
+  runs: 1,
+  small: { runs: 25, quickRuns: 2, stepsMax: 100 },
   stepsMax: 300,
   commands: COMMANDS,
   conditions: [

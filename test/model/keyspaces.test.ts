@@ -367,7 +367,8 @@ async function withRevisions(keyspace: Keyspace, name: string, parameters) {
 }
 
 testModel("keyspaces and their watches agree with a map, while their ranges move", {
-  runs: 10,
+  runs: 1,
+  small: { runs: 14, nodes: [1, 1, 3, 4] },
   stepsMax: 130,
   commands: COMMANDS,
   conditions: [

@@ -411,7 +411,8 @@ function assertReadsOfKeys(found, states, range, options): void {
 const isRead = ([name]): boolean => name === "get" || name === "range";
 
 testModel("the key-value store and its watches agree with a map", {
-  runs: 17,
+  runs: 1,
+  small: { runs: 30, quickRuns: 4 },
   stepsMax: 140,
   commands: COMMANDS,
   conditions: [

@@ -1,31 +1,68 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
+import { QuorateError } from "@quorate/base";
 import { compare, operation } from "@quorate/kv";
-import { election, Fence, type LockCommand } from "@quorate/lock";
+import { election, Fence, lock, type LockClient, type LockCommand } from "@quorate/lock";
 import fc from "fast-check";
 import { Patience } from "./harness/patience.ts";
 import { Caller, type Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { Acquisition, SESSION_TTL_MS } from "./locks/acquisition.ts";
-import { type Claims, describe, holds, isHeldUnder, leaderOf, list, PlainLocks } from "./locks/plain-locks.ts";
-import { listen, TAPPED } from "./locks/tap.ts";
+import {
+  type Claims,
+  describe,
+  type Foreign,
+  holds,
+  isHeldUnder,
+  leaderOf,
+  type Limits,
+  limitsOf,
+  list,
+  PlainLocks,
+} from "./locks/plain-locks.ts";
+import { Tap } from "./locks/tap.ts";
 
 /** The cluster's own locks have another prefix. */
 const NAMES = ["l/a", "l/a/1", "l/b"];
+/** Only claims for several locks have these. They sort differently by code units and by locale. */
+const MORE_NAMES = ["l/0", "l/c", "l/B", "l/".padEnd(256, "z")];
+
+/** Each is drawn on its own, so most programs have a few of them. */
+const LIMITS = {
+  "locks.locksMax": [3, 5],
+  "locks.waitersMax": [1, 2],
+  "locks.claimsPerSessionMax": [3],
+  "locks.claimsMax": [5],
+  "locks.confirmedMax": [1, 1, 2],
+  "locks.auditMax": [1, 2],
+  "locks.describedMax": [1, 2],
+  "locks.forcedMax": [1, 2],
+};
 
 const some = (fields) => fc.record(fields, { requiredKeys: [] });
 const name = fc.constantFrom(...NAMES);
 const oneName = fc.tuple(name);
-const names = fc.oneof(oneName, oneName, fc.shuffledSubarray([...NAMES, "l/0", "l/c"], { minLength: 2 }));
+const names = fc.oneof(
+  oneName,
+  oneName,
+  oneName,
+  oneName,
+  fc.shuffledSubarray(NAMES, { minLength: 2 }),
+  fc.shuffledSubarray([...NAMES, ...MORE_NAMES], { minLength: 2, maxLength: 4 }),
+);
 const flag = fc.boolean();
 const mostlyFalse = fc.constantFrom(false, false, false, true);
 const waiting = {
   holdMs: fc.constantFrom(0, 5, 40, 40, 300, 900, 2_500),
   exit: fc.constantFrom("release", "release", "dispose"),
-  timeoutMs: fc.constantFrom(0, 0, 1, 30, 600),
+  timeoutMs: fc.constantFrom(0, 0, 0, 1, 4, 30, 200, 600),
   delayMs: fc.constantFrom(undefined, 0, 100, 100),
   onDelayed: fc.constantFrom(undefined, true),
   isStubborn: fc.boolean(),
+  abortsAt: fc.constantFrom(...Array<undefined>(12), "start", "grant", 0, 1, 3),
+  isSecond: mostlyFalse,
+  // A description has only the first 256 bytes of a value.
+  valueLength: fc.constantFrom(0, 0, 0, 0, 256, 257, 4_096),
 };
 const mode = fc.constantFrom(
   ...[{}, {}, { ifAvailable: true }, { shared: false }, { mode: "shared" }, { shared: true }, { shared: true }],
@@ -33,6 +70,14 @@ const mode = fc.constantFrom(
   { permits: { take: 1, of: 2 } },
 );
 const acquiring = [names, fc.tuple(fc.record(waiting), mode).map(([one, other]) => ({ ...one, ...other })), flag];
+/** Answers are slow for this long, which is enough for two confirmations. */
+const SLOW_MS = 1_400;
+/** How a holder loses touch: which messages get lost, how slow its answers were before, and for how long. */
+const cutting = [
+  fc.constantFrom("requests", "answers", "both"),
+  fc.constantFrom(0, 0, 150, 300, 700),
+  fc.constantFrom(600, 1_100, 1_600, 2_400),
+];
 const reading = some({ level: fc.constantFrom("linearizable", "lease", "stale") });
 /** Chooses one of the latest. */
 const recent = fc.nat(3);
@@ -41,9 +86,13 @@ const COMMANDS = {
   acquire: [8, ...acquiring],
   tryAcquire: [5, ...acquiring],
   withLock: [4, ...acquiring],
-  campaign: [4, oneName, fc.record(waiting)],
+  campaign: [4, oneName, fc.record({ ...waiting, ifAvailable: mostlyFalse })],
+  crowd: [4, name, fc.array(acquiring[1]!, { minLength: 2, maxLength: 4 }), flag, fc.option(some({ now: flag }))],
+  holdSeveral: [1, fc.array(fc.record(waiting), { minLength: 2, maxLength: 3 }), fc.constantFrom(0, 1_300)],
+  judgeLeases: [2],
   giveUp: [6, recent],
-  proclaim: [3],
+  proclaim: [2],
+  campaignAndProclaim: [1, name, fc.record(waiting)],
   forceRelease: [4, name, some({ now: flag, token: recent })],
   acquireAndForce: [2, fc.constantFrom("acquire", "withLock", "campaign"), names, fc.record(waiting), mostlyFalse],
   describe: [4, name, reading],
@@ -54,12 +103,24 @@ const COMMANDS = {
   observe: [1, name, fc.constantFrom(0, 0, 100)],
   writeIfHeld: [2, recent, fc.option(name)],
   writeIfAlive: [1, recent],
-  writeOutside: [2, recent],
+  writeOutside: [2, recent, mostlyFalse, mostlyFalse],
   pause: [3, fc.constantFrom(30, 30, 150, 700)],
-  freeze: [1, fc.constantFrom(1_200, 2_200)],
-  acquireAndFreeze: [1, fc.tuple(fc.constantFrom("l/0", "l/c")), fc.record(waiting), fc.constantFrom(900, 2_200)],
+  freeze: [1, fc.constantFrom(1_200, 2_200), flag],
+  cutOff: [1, ...cutting],
+  acquireAndCutOff: [
+    3,
+    fc.constantFrom(...NAMES, "l/0", "l/c"),
+    acquiring[1]!,
+    fc.constantFrom("before", "before", "late", "revoked"),
+    ...cutting,
+  ],
+  jumpClock: [2, fc.constantFrom(-5_000, 700, 5_000, 5_000)],
+  acquireAndFreeze: [1, fc.tuple(fc.constantFrom("l/0", "l/c")), fc.record(waiting), fc.constantFrom(900, 2_200), flag],
   close: [1],
 } as const;
+
+const NOT_PERSISTED = new Error("the resource could not store the token");
+const NOT_APPLIED = new QuorateError("REFUSED", "not-applied", "a call within the write was refused");
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
@@ -79,8 +140,17 @@ const withoutTime = ({ logTimeMs, ...listing }) => {
 class LocksModel {
   readonly run: Run;
   readonly patience: Patience;
-  readonly #locks = new PlainLocks();
-  readonly #states: { revision: number; claims: Claims; audit: unknown[] }[] = [{ revision: 0, claims: [], audit: [] }];
+  readonly limits: Limits;
+  readonly states: { revision: number; atMs: number; claims: Claims; audit: unknown[] }[] = [
+    { revision: 0, atMs: 0, claims: [], audit: [] },
+  ];
+  readonly #locks: PlainLocks;
+  readonly #tap: Tap;
+  /** By caller: how long the answers of the nodes take, and until when. */
+  readonly #slowAnswers = new Map<Caller, { readonly latencyMs: number; readonly untilMs: number }>();
+  readonly #secondClients = new Map<Caller, LockClient>();
+  /** By caller: until when its timers may be late, or its locks in doubt. */
+  readonly #oddUntilMs = new Map<Caller, number>();
   /** By caller, in the order of their numbers. */
   readonly #acquisitions = new Map<Caller, Acquisition[]>();
   /** By their unique reasons. */
@@ -88,25 +158,50 @@ class LocksModel {
   /** The unique values that the log has accepted. */
   readonly #proclaimed = new Set<string>();
   readonly #endRevisions = new Map<number, number>();
-  readonly #closed = new Set<Caller>();
   readonly #closing = new AbortController();
   readonly #fence: Fence;
-  readonly #outside = { persisted: 0, written: 0, offered: 0 };
+  readonly #outside = { persisted: 0, written: 0, offered: 0, failsToPersist: false };
   /** No fault hits it. */
   readonly #witness: Caller;
   #count = 0;
 
-  constructor(run: Run) {
+  constructor(run: Run, tap: Tap) {
     this.run = run;
+    this.limits = limitsOf(run.world.lowLimits);
+    this.#locks = new PlainLocks(this.limits);
+    this.#tap = tap;
     this.patience = new Patience(run);
     this.#witness = new Caller(run.connect());
-    const persist = (token: number) => run.world.sleep(3).then(() => void (this.#outside.persisted = token));
+    const persist = async (token: number) => {
+      await run.world.sleep(3);
+      const { failsToPersist, persisted } = this.#outside;
+      assert.ok(token > persisted, "a fence stores an old token");
+      this.#outside.failsToPersist = false;
+      if (failsToPersist) throw NOT_PERSISTED;
+      this.#outside.persisted = token;
+    };
     this.#fence = run.cover("Fence", new Fence({ persist }));
-    listen(run, {
-      apply: (command, step) => this.#step(step, () => this.#apply(command, step)),
+    tap.listener = {
+      apply: (command, step, foreign) => this.#step(step, () => this.#apply(command, step, foreign)),
       advance: (step) => this.#step(step, () => this.#locks.advance(step)),
       sessionEnded: (session, step) => this.#step(step, () => this.#endSession(session, step)),
-    });
+    };
+  }
+
+  lockOf(caller: Caller, isSecond = false): LockClient {
+    const { client, process, owner } = caller.client;
+    if (isSecond && !this.#secondClients.has(caller))
+      this.#secondClients.set(caller, lock(client, process.clock, { owner }));
+    return this.run.cover("LockClient", isSecond ? this.#secondClients.get(caller)! : caller.client.lock);
+  }
+
+  hasOddClock(caller: Caller): boolean {
+    return this.#oddUntilMs.has(caller) && this.#wasRecent(caller, this.#oddUntilMs.get(caller)!);
+  }
+
+  /** A fault may have kept the caller from recovering. */
+  #wasRecent({ client }: Caller, untilMs: number): boolean {
+    return this.run.world.nowMs <= untilMs || this.patience.wasTroubled(client, this.run.world.nowMs - SESSION_TTL_MS);
   }
 
   electionOf({ client }: Caller, name: string) {
@@ -114,7 +209,7 @@ class LocksModel {
   }
 
   isExcused(caller: Caller): boolean {
-    return this.#closed.has(caller) || this.patience.wasTroubled(caller.client, this.run.world.nowMs - SESSION_TTL_MS);
+    return caller.isClosed || this.#wasRecent(caller, this.#oddUntilMs.get(caller) ?? -Infinity);
   }
 
   // ── the steps of the log ──
@@ -123,9 +218,9 @@ class LocksModel {
     change();
     this.#locks.grant(step);
     const { claims, audit } = this.#locks;
-    const before = this.#states.at(-1)!.claims;
+    const before = this.states.at(-1)!.claims;
     if (claims === before) return;
-    this.#states.push({ revision: step.revision, claims, audit: [...audit] });
+    this.states.push({ revision: step.revision, atMs: this.run.world.nowMs, claims, audit: [...audit] });
     for (const acquisitions of this.#acquisitions.values())
       for (const [index, each] of acquisitions.entries())
         each.follow(
@@ -142,17 +237,24 @@ class LocksModel {
     }
   }
 
-  #apply(command: LockCommand, step): void {
-    if (command.kind === "confirm") return;
+  #apply(command: LockCommand, step, foreign: Foreign): void {
+    if (command.kind === "confirm") {
+      for (const each of command.claims.map((claim) => this.#find(step.session, claim)))
+        if (each?.claim?.state === "held") this.#noteConfirmation(each);
+      return;
+    }
     if (command.kind === "force") return this.#force(command.reason, step);
     const own = this.#find(step.session, command.claim);
     if (command.kind === "acquire") {
+      // A client repeats the command if its session has changed meanwhile.
+      if (own?.claim?.state === "held") this.#noteConfirmation(own);
       if (!command.wants[0]!.lock.startsWith("l/") || own?.claim !== undefined) return;
       const owner = /^client \d+/u.exec(textOf(command.value))?.[0];
       const asked = this.#all.find(({ caller }) => caller.client.owner === owner)?.caller;
       const made = this.#acquisitions.get(asked!)?.[command.claim - 1] ?? assert.fail("a claim has a foreign value");
       made.session = step.session;
-      made.outcome = this.#locks.acquire(made.wish, step.session, command.claim, made.mayWait, step);
+      made.outcome = this.#locks.acquire(made.wish, step.session, command.claim, made.mayWait, step, foreign);
+      this.#noteConfirmation(made);
     } else if (own?.claim === undefined) return;
     else if (command.kind === "proclaim") {
       if (!holds(own.claim)) return;
@@ -161,8 +263,14 @@ class LocksModel {
     } else if (own.claim.state !== "lost") {
       assert.ok(own.hasTimedOut || own.withdrawsAtMs <= this.run.world.nowMs + 0.001, "a claim is withdrawn early");
       own.wasWithdrawn = true;
-      this.#locks.remove(own.claim);
+      this.#locks.withdraw(own.claim, step);
     }
+  }
+
+  #noteConfirmation({ caller, confirmations }: Acquisition): void {
+    const atMs = this.run.world.nowMs;
+    const { latencyMs = 0, untilMs = 0 } = this.#slowAnswers.get(caller) ?? {};
+    confirmations.push({ atMs, arrivalMs: Math.min(atMs + latencyMs, untilMs) });
   }
 
   #force(reason: string, step): void {
@@ -200,10 +308,40 @@ class LocksModel {
 
   /** The caller goes on while it waits or holds. */
   async #start(caller: Caller, method: string, names: string[], options, hasValue: boolean): Promise<void> {
-    const value = hasValue ? this.#uniqueText(caller) : undefined;
-    const acquisition = new Acquisition(this, caller, method, names, options, value);
-    this.#acquisitions.set(caller, [...(this.#acquisitions.get(caller) ?? []), acquisition]);
+    const acquisition = this.#begin(caller, method, names, options, hasValue);
     for (let ms = 0; ms < 6 && !acquisition.isAnswered; ms += 2) await caller.sleep(2);
+  }
+
+  #begin(caller: Caller, method: string, names: string[], { valueLength, ...options }, hasValue: boolean): Acquisition {
+    const value = hasValue ? this.#uniqueText(caller).padEnd(valueLength, ".") : undefined;
+    const earlier = this.#acquisitions.get(caller) ?? [];
+    const acquisition = new Acquisition(this, caller, earlier.length + 1, method, names, { ...options, value });
+    this.#acquisitions.set(caller, [...earlier, acquisition]);
+    return acquisition;
+  }
+
+  /** Several callers want one lock at once, and somebody looks at it or takes it. Single calls seldom fill a lock. */
+  async crowd(caller: Caller, name: string, wishes, isAlike: boolean, forcing): Promise<void> {
+    const { shared, permits, mode } = wishes[0];
+    const callers = this.run.callers.filter(({ client, isClosed }) => client.process.isRunning && !isClosed);
+    for (const [index, wish] of callers.length === 0 ? [] : wishes.entries()) {
+      const options = { ...wish, ...(isAlike && { shared, permits, mode }), holdMs: 40 + wish.holdMs };
+      this.#begin(callers[index % callers.length]!, "acquire", [name], options, true);
+    }
+    await caller.sleep(10);
+    if (forcing !== null) await this.forceRelease(caller, name, forcing);
+    await this.describe(caller, name, {});
+  }
+
+  /** One request confirms all locks of a session. These are free, and held for longer than one confirmation lasts. */
+  async holdSeveral(caller: Caller, wishes, pauseMs: number): Promise<void> {
+    for (const [index, wish] of wishes.entries())
+      this.#begin(caller, "acquire", [MORE_NAMES[index]!], { ...wish, holdMs: 1_200 + wish.holdMs }, true);
+    await caller.sleep(pauseMs);
+  }
+
+  judgeLeases(): void {
+    for (const each of this.#all) each.judgeLease();
   }
 
   giveUp(caller: Caller, back: number): void {
@@ -220,8 +358,17 @@ class LocksModel {
       const [{ reason }] = await Promise.allSettled([leader.leadership!.proclaim(bytesOf(value))]);
       if (reason !== undefined && reason.code !== "LOCK_LOST") throw reason;
       assert.equal(this.#proclaimed.has(value), reason === undefined);
-      assert.ok(reason === undefined || !holds(leader.claim) || leader.withdrawsAtMs < Infinity, reason);
+      assert.ok(
+        reason === undefined || !holds(leader.claim) || leader.withdrawsAtMs < Infinity || this.hasOddClock(caller),
+        reason,
+      );
     });
+  }
+
+  /** A caller is seldom a leader by chance. */
+  async campaignAndProclaim(caller: Caller, name: string, options): Promise<void> {
+    await this.campaign(caller, [name], { ...options, holdMs: 40 + options.holdMs });
+    await this.proclaim(caller);
   }
 
   async forceRelease(caller: Caller, name: string, { now, token: back }): Promise<void> {
@@ -229,7 +376,7 @@ class LocksModel {
     const force = { name, options: { now, token, reason: this.#uniqueText(caller) } };
     this.#forces.set(force.options.reason, force);
     await this.#unlessExcused(caller, async () => {
-      const forced = await this.#lockOf(caller).forceRelease(name, force.options);
+      const forced = await this.lockOf(caller).forceRelease(name, force.options);
       assert.deepEqual(forced, force.expected);
     });
   }
@@ -242,28 +389,28 @@ class LocksModel {
   }
 
   describe(caller: Caller, name: string, options) {
-    const read = () => this.#lockOf(caller).describe(name, options).then(withoutTime);
-    return this.#read(options, read, ({ claims }) => describe(claims, name));
+    const read = () => this.lockOf(caller).describe(name, options).then(withoutTime);
+    return this.#read(options, read, ({ claims }) => describe(claims, name, this.limits));
   }
 
   list(caller: Caller, prefix: string, page, options) {
     const read = async () => {
-      const { locks, more } = await this.#lockOf(caller).list({ prefix, ...page, ...options });
+      const { locks, more } = await this.lockOf(caller).list({ prefix, ...page, ...options });
       return { locks: locks.map(withoutTime), more };
     };
-    return this.#read(options, read, ({ claims }) => list(claims, { prefix, ...page }));
+    return this.#read(options, read, ({ claims }) => list(claims, { prefix, ...page }, this.limits));
   }
 
   validate(caller: Caller, back: number, otherName: string | null, options) {
     const { name, token } = this.#grantAt(back, otherName);
-    const read = () => this.#lockOf(caller).validate(name, token, options);
+    const read = () => this.lockOf(caller).validate(name, token, options);
     return this.#read(options, read, ({ claims }) => isHeldUnder(claims, name, token));
   }
 
   audit(caller: Caller, options) {
     return this.#read(
       options,
-      () => this.#lockOf(caller).audit(options),
+      () => this.lockOf(caller).audit(options),
       ({ audit }) => audit,
     );
   }
@@ -275,11 +422,11 @@ class LocksModel {
 
   /** One of the states during the call must explain its answer. */
   async #read({ level }, read: () => Promise<unknown>, expect: (state) => unknown): Promise<void> {
-    const floor = level === "stale" ? 0 : this.#states.length - 1;
+    const floor = level === "stale" ? 0 : this.states.length - 1;
     const [{ value, reason }] = await Promise.allSettled([read()]);
     if (level === "stale" && reason?.code === "TOO_STALE") return;
     if (reason !== undefined) throw reason;
-    const [answer, possible] = [plain(value), this.#states.slice(floor).map(expect)];
+    const [answer, possible] = [plain(value), this.states.slice(floor).map(expect)];
     if (!possible.some((each) => isDeepStrictEqual(each, answer))) assert.deepEqual(answer, possible.at(-1));
   }
 
@@ -288,12 +435,12 @@ class LocksModel {
     const { signal } = this.#closing;
     const isAt = (leader, state) => isDeepStrictEqual(leader, leaderOf(state.claims, name));
     let [position, last] = [0, undefined];
-    const isStopped = () => signal.aborted || this.#closed.has(caller);
+    const isStopped = () => signal.aborted || caller.isClosed;
     const read = async () => {
       for await (const seen of this.electionOf(caller, name).observe({ signal })) {
         const leader = plain(seen);
         assert.notDeepEqual(leader, last);
-        position = this.#states.findIndex((state, index) => index >= position && isAt(leader, state));
+        position = this.states.findIndex((state, index) => index >= position && isAt(leader, state));
         assert.ok(position >= 0, `an observer sees ${JSON.stringify(leader)} after ${JSON.stringify(last)}`);
         last = leader;
         if (readerMs > 0) await caller.sleep(readerMs);
@@ -318,7 +465,7 @@ class LocksModel {
   }
 
   #writeUnder(caller: Caller, name: string, token: number): Promise<void> {
-    const claimsAt = (revision: number) => this.#states.findLast((state) => state.revision <= revision)!.claims;
+    const claimsAt = (revision: number) => this.states.findLast((state) => state.revision <= revision)!.claims;
     return this.#writeIf(caller, compare.lockHeld(name, token), (at) => isHeldUnder(claimsAt(at), name, token));
   }
 
@@ -338,37 +485,93 @@ class LocksModel {
   }
 
   /** Writes to a resource behind a fence, and does not wait. */
-  writeOutside(_caller: Caller, back: number): void {
+  writeOutside(_caller: Caller, back: number, failsToPersist: boolean, throws: boolean): void {
     const [{ token }, outside] = [this.#grantAt(back, null), this.#outside];
     outside.offered = Math.max(outside.offered, token);
+    outside.failsToPersist ||= failsToPersist;
     const write = async () => {
       assert.deepEqual([outside.persisted, outside.offered], [token, token]);
       await this.run.world.sleep(10);
       assert.ok(token >= outside.written);
       outside.written = token;
+      if (throws) throw NOT_APPLIED;
     };
-    const judgeError = (error) => assert.ok(error.code === "FENCED" && token < outside.offered, error);
+    const judgeError = (error) => {
+      if (error.code === "FENCED") assert.ok(token < outside.offered, error);
+      else if (error !== NOT_PERSISTED) assert.deepEqual([error.outcome, error.cause], ["applied", NOT_APPLIED]);
+    };
     this.run.spawn(this.#fence.run(token, write).catch(judgeError));
     assert.equal(this.#fence.highestToken, outside.offered);
   }
 
-  /** The process stalls for about as long as its session lasts. */
-  async freeze({ client }: Caller, ms: number): Promise<void> {
-    client.process.stop();
+  /** The process stalls for about as long as its session lasts. If its machine sleeps, its timers stop too. */
+  async freeze(caller: Caller, ms: number, sleeps: boolean): Promise<void> {
+    const { process } = caller.client;
+    process.stop();
+    if (sleeps) process.clocks.sleep();
+    if (sleeps) this.#oddUntilMs.set(caller, this.run.world.nowMs + ms + SESSION_TTL_MS);
     await this.run.world.sleep(ms);
-    client.process.resume();
+    if (sleeps) process.clocks.wake();
+    process.resume();
+    if (sleeps) this.judgeLeases();
+  }
+
+  /** The process runs, but loses touch with the cluster. */
+  async cutOff(caller: Caller, lost: "requests" | "answers" | "both", latencyMs: number, ms: number): Promise<void> {
+    const [{ world, cluster }, { client }] = [this.run, caller];
+    const slowMs = latencyMs === 0 ? 0 : SLOW_MS;
+    this.patience.excuse(client, slowMs + ms);
+    const speedUp = world.delay(cluster.nodes, client, latencyMs, { isOneWay: true });
+    this.#slowAnswers.set(caller, { latencyMs, untilMs: world.nowMs + slowMs });
+    for (let passedMs = 0; passedMs < slowMs; passedMs += SLOW_MS / 10)
+      await world.sleep(SLOW_MS / 10).then(() => this.judgeLeases());
+    const [from, to] = lost === "answers" ? [cluster.nodes, client] : [client, cluster.nodes];
+    const heal = world.cut(from, to, { isOneWay: lost !== "both" });
+    speedUp();
+    await world.sleep(ms);
+    this.judgeLeases();
+    heal();
+  }
+
+  /** @param grant - whether the grant comes before the answers slow down, and whether somebody revokes it then. */
+  async acquireAndCutOff(
+    caller: Caller,
+    name: string,
+    options,
+    grant: string,
+    lost,
+    latencyMs: number,
+    ms: number,
+  ): Promise<void> {
+    this.#begin(caller, "acquire", [name], { ...options, holdMs: options.holdMs + (latencyMs && SLOW_MS) + ms }, true);
+    if (grant !== "late") await caller.sleep(10);
+    const revoke = () => this.forceRelease(this.#witness, name, {});
+    const revoking = grant === "revoked" ? this.#witness.sleep(0.6 * SESSION_TTL_MS).then(revoke) : null;
+    await Promise.all([this.cutOff(caller, lost, latencyMs, ms), revoking]);
+  }
+
+  /** Somebody sets the wall clock of the caller. */
+  jumpClock(caller: Caller, ms: number): void {
+    const { process } = caller.client;
+    if (!process.isRunning) return;
+    this.#oddUntilMs.set(caller, Math.max(this.#oddUntilMs.get(caller) ?? 0, this.run.world.nowMs + SESSION_TTL_MS));
+    process.clocks.jumpWallClock(ms);
+    for (const each of this.#acquisitions.get(caller) ?? []) {
+      if (ms > SESSION_TTL_MS) each.judgeJump();
+      each.judgeLease();
+    }
   }
 
   /** A freeze at a random moment seldom finds a holder. */
-  async acquireAndFreeze(caller: Caller, names: string[], options, ms: number): Promise<void> {
+  async acquireAndFreeze(caller: Caller, names: string[], options, ms: number, sleeps: boolean): Promise<void> {
     await this.#start(caller, "acquire", names, { ...options, holdMs: 900 + ms, shared: true }, true);
-    await this.freeze(caller, ms);
+    await this.freeze(caller, ms, sleeps);
   }
 
   async close(caller: Caller): Promise<void> {
     const wasCalm = !this.isExcused(caller);
     const sinceMs = this.run.world.nowMs;
-    this.#closed.add(caller);
+    caller.isClosed = true;
     await caller.client.close();
     const isCalm = wasCalm && !this.patience.wasTroubled(caller.client, sinceMs);
     for (const each of this.#acquisitions.get(caller) ?? []) {
@@ -377,7 +580,7 @@ class LocksModel {
     }
     await caller.shield(async () => {
       const lane = this.run.callers.indexOf(caller);
-      if (lane >= 0) this.run.callers[lane] = new Caller(this.run.connect());
+      if (lane >= 0) this.run.callers[lane] = this.run.createCaller(lane);
     });
   }
 
@@ -392,13 +595,25 @@ class LocksModel {
     await this.list(caller, "l/", {}, {});
     await this.audit(caller, {});
     this.#closing.abort();
+    // A replica that restarts, or gets a snapshot, misses steps.
+    if (this.run.small !== null && this.run.cluster.node(1).startCount === 1) await this.#judgeCounts();
+  }
+
+  async #judgeCounts(): Promise<void> {
+    const { revision } = this.states.at(-1)!;
+    await this.run.world.until(() => this.run.cluster.node(1).replica()!.state().revision >= revision);
+    const { waits, lost, busyTries } = this.#tap.counts;
+    const [granted, abandoned] = [waits.granted, waits.abandoned].map(({ counts }) => counts.reduce((a, b) => a + b));
+    const { waitedMs, ...expected } = this.#locks.counts;
+    const ended = lost.expired + lost.closed;
+    assert.deepEqual({ granted, abandoned, forced: lost.forced, ended, busyTries }, expected);
+    assert.ok(Math.abs(waits.granted.sumMs + waits.abandoned.sumMs - waitedMs) < 0.001, "the metrics sum other waits");
+    assert.ok(lost.closed === 0 || this.#all.some(({ caller }) => caller.isClosed), "an expiry counts as a close");
   }
 
   /** Returns a recent grant, or its token with another name. */
   #grantAt(back: number, name: string | null): { name: string; token: number } {
-    const grants = new Map(
-      this.#states.flatMap(({ claims }) => claims.filter(holds).map((each) => [each.token, each])),
-    );
+    const grants = new Map(this.states.flatMap(({ claims }) => claims.filter(holds).map((each) => [each.token, each])));
     const grant = [...grants.values()].at(-1 - back);
     return { name: name ?? grant?.names.at(-1) ?? NAMES[0]!, token: grant?.token ?? 1 };
   }
@@ -410,14 +625,11 @@ class LocksModel {
   #uniqueText({ client }: Caller): string {
     return `${client.owner}, text ${++this.#count}`;
   }
-
-  #lockOf({ client }: Caller) {
-    return this.run.cover("LockClient", client.lock);
-  }
 }
 
 testModel("locks and elections agree with a list of claims", {
-  runs: 16,
+  runs: 1,
+  small: { runs: 40, quickRuns: 6 },
   commands: COMMANDS,
   conditions: [
     "a holder is revoked",
@@ -428,8 +640,12 @@ testModel("locks and elections agree with a list of claims", {
     "a frozen holder loses its lock",
     "a lock in jeopardy is held again",
     "a session ends while it holds a lock",
+    "a claim is refused at a limit",
+    "a late acquisition names the holder",
+    "a lock is in doubt",
   ],
-  start: (run) => new LocksModel(run),
-  cluster: TAPPED,
+  limits: LIMITS,
+  prepare: (run) => new Tap(run),
+  start: (run, tap) => new LocksModel(run, tap as Tap),
   client: { sessionTtlMs: SESSION_TTL_MS },
 });

@@ -291,13 +291,18 @@ const QUEUES_TEST = {
 
 testModel("without faults, each attempt of a job starts and ends on time", {
   ...QUEUES_TEST,
-  runs: 4,
+  runs: 0,
+  soaksClusters: true,
+  small: { runs: 4, quickRuns: 1 },
   isCalm: true,
 });
 
 testModel("each job runs at least once, and takes effect once", {
   ...QUEUES_TEST,
-  runs: 6,
+  runs: 0,
+  soaksClusters: true,
+  small: { runs: 8, quickRuns: 1 },
+  usesAll: false,
   conditions: [...QUEUES_TEST.conditions, "worker dies during a job", "worker is cut off during a job"],
   targets: [keyTarget("", "counts"), keyTarget("", ENDINGS_KEYSPACE, "mail"), roomTarget(APP_MACHINE, "senders/a")],
 });

@@ -102,7 +102,9 @@ function startRecipes(run: Run) {
 }
 
 testModel("the recipes keep the promises of their pages", {
-  runs: 12,
+  runs: 0,
+  soaksClusters: true,
+  small: { runs: 25, quickRuns: 5 },
   // Recipes see no nodes, and three cost much more.
   nodes: [1, 1, 1, 1, 1, 1, 1, 3],
   commands: COMMANDS,

@@ -232,13 +232,16 @@ const SCHEDULES_TEST = {
 
 testModel("without faults, a schedule runs once for the times that have come", {
   ...SCHEDULES_TEST,
-  runs: 4,
+  runs: 0,
+  soaksClusters: true,
+  small: { runs: 5 },
   isCalm: true,
 });
 
 testModel("a schedule repeats only the runs that were not recorded, and none overlap", {
   ...SCHEDULES_TEST,
-  runs: 6,
+  runs: 1,
+  small: { runs: 8 },
   commands: { ...SCHEDULES_TEST.commands, dieInRun: [1, calendar] },
   conditions: [...SCHEDULES_TEST.conditions, "a run follows one whose process has died or stalled"],
 });

@@ -228,7 +228,8 @@ class TransactionsModel {
 }
 
 testModel("transactions over rooms and keyspaces in several groups are strictly serializable", {
-  runs: 12,
+  runs: 1,
+  small: { runs: 12, quickRuns: 1 },
   stepsMax: 90,
   commands: COMMANDS,
   conditions: [

@@ -23,6 +23,8 @@ export class Patience {
   readonly #expectations = new Set<Expectation>();
   /** By client; null stands for the cluster. */
   readonly #recoveredAtMs = new Map<VirtualClient | null, number>();
+  /** By client: the end of the recovery from the faults that a model has made itself. */
+  readonly #excusedUntilMs = new Map<VirtualClient | null, number>();
   /** A restart may take less than a tick. */
   #knownStartCount: number;
 
@@ -35,7 +37,14 @@ export class Patience {
   /** Whether a fault of the cluster or of `client` may have had an effect since that time. */
   wasTroubled(client: VirtualClient | null, sinceMs: number): boolean {
     const recoveredAtMs = Math.max(...[null, client].map((each) => this.#recoveredAtMs.get(each) ?? -Infinity));
+    if ((this.#excusedUntilMs.get(client) ?? -Infinity) >= sinceMs) return true;
     return recoveredAtMs >= sinceMs || client?.process.isRunning === false || !this.#isCalm();
+  }
+
+  /** A model makes a fault of its own, which hits `client` for `ms`. */
+  excuse(client: VirtualClient, ms: number): void {
+    const untilMs = this.#run.world.nowMs + ms + RECOVERY_MS.max;
+    this.#excusedUntilMs.set(client, Math.max(untilMs, this.#excusedUntilMs.get(client) ?? 0));
   }
 
   /** `isMet` must become true, unless the client dies. */

@@ -46,6 +46,8 @@ export interface ProgramShape {
   readonly stepsMin?: number;
   /** The sizes of the cluster. By default, one run of four has three nodes, and one of three in the small world. */
   readonly nodes?: readonly number[];
+  /** The routes of the callers in the small world. By default, a third is direct. */
+  readonly routes?: readonly Route[];
   /** Whether the programs have no faults. */
   readonly isCalm?: boolean;
   /** Further low limits, or other values than the simulator's, by their full names. */
@@ -97,6 +99,7 @@ export const LOG_FAULTS: Commands = {
   ],
   lag: [2, fc.nat(2), briefMs, fc.boolean()],
   loseRelays: [1, fc.nat(2), fc.boolean(), briefMs],
+  garbleRelays: [1, fc.constantFrom("duplication", "duplication", "reordering", "loss"), briefMs],
 };
 
 export function isFault({ name }: Step): boolean {
@@ -112,7 +115,7 @@ export function smallProgramsOf(shape: ProgramShape): fc.Arbitrary<Program> {
   );
   // The sum of two lengths is seldom near 0, but can still shrink to it.
   const half = fc.array(step, { maxLength: Math.ceil(stepsMax / 2), size: "max" });
-  const route = fc.constantFrom<Route>("direct", "direct", "relayed", 0, 1, 2);
+  const route = fc.constantFrom<Route>(...(shape.routes ?? ["direct", "direct", "relayed", 0, 1, 2]));
   const low = [...ALL_LOW_VALUES].filter(([name]) => !CLUSTER_LIMITS.test(name));
   const onDisk = Object.entries(DATA_LIMITS).filter(([name]) => SMALL_DATA_LIMITS.test(name));
   return fc.record<Program>({

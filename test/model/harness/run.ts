@@ -24,6 +24,8 @@ import { FAULTS, isFault, LOG_FAULTS, type Program, type Step } from "./program.
 /** A process that runs commands, one after the other. If it vanishes, a new one takes its lane. */
 export class Caller {
   readonly client: VirtualClient;
+  /** Set by a model that closes the client. */
+  isClosed = false;
   #shields = 0;
 
   constructor(client: VirtualClient) {

@@ -45,6 +45,10 @@ export interface ModelTest extends Component, ProgramShape {
   readonly quickRuns?: number;
   /** The same for the small world, which shares `commands`, `limits` and `isCalm`. False if the model needs disks. */
   readonly small?: false | Partial<RunCounts & Omit<ProgramShape, "stepsMin">>;
+  /** Lets a soak run the model on whole clusters, although `runs` is 0. */
+  readonly soaksClusters?: boolean;
+  /** False if another model uses all methods of the same objects, so that these programs need not. */
+  readonly usesAll?: boolean;
   /** Rare states in which bugs hide. `run.hit` records that one holds. The soak lists those that never held. */
   readonly conditions?: readonly string[];
 }
@@ -60,7 +64,7 @@ interface Plan extends RunCounts {
 /** Returns the command line that runs the model in its world with these variables. */
 type CommandFor = (settings: string) => string;
 
-const SMALL_RUNS: RunCounts = { runs: 20, quickRuns: 2 };
+const SMALL_RUNS: RunCounts = { runs: 8, quickRuns: 2 };
 const SHRINK_MS = 60_000;
 const FIXED_SEED = 1;
 const { QUORATE_SEED, MODEL_WORLD, MODEL_RUNS, MODEL_SECONDS, MODEL_PATH, MODEL_SHRINK, MODEL_REPORT } = process.env;
@@ -121,9 +125,9 @@ export function testModel(name: string, model: ModelTest): void {
   if (small !== false) {
     const { commands, limits, isCalm } = model;
     const programs = smallProgramsOf({ commands, limits, isCalm, ...small });
-    testInWorld(name, model, { ...SMALL_RUNS, ...small, world: "small", programs, usesAll: true });
+    testInWorld(name, model, { ...SMALL_RUNS, ...small, world: "small", programs, usesAll: model.usesAll ?? true });
   }
-  if (runs > 0)
+  if (runs > 0 || model.soaksClusters === true)
     testInWorld(name, model, { runs, quickRuns, world: "cluster", programs: programsOf(model), usesAll: !small });
 }
 

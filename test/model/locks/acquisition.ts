@@ -1,15 +1,29 @@
 /** One call of `acquire`, `tryAcquire`, `withLock` or `campaign`, and all that its caller may see until the release. */
 import assert from "node:assert/strict";
-import { type Election, type HeldLock, type Leadership } from "@quorate/lock";
+import { type Election, type HeldLock, type Leadership, type LockClient } from "@quorate/lock";
 import type { Patience } from "../harness/patience.ts";
 import type { Caller, Run } from "../harness/run.ts";
-import { type Claim, type Claims, holds, isDelayed, type Wish } from "./plain-locks.ts";
+import { findBlamed } from "./blame.ts";
+import { type Claim, type Claims, holds, isDelayed, type Limits, type Outcome, type Wish } from "./plain-locks.ts";
 
 export const SESSION_TTL_MS = 1_500;
+/** A holder relies on a confirmation for at most this long, because its clock may be 2 % slow and the log's 2 % fast. */
+const LEASE_MS = (SESSION_TTL_MS * 0.98) / 1.02;
+/** A client whose deadline is at least this far off has the time to find out whom it waits for. */
+const DIAGNOSIS_MS = 200;
+/** How far the age of a grant may be off without faults. */
+const AGE_ERROR_MS = 100;
 
 export interface Context {
   readonly run: Run;
   readonly patience: Patience;
+  readonly limits: Limits;
+  /** All states of the locks so far, each with the time of the world at which it began. */
+  readonly states: readonly { readonly claims: Claims; readonly atMs: number }[];
+  /** @param isSecond - whether to take another lock client of the same session. */
+  lockOf(caller: Caller, isSecond?: boolean): LockClient;
+  /** Whether the caller's machine has slept, or its wall clock was set, lately. Its timers may then be late. */
+  hasOddClock(caller: Caller): boolean;
   electionOf(caller: Caller, name: string): Election;
   /** Whether the caller has closed its client, or a fault may have cost it its session or a confirmation. */
   isExcused(caller: Caller): boolean;
@@ -22,11 +36,13 @@ export class Acquisition {
   readonly wish: Wish;
   readonly mayWait: boolean;
   /** The model's answer to the command. */
-  outcome: "made" | "busy" | "refused" | null = null;
+  outcome: Outcome | null = null;
   /** The session in which the log has made the claim. */
   session = 0;
   /** Its present state in the model. */
   claim: Claim | undefined;
+  /** When the log has said that it holds, which is after the request, and when that answer could arrive at the earliest. */
+  readonly confirmations: { readonly atMs: number; readonly arrivalMs: number }[] = [];
   wasForcedNow = false;
   wasWithdrawn = false;
   held: HeldLock | null = null;
@@ -37,6 +53,10 @@ export class Acquisition {
   #deadlineMs = Infinity;
   readonly #context: Context;
   readonly #what: string;
+  readonly #beganMs: number;
+  readonly #firstState: number;
+  /** Counts the claims of its caller. */
+  readonly #number: number;
   readonly #abort = new AbortController();
   readonly #tokens: number[] = [];
   #leave = (): void => undefined;
@@ -50,12 +70,18 @@ export class Acquisition {
   readonly #hearsOfDelays: boolean;
   /** Once revoked, it works on until its lock is lost. */
   readonly #isStubborn: boolean;
+  /** Its signal fires so many milliseconds after the call, or at that moment. */
+  readonly #abortsAt: number | "start" | "grant" | undefined;
 
-  /** @param value - undefined for the default. */
-  constructor(context: Context, caller: Caller, method: string, names: string[], options, value: string | undefined) {
-    const { isStubborn, ...others } = options;
+  /** @param options - their `value` is a text, or undefined for the default. */
+  constructor(context: Context, caller: Caller, number: number, method: string, names: string[], options) {
+    const { isStubborn, abortsAt, value, ...others } = options;
     const { mode, shared = mode === "shared", permits, delayMs = 1_000 } = options;
     this.#isStubborn = isStubborn;
+    this.#abortsAt = abortsAt;
+    this.#number = number;
+    this.#beganMs = context.run.world.nowMs;
+    this.#firstState = context.states.length - 1;
     this.#context = context;
     this.caller = caller;
     this.mayWait = method !== "tryAcquire" && options.ifAvailable !== true;
@@ -70,6 +96,8 @@ export class Acquisition {
       sessionTtlMs: SESSION_TTL_MS,
       value: value ?? caller.client.owner,
     };
+    if (abortsAt === "start") this.#abort.abort();
+    if (typeof abortsAt === "number") void caller.sleep(abortsAt).then(() => this.giveUp());
     context.run.spawn(this.#call(method, names, others, value).finally(() => (this.isOver = true)));
   }
 
@@ -87,6 +115,33 @@ export class Acquisition {
     this.#abort.abort();
     this.#leave();
     this.#expect("its end", () => this.isOver);
+  }
+
+  /** A holder must not rely on more than the log has confirmed. */
+  judgeLease(): void {
+    const { held } = this;
+    if (held === null || !this.caller.client.process.isRunning) return;
+    const remainingMs = held.remainingMs();
+    const { nowMs } = this.#context.run.world;
+    const confirmedMs = this.confirmations.findLast(({ arrivalMs }) => arrivalMs <= nowMs)?.atMs ?? -Infinity;
+    const allowedMs = Math.max(0, confirmedMs + LEASE_MS - nowMs);
+    assert.ok(remainingMs <= allowedMs + 0.001, `${this.#what} counts on ${remainingMs} ms, not on ${allowedMs}`);
+    if (held.state === "held") assert.ok(remainingMs > 0.95 * (LEASE_MS / 3), `${this.#what} is not in jeopardy`);
+    else if (!held.revoked) assert.ok(remainingMs < LEASE_MS / 3, `${this.#what} is ${held.state} too early`);
+  }
+
+  /** The wall clock has just jumped beyond the lease. It may be wrong, so the lock is in doubt, but not lost. */
+  judgeJump(): void {
+    const { held } = this;
+    const { run, patience } = this.#context;
+    if (held === null || this.#hasEnded(held)) return;
+    assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" }, `${this.#what} ignores the wall clock`);
+    assert.notEqual(held.state, "held");
+    run.hit("a lock is in doubt");
+    const sinceMs = run.world.nowMs - SESSION_TTL_MS;
+    const hasReason = () => this.#wasRevoked || this.wasForcedNow || patience.wasTroubled(this.caller.client, sinceMs);
+    const isOut = () => ["held", "released"].includes(held.state) || hasReason() || this.caller.isClosed;
+    this.#expect("the end of its doubt", isOut);
   }
 
   /** Called after each step of the model. */
@@ -110,6 +165,7 @@ export class Acquisition {
       if (this.#wasDelayed) hit("a waiter is granted after a lock delay");
       if (before !== undefined && this.wish.names.length > 1) hit("a waiter is granted several locks at once");
       if (before !== undefined && this.wish.mode === "permits") hit("a waiter is granted permits");
+      if (this.#abortsAt === "grant") void this.caller.sleep(0).then(() => this.giveUp());
       if (this.#isAnswered || this.#abort.signal.aborted) hit("a lock is granted to a caller that has given up");
       this.#expect("the news of its grant", () => this.#isAnswered);
     }
@@ -122,7 +178,8 @@ export class Acquisition {
     this.#wasTaken = !this.wasWithdrawn;
     if (held === null || !this.caller.client.process.isAlive || this.#hasEnded(held)) return;
     if (this.wasForcedNow) return this.#expect("the news of its loss", () => this.#hasEnded(held), SESSION_TTL_MS / 3);
-    assert.ok(this.caller.client.process.isStopped, `${this.#what}: its signal is late`);
+    const mayBeLate = this.caller.client.process.isStopped || this.#context.hasOddClock(this.caller);
+    assert.ok(mayBeLate, `${this.#what}: its signal is late`);
     this.#context.run.hit("a frozen holder loses its lock");
     assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" }, `${this.#what} is trusted too long`);
     assert.deepEqual([held.state, held.remainingMs()], ["lost", 0]);
@@ -132,9 +189,10 @@ export class Acquisition {
     return held.signal.aborted || this.withdrawsAtMs < Infinity;
   }
 
-  async #call(method: string, names: string[], { holdMs, exit, onDelayed, ...drawn }, value?: string): Promise<void> {
+  async #call(method: string, names: string[], all, value?: string): Promise<void> {
+    const { holdMs, exit, onDelayed, isSecond, ...drawn } = all;
     const { run } = this.#context;
-    const lock = run.cover("LockClient", this.caller.client.lock);
+    const lock = this.#context.lockOf(this.caller, isSecond);
     const options = { ...drawn, signal: this.#abort.signal, ...(onDelayed && { onDelayed: this.#onDelayed }) };
     const given = [names.length === 1 ? names[0]! : names, { ...options, ...(value && { value: bytesOf(value) }) }];
     this.#deadlineMs = run.world.nowMs + (drawn.timeoutMs || Infinity);
@@ -193,6 +251,7 @@ export class Acquisition {
     assert.deepEqual([held.names, held.token], [this.wish.names, this.#tokens.at(-1)], `${this.#what} is granted`);
     assert.ok(holds(this.claim) || this.wasForcedNow || this.#isExcused(), `${this.#what} has an old grant`);
     if (!holds(this.claim)) this.#judgeEnd();
+    this.judgeLease();
     const states = [held.state];
     held.onState((state) => {
       if (state === "held" && states.at(-1) === "jeopardy") run.hit("a lock in jeopardy is held again");
@@ -201,17 +260,23 @@ export class Acquisition {
       run.spawn(Promise.resolve().then(() => this.#judgeState(states, held)));
     });
     held.onState(() => states.push("a listener that has unsubscribed"))();
+    const dueMs = run.world.nowMs + holdMs;
     if (!this.#abort.signal.aborted)
       await new Promise<void>((resolve) => void this.caller.sleep(holdMs).then((this.#leave = resolve)));
     while (this.#isStubborn && this.#wasRevoked && !held.signal.aborted && !this.#abort.signal.aborted)
       await this.caller.sleep(50);
+    const heard = states.at(-1);
     const { state } = held;
+    // If this timer was on time, all earlier ones have fired.
+    const isOnTime = Math.abs(run.world.nowMs - dueMs) < 0.001 && !this.#context.hasOddClock(this.caller);
+    if (isOnTime) assert.equal(heard, state, `${this.#what}: a timer is late`);
+    this.judgeLease();
     assert.equal(state, states.at(-1), "onState misses a change");
     assert.equal(held.signal.aborted, state === "lost");
     if (state === "lost") return;
     assert.ok(state === "jeopardy" || !held.revoked);
-    held.assertHeld();
-    assert.ok(held.remainingMs() > 0 && held.remainingMs() < SESSION_TTL_MS);
+    if (held.remainingMs() > 0) held.assertHeld();
+    else assert.ok(this.#context.hasOddClock(this.caller), `${this.#what} is in doubt without a reason`);
     this.withdrawsAtMs = run.world.nowMs;
   }
 
@@ -233,14 +298,46 @@ export class Acquisition {
     else if (!this.#wasTaken && !this.#isExcused()) assertHeld();
   }
 
-  #explains({ code, reason }): boolean {
+  #judgeBlame(error): void {
+    const { run, states, limits, patience } = this.#context;
+    const isCalm = !patience.wasTroubled(this.caller.client, this.#beganMs) && !this.#isExcused();
+    if (error.detail.busyLock === undefined) {
+      const hadTime = this.mayWait && this.#deadlineMs - this.#beganMs >= DIAGNOSIS_MS;
+      const mustKnow = isCalm && hadTime && this.#tokens.length === 0 && this.wish.names.length === 1;
+      return assert.ok(!mustKnow, `${this.#what} does not say whom it has waited for: ${error.message}`);
+    }
+    const wanted = { ...this.wish, session: this.session, claim: this.#number, state: "queued" } as Claim;
+    const found = states
+      .slice(this.#firstState)
+      .map(({ claims }) => findBlamed(error, claims, wanted, limits.describedMax));
+    const blamed = found.filter((each) => each !== null);
+    assert.ok(blamed.length > 0, `${this.#what} blames ${JSON.stringify(error.detail)} as ${error.reason}`);
+    run.hit("a late acquisition names the holder");
+    const { heldForMs } = error.detail;
+    if (heldForMs === undefined || !isCalm || run.wasUpset) return;
+    const ageOf = ({ token }) =>
+      run.world.nowMs - states.find(({ claims }) => claims.some((each) => each.token === token))!.atMs;
+    const isRight = blamed.some((holder) => Math.abs(ageOf(holder) - heldForMs) < AGE_ERROR_MS);
+    assert.ok(isRight, `${this.#what} says that the lock was held for ${heldForMs} ms`);
+  }
+
+  #explains(error): boolean {
+    const { code, reason, outcome, detail } = error;
+    if (["ABORTED", "DEADLINE", "OVERLOADED"].includes(code) && this.held === null) {
+      assert.equal(outcome, "not-applied");
+      if (code === "DEADLINE") this.#judgeBlame(error);
+    }
+    if (code === "OVERLOADED" || code === "BAD_COMMAND") {
+      if (code === "OVERLOADED") this.#context.run.hit("a claim is refused at a limit");
+      return detail.reason === this.outcome && (code === "BAD_COMMAND") === (this.outcome === "permits-differ");
+    }
+    if (reason === "lock-unanswered" && !this.mayWait && this.outcome === "busy") return true;
     if (reason === "lock-busy" || reason === "lock-held-by-self") {
       assert.notEqual(this.outcome, null, `${this.#what} is called busy, but the log has not seen it`);
       if (!this.mayWait) return this.outcome === "busy";
     }
     if (code === "ABORTED") return this.#abort.signal.aborted;
     if (code === "DEADLINE") return this.#context.run.world.nowMs >= this.#deadlineMs - 0.001;
-    if (code === "BAD_COMMAND") return this.outcome === "refused";
     if (code === "LOCK_LOST" && this.held === null) return this.wasForcedNow || this.#wasRevoked || this.#isExcused();
     return (code === "SESSION_ENDED" || code === "CLOSED") && this.#isExcused();
   }

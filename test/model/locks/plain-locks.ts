@@ -29,24 +29,49 @@ export interface Claim extends Wish {
 
 export type Claims = readonly Claim[];
 
-const DESCRIBED_MAX = 16;
+export type Outcome = "made" | "busy" | "permits-differ" | "waiters-max" | "claims-per-session-max" | "locks-max";
+
+/** The locks and claims of the cluster itself, which count towards the limits. */
+export interface Foreign {
+  readonly locks: number;
+  readonly claims: number;
+}
+
+const DEFAULT_LIMITS = {
+  locksMax: 100_000,
+  waitersMax: 10_000,
+  claimsPerSessionMax: 10_000,
+  claimsMax: 200_000,
+  auditMax: 256,
+  describedMax: 16,
+  forcedMax: 100,
+};
+export type Limits = typeof DEFAULT_LIMITS;
+
+export function limitsOf(low: Readonly<Record<string, number>>): Limits {
+  const entries = Object.entries(DEFAULT_LIMITS).map(([name, normal]) => [name, low[`locks.${name}`] ?? normal]);
+  return Object.fromEntries(entries);
+}
+
+export const DESCRIBED_VALUE_LENGTH = 256;
 const UNSHOWN = ["names", "permitsMax", "delayMs", "valueRevision"];
 
 export const holds = (claim?: Claim): boolean => claim?.state === "held" || claim?.state === "revoked";
 const waits = ({ state }: Claim): boolean => state === "queued";
 const claimsOf = (claims: Claims, name: string) => claims.filter(({ names }) => names.includes(name));
-const occupantsOf = (claims: Claims, name: string) => claimsOf(claims, name).filter((each) => !waits(each));
+export const occupantsOf = (claims: Claims, name: string) => claimsOf(claims, name).filter((each) => !waits(each));
 const byToken = (one: Claim, other: Claim): number => one.token - other.token;
 const sizeOf = (claims: Claims, name: string) => Math.max(0, ...claimsOf(claims, name).map((each) => each.permitsMax));
 
-function fits({ mode, permits, permitsMax }: Wish, occupants: Claims): boolean {
+export function fits({ mode, permits, permitsMax }: Wish, occupants: Claims): boolean {
   if (occupants.some((other) => mode === "exclusive" || other.mode !== mode)) return false;
   return occupants.reduce((sum, other) => sum + other.permits, permits) <= permitsMax;
 }
 
-export function mayHave(claims: Claims, claim: Claim): boolean {
+/** @param names - by default, all that the claim wants. */
+export function mayHave(claims: Claims, claim: Claim, names = claim.names): boolean {
   const isFirst = (name: string) => claimsOf(claims, name).find(waits) === claim;
-  return claim.names.every((name) => isFirst(name) && fits(claim, occupantsOf(claims, name)));
+  return names.every((name) => isFirst(name) && fits(claim, occupantsOf(claims, name)));
 }
 
 /** Whether only lock delays keep the claim waiting. */
@@ -58,13 +83,32 @@ export function isDelayed(claims: Claims, claim: Claim): boolean {
 export class PlainLocks {
   claims: Claims = [];
   readonly audit: unknown[] = [];
+  /** What the metrics must say. */
+  readonly counts = { granted: 0, abandoned: 0, waitedMs: 0, forced: 0, ended: 0, busyTries: 0 };
+  readonly limits: Limits;
 
-  acquire(wish: Wish, session: number, number: number, mayWait: boolean, step: Step): "made" | "busy" | "refused" {
+  constructor(limits: Limits) {
+    this.limits = limits;
+  }
+
+  acquire(wish: Wish, session: number, number: number, mayWait: boolean, step: Step, foreign: Foreign): Outcome {
+    const { claims, limits } = this;
+    const own = claims.filter((each) => each.session === session && each.state !== "lost");
+    if (own.length >= limits.claimsPerSessionMax) return "claims-per-session-max";
+    if (claims.length + foreign.claims >= limits.claimsMax) return "locks-max";
     const differs = (name: string) => ![0, wish.permitsMax].includes(sizeOf(this.claims, name));
-    if (wish.mode === "permits" && wish.names.some(differs)) return "refused";
+    if (wish.mode === "permits" && wish.names.some(differs)) return "permits-differ";
+    const inUse = new Set([...claims, wish].flatMap(({ names }) => names));
+    if (inUse.size + foreign.locks > limits.locksMax) return "locks-max";
     const times = { valueRevision: step.revision, queuedAtMs: step.logTimeMs, grantedAtMs: 0, endsAtMs: 0 };
     const claim: Claim = { ...wish, session, claim: number, state: "queued", token: 0, ...times };
-    if (!mayWait && !mayHave([...this.claims, claim], claim)) return "busy";
+    const isFree = mayHave([...claims, claim], claim);
+    if (!isFree && !mayWait) {
+      this.counts.busyTries += 1;
+      return "busy";
+    }
+    if (wish.names.some((name) => claimsOf(claims, name).filter(waits).length >= limits.waitersMax))
+      return "waiters-max";
     this.claims = [...this.claims, claim];
     return "made";
   }
@@ -77,10 +121,16 @@ export class PlainLocks {
     this.claims = this.claims.filter((each) => each !== claim);
   }
 
+  withdraw(claim: Claim, step: Step): void {
+    if (waits(claim)) this.#countWait(claim, "abandoned", step);
+    this.remove(claim);
+  }
+
   /** A grant that ends in its own step has reached nobody, and needs no delay. */
   endSession(session: number, step: Step): void {
     for (const claim of this.claims.filter((each) => each.session === session && each.state !== "lost")) {
-      if (waits(claim) || claim.token === step.revision) this.remove(claim);
+      if (claim.state === "held") this.counts.ended += claim.names.length;
+      if (waits(claim) || claim.token === step.revision) this.withdraw(claim, step);
       else this.#lose(claim, step);
     }
   }
@@ -96,7 +146,9 @@ export class PlainLocks {
     const isMeant = (claim: Claim) => (holds(claim) ? [0, claim.token].includes(token) : now && token === 0);
     const forced = occupantsOf(this.claims, lock)
       .filter(isMeant)
+      .slice(0, this.limits.forcedMax)
       .map((claim) => {
+        if (claim.state === "held") this.counts.forced += claim.names.length;
         const endsAtMs = now ? 0 : claim.endsAtMs || logTimeMs + claim.sessionTtlMs;
         if (now) this.remove(claim);
         else this.change(claim, { state: "revoked", endsAtMs });
@@ -104,13 +156,22 @@ export class PlainLocks {
       });
     const taken = forced.map((each) => [each.session, each.token]);
     if (taken.length > 0) this.audit.push({ revision, logTimeMs, lock, session, now, reason, taken });
+    if (this.audit.length > this.limits.auditMax) this.audit.shift();
     return forced;
   }
 
   /** Ends each step. */
-  grant({ revision, logTimeMs }: Step): void {
-    for (const claim of this.claims)
-      if (mayHave(this.claims, claim)) this.change(claim, { state: "held", token: revision, grantedAtMs: logTimeMs });
+  grant(step: Step): void {
+    for (const claim of this.claims) {
+      if (!mayHave(this.claims, claim)) continue;
+      if (claim.valueRevision < step.revision) this.#countWait(claim, "granted", step);
+      this.change(claim, { state: "held", token: step.revision, grantedAtMs: step.logTimeMs });
+    }
+  }
+
+  #countWait({ queuedAtMs }: Claim, outcome: "granted" | "abandoned", { logTimeMs }: Step): void {
+    this.counts[outcome] += 1;
+    this.counts.waitedMs += logTimeMs - queuedAtMs;
   }
 
   #lose(claim: Claim, { logTimeMs }: Step): void {
@@ -119,24 +180,26 @@ export class PlainLocks {
   }
 }
 
-export function describe(claims: Claims, name: string) {
-  const show = (claim: Claim) =>
-    Object.fromEntries(Object.entries(claim).filter(([field]) => !UNSHOWN.includes(field)));
+export function describe(claims: Claims, name: string, { describedMax }: Limits) {
+  const show = (claim: Claim) => ({
+    ...Object.fromEntries(Object.entries(claim).filter(([field]) => !UNSHOWN.includes(field))),
+    value: claim.value.slice(0, DESCRIBED_VALUE_LENGTH),
+  });
   const [occupants, waiters] = [occupantsOf(claims, name).sort(byToken), claimsOf(claims, name).filter(waits)];
   return {
     name,
     permitsMax: sizeOf(claims, name),
-    occupants: occupants.slice(0, DESCRIBED_MAX).map(show),
+    occupants: occupants.slice(0, describedMax).map(show),
     occupantCount: occupants.length,
-    waiters: waiters.slice(0, DESCRIBED_MAX).map(show),
+    waiters: waiters.slice(0, describedMax).map(show),
     waiterCount: waiters.length,
   };
 }
 
-export function list(claims: Claims, { prefix, after = "", limit = Infinity }) {
+export function list(claims: Claims, { prefix, after = "", limit = Infinity }, limits: Limits) {
   const all = new Set(claims.flatMap(({ names }) => names));
   const names = [...all].filter((name) => name.startsWith(prefix) && name > after).sort();
-  return { locks: names.slice(0, limit).map((name) => describe(claims, name)), more: names.length > limit };
+  return { locks: names.slice(0, limit).map((name) => describe(claims, name, limits)), more: names.length > limit };
 }
 
 export function isHeldUnder(claims: Claims, name: string, token: number): boolean {

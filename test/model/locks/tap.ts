@@ -1,41 +1,64 @@
 /** Tells a model the order and the times of the log's steps. No answer has those of an expiry or a cancellation. */
 import { kvMachine } from "@quorate/kv";
-import { lockMachine } from "@quorate/lock";
-import type { ClusterOptions } from "../../cluster/virtual-cluster.ts";
+import { countingLockMachine, LockCounts } from "@quorate/lock";
 import type { Run } from "../harness/run.ts";
+import type { Foreign } from "./plain-locks.ts";
 
 const INPUTS = ["apply", "advance", "sessionEnded"] as const;
-/** That of the latest run. A node is known by its clock. */
-let hear = (_clock: unknown, _input: string, _parameters: unknown[]): void => undefined;
 
-/** Nodes with the real lock machine, whose inputs `listen` gets. */
-export const TAPPED: ClusterOptions = {
-  perNode: ({ clock }) => {
-    const tap = (machine) => {
-      for (const input of INPUTS) {
-        const real = machine[input].bind(machine);
-        machine[input] = (...parameters) => (hear(clock, input, parameters), real(...parameters));
-      }
-      return machine;
-    };
-    const create = (context) => tap(lockMachine.create(context));
+/** `apply` also gets the cluster's own claims, as they were before an `acquire`. */
+type Listener = Record<(typeof INPUTS)[number], (...parameters: never[]) => void>;
+
+/** Gives the nodes the real lock machine, and passes each of its inputs on once, soon after the first replica has it. */
+export class Tap {
+  listener: Listener | null = null;
+  /** The metrics of the first process of node 1, as if it led all the time. */
+  readonly counts = new LockCounts(() => true);
+  readonly #run: Run;
+  readonly #seen = new Set<string>();
+
+  /** Must be called before the nodes start. */
+  constructor(run: Run) {
+    this.#run = run;
+    for (const node of run.cluster.nodes)
+      node.configure(() => {
+        const counts = node.id === 1 && node.startCount === 1 ? this.counts : new LockCounts(() => false);
+        return { services: [kvMachine(), this.#tapDefinition(countingLockMachine(counts))] as never };
+      });
+  }
+
+  #tapDefinition(definition) {
     const restore = (context, version) => {
-      const restoring = lockMachine.restore(context, version);
-      return { push: (chunk) => restoring.push(chunk), end: () => tap(restoring.end()) };
+      const restoring = definition.restore(context, version);
+      return { push: (chunk) => restoring.push(chunk), end: () => this.#tap(restoring.end()) };
     };
-    return { services: [kvMachine(), { ...lockMachine, create, restore }] as never };
-  },
-};
+    return { ...definition, create: (context) => this.#tap(definition.create(context)), restore };
+  }
 
-/** Calls the listener's method for each input once, soon after the first replica has applied it. */
-export function listen(run: Run, listener: Record<(typeof INPUTS)[number], (...parameters: never[]) => void>): void {
-  const seen = new Set<string>();
-  hear = (clock, input, given) => {
-    if (!run.cluster.nodes.some(({ process }) => process?.clock === clock)) return;
+  #tap(machine) {
+    for (const input of INPUTS) {
+      const real = machine[input].bind(machine);
+      machine[input] = (...parameters) => (this.#hear(machine, input, parameters), real(...parameters));
+    }
+    return machine;
+  }
+
+  #hear(machine, input: (typeof INPUTS)[number], given): void {
     // The replica reuses its objects.
-    const parameters = structuredClone(given.slice(0, input === "advance" ? 1 : 2));
-    const id = `${parameters.at(-1).revision} ${input === "sessionEnded" ? String(parameters[0]) : input}`;
-    if (!seen.has(id)) run.spawn(Promise.resolve().then(() => listener[input](...parameters)));
-    seen.add(id);
-  };
+    const step = { ...given[input === "advance" ? 0 : 1] };
+    const id = `${step.revision} ${input === "sessionEnded" ? String(given[0]) : input}`;
+    if (this.#seen.has(id)) return;
+    this.#seen.add(id);
+    const { listener } = this;
+    if (listener === null) return;
+    const first =
+      input === "advance" ? [] : [given[0].value ? { ...given[0], value: given[0].value.slice() } : given[0]];
+    const parameters = [...first, step, given[0].kind === "acquire" ? findForeign(machine) : null];
+    this.#run.spawn(Promise.resolve().then(() => listener[input](...parameters)));
+  }
+}
+
+function findForeign(machine): Foreign {
+  const { locks } = machine.query({ kind: "list", prefix: "quorate/", after: "", limit: 100 });
+  return { locks: locks.length, claims: locks.reduce((sum, lock) => sum + lock.occupantCount + lock.waiterCount, 0) };
 }

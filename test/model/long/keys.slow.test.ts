@@ -4,3 +4,4 @@ import "../kv.test.ts";
 import "../locks.test.ts";
 import "../logs.test.ts";
 import "../stores.test.ts";
+import "../relays.test.ts";

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { Done, Host, HostOptions, HostStatus, Relay, Replica, ReplicaOptions, StoredGroup } from "@quorate/log";
 import type { Sender } from "@quorate/paxos";
+import { MAIN_GROUP } from "@quorate/ranges";
 import { FIRST_TIMELINE, type Timelines } from "../../../packages/log/src/host/timeline.ts";
 import { CallbackQueue } from "../../../packages/log/src/replica/context/callback-queue.ts";
 import { MemoryReplica } from "./memory-replica.ts";
@@ -25,7 +26,9 @@ export interface MemoryHostContext {
   readonly saved: Map<number, Saved>;
   /** Differs in each process of the node. */
   readonly life: number;
-  logOf(group: number): SharedLog;
+  /** Of all groups that any node has opened. */
+  readonly logs: ReadonlyMap<number, SharedLog>;
+  openLog(group: number, voterCount: number): SharedLog;
   /** Whether a fault refuses the request that has just arrived. */
   isRefusing(): boolean;
 }
@@ -39,6 +42,11 @@ export class MemoryHost implements Host {
   readonly #callbacks = new CallbackQueue(() => this.#wake());
   readonly #wokenGroups = new Set<number>();
   #isTurnScheduled = false;
+  /**
+   * A queue that is full stays so until the next turn, and only that turn reports the refusal. The order of calls
+   * relies on this, so a fault that refuses one request must also refuse those behind it.
+   */
+  #isRefusing = false;
   #isClosed = false;
 
   constructor(options: HostOptions, context: MemoryHostContext) {
@@ -57,7 +65,7 @@ export class MemoryHost implements Host {
 
   #createReplica({ group, machine, members, observer }: ReplicaOptions): MemoryReplica {
     const { clock, limits, initialNodes, dataBytesMax } = this.#options;
-    const { saved, logOf, isRefusing } = this.#context;
+    const { saved, openLog } = this.#context;
     if (!saved.has(group)) saved.set(group, { checkpoint: null });
     const nodes = members.voters.length === 0 ? initialNodes : members.voters.map(({ node }) => node);
     const voters = nodes.map((node) => ({ node, incarnation: INCARNATION, zone: 0 }));
@@ -66,11 +74,11 @@ export class MemoryHost implements Host {
       clock,
       limits,
       callbacks: this.#callbacks,
-      log: logOf(group),
+      log: openLog(group, voters.length),
       store: new MemoryStore(machine, saved.get(group)!, clock, () => dataBytesMax!(0)),
       membership: { members: { ...members, voters }, slot: 0, floor: 0 },
       observer,
-      isRefusing,
+      isRefusing: () => (this.#isRefusing ||= this.#context.isRefusing()),
       wake: () => {
         this.#wokenGroups.add(group);
         this.#wake();
@@ -88,7 +96,7 @@ export class MemoryHost implements Host {
 
   status(): HostStatus {
     const { cluster, id, initialNodes } = this.#options;
-    const running = initialNodes.filter((node) => node !== id && this.#context.logOf(1).has(node));
+    const running = initialNodes.filter((node) => node !== id && this.#context.logs.get(MAIN_GROUP)?.has(node));
     return {
       cluster,
       node: id,
@@ -127,7 +135,11 @@ export class MemoryHost implements Host {
 
   leaders(): ReadonlyMap<number, number> {
     const leaders = new Map<number, number>();
-    for (const { group, leader } of this.replicas.values()) if (leader !== 0) leaders.set(group, leader);
+    for (const [group, log] of this.#context.logs) {
+      // In place of heartbeats, a node without a replica asks the log.
+      const { leader } = this.replicas.get(group) ?? log;
+      if (leader !== 0) leaders.set(group, leader);
+    }
     return leaders;
   }
 
@@ -150,6 +162,7 @@ export class MemoryHost implements Host {
 
   readonly #turn = (): void => {
     this.#isTurnScheduled = false;
+    this.#isRefusing = false;
     this.#callbacks.beginTurn();
     const groups = [...this.#wokenGroups];
     this.#wokenGroups.clear();

@@ -138,6 +138,11 @@ export class MemoryReplica implements Replica, Listener {
     callbacks.add(done, null, undefined);
   }
 
+  changeMembers(_target: unknown, done: Done): void {
+    const refusal = requestRefused(this.group, this.leader, true, "the members of the small world are fixed");
+    this.#context.callbacks.refuse(done, refusal);
+  }
+
   stepDown(): void {
     if (this.#context.log.leader === this.#node) this.#context.log.depose({ keptShare: 1 });
   }
@@ -155,7 +160,6 @@ export class MemoryReplica implements Replica, Listener {
   }
 
   snapshot = (): never => assert.fail("the small world has no snapshot files");
-  changeMembers = (): never => assert.fail("the members of the small world are fixed");
   fallBack = (): never => assert.fail("the small world has no standby");
 
   followLeader(changed: (leader: number) => void): void {

@@ -15,6 +15,17 @@ import { SharedLog } from "./shared-log.ts";
 /** A relay notices a lost message at the latest when its link has been silent for a second. */
 const RELAY_RECOVERY_MS = 1_400;
 
+const NO_NOISE = {
+  loss: 0,
+  duplication: 0,
+  delayMs: 0,
+  reorderMs: 0,
+  shutFraction: 0,
+  flapIntervalMs: 1,
+  damagedFraction: 0,
+};
+const NOISES = { duplication: { duplication: 0.7 }, reordering: { reorderMs: 2 }, loss: { loss: 0.2 } };
+
 interface Machine {
   host: MemoryHost | null;
   readonly saved: Map<number, Saved>;
@@ -26,6 +37,8 @@ export class SmallWorld {
   readonly cluster: VirtualCluster;
   /** When the last fault of a log or a link ends. */
   troubledUntilMs = -Infinity;
+  /** Whether a message between nodes may have been lost, such as the end of a relayed connection. */
+  mayHaveLostRelays = false;
   readonly #world: VirtualWorld;
   readonly #agesMs: readonly number[];
   readonly #logs = new Map<number, SharedLog>();
@@ -44,7 +57,12 @@ export class SmallWorld {
 
   /** The node that leads a group, although it may not know that yet; 0 if there is none. */
   leaderOf(group: number): number {
-    return this.#logOf(group).leader;
+    return this.#logs.get(group)?.leader ?? 0;
+  }
+
+  /** Says that a fault lasts so long. */
+  noteTrouble(ms: number): void {
+    this.troubledUntilMs = Math.max(this.troubledUntilMs, this.#world.nowMs + ms);
   }
 
   // ── the faults. `choice` picks one group or all, and `index` a node. ──
@@ -52,13 +70,13 @@ export class SmallWorld {
   /** The next commands take this long. */
   slowLog(choice: number, ms: number): void {
     for (const log of this.#pickLogs(choice)) log.hold(ms);
-    this.#noteTrouble(ms);
+    this.noteTrouble(ms);
   }
 
   /** For a while, all replicas refuse a share of the calls, reads and watches with `OVERLOADED`. */
   refuse(share: number, ms: number): void {
     this.#refusals = { untilMs: this.#world.nowMs + ms, share };
-    this.#noteTrouble(ms);
+    this.noteTrouble(ms);
   }
 
   /**
@@ -74,7 +92,7 @@ export class SmallWorld {
         log.depose({ keptShare, successor, gapMs });
       });
     }
-    this.#noteTrouble(silentMs + Math.max(unawareMs, gapMs));
+    this.noteTrouble(silentMs + Math.max(unawareMs, gapMs));
   }
 
   /** The replicas of a node fall behind. If `isCopied`, its followers then catch up by a snapshot. */
@@ -85,7 +103,7 @@ export class SmallWorld {
       if (!isCopied) return;
       for (const replica of this.#machines[machine]!.host?.replicas.values() ?? []) replica.replaceState();
     });
-    this.#noteTrouble(ms);
+    this.noteTrouble(ms);
   }
 
   /** Drops the relayed messages from a node to the others, or those to it. The logs are not affected. */
@@ -95,7 +113,15 @@ export class SmallWorld {
     const node = nodes[index % nodes.length]!;
     const [from, to] = isOutward ? [node, this.cluster.others(node)] : [this.cluster.others(node), node];
     this.#world.time.after(ms, this.#world.cut(from, to, { isOneWay: true }));
-    this.#noteTrouble(ms + RELAY_RECOVERY_MS);
+    this.mayHaveLostRelays = true;
+    this.noteTrouble(ms + RELAY_RECOVERY_MS);
+  }
+
+  /** Repeats, reorders or drops some relayed messages. */
+  garbleRelays(how: keyof typeof NOISES, ms: number): void {
+    this.#world.time.after(ms, this.#world.network.disturb({ ...NO_NOISE, ...NOISES[how] }));
+    this.mayHaveLostRelays ||= how !== "duplication";
+    this.noteTrouble(ms + (how === "duplication" ? 0 : RELAY_RECOVERY_MS));
   }
 
   // ── private ──
@@ -105,12 +131,14 @@ export class SmallWorld {
     const machine = this.#machines[id - 1]!;
     process!.whenEnded(() => {
       machine.host = null;
+      this.mayHaveLostRelays = true;
       for (const log of this.#logs.values()) log.leave(id);
     });
     machine.host = new MemoryHost(options, {
       saved: machine.saved,
       life: startCount,
-      logOf: (group) => this.#logOf(group),
+      logs: this.#logs,
+      openLog: (group, voterCount) => this.#openLog(group, voterCount),
       isRefusing: () => this.#isRefusing(id, ++machine.requestCount),
     });
     return machine.host;
@@ -122,10 +150,10 @@ export class SmallWorld {
     return nowMs < untilMs && keyedFraction(seed, Purpose.program, hashText("refusal"), node, request) < share;
   }
 
-  #logOf(group: number): SharedLog {
+  #openLog(group: number, voterCount: number): SharedLog {
     if (!this.#logs.has(group)) {
       const ageMs = this.#agesMs[group - FIRST_KEYED_GROUP] ?? 0;
-      this.#logs.set(group, new SharedLog(this.#world, group, this.#machines.length, ageMs));
+      this.#logs.set(group, new SharedLog(this.#world, group, voterCount, ageMs));
     }
     return this.#logs.get(group)!;
   }
@@ -134,9 +162,5 @@ export class SmallWorld {
     const logs = [...this.#logs.values()];
     const one = logs[choice % (logs.length + 1)];
     return one === undefined ? logs : [one];
-  }
-
-  #noteTrouble(ms: number): void {
-    this.troubledUntilMs = Math.max(this.troubledUntilMs, this.#world.nowMs + ms);
   }
 }

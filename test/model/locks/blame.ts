@@ -1,0 +1,43 @@
+/** Judges the error of an acquisition that was not granted in time, which names the lock and the holder to blame. */
+import { type Claim, type Claims, DESCRIBED_VALUE_LENGTH, fits, holds, mayHave, occupantsOf } from "./plain-locks.ts";
+
+export interface Blame {
+  readonly reason: string;
+  readonly detail: {
+    readonly busyLock: string;
+    readonly holder?: string;
+    readonly holderSession?: number;
+    readonly holderState?: string;
+  };
+}
+
+/**
+ * Returns the holder that `blame` names if that is right in the state `claims`, "waiter" if it rightly blames an
+ * earlier waiter, and otherwise null.
+ *
+ * @param wanted - a claim that the log has refused, or has not queued in this state, stands behind all others.
+ * @param describedMax - a client sees only so many holders of a lock, and may then even miss its own grant.
+ */
+export function findBlamed({ reason, detail }: Blame, claims: Claims, wanted: Claim, describedMax: number) {
+  const queued = claims.find(({ session, claim }) => session === wanted.session && claim === wanted.claim);
+  const claim = queued ?? wanted;
+  const occupants = occupantsOf(claims, detail.busyLock);
+  const seesAll = occupants.length <= describedMax;
+  if ((holds(claim) && seesAll) || !claim.names.includes(detail.busyLock)) return null;
+  if (seesAll && mayHave(queued ? claims : [...claims, claim], claim, [detail.busyLock])) return null;
+  if (detail.holder === undefined) return occupants.length === 0 && reason === "lock-busy" ? "waiter" : null;
+
+  const living = occupants.filter(holds);
+  const own = living.filter(({ session }) => session === claim.session);
+  const others = living.filter((each) => !own.includes(each));
+  // Its own permits are no obstacle if the other holders can free enough.
+  const blamesOthers = claim.mode === "permits" && fits(claim, own) && others.length > 0;
+  const suspects = blamesOthers ? others : [own, living, occupants].find((some) => some.length > 0)!;
+  const isNamed = ({ session, state, value }: Claim): boolean =>
+    session === detail.holderSession &&
+    state === detail.holderState &&
+    value.slice(0, DESCRIBED_VALUE_LENGTH) === detail.holder;
+  const holder = (seesAll ? suspects : occupants).toSorted((one, other) => one.token - other.token).find(isNamed);
+  if (holder === undefined) return null;
+  return own.includes(holder) === (reason === "lock-held-by-self") ? holder : null;
+}
