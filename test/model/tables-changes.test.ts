@@ -64,9 +64,7 @@ const spoilt = storyWith({
     .map(([passed, first, others]) => [{ passed, awaitsWrite: true, delayed: "request", act: first }, ...others]),
 });
 
-async function startChanges(run: Run) {
-  // A fault while the groups are being formed can delay a lookup beyond the time limit of a call.
-  for (const { client } of run.callers) await client.tenants("table.users").at(TENANT).count({ prefix: "" });
+function startChanges(run: Run) {
   let tenants = 0;
   const upgrade = (caller, drawnLevels, drawnIndexes, drawn) =>
     new Upgrade(run, drawnLevels, drawnIndexes).tell(caller, drawn);

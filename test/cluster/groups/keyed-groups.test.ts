@@ -274,3 +274,15 @@ test("a node is not ready while a replica is halted by damage to its own disk", 
   node.opened[1].set({ halt: new QuorateError("LOG_CORRUPT", "not-applied", "a block is damaged") });
   assert.match(groups.whyNotReady, /waits for the repair/u);
 });
+
+for (const refused of ["watch", "catalog"])
+  test(`a node whose replica has refused the request "${refused}" soon learns of new groups`, async () => {
+    const run = await start(catalogOf(0, {}, registered([], [])), { keyedNames: [] });
+    const answer = run.main.on.watch;
+    run.main.on[refused] = failure("OVERLOADED");
+    run.node.wake();
+    await run.clock.pass();
+    run.main.on = { watch: answer, catalog: { ...catalogOf(1, {}, registered([], [])), revision: 6 } };
+    await run.clock.pass(1_000);
+    assert.notEqual(run.groups.known, null);
+  });

@@ -28,6 +28,11 @@ export class CatalogWatch {
     this.#onChange = onChange;
   }
 
+  /** False if the replica has refused the last `read`, as under overload. No change is reported until the next one. */
+  get isWatching(): boolean {
+    return this.#watcher !== null;
+  }
+
   /** Returns the last state again if the replica has stopped; null if its log has no catalog yet. */
   async read(): Promise<ReadCatalog | null> {
     if (this.#watcher !== null && !this.#hasChanged) return this.#last;

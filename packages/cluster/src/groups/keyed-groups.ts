@@ -289,7 +289,8 @@ export class KeyedGroups {
       this.#replicas.findStopped();
     }
     const areGroupsKnown = this.#knownGroups !== null || !this.#needsGroups;
-    if (command === null && !this.#isCatalogOutdated && areGroupsKnown) return CHECK_MS.idle;
+    const followsCatalog = !this.#isCatalogOutdated && this.#watch!.isWatching;
+    if (command === null && followsCatalog && areGroupsKnown) return CHECK_MS.idle;
     return this.#context.clock.nowMs() < this.#urgentUntilMs ? CHECK_MS.urgent : CHECK_MS.normal;
   }
 
