@@ -16,16 +16,20 @@ interface ModelFile {
   readonly modelCount: number;
 }
 
-/** A model lacks the small world if it says `small: false`, and whole clusters if it says `runs: 0`. */
+/** Reads the options of a `testModel` from its source. A turn fails if it has fewer models than this has found. */
+function hasWorld(source: string, world: WorldName): boolean {
+  if (world === "small") return !/^ {2}small: false,/mu.test(source);
+  return !/^ {2}runs: 0,/mu.test(source) || /^ {2}soaksClusters: true,/mu.test(source);
+}
+
 function findFiles(world: WorldName): ModelFile[] {
-  const optOut = world === "small" ? /^ {2}small: false,/mu : /^ {2}runs: 0,/mu;
   return testFilesNamed("model")
     .filter((file) => dirname(file) === join(TEST_FOLDER, "model"))
     .map((file) => {
       const models = readFileSync(file, "utf8")
         .split(/^testModel\(/mu)
         .slice(1);
-      return { path: relative(ROOT, file), modelCount: models.filter((model) => !optOut.test(model)).length };
+      return { path: relative(ROOT, file), modelCount: models.filter((model) => hasWorld(model, world)).length };
     })
     .filter(({ modelCount }) => modelCount > 0);
 }

@@ -32,7 +32,7 @@ export function findBlamed({ reason, detail }: Blame, claims: Claims, wanted: Cl
   const others = living.filter((each) => !own.includes(each));
   // Its own permits are no obstacle if the other holders can free enough.
   const blamesOthers = claim.mode === "permits" && fits(claim, own) && others.length > 0;
-  const suspects = blamesOthers ? others : [own, living, occupants].find((some) => some.length > 0)!;
+  const suspects = blamesOthers ? others : ([own, living].find((some) => some.length > 0) ?? occupants);
   const isNamed = ({ session, state, value }: Claim): boolean =>
     session === detail.holderSession &&
     state === detail.holderState &&
