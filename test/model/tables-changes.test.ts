@@ -33,7 +33,8 @@ const id = fc.constantFrom(0, 1, 2, 3, 5);
 const write = fc.oneof(
   call("put", id, all({ mail, trail: fc.constant("new") })),
   call("put", id, all({ mail, trail: fc.constant("new") })),
-  call("update", id, fc.oneof(all({ mail }), fc.constant({ note: 1 }))),
+  call("update", id, all({ mail })),
+  call("update", id, fc.constant({ note: 1 })),
   call("delete", id),
 );
 const misfit = all({ mail: fc.constantFrom(null, "a"), trail: fc.constant("") });
@@ -51,8 +52,10 @@ const storyWith = (fields) =>
     mails,
     /** Three such records exceed a command, so a step must shrink. */
     areLarge: fc.constantFrom(...Array(9).fill(false), true),
-    trigger: fc.tuple(fc.constantFrom("put", "transaction", "two puts", "query", "query", "build"), mail),
+    trigger: fc.tuple(fc.constantFrom("put", "put", "transaction", "two puts", "query", "query", "build"), mail),
     races: racesAtWrites(act, 3, 30, 5),
+    /** Writes of the next definition, which may meet records that no query has converted yet. */
+    afterwards: fc.array(fc.tuple(write, flag), { maxLength: 4, size: "max" }),
     damage: fc.constantFrom(null, null, null, "lacks it", "has a wrong entry"),
     ...fields,
   });

@@ -30,7 +30,8 @@ const nearWrite = fc.oneof(
 );
 const writes = fc.array(nearWrite, { minLength: 1, maxLength: 3 });
 /** A page waits for a record that it shows anyway. It must also wait for one that it would miss. */
-const newcomer = fc.tuple(call("put", all({ id: fc.integer({ min: -9, max: 9 }), color, size, due })));
+const newId = fc.oneof(fc.integer({ min: -9, max: 9 }), fc.constantFrom("b", "y", "z", "zz"));
+const newcomer = fc.tuple(call("put", all({ id: newId, color, size, due })));
 /** A client without the named indexes sends single commands. One with a schema needs transactions. */
 const release = fc.constantFrom(0, 0, NAMED_SINCE);
 
@@ -142,9 +143,9 @@ testModel("pages and their watches show a tenant as it is, whatever happens betw
     ],
     walk: [16, wanted, fc.oneof(fc.constant([]), racesOf(act, 5), racesOf(act, 5))],
     walkOverIntent: [
-      8,
-      fc.oneof(writes, newcomer),
-      all({ selection: wide, paging: fc.oneof(paging, fc.constant({})) }),
+      16,
+      fc.oneof(writes, newcomer, newcomer),
+      all({ selection: wide, paging: all({ limit: fc.constantFrom(1, 2, 3, 100), descending: flag }) }),
     ],
     count: [4, wanted, racesOf(act, 3)],
     watch: [14, wanted, flag, readerMs, fc.oneof(fc.constant([]), racesOf(act, 4, 2))],

@@ -30,7 +30,7 @@ export class Upgrade {
   }
 
   /** `trigger` is the first use of the next definition. It leaves the tenant deleted. */
-  async tell({ client }: Caller, { mails, areLarge, trigger, races, damage }): Promise<void> {
+  async tell({ client }: Caller, { mails, areLarge, trigger, races, afterwards, damage }): Promise<void> {
     const [old, next] = this.#releases as [Release, Release];
     const more = areLarge ? { bio: "x".repeat(25_000) } : {};
     await Promise.all(
@@ -56,6 +56,7 @@ export class Upgrade {
     await amid(this.#run, client, bindActs(races, perform), () => this.#pull(client, next, trigger, stop.signal));
     const { onTrial } = await readStoredTenant(this.#rival, "users", TENANT, {});
     assert.ok(onTrial === null || stop.signal.aborted, "a call has ended, and left its fence");
+    for (const [operation, inTransaction] of afterwards) await this.#write(client, next, operation, inTransaction);
     await this.#removeMisfits();
     await this.#verifyRecords();
     await this.#verifyKeys(damage);
