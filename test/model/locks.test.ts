@@ -70,6 +70,13 @@ const mode = fc.constantFrom(
   { permits: { take: 1, of: 2 } },
 );
 const acquiring = [names, fc.tuple(fc.record(waiting), mode).map(([one, other]) => ({ ...one, ...other })), flag];
+/** Other commands seldom use these locks, so the queues are as drawn. */
+const TANGLED_NAMES = ["l/c", "l/B", "l/0"];
+const tangled = fc.tuple(
+  fc.oneof(fc.subarray(TANGLED_NAMES.slice(0, 2), { minLength: 1 }), fc.subarray(TANGLED_NAMES, { minLength: 1 })),
+  fc.record({ ...waiting, timeoutMs: fc.constantFrom(0, 0, 0, 30), abortsAt: fc.constant(undefined) }),
+  fc.oneof(fc.constant({ shared: true }), fc.constant({ shared: true }), mode),
+);
 /** Answers are slow for this long, which is enough for two confirmations. */
 const SLOW_MS = 1_400;
 /** How a holder loses touch: which messages get lost, how slow its answers were before, and for how long. */
@@ -88,6 +95,7 @@ const COMMANDS = {
   withLock: [4, ...acquiring],
   campaign: [4, oneName, fc.record({ ...waiting, ifAvailable: mostlyFalse })],
   crowd: [4, name, fc.array(acquiring[1]!, { minLength: 2, maxLength: 4 }), flag, fc.option(some({ now: flag }))],
+  tangle: [3, fc.array(tangled, { minLength: 2, maxLength: 4, size: "max" })],
   holdSeveral: [1, fc.array(fc.record(waiting), { minLength: 2, maxLength: 3 }), fc.constantFrom(0, 1_300)],
   judgeLeases: [2],
   giveUp: [6, recent],
@@ -318,6 +326,13 @@ class LocksModel {
     const acquisition = new Acquisition(this, caller, earlier.length + 1, method, names, { ...options, value });
     this.#acquisitions.set(caller, [...earlier, acquisition]);
     return acquisition;
+  }
+
+  /** Claims for overlapping locks queue up behind one holder. A grant or a withdrawal in one queue then moves another. */
+  async tangle(caller: Caller, claims): Promise<void> {
+    await this.#start(caller, "acquire", [TANGLED_NAMES[0]!], { holdMs: 60, timeoutMs: 0, valueLength: 0 }, true);
+    for (const [names, options, mode] of claims)
+      await this.#start(caller, "acquire", names, { ...options, ...mode }, true);
   }
 
   /** Several callers want one lock at once, and somebody looks at it or takes it. Single calls seldom fill a lock. */
