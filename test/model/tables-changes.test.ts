@@ -66,6 +66,14 @@ const spoilt = storyWith({
     .tuple(fc.constantFrom(0, 0, 1, 2), spoil, racesAtWrites(act, 1, 4, 2))
     .map(([passed, first, others]) => [{ passed, awaitsWrite: true, delayed: "request", act: first }, ...others]),
 });
+/** Without a unique index or a query, a migration converts only the records that are written. */
+const lazyIndexes = fc.constantFrom("none", "plain", "named");
+const lazy = storyWith({
+  mails: fc.constant(["A", "b", "C"]),
+  trigger: fc.constant(["put", "z"]),
+  races: fc.constant([]),
+  damage: fc.constant(null),
+});
 
 function startChanges(run: Run) {
   let tenants = 0;
@@ -74,6 +82,7 @@ function startChanges(run: Run) {
   const commands = {
     upgrade,
     spoilTrial: upgrade,
+    migrateLazily: upgrade,
     takeNumbers: (caller, drawn) => takeNumbers(caller, String(++tenants), drawn),
     convertValues: (caller, drawn) => convertValues(caller, String(++tenants), drawn),
   };
@@ -86,6 +95,12 @@ testModel("a change of definition keeps every record, whoever writes or gives up
   commands: {
     upgrade: [10, levels, fc.tuple(indexes, indexes, indexes), storyWith({})],
     spoilTrial: [4, fc.constantFrom([0, 1, 1], [0, 1, 2]), fc.tuple(indexes, indexes, indexes), spoilt],
+    migrateLazily: [
+      6,
+      fc.constantFrom([0, 1, 1], [0, 1, 2], [1, 2, 2]),
+      fc.tuple(lazyIndexes, lazyIndexes, indexes),
+      lazy,
+    ],
     takeNumbers: [7, numbering],
     convertValues: [4, conversions],
   },
