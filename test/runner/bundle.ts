@@ -8,15 +8,18 @@ import { pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
 import { ROOT, TEST_FOLDER } from "./find.ts";
 
+function listSources(folder: string): string[] {
+  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(folder, entry.name);
+    if (!entry.isDirectory()) return /\.(?:ts|mjs)$/u.test(path) ? [path] : [];
+    return ["dist", "node_modules"].includes(entry.name) ? [] : listSources(path);
+  });
+}
+
 /** Returns the files that use `import.meta`. Passing all files through the plugin would double the time. */
 function findLocatedFiles(): string[] {
   return ["bench", "bin", "examples", "packages", "release", "sim", "test"]
-    .flatMap((folder) =>
-      readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" }).map((name) => join(ROOT, folder, name)),
-    )
-    .filter(
-      (path) => /\.(?:ts|mjs)$/u.test(path) && !/(?:^|[/\\])(?:dist|node_modules)[/\\]/u.test(relative(ROOT, path)),
-    )
+    .flatMap((folder) => listSources(join(ROOT, folder)))
     .filter((path) => readFileSync(path, "utf8").includes("import.meta"));
 }
 const LOCATED_FILES = findLocatedFiles();

@@ -47,7 +47,9 @@ export class Turns {
     const assignments = Object.entries(variables).map(([name, value]) => `${name}=${value}`);
     const command = [...assignments, "npm test --", ...args].join(" ");
     console.log(command);
-    const child = spawn("npm", ["test", "--silent", "--", "--no-build", "--jobs", "1", ...args], {
+    // With `--times`, the runner makes no source maps, which would take seconds of each turn.
+    const runner = ["--import", "tsx", "test/run.ts", "--no-build", "--times", "--jobs", "1"];
+    const child = spawn(process.execPath, [...runner, ...args], {
       cwd: ROOT,
       env: { ...process.env, ...variables, ...unlisted },
       stdio: ["ignore", "pipe", "inherit"],
