@@ -130,11 +130,15 @@ function warehouses(hasBug) {
 }
 
 export const LOCK_BUGS = [
-  { bug: "The holder relies on assertHeld, and sends no fencing token to the outside database.", program: guestList },
+  {
+    bug: "The holder relies on assertHeld, and sends no fencing token to the outside database.",
+    program: guestList,
+    seed: 8,
+  },
   {
     bug: "The client repeats withLock after LOCK_LOST, although that error can follow finished work.",
     program: ledger,
   },
   { bug: "A re-elected leader continues from the counter that it cached in its earlier term.", program: invoices },
-  { bug: "The holder makes two separate writes, as if the lock made them atomic.", program: warehouses },
+  { bug: "The holder makes two separate writes, as if the lock made them atomic.", program: warehouses, seed: 2 },
 ];

@@ -165,8 +165,16 @@ function archiver(hasBug) {
 }
 
 export const LOG_BUGS = [
-  { bug: "The writer takes the success of its last append as proof that the earlier ones succeeded.", program: meters },
-  { bug: "The store saves its data and its position in two separate commits.", program: sales },
-  { bug: "The server calls barrier only before its first read of the local replica.", program: signUps },
-  { bug: "The archiver trims to the end of the log instead of the last entry that it copied.", program: archiver },
+  {
+    bug: "The writer takes the success of its last append as proof that the earlier ones succeeded.",
+    program: meters,
+    seed: 4,
+  },
+  { bug: "The store saves its data and its position in two separate commits.", program: sales, seed: 6 },
+  { bug: "The server calls barrier only before its first read of the local replica.", program: signUps, seed: 6 },
+  {
+    bug: "The archiver trims to the end of the log instead of the last entry that it copied.",
+    program: archiver,
+    seed: 12,
+  },
 ];

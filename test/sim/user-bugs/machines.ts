@@ -120,10 +120,12 @@ export const MACHINE_BUGS = [
   {
     bug: "After an unknown outcome, the client reads the state instead of settling a call that may still apply.",
     program: checkout,
+    seed: 2,
   },
   {
     bug: "The viewer lists the keys and then watches from the present, not from the revision of the list.",
     program: comments,
+    seed: 3,
   },
   { bug: "A put with keepLifetime recreates an expired key without a TTL.", program: loginCodes },
 ];

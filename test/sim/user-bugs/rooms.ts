@@ -182,12 +182,18 @@ export const ROOM_BUGS = [
   {
     bug: "The idempotency key exists only in memory, so a webhook that is redelivered after a crash gets a new one.",
     program: webhooks,
+    seed: 3,
   },
   {
     bug: "A purchase does not check whose reservation it is, although the buyer's own may have expired.",
     program: boxOffice,
+    seed: 2,
   },
-  { bug: "A room assumes that an effect arrives before a later direct call of the client.", program: shipping },
+  {
+    bug: "A room assumes that an effect arrives before a later direct call of the client.",
+    program: shipping,
+    seed: 3,
+  },
   {
     bug: "A transaction sets an outer variable, which keeps its value from a run that did not commit.",
     program: dispatch,

@@ -10,16 +10,21 @@ import { ROOM_BUGS } from "./rooms.ts";
 const BUGS = [...LOCK_BUGS, ...LOG_BUGS, ...MACHINE_BUGS, ...ROOM_BUGS, ...QUEUE_BUGS];
 /** Any change of the product's timing gives other runs, so no single bug is sure to be found. */
 const MISSES_MAX = 2;
+const DEFAULT_SEEDS = 20;
 const SCREEN_LINES = 40;
 
 test("with its default runs, the simulator finds the bugs that users make, and passes their fixes", async (t) => {
   const missed = [];
-  for (const { bug, program } of BUGS) {
+  assert.ok(BUGS.every(({ seed = 1 }) => seed <= DEFAULT_SEEDS));
+  for (const { bug, program, seed = 1 } of BUGS) {
     await t.test(bug, async () => {
       const quiet = { shrinkSeconds: 0, print: () => undefined };
-      const { failure } = await simulate({ ...program(true), ...quiet });
+      // The default runs include this seed. Trying it first saves the runs before it, until the timing changes.
+      const hinted = await simulate({ ...program(true), ...quiet, seed, seeds: 1 });
+      const failure = hinted.failure ?? (await simulate({ ...program(true), ...quiet })).failure;
       if (failure === null) missed.push(bug);
       else {
+        if (failure.replay.seed !== seed) t.diagnostic(`give this bug the seed ${failure.replay.seed}: ${bug}`);
         assert.equal(failure.invariant, "U1", failure.text);
         assert.ok(failure.text.split("\n").length <= SCREEN_LINES, failure.text);
       }
