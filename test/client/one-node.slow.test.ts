@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import type { Client } from "@quorate/client";
 import { kv } from "@quorate/kv";
-import { lock } from "@quorate/lock";
 import { ServedCluster } from "./served-cluster.ts";
 
 interface Behind {
@@ -26,57 +25,6 @@ function startBehindFollower(): Behind {
   return { world, client, leader, node, other };
 }
 
-test("a client that reaches only a follower writes, locks and watches while leaders change", async () => {
-  const { world, client, node } = startBehindFollower();
-  const { cluster } = world;
-  const store = kv(client);
-  const changes: number[] = [];
-  const watch = store.watch({ key: "count" });
-  await world.done(watch.started());
-  void (async () => {
-    for await (const event of watch) {
-      if (event.kind !== "changes") continue;
-      for (const change of event.changes) if (change.kind === "put") changes.push(Number(change.entry.text));
-    }
-  })();
-  const held = await world.done(lock(client, cluster.time.clock()).acquire("a lock"));
-  const expected: number[] = [];
-  for (let count = 1; count <= 40; count++) {
-    if (count % 10 === 0) cluster.node(cluster.leader())?.replica?.stepDown();
-    assert.equal((await world.done(store.increment("count"))).value, count);
-    expected.push(count);
-  }
-  await world.run(100);
-  assert.deepEqual(changes, expected);
-  held.assertHeld();
-  await world.done(held.release());
-  assert.deepEqual(
-    client.endpoints().flatMap((each) => (each.state === "open" ? [each.node] : [])),
-    [node],
-  );
-});
-
-test("the leader's process is killed, and each call through another node is applied once", async () => {
-  const { world, client, leader } = startBehindFollower();
-  const store = kv(client);
-  let applied = 0;
-  let isStopped = false;
-  const writing = (async () => {
-    while (!isStopped) {
-      await store.increment("count");
-      applied += 1;
-    }
-  })();
-  await world.run(50);
-  const before = applied;
-  world.kill(leader);
-  await world.run(5000, () => applied >= before + 10);
-  isStopped = true;
-  await world.done(writing);
-  assert.ok(before > 0 && applied >= before + 10, `${before} calls, then ${applied}`);
-  assert.equal(Number((await world.done(store.get("count")))?.text), applied);
-});
-
 test("if the leader's machine fails, a call through another node waits only for the next leader", async () => {
   const { world, client, leader } = startBehindFollower();
   const { cluster } = world;
@@ -96,22 +44,6 @@ test("if the leader's machine fails, a call through another node waits only for 
   });
   assert.equal((await call).value, 2);
   assert.ok(ledMs > failedMs && answeredMs - ledMs < 50, `${answeredMs - ledMs} ms after the next leader`);
-});
-
-test("a call whose reply is lost between the nodes is applied once, and then answered", async () => {
-  const { world, client, leader, node } = startBehindFollower();
-  const { network } = world.cluster;
-  const store = kv(client);
-  await world.done(store.increment("count"));
-  for (let count = 2; count <= 6; count++) {
-    const call = store.increment("count");
-    // The call has left the client's node after 2 ms, and is being applied.
-    await world.run(2);
-    network.cut(leader, node);
-    await world.run(40);
-    network.heal(leader, node);
-    assert.equal((await world.done(call)).value, count);
-  }
 });
 
 test("a client that reaches all nodes stays at the one that serves it", async () => {

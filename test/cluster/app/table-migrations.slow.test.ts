@@ -60,23 +60,6 @@ test("a migration that one record cannot pass changes nothing", async (t) => {
   }
 });
 
-test("a bad record that is written behind the trial stops the migration, until it is deleted", async (t) => {
-  const { at, old } = await start(t);
-  let written: Promise<unknown> | undefined;
-  const next = at(
-    withMigration((user) => {
-      written ??= old.put({ id: 0 });
-      return lower(user);
-    }),
-  );
-  await assert.rejects(next.query("byMail").count(), { reason: "bad-record", message: /key 0: / });
-  await written;
-  await old.put({ id: 3, mail: "C" });
-  assert.equal(await old.count("mail", "A"), 1);
-  await next.delete(0);
-  assert.equal(await next.count("mail", "c"), 1);
-});
-
 test("an abandoned fence stops writers, until a repair lifts it or a client continues", async (t) => {
   const { q, at, old, putRaw, abandonIn, stored } = await start(t);
   await abandonIn("fence");

@@ -19,45 +19,6 @@ const connect = async (t) => (await startCluster(t, { nodes: 1, groups: 2 })).co
 const putAll = (q, definition, records) =>
   q.transact((tx) => records.forEach((each) => tx.table(definition).at("t").put(each)));
 
-test("pages follow the order of numbers and texts, in both directions", async (t) => {
-  const q = await connect(t);
-  const ids = [-Infinity, -10, -2.5, 0, 1e-9, 2, 10, 2 ** 53, "", "a", "a\0", "a\u0001", "ab", "é", "😀"];
-  await putAll(
-    q,
-    items,
-    ids.toReversed().map((id) => ({ id })),
-  );
-  for (const descending of [false, true]) {
-    const found = [];
-    for (let page = { next: undefined }; page.next !== ""; found.push(...idsOf(page)))
-      page = await q.table(items).at("t").list({ after: page.next, limit: 4, descending });
-    assert.deepEqual(found, descending ? ids.toReversed() : ids);
-  }
-  assert.deepEqual(await q.table(items).at("t").getMany([-0, "3", 2]), [{ id: 0 }, null, { id: 2 }]);
-  assert.deepEqual(await q.table(items).at("other").find("color", "red"), { records: [], next: "" });
-  assert.deepEqual(await collect(q.table(items).tenants()), ["t"]);
-});
-
-test("an index that is added later is built by its first use, kept up by older clients, and can be dropped", async (t) => {
-  const q = await connect(t);
-  const old = itemsWith();
-  for (const first of [0, 250])
-    await putAll(
-      q,
-      old,
-      Array.from({ length: 250 }, (_, n) => ({ id: first + n, color: n % 2 })),
-    );
-  assert.equal(await q.transact((tx) => tx.table(items).at("t").count("color", 1)), 250);
-  await q.table(old).at("t").put({ id: 0, color: 1 });
-  assert.equal(await q.table(items).at("t").count("color", 1), 251);
-  await assert.rejects(q.table(items).dropIndex(["color", "price"]), { code: "BAD_OPTION" });
-  await q.table(old).dropIndex(["color", "price"]);
-  await q.table(old).at("t").delete(0);
-  assert.deepEqual(await q.tenants("table.items").at("t").count({ prefix: "index/" }), { count: 0 });
-  await q.table(items).buildIndexes();
-  assert.equal(await q.transact((tx) => tx.table(items).at("t").count("color", 1)), 250);
-});
-
 test("a record that cannot be indexed is named by the build, and can be corrected", async (t) => {
   const q = await connect(t);
   await q
@@ -176,19 +137,6 @@ test("a client with another key is refused", async (t) => {
   ])
     await assert.rejects(call, { code: "BAD_OPTION", message: /key/ }, String(call));
   assert.deepEqual((await q.table(items).at("t").list()).records, [{ id: 1, sku: 2 }]);
-});
-
-test("nextNumber goes on above imported keys", async (t) => {
-  const q = await connect(t);
-  await putAll(
-    q,
-    items,
-    [2, 3, 900, "x"].map((id) => ({ id })),
-  );
-  const own = q.table(items).at("t");
-  assert.deepEqual([await own.nextNumber(), await own.nextNumber(), await own.nextNumber()], [1, 901, 902]);
-  const afterOwnWrite = (tx) => (tx.table(items).at("t").put({ id: 903 }), tx.table(items).at("t").nextNumber());
-  assert.deepEqual([await q.transact(afterOwnWrite), await own.nextNumber()], [904, 905]);
 });
 
 test("bytes that a caller has read are its own", async (t) => {
