@@ -161,10 +161,11 @@ test("while the memory is full, sessions and locks live, and a worker waits and 
   const second = whileWorking("second");
   await restart(0);
   await second;
+  // The result of the first job may still wait for its next attempt, which the signal would cancel.
+  while ((await q.kv.range({ prefix: "sent/" })).entries.length < 2) await pause(20);
   stop.abort();
   await Promise.all(workers);
   assert.deepEqual(runs, ["first 1", "second 1"]);
-  assert.equal((await q.kv.range({ prefix: "sent/" })).entries.length, 2);
   assert.equal(await late.lock.tryAcquire("early"), null);
   await held.release();
 });
