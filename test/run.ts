@@ -29,22 +29,10 @@ import { hasProperties, isUnitTest, ROOT, TEST_FOLDER, testFilesNamed, testFiles
 import { isInRealTime, planProcesses } from "./runner/processes.ts";
 import { printTimes } from "./runner/times.ts";
 import { CHOSEN_SEED } from "./seeded-random.ts";
+import { V8_FLAGS } from "./v8-flags.ts";
 
 /** A process with tests that takes longer is stopped, and counts as failed. */
 const PROCESS_TIMEOUT_MS = limitMs(600_000);
-
-/**
- * A process with tests ends before most optimizations have paid for their time in the compiler, and it has no core to
- * spare for a parallel garbage collector. Node 20 lacks the compiler Maglev, which makes Turbofan less urgent.
- */
-const V8_FLAGS = [
-  "--no-turbo-inlining",
-  "--single-threaded-gc",
-  "--min-semi-space-size=32",
-  ...(Number.parseInt(process.versions.node) >= 24
-    ? ["--no-maglev-inlining", "--invocation-count-for-turbofan=30000"]
-    : []),
-];
 
 function fail(exitCode: number, message: string): never {
   console.error(`npm test: ${message}`);

@@ -17,6 +17,8 @@ const FLAGS = [
     `${name}=${value}`,
   ]),
 ];
+/** So many rounds of the load give each group a checkpoint. */
+const MISSED_ROUNDS = 8;
 
 class Upgrade {
   readonly nodes: Processes;
@@ -26,7 +28,7 @@ class Upgrade {
     this.nodes = nodes;
   }
 
-  async progress(rounds = 10): Promise<void> {
+  async progress(rounds = 3): Promise<void> {
     await Promise.all(this.loads.map((load) => load.progress(rounds)));
   }
 
@@ -44,7 +46,7 @@ class Upgrade {
   /** Keeps a node down for `rounds` of the load, and starts it with `release`. */
   async replace(id: number, signal: NodeJS.Signals, release: Release, rounds: number): Promise<void> {
     // The signal comes while the load runs at full speed, so that it meets calls in flight.
-    await Promise.all([this.progress(4), this.progress(1).then(() => this.nodes.stop(id, signal))]);
+    await Promise.all([this.progress(3), this.progress(1).then(() => this.nodes.stop(id, signal))]);
     await this.progress(rounds);
     await this.nodes.start(id, release);
     await this.nodes.run(release, "member", "wait", String(id), "--timeout", "60s");
@@ -54,10 +56,10 @@ class Upgrade {
     await this.progress();
     const held = await this.loads[0]!.client.lock.acquire("held throughout");
     // A new node replays the log of an old one that crashed, and catches up from an old leader.
-    await this.replace(1, "SIGKILL", PRESENT, 25);
+    await this.replace(1, "SIGKILL", PRESENT, MISSED_ROUNDS);
     await this.lead(1);
     // An old node gets a snapshot from a new leader.
-    await this.replace(3, "SIGKILL", old, 25);
+    await this.replace(3, "SIGKILL", old, MISSED_ROUNDS);
     await this.replace(2, "SIGTERM", PRESENT, 1);
     await this.lead(3);
     // Until all nodes run the new release, the old one reads what the new one has stored.
@@ -65,7 +67,7 @@ class Upgrade {
     await this.replace(2, "SIGKILL", PRESENT, 1);
     await this.replace(3, "SIGTERM", PRESENT, 1);
     await until("the new versions are in force", () => this.isUpgraded());
-    await this.progress(20);
+    await this.progress(MISSED_ROUNDS);
     held.assertHeld();
     await held.release();
   }
@@ -84,7 +86,7 @@ async function describeData(nodes: Processes, folder: string): Promise<object[]>
     });
 }
 
-/** Each release has a file of its own, because one upgrade takes minutes. */
+/** Each release has a file of its own, because one upgrade takes a minute. */
 export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): void {
   test(
     `a cluster of ${commit} is upgraded node by node while old and new clients use it, and no call fails`,

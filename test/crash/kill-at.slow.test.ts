@@ -30,7 +30,8 @@ const SMALL = {
   // snapshot.
   sendBytesPerSecond: 2 * 1024 * 1024,
 };
-const VALUE_BYTES = 600;
+/** Large values fill the files with few writes. */
+const VALUE_BYTES = 4_000;
 const SETTLE_MS = 60_000;
 
 /**
@@ -77,7 +78,7 @@ describe("a process that is killed at the worst moment, under load", () => {
 
   before(async () => {
     cluster = await startTestCluster({ folder, limits: SMALL });
-    load = new Load(cluster.endpoints, 16, 4, VALUE_BYTES);
+    load = new Load(cluster.endpoints, 6, 2, VALUE_BYTES);
   });
   after(async () => {
     await load.stop();

@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Ended, finished } from "../quorate/command.ts";
+import { V8_FLAGS } from "../v8-flags.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -27,7 +28,7 @@ export function exampleFolder(): AsyncDisposable & { readonly path: string } {
 /** Starts a program in which `endpoints` stands for the addresses of a cluster. */
 export function startExample(folder: string, program: string, endpoints: readonly string[]): ChildProcess {
   writeFileSync(join(folder, "program.ts"), `const endpoints = ${JSON.stringify(endpoints)};\n${program}`);
-  const args = [...process.execArgv, "program.ts"];
+  const args = [...V8_FLAGS, ...process.execArgv, "program.ts"];
   return spawn(process.execPath, args, { cwd: folder });
 }
 

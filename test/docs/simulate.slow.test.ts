@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { finished } from "../quorate/command.ts";
+import { V8_FLAGS } from "../v8-flags.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 function run(file: string): ReturnType<typeof finished> {
-  return finished(spawn(process.execPath, ["--no-turbo-inlining", ...process.execArgv, file], { cwd: root }));
+  return finished(spawn(process.execPath, [...V8_FLAGS, ...process.execArgv, file], { cwd: root }));
 }
 
 test("the bank's two mistakes are found and made small, the bank without them holds, and all of it is at most 60 lines", async () => {

@@ -10,12 +10,13 @@ import { exampleFolder } from "../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../quorate/browser.ts";
 import { finished, quorate, up } from "../quorate/command.ts";
 import { limitMs, limitText } from "../real-time.ts";
+import { V8_FLAGS } from "../v8-flags.ts";
 import { PrintedLines } from "./chat-servers.ts";
 
 const EXAMPLE = fileURLToPath(new URL("../../examples/tickets", import.meta.url));
 const pictures = fileURLToPath(new URL("../../screenshots", import.meta.url));
 const read = (file: string) => readFileSync(join(EXAMPLE, file), "utf8");
-const start = (file, ...args) => [...process.execArgv, "--no-turbo-inlining", file, ...args];
+const start = (file, ...args) => [...process.execArgv, ...V8_FLAGS, file, ...args];
 const simulate = (folder: string) => finished(spawn(process.execPath, start(join(folder, "simulate.ts"), "3")));
 
 test("the shop has at most 250 lines without its page, compiles, and holds in its simulation", async () => {

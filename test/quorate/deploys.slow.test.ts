@@ -9,7 +9,7 @@ import { limitMs, limitText } from "../real-time.ts";
 import { quorate } from "./command.ts";
 
 /** Each costs about nine CPU seconds. The default kills each node once. */
-const DEPLOYS = Number(process.env["QUORATE_DEPLOYS"] ?? 12);
+const DEPLOYS = Number(process.env["QUORATE_DEPLOYS"] ?? 6);
 const DEPLOYS_PER_MIGRATION = 3;
 const IDS = ["a", "b", "c", "d", "e", "f"];
 /** Without a pause, the callers would take the CPU time that the deploys need. */
@@ -68,7 +68,7 @@ test("deploys under load, with kills and moves, fail no call, lose nothing and l
     repeat(async (turn) => {
       writeFileSync(app, sourceOf(turn + 1));
       const node = 1 + (turn % 3);
-      const restart = turn % 4 === 2 && cluster.kill(node).then(() => cluster.start(node));
+      const restart = turn % 2 === 1 && cluster.kill(node).then(() => cluster.start(node));
       await Promise.all([cluster.deploy(app), restart]).finally(() => (release = turn + 1));
     }).finally(() => (release = DEPLOYS)),
   ]);

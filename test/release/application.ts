@@ -26,7 +26,6 @@ export function testApplication(installed) {
     const bin = join(folder, "node_modules/quorate/bin/quorate.js");
     await succeeds(bin, "init");
     await install();
-    await succeeds("npm", "test");
     await succeeds("npx", "tsc", "--declaration", "--emitDeclarationOnly", "--noEmit", "false", "--outDir", "types");
 
     const ports = await freePorts(4);

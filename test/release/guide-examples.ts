@@ -15,6 +15,9 @@ function blocks(page: string, language: string): string[] {
   return [...text.matchAll(new RegExp(`\`\`\`${language}\\n([\\s\\S]*?)\`\`\``, "g"))].map((match) => match[1]!);
 }
 
+/** The real `npx` takes longer than most commands. The README and the daily job run with it. */
+const QUICK_NPX = 'npx() { "node_modules/.bin/$1" "${@:2}"; }';
+
 /** A folder in which the package is installed, and a cluster that its command started there. */
 export interface Installed {
   readonly folder: string;
@@ -29,7 +32,8 @@ export function testGuides(installed: () => Installed): void {
   /** Runs a block of commands as a reader would, and stops at the first one that fails. */
   const pasted = async (script: string): Promise<string> => {
     const { cluster, folder } = installed();
-    const ended = await runIn(folder, "bash", "-ec", `export QUORATE_ENDPOINTS=${cluster.endpoints}\n${script}`);
+    const prologue = `export QUORATE_ENDPOINTS=${cluster.endpoints}\n${QUICK_NPX}`;
+    const ended = await runIn(folder, "bash", "-ec", `${prologue}\n${script}`);
     assert.equal(ended.code, 0, `${script}\n${ended.stdout}${ended.stderr}`);
     return ended.stdout;
   };
@@ -78,7 +82,7 @@ export function testGuides(installed: () => Installed): void {
       const output = await pasted(
         script
           .replace("sleep 60", "until [ -e tour-is-over ]; do sleep 0.1; done")
-          .replace(/^kill/mu, "until npx quorate lock list | grep -q held; do :; done\nkill")
+          .replace(/^kill/mu, "until npx quorate lock list | grep -q held; do sleep 0.2; done\nkill")
           .replace(/^wait$/mu, "touch tour-is-over\nwait"),
       );
       assert.match(output, /token \d+/);

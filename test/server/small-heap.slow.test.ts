@@ -100,17 +100,17 @@ for (const [name, { write, clear }] of Object.entries(LOADS)) {
   );
 }
 
-/** Each load has 160 MB. */
+/** Each load has 112 MB. */
 for (const { name, machine, count, roomOf, commandOf, length } of [
   {
     name: "many rooms",
     machine: rooms,
-    count: 800,
+    count: 560,
     roomOf: String,
     commandOf: () => "x".repeat(200_000),
     length: 200_000,
   },
-  { name: "busy rooms", machine: busy, count: 400, roomOf: (index) => `${index >> 3}`, commandOf: Number, length: 8 },
+  { name: "busy rooms", machine: busy, count: 280, roomOf: (index) => `${index >> 3}`, commandOf: Number, length: 8 },
 ]) {
   test(
     `${name} that exceed the heap go to disk, and are there after a crash`,

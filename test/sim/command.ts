@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { bundle } from "@quorate/sim/mutants";
 import { ROOT } from "../runner/find.ts";
+import { V8_FLAGS } from "../v8-flags.ts";
 
 let program: Promise<string> | undefined;
 
@@ -12,5 +13,5 @@ export async function simulatorCommand(): Promise<string[]> {
     process.on("exit", () => rmSync(folder, { recursive: true }));
     program = bundle(folder, "../sim/src/cli.ts");
   }
-  return ["--no-turbo-inlining", await program];
+  return [...V8_FLAGS, await program];
 }

@@ -8,6 +8,7 @@ import { Testbed } from "../../etcd/servers.ts";
 import { BIN, finished } from "../../quorate/command.ts";
 import { limitMs } from "../../real-time.ts";
 import { ROOT } from "../releases.ts";
+import { V8_FLAGS } from "../../v8-flags.ts";
 import type { Expectation } from "./expectations.ts";
 import { type Program, toJavaScript } from "./programs.ts";
 
@@ -47,7 +48,7 @@ export class Project {
     const source = await this.#adapt(program.source, expected, endpoints[0]!.split("//")[1]!);
     const globals = `Object.assign(globalThis, ${JSON.stringify({ endpoints, sites })});`;
     this.#write({ ...program.modules, program: `${globals}\n${source}` });
-    const child = this.#bed.start(process.execPath, ["--no-turbo-inlining", "program.mjs", ...(program.args ?? [])], {
+    const child = this.#bed.start(process.execPath, [...V8_FLAGS, "program.mjs", ...(program.args ?? [])], {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
         PATH: process.env["PATH"],

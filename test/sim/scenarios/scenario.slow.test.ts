@@ -20,10 +20,20 @@ async function runCleanly(plan) {
   return result;
 }
 
-for (const { name } of SCENARIOS)
+function planWithOneWorkload(scenario) {
+  const dealt = namedPlanOf(scenario, SEED);
+  return { ...dealt, workloads: dealt.workloads.slice(0, 1) };
+}
+
+// Campaigns repeat every 25th run, and so check the other scenarios.
+const REPEATED = ["standby", "health", "links"];
+
+for (const { name } of SCENARIOS.filter((scenario) => !REPEATED.includes(scenario.name)))
+  test(`a run of the scenario ${name} meets faults and violates nothing`, () => runCleanly(planWithOneWorkload(name)));
+
+for (const name of REPEATED)
   test(`a run of the scenario ${name} meets faults, violates nothing, and is the same twice`, async () => {
-    const dealt = namedPlanOf(name, SEED);
-    const plan = { ...dealt, workloads: dealt.workloads.slice(0, 1) };
+    const plan = planWithOneWorkload(name);
     assert.deepEqual(await runCleanly(plan), await runCleanly(plan));
   });
 
