@@ -39,16 +39,20 @@ export async function soakModels(turns: Turns, world: WorldName, endMs: number):
   const files = findFiles(world);
   const tally = new Tally();
   const secondsLeft = (): number => Math.max(0, endMs - performance.now()) / 1000;
+  // The mean time that a turn takes beyond its share, to start its process and to end its last program.
+  let [overrunSeconds, turnCount] = [0, 0];
   do {
     const waiting = [...files];
     await turns.onEachJob(async () => {
       while (waiting.length > 0) {
-        // Starting a process and ending the last program take time too, so each turn divides what is left.
         const modelsLeft = waiting.reduce((sum, { modelCount }) => sum + modelCount, 0);
+        const usableSeconds = Math.max(0, turns.jobs * secondsLeft() - waiting.length * overrunSeconds);
         const file = waiting.shift()!;
         const limit = Math.min(secondsLeft(), TURN_SECONDS.max) / file.modelCount;
-        const seconds = Math.min((turns.jobs * secondsLeft()) / modelsLeft, limit);
+        const seconds = Math.min(usableSeconds / modelsLeft, limit);
+        const plannedEndMs = performance.now() + 1000 * seconds * file.modelCount;
         for (const report of await runTurn(turns, world, file, seconds)) tally.add(report);
+        overrunSeconds += ((performance.now() - plannedEndMs) / 1000 - overrunSeconds) / ++turnCount;
       }
     });
   } while (turns.jobs * secondsLeft() > files.length * TURN_SECONDS.min);
