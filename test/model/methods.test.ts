@@ -53,7 +53,9 @@ class MethodsModel {
       const runs: string[][] = [];
       warnings.set(`shops/${id} ${place}`, runs);
       const call = shop.run({ ...treeOf(method), place });
-      if (expected instanceof RegExp) await assert.rejects(call, { code: "MACHINE_FAULT", message: expected });
+      const isExpected = (error) => error.code === "MACHINE_FAULT" && (expected as RegExp).test(error.message);
+      if (expected instanceof RegExp)
+        await assert.rejects(call, (error) => isExpected(error) || this.#run.hasLostCause(error));
       else {
         assert.equal(show(await call), show(expected.answers));
         const isRight = runs.some((texts) => texts.length > 0 === expected.hasAlias);

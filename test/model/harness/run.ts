@@ -178,6 +178,11 @@ export class Run {
     return this.startCount > this.cluster.nodes.length || this.troubledUntilMs > -Infinity;
   }
 
+  /** Whether a `MACHINE_FAULT` rightly lacks what was thrown. A snapshot keeps the outcome of a call, but not that text. */
+  hasLostCause({ code, message }: { readonly code: string; readonly message: string }): boolean {
+    return this.wasUpset && code === "MACHINE_FAULT" && message.includes("the machine failed at the command.");
+  }
+
   /** Fails the run if `work` fails. Nothing waits for it. */
   spawn(work: Promise<unknown>): void {
     work.catch(this.#fail);

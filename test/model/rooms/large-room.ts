@@ -55,7 +55,8 @@ export class LargeRoom {
     const calls = changes.map(async (wanted, at) => {
       const call = this.#at(clients[at % clients.length]!).change(treeOf(wanted));
       if (!wanted.throws) return [{ wanted, result: await call }];
-      return assert.rejects(call, { code: "MACHINE_FAULT", message: /on purpose/u }).then(() => []);
+      const isThrown = (error) => error.code === "MACHINE_FAULT" && error.message.includes("on purpose");
+      return assert.rejects(call, (error) => isThrown(error) || this.#run.hasLostCause(error)).then(() => []);
     });
     const applied = (await Promise.all(calls)).flat().sort((one, other) => one.result.version - other.result.version);
     for (const { wanted, result } of applied) {

@@ -229,7 +229,9 @@ export class RoomsModel {
     } catch (error) {
       const explains = (fails) =>
         error.code === (fails === "refuse" || fails === "grow" ? "REFUSED" : "MACHINE_FAULT") &&
-        (fails === "unencodable" || error.message.includes(fails === "grow" ? "roomBytesMax" : ON_PURPOSE));
+        (fails === "unencodable" ||
+          this.run.hasLostCause(error) ||
+          error.message.includes(fails === "grow" ? "roomBytesMax" : ON_PURPOSE));
       if (!failures.some(explains)) throw error;
       for (const call of calls) call.outcome = "failed";
       return calls.length === 1 ? error.code : "failed";
