@@ -37,7 +37,7 @@ test("a pull takes events until it has its bytes, and one at least", () => {
 test("the other node may send more each time half of the window was pulled", () => {
   const { log, start } = setUp();
   const watch = start(1);
-  const half = RELAYED_WINDOW_BYTES / 2;
+  const half = RELAYED_WINDOW_BYTES.value / 2;
   for (const size of [half - 1, 1, 1]) {
     watch.emit(size);
     watch.pull(1);
