@@ -83,7 +83,8 @@ export class PlainUsers {
     const before = old && this.viewOf(old, level);
     const user = { ...(name === "update" && before), ...fields, id };
     this.#releases.push(release);
-    if (name !== "delete") this.#attempts.push({ user, level });
+    // A deletion has no mail, and neither has an update of a missing record.
+    if (user.mail !== undefined) this.#attempts.push({ user, level });
     this.#endedAt.set(id, Infinity);
     try {
       await send();
