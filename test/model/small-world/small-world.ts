@@ -7,7 +7,12 @@
 import type { HostOptions } from "@quorate/log";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { hashText, keyedFraction, Purpose } from "../../../sim/src/facts/keyed-random.ts";
-import { type ClusterOptions, VirtualCluster, type VirtualWorld } from "../../cluster/virtual-cluster.ts";
+import {
+  type ClusterOptions,
+  VirtualCluster,
+  type VirtualNode,
+  type VirtualWorld,
+} from "../../cluster/virtual-cluster.ts";
 import { MemoryHost } from "./memory-host.ts";
 import type { Saved } from "./memory-store.ts";
 import { SharedLog } from "./shared-log.ts";
@@ -53,6 +58,7 @@ export class SmallWorld {
     const hooks = { ...options.hooks, createHost: (host: HostOptions) => this.#createHost(host) };
     this.cluster = new VirtualCluster(world, { ...options, hooks, setup: { ...options.setup, wire: false } });
     this.#machines = this.cluster.nodes.map(() => ({ host: null, saved: new Map(), requestCount: 0 }));
+    for (const node of this.cluster.nodes) node.configure({ peers: this.#peersOf(node) });
   }
 
   /** The node that leads a group, although it may not know that yet; 0 if there is none. */
@@ -125,6 +131,16 @@ export class SmallWorld {
   }
 
   // ── private ──
+
+  /** Messages need no connection here, so a node has a link to each other one that runs. */
+  #peersOf(own: VirtualNode) {
+    const { cluster } = this;
+    const linkTo = ({ id, endpoint, isUp }: VirtualNode) => ({ node: id, endpoint, state: isUp ? "open" : "waiting" });
+    return {
+      endpoints: new Map(cluster.nodes.map(({ id, endpoint }) => [id, endpoint])),
+      status: () => cluster.others(own).map(linkTo),
+    };
+  }
 
   #createHost(options: HostOptions): MemoryHost {
     const { id, process, startCount } = this.cluster.node(options.id);
