@@ -369,6 +369,16 @@ class TablesModel {
         for (const name of ["iterate", "countAll"])
           await this.readSeveral(caller, UNIQUE_SINCE, place, [name, selection], 0);
     for (const size of SIZES) await this.readSeveral(caller, 1, MAIN_PLACE, ["find", ["size", size], {}, Infinity], 0);
+    const lookups = [
+      ["first", "bySize", { size: SIZES[0] }],
+      ["find", ["size", SIZES[0]], {}, Infinity],
+    ];
+    await this.transact(
+      caller,
+      NAMED_SINCE,
+      lookups.map((lookup) => [MAIN_PLACE, lookup, 0]),
+      {},
+    );
     await this.tenants(caller, "items");
     await this.#meetKnownRecords(caller);
     await this.#assertNothingLeft(caller);
