@@ -25,6 +25,8 @@ const SMALL = {
   batchCommandsMax: 256,
   checkpointEntries: 300,
   checkpointBytes: 256 * 1024,
+  // By default, the leader keeps its log for minutes while a member is away.
+  heldEntriesMax: 1_000,
   chunkBytes: 16 * 1024,
   // Lower than the write rate of the load, so a node falls behind again while it receives a
   // snapshot.
