@@ -261,6 +261,15 @@ test("whatever others say, as long as fields are of their types, stops no node a
   assert.ok(malformed > 10_000, `only ${malformed} were malformed`);
 });
 
+test("a node that hears of the highest valid ballot promises no higher one", () => {
+  const honest = new Honest();
+  const from = { node: 1, incarnation: -1, life: 1, unit: 0, unitAtStart: 0 };
+  const message = { kind: "pre-vote-answer", ballot: ballotOf(1, 1), granted: false, promised: 2 ** 52, chosenTo: 0 };
+  for (const one of [{ do: "receive", from, message }, { do: "campaign" }, { do: "sync" }, { do: "tick", ms: 50 }])
+    honest.step(one as Step);
+  assert.deepEqual([honest.durable.promised, honest.malformed], [0, 0]);
+});
+
 test("a message that no engine could have said changes nothing and is counted as malformed", () => {
   const ballot = ballotOf(2, 2);
   const noop = (slot: number, of = ballot): Entry => ({

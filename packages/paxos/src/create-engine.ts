@@ -19,7 +19,7 @@ import type { Output } from "./output/output.ts";
 import type { EngineActions } from "./engine-actions.ts";
 import type { DurableState } from "./acceptor/record.ts";
 import { measureVoterLag } from "./membership/settled-members.ts";
-import { isWellFormed } from "./well-formed.ts";
+import { BALLOT_MAX, isWellFormed } from "./well-formed.ts";
 import { decodeMembers } from "./membership/members-codec.ts";
 import type { StandbyProgress, SyncMark } from "./standby/standby-wait.ts";
 import { readTail } from "./standby/lost-entries.ts";
@@ -418,6 +418,8 @@ class PaxosEngine implements Engine, EngineActions {
   campaign(ballot: Ballot): void {
     const { core } = this;
     if (core.acceptor.abstains || !core.isVoter || ballot <= core.acceptor.promised) return;
+    // Only a false message leads this high. With such a promise, all of this node's answers would be malformed.
+    if (ballot > BALLOT_MAX) return;
     if (this.catchUp.lacksRecovered) return;
     if (this.isPaused) return;
     if (this.leadership !== null) this.resign("campaigns in a higher ballot", 0);

@@ -7,7 +7,7 @@ import { type Message, SLOT_MAX } from "./message.ts";
  * Highest valid ballot. JavaScript numbers are exact up to 2^53, so an engine can still calculate
  * the next ballot exactly.
  */
-const BALLOT_MAX: Ballot = 2 ** 52;
+export const BALLOT_MAX: Ballot = 2 ** 52;
 
 /**
  * Whether an engine of this version could have sent `message`, judged by the message alone. The
