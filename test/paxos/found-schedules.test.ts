@@ -249,6 +249,38 @@ const FOUND: readonly { readonly broke: string; readonly setup: Setup; readonly 
       ["rival", 706, 581, 683],
     ],
   },
+  {
+    broke:
+      "a check took it for a lost vote when an unreadable one was replaced by the chosen entry of a lower ballot (E4)",
+    setup: {
+      voters: 5,
+      spare: 0,
+      leaseMs: 0,
+      drifts: false,
+      messageEntriesMax: 64,
+      windowSlots: 256,
+      damages: true,
+      leaves: false,
+      seed: 0,
+    },
+    rows: [
+      ["campaign", 0, 0, 0],
+      ["flow", 0, 0, 1],
+      ["flow", 15, 0, 0],
+      ["propose", 0, 0, 0],
+      ["flow", 0, 0, 0],
+      ["rival", 509, 0, 0],
+      ["campaign", 0, 0, 0],
+      ["flow", 2, 0, 1],
+      ["damage", 0, 201, 0],
+      ["checkpoint", 978, 0, 0],
+      ["campaign", 463, 0, 0],
+      ["flow", 0, 0, 0],
+      ["flow", 0, 0, 0],
+      ["duplicate", 167, 0, 0],
+      ...Array<Row>(8).fill(["flow", 0, 0, 0]),
+    ],
+  },
 ];
 
 for (const { broke, setup, rows } of FOUND) {

@@ -173,6 +173,19 @@ export class GhostNode {
   }
 
   /**
+   * Whether this node's vote in the slot of a recovered entry was unreadable, and a peer then sent the chosen value.
+   *
+   * In this case, recovery may return a lower ballot than that of the lost vote. The peer may have
+   * sent the value with a lower ballot, or an older vote for the value may still be readable.
+   */
+  hasLearnedAnew({ slot, ballot }: { readonly slot: number; readonly ballot: number }): boolean {
+    const foundAt = this.unreadableAt.get(slot);
+    return (
+      foundAt !== undefined && this.votesWritten(slot).some((each) => each.ballot <= ballot && each.writtenAt > foundAt)
+    );
+  }
+
+  /**
    * Resets the state for a new incarnation of the disk. The records of the old incarnation no
    * longer count.
    */

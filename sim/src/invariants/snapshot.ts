@@ -161,10 +161,13 @@ export class SnapshotChecker extends Checker {
     const before = this.#trimmedTo.get(node) ?? 0;
     this.#trimmedTo.set(node, trimmedTo);
     if (trimmedTo === before || durable.promisedLost) return;
-    const recovered = new Map(durable.accepted.map((entry) => [entry.slot, entry.ballot]));
+    const recovered = new Map(durable.accepted.map((entry) => [entry.slot, entry]));
     for (const [slot, vote] of votes) {
       if (slot <= durable.base || durable.faulty.includes(slot)) continue;
-      if ((recovered.get(slot) ?? 0) >= vote.ballot) continue;
+      const entry = recovered.get(slot);
+      if (entry !== undefined && entry.ballot >= vote.ballot) continue;
+      if (entry !== undefined && this.ghost.values.valueOf(entry) === vote.value && node.hasLearnedAnew(entry))
+        continue;
       const lostVote = `its vote of ballot ${showBallot(vote.ballot)} in slot ${slot}`;
       this.report("E4", `node ${node.id} trimmed its log up to slot ${trimmedTo}, and also lost ${lostVote}`);
       return;

@@ -1,4 +1,4 @@
-import { type DurableState, type DurableRecord, type Entry, showBallot } from "@quorate/paxos";
+import { type DurableState, type DurableRecord, showBallot } from "@quorate/paxos";
 import type { GhostNode } from "../ghost/ghost-node.ts";
 import { showValue } from "../ghost/value.ts";
 import { Checker } from "./checker.ts";
@@ -50,7 +50,7 @@ export class StorageChecker extends Checker {
       const entry = recovered.get(slot);
       if (entry !== undefined && entry.ballot > vote.ballot) continue;
       const isSame = entry !== undefined && this.ghost.values.valueOf(entry) === vote.value;
-      if (isSame && (entry.ballot === vote.ballot || this.#isLearnedAnew(node, entry))) continue;
+      if (isSame && (entry.ballot === vote.ballot || node.hasLearnedAnew(entry))) continue;
       const syncedVote = `${showValue(vote.value)} of ballot ${showBallot(vote.ballot)} was synced`;
       const recoveredValue =
         entry === undefined
@@ -62,19 +62,6 @@ export class StorageChecker extends Checker {
       );
       return;
     }
-  }
-
-  /**
-   * Whether the node's vote in this slot was unreadable, and a peer then sent the chosen value.
-   *
-   * In this case, recovery may return a lower ballot than that of the lost vote. The peer may have
-   * sent the value with a lower ballot, or an older vote for the value may still be readable.
-   */
-  #isLearnedAnew(node: GhostNode, { slot, ballot }: Entry): boolean {
-    const foundAt = node.unreadableAt.get(slot);
-    return (
-      foundAt !== undefined && node.votesWritten(slot).some((each) => each.ballot <= ballot && each.writtenAt > foundAt)
-    );
   }
 
   /** Checks M1: a disk without damage has no unreadable records. */
