@@ -92,7 +92,7 @@ test("three SQLite replicas stay linearizable through kills, a wiped file and a 
   for (const replica of REPLICAS)
     for (const key of KEYS) assert.equal((await call(shells[replica], replica, "get", key)).rows.length, 1);
   const result = check(recorder.history(), kv());
-  assert.equal(result.verdict, "linearizable", `SEED=${SEED}: ${JSON.stringify(result)}`);
+  assert.equal(result.verdict, "linearizable", JSON.stringify(result));
 });
 
 test("the program in the README of the SQLite example prints what it says", NEEDS_SQLITE, async () => {
