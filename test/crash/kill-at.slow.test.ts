@@ -32,8 +32,7 @@ const SMALL = {
   // snapshot.
   sendBytesPerSecond: 2 * 1024 * 1024,
 };
-/** Large values fill the files with few writes. */
-const VALUE_BYTES = 4_000;
+const VALUE_BYTES = 600;
 const SETTLE_MS = 60_000;
 
 /**
