@@ -105,8 +105,8 @@ const nodeFlags = [...V8_FLAGS, ...(hasSourceMap ? ["--enable-source-maps"] : []
 
 /** Runs some of the files. In the background, it returns their report instead of printing it. */
 async function runLane(laneFiles: readonly string[], concurrency: number, isInBackground = false) {
-  // In the background, a process may get little of the CPU.
-  const timeoutMs = PROCESS_TIMEOUT_MS * (isInBackground ? 2 : 1);
+  // In the background, a process may get less than a tenth of a core.
+  const timeoutMs = PROCESS_TIMEOUT_MS * (isInBackground ? 4 : 1);
   const programs = await bundle(planProcesses(laneFiles), { folder, execArgv, hasSourceMap, timeoutMs, timesLog });
   const order: Order = { programs, concurrency, timeoutMs, refusesSkips: flags["no-skips"], isInBackground };
   const orderFile = join(folder, isInBackground ? "background.json" : "order.json");
