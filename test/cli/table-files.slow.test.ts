@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import fc from "fast-check";
+import { decodeCbor } from "@quorate/base";
 import { withInputFile } from "@quorate/io";
 import { csvLine } from "@quorate/io/csv";
 import { readRooms } from "../../packages/cli/src/room-files.ts";
@@ -29,7 +30,7 @@ function read(content, { encoding, isJson, ...hints } = {}) {
   };
   return withInputFile(file, encoding, async (input) => {
     const records = [];
-    for await (const { record } of isJson ? readJsonLines(input) : (await surveyCsv(input, all))())
+    for await (const { record } of isJson ? readJsonLines(input, all.onWarning) : (await surveyCsv(input, all))())
       records.push(record);
     return records;
   });
@@ -119,7 +120,25 @@ for (const { what, content, hints, message } of [
   { what: "a code for a stored number", content: "id,a\n1,01067", hints: STORED_NUMBERS, message: /line 2, .*a:text/ },
   { what: "a padded key", content: "id\n007", hints: STORED_NUMBERS, message: /line 2, .*the number 7/ },
   { what: "a key with a trailing zero", content: "id\n1.10", message: /line 2, .*id:text/ },
-  { what: "versions", content: "id,a\n1,1.1\n2,1.10", message: /line 3, .*same number as "1.1" in line 2/ },
+  { what: "versions", content: "id,appVersion\n1,1.1\n2,1.10", message: /line 3, .*same number as "1.1" in line 2/ },
+  {
+    what: "positions that count past nine",
+    content: ["id,a", ...Array.from({ length: 10 }, (_, id) => `${id},1.${id + 1}`)].join("\n"),
+    message: /line 11, .*same number as "1.1" in line 2/,
+  },
+  { what: "two keys of one value", content: "id\n2.5\n2.50", message: /line 3, .*same number as "2.5" in line 2/ },
+  { what: "keys that count past nine", content: "id\n1.9\n1.10", hints: STORED_NUMBERS, message: /line 3, .*id:text/ },
+  { what: "a key that would be rounded", content: "id\n1.00000000000000000001", message: /line 2, .*rounded to 1\./ },
+  { what: "a time of day", content: "id,a\n1,08.30", message: /line 2, .*may be a code/ },
+  { what: "cents that would be lost", content: "id,a:number\n1,1234567890123456.78", message: /line 2, .*rounded/ },
+  { what: "columns of two marks", content: "id\tp\tq\ta\n1\t2.5\t2,5\t1.250", message: /column "a": .*--decimal/ },
+  { what: "two spellings of the key", content: "ID,Id\n1,2", message: /line 1: .*may both be the field "id"/ },
+  {
+    what: "two types for the key",
+    content: "ID\n1",
+    hints: { given: types({ ID: "text", id: "number" }) },
+    message: /line 1: .*different types/,
+  },
   { what: "an article number", content: "id,a\n1,12E3", message: /line 2, .*may be a code/ },
   { what: "microseconds", content: "id,a\n1,2024-03-01 10:00:00.123456+00", message: /line 2, .*--column a:date/ },
   { what: "a time without a zone", content: "id,a\n1,2024-03-01 10:00:00", message: /line 2, .*--time-zone/ },
@@ -134,10 +153,10 @@ for (const { what, content, hints, message } of [
   { what: "a word among numbers", content: "id,a\n1,1\n2,N/A\n3,3", message: /line 3, .* is no number/ },
   { what: "a number that would be rounded", content: "id:number\n9007199254740993", message: /line 2, .*rounded/ },
   {
-    what: "a misspelt name",
+    what: "a name that two fields may have",
     content: "id,Due Date\n1,x",
-    hints: { stored: new Map([["dueDate", "date"]]) },
-    message: /line 1: .* is spelt "dueDate"/,
+    hints: { stored: types({ dueDate: "date", due_date: "date" }) },
+    message: /line 1: .* may be the field "dueDate" or "due_date"/,
   },
 ]) {
   test(`CSV with ${what} is refused with line and cause`, async () => {
@@ -151,6 +170,40 @@ for (const { what, content, hints, values, warning = /^$/ } of [
   { what: "a mark for each column", content: "id;p;a\n1;1.1;2,5", values: [2.5], warning: /"p": .*decimal point/ },
   { what: "a fixed scale", content: "id,a\n1,1.500\n2,2.250", values: [1.5, 2.25] },
   { what: "possible versions", content: "id,a\n1,1.9\n2,1.10", values: [1.9, 1.1], warning: /line 3, .*version/ },
+  { what: "optional last zeros", content: "id,a\n1,2.5\n2,2.50", values: [2.5, 2.5], warning: /line 3, .*last zero/ },
+  { what: "keys that are floats", content: "a\n1.0\n2.0", hints: { key: "a" }, values: [1, 2] },
+  { what: "keys as R writes them", content: "a\n99999\n1e+05", hints: { key: "a" }, values: [99_999, 100_000] },
+  {
+    what: "keys with a fixed scale",
+    content: "a\n1.50\n2.25",
+    hints: { key: "a" },
+    values: [1.5, 2.25],
+    warning: /line 2, .*last zero/,
+  },
+  { what: "declared padded numbers", content: "id,a:number\n1,01\n2,007", values: [1, 7], warning: /leading zero/ },
+  { what: "months for stored numbers", content: "id,a\n1,01", hints: STORED_NUMBERS, values: [1], warning: /zero/ },
+  { what: "MySQL's ZEROFILL", content: "id,a\n1,00012.50", values: [12.5], warning: /leading zero/ },
+  { what: "padded codes", content: "id,a\n1,007\n2,12", values: ["007", "12"] },
+  { what: "long integers", content: "id,a\n1,9007199254740993\n2,1", values: ["9007199254740993", "1"] },
+  { what: "short exponents", content: "id,a\n1,1e5", values: [100_000], warning: /exponent/ },
+  { what: "exponents among fractions", content: "id,a\n1,12E3\n2,0.5", values: [12_000, 0.5], warning: /exponent/ },
+  {
+    what: "PostgreSQL's averages",
+    content: "id,a\n1,3.3333333333333333\n2,0.33333333333333333333",
+    values: [10 / 3, 1 / 3],
+    warning: /^[^\n]*line 2, .*rounded[^\n]*$/,
+  },
+  { what: "SQLite's digits", content: "id,a:json\n1,[19.989999999999998436]", values: [[19.99]], warning: /rounded/ },
+  { what: "points between tabs", content: "id\tp\ta\n1\t2.5\t1.250", values: [1.25], warning: /--decimal point/ },
+  { what: "commas between tabs", content: "id\tp\ta\n1\t2,5\t1.250", values: [1250], warning: /--decimal comma/ },
+  { what: "points between semicolons", content: "id;p;a\n1;2.5;1.250", values: [1.25], warning: /--decimal point/ },
+  { what: "commas between commas", content: 'id,p,a\n1,"19,99","1,250"', values: [1.25], warning: /--decimal comma/ },
+  { what: "positions and prices", content: "id;Pos;p;a\n1;2.3;2,5;1.250", values: [1250], warning: /--decimal comma/ },
+  {
+    what: "words among times without a zone",
+    content: "id,a\n1,2024-03-01 10:00:00\n2,never",
+    values: ["2024-03-01 10:00:00", "never"],
+  },
   { what: "plus signs", content: "id,a\n1,+49\n2,+1", values: [49, 1], warning: /^[^\n]*plus sign[^\n]*$/ },
   { what: "doubles", content: "id,a\n1,1.0e+20\n2,1.5e-07\n3,0.10000000000000001", values: [1e20, 1.5e-7, 0.1] },
   {
@@ -193,6 +246,66 @@ for (const { what, content, hints, values, warning = /^$/ } of [
   });
 }
 
+for (const { what, content, hints, record, warning } of [
+  { what: "the key in capitals", content: "ID,Name\n1,x", record: { id: 1, Name: "x" }, warning: /"ID" .* field "id"/ },
+  { what: "the key with a type", content: "Id:text\n1", record: { id: "1" }, warning: /"Id" .* field "id"/ },
+  { what: "both spellings", content: "id,ID\n1,2", record: { id: 1, ID: 2 }, warning: /^$/ },
+  {
+    what: "the spelling of --column",
+    content: "ID\n1",
+    hints: { given: types({ ID: "text" }) },
+    record: { id: "1" },
+    warning: /"ID" .* field "id"/,
+  },
+  {
+    what: "another spelling of a stored field",
+    content: "id,Zip Code\n1,80331",
+    hints: { stored: types({ zipCode: "text" }) },
+    record: { id: 1, zipCode: "80331" },
+    warning: /"Zip Code" .* field "zipCode"/,
+  },
+  {
+    what: "a declared field that resembles a stored one",
+    content: "id,zip_code:text\n1,x",
+    hints: { stored: types({ zipCode: "text" }) },
+    record: { id: 1, zip_code: "x" },
+    warning: /^$/,
+  },
+]) {
+  test(`a header with ${what} names the right fields`, async () => {
+    const warnings = [];
+    assert.deepEqual(await read(content, { ...hints, onWarning: (message) => warnings.push(message) }), [record]);
+    assert.match(warnings.join("\n"), warning);
+  });
+}
+
+for (const { what, numeral, value, warns = false, refusal } of [
+  { what: "a last zero", numeral: "2.50", value: 2.5 },
+  { what: "a double as C prints it", numeral: "0.10000000000000001", value: 0.1 },
+  { what: "a double as SQLite prints it", numeral: "19.989999999999998436", value: 19.99, warns: true },
+  { what: "an average of PostgreSQL", numeral: "-3.3333333333333333", value: -10 / 3, warns: true },
+  { what: "an amount whose cents a double lacks", numeral: "1234567890123456.78", refusal: /rounded/ },
+  { what: "a long integer", numeral: "9007199254740993", refusal: /rounded/ },
+  { what: "an underflow", numeral: "1e-400", refusal: /rounded to 0/ },
+]) {
+  test(`CSV, JSON and rooms treat ${what} alike`, async (t) => {
+    const warnings = [];
+    const onWarning = (message) => warnings.push(message);
+    t.mock.method(process.stderr, "write", onWarning);
+    const file = join(folder, "rooms");
+    writeFileSync(file, ["a", "b"].map((key) => `{"key":"${key}","state":${numeral}}`).join("\n"));
+    for (const readNumber of [
+      async () => (await read(`id,a:number\n1,${numeral}`, { onWarning }))[0].a,
+      async () => [...(await read(`{"a":{"$set":[${numeral}]}}`, { isJson: true, onWarning }))[0].a][0],
+      async () => decodeCbor((await readRooms(file, false))[0].record[0]),
+    ]) {
+      if (refusal === undefined) assert.equal(await readNumber(), value);
+      else await assert.rejects(readNumber(), { code: "BAD_OPTION", message: refusal });
+      assert.equal(warnings.splice(0).length, warns ? 1 : 0);
+    }
+  });
+}
+
 test("text as PostgreSQL writes it is kept, or a warning names the option that keeps it", async () => {
   const unit = fc.oneof(piece, fc.constantFrom("\r", "\r\n", "\n\uFEFF"));
   const value = fc.option(fc.string({ unit, maxLength: 3 }), { nil: undefined });
@@ -208,7 +321,7 @@ test("text as PostgreSQL writes it is kept, or a warning names the option that k
   await fc.assert(property, { seed: 1, numRuns: 400 });
 });
 
-test("a numeral that is accepted can be printed again from its value", async () => {
+test("a numeral that is accepted without a warning can be printed again from its value", async () => {
   const numeral = fc
     .tuple(fc.constantFrom("", "-", "0", "-0"), fc.bigInt(0n, 10n ** 22n), fc.nat(20), fc.nat(20))
     .map(([prefix, digits, length, scale]) => {
@@ -221,12 +334,14 @@ test("a numeral that is accepted can be printed again from its value", async () 
     fc.constantFrom({}, STORED_NUMBERS, { isJson: true }),
     async (cell, hints) => {
       const content = hints.isJson ? `\n{"a":${cell}}` : `id,a\n1,${cell}`;
-      const result = await read(content, hints).then(
+      const warnings = [];
+      const result = await read(content, { ...hints, onWarning: (message) => warnings.push(message) }).then(
         ([{ a }]) => a,
         (error) => error,
       );
       outcomes.add(result instanceof Error ? "refused" : typeof result);
       if (result instanceof Error) assert.match(result.message, /line 2/);
+      else if (/rounded|leading zero/.test(warnings.join())) assert.equal(result, Number(cell));
       else if (String(result) !== cell) assert.equal(result.toFixed(cell.split(".")[1]?.length), cell);
     },
   );
@@ -252,7 +367,7 @@ test("JSON that would lose something is refused", () => {
   assert.throws(() => parse('{"a":1,"a":2}'), /line 7, "a": this field is there twice/);
   assert.throws(() => parse('{"a":9007199254740993}'), /line 7: .*rounded/);
   assert.throws(() => parse('{"a":{"$date":"2030-01-20 08:30"}}'), /line 7: .*its zone/);
-  assert.throws(() => parse('{"a":[0.12345678901234567890]}'), /line 7: .*rounded/);
+  assert.throws(() => parse('{"a":[1234567890123456.78]}'), /line 7: .*rounded/);
   assert.throws(() => parse('{"a":1e-400}'), /line 7: .*rounded to 0/);
   assert.throws(() => parse("5"), /line 7: expected one JSON object/);
 });

@@ -15,7 +15,7 @@ import {
 } from "@quorate/io/json";
 import { checkRoomEdit, decodeSealed, type RoomEdit } from "@quorate/machine";
 import type { UntypedRooms } from "@quorate/sdk";
-import { requireExactNumbers } from "./exact-number.ts";
+import { checkNumerals, numeralsOfText } from "./exact-number.ts";
 import { printMessage } from "./output.ts";
 import { parseRoomJson, toRoomJson } from "./room-json.ts";
 import { writeLines } from "./write-lines.ts";
@@ -47,9 +47,16 @@ export async function exportRooms(rooms: UntypedRooms, prefix: string, file: str
 export async function readRooms(file: string, overwrites: boolean): Promise<readonly RoomEdit[]> {
   const edits = new Map<string, RoomEdit>();
   const name = inputName(file);
+  let currentLine = 0;
+  let hasWarned = false;
+  const lineSchema = lineSchemaOf((warning) => {
+    if (!hasWarned) printMessage(inputError(name, currentLine, warning).message);
+    hasWarned = true;
+  });
   try {
     for await (const { text: content, number: line } of readLines(file, LINE_BYTES_MAX)) {
       if (/^\s*(?:\/\/[^\r]*)?$/.test(content)) continue;
+      currentLine = line;
       const source = { file: name, text: content, line, verbatimField: "state", warn: printMessage };
       const edit = parseExportedLine(content) ?? readJson(source, lineSchema);
       if (edits.has(edit.replaceRoom)) throw inputError(name, line, "an earlier line has the same key");
@@ -80,23 +87,25 @@ function checked<Input, Output>(schema: Schema<Input>, convert: (input: Input) =
   });
 }
 
-function parseState(json: string): unknown {
-  const state = parseRoomJson(json);
-  requireExactNumbers(json);
-  return state;
+function lineSchemaOf(onRounded: (warning: string) => void): Schema<RoomEdit> {
+  const parseState = (json: string): unknown => {
+    const state = parseRoomJson(json);
+    const warning = checkNumerals(numeralsOfText(json));
+    if (warning !== null) onRounded(warning);
+    return state;
+  };
+  return checked(
+    fields({
+      key: text,
+      state: optional(checked(unknown(), (json) => parseState(json as string))),
+      cbor: optional(text),
+      version: nullish(wholeNumber(1)),
+      clockMs: nullish(checked(unknown(), (value) => (value instanceof Numeral ? Number(value.text) : value))),
+      sessions: nullish(listOf(wholeNumber(1))),
+    }),
+    toEdit,
+  );
 }
-
-const lineSchema = checked(
-  fields({
-    key: text,
-    state: optional(checked(unknown(), (json) => parseState(json as string))),
-    cbor: optional(text),
-    version: nullish(wholeNumber(1)),
-    clockMs: nullish(checked(unknown(), (value) => (value instanceof Numeral ? Number(value.text) : value))),
-    sessions: nullish(listOf(wholeNumber(1))),
-  }),
-  toEdit,
-);
 
 /**
  * Returns the room of a valid line that is exactly as `room export` writes it; otherwise null. That needs far

@@ -4,26 +4,19 @@ import { shown } from "@quorate/io/json";
 import type { ColumnType, DecimalMark } from "./cells.ts";
 import type { ColumnSurvey, Sample } from "./column-survey.ts";
 import { type Column, textOrNumber, typeOption } from "./read-cell.ts";
+import type { HeaderHints, NamedColumn } from "./read-header.ts";
 import type { TimeZone } from "./timestamps.ts";
 
 /** Where the decimal mark is a comma, spreadsheets separate by semicolons. */
 const USUAL_MARKS: Readonly<Record<string, DecimalMark>> = { ",": ".", ";": "," };
 const MARK_NAMES = { ".": "point", ",": "comma" } as const;
 
-export interface ColumnHints {
-  readonly key: string;
-  /** The types that the operator has given. */
-  readonly given: ReadonlyMap<string, ColumnType>;
-  /** The types that stored records have. */
-  readonly stored: ReadonlyMap<string, ColumnType | null>;
+export interface ColumnHints extends HeaderHints {
   readonly mark: DecimalMark | undefined;
   readonly timeZone: TimeZone | undefined;
 }
 
-export interface SurveyedColumn {
-  readonly field: string;
-  /** The type in the header. */
-  readonly declared: ColumnType | null;
+export interface SurveyedColumn extends NamedColumn {
   readonly survey: ColumnSurvey;
 }
 
@@ -59,13 +52,21 @@ export function chooseColumns(
   reporter: CellReporter,
 ): readonly (Column | null)[] {
   const typed = surveyed.map((column) => column && { ...column, ...chooseType(column, hints, reporter) });
-  const marks = new Set(typed.flatMap((each) => (each?.type === "number" ? (each.survey.decisive?.mark ?? []) : [])));
+  const numbers = typed.flatMap((each) => (each?.type === "number" ? each.survey : []));
   return typed.map((column) => {
     if (column === null) return null;
-    const { field, type, typeSource, declared } = column;
-    const mark = type === "number" ? (hints.mark ?? chooseMark(column, separator, marks, reporter)) : null;
-    const isKey = field === hints.key;
-    return { field, type, typeSource, mark, isKey, isVerbatim: declared === null, timeZone: hints.timeZone };
+    const { field, type, typeSource, declared, survey } = column;
+    return {
+      field,
+      type,
+      typeSource,
+      mark: type === "number" ? (hints.mark ?? chooseMark(column, separator, numbers, reporter)) : null,
+      isKey: field === hints.key,
+      isVerbatim: declared === null,
+      hasFractions: survey.decisive !== null,
+      hasFixedScale: survey.hasFixedScale && !survey.mayBeNumbering,
+      timeZone: hints.timeZone,
+    };
   });
 }
 
@@ -74,20 +75,20 @@ function chooseType(
   hints: ColumnHints,
   reporter: CellReporter,
 ): Pick<Column, "type" | "typeSource"> {
-  const { field, declared, survey } = column;
-  const given = hints.given.get(field);
-  if (given !== undefined) return { type: given, typeSource: "option" };
+  const { field, given, declared, survey } = column;
+  if (given !== null) return { type: given, typeSource: "option" };
   if (declared !== null) return { type: declared, typeSource: "header" };
   const stored = hints.stored.get(field) ?? "json";
   // A stored field of mixed types says nothing about cells that another program has written.
-  const type = stored === "json" ? guessType(column, field === hints.key, reporter) : stored;
+  const type = stored === "json" ? guessType(column, hints, reporter) : stored;
   if (type === "number" && survey.possibleVersion !== null)
     reporter.warn(field, survey.possibleVersion, `loses its last zero, which a version needs. ${textOrNumber(field)}`);
   return { type, typeSource: stored === "json" ? "cells" : "records" };
 }
 
-function guessType({ field, survey }: SurveyedColumn, isKey: boolean, reporter: CellReporter): ColumnType {
-  const type = survey.decide();
+function guessType({ field, survey }: SurveyedColumn, hints: ColumnHints, reporter: CellReporter): ColumnType {
+  const isKey = field === hints.key;
+  const type = survey.decide(hints.timeZone !== undefined);
   if (typeof type !== "string") {
     const what =
       type.likely === null
@@ -96,7 +97,7 @@ function guessType({ field, survey }: SurveyedColumn, isKey: boolean, reporter: 
     const fix = `Correct it (dates as 2030-01-20), or choose a type, as in ${typeOption(field, "text")}`;
     throw reporter.error(field, type, `${what}. ${fix}`);
   }
-  if (type === "number" && survey.collision !== null) {
+  if (type === "number" && survey.collision !== null && (isKey || survey.mayBeNumbering)) {
     const [first, second] = survey.collision;
     const why = `would become the same number as ${shown(first.cell)} in line ${first.line}`;
     throw reporter.error(field, second, `${why}. ${textOrNumber(field)}`);
@@ -109,19 +110,21 @@ function guessType({ field, survey }: SurveyedColumn, isKey: boolean, reporter: 
 }
 
 /**
- * The column's own cells decide. Other columns may hold positions (1.1) or lists (38,40), so their mark counts only if
- * the separator agrees with it. Returns null if the mark stays open: a cell that depends on it is then refused.
+ * The column's own cells decide, or else the other columns, if they agree. A column that may hold positions (1.1) or
+ * lists (38,40) counts only if the separator suggests its mark, too. Returns null if the mark stays open: a cell that
+ * depends on it is then refused.
  *
- * @param marks - those that the columns of the file show.
+ * @param numbers - the surveys of all columns of numbers.
  */
 function chooseMark(
   { field, survey }: SurveyedColumn,
   separator: string,
-  marks: ReadonlySet<DecimalMark>,
+  numbers: readonly ColumnSurvey[],
   reporter: CellReporter,
 ): DecimalMark | null {
   const { decisive, ambiguous, hasComma } = survey;
   const usual = USUAL_MARKS[separator];
+  const marks = marksOf(numbers);
   if (decisive !== null) {
     if (decisive.mark !== usual && (separator === "," || marks.size > 1)) {
       const fix = `If it is not a number, add ${typeOption(field, "text")}`;
@@ -130,12 +133,19 @@ function chooseMark(
     return decisive.mark;
   }
   if (separator === "," && !hasComma && !marks.has(",")) return ".";
-  if (ambiguous === null || usual === undefined || marks.size > 1 || !marks.has(usual)) return null;
-  const name = MARK_NAMES[usual];
+  const [mark, otherMark] = marksOf(
+    numbers.filter((each) => each.decisive?.mark === usual || !(each.mayBeNumbering || each.mayBeLists)),
+  );
+  if (ambiguous === null || mark === undefined || otherMark !== undefined) return null;
+  const name = MARK_NAMES[mark];
   reporter.warn(
     field,
     ambiguous,
     `is read with a decimal ${name}, like other columns. To confirm, add --decimal ${name}`,
   );
-  return usual;
+  return mark;
+}
+
+function marksOf(surveys: readonly ColumnSurvey[]): ReadonlySet<DecimalMark> {
+  return new Set(surveys.flatMap(({ decisive }) => decisive?.mark ?? []));
 }

@@ -94,10 +94,20 @@ async function openRecords(
   { format, column, decimal, timeZone, keepWhitespace }: ImportFlags,
   progress: LateProgress,
 ): Promise<() => AsyncIterable<ReadRecord>> {
+  const onWarning = (message: string): void => {
+    progress.end();
+    printMessage(message);
+  };
   if ((format ?? formatOfName(input.name) ?? (await formatOfContent(input))) === "jsonl") {
     if (column.size > 0 || decimal !== undefined) throw badOption("--column and --decimal are only for CSV");
     if (timeZone !== undefined || keepWhitespace) throw badOption("--time-zone and --keep-whitespace are only for CSV");
-    return () => readJsonLines(input);
+    // The file is read several times, and may have a rounded number in each line.
+    let hasWarned = false;
+    return () =>
+      readJsonLines(input, (message) => {
+        if (!hasWarned) onWarning(message);
+        hasWarned = true;
+      });
   }
   return surveyCsv(input, {
     key,
@@ -106,10 +116,7 @@ async function openRecords(
     mark: decimal,
     timeZone,
     keepWhitespace,
-    onWarning(message) {
-      progress.end();
-      printMessage(message);
-    },
+    onWarning,
     onProgress: (endOffset) => progress.show(endOffset / input.bytes, () => "finding the types of the columns"),
     onGuessed(columns) {
       progress.end();

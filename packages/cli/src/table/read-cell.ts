@@ -1,9 +1,9 @@
 /**
- * Reads a cell of CSV as the type of its column. A cell that would lose something is refused, and the error names the
- * option that resolves it. If the operator's choice of a type drops digits, the column gets a warning.
+ * Reads a cell of CSV as the type of its column. A cell with two plausible values is refused, and the error names the
+ * option that resolves it. If the column decides for a value that drops digits, it gets a warning.
  */
 import { shellWord } from "@quorate/io";
-import { keepsDigits } from "../exact-number.ts";
+import { keepsDigits, mayRound } from "../exact-number.ts";
 import { type ColumnType, type DecimalMark, parseBoolean, toNumeral, unguard } from "./cells.ts";
 import { parseValue } from "./record-json.ts";
 import { DATE_FORMS, instantsOf, parseTimestamp, type TimeZone } from "./timestamps.ts";
@@ -17,6 +17,10 @@ export interface Column {
   readonly isVerbatim: boolean;
   /** Null if the file does not show it. */
   readonly mark: DecimalMark | null;
+  /** Whether a number has a fraction, which a column of identifiers would not. */
+  readonly hasFractions: boolean;
+  /** Whether trailing zeros only pad its numbers to the same number of decimals. */
+  readonly hasFixedScale: boolean;
   readonly timeZone: TimeZone | undefined;
 }
 
@@ -27,6 +31,12 @@ const SQL_BOOLEANS = new Map(Object.entries({ t: true, f: false, 1: true, 0: fal
 const NOT_FINITE = /^(?:nan|[+-]?inf(?:inity)?)$/iu;
 /** Excel and LibreOffice save a code of 12 or more digits like this. */
 const ROUNDED_CODE = /^\d(?:\.\d+)?E\+(?:1[1-9]|[2-9]\d)$/u;
+const PHONE_NUMBER = /^\+[\d ]{7,}$/u;
+/** A postcode or an article number, but neither the month 01 nor 1e5. */
+const WHOLE_CODE = /^(?:0\d{2,}|\d{2,}E\d+|\d{2,}e\d{2,})$/u;
+/** A time such as 08.30, a day such as 01.02, or a class such as 001.1. */
+const DOTTED_CODE = /^0\d\d?\.\d{1,3}$/u;
+const VERSION = /^\d+\.[1-9]\d*0$/u;
 
 /**
  * Reads a cell that is not empty.
@@ -39,7 +49,10 @@ export function readCell(cell: string, column: Column, warn: Warn): unknown {
   if (type === "text") return cell === "null" ? null : unguard(cell);
   const text = cell.trim();
   if (text.toLowerCase() === "null") return null;
-  if (type === "json") return parseValue({ file: "as JSON", text: isVerbatim ? text : unguard(text) });
+  if (type === "json") {
+    const onRounded = (): void => warn("has a number that is rounded. To keep all its digits, put it into quotes");
+    return parseValue({ file: "as JSON", text: isVerbatim ? text : unguard(text), warn: onRounded });
+  }
   if (type === "date") return readDate(text, column, warn);
   if (type === "number") return readNumber(text, column, warn);
   return parseBoolean(text) ?? SQL_BOOLEANS.get(text.toLowerCase()) ?? fail("it must be true or false, t or f, 1 or 0");
@@ -54,7 +67,7 @@ export function textOrNumber(field: string): string {
 }
 
 function readNumber(text: string, column: Column, warn: Warn): number {
-  const { field, typeSource } = column;
+  const { field, typeSource, isKey } = column;
   if (NOT_FINITE.test(text)) {
     if (typeSource !== "option") fail(`it is not a finite number. ${textOrNumber(field)}`);
     return Number(text.replace(/inf.*/iu, "Infinity"));
@@ -66,19 +79,24 @@ function readNumber(text: string, column: Column, warn: Warn): number {
   const isLarge = Math.abs(number) > Number.MAX_SAFE_INTEGER;
   if (isLarge && !/e/iu.test(numeral)) fail(`an integer above 2^53 would be rounded. ${keepAsText(field)}`);
   if (!isExact && (isLarge || number === 0)) fail(`it would be rounded to ${number}. ${keepAsText(field)}`);
-  if (typeSource === "option") {
-    if (!isExact) warn(`has more digits than a number holds, and is rounded. ${keepAsText(field)}`);
-    return number;
+  if (!isExact) {
+    const isAllowed = typeSource === "option" || (mayRound(numeral) && (!isKey || typeSource === "header"));
+    if (!isAllowed) fail(`it would be rounded to ${number}. ${textOrNumber(field)}`);
+    warn(`has more digits than a number holds, and is rounded. ${keepAsText(field)}`);
   }
-  if (!isExact) fail(`it would be rounded to ${number}. ${textOrNumber(field)}`);
-  if (mayBeCode(text, numeral, column))
+  if (typeSource === "option") return number;
+  if (typeSource !== "header" && mayBeCode(text, numeral, column))
     fail(`it may be a code, but would become the number ${number}. ${textOrNumber(field)}`);
+  if (/^[+-]?0\d/u.test(numeral)) warn(`loses its leading zero. ${textOrNumber(field)}`);
+  if (isKey && VERSION.test(numeral)) warn(`loses its last zero. ${textOrNumber(field)}`);
+  if (typeSource !== "header" && /^\d+e\d+$/iu.test(text)) warn(`is read with an exponent. ${textOrNumber(field)}`);
   if (ROUNDED_CODE.test(numeral)) {
     const why = `may be a code that a spreadsheet has rounded. ${textOrNumber(field)}`;
     if (isLarge) fail(`it ${why}`);
     warn(why);
   }
-  if (typeSource === "cells" && text.startsWith("+")) warn(`loses its plus sign. ${textOrNumber(field)}`);
+  if (text.startsWith("+") && (typeSource === "cells" || isKey || PHONE_NUMBER.test(text)))
+    warn(`loses its plus sign. ${textOrNumber(field)}`);
   return number;
 }
 
@@ -91,10 +109,13 @@ function readNumeral(text: string, mark: DecimalMark | null): string {
 }
 
 /** Finds postal codes, telephone numbers, article numbers such as 12E3, and keys that might replace another record. */
-function mayBeCode(text: string, numeral: string, { isKey, typeSource }: Column): boolean {
-  if (isKey) return String(Number(numeral)) !== numeral;
-  if (/^[+-]?0\d/u.test(numeral) || /^\+[\d ]{7,}$/u.test(text)) return true;
-  return typeSource !== "header" && /^\d+e\d+$/iu.test(text);
+function mayBeCode(text: string, numeral: string, { isKey, typeSource, hasFractions, hasFixedScale }: Column): boolean {
+  if (isKey) {
+    const mayBeVersion = VERSION.test(text) && numeral === text && !hasFixedScale;
+    return mayBeVersion || /^\+?0\d|^\d+e\d+$/iu.test(numeral) || PHONE_NUMBER.test(text);
+  }
+  if (DOTTED_CODE.test(text)) return typeSource === "cells";
+  return !hasFractions && (WHOLE_CODE.test(text) || PHONE_NUMBER.test(text));
 }
 
 function readDate(text: string, { field, typeSource, timeZone }: Column, warn: Warn): Date {

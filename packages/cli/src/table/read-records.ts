@@ -2,12 +2,12 @@
 import { reasonOf } from "@quorate/base";
 import { inputError, type InputFile, readLines } from "@quorate/io";
 import { type CsvRow, findSeparator, readCsv } from "@quorate/io/csv";
-import { normalName, shown } from "@quorate/io/json";
+import { shown } from "@quorate/io/json";
 import type { Row } from "@quorate/kv";
-import { parseHeader } from "./cells.ts";
 import { CellReporter, chooseColumns, type ColumnHints, type SurveyedColumn } from "./choose-columns.ts";
 import { ColumnSurvey } from "./column-survey.ts";
 import { type Column, readCell } from "./read-cell.ts";
+import { readHeader } from "./read-header.ts";
 import { parseRecord } from "./record-json.ts";
 
 /** The largest record takes 6 MiB if JSON escapes each of its bytes. */
@@ -39,14 +39,17 @@ export async function formatOfContent({ path, name }: InputFile): Promise<Format
   return "jsonl";
 }
 
-export async function* readJsonLines({ path, name }: InputFile): AsyncGenerator<ReadRecord> {
+export async function* readJsonLines(
+  { path, name }: InputFile,
+  warn: (message: string) => void = () => undefined,
+): AsyncGenerator<ReadRecord> {
   for await (const { text, number: line, endOffset } of readLines(path, LINE_BYTES_MAX, name)) {
     // A lone carriage return ends no line, but may separate objects.
     for (const object of text.split("\r")) {
       if (/^\s*(?:\/\/.*)?$/u.test(object)) continue;
       if (/^\s*(?:\[|\{\s*$)/u.test(object))
         throw inputError(name, line, "each line must be one whole JSON object. To convert a list: jq -c '.[]'");
-      yield { record: parseRecord({ file: name, text: object, line }), line, endOffset };
+      yield { record: parseRecord({ file: name, text: object, line, warn }), line, endOffset };
     }
   }
 }
@@ -103,7 +106,7 @@ async function surveyRows(
     if (header === undefined) {
       header = row;
       surveyed = readHeader(file, header, hints).map(
-        (name) => name && { field: name[0], declared: name[1], survey: new ColumnSurvey(name[0]) },
+        (column) => column && { ...column, survey: new ColumnSurvey(column.field) },
       );
       hasEmptyTexts = row.forms.some(({ isQuoted }, place) => !isQuoted && surveyed[place] !== null);
       continue;
@@ -112,7 +115,7 @@ async function surveyRows(
     for (const [place, column] of surveyed.entries()) {
       if (column === null) continue;
       const cell = row.cells[place]!;
-      const type = hints.given.get(column.field) ?? column.declared;
+      const type = column.given ?? column.declared;
       if (type === null || type === "number") column.survey.add(cell.trim(), row.line);
       hasEmptyTexts ||= cell === "" && !row.forms[place]!.isQuoted;
     }
@@ -120,34 +123,6 @@ async function surveyRows(
   }
   if (header === undefined) throw inputError(file, 0, "it is empty, but its first line must name the fields");
   return { surveyed, hasEmptyTexts };
-}
-
-function readHeader(
-  file: string,
-  { cells, line }: CsvRow,
-  { key, given, stored }: CsvHints,
-): readonly (ReturnType<typeof parseHeader> | null)[] {
-  const names = cells.map((cell) => (cell.trim() === "" ? null : parseHeader(cell)));
-  const fields = names.flatMap((name) => name?.[0] ?? []);
-  const fail = (why: string): never => {
-    throw inputError(file, line, why);
-  };
-  const twice = fields.find((field, place) => fields.indexOf(field) < place);
-  if (twice !== undefined) fail(`two columns have the name ${shown(twice)}. Rename or remove one`);
-  for (const [field] of names.filter((name) => name?.[1] === null) as [string, null][]) {
-    const meant = [key, ...stored.keys()].find(
-      (each) => !fields.includes(each) && normalName(each) === normalName(field),
-    );
-    if (meant !== undefined && !stored.has(field))
-      fail(`the column ${shown(field)} is spelt ${shown(meant)} in the table. Rename the column`);
-  }
-  if (!fields.includes(key))
-    fail(
-      `no column has the name of the key, ${shown(key)}. The first line must name the fields, but has ${shown(cells.join())}`,
-    );
-  const unknown = [...given.keys()].find((field) => !fields.includes(field));
-  if (unknown !== undefined) fail(`--column names ${shown(unknown)}, but no column has that name`);
-  return names;
 }
 
 function checkShape(file: string, header: CsvRow, { cells, line }: CsvRow): void {

@@ -4,7 +4,7 @@ import { decodeCbor, encodeCbor, reasonOf } from "@quorate/base";
 import { escapeControls, inputError } from "@quorate/io";
 import { type JsonSource, Numeral, readJson, shown, unknown } from "@quorate/io/json";
 import type { Row } from "@quorate/kv";
-import { requireExactNumber } from "../exact-number.ts";
+import { checkNumerals } from "../exact-number.ts";
 import { DATE_FORMS, parseDate } from "./timestamps.ts";
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/u;
@@ -35,7 +35,11 @@ export function showValue(value: unknown): string {
   return escapeControls(JSON.stringify(toJson(value)));
 }
 
-/** @throws QuorateError `BAD_OPTION`, with the file and the line. */
+/**
+ * Tells `source.warn` if it rounds a number.
+ *
+ * @throws QuorateError `BAD_OPTION`, with the file and the line.
+ */
 export function parseRecord(source: JsonSource): Row {
   return parseWith(source, (json) => {
     if (typeof json !== "object" || json === null || Array.isArray(json) || json instanceof Numeral)
@@ -44,7 +48,7 @@ export function parseRecord(source: JsonSource): Row {
   });
 }
 
-/** @throws QuorateError `BAD_OPTION`, with the file and the line. */
+/** Like `parseRecord`, for any value. */
 export function parseValue(source: JsonSource): unknown {
   return parseWith(source, fromJson);
 }
@@ -55,12 +59,21 @@ export function isPlainNumber(value: number): boolean {
 }
 
 function parseWith<T>(source: JsonSource, convert: (json: unknown) => T): T {
-  const json = parseExported(source.text) ?? readJson({ ...source, hasExactNames: true }, unknown());
+  const exported = parseExported(source.text);
+  const json = exported ?? readJson({ ...source, hasExactNames: true }, unknown());
   try {
-    return convert(json);
+    const value = convert(json);
+    const warning = exported === null ? checkNumerals(numeralsOf(json)) : null;
+    if (warning !== null) source.warn?.(inputError(source.file, source.line ?? 0, warning).message);
+    return value;
   } catch (error) {
     throw inputError(source.file, source.line ?? 0, reasonOf(error));
   }
+}
+
+function* numeralsOf(json: unknown): Generator<string> {
+  if (json instanceof Numeral) yield json.text;
+  else if (typeof json === "object" && json !== null) for (const each of Object.values(json)) yield* numeralsOf(each);
 }
 
 /** This is several times faster than `readJson`, which finds and explains the faults of all other texts. */
@@ -91,7 +104,6 @@ function fromJson(json: unknown): unknown {
     const number = typeof json === "number" ? json : Number(json.text);
     if (Math.abs(number) > Number.MAX_SAFE_INTEGER)
       throw new RangeError('an integer above 2^53 would be rounded. Write it as a text, or as {"$bigint":"DIGITS"}');
-    if (json instanceof Numeral) requireExactNumber(json.text);
     return number;
   }
   if (typeof json !== "object" || json === null) return json;

@@ -171,7 +171,7 @@ async function find(
   text: string | undefined,
   options: TenantOptions & { readonly limit?: number },
 ): Promise<void> {
-  const where = parseRecord({ file: "the condition", text: text ?? "{}" });
+  const where = parseRecord({ file: "the condition", text: text ?? "{}", warn: printMessage });
   await withTenant(table, name, false, options, async (tenant) => {
     let count = 0;
     for await (const record of findRecords(tenant, where)) {
@@ -184,7 +184,8 @@ async function find(
 }
 
 async function put(table: string, name: string, text: string, options: TenantOptions): Promise<void> {
-  const record = parseRecord({ file: "the record", text: text === "-" ? await readInput("-") : text });
+  const json = text === "-" ? await readInput("-") : text;
+  const record = parseRecord({ file: "the record", text: json, warn: printMessage });
   await withTenant(table, name, true, options, async (tenant) => {
     const writer = new RecordWriter(tenant, true);
     const checked = writer.check(record, 1, lastMigrationOf(tenant.definition));
