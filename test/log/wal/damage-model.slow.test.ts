@@ -140,3 +140,19 @@ test("whatever part of a shared log is lost, no group forgets a promise or a vot
     endOnFailure: process.env["SCHEDULES_FAST"] === "1",
   });
 });
+
+test("damage in front of the record of an earlier loss is still known when its segment is gone", () => {
+  const model = new Model(5, 0);
+  const vote = (group: number, ...sizes: number[]) => sizes.forEach((size) => model.vote(group - 1, size));
+  vote(1, 0, 0, 2, 3, 2);
+  vote(3, 0);
+  vote(5, 2);
+  vote(3, 3);
+  vote(5, 2);
+  model.trim();
+  vote(1, 0, 0, 0);
+  model.rot(0, 0);
+  vote(1, 0, 0, 0, 0, 3, 1, 0, 0, 0, 0);
+  model.restart(); // records the first loss, at the beginning of the second segment
+  model.rotAndRestart(19, 3); // destroys the end of the first segment, which the next start removes
+});

@@ -94,12 +94,11 @@ for (const [type, records] of [
   ["faulty", [{ kind: "faulty", slots: [] }]],
   ["unknown", [{ kind: "faulty", slots: [] }, { kind: "promised-lost" }]],
 ] as const)
-  test(`the loss of a record of type ${type} must be recorded, until its records are durable`, () => {
+  test(`the loss of a record of type ${type} must be recorded, even if the record of another loss follows`, () => {
     const facts = factsOf();
     lose(facts, type, 9);
-    assert.deepEqual([facts.isLossUnrecorded, facts.createLossRecords()], [true, records]);
-    for (const record of records) facts.applyRecord(record, false, 1);
-    assert.equal(facts.isLossUnrecorded, false);
+    facts.applyRecord({ kind: "faulty", slots: [] }, false, 1);
+    assert.deepEqual([facts.mustRecordLoss, facts.createLossRecords()], [true, records]);
   });
 
 test("a promise stays lost once a record or a summary has said so", () => {
@@ -142,7 +141,7 @@ test("more damaged slots than the log can list cost the promise instead", () => 
   const holed = factsOf(chosen(FAULTY_SLOTS_MAX + 1));
   for (const facts of [doubted, holed]) {
     const { faulty, promisedLost } = durableOf(facts);
-    assert.deepEqual([faulty.length, promisedLost, facts.isLossUnrecorded], [0, true, true]);
+    assert.deepEqual([faulty.length, promisedLost, facts.mustRecordLoss], [0, true, true]);
   }
 });
 
@@ -154,12 +153,12 @@ test("a slot that a checkpoint or snapshot covers is not damaged", () => {
 test("a chosen slot without a vote is damaged, and that is recorded once", () => {
   const facts = factsOf(chosen(4));
   assert.deepEqual(
-    [durableOf(facts, [3], 1).faulty, facts.faultySlots(), facts.isLossUnrecorded],
+    [durableOf(facts, [3], 1).faulty, facts.faultySlots(), facts.mustRecordLoss],
     [[2, 4], [2, 4], true],
   );
   const recorded = factsOf(chosen(1), { kind: "faulty", slots: [1] });
   durableOf(recorded);
-  assert.equal(recorded.isLossUnrecorded, false);
+  assert.equal(recorded.mustRecordLoss, false);
 });
 
 test("a change of the members counts as chosen only once its membership is recorded", () => {

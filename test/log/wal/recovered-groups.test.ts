@@ -17,7 +17,7 @@ test("a group that first appears after an unknown loss shares it, unless that is
   ];
   groups.add({ number: 1 }, 1, unit({ found: [found(1, promised(5)), found(2, { kind: "born" })], lost }));
   assert.deepEqual(
-    Array.from(groups.finish(0).parts.values(), ({ facts }) => facts.isLossUnrecorded),
+    Array.from(groups.finish(0).parts.values(), ({ facts }) => facts.mustRecordLoss),
     [true, false, true, false],
   );
 });

@@ -34,7 +34,7 @@ interface Doubt {
   readonly fromSector: number;
   readonly lostAbove: number;
   readonly hasLeft: boolean;
-  readonly isLossUnrecorded: boolean;
+  readonly mustRecordLoss: boolean;
 }
 
 export class GroupFacts {
@@ -86,8 +86,7 @@ export class GroupFacts {
   #isPromiseCertainlyLost = false;
   /** Whether too many slots are damaged to mark them. They may be chosen, so a regained vote does not end this. */
   #hasUnmarkedFaults = false;
-  /** Whether records were lost, and the log has no record of that loss yet. */
-  #isLossUnrecorded = false;
+  #mustRecordLoss = false;
 
   /** The slot up to which a durable checkpoint covers the log. */
   get base(): number {
@@ -120,11 +119,11 @@ export class GroupFacts {
   }
 
   /**
-   * Whether a loss of records must still be recorded, so that it stays known after the damaged
-   * segment is removed.
+   * Whether recovery has found a loss, which must be recorded to stay known after the damaged segment is removed. A
+   * `faulty` record behind the damage does not settle that, because it may have been written before the damage occurred.
    */
-  get isLossUnrecorded(): boolean {
-    return this.#isLossUnrecorded;
+  get mustRecordLoss(): boolean {
+    return this.#mustRecordLoss;
   }
 
   /**
@@ -198,7 +197,7 @@ export class GroupFacts {
     this.#doubt = null;
     this.#lostAbove = doubt.lostAbove;
     this.hasLeft = doubt.hasLeft;
-    this.#isLossUnrecorded = doubt.isLossUnrecorded;
+    this.#mustRecordLoss = doubt.mustRecordLoss;
   }
 
   /**
@@ -223,7 +222,7 @@ export class GroupFacts {
 
   #markFaulty(slotFrom: number, slotTo: number): void {
     if (slotTo - slotFrom + this.#faulty.size >= FAULTY_SLOTS_MAX) {
-      this.#isLossUnrecorded = true;
+      this.#mustRecordLoss = true;
       this.#hasUnmarkedFaults = true;
       return;
     }
@@ -269,7 +268,6 @@ export class GroupFacts {
         // Keep the damaged slots that recovery has found so far. They may have been damaged after
         // this record was written, so the record may lack them.
         for (const slot of record.slots) this.#faulty.add(slot);
-        this.#isLossUnrecorded = false;
         break;
       case "heard":
         this.#heardPeers = record.peers;
@@ -314,7 +312,7 @@ export class GroupFacts {
     if (summary !== null) this.applySummary(summary);
     switch (type) {
       case RecordType.accepted:
-        this.#isLossUnrecorded = true;
+        this.#mustRecordLoss = true;
         this.#faulty.add(subject);
         this.#slotLast = Math.max(this.#slotLast, subject);
         return;
@@ -322,7 +320,7 @@ export class GroupFacts {
         this.#promised = Math.max(this.#promised, subject);
         return;
       case RecordType.lease:
-        this.#isLossUnrecorded = true;
+        this.#mustRecordLoss = true;
         this.#leaseMsMax = Math.max(this.#leaseMsMax, subject);
         return;
       case RecordType.trim:
@@ -330,11 +328,11 @@ export class GroupFacts {
         this.hasLeft = false;
         return;
       case RecordType.promisedLost:
-        this.#isLossUnrecorded = true;
+        this.#mustRecordLoss = true;
         this.#isPromiseCertainlyLost = true;
         return;
       case RecordType.faulty:
-        this.#isLossUnrecorded = true;
+        this.#mustRecordLoss = true;
         this.#doubtUnchosenVotes();
         return;
       case RecordType.members:
@@ -358,9 +356,9 @@ export class GroupFacts {
    * @param fromSector - where the damage begins; 0 if that is unknown.
    */
   noteUnknownLoss(fromSector: number = 0): void {
-    const { hasLeft, isLossUnrecorded } = this;
-    this.#doubt ??= { fromSector, lostAbove: this.#lostAbove, hasLeft, isLossUnrecorded };
-    this.#isLossUnrecorded = true;
+    const { hasLeft, mustRecordLoss } = this;
+    this.#doubt ??= { fromSector, lostAbove: this.#lostAbove, hasLeft, mustRecordLoss };
+    this.#mustRecordLoss = true;
     this.hasLeft = false;
     this.#doubtUnchosenVotes();
   }
@@ -458,7 +456,7 @@ export class GroupFacts {
     for (let slot = base + 1; slot <= knownChosenTo; slot++) {
       if (index.get(slot) !== undefined || this.#faulty.has(slot)) continue;
       this.#faulty.add(slot);
-      this.#isLossUnrecorded = true;
+      this.#mustRecordLoss = true;
     }
   }
 }

@@ -289,7 +289,7 @@ class SharedWal implements Wal {
       const part = new GroupPart(group, facts, index, this.#shared);
       this.#parts.set(group, part);
       for (const indexed of index.values()) if (indexed.entry !== null) this.#cache.add(indexed);
-      if (facts.isLossUnrecorded) part.appendInternal(facts.createLossRecords());
+      if (facts.mustRecordLoss) part.appendInternal(facts.createLossRecords());
     }
     this.#supply.createSpares();
     this.#trimmer.removeOldestIfUnneeded();
@@ -301,7 +301,7 @@ class SharedWal implements Wal {
     const facts = initialGroupFacts(this.#recovery);
     const part = new GroupPart(group, facts, new SlotIndex(), this.#shared);
     this.#parts.set(group, part);
-    part.appendInternal(facts.isLossUnrecorded ? facts.createLossRecords() : [{ kind: "born" }]);
+    part.appendInternal(facts.mustRecordLoss ? facts.createLossRecords() : [{ kind: "born" }]);
     return part;
   }
 
