@@ -97,6 +97,11 @@ export function dialSimulated(connection: DialledConnection, events: SocketEvent
   return dialled;
 }
 
+/** Whether the other end of an open socket is gone, as after a power loss. This end finds out only when it sends. */
+export function isHalfOpen(socket: Socket): boolean {
+  return socket instanceof SimulatedSocket && socket.isHalfOpen;
+}
+
 /** A message or a close frame that waits for buffer space. */
 interface Outgoing {
   readonly bytes: number;
@@ -126,6 +131,10 @@ class SimulatedSocket implements Socket {
 
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+
+  get isHalfOpen(): boolean {
+    return this.#state === "open" && this.#otherEnd!.#state === "closed";
   }
 
   /** Connects the accepted end with the dialling one. */

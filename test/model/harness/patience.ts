@@ -1,5 +1,6 @@
 /** Judges what must happen soon. Only calm time counts: neither a fault, nor the recovery from it. */
 import assert from "node:assert/strict";
+import { isHalfOpen } from "../../../sim/src/world/socket-pair.ts";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "./run.ts";
 
@@ -75,8 +76,11 @@ export class Patience {
       this.#knownStartCount = this.#run.startCount;
       // A client's backoff goes on from that of an earlier fault, unless its connection has lasted for a second.
       const mayBackOff = world.nowMs < (this.#recoveredAtMs.get(null) ?? -Infinity) + RECOVERY_MS.max;
-      for (const { client } of callers)
-        if (client.process.isStopped || (mayBackOff && client.sockets.size === 0)) this.#noteFault(client);
+      for (const { client } of callers) {
+        // An idle watch learns of its node's power loss only by the next ping.
+        const isAway = client.sockets.size === 0 || [...client.sockets].some(isHalfOpen);
+        if (client.process.isStopped || (mayBackOff && isAway)) this.#noteFault(client);
+      }
       for (const each of this.#expectations) {
         const { client, what, isMet, isLasting, limitMs } = each;
         const isDead = client?.process.isAlive === false;
