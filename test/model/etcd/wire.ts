@@ -45,7 +45,7 @@ export class Call {
   endedMs = Infinity;
   readonly #responses = [];
 
-  constructor({ world }: Run, patience: Patience, node: VirtualNode, method: MethodName, isGuest: boolean) {
+  constructor({ world, small }: Run, patience: Patience, node: VirtualNode, method: MethodName, isGuest: boolean) {
     const process = (this.process = node.process!);
     this.node = node;
     this.beganMs = world.nowMs;
@@ -56,7 +56,9 @@ export class Call {
       if (error === null || error === UNKNOWN) return error ?? undefined;
       const text = error.message.replace("etcdserver: ", "");
       assert.equal(error.status, STATUSES[text] ?? error.status);
-      if (text === "too many requests" && Object.keys(world.lowLimits).length > 0) return UNKNOWN;
+      // The port passes a replica's refusal of a read on to its client, as etcd does.
+      const mayBeOverloaded = Object.keys(world.lowLimits).length > 0 || small?.hasRefusedSince(this.beganMs);
+      if (text === "too many requests" && mayBeOverloaded) return UNKNOWN;
       if (error.status !== UNAVAILABLE) return text;
       assert.ok(text === "server stopped" || patience.wasTroubled(null, this.beganMs), `${method}: ${text}`);
       return UNKNOWN;

@@ -49,7 +49,7 @@ export class SmallWorld {
   readonly #logs = new Map<number, SharedLog>();
   /** By the index of the node. */
   readonly #machines: readonly Machine[];
-  #refusals = { untilMs: 0, share: 0 };
+  #refusals = { untilMs: -Infinity, share: 0 };
 
   /** @param agesMs - the first log time of each keyed group. */
   constructor(world: VirtualWorld, options: ClusterOptions, agesMs: readonly number[] = []) {
@@ -64,6 +64,11 @@ export class SmallWorld {
   /** The node that leads a group, although it may not know that yet; 0 if there is none. */
   leaderOf(group: number): number {
     return this.#logs.get(group)?.leader ?? 0;
+  }
+
+  /** Whether the fault `refuse` was in force at any time since then. */
+  hasRefusedSince(sinceMs: number): boolean {
+    return this.#refusals.untilMs >= sinceMs;
   }
 
   /** Says that a fault lasts so long. */
