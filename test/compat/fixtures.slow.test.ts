@@ -7,6 +7,7 @@ import { test, type TestContext } from "node:test";
 import { connect, createNode, freePorts, type Quorate, type QuorateNode, restoreSnapshot, saveFolders } from "quorate";
 import { type Application, APPLICATION_OPTIONS, readApplicationFacts } from "./fixtures/application.ts";
 import { LIMITS, readFacts } from "./fixtures/facts.ts";
+import { readLogFacts } from "./fixtures/logs.ts";
 import { defineHolds, readSpreadFacts } from "./fixtures/spread.ts";
 import { until } from "./processes.ts";
 import {
@@ -18,6 +19,7 @@ import {
   PRESENT,
   RELEASES,
   ROOT,
+  SIXTH_RELEASE,
   THIRD_RELEASE,
 } from "./releases.ts";
 
@@ -65,6 +67,7 @@ for (const commit of RELEASES) {
     ...(await readFacts(client, stored)),
     ...(isSince(THIRD_RELEASE, commit) ? await readSpreadFacts(client, holds) : []),
     ...(isSince(FOURTH_RELEASE, commit) ? await readApplicationFacts(client, app) : []),
+    ...(isSince(SIXTH_RELEASE, commit) ? await readLogFacts(client) : []),
   ];
 
   async function assertRestores(folder: string, file: string, facts: readonly string[]): Promise<void> {

@@ -1,5 +1,6 @@
-/** This manual has most of the examples, and takes minutes. */
-import { testManual } from "./manuals/test-manual.ts";
-import { RELEASES } from "./releases.ts";
+import { findPagesOfDocsTests, testManual } from "./manuals/test-manual.ts";
+import { RELEASES, withoutHistory } from "./releases.ts";
 
-testManual(RELEASES.at(-1)!);
+const LAST = RELEASES.at(-1)!;
+
+testManual(LAST, withoutHistory(LAST) ? [] : findPagesOfDocsTests(LAST));

@@ -1,4 +1,4 @@
-/** A node may go back to the last release until its upgrade is complete, so both must read each other's log. */
+/** A node may go back to 0.4.0 until its upgrade is complete, so both must read each other's log. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -29,7 +29,7 @@ function createLog(): Process {
   return log;
 }
 
-test("the last release reads a log with witnesses and a long seal, and may continue it", { skip }, async () => {
+test("0.4.0 reads a log with witnesses and a long seal, and may continue it", { skip }, async () => {
   const { openWal } = await importOld("wal/wal.js");
   const { disk } = createLog();
   const { groups } = new Process(disk, LIMITS).opened;
@@ -50,7 +50,7 @@ test("the last release reads a log with witnesses and a long seal, and may conti
   assert.equal(new Process(next.disk, LIMITS).opened.groups.get(1)!.durable.promised, 11);
 });
 
-test("the inspection of the last release finds no damage in such a log", { skip }, async () => {
+test("the inspection of 0.4.0 finds no damage in such a log", { skip }, async () => {
   const { inspectSegment } = await importOld("inspect/inspect-segment.js");
   const { readContent, segmentOf } = await importOld("wal/segment.js");
   const { disk, turns } = createLog();

@@ -24,12 +24,14 @@ export const SECOND_RELEASE = "6162fca6";
 export const THIRD_RELEASE = "db6003e8";
 export const FOURTH_RELEASE = "de18ddc5";
 export const FIFTH_RELEASE = "76aa5958";
+export const SIXTH_RELEASE = "0c18ab4f";
 export const RELEASES: readonly Commit[] = [
   FIRST_RELEASE,
   SECOND_RELEASE,
   THIRD_RELEASE,
   FOURTH_RELEASE,
   FIFTH_RELEASE,
+  SIXTH_RELEASE,
 ];
 
 /** How each release is built after `npm ci`, and where its package is then. */
@@ -39,6 +41,7 @@ const BUILDS = {
   [THIRD_RELEASE]: { script: "dist", package: "." },
   [FOURTH_RELEASE]: { script: "dist", package: "." },
   [FIFTH_RELEASE]: { script: "dist", package: "." },
+  [SIXTH_RELEASE]: { script: "dist", package: "." },
 };
 
 export type Commit = keyof typeof BUILDS;

@@ -7,7 +7,7 @@ import { freePorts } from "quorate";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
-import { isSince, PRESENT, type Release, THIRD_RELEASE, useRelease, withoutHistory } from "./releases.ts";
+import { type Commit, isSince, PRESENT, type Release, THIRD_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
 /** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
 const FLAGS = [
@@ -87,7 +87,7 @@ async function describeData(nodes: Processes, folder: string): Promise<object[]>
 }
 
 /** Each release has a file of its own, because one upgrade takes a minute. */
-export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): void {
+export function testRollingUpgrade(commit: Commit, { hasTodaysFormats = false } = {}): void {
   test(
     `a cluster of ${commit} is upgraded node by node while old and new clients use it, and no call fails`,
     { skip: withoutHistory(commit) },
@@ -134,6 +134,7 @@ export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): vo
         await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
       });
 
+      if (hasTodaysFormats) return;
       await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
         await nodes.stop(1, "SIGTERM");
         const data = join(folder, "1");

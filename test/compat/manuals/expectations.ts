@@ -43,7 +43,7 @@ const SECURED = {
  * order, and then those that are not named here.
  */
 export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expectation>>>> = {
-  "76aa5958": {
+  "0c18ab4f": {
     "guide/keyspaces 0": { prints: lines(...KEYSPACES, "[ 'mail', 'orders' ]", "ann") },
     "README 1": TOUR,
     "guide/actors 0": { prints: lines("charging visa for order-17", "thank you", "paid already") },
@@ -64,9 +64,11 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
       prints: lines(
         "written: true",
         "held null",
+        "lock-held-by-self",
+        "skipped: null",
         "a writer gets: null",
         "two more of three: null",
-        "the write with token 8 runs",
+        "the read with token 8 runs",
         "FENCED",
       ),
     },
@@ -85,7 +87,16 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
       edit: { why: "it waits until 3 at night", from: "0 3 * * *", to: "* * * * *" },
     },
     "guide/service-discovery": { prints: /^now: \[ '(127\.0\.0\.1:\d+)' \]\nhttp:\/\/\1\/\n$/u },
-    "guide/simulate-application 0": OVERDRAWN,
+    "guide/embedding": { prints: /^voters: \D*1\D+2\D+3\D+4\D*$.*^voters: \D*1\D+2\D+3\W*$/msu },
+    "guide/logs 0": { prints: lines("1", "1 A1", "2 A2", "1") },
+    "guide/stores 0": { prints: lines("5", "5") },
+    "guide/simulate 0": { prints: /^U1 in seed \d+: the accounts hold -1 together\n/u },
+    "guide/simulate 1": { prints: lines("null") },
+    "README 2": {
+      prints: /an order was charged twice/u,
+      edit: { why: "it shows a failing test", from: "assert.ok(failure === null,", to: "console.log(" },
+    },
+    "low-level/paxos-engine 1": { prints: lines("hello | hello | hello", "hello,again | hello,again | hello,again") },
     "low-level/dates-and-effects 1": { prints: lines("Ann has lost seat A1"), needs: "own cluster" },
     "low-level/job-queue 0": MAIL,
     "low-level/keyed 1": { prints: lines("1", "2", "1", "[ 'Ann', 'Ben' ]", "bar", "lobby") },
@@ -96,10 +107,6 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
     },
     "low-level/own-transport-and-storage 0": { prints: lines("1", "3", "6") },
     "low-level/own-transport-and-storage 1": TESTS_PASS,
-    "low-level/own-transport-and-storage 2": {
-      prints: lines(...[2, 3, 1].map((node) => `node ${node} applies slot 2: hello`)),
-    },
-    "low-level/simulate-your-own 0": HELD,
     "low-level/testing-your-machine": TESTS_PASS,
     "low-level/transactions 1": { prints: lines("[ 70, 30 ]", "not enough money", "65", "true"), needs: "own cluster" },
     "low-level/your-own-machine 1": { prints: lines("booked", "taken by Ann", "{ A1: 'Ann' }", "free: [ 'A2' ]") },
@@ -115,36 +122,54 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
     "reference/api 4": {
       prelude: 'import { announce } from "quorate"; await announce(connect(), "web", "10.0.0.7:8080");',
     },
-    "reference/api 5": { prints: /^\{\s+'1': '127\.0\.0\.1:\d+',\s+'2': .*\s+'3': /u },
-    "reference/api 7": MAIL,
-    "reference/api 9": { prints: lines("grey") },
-    "reference/api 12": { prints: /^(?:too many mails\n)?$/u },
-    "reference/api 14": {
+    "reference/api 6": { prints: /^\{\s+'1': '127\.0\.0\.1:\d+',\s+'2': .*\s+'3': /u },
+    "reference/api 8": MAIL,
+    "reference/api 10": { prints: lines("grey") },
+    "reference/api 13": { prints: /^(?:too many mails\n)?$/u },
+    "reference/api 15": {
       needs: "three clusters",
       edit: { why: "its hosts do not exist", from: '["east:7401", "west:7401", "north:7401"]', to: "sites" },
     },
-    "reference/api 18": {},
-    "reference/api 15": {},
-    "reference/api 17": {
+    "reference/api 19": {},
+    "reference/api 16": {},
+    "reference/api 18": {
       prelude: `import { createNode, freePorts } from "quorate";
         const peers = Object.fromEntries((await freePorts(2)).map((port, index) => [index + 1, "127.0.0.1:" + port]));
         const nodes = await Promise.all([1, 2].map((id) => createNode({ cluster: "old", id, data: "node-" + id, peers })));
         await nodes[0].kv.put("greeting", "hello", { timeoutMs: 60_000 });
         await Promise.all(nodes.map((node) => node.close()));`,
     },
-    "reference/api 19": { edit: { why: "its port may be taken", from: "listen(8080", to: "listen(0" } },
-    "reference/api 23": {
+    "reference/api 20": { edit: { why: "its port may be taken", from: "listen(8080", to: "listen(0" } },
+    "reference/api 24": {
       prints: lines("leads"),
       isEndless: true,
       edit: { why: "it shows no sign of leading", from: "  while (", to: 'console.log("leads"); while (' },
     },
-    "reference/api 24": {
+    "reference/api 25": {
       prelude: `import { writeFileSync } from "node:fs";
         const events = ["invoke", "ok"].map((type) => ({ process: 0, type, f: "txn", value: [["append", 1, 1]] }));
         writeFileSync("history.jsonl", events.map((event) => JSON.stringify(event)).join("\\n"));`,
     },
-    "reference/api 25": TESTS_PASS,
-    "reference/api 26": { prints: lines("no failure") },
+    "reference/api 27": TESTS_PASS,
+    "reference/api 28": { prints: lines("no failure") },
+  },
+  "76aa5958": {
+    "guide/locks": {
+      prints: lines(
+        "written: true",
+        "held null",
+        "a writer gets: null",
+        "two more of three: null",
+        "the write with token 8 runs",
+        "FENCED",
+      ),
+    },
+    "guide/tables 0": { prints: lines("order", "2") },
+    "guide/simulate-application 0": OVERDRAWN,
+    "low-level/own-transport-and-storage 2": {
+      prints: lines(...[2, 3, 1].map((node) => `node ${node} applies slot 2: hello`)),
+    },
+    "low-level/simulate-your-own 0": HELD,
   },
   de18ddc5: {
     "guide/tables 0": { prints: lines("[ 2, 3, 1 ]") },

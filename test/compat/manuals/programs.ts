@@ -7,7 +7,7 @@ import { transformSync } from "esbuild";
 import { ROOT } from "../releases.ts";
 
 /** The blocks of these pages continue each other. */
-const JOINED_PAGES = /\/(?:client|keys|locks|service-discovery|testing-your-machine)\.md$/u;
+const JOINED_PAGES = /\/(?:client|embedding|keys|locks|service-discovery|testing-your-machine)\.md$/u;
 const BLOCK = /^```[tj]s\n(.*?)^```/gmsu;
 const OWN_IMPORT = /^import \{ (\w+).* from "\.\/(\w+)\.ts";$/gmu;
 /** On the page on changing a machine: the commands for a version, its file, and what it prints. */
@@ -37,12 +37,18 @@ export function readPrograms(commit: string | null): readonly Program[] {
   const application = pages.find(({ path }) => path.endsWith("/applications.md"))?.blocks ?? [];
   return pages.flatMap(({ path, text, blocks }): readonly Program[] => {
     const page = path.replace(/^docs\/|\.md$/gu, "");
-    if (JOINED_PAGES.test(path)) return [{ name: page, source: blocks.join("\n"), modules: {} }];
+    if (JOINED_PAGES.test(path)) {
+      // `test/docs/fencing.slow.test.ts` runs the example that needs PostgreSQL.
+      const source = blocks.filter((block) => !block.includes("db.query")).join("\n");
+      return [{ name: page, source, modules: {} }];
+    }
     if (page.endsWith("changing-your-machine")) return readVersions(page, text, blocks);
     return blocks.map((source, index) => {
       const modules = Array.from(source.matchAll(OWN_IMPORT), ([, name, file]) => [
         file,
-        (file === "app" ? application : blocks).find((block) => block.includes(`export const ${name} =`))!,
+        (file === "app" ? application : blocks).find((block) =>
+          new RegExp(`export (?:const|function) ${name}\\b`, "u").test(block),
+        )!,
       ]);
       return { name: `${page} ${index}`, source, modules: Object.fromEntries(modules) };
     });

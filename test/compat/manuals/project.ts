@@ -33,7 +33,8 @@ export class Project {
     this.#bed = new Testbed(scope);
     mkdirSync(this.#pathOf("node_modules"));
     symlinkSync(ROOT, this.#pathOf("node_modules/quorate"));
-    const ofClients = programs.filter(({ source }) => !source.includes("createNode"));
+    symlinkSync(join(ROOT, "node_modules/fast-check"), this.#pathOf("node_modules/fast-check"));
+    const ofClients = programs.filter(({ source }) => !/createNode|quorate\/paxos/u.test(source));
     this.#modules = Object.assign({ visits: VISITS }, ...ofClients.map(({ modules }) => modules));
     this.#write(this.#modules);
   }

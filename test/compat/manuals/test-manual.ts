@@ -6,31 +6,48 @@ import { identify, type Program, readPrograms } from "./programs.ts";
 import { Project } from "./project.ts";
 
 /**
- * `test/docs` runs all examples on these pages of this checkout, and checks what they print. They take long, and the
- * examples of other pages do not depend on what they store.
+ * `test/docs` runs all examples on these pages of this checkout, and checks what they print. The examples of a line
+ * depend on what the others of that line store, and on nothing else.
  */
 const PAGES_OF_DOCS_TESTS = [
-  "low-level/changing-your-machine",
-  "low-level/dates-and-effects",
-  "low-level/own-transport-and-storage",
-  "low-level/testing-your-machine",
-  "low-level/transactions",
+  ["guide/applications", "guide/deploys", "guide/effects", "guide/queues", "guide/tables", "guide/transactions"],
+  ["guide/client", "guide/keys", "guide/locks"],
+  ["guide/embedding"],
+  ["guide/keyspaces"],
+  ["guide/leader-election"],
+  ["guide/live-config"],
+  ["guide/logs", "guide/stores"],
+  ["guide/rate-limiter"],
+  ["guide/service-discovery"],
+  ["guide/simulate"],
+  ["low-level/changing-your-machine"],
+  ["low-level/dates-and-effects"],
+  ["low-level/job-queue"],
+  ["low-level/keyed"],
+  ["low-level/once-per"],
+  ["low-level/own-transport-and-storage"],
+  ["low-level/paxos-engine"],
+  ["low-level/testing-your-machine"],
+  ["low-level/transactions"],
+  ["low-level/your-own-machine"],
+  ["operating/application"],
 ];
 
 function pageOf({ name }: Program): string {
   return name.split(" ")[0]!;
 }
 
-/** Returns those of `PAGES_OF_DOCS_TESTS` whose examples have not changed since a release. */
-function findUnchangedPages(commit: Commit): readonly string[] {
+/** Returns the pages of a release whose examples `test/docs` runs, because they have not changed since. */
+export function findPagesOfDocsTests(commit: Commit): readonly string[] {
   const [released, present] = [readPrograms(commit), readPrograms(null)];
   const examplesOn = (page: string, programs: readonly Program[]): string =>
     JSON.stringify(programs.filter((each) => pageOf(each) === page).map((each) => [identify(each), each.prints]));
-  return PAGES_OF_DOCS_TESTS.filter((page) => examplesOn(page, released) === examplesOn(page, present));
+  const isUnchanged = (page: string): boolean => examplesOn(page, released) === examplesOn(page, present);
+  return PAGES_OF_DOCS_TESTS.filter((pages) => pages.every(isUnchanged)).flat();
 }
 
-/** Runs the examples in the manual of a release, except those that a later one has too, or that `test/docs` runs. */
-export function testManual(commit: Commit): void {
+/** Runs the examples in the manual of a release, except those that a later one has too. */
+export function testManual(commit: Commit, skippedPages: readonly string[]): void {
   test(
     `the examples in the manual of ${commit} work with this release`,
     { skip: withoutHistory(commit) },
@@ -46,9 +63,8 @@ export function testManual(commit: Commit): void {
         (name) => programs.find((program) => program.name === name) ?? assert.fail(`${name} is no example of its own`),
       );
       const project = new Project(t, programs);
-      const unchanged = findUnchangedPages(commit);
       for (const program of new Set([...named, ...programs])) {
-        if (unchanged.includes(pageOf(program))) continue;
+        if (skippedPages.includes(pageOf(program))) continue;
         await t.test(program.name, () => project.check(program, expectations[program.name] ?? {}));
       }
     },

@@ -1,4 +1,4 @@
 import { testManual } from "./manuals/test-manual.ts";
 import { RELEASES } from "./releases.ts";
 
-for (const commit of RELEASES.slice(0, -1)) testManual(commit);
+for (const commit of RELEASES) testManual(commit, []);
