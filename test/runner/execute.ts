@@ -77,7 +77,7 @@ tests.on("test:complete", ({ name, file = "", todo, details }) => {
 const report = tests.compose(new spec());
 report.pipe(process.stdout);
 report.on("end", () => {
-  if (passed === 0) fail("no test ran");
+  if (passed === 0 && !process.exitCode) fail("no test ran");
   if (refusesSkips && skipped.length > 0) {
     console.error(skipped.join("\n"));
     fail(`${skipped.length} tests were skipped:\n${skipped.join("\n")}`);

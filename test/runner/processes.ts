@@ -20,7 +20,7 @@ const LONG_FILES = [
   /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|scenario|shares|shrink|calls))\.slow\./u,
   /^sim\/user-bugs\//u,
   /^docs\/(?:simulate|site|standby)\./u,
-  /^compat\/earlier-manuals\./u,
+  /^compat\/manuals\./u,
   /^model\/long\//u,
   /^server\/(?:small-heap|full-memory)\./u,
   /^paxos\/explore\/bugs\./u,
