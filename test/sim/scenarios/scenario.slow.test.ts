@@ -11,9 +11,9 @@ import { WORKLOADS } from "../../../sim/src/scenarios/workloads/index.ts";
 
 const SEED = 2;
 
-async function runCleanly(plan) {
-  const { config, schedule } = caseOf(SEED, plan);
-  const result = await runOnce(config, SEED, schedule);
+async function runCleanly(plan, seed = SEED) {
+  const { config, schedule } = caseOf(seed, plan);
+  const result = await runOnce(config, seed, schedule);
   assert.equal(result.violation, null);
   assert.ok(result.faultLines.size > 0);
   for (const name of plan.workloads) assert.ok(result.coverage[`work: calls of ${name}`] > 0, name);
@@ -37,8 +37,9 @@ for (const name of REPEATED)
     assert.deepEqual(await runCleanly(plan), await runCleanly(plan));
   });
 
+// This seed has the default limits. With data on disk, so many workloads take minutes.
 test("all workloads can run together", () =>
-  runCleanly({ scenario: "one-site", workloads: Object.keys(WORKLOADS), turn: 0 }));
+  runCleanly({ scenario: "one-site", workloads: Object.keys(WORKLOADS), turn: 0 }, 3));
 
 const PLANS = Array.from({ length: 9_000 }, (_, seed) => planOf(seed));
 const workloadsOf = (plans) => new Set(plans.flatMap((plan) => plan?.workloads ?? []));
