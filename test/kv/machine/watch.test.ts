@@ -165,7 +165,17 @@ test("a watcher that has reported its changes is not ended when the history drop
   log.put("a", "");
   drain(watcher);
   for (const key of "bcd") log.put(key, "");
-  assert.deepEqual(drain(watcher), []);
+  assert.deepEqual(drain(watcher), [{ kind: "progress", revision: log.revision }]);
+});
+
+test("a quiet watcher gets progress when a compaction drops its cursor", () => {
+  const log = new LogOfOne();
+  const watcher = watch(log, ofKey("a"));
+  drain(watcher);
+  for (const key of "bc") log.put(key, "");
+  const { revision } = log;
+  log.apply({ kind: "compact", revision });
+  assert.deepEqual(drain(watcher), [{ kind: "progress", revision }]);
 });
 
 test("a failover that has lost entries wakes all watchers, and ends them with compacted", () => {

@@ -78,7 +78,7 @@ export class KvMachine implements StateMachine<KvShape> {
   /** @param beforeCommit - may change more keys. If it throws, nothing changes. */
   apply(command: Command, at: At, beforeCommit?: (at: At) => void): Result {
     if (command.kind === "compact") {
-      this.#history.compact(command.revision, at.logTimeMs);
+      this.#compact(command.revision, at);
       return { kind: "compact", compactedTo: this.#history.compactedTo };
     }
     this.#step.begin(at);
@@ -116,7 +116,7 @@ export class KvMachine implements StateMachine<KvShape> {
   }
 
   advance(at: At): void {
-    if (this.#compactionDueMs() <= at.logTimeMs) this.#history.compact(this.#history.compactedTo, at.logTimeMs);
+    if (this.#compactionDueMs() <= at.logTimeMs) this.#compact(this.#history.compactedTo, at);
     this.#deleteAll(this.#store.expiry.readDue(at.logTimeMs, this.#limits.expiriesMax), "expired", at);
   }
 
@@ -161,6 +161,11 @@ export class KvMachine implements StateMachine<KvShape> {
 
   image(): Image {
     return createKvImage(this.#store, this.#history);
+  }
+
+  #compact(revision: number, at: At): void {
+    this.#history.compact(revision, at.logTimeMs);
+    this.#watches.keepCursorsFresh();
   }
 
   #compactionDueMs(): number {

@@ -88,10 +88,13 @@ export class Watches {
       this.#revisionsSinceProgress = 0;
       askForProgress(this.#ofClients);
     }
-    if (this.#ofNode.withoutNotice.size > 0) this.keepCursorsFresh();
+    this.keepCursorsFresh();
   }
 
-  /** A watch that is opened again needs a cursor within the history, also if its own keys have not changed. */
+  /**
+   * Must be called after each compaction. A watch needs a cursor within the history, also if its own keys have not
+   * changed: it is opened again at that cursor, and a scan reads its pages there.
+   */
   keepCursorsFresh(): void {
     const { compactedTo, lastRevision } = this.#history;
     if (compactedTo <= this.#progressDueAt) return;
