@@ -173,19 +173,11 @@ class KvModel {
   }
 
   count(caller: Caller, range, options) {
-    const floor = this.#floorOf(caller, options);
-    return this.#read(caller, options, async (kv, real) => {
-      const { revision, count } = await kv.count(range, real);
-      if (revision > 0 || !this.#mayHaveDropped(floor + 1))
-        return { revision, found: count, expect: (keys) => select(keys, range).length };
-      this.#judges.push((timeline) => {
-        const states = timeline.keysBetween(floor, Infinity).map((keys) => select(keys, range).map(({ key }) => key));
-        const ever = [...new Set(states.flat())];
-        const always = ever.filter((key) => states.every((keys) => keys.includes(key)));
-        assert.ok(count >= always.length && count <= ever.length, `a count without a revision gives ${count}`);
-      });
-      return null;
-    });
+    const count = async (kv, real) => {
+      const { revision, count: found } = await kv.count(range, real);
+      return { revision, found, expect: (keys) => select(keys, range).length };
+    };
+    return this.#read(caller, options, count, true);
   }
 
   /** A scan does not tell its revision. Without `back`, any since its start may explain it. */
@@ -193,10 +185,13 @@ class KvModel {
     const floor = this.#floorOf(caller, options);
     const expect = (keys) => select(keys, range, options).slice(0, options.limit || Infinity);
     const summary = (entries) => entries.map(({ key, modRevision }) => `${key} ${modRevision}`).join();
-    await this.#unlessCompacted(options, async (real) => {
-      const found = [];
+    await this.#unlessCompacted(options, !options.allowMixedRevisions, async (real) => {
+      const [found, compactedBefore] = [[], this.#compactedTo];
       for await (const entry of this.#kvOf(caller).scan(range, real)) if (found.push(entry) === 1) await meanwhile();
-      const mayHaveGoneOn = real.atRevision === undefined && this.#mayHaveDropped(floor + 1);
+      const isOutlasting = found.length > 1 && this.#compactedTo > Math.max(floor, compactedBefore);
+      if (isOutlasting && !real.allowMixedRevisions) this.#run.hit("a scan keeps its snapshot through a compaction");
+      const mayHaveGoneOn =
+        real.allowMixedRevisions && real.atRevision === undefined && this.#mayHaveDropped(floor + 1);
       this.#judges.push((timeline) => {
         const states = timeline.keysBetween(real.atRevision ?? floor, real.atRevision ?? Infinity);
         const snapshot = states.map(expect).find((each) => summary(each) === summary(found));
@@ -208,7 +203,7 @@ class KvModel {
   }
 
   /** A rival changes keys on both sides of the first page of a scan, and the history drops its revision. */
-  async scanThroughCompaction(caller: Caller, descending: boolean): Promise<void> {
+  async scanThroughCompaction(caller: Caller, descending: boolean, allowMixedRevisions: boolean): Promise<void> {
     const putAll = (writer: Caller) =>
       this.transaction(
         writer,
@@ -217,7 +212,9 @@ class KvModel {
         [],
       );
     await putAll(caller);
-    await this.scan(caller, { prefix: "" }, { descending }, 0, () => this.#changeAndCompact(putAll));
+    await this.scan(caller, { prefix: "" }, { descending, allowMixedRevisions }, 0, () =>
+      this.#changeAndCompact(putAll),
+    );
   }
 
   /** The history drops the revision of a count between its pages. */
@@ -241,12 +238,10 @@ class KvModel {
     await this.compact(rival, 0);
   }
 
-  async #read(caller: Caller, options, read): Promise<void> {
+  async #read(caller: Caller, options, read, isWatching = false): Promise<void> {
     const floor = this.#floorOf(caller, options);
-    await this.#unlessCompacted(options, async (real) => {
-      const answer = await read(this.#kvOf(caller), real);
-      if (answer === null) return;
-      const { revision, found, expect } = answer;
+    await this.#unlessCompacted(options, isWatching, async (real) => {
+      const { revision, found, expect } = await read(this.#kvOf(caller), real);
       if (real.atRevision !== undefined) assert.equal(revision, real.atRevision);
       else assert.ok(revision >= floor, `a read with ${JSON.stringify(options)} sees ${revision}, before ${floor}`);
       if (real.atRevision === undefined && !["stale", "session"].includes(options.level)) this.#note(caller, revision);
@@ -254,15 +249,19 @@ class KvModel {
     });
   }
 
-  /** The history may end at any time under low limits, and otherwise only by `compact`. */
-  async #unlessCompacted({ back, ...options }, read: (options) => Promise<void>): Promise<void> {
+  /**
+   * The history may end at any time under low limits, and otherwise only by `compact`.
+   *
+   * @param isWatching - whether the read keeps its snapshot by a watch, which may fall behind the history.
+   */
+  async #unlessCompacted({ back, ...options }, isWatching: boolean, read: (options) => Promise<void>): Promise<void> {
     const atRevision = back === undefined ? undefined : this.#changed.at(-1 - back);
     try {
       await read({ ...options, ...(atRevision && { atRevision }) });
     } catch (error) {
       if (error.code === "TOO_STALE" && ["stale", "session"].includes(options.level)) return;
-      if (error.code !== "COMPACTED" || atRevision === undefined) throw error;
-      this.#run.hit("a read of the past finds its revision dropped");
+      if (error.code !== "COMPACTED" || (atRevision === undefined && !isWatching)) throw error;
+      if (atRevision !== undefined) this.#run.hit("a read of the past finds its revision dropped");
       this.#assertDropped(error.detail.size + 1);
     }
   }
@@ -417,6 +416,7 @@ testModel("the key-value store and its watches agree with a map", {
   commands: COMMANDS,
   conditions: [
     "a scan goes on at a later revision",
+    "a scan keeps its snapshot through a compaction",
     "the history drops the revision of a count",
     "a read of the past finds its revision dropped",
     "a watch falls behind the history",

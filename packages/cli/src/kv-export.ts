@@ -11,11 +11,15 @@ import { writeLines } from "./write-lines.ts";
 /** An entry, and the present log time of its group if it expires. */
 type TimedEntry = readonly [entry: KvEntry, logTimeMs: number];
 
+interface ExportChoices {
+  /** Their keys follow those of the store, in lines that name them. */
+  readonly tenants?: (Pick<Tenants, "at"> & { readonly names: readonly string[] }) | undefined;
+  readonly allowMixedRevisions?: boolean;
+}
+
 /**
  * Exports all keys of a range to a new file, or to standard output if `file` is `-`: those of the main
  * store at one revision. Each line is a JSON object. Returns the number of exported keys.
- *
- * @param tenants - their keys follow those of `store`, in lines that name them.
  */
 export async function exportKeys(
   store: Store,
@@ -23,18 +27,18 @@ export async function exportKeys(
   range: KvRange,
   file: string,
   timeoutMs: number,
-  tenants?: Pick<Tenants, "at"> & { readonly names: readonly string[] },
+  { tenants, allowMixedRevisions = false }: ExportChoices = {},
 ): Promise<number> {
   let [keys, ephemeralKeys] = [0, 0];
   async function* lines(): AsyncGenerator<string> {
     const names = ["", ...(tenants?.names ?? [])];
-    // Counting first would double the requests for many small tenants.
-    const count = names.length === 1 ? (await store.count(range, { timeoutMs })).count : 0;
+    // Counting first would double the requests for many small tenants. A count also needs a snapshot.
+    const count = names.length === 1 && !allowMixedRevisions ? (await store.count(range, { timeoutMs })).count : 0;
     const progress = new KeyProgress("exported");
     try {
       for (const [index, tenant] of names.entries()) {
         const source = tenant === "" ? store : tenants!.at(tenant);
-        for await (const [entry, logTimeMs] of scan(source, client, range, timeoutMs)) {
+        for await (const [entry, logTimeMs] of scan(source, client, range, timeoutMs, allowMixedRevisions)) {
           keys += 1;
           if (entry.session !== 0) ephemeralKeys += 1;
           progress.show(count > 0 ? keys / count : index / names.length, keys);
@@ -50,14 +54,20 @@ export async function exportKeys(
   return keys;
 }
 
-async function* scan(store: Store, client: Client, range: KvRange, timeoutMs: number): AsyncGenerator<TimedEntry> {
+async function* scan(
+  store: Store,
+  client: Client,
+  range: KvRange,
+  timeoutMs: number,
+  allowMixedRevisions: boolean,
+): AsyncGenerator<TimedEntry> {
   if (isKeyspace(store)) {
     for await (const page of scanWithLogTime(keyspaceRoutes(client), store, range, { timeoutMs }, warnOfOldLogTime))
       for (const entry of page.entries) yield [entry, page.logTimeMs];
     return;
   }
   let logTimeMs = 0;
-  for await (const entry of store.scan(range, { timeoutMs })) {
+  for await (const entry of store.scan(range, { timeoutMs, allowMixedRevisions })) {
     if (entry.expiresAtMs !== 0 && logTimeMs === 0)
       logTimeMs = await presentLogTimeMs(store, client, entry.key, timeoutMs);
     yield [entry, logTimeMs];

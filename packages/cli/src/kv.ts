@@ -43,6 +43,7 @@ interface CasOptions extends PutOptions {
 
 interface ExportOptions extends StoreOptions {
   readonly allTenants?: boolean;
+  readonly allowMixedRevisions?: boolean;
 }
 
 interface WatchOptions extends StoreOptions {
@@ -154,6 +155,7 @@ function addTransfers(group: Command, withCommon: WithCommon): void {
     .addOption(
       new Option("--all-tenants", "with --keyspace: also export the keys of all its tenants").conflicts("tenant"),
     )
+    .option("--allow-mixed-revisions", "keep no snapshot: if the history drops the revision, go on at the present one")
     .action(exportToFile);
 
   withCommon(group.command("import").description("write all keys of an exported file"))
@@ -169,13 +171,17 @@ function addTransfers(group: Command, withCommon: WithCommon): void {
 }
 
 async function exportToFile(file: string, prefix: string, options: ExportOptions): Promise<void> {
-  const { keyspace, allTenants = false } = options;
+  const { keyspace, allTenants = false, allowMixedRevisions = false } = options;
   const { keys, tenantsLeftOut } = await withStore(options, async (store, quorate) => {
     const tenants = allTenants
       ? { ...quorate.tenants(keyspace!), names: await tenantsOf(quorate, keyspace!, options) }
       : undefined;
+    const { timeoutMs } = timeoutOf(options);
     return {
-      keys: await exportKeys(store, quorate.client, keysUnder(prefix), file, timeoutOf(options).timeoutMs, tenants),
+      keys: await exportKeys(store, quorate.client, keysUnder(prefix), file, timeoutMs, {
+        tenants,
+        allowMixedRevisions,
+      }),
       tenantsLeftOut: allTenants ? [] : await reportTenants(quorate, options, "To export them too, add --all-tenants"),
     };
   });

@@ -178,6 +178,7 @@ export {
   type RangeOperationOptions,
   type RangeOptions,
   type RefusalCode,
+  type ScanOptions,
   TransactionBuilder,
   type TransactionResult,
   type Value,

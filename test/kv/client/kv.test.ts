@@ -153,8 +153,9 @@ async function keysOf(entries: AsyncIterable<{ key: string }>): Promise<string> 
   return keys;
 }
 
-test("a scan whose revision the history drops goes on after its last key, up to its limit", async () => {
-  const scan = (options = {}) => keysOf(storeWithRival(Infinity).store.scan({ prefix: "" }, options));
+test("a scan that allows mixed revisions goes on after its last key, up to its limit", async () => {
+  const scan = (options = {}) =>
+    keysOf(storeWithRival(Infinity).store.scan({ prefix: "" }, { ...options, allowMixedRevisions: true }));
   assert.equal(await scan(), "abcde");
   assert.equal(await scan({ limit: 3 }), "abc");
   assert.equal(await scan({ descending: true }), "edcba0a");
@@ -165,8 +166,10 @@ test("a count whose revision the history drops begins again, and is that of one 
   assert.deepEqual(await store.count({ prefix: "" }), { count: 6, revision: log.revision });
 });
 
-test("a count that the history never outlasts ends all the same, and claims no revision", async () => {
-  assert.deepEqual(await storeWithRival(Infinity).store.count({ prefix: "" }), { count: 6, revision: 0 });
+test("a scan or a count fails if the history never lasts until its watch has started", async () => {
+  const { store } = storeWithRival(Infinity);
+  await assert.rejects(keysOf(store.scan({ prefix: "" })), refuses("COMPACTED", "COMPACTED"));
+  await assert.rejects(store.count({ prefix: "" }), refuses("COMPACTED", "COMPACTED"));
 });
 
 test("a transaction that only reads begins again if the history drops its revision", async () => {

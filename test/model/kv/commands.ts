@@ -95,7 +95,7 @@ export const COMMANDS = {
   range: [3, range, some({ ...paging, ...freshness })],
   scan: [3, range, some({ ...paging, ...freshness }), readerMs],
   count: [2, range, some(freshness)],
-  scanThroughCompaction: [1, flag],
+  scanThroughCompaction: [2, flag, flag],
   countThroughCompaction: [1, key],
   status: [1],
   compact: [1, fc.nat(8)],

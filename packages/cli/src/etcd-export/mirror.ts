@@ -82,7 +82,8 @@ async function makeEqual({ kv, etcd, reader }: MirrorSides, { prefix, limit }: M
   const written: string[] = [];
   const pending = new Map<string, Uint8Array | null>();
   let [keys, pendingBytes] = [0, 0];
-  for await (const { key, value } of kv.scan({ prefix }, limit)) {
+  // The watch or the next pass corrects what changes during this one.
+  for await (const { key, value } of kv.scan({ prefix }, { ...limit, allowMixedRevisions: true })) {
     const name = nameInEtcd(key);
     const isEqual = unmatched.get(name) === hashOf(value);
     unmatched.delete(name);

@@ -26,7 +26,7 @@ export const KV_ARGUMENTS: { readonly [K in keyof Kv]: Signature | null } = {
   delete: { key, options: options({ ...CALL_OPTIONS, previous: flag }) },
   deleteRange: { range, options: options({ ...CALL_OPTIONS, previous: flag, limit: count }) },
   range: { range, options: options(pageOptions) },
-  scan: { range, options: options(pageOptions) },
+  scan: { range, options: options({ ...pageOptions, allowMixedRevisions: flag }) },
   count: { range, options: options(readOptions) },
   compareAndSet: {
     key,

@@ -145,3 +145,13 @@ export interface RangeOptions extends KvReadOptions {
   /** Leaves the values out. The default is false. */
   readonly keysOnly?: boolean;
 }
+
+/** Options of `Kv.scan`. */
+export interface ScanOptions extends RangeOptions {
+  /**
+   * If the history drops the revision of the scan, goes on at the present one. The scan still yields each key that
+   * exists throughout exactly once, but it is not a snapshot. It needs no watch, and throws `COMPACTED` only with
+   * `atRevision`. The default is false.
+   */
+  readonly allowMixedRevisions?: boolean;
+}

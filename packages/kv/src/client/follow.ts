@@ -1,14 +1,11 @@
 import { forwardAbort, QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
-import type { KvEntry, KvRange } from "./entry.ts";
+import type { KvEntry } from "./entry.ts";
 import type { FollowedChange, FollowedMap, FollowOptions } from "./followed-map.ts";
-import type { Kv } from "./kv.ts";
+import { type ScanSource, SnapshotScan } from "./snapshot-scan.ts";
 import type { KvChange } from "./watch.ts";
 
-/**
- * Maximum number of attempts to load the range. An attempt reads all pages at the same revision. It
- * fails if the store drops this revision from its history before the last page is read.
- */
+/** Maximum number of attempts to load the range. An attempt fails if it cannot keep its snapshot. */
 const LOAD_ATTEMPTS_MAX = 5;
 
 /** What a followed map is made from: the entries of a range, and the changes after them. */
@@ -33,18 +30,31 @@ export async function follow(load: Load, options: FollowOptions): Promise<Follow
   return follower;
 }
 
-/** Loads a whole range of the key-value store at one revision. */
-export async function loadAtRevision(store: Kv, range: KvRange, options: CallOptions): Promise<Loaded> {
+/**
+ * Loads a whole range of the key-value store at one revision. The history may have dropped the revision of the
+ * snapshot by then, so that no watch could start there. The changes that the scan has seen are therefore applied.
+ */
+export async function loadAtRevision(source: ScanSource, options: CallOptions): Promise<Loaded> {
   const entries = new Map<string, KvEntry>();
-  let page = await store.range(range, options);
-  const { revision } = page;
-  for (;;) {
-    for (const entry of page.entries) entries.set(entry.key, entry);
-    if (page.next === "") break;
-    page = await store.range(range, { ...options, after: page.next, atRevision: revision });
+  const latest = new Map<string, { readonly revision: number; readonly change: KvChange }>();
+  let [snapshotRevision, revision] = [0, 0];
+  const onChanges = (changedAt: number, changes: readonly KvChange[]): void => {
+    revision = Math.max(revision, changedAt);
+    for (const change of changes) latest.set(change.key, { revision: changedAt, change });
+  };
+  for await (const part of new SnapshotScan(source, options, { onChanges }).parts()) {
+    snapshotRevision = part.revision;
+    for (const entry of part.entries) entries.set(entry.key, entry);
   }
-  const watch: Loaded["watch"] = (signal) => store.watch(range, { fromRevision: revision + 1, progress: true, signal });
-  return { entries, revision, watch };
+  for (const { revision: changedAt, change } of latest.values()) {
+    // A scan that has begun again may have seen changes before its snapshot.
+    if (changedAt <= snapshotRevision) continue;
+    if (change.kind === "put") entries.set(change.key, change.entry);
+    else entries.delete(change.key);
+  }
+  const loadedRevision = Math.max(revision, snapshotRevision);
+  const watch: Loaded["watch"] = (signal) => source.watch({ fromRevision: loadedRevision + 1, progress: true, signal });
+  return { entries, revision: loadedRevision, watch };
 }
 
 class LiveMap implements FollowedMap {

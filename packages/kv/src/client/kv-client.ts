@@ -31,12 +31,14 @@ import {
   type LifetimeOptions,
   type PutOptions,
   type RangeOptions,
+  type ScanOptions,
   type Value,
 } from "./entry.ts";
 import { toKvError } from "./errors.ts";
 import { follow, loadAtRevision } from "./follow.ts";
 import type { FollowedMap, FollowOptions } from "./followed-map.ts";
 import type { BoundWriteResult, Kv, KvPage, KvRead, KvStatus, WriteResult } from "./kv.ts";
+import { type ScanSource, SnapshotScan } from "./snapshot-scan.ts";
 import type { ExpectedState, TransactionResult } from "./transaction.ts";
 import {
   OPERATIONS,
@@ -123,11 +125,19 @@ class KvClient implements Kv {
     return { revision: getReadRevision(reply, options), entries: toEntries(entries), next };
   }
 
-  async *scan(range: KvRange, options: RangeOptions = {}): AsyncGenerator<KvEntry, void, undefined> {
+  async *scan(range: KvRange, options: ScanOptions = {}): AsyncGenerator<KvEntry, void, undefined> {
+    const { atRevision = 0, allowMixedRevisions = false } = options;
+    const isPlain = atRevision !== 0 || allowMixedRevisions;
+    const parts = isPlain ? this.#readPages(range, options) : new SnapshotScan(this.#sourceOf(range), options).parts();
+    for await (const { entries } of parts) yield* entries;
+  }
+
+  /** Reads each page at the revision of the one before. Unless the caller has named it, a dropped one gives way to the present. */
+  async *#readPages(range: KvRange, options: RangeOptions): AsyncGenerator<KvPage, void, undefined> {
     let remaining = options.limit ?? 0;
     let page = await this.range(range, options);
     for (;;) {
-      yield* page.entries;
+      yield page;
       if (remaining > 0) remaining -= page.entries.length;
       if (page.next === "" || (options.limit !== undefined && options.limit > 0 && remaining <= 0)) return;
       const rest = { ...options, limit: remaining, after: page.next };
@@ -147,13 +157,14 @@ class KvClient implements Kv {
     } catch (error) {
       if (!mayGoOn(error, options)) throw error;
     }
-    // The history is shorter than a count takes, so further attempts could go on for ever.
-    for (let count = 0, after = ""; ;) {
-      const [page] = await this.#readPage(range, { ...options, after }, FLAG_COUNT_ONLY);
-      count += page.count;
-      if (page.next === "") return { revision: 0, count };
-      after = page.next;
+    // The history is shorter than a count takes. A scan outlasts it, but must transfer the keys.
+    const total = { revision: 0, count: 0 };
+    const scan = new SnapshotScan(this.#sourceOf(range), { ...readOptionsOf(options), keysOnly: true });
+    for await (const { revision, entries } of scan.parts()) {
+      total.revision = revision;
+      total.count += entries.length;
     }
+    return total;
   }
 
   async #countAtOneRevision(range: KvRange, options: KvReadOptions): Promise<{ revision: number; count: number }> {
@@ -207,7 +218,7 @@ class KvClient implements Kv {
 
   follow(range: string | KvRange, options: FollowOptions = {}): Promise<FollowedMap> {
     const keys = typeof range === "string" ? { prefix: range } : range;
-    return follow((callOptions) => loadAtRevision(this, keys, callOptions), options);
+    return follow((callOptions) => loadAtRevision(this.#sourceOf(keys), callOptions), options);
   }
 
   async compact(revision: number, options: CallOptions = {}): Promise<WriteResult & { compactedTo: number }> {
@@ -218,6 +229,24 @@ class KvClient implements Kv {
   async status(options: ReadOptions = {}): Promise<KvStatus> {
     const [{ kind: _, ...status }, reply] = await this.#read("status", { kind: "status" }, options);
     return { revision: reply.revision, ...status };
+  }
+
+  #sourceOf(range: KvRange): ScanSource {
+    return {
+      read: (options) => this.range(range, options),
+      watch: (options) => this.watch(range, options),
+      sleep: (ms, signal) => this.#sleep(range, ms, signal),
+    };
+  }
+
+  /** A `Caller` has no timer but the time limits of its requests. So this awaits that of a watch that never reports. */
+  async #sleep(range: KvRange, timeoutMs: number, signal: AbortSignal): Promise<void> {
+    const silent = this.watch(range, { fromRevision: Number.MAX_SAFE_INTEGER, timeoutMs, signal });
+    try {
+      for await (const _ of silent);
+    } catch (error) {
+      if (!(error instanceof QuorateError) || error.code !== "DEADLINE") throw error;
+    }
   }
 
   /**

@@ -1,5 +1,14 @@
 import type { CallOptions, ReadOptions } from "@quorate/machine";
-import type { KvEntry, KvRange, KvReadOptions, LifetimeOptions, PutOptions, RangeOptions, Value } from "./entry.ts";
+import type {
+  KvEntry,
+  KvRange,
+  KvReadOptions,
+  LifetimeOptions,
+  PutOptions,
+  RangeOptions,
+  ScanOptions,
+  Value,
+} from "./entry.ts";
 import type { FollowedMap, FollowOptions } from "./followed-map.ts";
 import type { ExpectedState } from "./transaction.ts";
 import type { TransactionBuilder } from "./transaction-builder.ts";
@@ -116,15 +125,17 @@ export interface Kv {
   /** Reads one page of a range. */
   range(range: KvRange, options?: RangeOptions): Promise<KvPage>;
   /**
-   * Reads a whole range page by page, as it was at the revision of the first page. If the history drops that
-   * revision first, the scan goes on at the present one, and still yields each key that exists throughout exactly
-   * once. With `atRevision`, it is always a snapshot, and throws KvError `COMPACTED` instead.
+   * Reads a snapshot of a whole range page by page, at the revision of the first page. To outlast the history, a scan
+   * of several pages watches the range, and keeps the old entries of the unread keys that change.
+   *
+   * @throws KvError `COMPACTED` if the history has dropped the revision, and the watch has missed changes or the old
+   * entries exceed 128 MiB. With `atRevision`, as soon as the history has dropped that revision.
    */
-  scan(range: KvRange, options?: RangeOptions): AsyncIterable<KvEntry>;
+  scan(range: KvRange, options?: ScanOptions): AsyncIterable<KvEntry>;
   /**
-   * Counts the keys of a range, all at one revision. If the history drops that revision first, it begins again.
-   * After ten attempts, it counts each page at the present revision, and returns the `revision` 0. With
-   * `atRevision`, it throws KvError `COMPACTED` instead.
+   * Counts the keys of a range, all at one revision.
+   *
+   * @throws KvError `COMPACTED` in the same cases as `scan`.
    */
   count(range: KvRange, options?: KvReadOptions): Promise<{ readonly revision: number; readonly count: number }>;
   /**
@@ -159,8 +170,7 @@ export interface Kv {
    * is loaded.
    *
    * @param range - a range; a string selects all keys that begin with it.
-   * @throws KvError `COMPACTED` if loading takes so long that the history no longer includes the
-   * revision at which it began.
+   * @throws KvError `COMPACTED` if several attempts to load the range fail as a `scan` can.
    */
   follow(range: string | KvRange, options?: FollowOptions): Promise<FollowedMap>;
   /**

@@ -75,7 +75,7 @@ function stateOf(mark: string | undefined): ListedJob["state"] {
   return mark === "failed" ? "retrying" : "running";
 }
 
-/** Unlike `scan`, reads each page in the present: the writes between two pages may exceed the history. */
+/** Unlike `scan`, reads each page in the present, so it skips the jobs that have ended meanwhile. */
 export async function* scanPresent(kv: Kv, prefix: string, options: CallOptions): AsyncGenerator<KvEntry> {
   for (let after = ""; ;) {
     const page = await kv.range({ prefix }, { ...options, after });

@@ -56,7 +56,8 @@ export class Ledger {
   /** Returns the acknowledged keys that the cluster lacks, with their revisions. */
   async findLostKeys(reader: VirtualClient): Promise<readonly (readonly [key: string, revision: number])[]> {
     const present = new Set<string>();
-    for await (const { key } of reader.kv.scan({ prefix: "ledger/" }, PATIENT)) present.add(key);
+    for await (const { key } of reader.kv.scan({ prefix: "ledger/" }, { ...PATIENT, allowMixedRevisions: true }))
+      present.add(key);
     return [...this.acknowledged].filter(([key]) => !present.has(key));
   }
 

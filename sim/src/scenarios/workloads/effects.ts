@@ -196,7 +196,9 @@ function checkDelivered(run: ScenarioRun, client: VirtualClient): Promise<void> 
 async function findMissing(run: ScenarioRun, client: VirtualClient): Promise<Problem> {
   const rooms = await Promise.all(KEYS.map((key) => client.keyed(relays).at(key).read(null, PATIENT)));
   const jobs = new Map<string, number>();
-  for await (const { text } of client.kv.scan({ prefix: new JobKeys(JOBS).jobsPrefix }, PATIENT)) {
+  // Jobs may still arrive, faster than a watch can follow a tiny history.
+  const options = { ...PATIENT, allowMixedRevisions: true };
+  for await (const { text } of client.kv.scan({ prefix: new JobKeys(JOBS).jobsPrefix }, options)) {
     const [from, number] = JSON.parse(text) as [string, number];
     if (number !== (jobs.get(from) ?? 0) + 1) run.fail("Q3", `job ${number} of ${from} follows ${jobs.get(from)}`);
     jobs.set(from, number);
