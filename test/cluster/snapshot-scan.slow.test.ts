@@ -6,7 +6,7 @@ import { allows } from "../../packages/server/src/security/client-access.ts";
 import { framePermissions } from "../../packages/server/src/security/frame-permissions.ts";
 import { startCluster } from "./virtual-cluster.ts";
 
-const NAMES = [..."abcdefg"];
+const NAMES = "abcdefg".split("");
 const SNAPSHOT = NAMES.map((name) => `accounts/${name}=100`);
 
 async function start(t: TestContext) {

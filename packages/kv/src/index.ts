@@ -5,7 +5,6 @@ export {
   type LifetimeOptions,
   type PutOptions,
   type RangeOptions,
-  type ScanOptions,
   type Value,
 } from "./client/entry.ts";
 export { KvError } from "./client/errors.ts";

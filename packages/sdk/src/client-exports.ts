@@ -178,7 +178,6 @@ export {
   type RangeOperationOptions,
   type RangeOptions,
   type RefusalCode,
-  type ScanOptions,
   TransactionBuilder,
   type TransactionResult,
   type Value,

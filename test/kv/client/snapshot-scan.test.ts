@@ -10,10 +10,11 @@ import fc from "fast-check";
 import { SnapshotScan } from "../../../packages/kv/src/client/snapshot-scan.ts";
 import { LogOfOne } from "../log-of-one.ts";
 
-const KEYS = [..."abcdefghij"].map((name) => `in/${name}`);
+const KEYS = "abcdefghij".split("").map((name) => `in/${name}`);
 const RANGE = { prefix: "in/" };
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const fieldsOf = ({ value: _, ...fields }: KvEntry): object => fields;
 const textOf = (entries: Iterable<KvEntry>): string =>
   [...entries].map(({ key, text }) => `${key.slice(3)}=${text}`).join(" ");
 
@@ -106,7 +107,7 @@ async function runStep({ log, rival, outlastHistory }: ReturnType<typeof createW
 
 /** Some keys, and the steps that follow each read after those that start the watch. */
 const scene = fc.record({
-  names: fc.subarray([..."abcdefghij"], { minLength: 3 }),
+  names: fc.subarray("abcdefghij".split(""), { minLength: 3 }),
   before: fc.array(step, { maxLength: 3 }),
   bursts: fc.array(fc.array(step, { maxLength: 5 }), { minLength: 2, maxLength: 12 }),
   historyRevisionsMax: fc.integer({ min: 1, max: 3 }),
@@ -135,9 +136,9 @@ test("under any writes and a tiny history, a scan yields the entries of the revi
     const expected = (descending ? state.toReversed() : state)
       .filter(({ key }) => after === undefined || (descending ? key < after : key > after))
       .slice(0, limit || Infinity)
-      .map((entry) => ({ ...entry, value: keysOnly ? [] : [...entry.value] }));
+      .map((entry) => [fieldsOf(entry), keysOnly ? "" : entry.text]);
     const found = [];
-    for await (const entry of client.scan(RANGE, options)) found.push({ ...entry, value: [...entry.value] });
+    for await (const entry of client.scan(RANGE, options)) found.push([fieldsOf(entry), entry.text]);
     assert.deepEqual(found, expected);
     await turn();
     assert.equal(network.openWatches, 0);

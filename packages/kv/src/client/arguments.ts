@@ -6,7 +6,7 @@ import type { Kv } from "./kv.ts";
 const { anyOf, callback, flag, nullable, oneOf, options, text, textOrBytes } = argument;
 
 const readOptions = { ...READ_OPTIONS, atRevision: revision };
-const pageOptions = { ...readOptions, ...PAGE_OPTIONS };
+const pageOptions = { ...readOptions, ...PAGE_OPTIONS, allowMixedRevisions: flag };
 
 export const WATCH_OPTIONS: Signature = {
   ...CALL_OPTIONS,
@@ -26,7 +26,7 @@ export const KV_ARGUMENTS: { readonly [K in keyof Kv]: Signature | null } = {
   delete: { key, options: options({ ...CALL_OPTIONS, previous: flag }) },
   deleteRange: { range, options: options({ ...CALL_OPTIONS, previous: flag, limit: count }) },
   range: { range, options: options(pageOptions) },
-  scan: { range, options: options({ ...pageOptions, allowMixedRevisions: flag }) },
+  scan: { range, options: options(pageOptions) },
   count: { range, options: options(readOptions) },
   compareAndSet: {
     key,

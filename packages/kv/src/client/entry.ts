@@ -144,14 +144,10 @@ export interface RangeOptions extends KvReadOptions {
   readonly descending?: boolean;
   /** Leaves the values out. The default is false. */
   readonly keysOnly?: boolean;
-}
-
-/** Options of `Kv.scan`. */
-export interface ScanOptions extends RangeOptions {
   /**
-   * If the history drops the revision of the scan, goes on at the present one. The scan still yields each key that
+   * Lets a `scan` go on at the present revision if the history drops its own. The scan still yields each key that
    * exists throughout exactly once, but it is not a snapshot. It needs no watch, and throws `COMPACTED` only with
-   * `atRevision`. The default is false.
+   * `atRevision`. A single page always has one revision. The default is false.
    */
   readonly allowMixedRevisions?: boolean;
 }

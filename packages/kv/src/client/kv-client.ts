@@ -31,7 +31,6 @@ import {
   type LifetimeOptions,
   type PutOptions,
   type RangeOptions,
-  type ScanOptions,
   type Value,
 } from "./entry.ts";
 import { toKvError } from "./errors.ts";
@@ -125,7 +124,7 @@ class KvClient implements Kv {
     return { revision: getReadRevision(reply, options), entries: toEntries(entries), next };
   }
 
-  async *scan(range: KvRange, options: ScanOptions = {}): AsyncGenerator<KvEntry, void, undefined> {
+  async *scan(range: KvRange, options: RangeOptions = {}): AsyncGenerator<KvEntry, void, undefined> {
     const { atRevision = 0, allowMixedRevisions = false } = options;
     const isPlain = atRevision !== 0 || allowMixedRevisions;
     const parts = isPlain ? this.#readPages(range, options) : new SnapshotScan(this.#sourceOf(range), options).parts();

@@ -1,14 +1,5 @@
 import type { CallOptions, ReadOptions } from "@quorate/machine";
-import type {
-  KvEntry,
-  KvRange,
-  KvReadOptions,
-  LifetimeOptions,
-  PutOptions,
-  RangeOptions,
-  ScanOptions,
-  Value,
-} from "./entry.ts";
+import type { KvEntry, KvRange, KvReadOptions, LifetimeOptions, PutOptions, RangeOptions, Value } from "./entry.ts";
 import type { FollowedMap, FollowOptions } from "./followed-map.ts";
 import type { ExpectedState } from "./transaction.ts";
 import type { TransactionBuilder } from "./transaction-builder.ts";
@@ -131,7 +122,7 @@ export interface Kv {
    * @throws KvError `COMPACTED` if the history has dropped the revision, and the watch has missed changes or the old
    * entries exceed 128 MiB. With `atRevision`, as soon as the history has dropped that revision.
    */
-  scan(range: KvRange, options?: ScanOptions): AsyncIterable<KvEntry>;
+  scan(range: KvRange, options?: RangeOptions): AsyncIterable<KvEntry>;
   /**
    * Counts the keys of a range, all at one revision.
    *

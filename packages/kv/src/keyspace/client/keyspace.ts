@@ -10,7 +10,7 @@ import type { KvChange, WatchOptions } from "../../client/watch.ts";
 export type KeyspaceWriteOptions = Omit<LifetimeOptions, "ephemeral"> & CallOptions;
 
 /** Options of a range read. `timeoutMs` limits each of its requests. */
-export type KeyspaceRangeOptions = Omit<RangeOptions, "atRevision">;
+export type KeyspaceRangeOptions = Omit<RangeOptions, "atRevision" | "allowMixedRevisions">;
 
 /** One page of the entries in a range. */
 export interface KeyspacePage {
