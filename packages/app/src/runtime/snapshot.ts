@@ -165,6 +165,12 @@ function isSubclassed(leaf: object): boolean {
   return ArrayBuffer.isView(leaf) ? "toJSON" in leaf : flawOfObject(leaf) !== null;
 }
 
+/** The `indices` of a match have only the field `groups`, and begin with the range of the whole match. */
+function isMatchIndices(list: object): boolean {
+  const [range] = list as readonly unknown[];
+  return Array.isArray(range) && range.length === 2 && range.every(Number.isInteger);
+}
+
 /** Refuses what a copy would drop. The node checks the copy for all other flaws. */
 function requireStorable(object: object, place: Place): void {
   const prototype: unknown = Object.getPrototypeOf(object);
@@ -172,7 +178,7 @@ function requireStorable(object: object, place: Place): void {
   let lost: string | symbol | undefined;
   if (Array.isArray(object) || (ArrayBuffer.isView(object) && object.byteLength <= CHECKED_BYTES_MAX)) {
     // Named properties come after the indexes.
-    const isMatch = "input" in object && "groups" in object;
+    const isMatch = "groups" in object && ("input" in object || isMatchIndices(object));
     const last = Object.keys(object).findLast((key) => !(isMatch && MATCH_FIELDS.has(key)));
     lost = last === undefined || isIndex(last) ? Object.getOwnPropertySymbols(object)[0] : last;
   } else if (prototype === Map.prototype || prototype === Set.prototype) lost = Object.keys(object)[0];
