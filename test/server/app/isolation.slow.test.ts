@@ -81,6 +81,141 @@ test("no default carries data to another room", async (t) => {
   }
 });
 
+test("a default carries no data to another room, however the method chooses and copies it", async (t) => {
+  const cases = [
+    { start: "[]", code: "let list = s.own; if (!list) list = X; list.push(input); s.own = list.slice()" },
+    { start: "[]", code: "const list = or(s.own, X); list.push({ input }); s.own = list.map((each) => each.input)" },
+    { start: "[]", code: "X.push(input); s.own = X.join().toUpperCase()", own: (name) => name.toUpperCase() },
+    { start: "[]", code: "if (!X.includes(input)) X.push(input); s.own = structuredClone(X)" },
+    { start: "[]", code: "X.push(input); s.list.length = 0; s.list.push(...X)", field: "list" },
+    { start: "[]", code: 'X.push(input); if (input === "eve") refuse("no"); s.own = [...X]' },
+    { start: "[]", code: "while (names.length > 0) X.push(names.pop()); s.own = X" },
+    { start: "[]", code: "X.push({ id: crypto.randomUUID(), input }); s.own = X.map((each) => each.input)" },
+    { start: "new Set()", code: "calls++; X.add(input); s.own = [...X]" },
+    {
+      start: "new Set()",
+      code: "isReady = true; X.add(input); for (const each of X) s.set.add(each)",
+      field: "set",
+      own: (name) => new Set([name]),
+    },
+    { start: "new Map()", code: "X.set(input, 1); s.own = Object.fromEntries(X)", own: (name) => ({ [name]: 1 }) },
+    { start: "new Map()", code: 'X.set(input, 1); if (input === "eve") refuse("no"); s.own = [...X.keys()]' },
+    { start: "{}", code: "X[input] = 1; Object.assign(s.byId, X)", field: "byId", own: (name) => ({ [name]: 1 }) },
+  ];
+  // Each case has one constant for calls that succeed from the start, and one whose first call is refused.
+  const all = [["ann"], ["eve", "ann"]].flatMap((names) =>
+    cases.map((each) => ({ ...each, names: [...names, "bob"] })),
+  );
+  const constants = all.map((each, index) => `const X${index} = ${each.start};`).join("");
+  const methods = all.map(({ code }, index) => ({
+    code: `const names = input; input = names[0]; ${code.replaceAll("X", `X${index}`)}; if (input === "eve") refuse("no")`,
+  }));
+  const app = await start(t, methods, `${constants} let calls = 0, isReady = false; const or = (a, b) => a ?? b;`);
+  for (const [index, { code, names, field = "own", own = (name) => [name] }] of all.entries()) {
+    for (const name of names) {
+      const call = app.call(`r/${name}${index}`, `m${index}`, [name]);
+      if (name === "eve") await assert.rejects(call, { message: "refusal: no" });
+      else
+        assert.deepEqual(await call.then(() => app.read(`r/${name}${index}`)).then((s) => s[field]), own(name), code);
+    }
+  }
+});
+
+test("a default carries no data into the call that another room sends", async (t) => {
+  const app = await start(t, [{ code: 'TO.push(input); c.room(r).at("other").open(TO)' }], "const TO = [];");
+  for (const name of ["ann", "bob"]) await app.call(`r/${name}`, "m0", name);
+  assert.deepEqual(app.effects, [["ann"], ["bob"]]);
+});
+
+test("a Map keeps a count of refused calls", async (t) => {
+  const code = "counts.set(c.id, (counts.get(c.id) ?? 0) + 1); refuse(String(counts.get(c.id)))";
+  const app = await start(t, [{ code }], "const counts = new Map();");
+  for (const count of [1, 2, 3]) await assert.rejects(app.call("r/a", "m0"), { message: `refusal: ${count}` });
+});
+
+test("a constant that the code fills once keeps its content, however the code is spelt", async (t) => {
+  const constants = `const once = (fill) => { let isDone = false; return () => void (isDone || ((isDone = true), fill())); };
+    const A = new Map(), B = new Set(), C = [], D = {}, E = [], F = [], G = [], H = [], I = [], SPARSE = [], J = [], K = [], L = []; const fillJ = once(() => J.push(1, 2));
+    const MIXED = { isFull: false, list: [], fill() { if (!this.isFull) this.list.push(7); this.isFull = true; } };
+    let hasA = false, hasB = false, last = 0;
+    const fillC = once(() => C.push(1, 2)), fillD = once(() => (D.book = 7)), fillE = once(() => E.push(3));
+    const fillG = once(() => G.push(4)), fillH = once(() => Object.freeze(Object.assign(H, [5]))), fillI = once(() => I.push(6));
+    const upTo = (count) => { while (F.length < count) F.push(++last); return F; };`;
+  const cases = [
+    { code: 'if (!hasA) A.set("book", 7); hasA = true; s.own = (input ?? A).get("book")', own: 7 },
+    {
+      code: 'if (!hasB) B.add("admin"); hasB = true; /* Who is blocked ? B says. */ s.own = B.has("admin")',
+      own: true,
+    },
+    { code: "fillC(); s.own = [...(input ? [] : C)]", own: [1, 2] },
+    { code: "fillD(); s.own = { ...(input || D) }", own: { book: 7 } },
+    { code: "fillE(); s.own = E", own: [3] },
+    { code: "fillG(); s.own = G; s.own.push(9)", own: [4, 9] },
+    { code: "fillH(); s.own = [...H]", own: [5] },
+    { code: "fillI(); try { s.own = [...I]; } finally { if (c.id.startsWith('eve')) refuse('no'); }", own: [6] },
+    { code: "SPARSE[3] ??= 9; s.own = [SPARSE[3], SPARSE[0] ?? 0]", own: [9, 0] },
+    { code: "fillJ(); s.own = [...J.sort((a, b) => b - a)]", own: [2, 1] },
+    { code: "if (K.length === 0) K.push(8), L.push(8); s.own = [...K, L.length]", own: [8, 1] },
+    { code: "MIXED.fill(); s.own = MIXED.list", own: [7] },
+    { code: "s.own = [...upTo(2)]", own: [1, 2] },
+    { code: "s.own = [...upTo(4)]", own: [1, 2, 3, 4] },
+  ];
+  const app = await start(t, cases, constants);
+  await assert.rejects(app.call("r/eve", "m7"), { message: "refusal: no" });
+  for (const [index, { code, own }] of cases.entries()) {
+    for (const name of ["ann", "ann", "bob"]) {
+      await app.call(`r/${name}${index}`, `m${index}`);
+      assert.deepEqual((await app.read(`r/${name}${index}`)).own, own, code);
+    }
+  }
+});
+
+test("a cache whose values are stored keeps its entries, and the call has its effects once", async (t) => {
+  const code = `if (!memo.has(input)) memo.set(input, input + "!"); s.list.push({ input, text: memo.get(input) });
+    c.room(r).at("other").open(input); return [...memo.keys()]`;
+  const app = await start(t, [{ code }], "const memo = new Map();");
+  assert.deepEqual([await app.call("r/a", "m0", "x"), await app.call("r/b", "m0", "y")], [["x"], ["x", "y"]]);
+  assert.deepEqual((await app.read("r/a")).list, [{ n: 1 }, { input: "x", text: "x!" }]);
+  assert.deepEqual([app.effects, app.logs], [["x", "y"], []]);
+});
+
+test("a call can install a polyfill, and later calls find it", async (t) => {
+  const define = (holder, key, field) => `Object.defineProperty(${holder}, "${key}", { ${field}, configurable: true })`;
+  const cases = [
+    { install: "BigInt.prototype.toJSON ??= function () { return Number(this); }", use: "+JSON.stringify(7n)" },
+    { install: "Object.seven = () => 7", use: "Object.seven()" },
+    { install: "Date.seven = () => 7", use: "Date.seven()" },
+    { install: "Number.parseFloat = Number.parseFloat || parseFloat", use: 'Number.parseFloat("7")' },
+    { install: "Array.prototype.findLast = () => 7", use: "[].findLast()" },
+    { install: "Array.prototype.item = Array.prototype.at", use: "[7].item(0)" },
+    {
+      install: "Map.prototype.seven = () => 7; Map.prototype.isPatched = true",
+      use: "s.map.isPatched && s.map.seven()",
+    },
+    { install: define("String.prototype", "big", "value: () => 7"), use: '"".big()' },
+    { install: define("Set.prototype", "seven", "get: () => 7, enumerable: true"), use: "s.set.seven" },
+    { install: define("Object.prototype", "tap", "value: () => 7"), use: "s.tap()" },
+  ];
+  const methods = cases.map(({ install, use }) => ({ code: `if (input) { ${install}; } return ${use}` }));
+  const app = await start(t, methods);
+  for (const [index, { install }] of cases.entries())
+    for (const installs of [true, false, true]) assert.equal(await app.call("r/a", `m${index}`, installs), 7, install);
+});
+
+test("no key removes or replaces a built-in function, or copies one", async (t) => {
+  const app = await start(t, [
+    { code: 'delete ""[input].trim' },
+    { code: "s.at[input].getDay = 5" },
+    { code: "s.byId[input].copy = s.byId.toString" },
+    { code: "s.byId.constructor[input] = {}" },
+    { code: 'return [" a".trim(), s.at.getDay(), "copy" in {}, typeof Object.call]' },
+  ]);
+  for (const method of ["m0", "m1", "m2", "m3"]) {
+    await assert.rejects(app.call("r/a", method, "__proto__"), { message: /cannot change/ }, method);
+    assert.deepEqual(await app.call("r/b", "m4"), ["a", 4, false, "function"], method);
+  }
+});
+
 test("no key changes a built-in object, and their names still work as fields", async (t) => {
   const app = await start(t, [
     { code: "const [field, key, name] = input; ((s[field] ?? {})[key] ??= {})[name] = 90" },
@@ -117,6 +252,7 @@ test("a likely mistake gets one warning with its place, and correct code gets no
     { code: "s.own = s.list.pop()" },
     { code: "s.list = s.list.filter(Boolean); s.own = s.at; return [s.list, s.list]" },
     { code: 's.own = "ab".match(/b/)' },
+    { code: "s.own = /b/d.exec('ab').indices" },
     { code: "lazy ??= new Intl.NumberFormat(); memo.set(c.id, [1])" },
   ];
   const app = await start(t, cases, constants);

@@ -118,6 +118,17 @@ test("a migration shares no object with a constant, another room or the next mig
     });
 });
 
+test("a migration's empty default is reset, and its table that is filled once is not", async (t) => {
+  const constants = "const TAGS = [], UNITS = []; let hasUnits = false;";
+  const fields = `state: {}, migrations: { first: (old) => ({ name: old.name + "!" }), second(old) {
+    if (!hasUnits) UNITS.push("kg"); hasUnits = true;
+    TAGS.push(old.name); return { tags: [...TAGS], units: [...(old.units ?? UNITS)] }; } }`;
+  const rooms = await storedRooms(t, { "r/ann": { name: "ann" }, "r/bob": { name: "bob" } });
+  const app = await start(t, sourceOf(["0"], fields, constants), { rooms });
+  for (const name of ["ann", "bob", "ann"])
+    assert.deepEqual(await app.read(`r/${name}`), { tags: [`${name}!`], units: ["kg"] });
+});
+
 test("a migration that uses the clock or random numbers fails with its file and line", async (t) => {
   const rooms = await storedRooms(t, { "r/clock": "clock", "r/random": "random" });
   const fields = `state: "", migrations: { stamp: (old) => old === "clock" ? new Date() : crypto.randomUUID() }`;

@@ -6,9 +6,10 @@
  */
 import { isObject } from "@quorate/base";
 import type { Chunks } from "./contract.ts";
-import { contentOf, isContainer, isLeaf, objectsIn, shallowCopy } from "./copy-value.ts";
+import { type Container, contentOf, isContainer, isIndex, isLeaf, objectsIn, shallowCopy } from "./copy-value.ts";
 import { type Draft, type DraftOwner, facadeOf, findDraft, lostProperty } from "./drafts.ts";
-import { SavedObject } from "./saved-object.ts";
+import { Overlay } from "./overlay.ts";
+import { restoreAll, SavedObject } from "./saved-object.ts";
 import { snapshotOf, snapshotOfState } from "./snapshot.ts";
 import type { Warnings } from "./warnings.ts";
 
@@ -20,18 +21,22 @@ const RESCANS_MAX = 256;
 export class CallState implements DraftOwner {
   isEnded = false;
   readonly collections: Draft[] = [];
+  /** The arguments of the calls that the method has sent, and the data of its jobs. */
+  readonly #sent: unknown[] = [];
   readonly chunks: Chunks | undefined;
   readonly #warnings: Warnings;
   readonly #inserted = new Map<object, SavedObject>();
   /** The inserted objects that are too large for a rescan. */
   #large: Set<object> | null = null;
   #rescans = 0;
+  readonly #storedRoot: unknown;
   #root: unknown;
 
   constructor(stored: unknown, warnings: Warnings, chunks: Chunks | undefined) {
     this.chunks = chunks;
     this.#warnings = warnings;
-    this.#root = facadeOf(stored, this);
+    this.#storedRoot = facadeOf(stored, this);
+    this.#root = this.#storedRoot;
   }
 
   get root(): unknown {
@@ -75,6 +80,13 @@ export class CallState implements DraftOwner {
     if (count > RESCANNED_VALUES_MAX) (this.#large ??= new Set()).add(root);
   }
 
+  /** Returns the plain data for a call to another room, or for a job. */
+  snapshotToSend(value: unknown): unknown {
+    const snapshot = snapshotOf(value);
+    if (!this.isEnded) this.#sent.push(snapshot);
+    return snapshot;
+  }
+
   noteLateRead({ path }: Draft): void {
     const text = `reads ${path} as a variable has kept it from an earlier call, perhaps of another room. Get it from c.state`;
     this.#warnings.add("late-read", "", text);
@@ -91,14 +103,36 @@ export class CallState implements DraftOwner {
     return objectsIn([...this.#inserted.keys()], isFacade);
   }
 
+  /** Returns the keys that the method has added, and the values that it has written or sent, except for lone numbers. */
+  findWritten(): { readonly keys: readonly unknown[]; readonly values: readonly unknown[] } {
+    const keys: unknown[] = [];
+    const values = [this.#root, ...this.#sent].filter((value) => typeof value !== "number");
+    const holders = new Set([this.#storedRoot, this.#root, ...this.findInserted()]);
+    for (const holder of holders) {
+      const draft = isObject(holder) ? findDraft(holder) : undefined;
+      if (draft?.isChanged !== true) continue;
+      const before = new Map(isContainer(draft.stored) ? entriesOf(draft.stored) : []);
+      for (const [key, value] of draft.content instanceof Overlay ? draft.content.writes : entriesOf(draft.content)) {
+        if (!before.has(key) && !isIndex(key)) keys.push(key);
+        if (!Object.is(before.get(key), value) && (typeof value !== "number" || isIndex(key))) values.push(value);
+      }
+      for (const part of draft.parts?.values() ?? []) holders.add(part);
+    }
+    return { keys, values };
+  }
+
   end(): void {
     this.isEnded = true;
-    for (const saved of this.#inserted.values()) if (saved.hasChanged) saved.restore();
+    restoreAll(this.#inserted.values());
   }
 }
 
 export function isFacade(object: object): boolean {
   return findDraft(object) !== undefined;
+}
+
+function entriesOf(container: Container): Iterable<readonly [unknown, unknown]> {
+  return container instanceof Map || container instanceof Set ? container.entries() : Object.entries(container);
 }
 
 /** Refuses the writes to a map or set that have not used its methods. */

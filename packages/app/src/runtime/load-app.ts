@@ -12,6 +12,7 @@ import { Constants } from "./constants.ts";
 import { type AppCode, JOB_ROOMS, type Manifest, type RoomHost, type StoredRoom } from "./contract.ts";
 import { copyValue, isLeaf, objectsIn } from "./copy-value.ts";
 import { RoomStates } from "./room-states.ts";
+import { AnsweringRun, MethodRun } from "./run.ts";
 import { SavedObject } from "./saved-object.ts";
 import { snapshotOf } from "./snapshot.ts";
 import { Warnings } from "./warnings.ts";
@@ -93,12 +94,15 @@ class App implements AppCode {
     const run = method === null ? definition.timer : findFunction(definition, "methods", method);
     if (run === undefined) throw new TypeError(`room "${name}" has no timer any more`);
     this.#enter(name, method ?? "timer");
-    const checked = method === null ? undefined : checkInput(definition, method, input);
+    const check = (given: unknown): unknown => (method === null ? undefined : checkInput(definition, method, given));
+    const spare = this.#spareOf(input);
+    const checked = check(input);
     const { chunks } = host;
     const before = states.read(chunks === undefined || states.isCurrent(stored) ? stored : chunks.expand(stored));
     const timerBeforeMs = stored?.timerMs ?? null;
     const changes = { timerMs: method === null ? null : timerBeforeMs, isDeleted: false };
     const call = new CallState(before, this.#warnings, chunks);
+    const first = new MethodRun(call);
     const context = this.#createContext(definition, id, call, changes, host);
     // The node protects those of a stored state.
     const requireSameLeaves = before === stored?.state ? null : watchLeaves(before);
@@ -106,13 +110,11 @@ class App implements AppCode {
     try {
       result = snapshotOf(run(context, checked));
       state = changes.isDeleted ? undefined : call.finish();
+      first.hasFailed = false;
     } finally {
-      const findInserted = (): ReadonlySet<object> => call.findInserted();
-      const changed = this.#constants.review(findInserted);
-      this.#constants.reviewKept(findInserted);
-      call.end();
-      // Last, because a constant may have changed before it entered the state.
-      for (const saved of changed) saved.restore();
+      this.#constants.review(first, () =>
+        this.#runAgain(definition, before, host, (again) => run(again, check(copyValue(spare)))),
+      );
     }
     requireSameLeaves?.();
     if (changes.isDeleted) return [undefined, result];
@@ -134,18 +136,12 @@ class App implements AppCode {
         return host.dateMs;
       },
     };
-    let answer: unknown;
-    try {
-      answer = run(context, checkInput(states.definition, query, input));
-    } finally {
-      const changed = this.#constants.review(() => objectsIn(answer));
-      try {
-        if (changed.length > 0) answer = copyValue(answer);
-      } finally {
-        for (const saved of changed) saved.restore();
-      }
-    }
-    return answer;
+    const spare = this.#spareOf(input);
+    const runWith = (given: unknown): AnsweringRun =>
+      new AnsweringRun(() => run(context, checkInput(states.definition, query, given)));
+    const first = runWith(input);
+    this.#constants.review(first, () => runWith(copyValue(spare)));
+    return first.takeAnswer();
   }
 
   /** Operators can still see the rooms of a kind that a deploy has removed. */
@@ -159,6 +155,38 @@ class App implements AppCode {
   #enter(room: string, name: string): void {
     this.#warnings.enter(room, name);
     this.#constants.beginCall();
+  }
+
+  /** Returns the argument for a second run, because the first may change its own. */
+  #spareOf(input: unknown): unknown {
+    return this.#constants.isUndecided ? copyValue(input) : undefined;
+  }
+
+  /** Runs a method without effects or warnings. */
+  #runAgain(
+    definition: AnyRoom,
+    state: unknown,
+    host: RoomHost,
+    method: (context: RoomContext<unknown>) => void,
+  ): MethodRun {
+    const ignore = (): void => undefined;
+    const idleHost = {
+      key: host.key,
+      get dateMs() {
+        return host.dateMs;
+      },
+      send: ignore,
+      addJob: ignore,
+    };
+    const run = new MethodRun(new CallState(state, new Warnings(ignore), host.chunks));
+    const changes = { timerMs: null, isDeleted: false };
+    try {
+      method(this.#createContext(definition, splitRoomKey(host.key)[1], run.state, changes, idleHost));
+      run.hasFailed = false;
+    } catch {
+      // Only the first run decides the outcome of the call.
+    }
+    return run;
   }
 
   #statesOf(name: string): RoomStates {
@@ -187,12 +215,12 @@ class App implements AppCode {
       room: (target) => {
         const { methods } = (this.#rooms.get(target.name) ?? notExported(target)).definition;
         const send = (key: string): never =>
-          addCalls({}, methods, (method, input) => host.send(key, method, snapshotOf(input))) as never;
+          addCalls({}, methods, (method, input) => host.send(key, method, state.snapshotToSend(input))) as never;
         return { at: (targetId) => send(keyOfRoom(target.name, targetId)) };
       },
       queue: (target) => {
         const queue = this.#queues.get(target.name) ?? notExported(target);
-        return { add: (data, options) => this.#addJob(queue, snapshotOf(data), options, host) };
+        return { add: (data, options) => this.#addJob(queue, state.snapshotToSend(data), options, host) };
       },
     });
   }

@@ -3,7 +3,8 @@ import type { AnyRoom } from "../definitions/room-types.ts";
 import { repeatably } from "./ambient.ts";
 import { type Constants, freezeConstant } from "./constants.ts";
 import type { RoomManifest, ShownFields, StoredRoom } from "./contract.ts";
-import { copyValue, objectsIn } from "./copy-value.ts";
+import { copyValue } from "./copy-value.ts";
+import { AnsweringRun } from "./run.ts";
 
 declare function structuredClone<T>(value: T): T;
 
@@ -75,18 +76,22 @@ export class RoomStates {
     if (passed === 0 && migration !== "")
       throw new TypeError(`the room has passed the migration "${migration}", which room "${name}" lacks`);
     const firstNew = shown && this.#migrations[this.#migrations.indexOf(shown.afterMigration) + 1];
-    return this.#migrations.slice(passed).reduce((old, each) => {
+    const step = (old: unknown, each: string): unknown => {
       const given = each === firstNew ? { ...copyValue(shown!.fields), ...(old as object) } : old;
-      let returned: unknown = given;
-      try {
-        returned = repeatably(() => migrations[each]!(given));
-        if (returned === undefined)
-          throw new TypeError(`the migration "${each}" of room "${name}" must return the state`);
-        // The next migration would convert a shared object twice.
-        return copyValue(returned);
-      } finally {
-        for (const saved of this.#constants().review(() => objectsIn(returned))) saved.restore();
-      }
+      const returned: unknown = repeatably(() => migrations[each]!(given));
+      if (returned === undefined)
+        throw new TypeError(`the migration "${each}" of room "${name}" must return the state`);
+      return returned;
+    };
+    const due = this.#migrations.slice(passed);
+    // A migration may change what it gets, so a second run begins at the stored state.
+    const repeatUpTo = (index: number): unknown =>
+      due.slice(0, index + 1).reduce((old, each) => step(copyValue(old), each), state);
+    return due.reduce((old, each, index) => {
+      const run = new AnsweringRun(() => step(old, each));
+      this.#constants().review(run, () => new AnsweringRun(() => repeatUpTo(index)));
+      // The next migration would convert a shared object twice.
+      return copyValue(run.takeAnswer());
     }, copyValue(state));
   }
 }

@@ -35,8 +35,7 @@ export interface BuiltBundle extends Bundle {
 export async function bundleApp(file: string): Promise<BuiltBundle> {
   const [folder, name] = [dirname(resolve(file)), basename(file)];
   const plain = await build(folder, name, ignoringSourceMaps, false);
-  const ownTexts = plain.map.sourcesContent.filter((_, index) => isOwnSource(plain.map.sources[index]!));
-  const noting = notingConstants(new KeptCode(plain.map, plain.metafile), ownTexts);
+  const noting = notingConstants(new KeptCode(plain.map, plain.metafile));
   let built = await bundle(folder, name, noting, false);
   // Short names make errors harder to read.
   if (Buffer.byteLength(built.code) > CODE_BYTES_MAX) built = await bundle(folder, name, noting, true);

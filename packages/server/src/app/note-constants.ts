@@ -22,8 +22,6 @@ const UNINDENTED_DECLARATION = /^(?:export\s+)?(?:const|let|var)\s+([\w$]+)/dgmu
 /** Skips `.name`, and the key in `{ name: … }`. */
 const REFERENCE = /(?<![\w$]|[^.]\.)(?!(?<=[{,]\s*)[\w$]+\s*:)([A-Za-z_$][\w$]*)/dgu;
 const REASSIGNABLE = /\b(?:let|var)\s+([A-Za-z_$][\w$]*)/dgu;
-/** `NAME` or `NAME.field` after `??`, `||` or their assignments, or as a branch of a simple conditional. */
-const FALLBACK = /(?:(?:\?\?|\|\|)=?|\s\?(?=\s)|\s:(?=\s))\s*([A-Za-z_$][\w$.]*)(?![\w$.([])/gu;
 
 interface Word {
   readonly name: string;
@@ -33,9 +31,7 @@ interface Word {
 /** For the first build. With a source map of its own, a file would be missing from that of the bundle. */
 export const ignoringSourceMaps: Plugin = editingOwnFiles(withoutSourceMap);
 
-/** @param ownTexts - all files of the application, because one may use the constant of another. */
-export function notingConstants(kept: KeptCode, ownTexts: readonly string[]): Plugin {
-  const allFallbacks = new Set(Array.from(ownTexts.join("\n").matchAll(FALLBACK), (match) => match[1]!));
+export function notingConstants(kept: KeptCode): Plugin {
   return editingOwnFiles((text, path) => {
     const offsets = kept.offsetsIn(withoutSourceMap(text));
     const names = new Set([
@@ -47,11 +43,11 @@ export function notingConstants(kept: KeptCode, ownTexts: readonly string[]): Pl
     const hasData = data !== null && offsets.has(data.index + data[0].length - 1);
     const ownImport = hasData ? `import * as $own from ${JSON.stringify(path)};` : "";
     if (hasData) values.push("default: $own.default");
-    const reassignable = new Set(findVariables(text, offsets, [REASSIGNABLE]));
+    // Only the first name of a declaration follows its `let`, so any name may be reassigned.
+    const reassignable = new Set([...names, ...findVariables(text, offsets, [REASSIGNABLE])]);
     const readers = [...reassignable].filter(isVariableName).map((name) => `${name}: () => ${name}`);
     if (values.length + readers.length === 0) return text;
-    const fallbacks = JSON.stringify([...allFallbacks].filter((each) => names.has(each.split(".")[0]!)));
-    const noted = `{ constants: {${values.join()}}, variables: {${readers.join()}}, fallbacks: ${fallbacks} }`;
+    const noted = `{ constants: {${values.join()}}, variables: {${readers.join()}} }`;
     // At the end, so that the lines of the file stay where they are.
     return `${text}\n;${ownImport}$quorate.noteConstants(${noted});`;
   });
