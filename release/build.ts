@@ -11,6 +11,7 @@
  *
  * The entries are the `exports` of package.json.
  */
+import { createHash } from "node:crypto";
 import {
   existsSync,
   mkdirSync,
@@ -100,8 +101,12 @@ async function buildForNode(): Promise<void> {
     external: Object.keys({ ...product.dependencies, ...product.peerDependencies }),
     inject: [join(root, "release/real-timers.ts")],
   });
+  // A saved run of the simulator names the code that made it (sim/src/report/origin.ts).
+  const digest = createHash("sha256");
+  for (const { contents } of outputFiles) digest.update(contents);
+  const codeDigest = digest.digest("hex").slice(0, 16);
   for (const { path, text } of outputFiles) {
-    const { code } = await transform(linkChunks(path, text), {
+    const { code } = await transform(linkChunks(path, text.replace('"unbundled-source"', `"${codeDigest}"`)), {
       format: "cjs",
       platform: "node",
       target: "node20",

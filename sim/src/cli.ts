@@ -21,6 +21,7 @@ import { describeWork, findUnreached } from "./campaign/work.ts";
 import { WORK_PREFIX } from "./facts/coverage.ts";
 import { FAULT_KINDS, type FaultKind } from "./facts/fault.ts";
 import { AIMS } from "./faults/aims.ts";
+import { describeInexactReplay, describeOtherOrigin } from "./report/origin.ts";
 import { readRepro, ReproError } from "./report/read-repro.ts";
 import { replayRepro } from "./report/replay-repro.ts";
 import { NOT_STRUCK, type Repro } from "./report/repro.ts";
@@ -47,7 +48,7 @@ const USAGE = `npm run sim -- [soak] [options]
   --shrink N        maximum number of runs for shrinking a failure (default 400; 0: no shrinking)
   --out FOLDER      folder for repro-….json, trace-….txt, trace-….html and shiviz-….log (default: the current one)
   --json            prints the result as JSON in the last line
-  --replay FILE     replays a saved run, which must end as before`;
+  --replay FILE     replays a saved run, which must end as before; if another release saved it and it passes, the other options run a search`;
 
 const FLAGS = {
   seeds: { type: "string" },
@@ -157,12 +158,19 @@ function parseScenario(
   return { scenario, onlyFaults };
 }
 
-async function replay(file: string): Promise<number> {
+/** @param words - the other arguments, for the search that replaces a replay which has shown nothing. */
+async function replay(file: string, words: readonly string[]): Promise<number> {
   const repro = readRepro(file);
   const { failure, hash, isSame } = await replayRepro(repro);
   console.log(failure === null ? "no invariant was violated" : `${failure.invariant}: ${failure.witness}`);
   console.log(isSame ? `the same run, hash ${hash}` : `another run: hash ${hash}, the file says ${repro.hash}`);
-  return isSame ? 0 : 1;
+  if (isSame) return 0;
+  const reason = describeOtherOrigin(repro);
+  if (reason === null) return 1;
+  console.log(describeInexactReplay(reason, failure !== null));
+  const { plant } = repro.config;
+  if (failure === null) await search(plant === "none" ? words : ["--plant", plant, ...words]);
+  return 1;
 }
 
 function describe(result: CampaignResult): string {
@@ -182,12 +190,18 @@ function describe(result: CampaignResult): string {
 }
 
 async function main(words: readonly string[]): Promise<number> {
-  const { values, positionals } = parseArgs({ args: [...words], allowPositionals: true, options: FLAGS });
+  const { values } = parseArgs({ args: [...words], allowPositionals: true, options: FLAGS });
   if (values.help) {
     console.log(USAGE);
     return 0;
   }
-  if (values.replay !== undefined) return replay(values.replay);
+  if (values.replay === undefined) return search(words);
+  const others = words.filter((word, index) => !word.startsWith("--replay") && words[index - 1] !== "--replay");
+  return replay(values.replay, others);
+}
+
+async function search(words: readonly string[]): Promise<number> {
+  const { values, positionals } = parseArgs({ args: [...words], allowPositionals: true, options: FLAGS });
   const isSoak = positionals[0] === "soak";
   if (positionals.length > (isSoak ? 1 : 0))
     throw new UsageError(`"${positionals.at(-1)}" is not a command; the only one is "soak"`);

@@ -91,7 +91,8 @@ export class Aim {
   #lifetimeMs: number;
   #waitedMs = 0;
 
-  constructor({ seed, aimed = [] }: ApplicationRun, allowed: readonly ApplicationFault[] | undefined) {
+  constructor(run: ApplicationRun, allowed: readonly ApplicationFault[] | undefined) {
+    const { seed, aimed = [] } = run;
     const allows = (name: ApplicationFault): boolean => allowed?.includes(name) ?? true;
     const themes = THEMES.map((theme) => ({
       ...theme,
@@ -103,8 +104,8 @@ export class Aim {
     this.#seed = seed;
     this.#kinds = kinds;
     this.#planned = aimed;
-    this.hasSchedule = hasSchedule;
-    this.restartsNodes = hasSchedule || kinds.includes("restart");
+    this.hasSchedule = run.hasSchedule ?? hasSchedule;
+    this.restartsNodes = this.hasSchedule || kinds.includes("restart");
     this.limits = kinds.some((kind) => /^(?:client|lost)-/u.test(KINDS[kind].needs)) ? limits : {};
     this.latencyMs = allows("client-slow") ? random.pick([3, 8, 15]) : 0;
     this.#lifetimeMs = limits.sessionTtlMs;

@@ -1,6 +1,7 @@
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import type { ClientTools } from "../clients/client-tools.ts";
+import type { Origin } from "../report/origin.ts";
 import type { Repro } from "../report/repro.ts";
 
 /** The faults of a simulation. `move` splits or merges the ranges of a keyed machine. */
@@ -84,7 +85,7 @@ export interface ApplicationRunOptions extends ReportOptions {
   readonly faults?: readonly ApplicationFault[];
   /** The seed of the first run. The default is 1. */
   readonly seed?: number;
-  /** The maximum number of runs. The default is 20. */
+  /** The maximum number of seeds. The default is 20. */
   readonly seeds?: number;
   /** Simulated seconds of load in each run. The default is 4. */
   readonly seconds?: number;
@@ -92,12 +93,15 @@ export interface ApplicationRunOptions extends ReportOptions {
   readonly settleSeconds?: number;
   /** The default is 3. */
   readonly nodes?: number;
-  /** `failure.replay` of an earlier result, or what `readRepro` returns. Only this run is simulated. */
-  readonly replay?: ApplicationRun | Repro;
+  /**
+   * `failure.replay` of an earlier result, or what `readRepro` returns. Only this run is simulated. If it cannot be repeated
+   * exactly and does not fail, `print` says so, and the ordinary search runs in its place.
+   */
+  readonly replay?: ApplicationRun | (Repro & Partial<ApplicationRun>);
 }
 
 /** Identifies one run of a simulation. It survives JSON. */
-export interface ApplicationRun {
+export interface ApplicationRun extends Origin {
   readonly seed: number;
   /** The numbers of the faults that strike; null for all. */
   readonly faults: readonly number[] | null;
@@ -105,6 +109,8 @@ export interface ApplicationRun {
   readonly calls: readonly string[] | null;
   /** The faults at the steps of the clients; null to draw them. The default is none. */
   readonly aimed?: readonly AimedFault[] | null;
+  /** Whether the run has faults of the cluster at random times. By default, the seed and the option `faults` decide. */
+  readonly hasSchedule?: boolean;
   /** For how long `isLoaded()` is true, if shrinking has changed that. */
   readonly loadMs?: number;
   /** The number of nodes, if shrinking has changed that. */
@@ -150,6 +156,7 @@ export interface ApplicationFailure {
 }
 
 export interface ApplicationResult {
+  /** The number of seeds that were tried. */
   readonly runs: number;
   readonly simulatedSeconds: number;
   /** The first failure, after shrinking; null if all runs held. */

@@ -1,7 +1,8 @@
 /** The failure and the summary that a simulation returns. */
 import { INVARIANTS } from "../facts/catalogue.ts";
+import { ORIGIN } from "../report/origin.ts";
 import type { Failure } from "../report/write-failure.ts";
-import type { AnyOptions, ApplicationFailure } from "./options.ts";
+import type { AnyOptions, ApplicationFailure, ReportOptions } from "./options.ts";
 import { withoutOwnFrames } from "./platform/call-site.ts";
 import { runApplication, type RunOutcome } from "./run.ts";
 import { StoryRecorder } from "./story-recorder.ts";
@@ -16,7 +17,10 @@ export async function describeFailure(
   outcome: RunOutcome,
   shrinkLog: readonly string[],
 ): Promise<WholeFailure> {
-  const { replay, story, hash, config, schedule } = outcome;
+  const { story, hash, config, schedule } = outcome;
+  // A replay fits only if the clients make all of its calls, and shrinking may have kept some that they no longer reach.
+  const calls = outcome.replay.calls?.filter((id) => story.sentCalls.includes(id)) ?? null;
+  const replay = { ...outcome.replay, calls, ...ORIGIN };
   const { invariant, atMs } = outcome.violation!;
   const witness = withoutOwnFrames(outcome.violation!.witness);
   const recorder = new StoryRecorder();
@@ -32,6 +36,7 @@ export async function describeFailure(
   const faults = linesOf("fault");
   const saved: Omit<Failure, "invariant" | "witness"> = {
     format: 2,
+    ...ORIGIN,
     machines: (options.machines ?? []).map(({ name }) => name),
     sentence: INVARIANTS[invariant],
     seed: replay.seed,
@@ -58,6 +63,14 @@ export function withHiddenTrace(failure: WholeFailure): ApplicationFailure {
   const shown: readonly string[] = ["invariant", "witness", "calls", "faults", "text", "replay"];
   for (const name of Object.keys(failure)) Object.defineProperty(failure, name, { enumerable: shown.includes(name) });
   return failure;
+}
+
+export function zeroCounts({ conditions = [] }: ReportOptions): Record<string, number> {
+  return Object.fromEntries([...Object.values(COUNTED), ...conditions].map((name) => [name, 0]));
+}
+
+export function addCounts(counts: Record<string, number>, more: ReadonlyMap<string, number>): void {
+  for (const [name, count] of more) counts[name] = (counts[name] ?? 0) + count;
 }
 
 /** Says what the runs without a failure have shown, and what they have not. */

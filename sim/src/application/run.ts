@@ -233,8 +233,7 @@ class Application {
       story: this.story,
       draws: this.draws,
       machines: shownMachines,
-      // Replays without `aimed` stem from releases that gave calls other ids.
-      keptCalls: replay.calls === null || replay.aimed === undefined ? null : new Set(replay.calls),
+      keptCalls: replay.calls === null ? null : new Set(replay.calls),
       activeFaults: 0,
       isLoaded: () => world.nowMs < this.loadBeganMs + this.loadMs,
       mayDrawFaults: () => world.nowMs < this.loadBeganMs + this.#plannedLoadMs + aim.busyMs,

@@ -13,7 +13,7 @@
 import { UNSHRUNK } from "../clients/draws.ts";
 import { AFTERMATH_MS } from "./aim.ts";
 import type { AimedFault, AnyOptions, ApplicationRun } from "./options.ts";
-import { cpuSeconds } from "./platform/real-process.ts";
+import { cpuSeconds, printToStderr } from "./platform/real-process.ts";
 import { runApplication, type RunOutcome } from "./run.ts";
 import { COUNTED } from "./story.ts";
 import { LEFT_OUT } from "./user-client.ts";
@@ -34,11 +34,11 @@ export class Shrinker {
   #progressSeconds = cpuSeconds() + PROGRESS_SECONDS;
   #runs = 0;
 
-  constructor(options: AnyOptions, failed: RunOutcome, print: (text: string) => void) {
+  constructor(options: AnyOptions, failed: RunOutcome) {
     this.best = failed;
     this.#options = options;
     this.#first = failed;
-    this.#print = print;
+    this.#print = options.print ?? printToStderr;
     this.#endSeconds = cpuSeconds() + (options.shrinkSeconds ?? SHRINK_SECONDS);
   }
 
@@ -166,10 +166,16 @@ export class Shrinker {
 }
 
 /** A call that is left out can itself make a client throw or hang, which is another failure. */
-function signatureOf({ violation, lastInvariant, story }: RunOutcome): string {
-  if (violation === null || violation.witness.includes(LEFT_OUT)) return "";
+export function isCausedByLeftOutCall({ violation, story }: RunOutcome): boolean {
+  if (violation === null) return false;
+  const isStuck = violation.invariant === "K1" && story.events.at(-1)?.kind === "left-out";
+  return isStuck || violation.witness.includes(LEFT_OUT);
+}
+
+function signatureOf(outcome: RunOutcome): string {
+  const { violation, lastInvariant } = outcome;
+  if (violation === null || isCausedByLeftOutCall(outcome)) return "";
   const { invariant, witness } = violation;
-  if (invariant === "K1" && story.events.at(-1)?.kind === "left-out") return "";
   return `${invariant} ${lastInvariant} ${invariant === "X1" ? witness.split(":")[0] : ""}`;
 }
 

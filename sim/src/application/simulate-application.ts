@@ -1,12 +1,14 @@
 import { argument, QuorateError } from "@quorate/base";
 import type { Repro } from "../report/repro.ts";
+import { Aim } from "./aim.ts";
 import { loadModule } from "./deploys.ts";
 import { type AnyOptions, APPLICATION_FAULTS, type ApplicationResult, type ApplicationRun } from "./options.ts";
 import { printToStderr } from "./platform/real-process.ts";
-import { describeFailure, summarize, type WholeFailure } from "./report.ts";
+import { repeatSavedRun } from "./replay.ts";
+import { addCounts, describeFailure, summarize, type WholeFailure, zeroCounts } from "./report.ts";
 import { runApplication, type RunOutcome } from "./run.ts";
 import { Shrinker } from "./shrink.ts";
-import { COUNTED, showEvent } from "./story.ts";
+import { showEvent } from "./story.ts";
 
 const isMachine = (value: unknown): boolean =>
   typeof (value as { readonly create?: unknown } | null)?.create === "function";
@@ -59,46 +61,85 @@ export function checkOptions(options: AnyOptions): void {
   }
 }
 
-/** Simulates one seed after the other, and shrinks the first failure. */
-export async function simulateApplication(
+export interface WholeResult extends ApplicationResult {
+  readonly failure: WholeFailure | null;
+}
+
+/** Repeats the option `replay`, or searches for a failure. Prints the summary if there is none. */
+export async function simulateApplication(options: AnyOptions): Promise<WholeResult> {
+  const { replay, print = printToStderr } = options;
+  const replayed = replay === undefined ? null : await replayApplication(options, replay);
+  const result = replayed ?? (await searchUnderClusterFaults(options, await searchApplication(options)));
+  if (result.failure === null) print(summarize(result.runs, result.counts));
+  return result;
+}
+
+/** Returns null if the replay has shown nothing, so that a search must take its place. */
+export async function replayApplication(
   options: AnyOptions,
-): Promise<ApplicationResult & { readonly failure: WholeFailure | null }> {
-  const { seed = 1, seeds = 20, conditions = [], print = printToStderr } = options;
-  const saved = options.replay === undefined ? undefined : findRun(options.replay);
-  const counts = Object.fromEntries([...Object.values(COUNTED), ...conditions].map((name) => [name, 0]));
-  const result = { runs: 0, simulatedSeconds: 0, counts };
+  saved: ApplicationRun | Repro,
+): Promise<WholeResult | null> {
+  const repeated = await repeatSavedRun(options, saved);
+  if (repeated === null) return null;
+  const { run, outcome } = repeated;
+  const counts = zeroCounts(options);
+  addCounts(counts, outcome.story.counts);
+  printWarnings(options, outcome, new Set());
+  const failed = outcome.violation === null ? compareRuns(outcome, await runApplication(options, run)) : outcome;
+  const failure = failed && (await describeFailure(options, failed, new Shrinker(options, failed).log));
+  return { runs: 1, simulatedSeconds: outcome.simulatedMs / 1000, counts, failure };
+}
+
+/** Simulates one seed after the other, and shrinks the first failure. */
+export async function searchApplication(options: AnyOptions): Promise<WholeResult> {
+  const { seed = 1, seeds = 20 } = options;
+  const result = { runs: 0, simulatedSeconds: 0, counts: zeroCounts(options) };
   const warned = new Set<string>();
-  while (result.runs < (saved === undefined ? seeds : 1)) {
-    const run = saved ?? { seed: seed + result.runs, faults: null, calls: null, aimed: null };
+  while (result.runs < seeds) {
+    const run = { seed: seed + result.runs, faults: null, calls: null, aimed: null };
     const outcome = await runApplication(options, run);
-    for (const warning of outcome.warnings) {
-      if (!warned.has(warning) && warned.size < WARNINGS_MAX) print(`simulate: warning: ${warning}`);
-      warned.add(warning);
-    }
+    printWarnings(options, outcome, warned);
     result.runs += 1;
     result.simulatedSeconds += outcome.simulatedMs / 1000;
-    for (const [name, count] of outcome.story.counts) counts[name] = (counts[name] ?? 0) + count;
-    if (outcome.violation !== null) {
-      const shrinker = new Shrinker(options, outcome, print);
-      if (saved === undefined) await shrinker.shrink();
-      return { ...result, failure: await describeFailure(options, shrinker.best, shrinker.log) };
-    }
+    addCounts(result.counts, outcome.story.counts);
+    if (outcome.violation !== null) return { ...result, failure: await shrinkFailure(options, outcome) };
     const differing =
       result.runs % REPEAT_EVERY === 1 ? compareRuns(outcome, await runApplication(options, run)) : null;
     if (differing !== null) return { ...result, failure: await describeFailure(options, differing, []) };
   }
-  print(summarize(result.runs, counts));
   return { ...result, failure: null };
 }
 
-function findRun(replay: ApplicationRun | (Repro & { readonly replay?: ApplicationRun })): ApplicationRun {
-  const run = "format" in replay ? replay.replay : replay;
-  if (run !== undefined) return run;
-  throw new QuorateError(
-    "BAD_OPTION",
-    "not-applied",
-    "simulate: this saved run needs the option machine, with which it was found.",
-  );
+/**
+ * By default, most seeds have only aimed faults, because other faults would hide their harm. But the user's machines and
+ * rooms must also survive power losses, failing disks and moves. So these seeds run once more, with only such faults.
+ */
+async function searchUnderClusterFaults(options: AnyOptions, before: WholeResult): Promise<WholeResult> {
+  const { seed = 1, machines, app, seconds } = options;
+  if (before.failure !== null || seconds === 0 || (machines === undefined && app === undefined)) return before;
+  let { simulatedSeconds } = before;
+  for (let index = 0; index < before.runs; index++) {
+    const run = { seed: seed + index, faults: null, calls: null, aimed: [] };
+    if (new Aim(run, options.faults).hasSchedule) continue;
+    const outcome = await runApplication(options, { ...run, hasSchedule: true });
+    simulatedSeconds += outcome.simulatedMs / 1000;
+    if (outcome.violation !== null)
+      return { ...before, simulatedSeconds, failure: await shrinkFailure(options, outcome) };
+  }
+  return { ...before, simulatedSeconds };
+}
+
+async function shrinkFailure(options: AnyOptions, failed: RunOutcome): Promise<WholeFailure> {
+  const shrinker = new Shrinker(options, failed);
+  await shrinker.shrink();
+  return describeFailure(options, shrinker.best, shrinker.log);
+}
+
+function printWarnings({ print = printToStderr }: AnyOptions, { warnings }: RunOutcome, warned: Set<string>): void {
+  for (const warning of warnings) {
+    if (!warned.has(warning) && warned.size < WARNINGS_MAX) print(`simulate: warning: ${warning}`);
+    warned.add(warning);
+  }
 }
 
 /** Returns `first` with a violation if its repetition differs. */

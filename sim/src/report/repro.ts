@@ -7,9 +7,10 @@ import { showFault } from "../faults/table.ts";
 import { INVARIANTS, type InvariantId, type Violation } from "../facts/catalogue.ts";
 import type { Shrunk } from "../shrink/shrink.ts";
 import type { RunConfig } from "../facts/config.ts";
+import { ORIGIN, type Origin } from "./origin.ts";
 
 /** A saved failing run: everything that is needed to replay it, and its expected result. */
-export interface Repro {
+export interface Repro extends Origin {
   readonly format: 2;
   /** Names of the state machines. The program that replays the run must have the same ones. */
   readonly machines: readonly string[];
@@ -54,7 +55,7 @@ export function reproOf(
   const { invariant, witness } = violation;
   const sentence = INVARIANTS[invariant];
   const description = { invariant, sentence, witness, atMs: violation.atMs, hash, faultList, shrinkLog, whyNecessary };
-  return { format: 2, machines: machineNames(systemUnderTest), ...description, seed, config, schedule };
+  return { format: 2, ...ORIGIN, machines: machineNames(systemUnderTest), ...description, seed, config, schedule };
 }
 
 export const NOT_STRUCK = "has not struck";

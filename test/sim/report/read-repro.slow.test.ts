@@ -60,3 +60,13 @@ test("the command that is to replay what it cannot says so in one line, and exit
   assert.equal(code, 2);
   assert.match(stderr, /^This is a run of "counter", and here is "kv" and "lock" and "probe"\. .*simulate\(.*\n$/u);
 });
+
+test("the command searches in place of another release's replay that passes, and exits with 1", async () => {
+  const calm = { ...config, seconds: 1, nodes: 1, spares: 0, groups: 1, kinds: [] };
+  const file = saved(JSON.stringify({ ...GOOD, machines: ["kv", "lock", "probe"], config: calm, schedule: [] }));
+  const search = ["--seeds", "1", "--seconds", "1", "--calm", "0", "--nodes", "1", "--out", folder];
+  const words = [...(await simulatorCommand()), "--replay", file, ...search];
+  const { code, stdout } = await finished(spawn(process.execPath, words));
+  assert.equal(code, 1);
+  assert.match(stdout, /cannot be repeated exactly: it names no release.*\n1 runs, /u);
+});

@@ -5,6 +5,8 @@ import type { Repro } from "../../report/repro.ts";
 import type { Failure } from "../../report/write-failure.ts";
 import type { ReportOptions } from "../options.ts";
 
+export const MACHINE_DEFAULTS = { seeds: 100, seconds: 10 } as const;
+
 /**
  * A simulated client: an async program that uses the production client through `caller`. It must
  * catch the `QuorateError` of each call that may fail, because any error that the program throws
@@ -37,11 +39,11 @@ export interface SimulateOptions<S extends Shape> extends ReportOptions {
   readonly faults?: readonly FaultKind[];
   /** The seed of the first run. Each run after it uses the next seed. The default is 1. */
   readonly seed?: number;
-  /** The maximum number of runs. The first violation ends the simulation. The default is 100. */
+  /** The maximum number of seeds. The first violation ends the simulation. The default is 100. */
   readonly seeds?: number;
   /** Simulated seconds of load in each run. The default is 10. */
   readonly seconds?: number;
-  /** The number of voters. The default is 3. */
+  /** The number of voters. By default, it is drawn from the seed. */
   readonly nodes?: number;
   /**
    * Called before each run, including the runs that shrink a failure. It must reset all variables
@@ -51,7 +53,8 @@ export interface SimulateOptions<S extends Shape> extends ReportOptions {
   readonly begin?: () => void;
   /**
    * A saved run, as `readRepro` returns it, to replay instead of new seeds. `faults`, `seed`,
-   * `seeds`, `seconds` and `nodes` are ignored then.
+   * `seeds`, `seconds` and `nodes` are ignored then. If it cannot be repeated exactly and does not
+   * fail, `print` says so, and the ordinary search runs in its place, with these options.
    */
   readonly replay?: Repro;
 }
@@ -62,7 +65,7 @@ export interface SimulateResult {
   readonly simulatedSeconds: number;
   /**
    * The first failure, after shrinking. `writeFailure` can save it. Null if no invariant was
-   * violated. For a replay, this is the failure of the replay.
+   * violated. For a replay, this is the failure of the replay, or of the search in its place.
    */
   readonly failure: Failure | null;
   /**

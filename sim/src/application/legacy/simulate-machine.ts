@@ -1,13 +1,22 @@
-/** The form of `simulate` with the option `machine`, in terms of the one with `machines`. */
+/**
+ * The form of `simulate` with the option `machine`. It searches in two worlds, because each finds bugs that the other cannot:
+ *
+ * - The models have all kinds of fault, such as changes of members, and clusters of many sizes.
+ * - An application has the faults that aim at the steps of the clients, and all of Quorate's API.
+ */
 import { argument } from "@quorate/base";
 import type { Caller, MachineDefinition, Shape } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
+import { FAULT_KINDS } from "../../facts/fault.ts";
+import { describeOtherOrigin } from "../../report/origin.ts";
 import { requireSameMachines } from "../../report/replay-repro.ts";
-import { APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
-import { withVirtualPlatform } from "../platform/platform.ts";
-import { simulateApplication } from "../simulate-application.ts";
-import { simulateInModels } from "./in-models.ts";
-import type { SimulateOptions, SimulateResult } from "./machine-options.ts";
+import type { Repro } from "../../report/repro.ts";
+import { type AnyOptions, APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
+import { printToStderr } from "../platform/real-process.ts";
+import { summarize } from "../report.ts";
+import { replayApplication, searchApplication, type WholeResult } from "../simulate-application.ts";
+import { replayInModels, searchInModels } from "./in-models.ts";
+import { MACHINE_DEFAULTS, type SimulateOptions, type SimulateResult } from "./machine-options.ts";
 
 const OPTION_NAMES =
   "machine next clients invariants faults seed seeds seconds nodes begin replay conditions shrinkSeconds print".split(
@@ -17,56 +26,106 @@ const ARGUMENTS = {
   options: argument.options(Object.fromEntries(OPTION_NAMES.map((name) => [name, argument.anything]))),
 };
 
-/** The longest load that fits into a run. */
+/** The longest load that fits into a run of an application. */
 const SECONDS_MAX = 200;
+
+/** The options that a replay ignores. A saved run of an application brings its own. */
+interface Settings {
+  readonly seconds: number;
+  readonly nodes: number;
+  readonly faults?: readonly ApplicationFault[];
+}
 
 export async function simulateMachine<S extends Shape>(options: SimulateOptions<S>): Promise<SimulateResult> {
   argument.checkArguments("simulate", ARGUMENTS, [options]);
-  const {
-    machine,
-    next,
-    clients,
-    invariants = [],
-    faults,
-    begin,
-    seeds = 100,
-    seconds = 10,
-    nodes,
-    replay,
-    ...rest
-  } = options;
-  const names = faults?.map((kind) => (kind === "client-death" ? "client-kill" : kind) as ApplicationFault);
-  const fits = seconds <= SECONDS_MAX && (names ?? []).every((name) => APPLICATION_FAULTS.includes(name));
+  const replayed = options.replay === undefined ? null : await replay(options, options.replay);
+  return replayed ?? { ...(await search(options)), isSame: options.replay === undefined ? null : false };
+}
+
+/** Returns null if the replay has shown nothing. */
+async function replay<S extends Shape>(
+  options: SimulateOptions<S>,
+  saved: Repro & { readonly settings?: Settings },
+): Promise<SimulateResult | null> {
+  // JavaScript may pass `failure.replay`, which has only a few fields.
+  const isWhole = saved.machines !== undefined;
+  if (isWhole) requireSameMachines(saved, [options.machine.name]);
+  if (isWhole && !("replay" in saved)) return replayInModels(options, saved, runsAsApplication(options));
+  const { settings = settingsOf(options) } = saved;
+  const result = await replayApplication(asApplication(options, settings), saved);
+  if (result === null) return null;
+  const { failure } = result;
+  if (failure === null) return { ...withSummary(options, result), isSame: false };
+  const isSame = isWhole
+    ? failure.invariant === saved.invariant && (failure.hash === saved.hash || saved.invariant === "L1")
+    : describeOtherOrigin(saved) === null;
+  return { ...withSettings(result, settings), isSame };
+}
+
+async function search<S extends Shape>(options: SimulateOptions<S>): Promise<Omit<SimulateResult, "isSame">> {
+  if (!runsAsApplication(options)) return searchInModels(options, false);
+  const { faults, nodes } = options;
+  const settings = settingsOf(options);
+  // Without faults, the models add nothing. A fault that they lack asks for an application.
+  const usesModels = settings.seconds > 0 && faults?.length !== 0 && (faults ?? []).every(isFaultKind);
+  // An application gives the better report, but lacks most of the faults and sizes that are drawn by default.
+  const beginsInModels = faults === undefined || !nodes;
+  let inModels = usesModels && beginsInModels ? await searchInModels(options, true) : null;
+  if (inModels?.failure) return inModels;
+  const result = await searchApplication(asApplication(options, settings));
+  if (result.failure !== null) return withSettings(result, settings);
+  if (usesModels && !beginsInModels) inModels = await searchInModels(options, true);
+  if (inModels?.failure) return inModels;
+  const simulatedSeconds = result.simulatedSeconds + (inModels?.simulatedSeconds ?? 0);
+  return withSummary(options, { ...result, simulatedSeconds });
+}
+
+function isFaultKind(name: string): boolean {
+  return (FAULT_KINDS as readonly string[]).includes(name);
+}
+
+function runsAsApplication<S extends Shape>(options: SimulateOptions<S>): boolean {
+  const { seconds, faults = [] } = settingsOf(options);
+  const { positions, name } = options.machine;
   // The models run a keyed machine in the main group, where its clients look for it. And they have no keys or locks.
-  const needsModels = !fits || machine.positions !== undefined || ["kv", "lock"].includes(machine.name);
-  if (replay === undefined ? needsModels : !("replay" in replay))
-    return withVirtualPlatform(() => simulateInModels(options));
-  if (replay !== undefined) requireSameMachines(replay, [machine.name]);
+  if (positions !== undefined || ["kv", "lock"].includes(name)) return false;
+  return seconds <= SECONDS_MAX && faults.every((fault) => APPLICATION_FAULTS.includes(fault));
+}
+
+function settingsOf<S extends Shape>(options: SimulateOptions<S>): Settings {
+  const { seconds = MACHINE_DEFAULTS.seconds, nodes, faults } = options;
+  const names = faults?.map((kind) => (kind === "client-death" ? "client-kill" : kind) as ApplicationFault);
+  return { seconds, nodes: nodes || 3, ...(names && { faults: names }) };
+}
+
+function asApplication<S extends Shape>(options: SimulateOptions<S>, settings: Settings): AnyOptions {
+  const { machine, next, clients, invariants = [], begin, seed = 1, seeds = MACHINE_DEFAULTS.seeds } = options;
+  const { conditions = [], shrinkSeconds, print = printToStderr } = options;
   const listOf = (one: MachineDefinition<S>): MachineDefinition<Shape>[] => [
     one as unknown as MachineDefinition<Shape>,
   ];
-  // A replay must ignore these options, so it brings its own.
-  const settings = (replay as { readonly settings?: object } | undefined)?.settings ?? {
-    seconds,
-    nodes: nodes || 3,
-    faults: names,
-  };
-  const result = await simulateApplication({
-    ...rest,
+  return {
     ...settings,
     ...(next && { next: listOf(next) }),
-    ...(replay && { replay }),
+    ...(shrinkSeconds !== undefined && { shrinkSeconds }),
+    seed,
     seeds,
+    conditions,
+    print,
     settleSeconds: 0,
     machines: listOf(machine),
     begin: () => begin?.(),
     clients: clients.map((client) => (quorate, tools) => client(quorate as Quorate & Caller, tools)),
     invariants: invariants.map((invariant) => (quorate) => invariant(quorate as Quorate & Caller)),
-  });
+  };
+}
+
+function withSettings(result: WholeResult, settings: Settings): WholeResult {
   const failure = result.failure && { ...result.failure, settings };
-  const isSame =
-    replay === undefined
-      ? null
-      : failure?.invariant === replay.invariant && (failure.hash === replay.hash || replay.invariant === "L1");
-  return { ...result, failure, isSame };
+  return { ...result, failure };
+}
+
+function withSummary({ print = printToStderr }: Pick<AnyOptions, "print">, result: WholeResult): WholeResult {
+  print(summarize(result.runs, result.counts));
+  return result;
 }
