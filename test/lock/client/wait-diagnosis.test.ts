@@ -106,3 +106,12 @@ test("with ifAvailable, no call waits, and no code runs without the lock", async
 test("a stray field that resembles an option of the Web Locks API is not refused", async () => {
   assert.equal((await setUp().self.acquire("a", { node: 1, code: "x" })).state, "held");
 });
+
+test("a mode that means something else to the program gives an exclusive lock", async (t) => {
+  t.mock.method(process, "emitWarning", () => undefined);
+  const { self, other } = setUp();
+  for (const mode of ["read", 0o644, null, { shared: true }]) {
+    const tryToShare = () => other.tryAcquire("a", SHARED);
+    assert.equal(await self.withLock("a", tryToShare, { mode }), null);
+  }
+});

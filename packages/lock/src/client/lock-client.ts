@@ -10,8 +10,12 @@ export interface AcquireOptions extends CallOptions {
    * is exclusive.
    */
   readonly shared?: boolean;
-  /** The Web Locks API's spelling of `shared`. The options `shared` and `permits` take precedence. */
-  readonly mode?: "exclusive" | "shared";
+  /**
+   * `"exclusive"` or `"shared"`: the Web Locks API's spelling of `shared`. The options `shared` and `permits` take
+   * precedence. Any other value is ignored with a warning, so your own options may have a `mode` of any type.
+   */
+  // oxlint-disable-next-line typescript/no-explicit-any -- With `unknown`, programs could not use the value that they read.
+  readonly mode?: any;
   /**
    * Acquires permits of a counting semaphore instead of the whole lock. `take` is the number of
    * permits to acquire, and `of` is the size of the semaphore.
@@ -94,6 +98,12 @@ export interface LockClient {
     names: string | readonly string[],
     options?: AcquireOptions | IfAvailableOptions,
   ): Promise<HeldLock | null>;
+  /** Only options of type `any` match this overload. The next one would make their result nullable. */
+  withLock<T>(
+    names: string | readonly string[],
+    work: (held: HeldLock) => T | Promise<T>,
+    options: AcquireOptions & { readonly ifAvailable: never },
+  ): Promise<T>;
   /** With `ifAvailable`, returns null if the lock is busy. Unlike the Web Locks API, it does not call `work` then. */
   withLock<T>(
     names: string | readonly string[],
