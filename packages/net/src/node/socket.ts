@@ -1,6 +1,8 @@
+import dns from "node:dns";
 import type { LookupFunction } from "node:net";
 import type { Readable } from "node:stream";
 import type { PeerCertificate } from "node:tls";
+import { QuorateError } from "@quorate/base";
 import { WebSocket } from "ws";
 import { SUB_PROTOCOL } from "../codec/tags.ts";
 import { requireNodeCertificate } from "./certified-peer.ts";
@@ -13,6 +15,18 @@ import { fitReason, type OpenSocket, type Socket, type SocketEvents } from "../s
  * meanwhile, and `ws` would wait 30 s for a silent node.
  */
 const CLOSE_LIMIT = { closeTimeout: 500 };
+
+/**
+ * Bun replaces `ws` with its own implementation, which connects through `node:net` only if it gets a `lookup`.
+ * Otherwise it hides the connection, and a long message on a slow link would look like a dead node.
+ */
+const DEFAULT_LOOKUP: LookupFunction | undefined = process.versions["bun"] === undefined ? undefined : dns.lookup;
+
+/**
+ * The `ws` of older versions of Bun cannot use a socket of `node:tls`. It ignores `ca`, and trusts the public
+ * authorities instead. Its own option `tls` does not help, because it does not compare an IP address with the certificate.
+ */
+const IGNORES_CERTIFICATES = process.versions["bun"] !== undefined && !("setSocket" in WebSocket.prototype);
 
 /** Options of {@link nodeSocket}. */
 export interface NodeSocketOptions {
@@ -47,7 +61,11 @@ export interface NodeSocketOptions {
 
 /** Returns a function that opens sockets with the `ws` package. */
 export function nodeSocket(options: NodeSocketOptions): OpenSocket {
-  const { tls, certificateProves, lookup } = options;
+  const { tls, certificateProves, lookup = DEFAULT_LOOKUP } = options;
+  if (tls !== null && IGNORES_CERTIFICATES) {
+    const message = `TLS cannot be used: Bun ${process.versions["bun"]} does not check certificates fully. Use Bun 1.5 or later`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
   return (requestedUrl, events) => {
     const url = tls === null ? requestedUrl : requestedUrl.replace(/^ws:/, "wss:");
     let owner: CertificateOwner | null = null;
@@ -116,7 +134,10 @@ export function wrapNodeSocket(socket: WebSocket, events: SocketEvents, accepted
     hasChunkEndedFrame = false;
   };
   accepted?.on("data", noteChunk);
-  socket.on("upgrade", ({ socket: dialled }) => socket.once("open", () => dialled.on("data", noteChunk)));
+  // Bun's response lacks the connection if Bun has not opened it through `node:net`.
+  socket.on("upgrade", ({ socket: dialled }: { readonly socket?: Readable | null }) =>
+    socket.once("open", () => dialled?.on("data", noteChunk)),
+  );
   socket.binaryType = "nodebuffer";
   socket.on("open", () => events.opened());
   socket.on("pong", noteFrame);
