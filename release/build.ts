@@ -2,7 +2,7 @@
  * Builds `dist/`, which `npm pack` puts into the tarball, from all packages of the workspace.
  *
  * - CommonJS for Node: `import` and `require` then share one copy, so `instanceof QuorateError`
- *   holds everywhere, and test runners that know no ES modules work.
+ *   holds everywhere, and test runners that know no ES modules work. See also `external-modules.ts`.
  * - ES modules without imports for browsers: the client library, its part for keys and locks, and the Paxos engine.
  * - The live page of a node, as one HTML file.
  * - The module that becomes a part of each deployed application, and the program that runs one.
@@ -23,11 +23,12 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type BuildOptions, transform } from "esbuild";
 import { buildAppRuntime } from "./app-runtime.ts";
 import { buildBrowserModule } from "./browser-module.ts";
+import { LOADER, LOADER_FILE, withLoader } from "./external-modules.ts";
 import { FOR_BROWSERS } from "./for-browsers.ts";
 import { linkChunks } from "./link-chunks.ts";
 import { buildPage } from "./page.ts";
@@ -116,12 +117,10 @@ async function buildForNode(): Promise<void> {
       // file that the user names must remain an import(), because that file may be an ES module.
       supported: { "dynamic-import": /\bimport\((?!")/u.test(text) },
       define: { "import.meta.url": "moduleUrl" },
-      banner: text.includes("import.meta.url")
-        ? `const moduleUrl = require("node:url").pathToFileURL(__filename).href;`
-        : "",
     });
-    write(path, code);
+    write(path, withLoader(code, relative(dirname(path), join(dist, LOADER_FILE))));
   }
+  write(join(dist, LOADER_FILE), LOADER);
   write(join(dist, "package.json"), `{ "type": "commonjs" }\n`);
 }
 
