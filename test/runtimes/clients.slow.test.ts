@@ -89,6 +89,11 @@ async function bundleWithWebpack(): Promise<string> {
     output: { path: join(bundles, "webpack") },
   });
   assert.ok(!stats.hasErrors(), stats.toString("errors-only"));
+  // Next.js fails where webpack only warns of an import that it cannot follow.
+  const ourWarnings = stats.compilation.warnings.filter(({ module }) =>
+    module?.resource?.startsWith(join(ROOT, "dist")),
+  );
+  assert.deepEqual(ourWarnings.map(String), []);
   return join(bundles, "webpack/main.js");
 }
 

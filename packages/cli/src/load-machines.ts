@@ -73,14 +73,18 @@ const NEEDS_COMPILER: ReadonlySet<unknown> = new Set([
   "MODULE_NOT_FOUND",
 ]);
 
-/** tsx takes precedence over Node's own type stripping, so that every version of Node runs the same code. */
+/**
+ * tsx takes precedence over Node's own type stripping, so that every version of Node runs the same code.
+ *
+ * Each bundle of `quorate` contains this file. Without `webpackIgnore`, webpack warns of its imports, and Next.js fails.
+ */
 async function importFile(path: string): Promise<unknown> {
   const { href } = pathToFileURL(path);
-  if (!/\.[cm]?tsx?$/.test(path) || !existsSync(path)) return import(href);
+  if (!/\.[cm]?tsx?$/.test(path) || !existsSync(path)) return import(/* webpackIgnore: true */ href);
   const tsx = findTsx(path);
-  if (tsx !== undefined) await import(pathToFileURL(tsx).href);
+  if (tsx !== undefined) await import(/* webpackIgnore: true */ pathToFileURL(tsx).href);
   try {
-    return await import(href);
+    return await import(/* webpackIgnore: true */ href);
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     if (tsx !== undefined) return importAsModule(href, error);
@@ -106,7 +110,7 @@ function importAsModule(href: string, error: Error): Promise<unknown> {
         : next!(specifier, context),
   });
   // Node.js remembers that the import of `href` has failed.
-  return import(`${href}?module`);
+  return import(/* webpackIgnore: true */ `${href}?module`);
 }
 
 function findTsx(path: string): string | undefined {
