@@ -134,7 +134,13 @@ export function testRollingUpgrade(commit: Commit, { hasTodaysFormats = false } 
         await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
       });
 
-      if (hasTodaysFormats) return;
+      if (hasTodaysFormats) {
+        return t.test("all nodes can go back to the old release", async () => {
+          await nodes.killAll();
+          await Promise.all([1, 2, 3].map((id) => nodes.start(id, old)));
+          await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
+        });
+      }
       await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
         await nodes.stop(1, "SIGTERM");
         const data = join(folder, "1");
