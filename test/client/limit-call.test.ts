@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { limitWait, pause } from "@quorate/client";
-import { limitCall, shareTimeLimit } from "../../packages/client/src/requests/limit-call.ts";
+import { limitCall, shareTimeLimit } from "../../packages/client/src/retry/limit-call.ts";
 import { FakeClock } from "./fake-clock.ts";
 import { track } from "./scripted-nodes.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLIENT_LIMITS, type ErrorFrame } from "@quorate/client";
-import { Refusals } from "../../packages/client/src/requests/refusals.ts";
+import { Refusals } from "../../packages/client/src/connections/refusals.ts";
 import { ReportedLeader } from "../../packages/client/src/routing/reported-leader.ts";
 import { TestTime } from "../log/test-time.ts";
 import { refusal, scriptedEndpoints } from "./scripted-endpoints.ts";

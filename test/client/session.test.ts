@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseClock, type LeaseTime } from "@quorate/base";
 import { localLeaseMs } from "@quorate/machine";
-import { Session } from "../../packages/client/src/sessions/session.ts";
+import { Session } from "../../packages/client/src/requests/session.ts";
 import { FakeClock } from "./fake-clock.ts";
 
 function session(windowMax = 10, sentMs = 0, renewalMayBeDue = (): void => undefined): Session {

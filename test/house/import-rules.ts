@@ -257,6 +257,8 @@ function above(base: readonly string[], arrows: Record<string, readonly string[]
   return Object.fromEntries(Object.entries(arrows).map(([folder, lower]) => [folder, [...base, ...lower]]));
 }
 
+const CLIENT_LAYERS = ["retry", "connections", "routing", "requests", "sessions", "watches", "groups"];
+
 /**
  * The folders of the same package that each folder may import. Files at the top of `src` belong to
  * the folder `""`. A subfolder that is not listed belongs to its parent.
@@ -276,6 +278,8 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
     "admin",
     "",
   ),
+  // The top has both what all folders share, such as the limits, and the client that is made of them.
+  client: { ...above([""], layers(...CLIENT_LAYERS)), "": CLIENT_LAYERS },
   log: {
     "": [],
     disk: [""],

@@ -15,7 +15,7 @@ import { argument, LeaseClock } from "@quorate/base";
 import { type Caller, DRIFT_DEFAULT } from "@quorate/machine";
 import { CALLER_ARGUMENTS } from "./caller-arguments.ts";
 import type { ClientOptions, FollowPage } from "./client-options.ts";
-import type { EndpointRequests } from "./connections/endpoint-requests.ts";
+import type { EndpointRequests } from "./groups/endpoint-requests.ts";
 import { Endpoints } from "./connections/endpoints.ts";
 import { GroupClient, type GroupClientOptions } from "./groups/group-client.ts";
 import { CLIENT_LIMITS, SESSION_TTL_MS } from "./limits.ts";

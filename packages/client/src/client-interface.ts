@@ -1,7 +1,7 @@
 import type { AsyncClosable } from "@quorate/base";
 import type { Caller, CallOptions } from "@quorate/machine";
 import type { MemberChange } from "./connections/dial.ts";
-import type { SnapshotPart, SnapshotPlace } from "./connections/endpoint-requests.ts";
+import type { SnapshotPart, SnapshotPlace } from "./groups/endpoint-requests.ts";
 import type { GroupCallers } from "./groups/group-callers.ts";
 import type { EndpointStatus } from "./connections/link.ts";
 import type { ReplicaReport } from "./connections/replica-report.ts";

@@ -5,7 +5,7 @@ import type { MemberChange } from "./connections/dial.ts";
 import { ClientCore } from "./client-core.ts";
 import type { ClientHost, ClientOptions } from "./client-options.ts";
 import type { Client } from "./client-interface.ts";
-import { EndpointRequests, type SnapshotPart, type SnapshotPlace } from "./connections/endpoint-requests.ts";
+import { EndpointRequests, type SnapshotPart, type SnapshotPlace } from "./groups/endpoint-requests.ts";
 import { closedError } from "./groups/group-client.ts";
 import { GroupClients } from "./groups/group-clients.ts";
 import type { EndpointStatus } from "./connections/link.ts";

@@ -32,6 +32,6 @@ export { createClient } from "./client.ts";
 export type { ClientOptions } from "./client-options.ts";
 export { CLIENT_LIMITS, type ClientLimits, SESSION_TTL_MS } from "./limits.ts";
 export { type EndpointStatus } from "./connections/link.ts";
-export type { SnapshotPart, SnapshotPlace } from "./connections/endpoint-requests.ts";
+export type { SnapshotPart, SnapshotPlace } from "./groups/endpoint-requests.ts";
 export type { ReplicaReport } from "./connections/replica-report.ts";
 export * from "./legacy-exports.ts";

@@ -1,9 +1,13 @@
 /**
- * The untyped client.
+ * The untyped client. Its folders are layers, and each imports only from those before it:
  *
- * - `requests/`: when a request is sent again, and when it fails.
- * - `routing/`: which connection it uses.
- * - `groups/`: which group has its key.
+ * - `retry/`: time limits, and which errors are worth another attempt.
+ * - `connections/`: the known nodes, the connections to them, and whether these work.
+ * - `routing/`: which connection a request uses.
+ * - `requests/`: when a request is sent, when it is sent again, and when it fails.
+ * - `sessions/`: opening, renewing and closing a session.
+ * - `watches/`: watches that move from node to node.
+ * - `groups/`: the client of one group, and which group has a key.
  *
  * This file is for the other packages of the workspace. Users cannot import this file.
  */
@@ -12,14 +16,14 @@ export { GROUP_MAP_TOPIC, groupMapAnswer } from "./groups/group-map-answer.ts";
 export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";
 export { LEFT_BEHIND } from "./connections/endpoints.ts";
 export { Link, type ResponseHandler } from "./connections/link.ts";
-export { FINAL_CODES } from "./requests/final-codes.ts";
-export { limitWait, pause } from "./requests/limit-wait.ts";
-export { retryWithin } from "./requests/retry-within.ts";
+export { FINAL_CODES } from "./retry/final-codes.ts";
+export { limitWait, pause } from "./retry/limit-wait.ts";
+export { retryWithin } from "./retry/retry-within.ts";
 export { routerOf } from "./groups/group-clients.ts";
 export { hintField, LOCATE_TOPIC, locateCodecs, type LocateRequest } from "./groups/locate-messages.ts";
 export type { RangeRouter } from "./groups/range-router.ts";
 export { tryDecode } from "./try-decode.ts";
-export { limitCall, shareTimeLimit } from "./requests/limit-call.ts";
+export { limitCall, shareTimeLimit } from "./retry/limit-call.ts";
 export type { Origin } from "./requests/origin.ts";
 export { type Place, RequestQueue } from "./requests/request-queue.ts";
 export { createHostedClient } from "./client.ts";

@@ -6,7 +6,7 @@ import { type ClientLimits, TRY_OTHERS_AFTER_MS } from "../limits.ts";
 import { type EndpointStatus, Link } from "./link.ts";
 import { OverdueLinks } from "./overdue-links.ts";
 import { type NoAnswerReport, createReport } from "./report.ts";
-import type { Refusals } from "../requests/refusals.ts";
+import type { Refusals } from "./refusals.ts";
 
 /** Minimum time between two attempts to get another node from a proxy, in milliseconds. */
 const PROXY_RETRY_MS = 10_000;

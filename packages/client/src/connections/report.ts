@@ -1,6 +1,6 @@
 import type { Code, Detail } from "@quorate/base";
 import type { Link } from "./link.ts";
-import type { Refusals } from "../requests/refusals.ts";
+import type { Refusals } from "./refusals.ts";
 import { withFullStop } from "./with-full-stop.ts";
 
 export const TWO_CLUSTERS_ADVICE =

@@ -9,10 +9,10 @@ import {
   type Settled,
 } from "@quorate/machine";
 import { createGroupLinks, type GroupLinks, type GroupLinksOptions } from "../routing/group-links.ts";
-import { limitCall } from "../requests/limit-call.ts";
+import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
 import { Requests } from "../requests/requests.ts";
-import type { Session } from "../sessions/session.ts";
+import type { Session } from "../requests/session.ts";
 import { Sessions } from "../sessions/sessions.ts";
 import type { KnownOutcomes } from "../requests/settlement.ts";
 import { Watches } from "../watches/watches.ts";

@@ -1,9 +1,9 @@
 import { type Clock, nextBackoffMs, QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import { type GroupMap, laterMap, POSITIONS } from "@quorate/ranges";
-import { FINAL_CODES } from "../requests/final-codes.ts";
+import { FINAL_CODES } from "../retry/final-codes.ts";
 import { groupMapAnswer } from "./group-map-answer.ts";
-import { limitCall } from "../requests/limit-call.ts";
+import { limitCall } from "../retry/limit-call.ts";
 
 /** Options of {@link GroupMaps}. */
 export interface GroupMapsOptions {

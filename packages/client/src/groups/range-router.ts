@@ -1,8 +1,8 @@
 import { backoffMs, type Clock, type Code, nextBackoffMs, QuorateError } from "@quorate/base";
 import type { Caller, CallOptions } from "@quorate/machine";
 import { type GroupMap, hasKey, hintsOfMap, KEYSPACE_MACHINE, type RangeHint, type Span } from "@quorate/ranges";
-import { limitCall, shareTimeLimit } from "../requests/limit-call.ts";
-import { limitWait } from "../requests/limit-wait.ts";
+import { limitCall, shareTimeLimit } from "../retry/limit-call.ts";
+import { limitWait } from "../retry/limit-wait.ts";
 import type { GroupMaps } from "./group-maps.ts";
 import { locateCodecs } from "./locate-messages.ts";
 import { RangeCache } from "./range-cache.ts";

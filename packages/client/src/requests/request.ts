@@ -29,14 +29,14 @@ import {
 import { isUrgent, type ReadLevel, type Reply } from "@quorate/machine";
 import type { ClientFrame, ErrorFrame, ServerFrame } from "../connections/dial.ts";
 import type { OrderedCall } from "./call-order.ts";
-import { parseCode } from "./final-codes.ts";
+import { parseCode } from "../retry/final-codes.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { ResponseHandler, Link } from "../connections/link.ts";
 import type { NoAnswerReport } from "../connections/report.ts";
 import type { Origin } from "./origin.ts";
 import type { Place } from "./request-queue.ts";
-import type { Session } from "../sessions/session.ts";
+import type { Session } from "./session.ts";
 import { withFullStop } from "../connections/with-full-stop.ts";
 
 /** Called once per request, with either the error or the reply. */

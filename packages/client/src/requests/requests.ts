@@ -11,7 +11,7 @@ import {
 import { isUrgent, reasonInMessage, refusedError, type Reply } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import { CallOrder } from "./call-order.ts";
-import { FINAL_CODES, parseCode } from "./final-codes.ts";
+import { FINAL_CODES, parseCode } from "../retry/final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
@@ -27,7 +27,7 @@ import {
   timeoutError,
 } from "./request.ts";
 import { type Place, RequestQueue } from "./request-queue.ts";
-import type { Session } from "../sessions/session.ts";
+import type { Session } from "./session.ts";
 import type { Settlement } from "./settlement.ts";
 
 /** The pauses of a call whose key is reserved. They stay short, because its claim holds up transactions. */

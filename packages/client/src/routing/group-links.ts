@@ -3,7 +3,7 @@ import type { CallLinks } from "./call-links.ts";
 import type { Endpoints } from "../connections/endpoints.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
-import { Refusals } from "../requests/refusals.ts";
+import { Refusals } from "../connections/refusals.ts";
 import { ReplicaChoice } from "./replica-choice.ts";
 import type { ReportedLeaderOptions } from "./reported-leader.ts";
 

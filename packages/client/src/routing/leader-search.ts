@@ -4,7 +4,7 @@ import type { ErrorFrame } from "../connections/dial.ts";
 import type { Endpoints } from "../connections/endpoints.ts";
 import { TRY_OTHERS_AFTER_MS } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
-import { describeRefusal, type Refusals } from "../requests/refusals.ts";
+import { describeRefusal, type Refusals } from "../connections/refusals.ts";
 
 /** New calls wait for the relayed ones at most `msMax`. If that is not enough, the relay serves for `retryMs` more. */
 const DRAIN = { pollMs: 5, msMax: 1_000, retryMs: 4_000 };

@@ -3,7 +3,7 @@ import type { Endpoints } from "../connections/endpoints.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
-import type { Refusals } from "../requests/refusals.ts";
+import type { Refusals } from "../connections/refusals.ts";
 
 /** Options of a {@link ReplicaChoice}. */
 export interface ReplicaChoiceOptions {

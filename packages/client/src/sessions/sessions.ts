@@ -1,12 +1,12 @@
 import { type Clock, type LeaseClock, type LeaseTime, QuorateError } from "@quorate/base";
 import { LocalLease, type CallOptions, type Reply, sessionCommands, sessionResults } from "@quorate/machine";
 import { keyedInteger } from "../keyed-random.ts";
-import { limitCall } from "../requests/limit-call.ts";
+import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { NoAnswerReport } from "../connections/report.ts";
 import { createRequestId, type OnEnd, type Request } from "../requests/request.ts";
 import { tryDecode } from "../try-decode.ts";
-import { Session } from "./session.ts";
+import { Session } from "../requests/session.ts";
 import { decodeSettlement, type KnownOutcomes, type Settlement } from "../requests/settlement.ts";
 
 /** What `Sessions` needs from the other parts of the client. */

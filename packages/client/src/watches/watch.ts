@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import type { Reply } from "@quorate/machine";
 import type { ErrorFrame, EventFrame, ServerFrame } from "../connections/dial.ts";
-import { FINAL_CODES, parseCode } from "../requests/final-codes.ts";
+import { FINAL_CODES, parseCode } from "../retry/final-codes.ts";
 import type { ResponseHandler, Link } from "../connections/link.ts";
 
 /** What a watch needs from its client. */

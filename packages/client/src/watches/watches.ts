@@ -1,7 +1,7 @@
 import { type Clock, QuorateError } from "@quorate/base";
 import type { Reply, WatchCallOptions } from "@quorate/machine";
 import type { GroupLinks } from "../routing/group-links.ts";
-import { limitCall } from "../requests/limit-call.ts";
+import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
 import { Watch, type WatchOwner } from "./watch.ts";

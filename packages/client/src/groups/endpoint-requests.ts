@@ -1,16 +1,22 @@
 import { type Clock, type Code, crc32c, type Detail, type Outcome, QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
-import { type ClientFrame, DIRECT_ROUTE, type MemberChange, type ServerFrame, type SnapshotPartFrame } from "./dial.ts";
-import type { Endpoints } from "./endpoints.ts";
-import { parseCode } from "../requests/final-codes.ts";
-import { GROUP_MAP_TOPIC } from "../groups/group-map-answer.ts";
-import { LOCATE_TOPIC } from "../groups/locate-messages.ts";
-import { limitCall } from "../requests/limit-call.ts";
+import {
+  type ClientFrame,
+  DIRECT_ROUTE,
+  type MemberChange,
+  type ServerFrame,
+  type SnapshotPartFrame,
+} from "../connections/dial.ts";
+import type { Endpoints } from "../connections/endpoints.ts";
+import { parseCode } from "../retry/final-codes.ts";
+import { GROUP_MAP_TOPIC } from "./group-map-answer.ts";
+import { LOCATE_TOPIC } from "./locate-messages.ts";
+import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
-import type { ResponseHandler, Link } from "./link.ts";
-import { Refusals } from "../requests/refusals.ts";
+import type { ResponseHandler, Link } from "../connections/link.ts";
+import { Refusals } from "../connections/refusals.ts";
 import { ReplicaChoice } from "../routing/replica-choice.ts";
-import type { ReplicaReport } from "./replica-report.ts";
+import type { ReplicaReport } from "../connections/replica-report.ts";
 
 /** Identifies a part of a snapshot. */
 export interface SnapshotPlace {

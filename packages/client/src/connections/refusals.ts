@@ -1,9 +1,9 @@
 import type { Clock, Code } from "@quorate/base";
-import type { ErrorFrame } from "../connections/dial.ts";
-import { parseCode } from "./final-codes.ts";
+import type { ErrorFrame } from "./dial.ts";
+import { parseCode } from "../retry/final-codes.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
-import type { Link } from "../connections/link.ts";
+import type { Link } from "./link.ts";
 
 /**
  * While a group has no leader, a pause is at most this part of the time since the first refusal. So
