@@ -1,4 +1,5 @@
 /** The seeds of the tests. They are fixed, unless `QUORATE_SEED` is set: by hand, by `npm test -- --fresh`, or by the soak. */
+import assert from "node:assert/strict";
 
 function readSeed(): number | undefined {
   const text = process.env["QUORATE_SEED"];
@@ -26,4 +27,13 @@ export function seededRandom(seed: number): () => number {
     mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
   };
+}
+
+/**
+ * Demands that the random inputs have met the cases which the test is about. Another seed may miss them by chance. That is
+ * no violation, so it is only reported.
+ */
+export function assertCoverage(isCovered: boolean, shortfall: string): void {
+  if (CHOSEN_SEED === undefined) assert.ok(isCovered, shortfall);
+  else if (!isCovered) console.log(`MISSED with this seed: ${shortfall}`);
 }

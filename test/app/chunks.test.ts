@@ -8,6 +8,7 @@ import { RoomCalls } from "../../packages/app/src/runner/room-calls.ts";
 import { assertSameData, treeOf } from "../model/methods/edits.ts";
 import { appOf, Copies, LIMITS } from "../model/rooms/copies.ts";
 import { applyEdits, largeEdits, shapes, stateOf } from "../model/rooms/large-edits.ts";
+import { assertCoverage } from "../seeded-random.ts";
 
 const rarely = fc.constantFrom(false, false, false, false, true);
 const calls = fc.array(fc.record({ edits: largeEdits, isEvicted: rarely, throws: rarely, showsState: rarely }), {
@@ -71,7 +72,7 @@ test("random methods work on chunked containers as on plain ones, with chunks of
     }
   });
   fc.assert(property, { seed: 1, numRuns: 35 });
-  assert.ok(count > 25, `only ${count} calls have met chunks`);
+  assertCoverage(count > 25, `only ${count} calls have met chunks`);
 });
 
 function chunkedCopies(app?: AppCode): Copies {

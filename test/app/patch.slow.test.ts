@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { encodeCbor } from "@quorate/base";
 import { encodeSealed, expand, SEALED_STATES } from "@quorate/machine";
 import { applyChange, describeChange, encodeFiring } from "../../packages/app/src/outcomes/outcome.ts";
+import { assertCoverage } from "../seeded-random.ts";
 
 const roomOf = (state) => SEALED_STATES.keep({ state, migration: "", fields: "", timerMs: null, stamp: 1 });
 
@@ -70,7 +71,7 @@ test("a change turns the old room into one that encodes like the new room", () =
     }
   });
   fc.assert(property, { seed: 1, numRuns: 300 });
-  assert.ok(patches > 300, `only ${patches} changes were patches`);
+  assertCoverage(patches > 300, `only ${patches} changes were patches`);
 });
 
 test("the outcome for a change of one of 5,000 items has less than 200 bytes", () => {

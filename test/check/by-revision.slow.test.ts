@@ -12,6 +12,7 @@ import {
 import fc from "fast-check";
 import { arbitraryLie, arbitraryRun, lieAbout } from "./by-revision/arbitrary-run.ts";
 import { someGuessFits } from "./by-revision/every-guess.ts";
+import { assertCoverage } from "../seeded-random.ts";
 
 const blank: RevisionedOperation = {
   process: 0,
@@ -257,7 +258,7 @@ test("a run of a right store is never judged wrong", () => {
     }),
     { seed: 20_260_110, numRuns: 2_000 },
   );
-  assert.ok(proven > 1_000, `only ${proven} of 2000 runs were proven right`);
+  assertCoverage(proven > 1_000, `only ${proven} of 2000 runs were proven right`);
 });
 
 test("runs, right ones and ones with lies, are judged as trying every guess judges them", () => {
@@ -273,7 +274,7 @@ test("runs, right ones and ones with lies, are judged as trying every guess judg
     }),
     { seed: 20_260_111, numRuns: 4_000 },
   );
-  assert.ok(seen.linearizable > 500 && seen["not-linearizable"] > 200, JSON.stringify(seen));
+  assertCoverage(seen.linearizable > 500 && seen["not-linearizable"] > 200, JSON.stringify(seen));
   assert.ok(seen.unknown < 50, JSON.stringify(seen));
 });
 
@@ -291,7 +292,7 @@ test("what is linearizable by its revisions is so to the search, and what the se
     }),
     { seed: 20_260_112, numRuns: 2_000 },
   );
-  assert.ok(seen.linearizable > 200 && seen["not-linearizable"] > 50, JSON.stringify(seen));
+  assertCoverage(seen.linearizable > 200 && seen["not-linearizable"] > 50, JSON.stringify(seen));
 });
 
 /**

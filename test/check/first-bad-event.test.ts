@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { prefixOf } from "../../packages/check/src/history.ts";
 import { arbitraryHistory } from "./arbitrary-history.ts";
 import { someOrderFits } from "./permutations.ts";
+import { assertCoverage } from "../seeded-random.ts";
 
 test("the first bad event is the end of the shortest prefix that no order fits", () => {
   const small = fc.constantFrom<Scalar>(1, 2);
@@ -23,7 +24,7 @@ test("the first bad event is the end of the shortest prefix that no order fits",
     }),
     { seed: 20_260_103, numRuns: 600 },
   );
-  assert.ok(bad > 100, `only ${bad} histories were bad`);
+  assertCoverage(bad > 100, `only ${bad} histories were bad`);
 });
 
 test("a call whose end is bad much later does not hide the event that is bad before", () => {

@@ -13,6 +13,7 @@ import fc from "fast-check";
 import { Search } from "../../packages/check/src/search.ts";
 import { arbitraryHistory, type Calls } from "./arbitrary-history.ts";
 import { someOrderFits } from "./permutations.ts";
+import { assertCoverage } from "../seeded-random.ts";
 
 const none = fc.constant(null);
 const small = fc.constantFrom<Scalar>(1, 2);
@@ -36,8 +37,8 @@ for (const [model, calls, results] of cases) {
       }),
       { seed: 20_260_101, numRuns: 1_500 },
     );
-    assert.ok(seen.linearizable > 100, `only ${seen.linearizable} histories could be put in order`);
-    assert.ok(seen["not-linearizable"] > 100, `only ${seen["not-linearizable"]} histories could not`);
+    assertCoverage(seen.linearizable > 100, `only ${seen.linearizable} histories could be put in order`);
+    assertCoverage(seen["not-linearizable"] > 100, `only ${seen["not-linearizable"]} histories could not`);
   });
 }
 

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { idOf, play, stepsBy } from "./schedule.ts";
 import type { Setup, World } from "./world.ts";
+import { assertCoverage } from "../seeded-random.ts";
 
 /** Number of random schedules. For a longer run, set `CONTENTIONS=20000`. */
 const RUNS = Number(process.env["CONTENTIONS"] ?? 300);
@@ -60,6 +61,9 @@ test("with more than three contending ballots in a slot most of the time, no inv
   contended.sort((one, other) => one - other);
   const more = contended.filter((ballots) => ballots > 3).length;
   const median = contended[Math.floor(contended.length / 2)]!;
-  assert.ok(more > contended.length * 0.8, `more than three ballots in one slot: ${more} of ${contended.length} runs`);
-  assert.ok(median >= 6, `the median run has ${median} ballots in its most contended slot`);
+  assertCoverage(
+    more > contended.length * 0.8,
+    `more than three ballots in one slot: ${more} of ${contended.length} runs`,
+  );
+  assertCoverage(median >= 6, `the median run has ${median} ballots in its most contended slot`);
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { assertCoverage } from "../seeded-random.ts";
 
 import {
   emptyDurableState,
@@ -258,7 +259,7 @@ test("whatever others say, as long as fields are of their types, stops no node a
     }),
     { numRuns: Number(process.env["HOSTILE_RUNS"] ?? 2_000), seed: 20_261_125 },
   );
-  assert.ok(malformed > 10_000, `only ${malformed} were malformed`);
+  assertCoverage(malformed > 10_000, `only ${malformed} were malformed`);
 });
 
 test("a node that hears of the highest valid ballot promises no higher one", () => {

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { type HeldLock, lock } from "@quorate/lock";
 import fc from "fast-check";
 import { HandClock, LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
+import { assertCoverage } from "../../seeded-random.ts";
 
 const TTL_MS = 900;
 /**
@@ -136,7 +137,7 @@ test("a holder never believes in its lock after the log gave it to another, what
     ),
     { seed: 1, numRuns: 400 },
   );
-  assert.ok(stillHeld > 1000, `the lock was held after ${stillHeld} events only`);
+  assertCoverage(stillHeld > 1000, `the lock was held after ${stillHeld} events only`);
 });
 
 test("clock steps and a busy machine never cost a lock whose session is renewed in time", async () => {

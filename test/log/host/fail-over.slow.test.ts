@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { MemoryCluster } from "../memory-cluster.ts";
 import type { Outcome } from "../test-client.ts";
-import { seededRandom } from "../../seeded-random.ts";
+import { assertCoverage, seededRandom } from "../../seeded-random.ts";
 
 const NODES = [1, 2, 3];
 
@@ -63,6 +63,6 @@ describe("a cluster in trouble", () => {
       const digests = new Set(cluster.replicas.map((replica) => replica.status().digest));
       assert.equal(digests.size, 1, `seed ${seed}`);
     }
-    assert.ok(ballots > 30, `${ballots} leaders in 15 runs`);
+    assertCoverage(ballots > 30, `${ballots} leaders in 15 runs`);
   });
 });

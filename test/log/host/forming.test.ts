@@ -4,7 +4,7 @@ import type { Forming } from "@quorate/log";
 // The package does not export `FormingState`: its users only see a host that is formed or refused.
 import { FormingState } from "../../../packages/log/src/host/forming.ts";
 import type { Identity } from "../../../packages/log/src/host/identity.ts";
-import { seededRandom } from "../../seeded-random.ts";
+import { assertCoverage, seededRandom } from "../../seeded-random.ts";
 
 const NODES = [1, 2, 3];
 
@@ -139,8 +139,8 @@ describe("forming", () => {
         if ([...nodes.values()].every((each) => each.process.isSettled)) formedRuns += 1;
       } else if ([...nodes.values()].some((each) => each.refused === "WIPED")) wipedRuns += 1;
     }
-    assert.ok(formedRuns > 150, `${formedRuns} of 200 runs without a wipe formed`);
-    assert.ok(wipedRuns > 20, `${wipedRuns} of 200 runs refused a wiped folder`);
+    assertCoverage(formedRuns > 150, `${formedRuns} of 200 runs without a wipe formed`);
+    assertCoverage(wipedRuns > 20, `${wipedRuns} of 200 runs refused a wiped folder`);
   });
 });
 

@@ -14,7 +14,7 @@ import {
 import { emptyDurableState } from "@quorate/paxos";
 import { writeIdentity } from "../../../packages/log/src/host/identity.ts";
 import { RulingFile } from "../../../packages/log/src/replica/context/ruling-file.ts";
-import { seededRandom } from "../../seeded-random.ts";
+import { assertCoverage, seededRandom } from "../../seeded-random.ts";
 import { MemoryCluster, type Word } from "../memory-cluster.ts";
 import { Turns } from "../turns.ts";
 import { head } from "../store/images.ts";
@@ -89,7 +89,7 @@ describe("the data folders of stopped nodes", () => {
       for (const pair of PAIRS) assert.deepEqual(missingIn(pair), [], `seed ${seed}, nodes ${pair.join()}`);
       for (const id of NODES) if (missingIn([id]).length > 0) incomplete++;
     }
-    assert.ok(incomplete > 2, String(incomplete));
+    assertCoverage(incomplete > 2, `only ${incomplete} single folders lack a write`);
   });
 
   it("do not count as a majority if one of them is an older copy", () => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { assertCoverage } from "../../seeded-random.ts";
 
 import fc from "fast-check";
 import { ballotOf, type Quorum, quorumOf, SynodAcceptor, SynodProposer } from "@quorate/paxos";
@@ -112,8 +113,8 @@ test("a value once chosen is the only one ever asked for, whoever proposes, in w
     }),
     { numRuns: 2_000, seed: 11 },
   );
-  assert.ok(contended > 200, `three ballots that asked for a value: ${contended} runs of 2,000`);
-  assert.ok(changedHands > 100, `a chosen value asked for again in a later ballot: ${changedHands} runs of 2,000`);
+  assertCoverage(contended > 200, `three ballots that asked for a value: ${contended} runs of 2,000`);
+  assertCoverage(changedHands > 100, `a chosen value asked for again in a later ballot: ${changedHands} runs of 2,000`);
 });
 
 test("a proposer counts only promises of voters for its own ballot, and no vote before it has proposed", () => {

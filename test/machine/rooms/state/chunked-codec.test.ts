@@ -11,6 +11,7 @@ import {
   expand,
   SEALED_STATES,
 } from "@quorate/machine";
+import { assertCoverage } from "../../../seeded-random.ts";
 
 const bytesOf = (state) => new Uint8Array(encodeChunked(state));
 const FEW = { maxLength: 5 };
@@ -67,7 +68,7 @@ test("a lazy state has the facts and bytes of the plain one, before and after it
     assert.deepEqual(bytesOf(lazy), bytes);
   });
   fc.assert(property, { seed: 1, numRuns: 300 });
-  assert.ok(lazyCount > 100);
+  assertCoverage(lazyCount > 100, `only ${lazyCount} values were decoded lazily`);
 });
 
 test("a container has the head that the plain encoder writes, at each length of a head", (t) => {
