@@ -46,7 +46,11 @@ function* memberFacts(file: string, members: readonly Syntax[], path: string): G
     if (member.key?.type === "PrivateIdentifier" || member.accessibility === "private") continue;
     const at = member.key ? `${path}.${textOf(file, member.key)}${member.optional ? "?" : ""}` : `${path}[]`;
     const signature = member.value ?? member;
-    if (signature.params !== undefined) yield* signatureFacts(file, signature, at);
+    // To a program, a getter with a setter is a plain property.
+    const isAccessor = (other: Syntax, kind: string) => other.kind === kind && other.key.name === member.key?.name;
+    if (member.kind === "get" && members.some((other) => isAccessor(other, "set"))) continue;
+    if (member.kind === "set") yield* typeFacts(file, signature.params[0].typeAnnotation.typeAnnotation, at);
+    else if (signature.params !== undefined) yield* signatureFacts(file, signature, at);
     else yield* typeFacts(file, member.typeAnnotation?.typeAnnotation, at);
   }
 }

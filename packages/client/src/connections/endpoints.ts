@@ -1,3 +1,16 @@
+/**
+ * The nodes that a client knows, and its links to them. All groups share them.
+ *
+ * 1. It begins with a link for each configured endpoint, and adds one for each address that a node reports.
+ * 2. `routing/` chooses a link for each request, and calls `dialNext` if none is usable. Dials are hedged: an endpoint
+ *    gets `hedgeMs` before the next one is dialled too.
+ * 3. `checkConnections` runs the failure detectors, and compares what the nodes report. Requests leave a node that is
+ *    silent (`OverdueLinks`), belongs to another cluster (`ClusterChoice`), or is in an older timeline.
+ *
+ * Invariants:
+ * - Each configured endpoint keeps a link, and so does `current`.
+ * - Once a cluster is chosen, only its nodes change the known addresses.
+ */
 import type { Clock } from "@quorate/base";
 import { ClusterChoice } from "./cluster-choice.ts";
 import type { Dial, NodeEndpoint } from "./dial.ts";
@@ -36,7 +49,6 @@ export interface EndpointsOptions {
   readonly onWarning?: ((message: string) => void) | undefined;
 }
 
-/** The replicas that a client knows, and its connections to them. All groups share them. */
 export class Endpoints {
   readonly #options: EndpointsOptions;
   /** The endpoints from the client's options. They are never removed. */

@@ -1,9 +1,25 @@
+/**
+ * One endpoint, and the connection to it. `Link` dials, matches replies to requests, and keeps what the node has reported.
+ *
+ * 1. An `idle` link may be dialled from `dialFromMs` on, which backs off while connections keep failing.
+ * 2. It is `dialling` until the node's hello arrives, and then `open`.
+ * 3. Each open connection has a failure detector of its own, `Liveness`. The link sends its pings, and closes at its word.
+ * 4. When the connection ends, each open request and watch gets `lost`, and the link is `idle` again.
+ *
+ * An open link is _bypassed_ while its node is silent and others answer, is left behind by a failover, or belongs to a
+ * cluster that the client has not chosen. Requests then use other links.
+ *
+ * Invariants:
+ * - A handler gets either its last frame or `lost`, unless it is cancelled or the link is closed by `close`.
+ * - Events of an earlier connection are ignored, and a frame id is never used twice.
+ */
 import { type Clock, IdMap } from "@quorate/base";
 import type {
   ClientFrame,
   Connection,
   ConnectionEnd,
   Dial,
+  GroupLeader,
   NodeEndpoint,
   ServedTimeline,
   ServerFrame,
@@ -11,13 +27,9 @@ import type {
 } from "./dial.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
+import { Liveness } from "./liveness.ts";
 import { RenewalLane } from "./renewal-lane.ts";
 
-/**
- * While bytes wait to be sent, a connection may be silent for this many times longer. Many platforms
- * report that a message was sent only when all of it was. At 5 Mbit/s, 4 MiB take 7 seconds.
- */
-const SENDING_FACTOR = 2;
 /** A command of this size may hold up a slow connection. */
 const LARGE_COMMAND_BYTES = 16 * 1024;
 /** After a leader has stopped, other nodes may still report it for this long. */
@@ -85,7 +97,6 @@ export interface LinkOptions {
   closed(link: Link): void;
 }
 
-/** One endpoint and its connection, if there is one. Matches replies to requests. */
 export class Link {
   /** What the node has reported on the present connection. */
   timeline: ServedTimeline | null = null;
@@ -130,9 +141,6 @@ export class Link {
   #uploadId = 0;
   /** Whether a part of a frame has arrived since the last check for silence. */
   #isDownloading = false;
-  /** The value of `#nextId` at the last check for silence, and when a check last found it changed. */
-  #checkedNextId = 0;
-  #lastAskedAtMs = 0;
   /** The node names its cluster before its first leaders and its first pong, unless its release is too old. */
   #introduction: "missing" | "requested" | "received" = "missing";
   /**
@@ -144,45 +152,17 @@ export class Link {
   #unreachableFromMs = Infinity;
   /** When the present connection was opened. */
   openedMs = 0;
-  /** When the connection was last found in use. */
-  #lastUsedMs = 0;
-  /**
-   * Whether a frame has arrived since the last check for silence. Also set when a request is sent
-   * on an idle connection, because the silence before that request does not count.
-   */
-  #hasReceived = false;
-  /** Number of open requests, without watches. */
-  #dueReplies = 0;
-  /**
-   * The time since which the replica has sent nothing although a reply is due; Infinity if no reply
-   * is due. Does not change if the request times out.
-   */
-  #unansweredSinceMs: number = Infinity;
-  /** When `suspect` was called; Infinity if it was not, or if something has arrived since then. */
-  suspectedAtMs: number = Infinity;
-  /** The value of `suspectedAtMs` before `restartSuspicion` changed it. */
-  #firstSuspectedAtMs = 0;
-  #lastReceivedAtMs = 0;
-  #lastCheckedAtMs = 0;
-  /** Whether the last check has sent a ping. */
-  #wasPinged = false;
-  /** The bytes that waited to be sent at the last check. */
-  #lastQueuedBytes = 0;
-  /** Whether the platform has reported that a part of a message was sent. */
-  #reportsProgress = false;
+  /** That of the present connection. Without one, nothing is due in it. */
+  #liveness: Liveness;
   /**
    * Whether a request waits in the client until fewer bytes wait to be sent here. All later requests
    * must then wait for the next turn, in which the groups send in a fair order.
    */
   isAwaited = false;
-  /** When `checkOverdue` sent a ping; Infinity if it did not, or if something has arrived since. */
-  #probedMs: number = Infinity;
-  /** Half of the time that it took to open the connection, which needs two round trips or more. */
-  #roundTripMs = 0;
-  /** Whether the last `checkOverdue` found its ping unanswered, and nothing has arrived since. */
-  isOverdue = false;
-  /** Whether requests avoid this replica until something arrives from it (see `OverdueLinks`), or while `isLeft`. */
+  /** Whether requests avoid this link, for one of the next three reasons. Only `#deriveBypass` assigns it. */
   isBypassed = false;
+  /** Whether `bypass` was called, and nothing has arrived since. */
+  #isAvoidedForSilence = false;
   /** Whether the connection stays open only for an irreplaceable answer (see `leave`). No new request may use it. */
   isLeft = false;
   /** Whether the node belongs to a cluster that the client has not chosen (see `hold`). */
@@ -193,6 +173,7 @@ export class Link {
     this.index = options.index;
     this.node = options.node;
     this.#options = options;
+    this.#liveness = new Liveness(options.clock, options.limits, 0, 0);
     this.#renewalLane = new RenewalLane({
       endpoint: options.endpoint,
       dial: options.dial,
@@ -222,7 +203,25 @@ export class Link {
    * last request.
    */
   get isBusy(): boolean {
-    return this.#handlers.size > 0 || this.#unansweredSinceMs !== Infinity;
+    return this.#liveness.isBusy;
+  }
+
+  /** Whether the last `checkOverdue` found its ping unanswered, and nothing has arrived since. */
+  get isOverdue(): boolean {
+    return this.#liveness.isOverdue;
+  }
+
+  set isOverdue(isOverdue: boolean) {
+    this.#liveness.isOverdue = isOverdue;
+  }
+
+  /** When `suspect` was called; Infinity if it was not, or if something has arrived since then. */
+  get suspectedAtMs(): number {
+    return this.#liveness.suspectedAtMs;
+  }
+
+  set suspectedAtMs(atMs: number) {
+    this.#liveness.suspectedAtMs = atMs;
   }
 
   /**
@@ -230,7 +229,7 @@ export class Link {
    * watch alone does not make a connection silent, because there may be no events.
    */
   get isSilent(): boolean {
-    return this.#lastCheckedAtMs >= this.silentFromMs;
+    return this.#liveness.isSilent(0);
   }
 
   /**
@@ -238,8 +237,7 @@ export class Link {
    * arrives, so that gets more time.
    */
   get seemsCutOff(): boolean {
-    const graceMs = this.#uploadId === 0 ? 0 : 2 * this.#options.limits.pingMs;
-    return this.#lastCheckedAtMs >= this.silentFromMs + graceMs;
+    return this.#liveness.isSilent(this.#uploadId === 0 ? 0 : 2 * this.#options.limits.pingMs);
   }
 
   /** Whether the network seems to keep this client from the node. Other nodes may still reach it. */
@@ -255,7 +253,7 @@ export class Link {
 
   /** From this time on, a check finds the connection silent. Infinity if no reply is due. */
   get silentFromMs(): number {
-    return Math.max(this.#lastReceivedAtMs, this.#unansweredSinceMs) + this.#options.limits.pingMs;
+    return this.#liveness.silentFromMs;
   }
 
   /** Whether so many bytes wait to be sent that new requests must wait in the client. */
@@ -289,50 +287,15 @@ export class Link {
 
   dial(): void {
     if (this.state !== "idle") return;
-    const { dial, clock, opened, endpointsReported, leadersReported, ponged } = this.#options;
+    const { dial, clock } = this.#options;
     this.state = "dialling";
     this.dialledAtMs = clock.nowMs();
     const connection: Connection = dial(this.endpoint, {
       opened: (hello) => {
-        if (this.#connection !== connection) return;
-        this.state = "open";
-        this.node = hello.node;
-        this.why = "";
-        this.#unreachableFromMs = Infinity;
-        this.timeline = null;
-        this.clusterId = null;
-        this.addresses = hello.endpoints;
-        this.#introduction = "missing";
-        this.clientRefusal = "";
-        this.openedMs = clock.nowMs();
-        this.#roundTripMs = (this.openedMs - this.dialledAtMs) / 2;
-        this.#lastReceivedAtMs = this.openedMs;
-        this.#lastCheckedAtMs = this.openedMs;
-        this.#lastAskedAtMs = this.openedMs;
-        this.#lastQueuedBytes = 0;
-        this.#reportsProgress = false;
-        this.#lastUsedMs = this.openedMs;
-        this.#dueReplies = 0;
-        this.#unansweredSinceMs = Infinity;
-        this.suspectedAtMs = Infinity;
-        this.leaderlessSinceMs = Infinity;
-        opened(this, hello);
+        if (this.#connection === connection) this.#open(hello);
       },
       received: (frame) => {
-        if (this.#connection !== connection) return;
-        const handler = this.#takeHandler(frame);
-        this.#noteSignOfLife();
-        if (frame.kind === "pong" || frame.kind === "leaders") this.#introduction = "received";
-        if (frame.kind === "pong") ponged?.(this);
-        if (frame.kind === "cluster") return void (this.clusterId = frame.clusterId);
-        if (frame.kind === "endpoints") return endpointsReported((this.addresses = frame.endpoints), this);
-        if (frame.kind === "timeline") return this.#handleTimeline(frame);
-        if (frame.kind === "leaders") {
-          this.leaders = new Map(frame.leaders.map(({ group, node }) => [group, node]));
-          this.leaderlessSinceMs = this.leaders.size > 0 ? Infinity : Math.min(this.leaderlessSinceMs, clock.nowMs());
-          return leadersReported(this);
-        }
-        handler?.received(frame, this);
+        if (this.#connection === connection) this.#receive(frame);
       },
       receiving: () => {
         if (this.#connection !== connection) return;
@@ -346,11 +309,59 @@ export class Link {
     this.#connection = connection;
   }
 
+  #open(hello: ServerHello): void {
+    const { clock, limits, opened } = this.#options;
+    this.state = "open";
+    this.openedMs = clock.nowMs();
+    this.#liveness = new Liveness(clock, limits, this.dialledAtMs, this.openedMs);
+    // The reasons of the last failure.
+    this.why = "";
+    this.clientRefusal = "";
+    this.#unreachableFromMs = Infinity;
+    // What the node has said about itself.
+    this.node = hello.node;
+    this.addresses = hello.endpoints;
+    this.timeline = null;
+    this.clusterId = null;
+    this.#introduction = "missing";
+    this.leaderlessSinceMs = Infinity;
+    opened(this, hello);
+  }
+
+  #receive(frame: ServerFrame): void {
+    const handler = this.#takeHandler(frame);
+    this.#noteSignOfLife();
+    switch (frame.kind) {
+      case "cluster":
+        this.clusterId = frame.clusterId;
+        return;
+      case "endpoints":
+        this.addresses = frame.endpoints;
+        return this.#options.endpointsReported(frame.endpoints, this);
+      case "timeline":
+        return this.#handleTimeline(frame);
+      case "leaders":
+        return this.#handleLeaders(frame.leaders);
+      case "pong":
+        this.#introduction = "received";
+        this.#options.ponged?.(this);
+        return handler?.received(frame, this);
+      default:
+        return handler?.received(frame, this);
+    }
+  }
+
   #noteSignOfLife(): void {
-    this.#hasReceived = true;
-    this.#unansweredSinceMs = this.#dueReplies > 0 ? this.#options.clock.nowMs() : Infinity;
-    this.suspectedAtMs = Infinity;
-    if (this.#probedMs !== Infinity) this.#endProbe();
+    this.#liveness.noteSignOfLife();
+    if (this.#isAvoidedForSilence) this.#endSilenceBypass();
+  }
+
+  #handleLeaders(leaders: readonly GroupLeader[]): void {
+    const { clock, leadersReported } = this.#options;
+    this.#introduction = "received";
+    this.leaders = new Map(leaders.map(({ group, node }) => [group, node]));
+    this.leaderlessSinceMs = leaders.length > 0 ? Infinity : Math.min(this.leaderlessSinceMs, clock.nowMs());
+    leadersReported(this);
   }
 
   /**
@@ -359,16 +370,8 @@ export class Link {
    */
   ask(createFrame: (id: number) => ClientFrame, handler: ResponseHandler): number {
     const id = this.#nextId++;
-    // Silence on this connection may mean that it is dead. Measure the silence only from this
-    // request on. Continue to measure it after the request has timed out: otherwise calls with
-    // short timeouts would keep a dead connection open forever.
-    if (!this.isBusy) this.#hasReceived = true;
-    if (this.#unansweredSinceMs === Infinity) {
-      this.#unansweredSinceMs = this.#options.clock.nowMs();
-      this.#options.requestSent();
-    }
+    if (this.#liveness.noteRequest(handler.isWatch === true)) this.#options.requestSent();
     this.#handlers.set(id, handler);
-    if (handler.isWatch !== true) this.#dueReplies += 1;
     const frame = createFrame(id);
     if (frame.kind === "call" && frame.command.length >= LARGE_COMMAND_BYTES) this.#uploadId = id;
     if (handler.isUrgent === true) this.#renewalLane.add(frame, this.#options.clock.nowMs());
@@ -403,7 +406,7 @@ export class Link {
     const isFirst = this.timeline === null;
     this.timeline = timeline;
     this.isLeft = false;
-    this.isBypassed = this.isHeld;
+    this.#deriveBypass();
     this.#options.timelineReported?.(isFirst);
   }
 
@@ -416,8 +419,9 @@ export class Link {
 
   #removeHandler(id: number): ResponseHandler | undefined {
     const handler = this.#handlers.delete(id);
-    if (handler !== undefined && handler.isWatch !== true) this.#dueReplies -= 1;
-    if (handler?.isUrgent === true) this.#renewalLane.remove(id);
+    if (handler === undefined) return undefined;
+    this.#liveness.noteEnd(handler.isWatch === true);
+    if (handler.isUrgent === true) this.#renewalLane.remove(id);
     return handler;
   }
 
@@ -426,38 +430,27 @@ export class Link {
    * nothing arrives within `hedgeMs`, `checkSilence` closes it.
    */
   suspect(): void {
-    if (!this.isOpen || !this.isBusy || this.suspectedAtMs !== Infinity) return;
-    this.suspectedAtMs = this.#options.clock.nowMs();
-    this.#firstSuspectedAtMs = this.suspectedAtMs;
-    this.ping();
+    if (this.isOpen && this.#liveness.suspect() === "ping") this.ping();
   }
 
   ping(): void {
+    this.#liveness.notePing();
     this.send({ kind: "ping", id: this.#nextId++ });
   }
 
   /** When `checkOverdue` has something to do; Infinity if no reply is due. */
   get overdueCheckMs(): number {
-    const { overdueMs } = this.#options.limits;
-    const sinceMs = this.#probedMs === Infinity ? this.#unansweredSinceMs : this.#probedMs;
-    return this.isOpen ? sinceMs + overdueMs + this.#roundTripMs : Infinity;
+    return this.#liveness.overdueCheckMs;
   }
 
-  /**
-   * Pings the replica if a reply is late, and sets `isOverdue` if the pong is late, too. A replica
-   * that only waits for its disk or for a quorum answers the ping.
-   */
+  /** Pings the replica if a reply is late, and sets `isOverdue` if the pong is late, too. */
   checkOverdue(nowMs: number): void {
-    if (nowMs < this.overdueCheckMs) return;
-    if (this.#probedMs !== Infinity) this.isOverdue = true;
-    else {
-      this.#probedMs = nowMs;
-      this.ping();
-    }
+    if (this.#liveness.checkOverdue(nowMs) === "ping") this.ping();
   }
 
   /** Sends the requests that can move on to other replicas. The connection stays open for the rest. */
   bypass(): void {
+    this.#isAvoidedForSilence = true;
     this.#sendAway((handler) => handler.movesOn?.() === true, "it is silent, and other nodes answer");
   }
 
@@ -477,11 +470,20 @@ export class Link {
     if (!this.isHeld) return;
     this.isHeld = false;
     this.why = "";
-    this.isBypassed = this.isLeft;
+    this.#endSilenceBypass();
+  }
+
+  #endSilenceBypass(): void {
+    this.#isAvoidedForSilence = false;
+    this.#deriveBypass();
+  }
+
+  #deriveBypass(): void {
+    this.isBypassed = this.#isAvoidedForSilence || this.isLeft || this.isHeld;
   }
 
   #sendAway(mustGo: (handler: ResponseHandler) => boolean, why: string): void {
-    this.isBypassed = true;
+    this.#deriveBypass();
     for (const [id, handler] of this.#handlers.entries()) {
       if (!mustGo(handler)) continue;
       this.cancel(id);
@@ -489,79 +491,23 @@ export class Link {
     }
   }
 
-  #endProbe(): void {
-    this.#probedMs = Infinity;
-    this.isOverdue = false;
-    this.isBypassed = this.isLeft || this.isHeld;
-  }
-
-  /**
-   * Restarts the time limit of `suspect`, because this process was busy and the answer may wait in
-   * the socket. Does nothing once a check has run after the first limit: the process has read the
-   * socket since then. Otherwise, a process that is always busy would never reach the limit.
-   */
+  /** Must be called if this process was busy: see `Liveness.restartSuspicion`. */
   restartSuspicion(nowMs: number): void {
-    const wasCheckedAfterLimit = this.#lastCheckedAtMs - this.#firstSuspectedAtMs >= this.#options.limits.hedgeMs;
-    if (this.suspectedAtMs !== Infinity && !wasCheckedAfterLimit) this.suspectedAtMs = nowMs;
+    this.#liveness.restartSuspicion(nowMs);
   }
 
-  /**
-   * Pings a silent connection, and closes it if it stays silent. The time limits are shorter while
-   * a reply is due.
-   *
-   * Time during which this process did not run does not count as silence, because replies may be
-   * waiting in the socket.
-   *
-   * On a slow network, a large request needs long. So time in which fewer and fewer bytes wait to be
-   * sent does not count as silence. If the platform does not report parts of a message, the limit is
-   * higher while bytes wait.
-   */
+  /** Pings a silent connection, and closes it if it stays silent. */
   checkSilence(nowMs: number): void {
     if (this.state !== "open") return;
-    const queuedBytes = this.#connection?.queuedBytes ?? 0;
-    if (queuedBytes < this.#lastQueuedBytes) {
-      this.#hasReceived = true;
-      // With several requests, the first ones may have been sent as a whole.
-      if (queuedBytes > 0 && this.#dueReplies === 1) this.#reportsProgress = true;
-    }
-    this.#lastQueuedBytes = queuedBytes;
-    const { pingMs, silenceMs, hedgeMs } = this.#options.limits;
-    if (nowMs - this.suspectedAtMs >= hedgeMs)
-      return this.fail("silent, and other nodes no longer report it as a leader");
-    const pingAfterMs = this.isBusy ? pingMs : silenceMs;
-    if (this.#hasReceived) this.#lastReceivedAtMs = nowMs;
-    else this.#lastReceivedAtMs += Math.max(0, nowMs - this.#lastCheckedAtMs - pingAfterMs);
-    this.#hasReceived = false;
-    this.#lastCheckedAtMs = nowMs;
-    const silentMs = nowMs - this.#lastReceivedAtMs;
-    const mayBeSending = queuedBytes > 0 && !this.#reportsProgress;
-    const silentMsMax = (mayBeSending ? SENDING_FACTOR : 1) * (pingAfterMs + silenceMs - pingMs);
-    // The checks of an idle connection are so far apart that it may not have got its ping yet.
-    const isDue = silentMs >= silentMsMax && (this.isBusy || this.#wasPinged);
-    if (isDue) return this.fail(`silent for ${Math.round(silentMs)} ms`);
-    this.#wasPinged = silentMs >= pingAfterMs;
-    if (this.#wasPinged) this.ping();
-    this.#keepAlive(nowMs);
-  }
-
-  /** While much data travels, the node must neither end the session, nor close the connection of a client that only listens. */
-  #keepAlive(nowMs: number): void {
+    const action = this.#liveness.checkSilence(nowMs, this.#connection?.queuedBytes ?? 0);
+    if (action === "close") return this.fail(this.#liveness.verdict);
+    if (action === "ping") this.send({ kind: "ping", id: this.#nextId++ });
     if (this.#isDownloading || this.#uploadId !== 0) this.#renewalLane.openIfLate(nowMs);
     this.#isDownloading = false;
-    const hasAsked = this.#checkedNextId !== this.#nextId;
-    this.#checkedNextId = this.#nextId;
-    if (hasAsked) this.#lastAskedAtMs = nowMs;
-    else if (nowMs - this.#lastAskedAtMs >= 2 * this.#options.limits.silenceMs) this.ping();
   }
 
-  /**
-   * Closes the connection if it was not used for `unusedMs`. It always outlasts the pause of a refused request, for
-   * whose next attempt it may have been dialled.
-   */
   closeIfUnused(nowMs: number): void {
-    const { unusedMs, retryMsMax } = this.#options.limits;
-    if (this.isBusy) this.#lastUsedMs = nowMs;
-    else if (this.isOpen && nowMs - this.#lastUsedMs >= Math.max(unusedMs, 2 * retryMsMax)) this.close();
+    if (this.isOpen && this.#liveness.isUnused(nowMs)) this.close();
   }
 
   /** Closes the connection, and reports the loss to all requests and watches that use it. */
@@ -578,14 +524,16 @@ export class Link {
   }
 
   #forgetConnection(): void {
+    const { clock, limits } = this.#options;
     this.#connection = null;
+    this.#liveness = new Liveness(clock, limits, 0, 0);
     this.#renewalLane.clear();
     this.#uploadId = 0;
     this.leaders = null;
     this.state = "idle";
     this.isLeft = false;
     this.isHeld = false;
-    this.#endProbe();
+    this.#endSilenceBypass();
   }
 
   /**
