@@ -172,8 +172,8 @@ export const SESSIONS: readonly Removal[] = [
     patches: [
       {
         file: "packages/client/src/requests/request.ts",
-        anchor: "if (this.isInternal) this.firstSent ??= this.#owner.leaseTime();",
-        replacement: "if (this.isInternal) this.firstSent = this.#owner.leaseTime();",
+        anchor: 'if (lane === "session") this.firstSent ??= this.#owner.leaseTime();',
+        replacement: 'if (lane === "session") this.firstSent = this.#owner.leaseTime();',
       },
     ],
     test: CLIENT,

@@ -37,11 +37,15 @@ export class CallOrder {
     return this.#retryCount === 0 && this.mayRetry(link);
   }
 
-  noteSent(call: OrderedCall, link: Link): void {
+  /** Returns false, and notes nothing, if sending the call would break the invariant. */
+  noteSent(call: OrderedCall, link: Link): boolean {
+    if (this.#inFlightCount > 0 && link !== this.#link) return false;
+    if (call.stage !== "to-retry" && this.#retryCount > 0) return false;
     if (call.stage === "to-retry") this.#retryCount -= 1;
     call.stage = "in-flight";
     this.#inFlightCount += 1;
     this.#link = link;
+    return true;
   }
 
   /** Must be called if a request will be sent again under its number. */

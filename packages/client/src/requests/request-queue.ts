@@ -1,8 +1,8 @@
 /**
  * Keeps a client's backlog in the client, which knows the deadlines, and not in the queues of the network and the nodes.
  *
- * 1. A request is sent if the window has room. One with an origin also needs room in the window of that origin, because
- *    a busy room must not fill the window that the other rooms keep open.
+ * 1. A request is sent if the window has capacity, of which it takes a _ticket_. Each origin, such as a room, also has a
+ *    window of its own, so that a busy one cannot use all of the shared capacity.
  * 2. The others wait, and their origins take turns.
  * 3. Requests that are slow by themselves may fill the window. So a probe passes a full window now and then, with
  *    exponential backoff. If it overtakes them, they no longer count.
@@ -90,7 +90,7 @@ export class RequestQueue<R extends Queued<R>> {
     return this.#waiting.delayMs;
   }
 
-  /** When `take` may return a request although no answer has made room. */
+  /** When `take` may return a request although no answer has returned a ticket. */
   get probeAtMs(): number {
     return this.#sentMs + this.#window.targetMs * 2 ** this.#probeCount;
   }
@@ -122,7 +122,7 @@ export class RequestQueue<R extends Queued<R>> {
     this.size += 1;
   }
 
-  /** Removes the next request, if there is room for it. */
+  /** Removes the next request, if there is capacity for it. */
   take(nowMs: number): R | undefined {
     const isProbe = !this.#window.hasRoom();
     if (isProbe && nowMs < this.probeAtMs) return undefined;
@@ -169,7 +169,7 @@ export class RequestQueue<R extends Queued<R>> {
     this.#sentMs = nowMs;
   }
 
-  /** Makes room, because the request has ended, or will wait again. */
+  /** Frees capacity, because the request has ended, or will wait again. */
   returnTickets(place: Place<R>, how: TicketEnd): void {
     const { ticket, flowTicket } = place;
     if (ticket === null) return;
@@ -182,8 +182,8 @@ export class RequestQueue<R extends Queued<R>> {
     if (this.#probeCount > 0 && nowMs - ticket.sentMs <= this.#window.targetMs) this.#probeCount = 0;
   }
 
-  /** Keeps the room of a request beyond its end, until the returned function is called. */
-  keepRoom(place: Place<R>): () => void {
+  /** Keeps the tickets of a request beyond its end, until the returned function is called. */
+  keepTickets(place: Place<R>): () => void {
     const kept = { ...place };
     place.ticket = null;
     return () => this.returnTickets(kept, kept.isRepeated ? "repeated" : "abandoned");

@@ -16,28 +16,29 @@
  *   (rule 24).
  * - The lifetime of a session counts from the first copy of its command, never from a retry (rule 25).
  */
-import {
-  type Code,
-  describeRequest,
-  type Detail,
-  type LeaseTime,
-  type Outcome,
-  QuorateError,
-  type RequestId,
-  SETTLE_HINT,
-} from "@quorate/base";
+import { describeRequest, type LeaseTime, type QuorateError, type RequestId } from "@quorate/base";
 import { isUrgent, type ReadLevel, type Reply } from "@quorate/machine";
 import type { ClientFrame, ErrorFrame, ServerFrame } from "../connections/dial.ts";
 import type { OrderedCall } from "./call-order.ts";
-import { parseCode } from "../retry/final-codes.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { ResponseHandler, Link } from "../connections/link.ts";
-import type { NoAnswerReport } from "../connections/report.ts";
 import type { Origin } from "./origin.ts";
 import type { Place } from "./request-queue.ts";
 import type { Session } from "./session.ts";
-import { withFullStop } from "../connections/with-full-stop.ts";
+
+/** Where a request is. `requests.ts` explains the states, and has their transitions. */
+export type RequestState = "new" | "queued" | "pending" | "sent" | "settling" | "ended";
+
+/**
+ * What a request waits behind.
+ *
+ * - `call`, `read`: the window of its `RequestQueue`.
+ * - `urgent`: nothing, unless there are too many such calls. It then becomes a `call`.
+ * - `session`: nothing. It is a session command, such as a renewal.
+ * - `at-node`: nothing. It is a read that only one node may answer.
+ */
+export type Lane = "call" | "read" | "urgent" | "session" | "at-node";
 
 /** Called once per request, with either the error or the reply. */
 export type OnEnd = (error: QuorateError | null, reply: Reply | null) => void;
@@ -94,11 +95,9 @@ export class Request implements ResponseHandler {
   readonly startedMs: number;
   readonly timeoutMs: number;
   readonly onEnd: OnEnd;
-  /**
-   * Whether this is a session command, such as a renewal, and not a request of the user. The limit
-   * on open calls does not apply to session commands.
-   */
-  readonly isInternal: boolean;
+  /** Only `Requests.#move` changes it. */
+  state: RequestState = "new";
+  lane: Lane;
   /**
    * The session that `number` belongs to. Null for a read, for a request that opens a session, and
    * for a call that has no number yet.
@@ -125,9 +124,8 @@ export class Request implements ResponseHandler {
   refusal: ErrorFrame | null = null;
   isUrgent = false;
   isRelayedMainCall = false;
-  isOver = false;
   origin: Origin | undefined = undefined;
-  /** Null if it passes the windows of the client, as urgent commands do. */
+  /** Its place in the queue of its lane; null in a lane without one. */
   place: Place<Request> | null = null;
   stage: OrderedCall["stage"] = null;
   /** Earliest time for the next attempt. The pause grows with the number of refusals. */
@@ -144,7 +142,7 @@ export class Request implements ResponseHandler {
     content: RequestContent,
     nowMs: number,
     timeoutMs: number,
-    isInternal: boolean,
+    lane: Lane,
     onEnd: OnEnd,
   ) {
     this.#owner = owner;
@@ -152,7 +150,7 @@ export class Request implements ResponseHandler {
     this.startedMs = nowMs;
     this.timeoutMs = timeoutMs;
     this.deadlineMs = timeoutMs === 0 ? Infinity : nowMs + timeoutMs;
-    this.isInternal = isInternal;
+    this.lane = lane;
     this.onEnd = onEnd;
   }
 
@@ -174,11 +172,13 @@ export class Request implements ResponseHandler {
   send(link: Link, minRevision: number): void {
     this.link = link;
     this.refusal = null;
-    this.isUrgent = this.place === null && this.session !== null && isUrgent(this.content.machine, this.content.bytes);
-    if (this.isInternal) this.firstSent ??= this.#owner.leaseTime();
+    const { lane, content } = this;
+    this.isUrgent =
+      lane === "urgent" || (lane === "session" && this.session !== null && isUrgent(content.machine, content.bytes));
+    if (lane === "session") this.firstSent ??= this.#owner.leaseTime();
     // A read for one particular node must be answered by that node, so it is not passed on.
-    const passOn = this.#owner.passesOn(link) && typeof chooseResponder(this.content) !== "number";
-    this.isRelayedMainCall = passOn && this.content.kind === "call" && this.#owner.group === 1;
+    const passOn = this.#owner.passesOn(link) && lane !== "at-node";
+    this.isRelayedMainCall = passOn && content.kind === "call" && this.#owner.group === 1;
     this.#frameId = link.ask((id) => this.#createFrame(id, passOn, minRevision), this);
   }
 
@@ -187,16 +187,16 @@ export class Request implements ResponseHandler {
    * seem silent, and would never arrive if it began again and again.
    */
   movesOn(): boolean {
-    if (this.#hasMovedOn || typeof chooseResponder(this.content) === "number") return false;
+    if (this.#hasMovedOn || this.lane === "at-node") return false;
     return (this.#hasMovedOn = true);
   }
 
   received(frame: ServerFrame, link: Link): void {
     this.link = null;
-    if (this.isOver) return;
+    if (this.state === "ended") return;
     if (frame.kind === "reply") {
       const { bytes, revision, logTimeMs } = frame;
-      if (this.isInternal) this.clusterId = link.clusterId ?? 0;
+      if (this.lane === "session") this.clusterId = link.clusterId ?? 0;
       this.#owner.answered(this, link, { bytes, revision, logTimeMs });
     } else if (frame.kind === "error") {
       if (frame.outcome === "unknown" && !frame.settled) this.isOutcomeUnknown = true;
@@ -205,7 +205,7 @@ export class Request implements ResponseHandler {
     } else {
       this.isOutcomeUnknown = true;
       link.fail(`answered a ${this.content.kind} with a ${frame.kind}`);
-      this.#owner.lost(this);
+      this.lost();
     }
   }
 
@@ -216,7 +216,7 @@ export class Request implements ResponseHandler {
   lost(): void {
     this.link = null;
     this.isOutcomeUnknown = true;
-    if (!this.isOver) this.#owner.lost(this);
+    if (this.state !== "ended") this.#owner.lost(this);
   }
 
   /**
@@ -224,8 +224,6 @@ export class Request implements ResponseHandler {
    * is ignored.
    */
   end(error: QuorateError | null, reply: Reply | null): void {
-    if (this.isOver) return;
-    this.isOver = true;
     this.stopListening?.();
     this.stopListening = null;
     this.link?.cancel(this.#frameId);
@@ -237,7 +235,6 @@ export class Request implements ResponseHandler {
    * log can never apply the command under the old number.
    */
   clearNumber(): void {
-    if (this.link !== null) throw requestError(this, "ASSERTION", "unknown", "must keep its number while in flight");
     this.session = null;
     this.number = 0;
     this.isOutcomeUnknown = false;
@@ -281,41 +278,4 @@ export class Request implements ResponseHandler {
       query: content.bytes,
     };
   }
-}
-
-/**
- * Creates the error that the caller of a request gets.
- *
- * @param why - what happened, for example "was not sent". In the message, it follows the
- *   description of the request.
- * @param explanation - whole sentences: the cause, and what to do.
- */
-export function requestError(
-  request: Request,
-  code: Code,
-  outcome: Outcome,
-  why: string,
-  explanation: string = "",
-  detail: Detail = {},
-): QuorateError {
-  const settleHint = outcome === "unknown" ? SETTLE_HINT : "";
-  const sentences = [withFullStop(`${request.describe()} ${why}`), explanation, settleHint].filter(
-    (sentence) => sentence !== "",
-  );
-  return new QuorateError(code, outcome, sentences.join(" "), detail, request.id);
-}
-
-/**
- * Creates the error for a request without a reply. The message names the cause, if known, and the
- * nodes that do not answer.
- */
-export function timeoutError(
-  request: Request,
-  outcome: Outcome,
-  why: string,
-  { code, words, detail }: NoAnswerReport,
-): QuorateError {
-  const refusalCode = request.refusal === null ? null : parseCode(request.refusal.code);
-  const cause = outcome === "unknown" ? "DEADLINE" : (refusalCode ?? code ?? "DEADLINE");
-  return requestError(request, cause, outcome, why, words, detail);
 }

@@ -1,34 +1,59 @@
-import {
-  type Clock,
-  type Code,
-  IdMap,
-  type LeaseTime,
-  nameNodes,
-  onAbort,
-  QuorateError,
-  readReason,
-} from "@quorate/base";
-import { isUrgent, reasonInMessage, refusedError, type Reply } from "@quorate/machine";
+/**
+ * All open calls and reads of a client in one group. It decides when each is sent, sent again, or ended.
+ *
+ * | state | the request | next |
+ * | --- | --- | --- |
+ * | `queued` | waits for capacity in the window of its lane. A call has no number here. | `sent`; a read, `pending` |
+ * | `pending` | waits for a connection, a session or its backoff | `sent`; a call without a number, `queued` |
+ * | `sent` | has one copy on a connection | `pending` if that copy is lost; after a refusal, see below |
+ * | `settling` | was refused for good, but an earlier copy may be applied, so the log is asked | |
+ * | `ended` | has given its caller a reply or an error. A deadline or a signal leads here from any state. | |
+ *
+ * A lost copy may still be applied, so the call keeps its number, and remembers the doubt (`mayBeApplied`). If a later
+ * copy is refused, `judgeRefusal` decides:
+ * - `resend`: a node cannot take it now. The call is sent again under its number, which the log applies at most once.
+ * - `renumber`: the log has refused the number for good, which also ends the doubt. The call begins again.
+ * - `settle`: no node will take it, so the call ends as the log reports: with its reply, or with the refusal.
+ * - `fail`: the refusal is its result. If the session has ended while there is doubt, the outcome is `unknown`.
+ *
+ * Invariants, besides those of `Request` and `CallOrder`:
+ * - Only `#move` changes the state of a request, and the collections that mirror it.
+ * - A number is released only once its outcome is known.
+ * - A violation fails the request with `ASSERTION`. It never throws into the user's process.
+ */
+import { type Clock, IdMap, type LeaseTime, nameNodes, onAbort, QuorateError, readReason } from "@quorate/base";
+import { isUrgent, type Reply } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
-import { CallOrder } from "./call-order.ts";
-import { FINAL_CODES, parseCode } from "../retry/final-codes.ts";
-import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
-import type { ClientLimits } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
 import type { NoAnswerReport } from "../connections/report.ts";
+import type { ClientLimits } from "../limits.ts";
+import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
+import { CallOrder } from "./call-order.ts";
+import { judgeRefusal } from "./judge-refusal.ts";
 import { type OptionsWithOrigin, ORIGIN } from "./origin.ts";
+import { RecentBytes, reduceBytes } from "./recent-bytes.ts";
 import {
   chooseResponder,
+  type Lane,
   type OnEnd,
   Request,
   type RequestContent,
-  requestError,
   type RequestOwner,
-  timeoutError,
+  type RequestState,
 } from "./request.ts";
-import { type Place, RequestQueue } from "./request-queue.ts";
+import { overloadError, refusalError, requestError, timeoutError } from "./request-errors.ts";
+import { RequestQueue } from "./request-queue.ts";
 import type { Session } from "./session.ts";
 import type { Settlement } from "./settlement.ts";
+
+const TRANSITIONS: Readonly<Record<RequestState, readonly RequestState[]>> = {
+  new: ["sent", "queued", "pending", "ended"],
+  queued: ["sent", "pending", "ended"],
+  pending: ["sent", "queued", "ended"],
+  sent: ["ended", "pending", "queued", "settling"],
+  settling: ["ended"],
+  ended: [],
+};
 
 /** The pauses of a call whose key is reserved. They stay short, because its claim holds up transactions. */
 const RESERVED_PAUSES = { retryMsMin: 2, retryMsMax: 64 };
@@ -63,39 +88,34 @@ export interface RequestsOptions {
   wakeAt(atMs: number): void;
 }
 
-/**
- * All open calls and reads of a client in one group: those that wait to be sent, and those that
- * wait for a reply. One timer serves them all; it is set to the nearest deadline.
- */
 export class Requests implements RequestOwner {
   readonly group: number;
   readonly #options: RequestsOptions;
   /** The requests, by their serial numbers. */
   readonly #unfinished = new IdMap<Request>();
   #lastSerial = 0;
-  /** Calls that wait for a request number. */
-  readonly #unnumbered: RequestQueue<Request>;
+  readonly #callQueue: RequestQueue<Request>;
   readonly #order = new CallOrder(() => this.#options.wakeAt(0));
-  /** Reads that wait for room. Those that any replica may answer must not wait for a group without a leader. */
+  /** Reads that any replica may answer must not wait for a group without a leader. */
   readonly #readQueues = new Map<"leader" | "any", RequestQueue<Request>>();
-  /** The number of reads in these queues. */
   #queuedReads = 0;
-  /** All other requests that wait to be sent: retries, reads without a connection, and urgent commands. */
-  readonly #waiting = new IdMap<Request>();
+  /** The requests in the state `pending`, by their serial numbers. */
+  readonly #pending = new IdMap<Request>();
   /** The bytes of all calls and reads that were recently sent, including retries. */
   readonly #recentBytes = new RecentBytes();
   /** The urgent calls of the user that have passed the queue, and have not ended. */
   readonly #urgentCalls = new Set<Request>();
-  /** Each returns the room of an abandoned call whose `settle` has no answer yet. */
-  readonly #keptRooms = new Set<() => void>();
+  /** Each returns the tickets of an abandoned call whose `settle` has no answer yet. */
+  readonly #keptTickets = new Set<() => void>();
   #isClosed = false;
+  /** One timer serves all requests. */
   #nextDeadlineMs = Infinity;
   #seenRevision = 0;
 
   constructor(options: RequestsOptions) {
     this.#options = options;
     this.group = options.group;
-    this.#unnumbered = new RequestQueue(options.clock, { firstCount: options.limits.windowMax });
+    this.#callQueue = new RequestQueue(options.clock, { firstCount: options.limits.windowMax });
   }
 
   leaseTime(): LeaseTime {
@@ -121,7 +141,7 @@ export class Requests implements RequestOwner {
 
   /** Whether any request waits to be sent. */
   get isWaiting(): boolean {
-    return this.#waiting.size > 0 || this.#unnumbered.size > 0 || this.#queuedReads > 0;
+    return this.#pending.size > 0 || this.#callQueue.size > 0 || this.#queuedReads > 0;
   }
 
   /**
@@ -130,7 +150,7 @@ export class Requests implements RequestOwner {
    * is small or has waited for long.
    */
   sendingOrder(nowMs: number): number {
-    const next = this.#unnumbered.first;
+    const next = this.#callQueue.first;
     const nextBytes = next === undefined ? 0 : reduceBytes(next.content.bytes.length, nowMs - next.startedMs);
     return this.#recentBytes.reduce(nowMs) + nextBytes;
   }
@@ -156,12 +176,11 @@ export class Requests implements RequestOwner {
     timeoutMs: number,
     onEnd: OnEnd,
   ): Request {
-    const request = new Request(this, content, this.#options.clock.nowMs(), timeoutMs, true, onEnd);
+    const request = new Request(this, content, this.#options.clock.nowMs(), timeoutMs, "session", onEnd);
     request.session = session;
     request.number = number;
     this.#addRequest(request);
-    this.#waiting.set(request.serial, request);
-    this.#trySend(request);
+    this.#sendSoon(request);
     return request;
   }
 
@@ -173,27 +192,28 @@ export class Requests implements RequestOwner {
     if (nowMs >= this.#nextDeadlineMs) this.#expire(nowMs);
     let nextMs = this.#nextDeadlineMs;
     let isRetryHeld = false;
-    for (const request of this.#waiting.values()) {
-      if (isRetryHeld && request.stage === "to-retry") continue;
+    for (const request of this.#pending.values()) {
+      // An earlier request of this loop may have ended a session, and with it this one.
+      if (request.state !== "pending" || (isRetryHeld && request.stage === "to-retry")) continue;
       if (request.notBeforeMs > nowMs) nextMs = Math.min(nextMs, request.notBeforeMs);
       else this.#trySend(request);
       if (request.stage === "to-retry") isRetryHeld = true;
     }
-    this.#sendUnnumbered();
+    this.#sendCalls();
     if (this.#queuedReads > 0) for (const queue of this.#readQueues.values()) this.#sendReads(queue);
     return nextMs;
   }
 
-  /** Fails all calls and reads of the user. The room that they leave is not used. */
+  /** Fails all calls and reads of the user. The capacity that they free is not used. */
   endAll(code: "CLOSED", why: string): void {
     this.#isClosed = true;
-    for (const request of this.#unfinished.values()) if (!request.isInternal) this.#abandon(request, code, why);
+    for (const request of this.#unfinished.values()) if (request.lane !== "session") this.#abandon(request, code, why);
   }
 
   /** Fails the calls of the user, whose session the client has given up. */
   endCalls(why: string): void {
     for (const request of this.#unfinished.values())
-      if (!request.isInternal && request.content.kind === "call") this.#abandon(request, "SESSION_ENDED", why);
+      if (request.lane !== "session" && request.content.kind === "call") this.#abandon(request, "SESSION_ENDED", why);
   }
 
   /** Fails all requests, including session commands. */
@@ -208,7 +228,7 @@ export class Requests implements RequestOwner {
    */
   failUnsent(): void {
     for (const request of this.#unfinished.values()) {
-      const mustWait = request.isInternal ? request.session !== null : request.mayBeApplied;
+      const mustWait = request.lane === "session" ? request.session !== null : request.mayBeApplied;
       if (request.link !== null || mustWait) continue;
       const { code, words, detail } = this.#report();
       this.#finish(
@@ -228,45 +248,73 @@ export class Requests implements RequestOwner {
   }
 
   refused(request: Request, link: Link, frame: ErrorFrame): void {
-    const { clock, limits, links, seed, wakeAt } = this.#options;
-    const code = parseCode(frame.code);
-    if (code !== null && frame.settled) return this.#handleLogRefusal(request, link, code, frame);
-    if (request.place !== null) request.place.isRepeated = true;
-    // Without an answer to a settle command, the window would fill up. So session commands are retried.
-    const waitsForSpace = code === "DISK_FULL" && request.isInternal;
-    if (code !== null && FINAL_CODES.has(code) && !waitsForSpace) return this.#handleFinalRefusal(request, code, frame);
-    const responder = chooseResponder(request.content);
-    if (responder === "any") links.replicas.avoid(link, frame.message);
-    else if (responder === "leader" && code === "OVERLOADED") links.refusals.pauseAt(link, frame);
-    else if (waitsForSpace) this.#waitForSpace(request, link, frame);
-    else if (responder === "leader") links.calls.handleRefusal(link, frame);
-    if (request.content.kind === "read" || waitsForSpace) request.pauseAfterRefusal(clock.nowMs(), limits, seed);
-    this.#order.noteRetry(request);
-    this.#waiting.set(request.serial, request);
-    wakeAt(0);
+    const { session } = request;
+    if (frame.settled && frame.code === "SESSION_ENDED" && session !== null) this.#options.sessionEnded(session);
+    // The end of the session may have fired the signal of this request.
+    if (request.state === "ended") return;
+    if (!frame.settled && request.place !== null) request.place.isRepeated = true;
+    const { lane, mayBeApplied } = request;
+    switch (judgeRefusal({ isInternal: lane === "session", hasSession: session !== null, mayBeApplied }, frame)) {
+      case "resend":
+        return this.#resend(request, link, frame);
+      case "renumber":
+        return this.#renumber(request, link, frame);
+      case "settle":
+        return this.#settle(request, refusalError(request, frame));
+      case "fail":
+        if (frame.settled) this.#options.links.calls.handleReply(link);
+        return this.#finish(request, refusalError(request, frame), null);
+    }
   }
 
   lost(request: Request): void {
     if (request.place !== null) request.place.isRepeated = true;
     this.#order.noteRetry(request);
-    this.#waiting.set(request.serial, request);
+    this.#move(request, "pending");
     this.#options.wakeAt(0);
   }
+
+  /** Returns false, and fails the request, if it must not take this step. */
+  #move(request: Request, to: RequestState): boolean {
+    const from = request.state;
+    if (!TRANSITIONS[from].includes(to)) return this.#failBroken(request, `it went from "${from}" to "${to}"`);
+    request.state = to;
+    if (from === "pending") this.#pending.delete(request.serial);
+    if (to === "pending") this.#pending.set(request.serial, request);
+    if (from === "queued" && request.lane === "read") this.#queuedReads -= 1;
+    if (to === "queued" && request.lane === "read") this.#queuedReads += 1;
+    if (to === "ended") this.#unfinished.delete(request.serial);
+    return true;
+  }
+
+  #failBroken(request: Request, what: string): false {
+    if (request.state === "ended") return false;
+    const { session, number } = request;
+    const why = `met a bug in this client: ${what}`;
+    this.#finish(request, requestError(request, "ASSERTION", "unknown", why, "Please report it."), null);
+    // Its number would otherwise hold back the window of the session.
+    if (session !== null) this.#options.settle(session, number, () => undefined);
+    return false;
+  }
+
+  // ── starting ──
 
   #start(content: RequestContent, options: OptionsWithOrigin, onEnd: OnEnd): void {
     const { clock, limits } = this.#options;
     const { timeoutMs = limits.timeoutMs, signal } = options;
-    const request = new Request(this, content, clock.nowMs(), timeoutMs, false, onEnd);
-    if (signal?.aborted === true) {
-      return request.end(
-        requestError(request, "ABORTED", "not-applied", "was not sent: its signal had fired before"),
-        null,
-      );
-    }
     const mayOvertake = content.kind === "call" && isUrgent(content.machine, content.bytes);
-    if (this.#waiting.size + this.#unnumbered.size + this.#queuedReads >= (mayOvertake ? 2 : 1) * limits.waitingMax) {
+    const responder = chooseResponder(content);
+    let lane: Lane = content.kind;
+    if (mayOvertake) lane = "urgent";
+    else if (typeof responder === "number") lane = "at-node";
+    const request = new Request(this, content, clock.nowMs(), timeoutMs, lane, onEnd);
+    if (signal?.aborted === true) {
+      const why = "was not sent: its signal had fired before";
+      return onEnd(requestError(request, "ABORTED", "not-applied", why), null);
+    }
+    if (this.#pending.size + this.#callQueue.size + this.#queuedReads >= (mayOvertake ? 2 : 1) * limits.waitingMax) {
       const why = `was not sent: ${limits.waitingMax} others wait in this client`;
-      return request.end(requestError(request, "OVERLOADED", "not-applied", why), null);
+      return onEnd(requestError(request, "OVERLOADED", "not-applied", why), null);
     }
     if (signal !== undefined) {
       request.stopListening = onAbort(signal, () =>
@@ -275,20 +323,17 @@ export class Requests implements RequestOwner {
     }
     this.#addRequest(request);
     request.origin = options[ORIGIN];
-    const responder = chooseResponder(content);
-    if (mayOvertake || typeof responder === "number") {
-      this.#waiting.set(request.serial, request);
-      this.#trySend(request);
-    } else if (content.kind === "call") this.#startCall(request, request.startedMs);
-    else this.#startRead(request, responder);
+    if (lane === "call") this.#startCall(request, request.startedMs);
+    else if (lane === "read") this.#startRead(request, responder as "leader" | "any");
+    else this.#sendSoon(request);
   }
 
   #startCall(request: Request, nowMs: number): void {
-    const session = this.#unnumbered.join(request) ? this.#options.session() : null;
+    const session = this.#callQueue.join(request) ? this.#options.session() : null;
     const link = session === null ? null : this.#chooseLinkForNewCall(session);
     if (link !== null) return this.#sendNewCall(request, session!, link, nowMs);
-    this.#unnumbered.add(request);
-    this.#sendUnnumbered();
+    this.#enqueue(request, this.#callQueue);
+    this.#sendCalls();
   }
 
   #startRead(request: Request, responder: "leader" | "any"): void {
@@ -298,9 +343,12 @@ export class Requests implements RequestOwner {
       this.#readQueues.set(responder, queue);
     }
     if (queue.join(request)) return this.#sendNewRead(request, queue, request.startedMs);
-    queue.add(request);
-    this.#queuedReads += 1;
+    this.#enqueue(request, queue);
     this.#sendReads(queue);
+  }
+
+  #enqueue(request: Request, queue: RequestQueue<Request>): void {
+    if (this.#move(request, "queued")) queue.add(request);
   }
 
   #addRequest(request: Request): void {
@@ -313,16 +361,18 @@ export class Requests implements RequestOwner {
     }
   }
 
-  #sendUnnumbered(): void {
-    while (this.#unnumbered.size > 0) {
+  // ── sending ──
+
+  #sendCalls(): void {
+    while (this.#callQueue.size > 0) {
       const session = this.#options.session();
       if (session === null) return this.#retryAfterPause();
       const link = this.#chooseLinkForNewCall(session);
       if (link === null) return;
       const nowMs = this.#options.clock.nowMs();
-      const request = this.#takeNext(this.#unnumbered, nowMs);
+      const request = this.#takeNext(this.#callQueue, nowMs);
       if (request === undefined) return;
-      if (this.#unnumbered.mustShed(request, nowMs)) this.#shed(request);
+      if (this.#callQueue.mustShed(request, nowMs)) this.#shed(request);
       else this.#sendNewCall(request, session, link, nowMs);
     }
   }
@@ -332,7 +382,6 @@ export class Requests implements RequestOwner {
       const nowMs = this.#options.clock.nowMs();
       const request = this.#takeNext(queue, nowMs);
       if (request === undefined) return;
-      this.#queuedReads -= 1;
       if (queue.mustShed(request, nowMs)) this.#shed(request);
       else this.#sendNewRead(request, queue, nowMs);
     }
@@ -346,7 +395,7 @@ export class Requests implements RequestOwner {
 
   /** Returns null if no call can be sent now. The next attempt is then planned. */
   #chooseLinkForNewCall(session: Session): Link | null {
-    // The next reply makes room.
+    // The next reply frees a number.
     if (!session.canStartCall) return null;
     const link = this.#options.links.calls.choose();
     if (link === null) this.#retryAfterPause();
@@ -358,26 +407,32 @@ export class Requests implements RequestOwner {
   #sendNewCall(request: Request, session: Session, link: Link, nowMs: number): void {
     request.session = session;
     request.number = session.nextNumber();
-    this.#unnumbered.noteSent(request, nowMs);
+    this.#callQueue.noteSent(request, nowMs);
     this.#send(request, link);
   }
 
   #sendNewRead(request: Request, queue: RequestQueue<Request>, nowMs: number): void {
     queue.noteSent(request, nowMs);
-    this.#waiting.set(request.serial, request);
-    this.#trySend(request);
-    if (request.link === null && request.place !== null) request.place.isRepeated = true;
+    this.#sendSoon(request);
+    if (request.state === "pending") request.place!.isRepeated = true;
+  }
+
+  /** Sends a request that no window holds back; now, if possible. */
+  #sendSoon(request: Request): void {
+    if (this.#move(request, "pending")) this.#trySend(request);
   }
 
   /** Unlike `#finish`, it does not go on to send others, which would nest once for each request of a backlog. */
   #shed(request: Request): void {
-    this.#unfinished.delete(request.serial);
+    if (!this.#move(request, "ended")) return;
     request.place!.queue.leave(request, false);
     request.end(overloadError(request, this.group), null);
   }
 
   #send(request: Request, link: Link): void {
-    if (this.group === 1 && request.place?.queue === this.#unnumbered) this.#order.noteSent(request, link);
+    if (!this.#move(request, "sent")) return;
+    if (this.group === 1 && request.lane === "call" && !this.#order.noteSent(request, link))
+      return void this.#failBroken(request, "it would overtake an earlier call");
     const clusterId = request.session?.clusterId ?? 0;
     if (clusterId !== 0 && clusterId !== (link.clusterId ?? clusterId)) return this.#refuseOtherCluster(request, link);
     this.#recentBytes.add(request.content.bytes.length);
@@ -419,12 +474,8 @@ export class Requests implements RequestOwner {
   #trySend(request: Request): void {
     const { links, wakeAt } = this.#options;
     const { endpoints } = links;
-    if (request.isOver) return void this.#waiting.delete(request.serial);
-    if (request.content.kind === "call" && request.number === 0) {
-      if (request.place === null) return this.#trySendUrgent(request);
-      this.#waiting.delete(request.serial);
-      return this.#unnumbered.add(request);
-    }
+    if (request.number === 0 && request.lane === "urgent") return this.#trySendUrgent(request);
+    if (request.number === 0 && request.lane === "call") return this.#enqueue(request, this.#callQueue);
     const responder = chooseResponder(request.content);
     const link = chooseLink(links, responder);
     if (link === null) {
@@ -433,11 +484,10 @@ export class Requests implements RequestOwner {
       const why = `asked for node ${responder}, but the cluster only has ${nameNodes(others)}`;
       return this.#finish(request, requestError(request, "NO_REPLICA", "not-applied", why), null);
     }
-    const isUrgentCall = request.place === null && request.content.kind === "call";
-    if (link.isFull && !isUrgentCall) return this.#waitForTurn(link);
+    const mayOvertake = request.lane === "urgent" || request.lane === "session";
+    if (link.isFull && !mayOvertake) return this.#waitForTurn(link);
     if (request.session !== null && awaitsClusterId(request.session, link)) return;
     if (request.stage === "to-retry" && !this.#order.mayRetry(link)) return;
-    this.#waiting.delete(request.serial);
     this.#send(request, link);
   }
 
@@ -446,7 +496,7 @@ export class Requests implements RequestOwner {
     const session = this.#options.session();
     this.#urgentCalls.delete(request);
     if (this.#urgentCalls.size >= URGENT_CALLS_MAX || session?.canStartUrgentCall === false) {
-      this.#waiting.delete(request.serial);
+      request.lane = "call";
       request.origin = SURPLUS_URGENT;
       return this.#startCall(request, this.#options.clock.nowMs());
     }
@@ -456,51 +506,28 @@ export class Requests implements RequestOwner {
     this.#urgentCalls.add(request);
     request.session = session;
     request.number = session.nextNumber();
-    this.#waiting.delete(request.serial);
     this.#send(request, link);
   }
 
-  /**
-   * Handles an error that is the final result of the request in the log. From now on, no copy of
-   * the request can be applied under its number.
-   */
-  #handleLogRefusal(request: Request, link: Link, code: Code, frame: ErrorFrame): void {
-    const { links, sessionEnded, wakeAt } = this.#options;
-    const { session, number } = request;
-    if (code === "SESSION_ENDED" && session !== null) sessionEnded(session);
-    // The end of the session may have fired the signal of this request.
-    if (request.isOver) return;
-    const isOverloadRefusal = code === "OVERLOADED" && frame.outcome === "not-applied";
-    // If no other copy of the request can have reached the log, `SESSION_ENDED` proves that the
-    // request was not applied. It can then be sent again in a new session. Otherwise its outcome
-    // stays unknown.
-    const hasSessionEnded = code === "SESSION_ENDED" && !request.mayBeApplied;
-    if ((isOverloadRefusal || hasSessionEnded) && !request.isInternal && session !== null) {
-      session.markFinished(number);
-      request.clearNumber();
-      this.#order.remove(request);
-      if (request.place !== null) this.#unnumbered.returnTickets(request.place, "repeated");
-      if (readReason(code, frame.message) === "key-reserved") return this.#waitForKey(request, link);
-      if (request.place === null) this.#waiting.set(request.serial, request);
-      else this.#unnumbered.add(request);
-      if (isOverloadRefusal) links.refusals.pauseAt(link, frame);
-      return wakeAt(0);
-    }
-    links.calls.handleReply(link);
-    // Nodes of older releases answer `not-applied` even if the log may have applied an earlier copy.
-    const outcome = code === "SESSION_ENDED" && request.mayBeApplied ? "unknown" : frame.outcome;
-    const error =
-      code === "REFUSED"
-        ? refusedError(reasonInMessage(frame.message), request.describe(), outcome, {}, request.id)
-        : requestError(request, code, outcome, `ended: ${frame.message}`);
-    this.#finish(request, error, null);
+  // ── after a refusal ──
+
+  #resend(request: Request, link: Link, frame: ErrorFrame): void {
+    const { clock, limits, links, seed } = this.#options;
+    const responder = chooseResponder(request.content);
+    const waitsForSpace = frame.code === "DISK_FULL";
+    if (responder === "any") links.replicas.avoid(link, frame.message);
+    else if (responder === "leader" && frame.code === "OVERLOADED") links.refusals.pauseAt(link, frame);
+    else if (waitsForSpace) this.#waitForSpace(request, link, frame);
+    else if (responder === "leader") links.calls.handleRefusal(link, frame);
+    if (request.content.kind === "read" || waitsForSpace) request.pauseAfterRefusal(clock.nowMs(), limits, seed);
+    this.lost(request);
   }
 
   /** A session command may be applied twice. So it gives up its number if that holds back the window. */
   #waitForSpace(request: Request, link: Link, frame: ErrorFrame): void {
     this.#options.links.refusals.noteFullDisk(link, frame);
     // Otherwise the calls that would free space could wait behind those that were abandoned.
-    for (const returnRoom of this.#keptRooms) returnRoom();
+    for (const returnTickets of this.#keptTickets) returnTickets();
     const { session, number } = request;
     if (session === null) return;
     session.lacksSpace = true;
@@ -509,36 +536,42 @@ export class Requests implements RequestOwner {
     request.number = session.nextNumber();
   }
 
-  /** Delays only this call. It then gets a new number. */
-  #waitForKey(request: Request, link: Link): void {
+  #renumber(request: Request, link: Link, frame: ErrorFrame): void {
     const { clock, limits, links, seed, wakeAt } = this.#options;
-    links.calls.handleReply(link);
-    request.pauseAfterRefusal(clock.nowMs(), { ...limits, ...RESERVED_PAUSES }, seed);
-    this.#waiting.set(request.serial, request);
+    request.session!.markFinished(request.number);
+    request.clearNumber();
+    this.#order.remove(request);
+    if (request.lane === "call") this.#callQueue.returnTickets(request.place!, "repeated");
+    if (frame.code === "OVERLOADED" && readReason("OVERLOADED", frame.message) === "key-reserved") {
+      // Only this call waits.
+      links.calls.handleReply(link);
+      request.pauseAfterRefusal(clock.nowMs(), { ...limits, ...RESERVED_PAUSES }, seed);
+      this.#move(request, "pending");
+    } else {
+      if (request.lane === "call") this.#enqueue(request, this.#callQueue);
+      else this.#move(request, "pending");
+      if (frame.code === "OVERLOADED") links.refusals.pauseAt(link, frame);
+    }
     wakeAt(0);
   }
 
-  /**
-   * Fails a request that every replica would refuse. If an earlier copy may have been applied,
-   * first asks the log for the outcome of the request.
-   */
-  #handleFinalRefusal(request: Request, code: Code, frame: ErrorFrame): void {
-    const outcome = code === "MACHINE_FAULT" && request.content.kind === "call" ? "applied" : "not-applied";
-    const error = requestError(request, code, outcome, `was refused: ${frame.message}`);
-    const { session, number } = request;
-    if (!request.mayBeApplied || session === null || request.isInternal) return this.#finish(request, error, null);
+  /** @param refusal - the error if no copy was applied. */
+  #settle(request: Request, refusal: QuorateError): void {
+    if (!this.#move(request, "settling")) return;
     // On a full disk, the answer may have to wait for a later call that frees space.
     this.#order.remove(request);
     this.#options.wakeAt(0);
-    this.#options.settle(session, number, (settled) => {
-      if (request.isOver) return;
+    this.#options.settle(request.session!, request.number, (settled) => {
+      if (request.state === "ended") return;
       if (settled === null) this.#abandon(request, "CLOSED", "was cut off: the client is closed");
       else if (settled instanceof QuorateError) this.#finish(request, settled, null);
       else if (settled.outcome === "applied") this.#finish(request, null, settled.reply);
-      else if (settled.outcome === "not-applied") this.#finish(request, error, null);
+      else if (settled.outcome === "not-applied") this.#finish(request, refusal, null);
       else this.#abandon(request, "SESSION_ENDED", "has an outcome that nobody knows any more: its session has ended");
     });
   }
+
+  // ── ending ──
 
   #report(): NoAnswerReport {
     const { endpoints, refusals } = this.#options.links;
@@ -561,7 +594,9 @@ export class Requests implements RequestOwner {
    * unknown only if a copy may have reached the log (rule 24).
    */
   #abandon(request: Request, code: "DEADLINE" | "ABORTED" | "CLOSED" | "SESSION_ENDED", why: string): void {
-    const { session, number, link, content, place } = request;
+    // The end of an earlier request in the caller's loop may have ended this one.
+    if (request.state === "ended") return;
+    const { session, number, link, content } = request;
     if (chooseResponder(content) === "any" && link !== null) this.#options.links.replicas.preferOthers(link);
     const outcome = request.mayBeApplied ? "unknown" : "not-applied";
     const error =
@@ -570,21 +605,21 @@ export class Requests implements RequestOwner {
         : requestError(request, code, outcome, why);
     const canAskForOutcome = code === "DEADLINE" || code === "ABORTED";
     if (outcome !== "unknown" || session === null || !canAskForOutcome) return this.#finish(request, error, null);
-    // Otherwise, each timeout would make room for a further call, and add a `settle` to the load.
-    const returnRoom = place === null ? (): void => undefined : this.#keepRoom(place);
+    // Otherwise, each timeout would free capacity for a further call, and add a `settle` to the load.
+    const returnTickets = request.lane === "call" ? this.#keepTickets(request) : (): void => undefined;
     this.#finish(request, error, null);
-    this.#options.settle(session, number, returnRoom);
+    this.#options.settle(session, number, returnTickets);
   }
 
-  #keepRoom(place: Place<Request>): () => void {
-    const returnTickets = place.queue.keepRoom(place);
-    const returnRoom = (): void => {
-      this.#keptRooms.delete(returnRoom);
-      returnTickets();
-      if (this.#unnumbered.size > 0) this.#options.wakeAt(0);
+  #keepTickets({ place }: Request): () => void {
+    const returnToQueue = this.#callQueue.keepTickets(place!);
+    const returnTickets = (): void => {
+      this.#keptTickets.delete(returnTickets);
+      returnToQueue();
+      if (this.#callQueue.size > 0) this.#options.wakeAt(0);
     };
-    this.#keptRooms.add(returnRoom);
-    return returnRoom;
+    this.#keptTickets.add(returnTickets);
+    return returnTickets;
   }
 
   /**
@@ -592,58 +627,20 @@ export class Requests implements RequestOwner {
    * keep the result until the client has asked for the outcome.
    */
   #finish(request: Request, error: QuorateError | null, reply: Reply | null): void {
-    this.#unfinished.delete(request.serial);
-    this.#waiting.delete(request.serial);
+    if (!this.#move(request, "ended")) return;
     this.#order.remove(request);
     if (request.number > 0 && error?.outcome !== "unknown") request.session?.markFinished(request.number);
-    const { place } = request;
-    if (place?.isWaiting === true && place.queue !== this.#unnumbered) this.#queuedReads -= 1;
-    if (place === null) this.#urgentCalls.delete(request);
-    else place.queue.leave(request, request.link === null);
+    const queue = request.place?.queue;
+    queue?.leave(request, request.link === null);
+    if (request.lane === "urgent") this.#urgentCalls.delete(request);
     request.end(error, reply);
     if (this.#isClosed) return;
-    if (this.#unnumbered.size > 0) this.#sendUnnumbered();
-    if (this.#queuedReads > 0 && place !== null && place.queue !== this.#unnumbered) this.#sendReads(place.queue);
+    if (this.#callQueue.size > 0) this.#sendCalls();
+    if (this.#queuedReads > 0 && request.lane === "read") this.#sendReads(queue!);
   }
-}
-
-function overloadError(request: Request, group: number): QuorateError {
-  const why = `was not sent: group ${group} gets more requests than it can answer in time`;
-  return requestError(
-    request,
-    "OVERLOADED",
-    "not-applied",
-    why,
-    "Try again later, and send fewer. See: quorate status",
-  );
 }
 
 /** Whether the requests of `session` must wait until the node at `link` has named its cluster. */
 function awaitsClusterId({ clusterId }: Session, link: Link): boolean {
   return clusterId !== 0 && link.clusterId === null && !link.requireIntroduction();
-}
-
-/** After this many milliseconds, bytes count half. */
-const HALF_LIFE_MS = 1000;
-
-/** Returns how much `bytes` still count after `ageMs` milliseconds. */
-function reduceBytes(bytes: number, ageMs: number): number {
-  return bytes * 0.5 ** (ageMs / HALF_LIFE_MS);
-}
-
-/** Measures how many bytes a group has recently sent. */
-class RecentBytes {
-  #bytes = 0;
-  #reducedMs = 0;
-
-  add(bytes: number): void {
-    this.#bytes += bytes;
-  }
-
-  /** Reduces the number of bytes by the time since the last call, and returns it. */
-  reduce(nowMs: number): number {
-    this.#bytes = reduceBytes(this.#bytes, nowMs - this.#reducedMs);
-    this.#reducedMs = nowMs;
-    return this.#bytes;
-  }
 }

@@ -1,0 +1,64 @@
+/** The errors with which requests end. */
+import { type Code, type Detail, type Outcome, QuorateError, SETTLE_HINT } from "@quorate/base";
+import { reasonInMessage, refusedError } from "@quorate/machine";
+import type { ErrorFrame } from "../connections/dial.ts";
+import type { NoAnswerReport } from "../connections/report.ts";
+import { withFullStop } from "../connections/with-full-stop.ts";
+import { parseCode } from "../retry/final-codes.ts";
+import type { Request } from "./request.ts";
+
+/**
+ * Creates the error that the caller of a request gets.
+ *
+ * @param why - what happened, for example "was not sent". In the message, it follows the
+ *   description of the request.
+ * @param explanation - whole sentences: the cause, and what to do.
+ */
+export function requestError(
+  request: Request,
+  code: Code,
+  outcome: Outcome,
+  why: string,
+  explanation: string = "",
+  detail: Detail = {},
+): QuorateError {
+  const settleHint = outcome === "unknown" ? SETTLE_HINT : "";
+  const sentences = [withFullStop(`${request.describe()} ${why}`), explanation, settleHint].filter(
+    (sentence) => sentence !== "",
+  );
+  return new QuorateError(code, outcome, sentences.join(" "), detail, request.id);
+}
+
+/**
+ * Creates the error for a request without a reply. The message names the cause, if known, and the
+ * nodes that do not answer.
+ */
+export function timeoutError(
+  request: Request,
+  outcome: Outcome,
+  why: string,
+  { code, words, detail }: NoAnswerReport,
+): QuorateError {
+  const refusalCode = request.refusal === null ? null : parseCode(request.refusal.code);
+  const cause = outcome === "unknown" ? "DEADLINE" : (refusalCode ?? code ?? "DEADLINE");
+  return requestError(request, cause, outcome, why, words, detail);
+}
+
+/** Creates the error for a refusal that ends the request. Its code must be known. */
+export function refusalError(request: Request, frame: ErrorFrame): QuorateError {
+  const code = frame.code as Code;
+  if (!frame.settled) {
+    const outcome = code === "MACHINE_FAULT" && request.content.kind === "call" ? "applied" : "not-applied";
+    return requestError(request, code, outcome, `was refused: ${frame.message}`);
+  }
+  // Nodes of older releases answer `not-applied` even if the log may have applied an earlier copy.
+  const outcome = code === "SESSION_ENDED" && request.mayBeApplied ? "unknown" : frame.outcome;
+  if (code !== "REFUSED") return requestError(request, code, outcome, `ended: ${frame.message}`);
+  return refusedError(reasonInMessage(frame.message), request.describe(), outcome, {}, request.id);
+}
+
+export function overloadError(request: Request, group: number): QuorateError {
+  const why = `was not sent: group ${group} gets more requests than it can answer in time`;
+  const advice = "Try again later, and send fewer. See: quorate status";
+  return requestError(request, "OVERLOADED", "not-applied", why, advice);
+}
