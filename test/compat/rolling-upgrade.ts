@@ -87,7 +87,7 @@ async function describeData(nodes: Processes, folder: string): Promise<object[]>
 }
 
 /** Each release has a file of its own, because one upgrade takes a minute. */
-export function testRollingUpgrade(commit: Commit, { hasTodaysFormats = false } = {}): void {
+export function testRollingUpgrade(commit: Commit): void {
   test(
     `a cluster of ${commit} is upgraded node by node while old and new clients use it, and no call fails`,
     { skip: withoutHistory(commit) },
@@ -134,13 +134,6 @@ export function testRollingUpgrade(commit: Commit, { hasTodaysFormats = false } 
         await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
       });
 
-      if (hasTodaysFormats) {
-        return t.test("all nodes can go back to the old release", async () => {
-          await nodes.killAll();
-          await Promise.all([1, 2, 3].map((id) => nodes.start(id, old)));
-          await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
-        });
-      }
       await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
         await nodes.stop(1, "SIGTERM");
         const data = join(folder, "1");

@@ -1,4 +1,4 @@
 import { SIXTH_RELEASE } from "./releases.ts";
 import { testRollingUpgrade } from "./rolling-upgrade.ts";
 
-testRollingUpgrade(SIXTH_RELEASE, { hasTodaysFormats: true });
+testRollingUpgrade(SIXTH_RELEASE);

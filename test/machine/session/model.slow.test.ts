@@ -142,7 +142,10 @@ class Model {
   ): string {
     switch (operation.kind) {
       case "note":
-        if (open.settled.size >= RESULTS_MAX && operation.number !== open.releasedTo + 1) return "OVERLOADED";
+        if (operation.number !== open.releasedTo + 1) {
+          if (open.settled.size >= RESULTS_MAX || [...open.settled.values()].includes("OVERLOADED"))
+            return "OVERLOADED";
+        }
         this.revision++;
         this.ghost.push([id, `${operation.number}`]);
         return `noted ${this.ghost.length} at ${this.revision}`;

@@ -7,7 +7,7 @@
  *
  * A new kind of command needs no row. It states its version in its `commandUnion`.
  */
-export const LOG_VERSION_MAX = 7;
+export const LOG_VERSION_MAX = 8;
 
 const LOG_RULES = {
   /** The log calls `StateMachine.advanceFor` before a command. */
@@ -61,6 +61,8 @@ const LOG_RULES = {
   movesEndCallClaims: { since: 7 },
   /** A `decide` after a participant's conflict needs no outcomes of deployed rooms (deploy rule 31). */
   conflictsNeedNoOutcomes: { since: 7 },
+  /** In the main group, no command of a session overtakes one that was refused as `OVERLOADED` (rule 23). */
+  refusalsKeepOrder: { since: 8 },
 } as const;
 
 export type LogRules = Readonly<Record<keyof typeof LOG_RULES, boolean>>;

@@ -16,9 +16,16 @@ export class SessionRequests {
   /** Size of the stored settlements in bytes, including `SETTLEMENT_OVERHEAD_BYTES` for each. */
   bytesKept = 0;
   #settlements = new IdMap<Settlement>();
+  /** The highest number that was settled as `OVERLOADED`. Images lack it, because only a stored settlement counts. */
+  #lastOverloaded = 0;
 
   get count(): number {
     return this.#settlements.size;
+  }
+
+  /** Whether a request was refused as `OVERLOADED`, and the client has not released that refusal. */
+  get hasUnreleasedRefusal(): boolean {
+    return this.#lastOverloaded > this.releasedTo;
   }
 
   /**
@@ -36,6 +43,7 @@ export class SessionRequests {
     if (number <= this.releasedTo || this.#settlements.has(number))
       throw new Error(`request ${number} would be settled twice`);
     this.#settlements.set(number, settlement);
+    if (settlement.error === "OVERLOADED") this.#lastOverloaded = Math.max(this.#lastOverloaded, number);
     this.bytesKept += settlement.bytes.length + SETTLEMENT_OVERHEAD_BYTES;
   }
 
@@ -62,6 +70,7 @@ export class SessionRequests {
     const copy = new SessionRequests();
     copy.releasedTo = this.releasedTo;
     copy.bytesKept = this.bytesKept;
+    copy.#lastOverloaded = this.#lastOverloaded;
     copy.#settlements = this.#settlements.copy();
     return copy;
   }

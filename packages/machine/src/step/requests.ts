@@ -1,4 +1,5 @@
 /** Decides by the table of sessions whether a request is applied, refused, or answered with its stored result. */
+import { MAIN_GROUP } from "@quorate/ranges";
 import type { BatchCommand } from "../contract/batch.ts";
 import type { Settlement } from "../contract/composite.ts";
 import { CallFailure } from "../contract/machine-calls.ts";
@@ -50,6 +51,10 @@ function applyToMachine(step: Step, session: Session, { request, machine, comman
     notifyOfEndedSessions(step, endedSessions);
     return step.refused("OVERLOADED", "the session has too many unreleased results");
   }
+  // The client will send the refused command again, so the ones behind it must wait.
+  const keepsOrder = step.machines.rules.refusalsKeepOrder && step.machines.group === MAIN_GROUP;
+  if (keepsOrder && session.requests.hasUnreleasedRefusal && request.number !== session.requests.releasedTo + 1)
+    return step.refused("OVERLOADED", "the session has an unreleased refusal");
   return applyCommand(step, active, request, command);
 }
 
