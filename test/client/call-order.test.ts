@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLIENT_LIMITS } from "@quorate/client";
-import { clientWithSession } from "./scripted-nodes.ts";
+import { sessionResults } from "@quorate/machine";
+import { clientWithSession, track } from "./scripted-nodes.ts";
 
 for (const { what, end, expected } of [
   { what: "is refused", end: (node, frame) => node.refuse(frame, "OVERLOADED"), expected: [1, 2, 3] },
@@ -28,3 +29,53 @@ for (const { what, end, expected } of [
     assert.deepEqual(laterNumbers(), expected);
   });
 }
+
+/** The commands of the calls that the client has sent, as `command@number`. */
+const listCalls = (node): string =>
+  node
+    .sent("call")
+    .map(({ command, number }) => `${command[0]}@${number}`)
+    .join(" ");
+
+test("calls that the log refuses keep their places, and their numbers stay unreleased until the last call has ended", async () => {
+  const { clock, node, client } = await clientWithSession({ limits: { windowMax: 3 } });
+  for (const command of [1, 2, 3, 4]) track(client.call("kv", Uint8Array.of(command)));
+  const [first, second, third] = node.sent("call");
+  node.reply(first);
+  const fourth = node.last("call");
+  track(client.call("kv", Uint8Array.of(5)));
+  for (const frame of [third, second]) node.refuse(frame, "OVERLOADED", { settled: true });
+  await clock.pass(3_000);
+  assert.equal(listCalls(node), "1@1 2@2 3@3 4@4");
+  assert.equal(node.last("renew").releasedTo, 1, "a release would let the fourth call pass");
+  node.refuse(fourth, "OVERLOADED", { settled: true });
+  node.reply(node.last("renew"), sessionResults.encodeRenewed({ ttlMs: 9_000, expiresAtLogTimeMs: 0 }));
+  await clock.pass(CLIENT_LIMITS.retryMsMax);
+  assert.match(listCalls(node), /^1@1 2@2 3@3 4@4 2@6 3@7/u);
+});
+
+test("calls keep their order into the next session", async () => {
+  const { clock, node, client } = await clientWithSession({ limits: { windowMax: 2 } });
+  for (const command of [1, 2, 3]) track(client.call("kv", Uint8Array.of(command)));
+  for (const frame of node.sent("call")) node.refuse(frame, "SESSION_ENDED", { settled: true });
+  await clock.settle();
+  node.grantSession(8);
+  await clock.settle();
+  assert.equal(listCalls(node), "1@1 2@2 1@1 2@2");
+});
+
+test("on a new connection, later calls wait until a call that was given up is settled", async () => {
+  const { clock, node, call, reconnect } = await clientWithSession();
+  const controller = new AbortController();
+  call({ signal: controller.signal });
+  controller.abort();
+  call();
+  node.reply(node.last("call"));
+  const next = await reconnect();
+  call();
+  await clock.settle();
+  assert.deepEqual(next.sent("call"), []);
+  next.reply(next.last("settle"), sessionResults.encodeSettled({ outcome: "not-applied" }));
+  await clock.settle();
+  assert.equal(next.sent("call").length, 1);
+});

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { lowerKnobs } from "@quorate/base";
+import { operation } from "@quorate/kv";
 import { startCluster, type VirtualCluster } from "./virtual-cluster.ts";
 
 const killLeader = async (cluster: VirtualCluster) => (await cluster.leader()).kill();
@@ -28,6 +30,42 @@ for (const { what, disturb, staysAtOneNode } of [
     await disturbed;
     const revisions = (await Promise.all(writes)).map(({ revision }) => revision);
     assert.equal(new Set(revisions).size, writes.length);
+    assert.deepEqual(
+      revisions.filter((revision, index) => revision < revisions[index - 1]),
+      [],
+    );
+  });
+}
+
+for (const { what, limit, valueBytes, abortsEvery } of [
+  { what: "every tenth is given up", limit: { "session.resultsMax": 44 }, valueBytes: 1, abortsEvery: 10 },
+  { what: "their results are large", limit: { "session.unreleasedBytesMax": 5_000 }, valueBytes: 900, abortsEvery: 0 },
+]) {
+  test(`a holder's writes keep their order, and precede its release, although ${what}`, async (t) => {
+    t.after(lowerKnobs({ "client.windowMax": 42, ...limit }));
+    const cluster = await startCluster(t);
+    const { world } = cluster;
+    const [holder, next] = [cluster.connect(), cluster.connect()];
+    const held = await holder.lock.acquire("lock");
+    const granted = next.lock.acquire("lock", { timeoutMs: 0 });
+    await world.sleep(100);
+    const refusals = world.record(({ kind, frame }) => kind === "reply" && frame.kind === "error" && frame.settled);
+    const stop = new AbortController();
+    const write = (options) =>
+      holder.kv
+        .transaction()
+        .do(operation.put("key", "v".repeat(valueBytes)), operation.get("key"))
+        .commit(options);
+    const [writes, aborted] = [[], []];
+    for (let index = 0; index < 100; index++) {
+      if (index % abortsEvery !== 0) writes.push(write({}));
+      else aborted.push(assert.rejects(write({ signal: stop.signal }), { code: "ABORTED" }));
+    }
+    const released = held.release();
+    stop.abort();
+    const revisions = [...(await Promise.all(writes)).map(({ revision }) => revision), (await granted).token];
+    await Promise.all([released, ...aborted]);
+    assert.ok(refusals.packets.length > 0, "the log has refused calls");
     assert.deepEqual(
       revisions.filter((revision, index) => revision < revisions[index - 1]),
       [],

@@ -23,7 +23,8 @@ const LIMITS = {
   "relays.windowBytes": [30, 256, 256, 1_500],
   "relays.unansweredBytesMax": [30, 400],
   "relays.queuedBytesMax": [300],
-  "session.unreleasedBytesMax": [1_500],
+  "session.unreleasedBytesMax": [300, 1_500],
+  "session.resultsMax": [3, 6],
 };
 
 const often = <T>(count: number, value: T): T[] => Array<T>(count).fill(value);
@@ -76,6 +77,7 @@ const strike = fc.oneof(
 const COMMANDS = {
   call: [7, wishes, gapMs],
   callAmidFault: [8, wishes, fc.constantFrom(0, 0.5, 1, 2, 3), strike, wishes, gapMs],
+  burst: [7, fc.constantFrom(12, 30), fc.integer({ min: 2, max: 5 }), fc.record(limit), size, gapMs],
   returnFromRelay: [1, fc.constantFrom(20, 120)],
   read: [5, readings],
   callAndRead: [3, wish, readings],
@@ -127,6 +129,17 @@ class RelaysModel {
       this.#run.spawn(this.#calls.make(caller, wish));
       if (gapMs > 0) await caller.sleep(gapMs);
     }
+  }
+
+  /** Fills each window. Every `nth` call has a limit, and the commands that settle it exceed the window. */
+  async burst(caller: Caller, count: number, nth: number, limit: Limit, resultBytes: number, gapMs: number) {
+    await this.#calls.make(caller, PLAIN_WISH);
+    const wishOf = (index: number): Wish => ({ ...PLAIN_WISH, resultBytes, ...(index % nth === 0 && limit) });
+    await this.call(
+      caller,
+      Array.from({ length: count }, (_, index) => wishOf(index)),
+      gapMs / 10,
+    );
   }
 
   /** A fault at a random moment seldom meets calls on their way. The first call opens the session and the links. */
@@ -271,6 +284,7 @@ testModel("calls, reads and watches keep their promises through relays", {
     "a watch is relayed",
     "a relay gets no answer",
     "a relay is full",
+    "the log refuses a call behind a refused one",
     "the window of a watch is full",
     "an unknown outcome is settled as applied",
     "an unknown outcome is settled as not-applied",

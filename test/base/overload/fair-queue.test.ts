@@ -43,7 +43,7 @@ test("callers with a backlog get equal shares of the cost", () => {
 
 test("each item leaves once, in the order of its key", () => {
   const step = fc.record({
-    action: fc.constantFrom("add", "add", "take", "remove"),
+    action: fc.constantFrom("add", "add", "addFirst", "take", "remove"),
     key: fc.nat(4),
     cost: fc.double({ min: 0.01, max: 20, noNaN: true }),
     pauseMs: fc.nat(900),
@@ -57,6 +57,9 @@ test("each item leaves once, in the order of its key", () => {
       if (item.action === "add") {
         queue.add(item.key, item);
         expected.push(item);
+      } else if (item.action === "addFirst") {
+        queue.addFirst(item.key, item);
+        expected.unshift(item);
       } else if (item.action === "remove") {
         const matches = ({ cost }) => cost <= item.cost;
         left = queue.remove(item.key, matches);

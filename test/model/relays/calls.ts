@@ -2,7 +2,7 @@
  * Judges the calls to the main group:
  * - The log applies each at most once, and never one whose caller is told `not-applied`.
  * - A reply has the result and the revision of that step. `settle` tells the truth about an unknown outcome.
- * - The calls of one client that do not fail are applied in their order, with the exceptions that the manual names.
+ * - The calls of one client that do not fail are applied in their order, whatever becomes of the others.
  * - A client keeps to its window, and its session ends only for a reason.
  */
 import assert from "node:assert/strict";
@@ -33,7 +33,7 @@ interface Call extends Wish {
   isOpen: boolean;
   /** Whether the caller was told that it will never be applied. */
   isDenied: boolean;
-  /** Whether it has got its result, and neither the end of a session nor unconfirmed results have reordered it. */
+  /** False if it has failed. */
   keepsOrder: boolean;
 }
 
@@ -124,8 +124,8 @@ export class Calls {
     }
     if (frame.outcome === "unknown" && /passed the request on/u.test(frame.message)) run.hit("a relay gets no answer");
     if (/cannot pass a request on.*too many/u.test(frame.message)) run.hit("a relay is full");
-    if (!frame.settled || !["OVERLOADED", "SESSION_ENDED"].includes(frame.code)) return;
-    for (const call of this.#calls.values()) if (call.isOpen && call.caller.client === to) call.keepsOrder = false;
+    if (frame.settled && /unreleased refusal/u.test(frame.message))
+      run.hit("the log refuses a call behind a refused one");
   }
 
   judgeOrder(): void {

@@ -9,7 +9,7 @@
  * succeed. So once a caller has given up after a long wait for its turn, new flows go first for a while (adaptive LIFO).
  *
  * Invariants:
- * - The items of one key leave in the order of their arrival.
+ * - The items of one key leave in the order of their arrival, except for `addFirst`.
  * - Each flow has an item, and is in the round once.
  */
 import { RecentMax } from "./recent-max.ts";
@@ -93,6 +93,14 @@ export class FairQueue<K, T> {
       flow.last.next = entry;
       flow.last = entry;
     }
+    this.#size += 1;
+  }
+
+  /** Returns an item that was taken to the front of its flow. */
+  addFirst(key: K, item: T): void {
+    const flow = this.#flows.get(key);
+    if (flow === undefined) return this.add(key, item);
+    flow.first = { item, addedMs: this.#nowMs(), next: flow.first };
     this.#size += 1;
   }
 

@@ -1,11 +1,19 @@
 /**
  * Keeps the calls of a client to the main group in order when some must be sent again (go-back-N).
  *
- * 1. Calls are pipelined on one connection. A node that refuses one also refuses those behind it (`RefusalFences`).
+ * 1. Calls are pipelined on one connection. A node that refuses one also refuses those behind it (`RefusalFences`). So
+ *    does the log, until the client releases the number of the refused call (rule 23).
  * 2. After a refusal or a loss, and before a change of connection, the pipeline drains: no call is sent while one is in flight.
- * 3. The retries are sent in their first order, and then the new calls.
+ * 3. The retries are sent in their first order, under their numbers.
+ * 4. Once these have ended too, the calls that the log has refused release their numbers. They return to the front of the
+ *    queue, in their first order. Then new calls follow.
  *
- * Invariant: when a call is sent, each earlier one has ended, or is ahead of it on the same connection.
+ * A call that is given up counts as in flight until the log has settled it, because a copy of it may still be on its way.
+ *
+ * Invariants:
+ * - When a call is sent, each earlier one has ended, is ahead of it on the same connection, or has a refusal in the log
+ *   that is not released.
+ * - No refusal of the log is released while a later call may still be applied under its present number.
  *
  * Urgent commands take no part. Neither do other groups: moves and transactions reorder their calls anyway, and a slow room
  * would hold up all others during a drain.
@@ -14,17 +22,20 @@ import type { Link } from "../connections/link.ts";
 
 export interface OrderedCall {
   /** Only `CallOrder` changes it. Null for a call that it does not count. */
-  stage: "in-flight" | "to-retry" | null;
+  stage: "in-flight" | "to-retry" | "to-renumber" | null;
+  /** Later calls have higher ones. */
+  readonly serial: number;
 }
 
-export class CallOrder {
+export class CallOrder<Call extends OrderedCall> {
   readonly #wake: () => void;
   /** The connection of the calls in flight; null once one of them was refused or lost. */
   #link: Link | null = null;
   #inFlightCount = 0;
   #retryCount = 0;
+  readonly #toRenumber = new Set<OrderedCall>();
 
-  /** @param wake - called when the retries may be sent. */
+  /** @param wake - called when the pipeline has drained. */
   constructor(wake: () => void) {
     this.#wake = wake;
   }
@@ -34,14 +45,14 @@ export class CallOrder {
   }
 
   mayStart(link: Link): boolean {
-    return this.#retryCount === 0 && this.mayRetry(link);
+    return this.#retryCount === 0 && this.#toRenumber.size === 0 && this.mayRetry(link);
   }
 
-  /** Returns false, and notes nothing, if sending the call would break the invariant. */
-  noteSent(call: OrderedCall, link: Link): boolean {
+  /** Returns false, and notes nothing, if the call would overtake an earlier one. */
+  noteSent(call: Call, link: Link): boolean {
     if (this.#inFlightCount > 0 && link !== this.#link) return false;
-    if (call.stage !== "to-retry" && this.#retryCount > 0) return false;
     if (call.stage === "to-retry") this.#retryCount -= 1;
+    else if (this.#retryCount + this.#toRenumber.size > 0) return false;
     call.stage = "in-flight";
     this.#inFlightCount += 1;
     this.#link = link;
@@ -49,7 +60,7 @@ export class CallOrder {
   }
 
   /** Must be called if a request will be sent again under its number. */
-  noteRetry(call: OrderedCall): void {
+  noteRetry(call: Call): void {
     if (call.stage !== "in-flight") return;
     call.stage = "to-retry";
     this.#inFlightCount -= 1;
@@ -57,12 +68,48 @@ export class CallOrder {
     this.#link = null;
   }
 
-  /** Must be called if a request will not be sent again under its number. */
+  /** Must be called if the log has refused a call in flight, which `takeRefused` will return. */
+  noteRefusalByLog(call: Call): void {
+    call.stage = "to-renumber";
+    this.#inFlightCount -= 1;
+    this.#toRenumber.add(call);
+  }
+
+  /** Returns the calls that the log has refused, in their order; none before the pipeline has drained. */
+  takeRefused(): readonly Call[] {
+    if (this.#toRenumber.size === 0 || this.#inFlightCount + this.#retryCount > 0) return [];
+    const calls = [...this.#toRenumber].sort((one, other) => one.serial - other.serial) as Call[];
+    this.#toRenumber.clear();
+    for (const call of calls) call.stage = null;
+    return calls;
+  }
+
+  /** The next connection of a link does not follow the copies on the last one. */
+  noteClosed(link: Link): void {
+    if (link === this.#link) this.#link = null;
+  }
+
+  /**
+   * Must be called before `remove` for a call that is given up although it may be applied. Returns a function that ends
+   * its flight.
+   *
+   * @param hasStrayCopy - whether a copy may be elsewhere than on the connection of the calls in flight.
+   */
+  keepInFlight(call: Call, hasStrayCopy: boolean): () => void {
+    if (call.stage === null) return () => undefined;
+    const standIn: OrderedCall = { stage: "in-flight", serial: call.serial };
+    this.#inFlightCount += 1;
+    if (hasStrayCopy) this.#link = null;
+    return () => this.remove(standIn);
+  }
+
+  /** Must be called if a request will not be sent again. */
   remove(call: OrderedCall): void {
     if (call.stage === null) return;
     if (call.stage === "in-flight") this.#inFlightCount -= 1;
-    else this.#retryCount -= 1;
+    else if (call.stage === "to-retry") this.#retryCount -= 1;
+    else this.#toRenumber.delete(call);
     call.stage = null;
-    if (this.#inFlightCount === 0 && this.#retryCount > 0) this.#wake();
+    if (this.#inFlightCount === 0 && this.#retryCount + this.#toRenumber.size > 0) this.#wake();
   }
 }

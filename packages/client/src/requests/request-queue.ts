@@ -108,17 +108,26 @@ export class RequestQueue<R extends Queued<R>> {
     return mayPass;
   }
 
-  /** Lets a request wait, for the first time or again. */
+  /** Lets a request wait behind the others of its origin, for the first time or again. */
   add(request: R): void {
-    const place = request.place!;
-    const { timeoutMs } = request;
+    const { timeoutMs, place } = request;
     const nowMs = this.#clock.nowMs();
-    const backlog = (place.flow.backlog ??= new Backlog());
     const isMoving = nowMs - this.#answeredMs < timeoutMs / 2;
-    if (isMoving && backlog.expectedWaitMs > WAIT_MARGIN * timeoutMs) this.#shedding.noteMiss(timeoutMs, nowMs);
-    backlog.add(nowMs);
+    const expectedWaitMs = place!.flow.backlog?.expectedWaitMs ?? 0;
+    if (isMoving && expectedWaitMs > WAIT_MARGIN * timeoutMs) this.#shedding.noteMiss(timeoutMs, nowMs);
+    this.#countAsWaiting(place!, nowMs);
+    this.#waiting.add(place!.flow, request);
+  }
+
+  /** Lets a request that was sent wait again, before the others of its origin. */
+  addFirst(request: R): void {
+    this.#countAsWaiting(request.place!, this.#clock.nowMs());
+    this.#waiting.addFirst(request.place!.flow, request);
+  }
+
+  #countAsWaiting(place: Place<R>, nowMs: number): void {
+    (place.flow.backlog ??= new Backlog()).add(nowMs);
     place.isWaiting = true;
-    this.#waiting.add(place.flow, request);
     this.size += 1;
   }
 

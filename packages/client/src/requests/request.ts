@@ -28,7 +28,7 @@ import type { Place } from "./request-queue.ts";
 import type { Session } from "./session.ts";
 
 /** Where a request is. `requests.ts` explains the states, and has their transitions. */
-export type RequestState = "new" | "queued" | "pending" | "sent" | "settling" | "ended";
+export type RequestState = "new" | "queued" | "pending" | "sent" | "refused" | "settling" | "ended";
 
 /**
  * What a request waits behind.
@@ -230,14 +230,11 @@ export class Request implements ResponseHandler {
     this.onEnd(error, reply);
   }
 
-  /**
-   * Clears the request number, so that the request can be sent under a new one. Only allowed if the
-   * log can never apply the command under the old number.
-   */
-  clearNumber(): void {
+  /** Lets the call get a new number. The log must have refused the present one for good. */
+  releaseNumber(): void {
+    this.session!.markFinished(this.number);
     this.session = null;
     this.number = 0;
-    this.isOutcomeUnknown = false;
   }
 
   /** The id of a call; null for a read, and for a call that has no number yet. */

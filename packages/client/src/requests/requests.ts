@@ -6,6 +6,7 @@
  * | `queued` | waits for capacity in the window of its lane. A call has no number here. | `sent`; a read, `pending` |
  * | `pending` | waits for a connection, a session or its backoff | `sent`; a call without a number, `queued` |
  * | `sent` | has one copy on a connection | `pending` if that copy is lost; after a refusal, see below |
+ * | `refused` | was refused by the log of the main group, and waits for the calls behind it (`CallOrder`) | `queued`, at the front |
  * | `settling` | was refused for good, but an earlier copy may be applied, so the log is asked | |
  * | `ended` | has given its caller a reply or an error. A deadline or a signal leads here from any state. | |
  *
@@ -50,7 +51,8 @@ const TRANSITIONS: Readonly<Record<RequestState, readonly RequestState[]>> = {
   new: ["sent", "queued", "pending", "ended"],
   queued: ["sent", "pending", "ended"],
   pending: ["sent", "queued", "ended"],
-  sent: ["ended", "pending", "queued", "settling"],
+  sent: ["ended", "pending", "queued", "refused", "settling"],
+  refused: ["queued", "ended"],
   settling: ["ended"],
   ended: [],
 };
@@ -95,7 +97,7 @@ export class Requests implements RequestOwner {
   readonly #unfinished = new IdMap<Request>();
   #lastSerial = 0;
   readonly #callQueue: RequestQueue<Request>;
-  readonly #order = new CallOrder(() => this.#options.wakeAt(0));
+  readonly #order = new CallOrder<Request>(() => this.#options.wakeAt(0));
   /** Reads that any replica may answer must not wait for a group without a leader. */
   readonly #readQueues = new Map<"leader" | "any", RequestQueue<Request>>();
   #queuedReads = 0;
@@ -105,8 +107,8 @@ export class Requests implements RequestOwner {
   readonly #recentBytes = new RecentBytes();
   /** The urgent calls of the user that have passed the queue, and have not ended. */
   readonly #urgentCalls = new Set<Request>();
-  /** Each returns the tickets of an abandoned call whose `settle` has no answer yet. */
-  readonly #keptTickets = new Set<() => void>();
+  /** Each frees the tickets, and the place in the order, of an abandoned call whose `settle` has no answer yet. */
+  readonly #keptPlaces = new Set<() => void>();
   #isClosed = false;
   /** One timer serves all requests. */
   #nextDeadlineMs = Infinity;
@@ -116,6 +118,7 @@ export class Requests implements RequestOwner {
     this.#options = options;
     this.group = options.group;
     this.#callQueue = new RequestQueue(options.clock, { firstCount: options.limits.windowMax });
+    if (this.group === 1) options.links.endpoints.onClosed((link) => this.#order.noteClosed(link));
   }
 
   leaseTime(): LeaseTime {
@@ -137,6 +140,11 @@ export class Requests implements RequestOwner {
    */
   noteRevision(revision: number): void {
     if (revision > this.#seenRevision) this.#seenRevision = revision;
+  }
+
+  /** Must be called when the client continues in another cluster, whose revisions may be lower. */
+  forgetRevisions(): void {
+    this.#seenRevision = 0;
   }
 
   /** Whether any request waits to be sent. */
@@ -199,6 +207,7 @@ export class Requests implements RequestOwner {
       else this.#trySend(request);
       if (request.stage === "to-retry") isRetryHeld = true;
     }
+    this.#requeueRefused();
     this.#sendCalls();
     if (this.#queuedReads > 0) for (const queue of this.#readQueues.values()) this.#sendReads(queue);
     return nextMs;
@@ -229,7 +238,7 @@ export class Requests implements RequestOwner {
   failUnsent(): void {
     for (const request of this.#unfinished.values()) {
       const mustWait = request.lane === "session" ? request.session !== null : request.mayBeApplied;
-      if (request.link !== null || mustWait) continue;
+      if (request.link !== null || mustWait || request.state === "ended") continue;
       const { code, words, detail } = this.#report();
       this.#finish(
         request,
@@ -527,7 +536,7 @@ export class Requests implements RequestOwner {
   #waitForSpace(request: Request, link: Link, frame: ErrorFrame): void {
     this.#options.links.refusals.noteFullDisk(link, frame);
     // Otherwise the calls that would free space could wait behind those that were abandoned.
-    for (const returnTickets of this.#keptTickets) returnTickets();
+    for (const freePlace of this.#keptPlaces) freePlace();
     const { session, number } = request;
     if (session === null) return;
     session.lacksSpace = true;
@@ -538,21 +547,37 @@ export class Requests implements RequestOwner {
 
   #renumber(request: Request, link: Link, frame: ErrorFrame): void {
     const { clock, limits, links, seed, wakeAt } = this.#options;
-    request.session!.markFinished(request.number);
-    request.clearNumber();
-    this.#order.remove(request);
+    const isOverload = frame.code === "OVERLOADED";
+    request.isOutcomeUnknown = false;
     if (request.lane === "call") this.#callQueue.returnTickets(request.place!, "repeated");
-    if (frame.code === "OVERLOADED" && readReason("OVERLOADED", frame.message) === "key-reserved") {
+    wakeAt(0);
+    if (isOverload && readReason("OVERLOADED", frame.message) === "key-reserved") {
       // Only this call waits.
       links.calls.handleReply(link);
       request.pauseAfterRefusal(clock.nowMs(), { ...limits, ...RESERVED_PAUSES }, seed);
-      this.#move(request, "pending");
-    } else {
-      if (request.lane === "call") this.#enqueue(request, this.#callQueue);
-      else this.#move(request, "pending");
-      if (frame.code === "OVERLOADED") links.refusals.pauseAt(link, frame);
+      this.#order.remove(request);
+      request.releaseNumber();
+      return void this.#move(request, "pending");
     }
-    wakeAt(0);
+    if (isOverload) links.refusals.pauseAt(link, frame);
+    if (request.stage === "in-flight") {
+      if (this.#move(request, "refused")) this.#order.noteRefusalByLog(request);
+      return this.#requeueRefused();
+    }
+    request.releaseNumber();
+    if (request.lane === "call") this.#enqueue(request, this.#callQueue);
+    else this.#move(request, "pending");
+  }
+
+  /** Once the pipeline has drained, the calls that the log has refused get their places back. */
+  #requeueRefused(): void {
+    const calls = this.#order.takeRefused();
+    for (let index = calls.length - 1; index >= 0; index--) {
+      const request = calls[index]!;
+      request.session!.awaitRelease(request.number);
+      request.releaseNumber();
+      if (this.#move(request, "queued")) this.#callQueue.addFirst(request);
+    }
   }
 
   /** @param refusal - the error if no copy was applied. */
@@ -606,20 +631,22 @@ export class Requests implements RequestOwner {
     const canAskForOutcome = code === "DEADLINE" || code === "ABORTED";
     if (outcome !== "unknown" || session === null || !canAskForOutcome) return this.#finish(request, error, null);
     // Otherwise, each timeout would free capacity for a further call, and add a `settle` to the load.
-    const returnTickets = request.lane === "call" ? this.#keepTickets(request) : (): void => undefined;
+    const freePlace = request.lane === "call" ? this.#keepPlace(request) : (): void => undefined;
     this.#finish(request, error, null);
-    this.#options.settle(session, number, returnTickets);
+    this.#options.settle(session, number, freePlace);
   }
 
-  #keepTickets({ place }: Request): () => void {
-    const returnToQueue = this.#callQueue.keepTickets(place!);
-    const returnTickets = (): void => {
-      this.#keptTickets.delete(returnTickets);
-      returnToQueue();
+  #keepPlace(request: Request): () => void {
+    const returnTickets = this.#callQueue.keepTickets(request.place!);
+    const endFlight = this.#order.keepInFlight(request, request.isOutcomeUnknown);
+    const freePlace = (): void => {
+      this.#keptPlaces.delete(freePlace);
+      returnTickets();
+      endFlight();
       if (this.#callQueue.size > 0) this.#options.wakeAt(0);
     };
-    this.#keptTickets.add(returnTickets);
-    return returnTickets;
+    this.#keptPlaces.add(freePlace);
+    return freePlace;
   }
 
   /**

@@ -29,6 +29,8 @@ export class Session implements SessionLease {
   #localLease: LocalLease;
   #lastNumber = 0;
   #releasedTo = 0;
+  /** No call starts before this number is released. */
+  #awaitedNumber = 0;
 
   constructor(options: {
     readonly id: number;
@@ -77,7 +79,7 @@ export class Session implements SessionLease {
    * receipt, and the number of results that it can keep is limited.
    */
   get canStartCall(): boolean {
-    return this.#lastNumber - this.#releasedTo < this.#windowMax;
+    return this.#lastNumber - this.#releasedTo < this.#windowMax && this.#releasedTo >= this.#awaitedNumber;
   }
 
   get canStartUrgentCall(): boolean {
@@ -109,6 +111,11 @@ export class Session implements SessionLease {
   nextNumber(): number {
     this.#lastNumber += 1;
     return this.#lastNumber;
+  }
+
+  /** Holds back new calls until `number` is released, because the log has refused it, and would refuse them too (rule 23). */
+  awaitRelease(number: number): void {
+    this.#awaitedNumber = Math.max(this.#awaitedNumber, number);
   }
 
   /** Marks the outcome of `number` as known. */
