@@ -3,6 +3,9 @@ import type { ClientLimits } from "../limits.ts";
 import type { Link } from "./link.ts";
 import { TWO_CLUSTERS_ADVICE } from "./report.ts";
 
+const REPORTED_ADDRESS_ADVICE =
+  "The nodes have reported that address, but it is not one of the endpoints. Behind a tunnel or a proxy, set staysAtEndpoints. If the new cluster is the right one, restart this program with its addresses.";
+
 /** What {@link ClusterChoice} needs from `Endpoints`. */
 export interface ClusterChoiceOptions {
   readonly links: readonly Link[];
@@ -14,6 +17,8 @@ export interface ClusterChoiceOptions {
   hasStandby(): boolean;
   /** Called when links may have become usable. */
   decided(): void;
+  /** Called when the client gives up its cluster for another one. */
+  replaced(): void;
   warn(message: string): void;
 }
 
@@ -22,6 +27,8 @@ interface Survey {
   readonly pending: Set<Link>;
   /** The ids of the clusters that have answered. */
   readonly ids: Set<number>;
+  /** Those of them that have answered at a configured endpoint. */
+  readonly configuredIds: Set<number>;
   untilMs: number;
   isExtended: boolean;
 }
@@ -29,6 +36,9 @@ interface Survey {
 /**
  * Keeps a client in one cluster, if its endpoints lead to several. It holds back each link to a cluster that is not
  * chosen, until a survey has shown that no other cluster answers (docs/guide/client.md).
+ *
+ * Only a cluster at a configured endpoint can replace the chosen one. An address that a node has reported may mean another
+ * machine to this client, as `127.0.0.1` does behind a tunnel.
  */
 export class ClusterChoice {
   /** The id of the cluster that the client uses; 0 before it has chosen. */
@@ -38,6 +48,8 @@ export class ClusterChoice {
   readonly #lastIds = new WeakMap<Link, number>();
   /** Clusters that have answered beside the chosen one, so they are not its successors. */
   readonly #rivals = new Set<number>();
+  /** The clusters whose refusal a warning has reported. */
+  readonly #warned = new Set<number>();
   #survey: Survey | null = null;
   #nextSurveyMs = 0;
 
@@ -68,6 +80,7 @@ export class ClusterChoice {
     if (isOther && !link.isHeld) this.#survey ??= this.#begin(this.#listWitnesses(link));
     if (this.#survey === null) return;
     if (id !== 0) this.#survey.ids.add(id);
+    if (id !== 0 && this.#options.configured.has(link.endpoint)) this.#survey.configuredIds.add(id);
     this.handleEnd(link);
     if (this.#survey !== null && isOther) link.hold("");
   }
@@ -108,7 +121,8 @@ export class ClusterChoice {
       return others;
     // A node names no node of another cluster. So most clients need no further connection.
     const isNamed = (link: Link): boolean => first.addresses.some(({ endpoint }) => endpoint === link.endpoint);
-    return others.filter((link) => configured.has(link.endpoint) && (hasStandby || !isNamed(link)));
+    const isOtherEndpoint = ({ endpoint }: Link): boolean => configured.has(endpoint) && endpoint !== first.endpoint;
+    return others.filter((link) => isOtherEndpoint(link) && (hasStandby || !isNamed(link)));
   }
 
   #begin(witnesses: readonly Link[]): Survey {
@@ -119,31 +133,21 @@ export class ClusterChoice {
     }
     // A silent endpoint delays every new client. To leave a cluster is rare, and needs better evidence.
     const untilMs = clock.nowMs() + (this.id === 0 ? 2 * limits.hedgeMs : limits.silenceMs);
-    return { pending: new Set(witnesses), ids: new Set(), untilMs, isExtended: false };
+    return { pending: new Set(witnesses), ids: new Set(), configuredIds: new Set(), untilMs, isExtended: false };
   }
 
-  #decide({ ids }: Survey): void {
-    const { links, clock, limits, decided, warn } = this.#options;
+  #decide({ ids, configuredIds }: Survey): void {
+    const { links, clock, limits, decided } = this.#options;
     this.#survey = null;
     this.#nextSurveyMs = clock.nowMs() + limits.redialMsMax;
     const others = [...ids].filter((id) => id !== this.id);
-    const nameEndpoints = (id: number): string =>
-      links.flatMap((link) => (this.#lastIds.get(link) === id ? [link.endpoint] : [])).join(", ");
-    if (ids.has(this.id)) {
-      for (const id of others.filter((each) => !this.#rivals.has(each))) {
-        this.#rivals.add(id);
-        warn(
-          `this client stays in cluster ${this.id.toString(16)}, and refuses cluster ${id.toString(16)} at ` +
-            `${nameEndpoints(id)}, which has other data. ${TWO_CLUSTERS_ADVICE}`,
-        );
-      }
-    } else if (others.length === 1 && this.#isReplacedBy(others[0]!)) {
-      if (this.id !== 0)
-        warn(
-          `cluster ${this.id.toString(16)} does not answer, and a new one runs at ${nameEndpoints(others[0]!)}. ` +
-            `This client continues there, without its sessions and locks`,
-        );
-      this.id = others[0]!;
+    const candidates = others.filter((id) => this.id === 0 || configuredIds.has(id));
+    if (ids.has(this.id)) for (const id of others) this.#rivals.add(id);
+    else if (candidates.length === 1 && this.#isReplacedBy(candidates[0]!)) this.#choose(candidates[0]!);
+    for (const id of others) {
+      if (id === this.id) continue;
+      if (!candidates.includes(id)) this.#warnOfRefusal(id, REPORTED_ADDRESS_ADVICE);
+      else if (ids.has(this.id)) this.#warnOfRefusal(id, TWO_CLUSTERS_ADVICE);
     }
     for (const link of links.filter(({ isOpen }) => isOpen)) {
       const id = link.clusterId ?? 0;
@@ -151,6 +155,31 @@ export class ClusterChoice {
       else link.hold(`it belongs to ${this.id === 0 ? "" : "another "}cluster ${id.toString(16)}`);
     }
     decided();
+  }
+
+  #choose(id: number): void {
+    const { warn, replaced } = this.#options;
+    const former = this.id;
+    this.id = id;
+    if (former === 0) return;
+    warn(
+      `cluster ${former.toString(16)} does not answer, and a new one runs at ${this.#nameEndpoints(id)}. ` +
+        `This client continues there, without its sessions and locks`,
+    );
+    replaced();
+  }
+
+  #warnOfRefusal(id: number, advice: string): void {
+    if (this.#warned.has(id)) return;
+    this.#warned.add(id);
+    this.#options.warn(
+      `this client stays in cluster ${this.id.toString(16)}, and refuses cluster ${id.toString(16)} at ` +
+        `${this.#nameEndpoints(id)}, which has other data. ${advice}`,
+    );
+  }
+
+  #nameEndpoints(id: number): string {
+    return this.#options.links.flatMap((link) => (this.#lastIds.get(link) === id ? [link.endpoint] : [])).join(", ");
   }
 
   /**

@@ -3,7 +3,7 @@
  *
  * 1. It begins with a link for each configured endpoint, and adds one for each address that a node reports.
  * 2. `routing/` chooses a link for each request, and calls `dialNext` if none is usable. Dials are hedged: an endpoint
- *    gets `hedgeMs` before the next one is dialled too.
+ *    gets `hedgeMs` before the next one is dialled too. A balancer is dialled again instead (`SpareLinks`).
  * 3. `checkConnections` runs the failure detectors, and compares what the nodes report. Requests leave a node that is
  *    silent (`OverdueLinks`), belongs to another cluster (`ClusterChoice`), or is in an older timeline.
  *
@@ -19,6 +19,7 @@ import { type ClientLimits, TRY_OTHERS_AFTER_MS } from "../limits.ts";
 import { type EndpointStatus, Link } from "./link.ts";
 import { OverdueLinks } from "./overdue-links.ts";
 import { type NoAnswerReport, createReport } from "./report.ts";
+import { SpareLinks } from "./spare-links.ts";
 import type { Refusals } from "./refusals.ts";
 
 /** Minimum time between two attempts to get another node from a proxy, in milliseconds. */
@@ -58,10 +59,12 @@ export class Endpoints {
   #addresses: ReadonlyMap<number, string> = new Map();
   readonly #overdue: OverdueLinks;
   readonly #cluster: ClusterChoice;
+  readonly #spares: SpareLinks;
   /** Links whose addresses count only once their cluster is known to be the chosen one. */
   readonly #withNewAddresses = new Set<Link>();
   #nextLinkIndex = 0;
   readonly #closedListeners: ((link: Link) => void)[] = [];
+  readonly #replacementListeners: (() => void)[] = [];
   /**
    * The link for calls to the main group; it may be closed. Other requests also use it if no other
    * link is better. Its connection stays open even if it is not used.
@@ -93,7 +96,17 @@ export class Endpoints {
         this.#adoptAddresses();
         options.connectionsChanged();
       },
+      replaced: () => {
+        for (const listener of this.#replacementListeners) listener();
+      },
       warn: (message) => this.#warn(message),
+    });
+    this.#spares = new SpareLinks({
+      ...options,
+      links: this.#links,
+      mayBeBalancer: (endpoint) => this.#configured.has(endpoint) && ![...this.#addresses.values()].includes(endpoint),
+      add: (endpoint) => this.#add(endpoint, 0),
+      remove: (link) => void this.#links.splice(this.#links.indexOf(link), 1),
     });
     for (const endpoint of this.#configured) this.#add(endpoint, 0);
     // Choose the first replica at random: clients that start together must not all begin with the
@@ -123,6 +136,11 @@ export class Endpoints {
     this.#closedListeners.push(closed);
   }
 
+  /** Calls `replaced` when the client gives up its cluster for a new one, before any request is sent there. */
+  onClusterReplaced(replaced: () => void): void {
+    this.#replacementListeners.push(replaced);
+  }
+
   /** Returns the open link to `node`. If there is none now, starts to dial and returns null. */
   linkToNode(node: number): Link | null {
     const nowMs = this.#options.clock.nowMs();
@@ -147,9 +165,10 @@ export class Endpoints {
     return [...this.#addresses.keys()].sort((one, other) => one - other);
   }
 
-  /** Returns the link of an endpoint. Creates it if necessary. */
+  /** Returns a link to an endpoint, preferably a usable one. Creates it if necessary. */
   linkToEndpoint(endpoint: string): Link {
-    return this.#links.find((link) => link.endpoint === endpoint) ?? this.#add(endpoint, 0);
+    const links = this.#links.filter((link) => link.endpoint === endpoint);
+    return links.find((link) => link.isUsable) ?? links[0] ?? this.#add(endpoint, 0);
   }
 
   /**
@@ -175,6 +194,7 @@ export class Endpoints {
       if (staysAtEndpoints && link.isOpen && nowMs - link.leaderlessSinceMs >= TRY_OTHERS_AFTER_MS)
         link.fail("knows no leader");
     }
+    this.#spares.dropIdle(this.current);
     if (this.#hasOlderTimelines) this.#leaveOlderTimelines();
     this.#cluster.check(nowMs, lateMs);
     this.#overdue.check(nowMs);
@@ -228,6 +248,7 @@ export class Endpoints {
   nextWakeMs(nowMs: number, isRequestWaiting: boolean): number {
     const { pingMs, silenceMs, hedgeMs } = this.#options.limits;
     const times = [this.#overdue.nextCheckMs(nowMs), this.#cluster.nextCheckMs];
+    if (isRequestWaiting) times.push(this.#spares.nextDialMs(nowMs));
     for (const link of this.#links) {
       if (link.isOpen)
         times.push(nowMs + (link.isBusy ? pingMs : silenceMs), link.silentFromMs, link.suspectedAtMs + hedgeMs);
@@ -243,7 +264,7 @@ export class Endpoints {
 
   /** Describes why requests to a group get no answer, as far as this client knows. */
   report(refusals: Refusals): NoAnswerReport {
-    return createReport(this.#links, refusals);
+    return createReport(this.#links, refusals, this.#configured);
   }
 
   /** @param refusals - the refused requests to the main group. */
@@ -314,7 +335,7 @@ export class Endpoints {
     for (const link of [...this.#links.slice(index), ...this.#links.slice(0, index)]) {
       if (link.canBeDialled && (next === null || link.dialledAtMs < next.dialledAtMs)) next = link;
     }
-    if (next === null) return false;
+    if (next === null) return this.#spares.dialIfStuck();
     if (this.current.state === "idle") this.current = next;
     next.dial();
     return true;
@@ -383,6 +404,7 @@ export class Endpoints {
       limits,
       opened: (opened) => {
         this.#wasConnected = true;
+        this.#spares.handleOpened(opened);
         this.#noteAddresses(opened);
         this.#cluster.handleOpened(opened);
         // If the replica for calls is neither connected nor being dialled, send calls to the

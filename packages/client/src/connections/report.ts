@@ -25,16 +25,22 @@ export interface NoAnswerReport {
  * Describes the state of the replicas as this client sees them.
  *
  * @param refusals - the refusals of requests to the group that gives no answer.
+ * @param configured - the endpoints that the user has given. Another cluster at any other address is no mistake of theirs,
+ *   so it counts as no answer.
  */
-export function createReport(links: readonly Link[], refusals: Refusals): NoAnswerReport {
+export function createReport(
+  links: readonly Link[],
+  refusals: Refusals,
+  configured?: ReadonlySet<string>,
+): NoAnswerReport {
   const clientRefusal = findClientRefusal(links);
-  const open = links.filter((link) => link.isOpen);
+  const open = links.filter((link) => link.isOpen && !(link.isForeign && configured?.has(link.endpoint) === false));
   const isForeign = open.some((link) => link.isForeign) && !open.some((link) => link.isUsable);
   const code = isForeign ? "WRONG_CLUSTER" : (clientRefusal ?? (open.length > 0 ? refusals.lastCode : "NO_REPLICA"));
   const linkStates = links.map((link) => `${formatName(link)}: ${describeState(link, refusals)}`).join("; ");
   const listNames = (answering: boolean): string =>
     links
-      .filter((link) => link.isOpen === answering)
+      .filter((link) => open.includes(link) === answering)
       .map((link) => (link.node === 0 ? link.endpoint : String(link.node)))
       .join(",");
   const [summary, action] = isForeign ? TWO_CLUSTERS : explainCode(code);

@@ -86,6 +86,7 @@ export class GroupClient implements Caller {
       settle: (session, number, settled) => this.#sessions.settle(session, number, settled),
       wakeAt,
     });
+    links.endpoints.onClusterReplaced(() => this.#requests.forgetRevisions());
     this.#watches = new Watches({
       group,
       clock,

@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CLIENT_LIMITS } from "@quorate/client";
+import { endpointOf, NO_BYTES, scriptedClient, track } from "./scripted-nodes.ts";
+
+const [OWN, OTHER] = [0xa, 0xb];
+const [TUNNEL, REPORTED] = [1, 2];
+
+/** The client's tunnel has broken. Each connection reaches the cluster that `clusters` has for its address, or is refused. */
+async function breakTunnel() {
+  const warnings: string[] = [];
+  const { nodes, clock, client } = scriptedClient({ onWarning: (message) => warnings.push(message) });
+  const clusters = new Map([[TUNNEL, OWN]]);
+  const seen = new Set();
+  /** Returns how the read ends, and who has answered it. */
+  async function read(): Promise<string> {
+    const result = track(client.read("kv", NO_BYTES, { timeoutMs: 2 * CLIENT_LIMITS.silenceMs }));
+    while (result.state === "pending") {
+      await clock.pass(20);
+      for (const connection of nodes.connections.filter(({ isClosed }) => !isClosed)) {
+        const clusterId = clusters.get(connection.node);
+        if (clusterId === undefined) connection.end();
+        else if (seen.has(connection))
+          for (const frame of connection.sent("read")) connection.reply(frame, Uint8Array.of(clusterId));
+        else {
+          seen.add(connection);
+          connection.answersPings = true;
+          connection.open([REPORTED]).tell({ kind: "cluster", clusterId }).report({ 1: connection.node });
+        }
+      }
+    }
+    return result.value?.bytes[0].toString(16) ?? result.state;
+  }
+  assert.equal(await read(), "a");
+  clusters.delete(TUNNEL);
+  clusters.set(REPORTED, OTHER);
+  return { clusters, read, warnings };
+}
+
+test("another cluster at a reported address counts as no answer, until the client's own is back", async () => {
+  const { clusters, read, warnings } = await breakTunnel();
+  assert.match(await read(), /^(?:NO_REPLICA|DEADLINE) not-applied$/u);
+  clusters.set(TUNNEL, OWN);
+  assert.equal(await read(), "a");
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0]!, new RegExp(`refuses cluster b at ${endpointOf(REPORTED)}.*not one of the endpoints`, "u"));
+});
+
+for (const { what, clusterId } of [
+  { what: "it has first met at a reported address", clusterId: OTHER },
+  { what: "differs from the one at a reported address", clusterId: 0xc },
+]) {
+  test(`at its endpoint, a client accepts a new cluster that ${what}`, async () => {
+    const { clusters, read } = await breakTunnel();
+    await read();
+    clusters.set(TUNNEL, clusterId);
+    assert.equal(await read(), clusterId.toString(16));
+  });
+}
