@@ -1,6 +1,6 @@
 import { entryKey } from "@quorate/kv";
 import fc from "fast-check";
-import { isOutage } from "../../packages/sdk/src/logs/failures.ts";
+import { logWaitsOut } from "../../packages/sdk/src/logs/failures.ts";
 import { CheckedLog, LOG_EVENTS } from "../../sim/src/scenarios/workloads/checked-log.ts";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import { whileCutOff } from "./harness/rivals.ts";
@@ -135,7 +135,7 @@ function startCallers(run: Run) {
       const appends = [];
       for (const [timeoutMs, pauseMs] of plan) {
         const appended = log.append(caller.client, timeoutMs === null ? {} : { timeoutMs }).catch((error) => {
-          if (timeoutMs === null || !isOutage(error)) throw error;
+          if (timeoutMs === null || !logWaitsOut(error)) throw error;
         });
         run.spawn(appended);
         appends.push(appended);

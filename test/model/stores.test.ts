@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { entryKey } from "@quorate/kv";
 import fc from "fast-check";
-import { isOutage } from "../../packages/sdk/src/logs/failures.ts";
+import { logWaitsOut } from "../../packages/sdk/src/logs/failures.ts";
 import { Random } from "../../sim/src/scenarios/random.ts";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import type { Caller, Run } from "./harness/run.ts";
@@ -123,7 +123,7 @@ function startReplicas(run: Run) {
   }
 
   const allow = (code: string) => (error) => {
-    if (error.code !== code && !(code === "DEADLINE" && isOutage(error))) throw error;
+    if (error.code !== code && !(code === "DEADLINE" && logWaitsOut(error))) throw error;
   };
 
   return {

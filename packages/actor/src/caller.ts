@@ -3,6 +3,7 @@ import {
   type Code,
   decodeCbor,
   forwardAbort,
+  isOutage,
   Knob,
   nextBackoffMs,
   QuorateError,
@@ -134,7 +135,7 @@ export class ActorCaller {
       call.obstacle = { code: "NO_WORKER", reason: "No worker is announced. Start one with serveActors." };
     } catch (error) {
       const code = error instanceof QuorateError ? error.code : "ASSERTION";
-      if (!["DEADLINE", "NO_LEADER", "NO_REPLICA"].includes(code)) throw callError(call, code, reasonOf(error), error);
+      if (!isOutage(error)) throw callError(call, code, reasonOf(error), error);
       call.obstacle = { code, reason: reasonOf(error) };
     }
     return null;

@@ -60,54 +60,66 @@ export type Code =
   | "PORT_IN_USE"
   | "NOT_WRITABLE";
 
-const CODE_NAMES = /* @__PURE__ */ Object.keys({
-  DEADLINE: 0,
-  ABORTED: 0,
-  CLOSED: 0,
-  SESSION_ENDED: 0,
-  RELEASED: 0,
-  NO_REPLICA: 0,
-  NO_LEADER: 0,
-  OVERLOADED: 0,
-  DISK_FULL: 0,
-  MEMORY_FULL: 0,
-  TOO_LARGE: 0,
-  BAD_COMMAND: 0,
-  UNKNOWN_MACHINE: 0,
-  NOT_ACTIVE: 0,
-  DENIED: 0,
-  WRONG_CLUSTER: 0,
-  COMPACTED: 0,
-  WRONG_GROUP: 0,
-  TOO_STALE: 0,
-  BURNT: 0,
-  REFUSED: 0,
-  MACHINE_FAULT: 0,
-  NO_QUORUM: 0,
-  NO_WORKER: 0,
-  ACTOR_FAILED: 0,
-  TRIMMED: 0,
-  LOG_CHANGED: 0,
-  HALTED: 0,
-  RESULT_LOST: 0,
-  LOCK_LOST: 0,
-  FENCED: 0,
-  LOG_FAILED: 0,
-  LOG_CORRUPT: 0,
-  LOG_NEWER: 0,
-  LOG_OLDER: 0,
-  UPGRADE_FAILED: 0,
-  FOLDER_IN_USE: 0,
-  NOT_FORMED: 0,
-  WIPED: 0,
-  SUPERSEDED: 0,
-  DIVERGED: 0,
-  ASSERTION: 0,
-  OUT_OF_RESOURCES: 0,
-  BAD_OPTION: 0,
-  PORT_IN_USE: 0,
-  NOT_WRITABLE: 0,
-} satisfies Record<Code, 0>) as readonly Code[];
+/**
+ * What a code says about the cluster. Code that waits or retries derives its errors from these classes (`error-classes.ts`).
+ *
+ * - `unavailable`: the nodes are silent, busy, behind or without a leader. That usually passes by itself.
+ * - `stopped`: why a replica has stopped serving. That may need an operator. A call that times out has the code of its
+ *   last refusal, so these codes also reach the clients of a halted group.
+ * - `full`: writes that add data are refused.
+ */
+export type ErrorClass = "unavailable" | "stopped" | "full" | "other";
+
+export const ERROR_CLASSES: { readonly [C in Code]: ErrorClass } = {
+  DEADLINE: "unavailable",
+  ABORTED: "other",
+  CLOSED: "other",
+  SESSION_ENDED: "other",
+  RELEASED: "other",
+  NO_REPLICA: "unavailable",
+  NO_LEADER: "unavailable",
+  OVERLOADED: "unavailable",
+  DISK_FULL: "full",
+  MEMORY_FULL: "full",
+  TOO_LARGE: "other",
+  BAD_COMMAND: "other",
+  UNKNOWN_MACHINE: "other",
+  NOT_ACTIVE: "other",
+  DENIED: "other",
+  WRONG_CLUSTER: "other",
+  COMPACTED: "other",
+  WRONG_GROUP: "other",
+  TOO_STALE: "unavailable",
+  BURNT: "other",
+  REFUSED: "other",
+  MACHINE_FAULT: "other",
+  NO_QUORUM: "other",
+  NO_WORKER: "other",
+  ACTOR_FAILED: "other",
+  TRIMMED: "other",
+  LOG_CHANGED: "other",
+  HALTED: "other",
+  RESULT_LOST: "other",
+  LOCK_LOST: "other",
+  FENCED: "other",
+  LOG_FAILED: "stopped",
+  LOG_CORRUPT: "stopped",
+  LOG_NEWER: "other",
+  LOG_OLDER: "other",
+  UPGRADE_FAILED: "stopped",
+  FOLDER_IN_USE: "other",
+  NOT_FORMED: "unavailable",
+  WIPED: "stopped",
+  SUPERSEDED: "stopped",
+  DIVERGED: "stopped",
+  ASSERTION: "other",
+  OUT_OF_RESOURCES: "stopped",
+  BAD_OPTION: "other",
+  PORT_IN_USE: "other",
+  NOT_WRITABLE: "other",
+};
+
+const CODE_NAMES = /* @__PURE__ */ Object.keys(ERROR_CLASSES) as readonly Code[];
 
 /** Whether this release knows the code. */
 export function isCode(code: unknown): code is Code {

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { catalogMachine, type NodeState } from "@quorate/catalog";
-import { pauseAfter, type Quorate } from "@quorate/sdk";
+import { isTransient, type Quorate } from "@quorate/sdk";
 import { type ClusterView, findNode, readClusterView } from "@quorate/cluster";
 import { type CommonOptions, deadlineOf, timeoutOf } from "./options.ts";
 import { Progress } from "./progress.ts";
@@ -59,7 +59,6 @@ export async function waitForChange(
   const { timeout = 0, json } = options;
   const endMs = deadlineOf({ timeoutMs: timeout });
   const progress = new Progress(process.stderr);
-  const { signal } = new AbortController();
   let last = "no node has answered yet";
   try {
     for (;;) {
@@ -69,7 +68,7 @@ export async function waitForChange(
         last = text;
         if (!json) progress.show(share, text);
       } catch (error) {
-        await pauseAfter(error, signal);
+        if (!isTransient(error)) throw error;
       }
       if (performance.now() > endMs) {
         const message = `${what} has begun and will continue, but is not complete: ${last}`;

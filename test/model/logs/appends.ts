@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { APPENDED_ENTRIES_MAX } from "@quorate/kv";
 import fc from "fast-check";
-import { isOutage } from "../../../packages/sdk/src/logs/failures.ts";
+import { logWaitsOut } from "../../../packages/sdk/src/logs/failures.ts";
 import type { Caller, Run } from "../harness/run.ts";
 import { amid, type Race } from "../races/amid.ts";
 import type { KnownLog } from "./known-log.ts";
@@ -74,7 +74,7 @@ async function appendOne(run: Run, known: KnownLog, caller: Caller, { length, li
   if (hasLimit && !run.hasFaults) assert.ok(tookMs <= limitMs + OVERRUN_MS, `${tookMs} ms, not ${limitMs}`);
   if (limit === "signal" && limitMs === 0) assert.equal(error?.outcome, "not-applied");
   if (error === undefined || (length === TOO_LARGE && error.code === "TOO_LARGE")) return outcome;
-  if (!hasLimit || !(limit === "signal" ? error.code === "ABORTED" : isOutage(error))) throw error;
+  if (!hasLimit || !(limit === "signal" ? error.code === "ABORTED" : logWaitsOut(error))) throw error;
   return outcome;
 }
 

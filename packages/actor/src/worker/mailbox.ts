@@ -4,7 +4,7 @@ import type { Owned } from "../machine/command.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
 import { Activation } from "./activation.ts";
 import type { WorkerParts } from "./context.ts";
-import { Ownership, TRANSIENT_CODES } from "./ownership.ts";
+import { mayTryAgain, Ownership } from "./ownership.ts";
 
 const WAITING_MAX = 1_000;
 const WAITING_BYTES_MAX = 16 << 20;
@@ -141,5 +141,5 @@ function errorReply(error: unknown, mayHaveSent: boolean): CallReply {
   const { code, outcome } =
     error instanceof QuorateError ? error : ({ code: "ASSERTION", outcome: "unknown" } as const);
   const mayBeSaved = mayHaveSent && outcome !== "not-applied";
-  return { kind: TRANSIENT_CODES.has(code) ? "retry" : "failed", code, reason: reasonOf(error), mayBeSaved };
+  return { kind: mayTryAgain(error) ? "retry" : "failed", code, reason: reasonOf(error), mayBeSaved };
 }

@@ -1,4 +1,4 @@
-import { type Code, QuorateError, waitBriefly } from "@quorate/base";
+import { hasCode, isOutage, QuorateError, waitBriefly } from "@quorate/base";
 import { type Caller, LocalLease, type SessionLease } from "@quorate/machine";
 import { nameActor, storedKeyOf } from "../definition.ts";
 import type { Acquired, Command, Owned, Result } from "../machine/command.ts";
@@ -7,16 +7,9 @@ import { addResult, type CallId, type Results } from "../machine/results.ts";
 import type { WorkerParts } from "./context.ts";
 
 /** After these errors of the cluster, another attempt or another worker may succeed. */
-export const TRANSIENT_CODES: ReadonlySet<Code> = new Set<Code>([
-  "CLOSED",
-  "DEADLINE",
-  "FENCED",
-  "NO_LEADER",
-  "NO_REPLICA",
-  "NOT_FORMED",
-  "OVERLOADED",
-  "SESSION_ENDED",
-]);
+export function mayTryAgain(error: unknown): boolean {
+  return isOutage(error) || hasCode(error, "CLOSED", "FENCED", "SESSION_ENDED");
+}
 
 /** A worker's hold on one actor, from one `acquire` until it is lost or released, with what the cluster stores. */
 export class Ownership {
@@ -130,7 +123,7 @@ export class Ownership {
       await this.#key.send({ kind: "release", token: this.token }, this.#parts.leaseMs);
     } catch (error) {
       // The actor also becomes free when the session or the announcement ends.
-      if (!(error instanceof QuorateError && TRANSIENT_CODES.has(error.code))) throw error;
+      if (!mayTryAgain(error)) throw error;
     }
   }
 

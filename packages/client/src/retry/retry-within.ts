@@ -1,4 +1,4 @@
-import { type Clock, type Code, nextBackoffMs, QuorateError } from "@quorate/base";
+import { type Clock, isUnavailable, nextBackoffMs, QuorateError } from "@quorate/base";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
 import { CLIENT_LIMITS } from "../limits.ts";
 import { pause } from "./limit-wait.ts";
@@ -7,20 +7,6 @@ import { pause } from "./limit-wait.ts";
 const FIRST_ATTEMPT_MS = 2_000;
 const ATTEMPT_MS_MAX = 60_000;
 const PAUSE_MS = 100;
-
-const PASSING: ReadonlySet<Code> = new Set<Code>([
-  "DEADLINE",
-  "NO_LEADER",
-  "NO_REPLICA",
-  "NOT_FORMED",
-  "OVERLOADED",
-  "TOO_STALE",
-]);
-
-/** Whether a node is silent, busy, starting or stopping. The `CLOSED` of a closed client names no endpoint. */
-function mayPass({ code, detail }: QuorateError): boolean {
-  return PASSING.has(code) || (code === "CLOSED" && "endpoint" in detail);
-}
 
 /**
  * Repeats `attempt` until it succeeds, or the time of `options` is over. It is for requests to nodes, which the client
@@ -32,7 +18,7 @@ export async function retryWithin<T>(
   clock: Pick<Clock, "after" | "nowMs">,
   options: CallOptions,
   attempt: (limit: CallOptions & { readonly timeoutMs: number }) => Promise<T>,
-  mayRetry: (error: QuorateError) => boolean = mayPass,
+  mayRetry: (error: QuorateError) => boolean = isUnavailable,
 ): Promise<T> {
   const endMs = clock.nowMs() + ((options.timeoutMs ?? CLIENT_LIMITS.timeoutMs) || Infinity);
   const leftMs = (): number => Math.ceil(endMs - clock.nowMs());

@@ -14,7 +14,7 @@ import { APPENDED_ENTRIES_MAX, entryKey, type KeyspaceInTransaction, type Keyspa
 import type { CallOptions } from "@quorate/machine";
 import type { TransactionRun } from "../transactions/transact.ts";
 import { ALL_ENTRIES, placeOfKey } from "./entries.ts";
-import { isOutage, isTooLarge, withOutcome } from "./failures.ts";
+import { isTooLarge, logWaitsOut, withOutcome } from "./failures.ts";
 import type { StoredLog } from "./stored-log.ts";
 
 const BATCH_BYTES_MAX = new Knob("logs.batchBytesMax", 256 << 10);
@@ -90,7 +90,7 @@ export class Appender {
       await settle(request, { timeoutMs: SETTLE_MS });
       this.#unsettled = null;
     } catch (error) {
-      if (isOutage(error)) return pause(clock, OVERRUN_MS);
+      if (logWaitsOut(error)) return pause(clock, OVERRUN_MS);
       if (error instanceof QuorateError && error.outcome === "applied") this.#unsettled = null;
       else
         for (const append of this.#takeBatch())

@@ -1,37 +1,14 @@
 /** Which failures the logs wait out, and how they pass the others on. */
-import { type Clock, type Code, type Outcome, QuorateError } from "@quorate/base";
+import { type Clock, hasCode, isOutage, type Outcome, QuorateError } from "@quorate/base";
 import { retryWithin } from "@quorate/client";
 import { KvError } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 
-const PASSING: ReadonlySet<Code> = new Set<Code>([
-  "BURNT",
-  "DEADLINE",
-  "NO_LEADER",
-  "NO_REPLICA",
-  "NOT_ACTIVE",
-  "NOT_FORMED",
-  "OVERLOADED",
-  "RELEASED",
-  "SESSION_ENDED",
-  "TOO_STALE",
-  "UNKNOWN_MACHINE",
-  "WRONG_GROUP",
-  // These tell why one node has stopped serving.
-  "DIVERGED",
-  "LOG_CORRUPT",
-  "LOG_FAILED",
-  "OUT_OF_RESOURCES",
-  "SUPERSEDED",
-  "UPGRADE_FAILED",
-  "WIPED",
-]);
-
-/** The `CLOSED` of a closed client names no endpoint. */
-export function isOutage(error: unknown): boolean {
+/** Besides outages, these are lost sessions and requests, moves, and nodes that do not have the machine yet. */
+export function logWaitsOut(error: unknown): boolean {
   return (
-    error instanceof QuorateError &&
-    (PASSING.has(error.code) || (error.code === "CLOSED" && "endpoint" in error.detail))
+    isOutage(error) ||
+    hasCode(error, "BURNT", "NOT_ACTIVE", "RELEASED", "SESSION_ENDED", "UNKNOWN_MACHINE", "WRONG_GROUP")
   );
 }
 
@@ -56,7 +33,7 @@ export type Persist = <T>(request: (options: CallOptions) => Promise<T>) => Prom
 /** Returns a function that repeats a request through outages, until `signal` aborts. The request must be idempotent. */
 export function persistUntil(clock: Clock, signal: AbortSignal): Persist {
   return (request) =>
-    retryWithin(clock, { timeoutMs: 0, signal }, request, (error) => isOutage(error) && !signal.aborted);
+    retryWithin(clock, { timeoutMs: 0, signal }, request, (error) => logWaitsOut(error) && !signal.aborted);
 }
 
 /** For the error of one request, if the whole call has another outcome. */

@@ -12,7 +12,7 @@ import { type Clock, forwardAbort, Knob } from "@quorate/base";
 import { pause } from "@quorate/client";
 import type { KeyspaceWatch } from "@quorate/kv";
 import { ALL_ENTRIES, isNext, type Place, readEntry, type StoredEntry } from "./entries.ts";
-import { isOutage, persistUntil } from "./failures.ts";
+import { logWaitsOut, persistUntil } from "./failures.ts";
 import { PAGE_ENTRIES, type StoredLog } from "./stored-log.ts";
 
 const BUFFERED_BYTES_MAX = new Knob("logs.bufferedBytesMax", 4 << 20);
@@ -48,7 +48,7 @@ export async function* followLog(
       }
     } catch (error) {
       if (isStopped()) return;
-      if (!isOutage(error)) throw error;
+      if (!logWaitsOut(error)) throw error;
       await pause(clock, OUTAGE_PAUSE_MS, signal);
     } finally {
       disconnect();

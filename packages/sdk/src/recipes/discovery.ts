@@ -2,7 +2,7 @@ import { argument, type AsyncClosable, forwardAbort, onAbort, QuorateError, wait
 import { compare, type FollowedMap, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
-import { isTransient, pauseAfter } from "./holding.ts";
+import { pauseAfter, recipeWaitsOut } from "./holding.ts";
 import { NAME_RULE } from "./name-rule.ts";
 import { addressesIn, announcementKey, followService } from "./service-keys.ts";
 import { toolsOf } from "./tools.ts";
@@ -135,7 +135,7 @@ class KeptAnnouncement implements Announcement {
         break;
       } catch (error) {
         // A client that may not watch its key still announces it again after each session.
-        if (!isTransient(error)) break;
+        if (!recipeWaitsOut(error)) break;
         await pauseAfter(error, signal, true, toolsOf(this.#quorate));
       }
     }

@@ -2,7 +2,7 @@ import { Knob, warn } from "@quorate/base";
 import { compare, type KvEntry, operation } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { readClusterDate } from "./cluster-date.ts";
-import { isTransient } from "./holding.ts";
+import { recipeWaitsOut } from "./holding.ts";
 import type { JobIndex } from "./job-index.ts";
 import { toolsOf } from "./tools.ts";
 
@@ -59,7 +59,7 @@ export class DueJobs {
       await Promise.all(this.#index.readDue(dateMs, RELEASES_MAX.value).map((entry) => this.#deleteMark(entry)));
       nowMs = dateMs;
     } catch (error) {
-      if (!isTransient(error) && !this.#isClosed) warn(error as Error);
+      if (!recipeWaitsOut(error) && !this.#isClosed) warn(error as Error);
     }
     this.#isReleasing = false;
     const firstMs = this.#index.firstDateMs;

@@ -1,31 +1,24 @@
-import { type Code, onAbort, QuorateError, waitBriefly } from "@quorate/base";
+import { hasClass, hasCode, isOutage, onAbort, QuorateError, waitBriefly } from "@quorate/base";
 import type { HeldLock } from "@quorate/lock";
 import type { Quorate } from "../connection.ts";
 import { PLATFORM_TOOLS, type RecipeTools, toolsOf } from "./tools.ts";
 
-/**
- * Transient errors, after which a retry may succeed: the session or a lock was lost, a watch missed
- * too many changes, or the cluster is unreachable, full, overloaded or still starting.
- */
-const TRANSIENT_ERRORS: ReadonlySet<Code> = new Set<Code>([
-  "DEADLINE",
-  "SESSION_ENDED",
-  "NO_REPLICA",
-  "NO_LEADER",
-  "NOT_FORMED",
-  "COMPACTED",
-  "OVERLOADED",
-  "DISK_FULL",
-  "MEMORY_FULL",
-  "LOCK_LOST",
-]);
-
-/** Milliseconds to wait after a transient error before the next attempt. */
+/** Milliseconds to wait after an error before the next attempt. */
 const RETRY_MS = 500;
 
-/** Returns whether a retry may succeed after `error`. */
+/**
+ * Returns whether a retry may succeed soon: the session or a lock was lost, a watch missed too many changes, or the
+ * cluster is unreachable, full, overloaded or still starting. A halted group is not transient, so commands report it.
+ * Nor is `TOO_STALE`, since the revision that the caller has asked for may never come.
+ */
 export function isTransient(error: unknown): boolean {
-  return error instanceof QuorateError && TRANSIENT_ERRORS.has(error.code);
+  if (hasClass(error, "unavailable")) return !hasCode(error, "TOO_STALE");
+  return hasClass(error, "full") || hasCode(error, "SESSION_ENDED", "LOCK_LOST", "COMPACTED");
+}
+
+/** Returns whether a recipe that promises to outlast an outage continues after `error`. */
+export function recipeWaitsOut(error: unknown): boolean {
+  return isOutage(error) || isTransient(error);
 }
 
 /** Returns whether every node refuses this client, and not only one of its requests. */
@@ -34,11 +27,11 @@ function isClientDenied(error: unknown): boolean {
 }
 
 /**
- * Waits for `RETRY_MS` after a transient error, and rethrows any other error. Returns immediately
+ * Waits for `RETRY_MS` after an error that recipes wait out, and rethrows any other. Returns immediately
  * if `signal` has aborted.
  *
  * @param wasServed - whether the cluster has served this client before. If every node refuses the
- *   client now, this is then transient, too: probably, the nodes have a wrong tokens file, which an
+ *   client now, it then waits, too: probably, the nodes have a wrong tokens file, which an
  *   operator will correct.
  */
 export async function pauseAfter(
@@ -48,7 +41,7 @@ export async function pauseAfter(
   tools: RecipeTools = PLATFORM_TOOLS,
 ): Promise<void> {
   if (signal.aborted) return;
-  if (!isTransient(error) && !(wasServed && isClientDenied(error))) throw error;
+  if (!recipeWaitsOut(error) && !(wasServed && isClientDenied(error))) throw error;
   await sleep(tools, RETRY_MS, signal);
 }
 
@@ -80,7 +73,7 @@ export async function retryWhileDiskFull<T>(
     try {
       return await send();
     } catch (error) {
-      const isFull = error instanceof QuorateError && (error.code === "DISK_FULL" || error.code === "MEMORY_FULL");
+      const isFull = error instanceof QuorateError && hasClass(error, "full");
       if (!isFull || error.outcome !== "not-applied" || !mayRetry()) throw error;
     }
     await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));

@@ -3,7 +3,7 @@ import type { Quorate } from "../connection.ts";
 import { parseCalendar } from "./calendar.ts";
 import type { Calendar, ScheduleOptions } from "./calendar-types.ts";
 import { readClusterDate } from "./cluster-date.ts";
-import { isTransient, sleep } from "./holding.ts";
+import { recipeWaitsOut, sleep } from "./holding.ts";
 import { oncePer } from "./once-per.ts";
 import { toolsOf } from "./tools.ts";
 
@@ -52,7 +52,7 @@ export async function schedule(
     } catch (error) {
       if (hasBegun) reportFailure(name, options, error);
       else if (signal.aborted) return;
-      else if (isTransient(error)) pauseMs = RETRY_MS;
+      else if (recipeWaitsOut(error)) pauseMs = RETRY_MS;
       else throw hasEverBegun ? errorAfterWorkBegan(error) : error;
     }
     await sleep(toolsOf(quorate), Math.max(0, pauseMs), signal);
