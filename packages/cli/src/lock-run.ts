@@ -47,6 +47,8 @@ export interface LockRunOptions extends CommonOptions {
   /** Milliseconds in which there may be only one successful run. */
   readonly oncePer?: number;
   readonly quiet: boolean;
+  /** Called if the session ends while this process waits for the lock. The wait continues. */
+  readonly onSessionEnded?: () => void;
 }
 
 /** Acquires a lock, runs `command` and releases the lock. Returns the exit code. */
@@ -62,16 +64,18 @@ export function runUnderLock(name: string, command: readonly string[], options: 
 export function runWhileLeader(name: string, command: readonly string[], options: LockRunOptions): Promise<number> {
   return runWithCluster(options, async (quorate) => {
     const { signal } = new AbortController();
-    let hasLed = false;
+    let wasServed = false;
+    // Only a client that the cluster has served can lose a session.
+    const onSessionEnded = (): void => void (wasServed = true);
     for (;;) {
       try {
-        const code = await acquireAndRun(quorate, name, command, { ...options, timeout: 0 });
+        const code = await acquireAndRun(quorate, name, command, { ...options, timeout: 0, onSessionEnded });
         if (code !== EXIT_LOCK_LOST) return code;
-        hasLed = true;
+        wasServed = true;
       } catch (error) {
         // At the start, an error probably needs an operator. After that, this process must survive
         // temporary errors, such as a full disk.
-        if (!hasLed) throw error;
+        if (!wasServed) throw error;
         await pauseAfter(error, signal, true);
       }
     }
@@ -154,7 +158,7 @@ async function acquire(
   const queryMs = (): number => (waitsForRun ? timeoutMs : Math.max(1_000, Math.ceil(endMs - performance.now())));
   try {
     for (;;) {
-      const held = await acquireWithin(timeoutMs, (remainingMs) => {
+      const held = await acquireWithin(timeoutMs, options, (remainingMs) => {
         const attemptOptions = { ...lockOptions, timeoutMs: remainingMs };
         return options.try ? lock.tryAcquire(name, attemptOptions) : lock.acquire(name, attemptOptions);
       });
@@ -183,6 +187,7 @@ async function acquire(
  */
 async function acquireWithin(
   timeoutMs: number,
+  { onSessionEnded }: LockRunOptions,
   attempt: (remainingMs: number) => Promise<HeldLock | null>,
 ): Promise<HeldLock | null> {
   const endMs = performance.now() + timeoutMs;
@@ -196,6 +201,7 @@ async function acquireWithin(
       // `LOCK_LOST` means that a forced release took the lock away before this machine knew that it had
       // the lock.
       if (code !== "SESSION_ENDED" && code !== "LOCK_LOST") throw error;
+      if (code === "SESSION_ENDED") onSessionEnded?.();
     }
     if (timeoutMs > 0) remainingMs = Math.max(1, endMs - performance.now());
   }
