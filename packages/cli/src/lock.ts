@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 
 import { PERIOD_MS_MIN } from "@quorate/sdk";
 import { showForcedReleases, showLocks } from "./lock-list.ts";
+import type { RaiseOptions } from "./lock-raise.ts";
 import { type LockRunOptions, runUnderLock, runWhileLeader } from "./lock-run.ts";
 import {
   type CommonOptions,
@@ -47,7 +48,18 @@ runs it, quorate waits, unless you set --timeout or --try. If that run succeeds,
 The period begins with the start of the last successful run. It ends a tenth early, so that cron can start
 the command at the same time each day.`;
 
-/** Adds the commands `quorate lock run`, `list`, `audit` and `release`. */
+const RAISE_HELP = `
+A cluster that was made anew, without a backup, begins with low fencing tokens. Resources that have seen the old
+cluster's tokens then refuse every holder. Run this command before clients connect. It covers locks, elections and
+actors, never lowers a token, and is safe to repeat. It cannot be undone.
+
+Without --above, tokens continue from the present time in microseconds, as after a restore. That exceeds the tokens
+of every earlier cluster, unless one got its tokens from a clock that was ahead, or from a higher --above.`;
+
+/** The log accepts a jump to at most 2^52, which leaves half of the safe integers for later steps. */
+const RAISED_TOKEN_MAX = 2 ** 52 - 1;
+
+/** Adds the commands `quorate lock run`, `list`, `audit`, `release` and `raise-tokens`. */
 export function addLock(program: Command, withCommon: (command: Command) => Command): void {
   const group = program.command("lock");
 
@@ -86,6 +98,13 @@ export function addLock(program: Command, withCommon: (command: Command) => Comm
       .option("--now", "do not wait until the holder has stopped; for a while, two clients may hold the lock", false)
       .option("--reason <text>", "why you do this; quorate lock audit shows it", "quorate lock release"),
   ).action(release);
+
+  withCommon(group.command("raise-tokens"))
+    .description("make all further fencing tokens exceed those of an earlier cluster; needs admin rights")
+    .option("--above <token>", "the highest fencing token that a resource has seen", wholeNumber(1, RAISED_TOKEN_MAX))
+    .addHelpText("after", RAISE_HELP)
+    // It needs the code of a node, which would slow the start of every `lock run`.
+    .action(async (options: RaiseOptions) => (await import("./lock-raise.ts")).raiseTokens(options));
 }
 
 const ELECT_HELP = `

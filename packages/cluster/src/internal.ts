@@ -47,6 +47,7 @@ export {
   type NodeHoldings,
 } from "./standby/messages.ts";
 export { StandbyOperator } from "./admin/standby-operations.ts";
+export { raiseRevisions } from "./admin/raise-revisions.ts";
 export { resetDates } from "./admin/reset-dates.ts";
 export { WRONG_MS } from "./dates/majority-clock.ts";
 export { hasEffects, listEffects, nameEnds } from "./effects/effect-calls.ts";

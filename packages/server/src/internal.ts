@@ -25,7 +25,7 @@ export { explainEtcdSnapshot } from "./snapshot/etcd-snapshot.ts";
 export { readSavedFile } from "./snapshot/saved-file.ts";
 export { promiseOf } from "./snapshot/saved-snapshots.ts";
 export type { RestoreSnapshotOptions, SaveFoldersOptions, SaveSnapshotOptions } from "./snapshot/snapshot-options.ts";
-export { REVISION_JUMP } from "./snapshot/restored-revision.ts";
+export { readRestoreTime, restoredRevision, REVISION_JUMP } from "./snapshot/restored-revision.ts";
 export type { MemoryUse } from "./memory-meter.ts";
 export type { MemoryLimits } from "./node-limits.ts";
 export type { RunnerLimits } from "@quorate/cluster";

@@ -15,16 +15,17 @@ const CLOCK_MAX_MS = Date.UTC(2100, 0, 1);
 /**
  * Returns the present time in milliseconds since 1970, for `restoredRevision`.
  *
+ * @param failure - begins the message of the error.
  * @throws QuorateError `BAD_OPTION` if the clock is obviously wrong.
  */
-export function readRestoreTime(): number {
+export function readRestoreTime(failure: string = "the snapshot was not restored"): number {
   const nowMs = Date.now();
   if (nowMs >= CLOCK_MIN_MS && nowMs < CLOCK_MAX_MS) return nowMs;
   const at = new Date(nowMs).toISOString();
   throw new QuorateError(
     "BAD_OPTION",
     "not-applied",
-    `the snapshot was not restored: the clock of this machine says ${at}, and the new cluster would get wrong revisions from it. Set the clock, and try again`,
+    `${failure}: the clock of this machine says ${at}, and the new cluster would get wrong revisions from it. Set the clock, and try again`,
     { at },
   );
 }
