@@ -76,10 +76,18 @@ export class GroupPart implements GroupLog, CommitListener {
     this.#shared.commit.append(waitingRecords);
   }
 
-  /**
-   * Appends records that do not come from the engine: the first record of the group, records of
-   * the damage that recovery found, or that of `vouchFor`.
-   */
+  /** Records the loss that recovery has found. No segment can be freed before that, so a full disk must take it. */
+  recordLoss(durable: () => void): void {
+    const records = this.facts.createLossRecords();
+    this.#shared.commit.append(
+      records.map((record, at) => ({
+        ...this.#createWaiting(record, at === records.length - 1 ? durable : null),
+        makesSpace: true,
+      })),
+    );
+  }
+
+  /** Appends records that do not come from the engine: the first ones of a group, or that of `vouchFor`. */
   appendInternal(records: readonly StoredRecord[]): void {
     this.#shared.commit.append(records.map((record) => this.#createWaiting(record, null)));
   }

@@ -42,6 +42,7 @@ const FACTS_BYTES = 4 * RECORD_HEADER_BYTES;
 export class Trimmer {
   readonly #options: TrimmerOptions;
   #isBusy = false;
+  #holdCount = 0;
   #isClosed = false;
 
   constructor(options: TrimmerOptions) {
@@ -61,13 +62,22 @@ export class Trimmer {
     this.#removeOldest(1);
   }
 
+  /** Keeps all segments until the returned function is called. */
+  hold(): () => void {
+    this.#holdCount += 1;
+    return () => {
+      this.#holdCount -= 1;
+      this.removeOldestIfUnneeded();
+    };
+  }
+
   /**
    * @param liveFractionMax - greatest part of the segment that may be appended again. If more of it
    * is needed, the segment stays.
    */
   #removeOldest(liveFractionMax: number): void {
     const { segments, limits } = this.#options;
-    if (this.#isBusy || this.#isClosed || segments.count < 2) return;
+    if (this.#isBusy || this.#holdCount > 0 || this.#isClosed || segments.count < 2) return;
     const oldest = segments.oldest;
     const pinning = this.#findPinningParts(oldest);
     if (pinning.length === 0) {

@@ -289,7 +289,8 @@ class SharedWal implements Wal {
       const part = new GroupPart(group, facts, index, this.#shared);
       this.#parts.set(group, part);
       for (const indexed of index.values()) if (indexed.entry !== null) this.#cache.add(indexed);
-      if (facts.mustRecordLoss) part.appendInternal(facts.createLossRecords());
+      // Until the loss is recorded, the damaged segment is its only evidence.
+      if (facts.mustRecordLoss) part.recordLoss(this.#trimmer.hold());
     }
     this.#supply.createSpares();
     this.#trimmer.removeOldestIfUnneeded();
