@@ -57,3 +57,34 @@ for (const { what, clusterId } of [
     assert.equal(await read(), clusterId.toString(16));
   });
 }
+
+test("a new client whose tunnel breaks after the hello waits for its own cluster", async () => {
+  const { nodes, clock, client } = scriptedClient();
+  const read = track(client.read("kv", NO_BYTES, { timeoutMs: 0 }));
+  await clock.settle();
+  nodes.at(TUNNEL).open([REPORTED]).end();
+  await clock.pass(20);
+  const other = nodes.at(REPORTED).open([REPORTED]).tell({ kind: "cluster", clusterId: OTHER }).report({ 1: REPORTED });
+  other.answersPings = true;
+  await clock.pass(3 * CLIENT_LIMITS.hedgeMs);
+  for (const frame of other.sent("read")) other.reply(frame, Uint8Array.of(OTHER));
+  const own = nodes.at(TUNNEL).open([REPORTED]).tell({ kind: "cluster", clusterId: OWN }).report({ 1: TUNNEL });
+  await clock.pass(20);
+  own.reply(own.last("read"), Uint8Array.of(OWN));
+  await clock.settle();
+  assert.equal(read.value.bytes[0], OWN);
+});
+
+test("a session is not opened at a node that has not named its cluster yet", async () => {
+  const { nodes, clock, client } = scriptedClient();
+  track(client.read("kv", NO_BYTES));
+  await clock.settle();
+  const own = nodes.at(TUNNEL).open([REPORTED]).tell({ kind: "cluster", clusterId: OWN }).report({ 1: TUNNEL });
+  await clock.settle();
+  own.end();
+  track(client.call("kv", NO_BYTES));
+  await clock.pass(300);
+  const other = nodes.at(REPORTED).open([REPORTED]);
+  await clock.settle();
+  assert.deepEqual([...other.sent("open"), ...other.sent("read")], []);
+});

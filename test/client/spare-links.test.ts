@@ -13,6 +13,7 @@ test("while an endpoint does not answer a dial, it is dialled again, and the fir
   assert.equal(nodes.connections.length, 1, "a distant node gets time for its handshake");
   await clock.pass(2 * hedgeMs + 1);
   const [, second, third, fourth] = nodes.connections;
+  assert.equal(client.endpoints().length, 1, "the spares get no rows of their own");
   third.open().report({ 1: 1 });
   await clock.settle();
   third.reply(third.last("read"));

@@ -38,7 +38,8 @@ interface Survey {
  * chosen, until a survey has shown that no other cluster answers (docs/guide/client.md).
  *
  * Only a cluster at a configured endpoint can replace the chosen one. An address that a node has reported may mean another
- * machine to this client, as `127.0.0.1` does behind a tunnel.
+ * machine to this client, as `127.0.0.1` does behind a tunnel. The first cluster may be found at such an address, but only if
+ * it names a configured endpoint, or if the node at one has no cluster yet.
  */
 export class ClusterChoice {
   /** The id of the cluster that the client uses; 0 before it has chosen. */
@@ -50,6 +51,8 @@ export class ClusterChoice {
   readonly #rivals = new Set<number>();
   /** The clusters whose refusal a warning has reported. */
   readonly #warned = new Set<number>();
+  /** Whether a node at a configured endpoint has answered without naming a cluster. */
+  #hasUnformedEndpoint = false;
   #survey: Survey | null = null;
   #nextSurveyMs = 0;
 
@@ -76,6 +79,7 @@ export class ClusterChoice {
   handleAnswer(link: Link): void {
     const id = link.clusterId ?? 0;
     if (id !== 0) this.#lastIds.set(link, id);
+    else if (this.#options.configured.has(link.endpoint)) this.#hasUnformedEndpoint = true;
     const isOther = id !== 0 && id !== this.id;
     if (isOther && !link.isHeld) this.#survey ??= this.#begin(this.#listWitnesses(link));
     if (this.#survey === null) return;
@@ -108,7 +112,7 @@ export class ClusterChoice {
   }
 
   get #isStranded(): boolean {
-    return this.#options.links.some((link) => link.isForeign) && !this.#hasOwnLink;
+    return this.#options.links.some((link) => link.isHeld) && !this.#hasOwnLink;
   }
 
   /** Returns the links that must have answered or failed before the client uses the cluster of `first`. */
@@ -141,20 +145,29 @@ export class ClusterChoice {
     this.#survey = null;
     this.#nextSurveyMs = clock.nowMs() + limits.redialMsMax;
     const others = [...ids].filter((id) => id !== this.id);
-    const candidates = others.filter((id) => this.id === 0 || configuredIds.has(id));
+    const candidates = others.filter((id) => configuredIds.has(id) || this.#mayBeFirst(id));
     if (ids.has(this.id)) for (const id of others) this.#rivals.add(id);
     else if (candidates.length === 1 && this.#isReplacedBy(candidates[0]!)) this.#choose(candidates[0]!);
     for (const id of others) {
-      if (id === this.id) continue;
+      if (id === this.id || this.id === 0) continue;
       if (!candidates.includes(id)) this.#warnOfRefusal(id, REPORTED_ADDRESS_ADVICE);
       else if (ids.has(this.id)) this.#warnOfRefusal(id, TWO_CLUSTERS_ADVICE);
     }
     for (const link of links.filter(({ isOpen }) => isOpen)) {
       const id = link.clusterId ?? 0;
       if (id === 0 || id === this.id) link.release();
+      // A configured endpoint may still answer.
+      else if (this.id === 0 && candidates.length === 0) link.hold("");
       else link.hold(`it belongs to ${this.id === 0 ? "" : "another "}cluster ${id.toString(16)}`);
     }
     decided();
+  }
+
+  #mayBeFirst(id: number): boolean {
+    const { links, configured } = this.#options;
+    const namesEndpoint = (link: Link): boolean =>
+      link.clusterId === id && link.addresses.some(({ endpoint }) => configured.has(endpoint));
+    return this.id === 0 && (this.#hasUnformedEndpoint || links.some(namesEndpoint));
   }
 
   #choose(id: number): void {

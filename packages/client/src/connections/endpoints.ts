@@ -269,8 +269,10 @@ export class Endpoints {
 
   /** @param refusals - the refused requests to the main group. */
   status(refusals: Refusals): readonly EndpointStatus[] {
-    return this.#links.map((link) => {
-      const { endpoint, node, state } = link;
+    // An endpoint may have spare links.
+    return [...new Set(this.#links.map(({ endpoint }) => endpoint))].map((endpoint) => {
+      const link = this.linkToEndpoint(endpoint);
+      const { node, state } = link;
       return { endpoint, node, state, why: link.why || refusals.reasonOf(link) };
     });
   }

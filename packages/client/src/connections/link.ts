@@ -3,7 +3,7 @@
  *
  * 1. An `idle` link may be dialled from `dialFromMs` on, which backs off while connections keep failing.
  * 2. It is `dialling` until the node's hello arrives, and then `open`.
- * 3. Each open connection has a failure detector of its own, `Liveness`. The link sends its pings, and closes at its word.
+ * 3. Each open connection has a failure detector of its own, `Liveness`. The link sends its pings, and closes when it finds the connection dead.
  * 4. When the connection ends, each open request and watch gets `lost`, and the link is `idle` again.
  *
  * An open link is _bypassed_ while its node is silent and others answer, is left behind by a failover, or belongs to a
@@ -152,7 +152,7 @@ export class Link {
   #unreachableFromMs = Infinity;
   /** When the present connection was opened. */
   openedMs = 0;
-  /** That of the present connection. Without one, nothing is due in it. */
+  /** The failure detector of the present connection. While there is none, it expects no answer. */
   #liveness: Liveness;
   /**
    * Whether a request waits in the client until fewer bytes wait to be sent here. All later requests

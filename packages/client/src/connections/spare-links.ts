@@ -15,7 +15,7 @@ import type { Clock } from "@quorate/base";
 import type { ClientLimits } from "../limits.ts";
 import type { Link } from "./link.ts";
 
-/** If one node of three is gone, all of them lead to it once in 6,561 times. */
+/** With one of three nodes gone, all eight reach it with a probability of 1/6,561. */
 const SPARES_MAX = 8;
 
 /** What {@link SpareLinks} needs from `Endpoints`. */

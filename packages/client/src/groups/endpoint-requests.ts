@@ -247,6 +247,9 @@ export class EndpointRequests {
       if (request.state === "sent") continue;
       if (request.suitsAnyNode && request.link?.isBypassed === true)
         Object.assign(request, { link: null, state: "waiting" });
+      // A spare link is dropped when its connection ends.
+      if (request.state === "waiting" && request.link?.state === "idle")
+        request.link = this.#options.endpoints.linkToEndpoint(request.link.endpoint);
       const link = (request.link ??= this.#replicas.choose());
       if (link === null || link.isLeft) continue;
       if (link.isOpen) this.#send(request, link);
