@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLIENT_LIMITS } from "@quorate/client";
 import { sessionResults } from "@quorate/machine";
-import { clientWithSession, track } from "./scripted-nodes.ts";
+import { clientWithSession, NO_BYTES, settledAsApplied, track } from "./scripted-nodes.ts";
 
 for (const { what, end, expected } of [
   { what: "is refused", end: (node, frame) => node.refuse(frame, "OVERLOADED"), expected: [1, 2, 3] },
@@ -79,3 +79,58 @@ test("on a new connection, later calls wait until a call that was given up is se
   await clock.settle();
   assert.equal(next.sent("call").length, 1);
 });
+
+test("the first call of a new session waits for the calls of the ended one", async () => {
+  const { clock, node, client } = await clientWithSession();
+  track(client.call("kv", Uint8Array.of(1), { timeoutMs: 0 }));
+  await clock.pass(3_100);
+  node.refuse(node.last("renew"), "SESSION_ENDED", { settled: true });
+  track(client.call("kv", Uint8Array.of(2), { timeoutMs: 0 }));
+  await clock.settle();
+  node.grantSession(8);
+  await clock.settle();
+  node.refuse(node.last("call"), "SESSION_ENDED", { settled: true });
+  await clock.settle();
+  assert.equal(listCalls(node), "1@1 1@1 2@2");
+});
+
+test("after a refusal by the log, an urgent call waits for the calls in flight, which may be refused too", async () => {
+  const { clock, node, client } = await clientWithSession();
+  const confirm = Uint8Array.of(0x82, 4, 0x80);
+  track(client.call("lock", confirm));
+  track(client.call("lock", confirm));
+  const [first, second] = node.sent("call");
+  node.refuse(first, "OVERLOADED", { settled: true });
+  await clock.pass(1_000);
+  assert.equal(node.sent("call").length, 2);
+  node.refuse(second, "OVERLOADED", { settled: true });
+  await clock.pass(1_000);
+  assert.deepEqual(
+    node.sent("call").map(({ releasedTo }) => releasedTo),
+    [0, 0, 2, 2],
+  );
+});
+
+for (const { laterRevision, expected } of [
+  { laterRevision: 2, expected: "unknown" },
+  { laterRevision: 9, expected: "success" },
+]) {
+  test(`on a full disk, a stray copy of revision 3 ends as ${expected} if a later call has revision ${laterRevision}`, async () => {
+    const { clock, client, reconnect } = await clientWithSession();
+    const first = client.call("kv", Uint8Array.of(1), { timeoutMs: 0 }).then(
+      () => "success",
+      ({ outcome }) => outcome,
+    );
+    const node = (await reconnect()).report({ 1: 1 });
+    await clock.pass(50);
+    node.refuse(node.last("call"), "DISK_FULL");
+    await clock.pass(5);
+    node.refuse(node.last("settle"), "DISK_FULL");
+    track(client.call("kv", Uint8Array.of(2)));
+    await clock.pass(5);
+    node.reply(node.last("call"), NO_BYTES, laterRevision);
+    await clock.pass(600);
+    node.reply(node.last("settle"), settledAsApplied(), 10);
+    assert.equal(await first, expected);
+  });
+}

@@ -138,7 +138,7 @@ export interface RequestId {
   readonly session: number;
   /**
    * The number of the request in its session: 1 or more, used once. A request that opens a session
-   * has a random number below 2^48, by which the log recognizes copies of the request.
+   * has a random number below 2^49, by which the log recognizes copies of the request.
    */
   readonly number: number;
   /**

@@ -31,7 +31,7 @@ export {
 export { changeReducerState } from "./compose/change-state.ts";
 export { lostImage, machinesInImage, raiseRevision } from "./compose/raise-revision.ts";
 export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.ts";
-export { SESSION_MACHINE } from "./session/command.ts";
+export { ORDERED_SESSION_OFFSET, SESSION_MACHINE } from "./session/command.ts";
 export { type ListedSession, SESSION_LIST_MAX, sessionListQuery } from "./session/query.ts";
 export { appliedError, settlementError } from "./contract/settlement-error.ts";
 export { MACHINE_NAME_LENGTH_MAX, machineNameOf } from "./contract/versions.ts";

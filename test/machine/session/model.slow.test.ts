@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor, encodeCbor } from "@quorate/base";
-import { compose, SESSION_MACHINE, sessionCommands, sessionResults, type Settlement } from "@quorate/machine";
+import {
+  compose,
+  ORDERED_SESSION_OFFSET,
+  SESSION_MACHINE,
+  sessionCommands,
+  sessionResults,
+  type Settlement,
+} from "@quorate/machine";
 import fc from "fast-check";
 import { imageBytes, LogOfMachines, notes, restored } from "../log-of-machines.ts";
 
@@ -48,7 +55,13 @@ const plain = { noNullPrototype: true };
 const operation: fc.Arbitrary<Operation> = fc.oneof(
   {
     weight: 3,
-    arbitrary: fc.record({ kind: fc.constant("open" as const), nonce: fc.integer({ min: 1, max: 4 }) }, plain),
+    arbitrary: fc.record(
+      {
+        kind: fc.constant("open" as const),
+        nonce: fc.constantFrom(1, 2, ORDERED_SESSION_OFFSET + 1, ORDERED_SESSION_OFFSET + 2),
+      },
+      plain,
+    ),
   },
   {
     weight: 12,
@@ -143,7 +156,8 @@ class Model {
     switch (operation.kind) {
       case "note":
         if (operation.number !== open.releasedTo + 1) {
-          if (open.settled.size >= RESULTS_MAX || [...open.settled.values()].includes("OVERLOADED"))
+          if (open.settled.size >= RESULTS_MAX) return "OVERLOADED";
+          if (open.nonce > ORDERED_SESSION_OFFSET && [...open.settled.values()].includes("OVERLOADED"))
             return "OVERLOADED";
         }
         this.revision++;

@@ -96,7 +96,7 @@ export class FairQueue<K, T> {
     this.#size += 1;
   }
 
-  /** Returns an item that was taken to the front of its flow. */
+  /** Puts an item back at the front of its flow. */
   addFirst(key: K, item: T): void {
     const flow = this.#flows.get(key);
     if (flow === undefined) return this.add(key, item);

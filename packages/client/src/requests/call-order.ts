@@ -3,7 +3,8 @@
  *
  * 1. Calls are pipelined on one connection. A node that refuses one also refuses those behind it (`RefusalFences`). So
  *    does the log, until the client releases the number of the refused call (rule 23).
- * 2. After a refusal or a loss, and before a change of connection, the pipeline drains: no call is sent while one is in flight.
+ * 2. After a refusal or a loss, and before a change of connection or session, the pipeline drains: no call is sent while one
+ *    is in flight.
  * 3. The retries are sent in their first order, under their numbers.
  * 4. Once these have ended too, the calls that the log has refused release their numbers. They return to the front of the
  *    queue, in their first order. Then new calls follow.
@@ -13,9 +14,10 @@
  * Invariants:
  * - When a call is sent, each earlier one has ended, is ahead of it on the same connection, or has a refusal in the log
  *   that is not released.
- * - No refusal of the log is released while a later call may still be applied under its present number.
+ * - A call that will be sent again keeps its refusal unreleased while a later call may still be applied.
+ * - A call that others may pass (`letOthersPass`) succeeds only if none of them was applied before it.
  *
- * Urgent commands take no part. Neither do other groups: moves and transactions reorder their calls anyway, and a slow room
+ * Urgent commands may overtake, and are not counted. Neither are calls to other groups: moves and transactions reorder their calls anyway, and a slow room
  * would hold up all others during a drain.
  */
 import type { Link } from "../connections/link.ts";
@@ -25,14 +27,19 @@ export interface OrderedCall {
   stage: "in-flight" | "to-retry" | "to-renumber" | null;
   /** Later calls have higher ones. */
   readonly serial: number;
+  readonly session: object | null;
 }
 
 export class CallOrder<Call extends OrderedCall> {
   readonly #wake: () => void;
   /** The connection of the calls in flight; null once one of them was refused or lost. */
   #link: Link | null = null;
+  /** The session of the calls in flight. */
+  #session: object | null = null;
   #inFlightCount = 0;
   #retryCount = 0;
+  /** For each call that others may pass, the lowest revision of a later call. */
+  readonly #passedAt = new Map<OrderedCall, number>();
   readonly #toRenumber = new Set<OrderedCall>();
 
   /** @param wake - called when the pipeline has drained. */
@@ -44,7 +51,8 @@ export class CallOrder<Call extends OrderedCall> {
     return this.#inFlightCount === 0 || link === this.#link;
   }
 
-  mayStart(link: Link): boolean {
+  mayStart(link: Link, session: object): boolean {
+    if (this.#inFlightCount > 0 && session !== this.#session) return false;
     return this.#retryCount === 0 && this.#toRenumber.size === 0 && this.mayRetry(link);
   }
 
@@ -56,6 +64,7 @@ export class CallOrder<Call extends OrderedCall> {
     call.stage = "in-flight";
     this.#inFlightCount += 1;
     this.#link = link;
+    this.#session = call.session;
     return true;
   }
 
@@ -97,14 +106,34 @@ export class CallOrder<Call extends OrderedCall> {
    */
   keepInFlight(call: Call, hasStrayCopy: boolean): () => void {
     if (call.stage === null) return () => undefined;
-    const standIn: OrderedCall = { stage: "in-flight", serial: call.serial };
+    const standIn: OrderedCall = { stage: "in-flight", serial: call.serial, session: call.session };
     this.#inFlightCount += 1;
     if (hasStrayCopy) this.#link = null;
     return () => this.remove(standIn);
   }
 
+  /** Lets later calls go on, although a stray copy of `call` may still be applied. */
+  letOthersPass(call: Call): void {
+    if (call.stage === null) return;
+    this.remove(call);
+    this.#passedAt.set(call, Infinity);
+  }
+
+  /** Must be called before `remove` for a call that has succeeded. */
+  noteApplied(call: Call, revision: number): void {
+    if (this.#passedAt.size === 0 || call.stage === null) return;
+    for (const [passed, lowest] of this.#passedAt)
+      if (passed.serial < call.serial) this.#passedAt.set(passed, Math.min(lowest, revision));
+  }
+
+  /** Whether a later call was applied before `call`, which was applied at `revision`. */
+  wasOvertaken(call: Call, revision: number): boolean {
+    return (this.#passedAt.get(call) ?? Infinity) < revision;
+  }
+
   /** Must be called if a request will not be sent again. */
   remove(call: OrderedCall): void {
+    if (this.#passedAt.size > 0) this.#passedAt.delete(call);
     if (call.stage === null) return;
     if (call.stage === "in-flight") this.#inFlightCount -= 1;
     else if (call.stage === "to-retry") this.#retryCount -= 1;

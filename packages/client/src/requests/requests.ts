@@ -3,19 +3,23 @@
  *
  * | state | the request | next |
  * | --- | --- | --- |
+ * | `new` | has just been made | `sent`, `queued` or `pending` |
  * | `queued` | waits for capacity in the window of its lane. A call has no number here. | `sent`; a read, `pending` |
  * | `pending` | waits for a connection, a session or its backoff | `sent`; a call without a number, `queued` |
  * | `sent` | has one copy on a connection | `pending` if that copy is lost; after a refusal, see below |
  * | `refused` | was refused by the log of the main group, and waits for the calls behind it (`CallOrder`) | `queued`, at the front |
- * | `settling` | was refused for good, but an earlier copy may be applied, so the log is asked | |
+ * | `settling` | will not be sent again, but an earlier copy may be applied, so the log is asked | |
  * | `ended` | has given its caller a reply or an error. A deadline or a signal leads here from any state. | |
  *
  * A lost copy may still be applied, so the call keeps its number, and remembers the doubt (`mayBeApplied`). If a later
  * copy is refused, `judgeRefusal` decides:
- * - `resend`: a node cannot take it now. The call is sent again under its number, which the log applies at most once.
- * - `renumber`: the log has refused the number for good, which also ends the doubt. The call begins again.
- * - `settle`: no node will take it, so the call ends as the log reports: with its reply, or with the refusal.
- * - `fail`: the refusal is its result. If the session has ended while there is doubt, the outcome is `unknown`.
+ * - `resend` (`NO_LEADER`): a node cannot take it now. The call is sent again under its number, which the log applies once.
+ * - `renumber` (`OVERLOADED` from the log): the log will never apply this number, which ends the doubt. The call is
+ *   `queued` again; in the main group, it is `refused` first.
+ * - `settle` (`DISK_FULL`): no node will take it, so the call ends as the log reports: with its reply, or with the refusal.
+ * - `fail` (`SESSION_ENDED`): the refusal is its result. While there is doubt, the outcome is `unknown`.
+ *
+ * `Request.stage` is the separate record that `CallOrder` keeps of a call to the main group.
  *
  * Invariants, besides those of `Request` and `CallOrder`:
  * - Only `#move` changes the state of a request, and the collections that mirror it.
@@ -409,7 +413,7 @@ export class Requests implements RequestOwner {
     const link = this.#options.links.calls.choose();
     if (link === null) this.#retryAfterPause();
     else if (link.isFull) this.#waitForTurn(link);
-    else if (!awaitsClusterId(session, link) && this.#order.mayStart(link)) return link;
+    else if (!awaitsClusterId(session, link) && this.#order.mayStart(link, session)) return link;
     return null;
   }
 
@@ -495,7 +499,8 @@ export class Requests implements RequestOwner {
     }
     const mayOvertake = request.lane === "urgent" || request.lane === "session";
     if (link.isFull && !mayOvertake) return this.#waitForTurn(link);
-    if (request.session !== null && awaitsClusterId(request.session, link)) return;
+    if (request.session === null ? endpoints.awaitsCluster(link, false) : awaitsClusterId(request.session, link))
+      return;
     if (request.stage === "to-retry" && !this.#order.mayRetry(link)) return;
     this.#send(request, link);
   }
@@ -560,6 +565,7 @@ export class Requests implements RequestOwner {
       return void this.#move(request, "pending");
     }
     if (isOverload) links.refusals.pauseAt(link, frame);
+    if (isOverload && this.group === 1) request.session?.awaitRelease();
     if (request.stage === "in-flight") {
       if (this.#move(request, "refused")) this.#order.noteRefusalByLog(request);
       return this.#requeueRefused();
@@ -574,7 +580,6 @@ export class Requests implements RequestOwner {
     const calls = this.#order.takeRefused();
     for (let index = calls.length - 1; index >= 0; index--) {
       const request = calls[index]!;
-      request.session!.awaitRelease(request.number);
       request.releaseNumber();
       if (this.#move(request, "queued")) this.#callQueue.addFirst(request);
     }
@@ -584,15 +589,17 @@ export class Requests implements RequestOwner {
   #settle(request: Request, refusal: QuorateError): void {
     if (!this.#move(request, "settling")) return;
     // On a full disk, the answer may have to wait for a later call that frees space.
-    this.#order.remove(request);
+    this.#order.letOthersPass(request);
     this.#options.wakeAt(0);
     this.#options.settle(request.session!, request.number, (settled) => {
       if (request.state === "ended") return;
       if (settled === null) this.#abandon(request, "CLOSED", "was cut off: the client is closed");
       else if (settled instanceof QuorateError) this.#finish(request, settled, null);
-      else if (settled.outcome === "applied") this.#finish(request, null, settled.reply);
       else if (settled.outcome === "not-applied") this.#finish(request, refusal, null);
-      else this.#abandon(request, "SESSION_ENDED", "has an outcome that nobody knows any more: its session has ended");
+      else if (settled.outcome === "forgotten")
+        this.#abandon(request, "SESSION_ENDED", "has an outcome that nobody knows any more: its session has ended");
+      else if (!this.#order.wasOvertaken(request, settled.reply.revision)) this.#finish(request, null, settled.reply);
+      else this.#finish(request, requestError(request, refusal.code, "unknown", "was overtaken by a later call"), null);
     });
   }
 
@@ -655,6 +662,7 @@ export class Requests implements RequestOwner {
    */
   #finish(request: Request, error: QuorateError | null, reply: Reply | null): void {
     if (!this.#move(request, "ended")) return;
+    if (reply !== null) this.#order.noteApplied(request, reply.revision);
     this.#order.remove(request);
     if (request.number > 0 && error?.outcome !== "unknown") request.session?.markFinished(request.number);
     const queue = request.place?.queue;

@@ -79,11 +79,15 @@ export class Session implements SessionLease {
    * receipt, and the number of results that it can keep is limited.
    */
   get canStartCall(): boolean {
-    return this.#lastNumber - this.#releasedTo < this.#windowMax && this.#releasedTo >= this.#awaitedNumber;
+    return this.#hasRoomIn(this.#windowMax);
   }
 
   get canStartUrgentCall(): boolean {
-    return this.#lastNumber - this.#releasedTo < this.#windowMax + URGENT_RESERVE;
+    return this.#hasRoomIn(this.#windowMax + URGENT_RESERVE);
+  }
+
+  #hasRoomIn(window: number): boolean {
+    return this.#lastNumber - this.#releasedTo < window && this.#releasedTo >= this.#awaitedNumber;
   }
 
   get hasOpenRequests(): boolean {
@@ -113,9 +117,12 @@ export class Session implements SessionLease {
     return this.#lastNumber;
   }
 
-  /** Holds back new calls until `number` is released, because the log has refused it, and would refuse them too (rule 23). */
-  awaitRelease(number: number): void {
-    this.#awaitedNumber = Math.max(this.#awaitedNumber, number);
+  /**
+   * Holds back new calls, also urgent ones, until all numbers so far are released. The log has refused one of them, and may
+   * refuse the later ones. While one such refusal is unreleased, it would refuse a new call too (rule 23).
+   */
+  awaitRelease(): void {
+    this.#awaitedNumber = this.#lastNumber;
   }
 
   /** Marks the outcome of `number` as known. */

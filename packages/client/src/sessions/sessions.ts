@@ -1,5 +1,12 @@
 import { type Clock, type LeaseClock, type LeaseTime, QuorateError } from "@quorate/base";
-import { LocalLease, type CallOptions, type Reply, sessionCommands, sessionResults } from "@quorate/machine";
+import {
+  LocalLease,
+  type CallOptions,
+  ORDERED_SESSION_OFFSET,
+  type Reply,
+  sessionCommands,
+  sessionResults,
+} from "@quorate/machine";
 import { keyedInteger } from "../keyed-random.ts";
 import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
@@ -304,14 +311,14 @@ export class Sessions {
   }
 
   #open(): void {
-    const { clock, seed, ttlMs, send, wakeAt } = this.#options;
+    const { group, clock, seed, ttlMs, send, wakeAt } = this.#options;
     if (this.#openingRequest !== null || this.#closed) return;
     const nowMs = clock.nowMs();
     if (nowMs < this.#nextOpenMs) return wakeAt(this.#nextOpenMs);
     this.#openAttempts += 1;
     // There is no session yet, so this random number distinguishes the request from those of other
     // clients.
-    const number = keyedInteger(seed, this.#openAttempts);
+    const number = keyedInteger(seed, this.#openAttempts) + (group === 1 ? ORDERED_SESSION_OFFSET : 0);
     let isOver = false;
     const request = send(
       null,

@@ -61,7 +61,7 @@ const LOG_RULES = {
   movesEndCallClaims: { since: 7 },
   /** A `decide` after a participant's conflict needs no outcomes of deployed rooms (deploy rule 31). */
   conflictsNeedNoOutcomes: { since: 7 },
-  /** In the main group, no command of a session overtakes one that was refused as `OVERLOADED` (rule 23). */
+  /** No command of an ordered session overtakes one that was refused as `OVERLOADED` (rule 23). */
   refusalsKeepOrder: { since: 8 },
 } as const;
 

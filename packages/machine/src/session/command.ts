@@ -16,6 +16,16 @@ export const SESSION_MACHINE = "session";
 /** Every log has this machine, so its version selects the rules of the log (`log-rules.ts`) and the layout of its image. */
 export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: LOG_VERSION_MAX };
 
+/**
+ * A client adds this to the random number of its `open` to ask for an _ordered_ session (rule 23). Other clients do not wait
+ * after a refusal, so each of their refused calls would get the next one refused. Older logs store the number and ignore it.
+ */
+export const ORDERED_SESSION_OFFSET: number = 2 ** 48;
+
+export function asksForOrder(nonce: number): boolean {
+  return nonce >= ORDERED_SESSION_OFFSET && nonce < 2 * ORDERED_SESSION_OFFSET;
+}
+
 /** Kinds of commands: the first item of their tuples. */
 const OPEN = 1;
 const RENEW = 2;

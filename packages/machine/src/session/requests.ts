@@ -16,7 +16,7 @@ export class SessionRequests {
   /** Size of the stored settlements in bytes, including `SETTLEMENT_OVERHEAD_BYTES` for each. */
   bytesKept = 0;
   #settlements = new IdMap<Settlement>();
-  /** The highest number that was settled as `OVERLOADED`. Images lack it, because only a stored settlement counts. */
+  /** The highest number that was settled as `OVERLOADED`. A restore rebuilds it from the stored settlements. */
   #lastOverloaded = 0;
 
   get count(): number {

@@ -1,11 +1,10 @@
 /** Decides by the table of sessions whether a request is applied, refused, or answered with its stored result. */
-import { MAIN_GROUP } from "@quorate/ranges";
 import type { BatchCommand } from "../contract/batch.ts";
 import type { Settlement } from "../contract/composite.ts";
 import { CallFailure } from "../contract/machine-calls.ts";
 import { machineNameOf, machineVersionOf } from "../contract/versions.ts";
 import { applySessionCommand } from "../session/apply-command.ts";
-import { SESSION_MACHINE, sessionResults } from "../session/command.ts";
+import { asksForOrder, SESSION_MACHINE, sessionResults } from "../session/command.ts";
 import type { Session } from "../session/table.ts";
 import { applyCommand, refuseVersion } from "./apply-command.ts";
 import { notifyOfEndedSessions, runClockStep } from "./clock-step.ts";
@@ -52,8 +51,8 @@ function applyToMachine(step: Step, session: Session, { request, machine, comman
     return step.refused("OVERLOADED", "the session has too many unreleased results");
   }
   // The client will send the refused command again, so the ones behind it must wait.
-  const keepsOrder = step.machines.rules.refusalsKeepOrder && step.machines.group === MAIN_GROUP;
-  if (keepsOrder && session.requests.hasUnreleasedRefusal && request.number !== session.requests.releasedTo + 1)
+  const isBehindRefusal = session.requests.hasUnreleasedRefusal && request.number !== session.requests.releasedTo + 1;
+  if (isBehindRefusal && step.machines.rules.refusalsKeepOrder && asksForOrder(session.nonce))
     return step.refused("OVERLOADED", "the session has an unreleased refusal");
   return applyCommand(step, active, request, command);
 }
