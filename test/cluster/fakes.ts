@@ -285,7 +285,7 @@ export function fakeCluster(nodes: readonly number[] = [1, 2, 3]) {
   const client = {
     ...callerOf(1),
     groups: { router, callerOf: () => callerOf(9) },
-    endpoints: () => nodes.map((node) => ({ node, endpoint: `node:${node}` })),
+    endpoints: () => nodes.map((node) => ({ node, endpoint: `node:${node}`, state: "open" })),
     askNode: (endpoint, kind, content) => ask(Number(endpoint.slice(5)), kind, content),
   };
   const quorate = {

@@ -2,15 +2,16 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import type { Command } from "commander";
 
-import { QuorateError } from "@quorate/base";
-import { type Client, type MemberChange, type ReplicaReport, retryWithin } from "@quorate/client";
+import { isFirstWarning, QuorateError } from "@quorate/base";
+import { type MemberChange, type ReplicaReport, retryWithin } from "@quorate/client";
 import { createNodeClock } from "@quorate/log/node";
 import { findMissingMachine, lacksVoters, type Note, showNote, survivesFewer } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
-import { CatchUp, type ClusterView, groupsOn, readClusterView } from "@quorate/cluster";
+import { CatchUp, type ClusterView, groupsOn, NodeAccess, readClusterView } from "@quorate/cluster";
 import { parseNodeIds, type Quorate } from "@quorate/sdk";
 import { readAvailableCatalog, readAvailableView } from "./available-view.ts";
 import { allowFewerOption, type FewerOptions, refuseFewer, withChange } from "./change.ts";
+import { untilServes } from "./member-serves.ts";
 import { explainUndoneTransfer, explainUndoneVote } from "./member-undo.ts";
 import { type CommonOptions, deadlineOf, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printMessage, printTable } from "./output.ts";
@@ -68,7 +69,7 @@ export function addMember(program: Command, withCommon: (command: Command) => Co
 }
 
 async function list(options: CommonOptions): Promise<void> {
-  const reports = await withCluster(options, ({ client }) => reportsOf(client, timeoutOf(options)));
+  const reports = await withCluster(options, ({ client }) => reportsOf(new NodeAccess(client), timeoutOf(options)));
   const members = membersIn(reports);
   const nodes = new Set([...members, ...reports.keys()]);
   const rows = [...nodes]
@@ -89,14 +90,13 @@ async function list(options: CommonOptions): Promise<void> {
 }
 
 /**
- * Waits until a node answers a linearizable read, which it can do only once its replica of the main
- * group has caught up. Then waits until this is also true for its replicas of the other groups, and
- * until each group has all its copies.
+ * Waits until a node serves, until its replicas of all groups have caught up, and until each group has all its
+ * copies.
  */
 export async function waitForNode(node: number, options: CommonOptions): Promise<void> {
   const endMs = deadlineOf(timeoutOf(options));
   await withChange(options, "group list", async (quorate) => {
-    await quorate.kv.get("quorate/ready", { at: node, ...timeoutOf(options) });
+    await untilServes(quorate, node, timeoutOf(options));
     const catchUp = new CatchUp(node);
     for (;;) {
       const cluster = await readClusterView(quorate, timeoutOf(options));
@@ -136,7 +136,7 @@ export function findObstacle(node: number, catchUp: CatchUp, { catalog, view, gr
 async function changeMember(change: MemberChange, doneText: string, options: ChangeOptions): Promise<void> {
   const { action, node } = change;
   const { isChanged, remainingGroups } = await withChange(options, "member list", async (quorate) => {
-    const before = await awaitReports(quorate.client, timeoutOf(options));
+    const before = await awaitReports(new NodeAccess(quorate.client), timeoutOf(options));
     const isChanged = !isDone(change, before);
     if (action === "remove")
       return { isChanged, remainingGroups: await removeMember(quorate, change, before, options) };
@@ -169,7 +169,7 @@ async function changeAndWarn(
     return warning !== null;
   };
   // The controller may undo the change before this command has seen it complete.
-  const [hasWarned] = await Promise.all([warn(), completeChange(quorate.client, change, limit)]);
+  const [hasWarned] = await Promise.all([warn(), completeChange(new NodeAccess(quorate.client), change, limit)]);
   if (!hasWarned && change.action === "add") await warn();
 }
 
@@ -184,7 +184,7 @@ async function removeMember(
   const { groups = [] } = (await readAvailableView(quorate, timeoutOf(options)).catch(unlessNoCatalog)) ?? {};
   if (!force && !options.allowFewer)
     refuseFewer(findFewer(node, before, groups), `To let another node take its place, run quorate node remove ${node}`);
-  await completeChange(quorate.client, change, timeoutOf(options));
+  await completeChange(new NodeAccess(quorate.client), change, timeoutOf(options));
   return groupsOn(groups, node).filter(({ group }) => group !== MAIN_GROUP).length;
 }
 
@@ -308,7 +308,7 @@ function timeoutError({ action, node }: MemberChange, hasBegun: boolean, why: st
 type Report = ReplicaReport & { readonly endpoint: string };
 
 /** The methods of a client that a change needs. */
-type ChangeClient = Pick<Client, "changeMembers" | "status"> & {
+type ChangeClient = Pick<NodeAccess, "changeMembers" | "status"> & {
   endpoints(): readonly { readonly endpoint: string }[];
 };
 
@@ -342,6 +342,8 @@ async function reportsOf(
       asked.add(endpoint);
       const report = await client.status(endpoint, { timeoutMs }).catch((error: unknown) => {
         if (error instanceof QuorateError && error.code === "DENIED") denials.push(error);
+        if (error instanceof QuorateError && "reachedBy" in error.detail && isFirstWarning(error.message))
+          printMessage(error.message);
         return null;
       });
       if (report !== null) reports.push({ ...report, endpoint });

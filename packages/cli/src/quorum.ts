@@ -25,6 +25,9 @@ export interface NodeAnswer {
 export function explainMissingLeader(answers: readonly NodeAnswer[]): string {
   const reachedNodes = answers.filter(({ why }) => why === undefined);
   if (reachedNodes.some(({ role }) => role === "leader")) return "";
+  // A leader that only its peers can reach, and that is too old to send its status through them.
+  const isNamedLeader = (node?: number): boolean => reachedNodes.some(({ leader }) => leader === node);
+  if (answers.some(({ node, state }) => state === "running" && isNamedLeader(node))) return "";
   const [latest] = reachedNodes
     .filter(({ voters = "" }) => voters !== "")
     .sort((one, silentEndpoint) => (silentEndpoint.applied ?? 0) - (one.applied ?? 0));

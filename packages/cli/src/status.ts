@@ -1,8 +1,9 @@
 import { QuorateError } from "@quorate/base";
 import { type Client, LEFT_BEHIND } from "@quorate/client";
+import { NodeAccess } from "@quorate/cluster";
 import type { Command } from "commander";
 
-import { endpointOf } from "@quorate/sdk";
+import { endpointOf, parseNodeIds } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "./options.ts";
 import { printJson, printMessage, printTable } from "./output.ts";
 import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
@@ -54,29 +55,34 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
 
 /**
  * Asks the nodes in `--endpoints` for their status, and then the other nodes whose addresses they
- * report.
+ * report. A node that this command cannot reach is asked through a peer.
  *
  * @throws QuorateError `NO_REPLICA` if no node answers.
  */
 export async function askAll(client: Client, options: CommonOptions): Promise<readonly NodeAnswer[]> {
   const { timeout: timeoutMs = 1_500 } = options;
   const endpoints = options.endpoints.map((address) => endpointOf(address));
+  const nodes = new NodeAccess(client);
   const ask = async (endpoint: string): Promise<NodeAnswer> => {
     try {
-      return { endpoint, ...(await client.status(endpoint, { timeoutMs })) };
+      return { endpoint, ...(await nodes.status(endpoint, { timeoutMs })) };
     } catch (error) {
-      const endpointStatus = client.endpoints().find((each) => each.endpoint === endpoint);
+      const endpointStatus = nodes.endpoints().find((each) => each.endpoint === endpoint);
       const node = endpointStatus?.node ?? 0;
+      if (error instanceof QuorateError && "reachedBy" in error.detail)
+        return { endpoint, node, state: "running", why: error.message };
       const why = (endpointStatus?.why ?? "") || (error instanceof Error ? error.message : String(error));
       return { endpoint, ...(node === 0 ? {} : { node }), state: "unreachable", why };
     }
   };
   const answers = await Promise.all(endpoints.map(ask));
-  const others = client
+  const others = nodes
     .endpoints()
     .filter((known) => known.node > 0 && !endpoints.includes(known.endpoint))
     .filter((known) => !answers.some(({ node }) => node === known.node));
-  const all = [...answers, ...(await Promise.all(others.map(({ endpoint }) => ask(endpoint))))].map(
+  const hasAddress = ({ endpoint }: NodeAnswer): boolean => endpoint.includes("://");
+  const more = await Promise.all(others.map(({ endpoint }) => ask(endpoint)));
+  const all = [...answers, ...more.filter((answer) => answer.state !== "unreachable" || hasAddress(answer))].map(
     (answer): NodeAnswer =>
       isLeftBehind(client.endpoints(), answer)
         ? { endpoint: answer.endpoint, node: answer.node!, state: "superseded", why: LEFT_BEHIND }
@@ -88,10 +94,24 @@ export async function askAll(client: Client, options: CommonOptions): Promise<re
 }
 
 function unreachableIn(answers: readonly NodeAnswer[]): readonly string[] {
-  const advice = 'Start its node. If the disk is lost, follow "Replace a dead machine" in docs/operating/cluster.md';
-  return answers
-    .filter(({ state }) => state === "unreachable")
-    .map(({ endpoint, why }) => `${endpoint} is unreachable (${why}). ${advice}`);
+  const runs = (id: number): boolean =>
+    answers.some(({ node, why, state }) => node === id && (why === undefined || state === "running"));
+  const members = answers.flatMap(({ voters, nonVoters = "" }) => [
+    ...parseNodeIds(voters),
+    ...parseNodeIds(String(nonVoters)),
+  ]);
+  const adviceFor = (node: number | undefined): string => {
+    if (node !== undefined && runs(node)) return `Node ${node} answers at another address, so check this one`;
+    if (node === undefined && members.length > 0 && members.every(runs))
+      return "All members answer at other addresses, so check this one";
+    return 'Start its node. If it runs, check the network. If the disk is lost, follow "Replace a dead machine" in docs/operating/cluster.md';
+  };
+  return answers.flatMap(({ endpoint, node, state, why, through }) => {
+    if (through !== undefined)
+      return [`this command cannot reach node ${node} directly, so it has asked through node ${through}`];
+    if (state === "running") return [why!];
+    return state === "unreachable" ? [`${endpoint} is unreachable (${why}). ${adviceFor(node)}`] : [];
+  });
 }
 
 /** Returns why keyed state machines do not serve, as one sentence for each node. */

@@ -7,7 +7,7 @@ import { createNodeClock } from "@quorate/log/node";
 import type { CallOptions } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";
+import { ACTIVATE_TOPIC, activationCodecs, NodeAccess } from "@quorate/cluster";
 import { type Conversion, convertKeys, countKeys, findKeyedMachines, type KeyVersions } from "./key-versions.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
@@ -136,11 +136,15 @@ async function activate(
 ): Promise<void> {
   const answers = requireOneCluster(await askAll(client, { ...options, timeout: limit.timeoutMs }));
   const leader = answers.find(({ role }) => role === "leader");
-  if (leader === undefined) throw new QuorateError("NO_LEADER", "not-applied", explainMissingLeader(answers));
-  await client.activateVersions(leader.endpoint, options.force, limit);
+  if (leader === undefined) {
+    const why = explainMissingLeader(answers) || answers.find(({ state }) => state === "running")!.why!;
+    throw new QuorateError("NO_LEADER", "not-applied", why);
+  }
+  const nodes = new NodeAccess(client);
+  await nodes.activateVersions(leader.endpoint, options.force, limit);
   // If the release has brought the first keyed machines, their groups do not exist yet. One node is
   // enough to have them created.
-  await client.askNode(leader.endpoint, ACTIVATE_TOPIC, activationCodecs.force.encode(options.force), limit);
+  await nodes.askNode(leader.endpoint, ACTIVATE_TOPIC, activationCodecs.force.encode(options.force), limit);
 }
 
 /**
@@ -157,9 +161,10 @@ async function activateKeyed(
 ): Promise<void> {
   if (waiting.size === 0) return;
   const content = activationCodecs.force.encode(force);
-  const endpoints = client.endpoints().filter(({ node }) => node !== 0);
+  const nodes = new NodeAccess(client);
+  const endpoints = nodes.endpoints().filter(({ node }) => node !== 0);
   const answers = await Promise.allSettled(
-    endpoints.map(({ endpoint }) => client.askNode(endpoint, ACTIVATE_TOPIC, content, limit)),
+    endpoints.map(({ endpoint }) => nodes.askNode(endpoint, ACTIVATE_TOPIC, content, limit)),
   );
   for (const answer of answers) {
     if (answer.status === "fulfilled")

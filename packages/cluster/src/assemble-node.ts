@@ -7,6 +7,7 @@ import { type ClientPort, createClientPort, dialInProcess, type ServedReplica } 
 import { startStep } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { connectFrom, type Quorate } from "@quorate/sdk";
+import { type OperatedNode, operatorTopics } from "./groups/operator-topics.ts";
 import { NodeDates } from "./dates/node-dates.ts";
 import { NodeDeploys } from "./deploys/node-deploys.ts";
 import { NodeRuns } from "./deploys/node-runs.ts";
@@ -288,7 +289,12 @@ export class AssembledNode {
   #createClientPort(): ClientPort {
     const { cluster, id, peers, clock, seed, portLimits, hooks } = this.#options;
     const { relayObserver: observer } = hooks;
-    const topics = merge([groupTopics(this.keyedGroups), ...this.#parts.map((part) => part.topics)]);
+    const operations: Pick<OperatedNode, "status" | "changeMembers"> = {
+      status: () => this.status(),
+      changeMembers: (change, done) => changeMembers(id, this.#replica, peers.status(), change, done),
+    };
+    const ofOperators = operatorTopics({ ...operations, replica: () => this.#findReplica(MAIN_GROUP) });
+    const topics = merge([groupTopics(this.keyedGroups), ofOperators, ...this.#parts.map((part) => part.topics)]);
     return createClientPort({
       cluster,
       node: id,
@@ -299,8 +305,7 @@ export class AssembledNode {
       clusterId: () => this.#host?.timelines?.clusterId ?? 0,
       timeline: () => this.standby.timelineForClients(),
       relays: { carrier: () => this.#host, seed, ...(observer === undefined ? {} : { observer }) },
-      status: () => this.status(),
-      changeMembers: (change, done) => changeMembers(id, this.#replica, peers.status(), change, done),
+      ...operations,
       answerNodeRequest: answerTopics(topics, this.bugs),
       clock,
       limits: portLimits,

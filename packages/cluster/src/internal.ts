@@ -27,6 +27,7 @@ export type { GroupCounts } from "./groups/group-replicas.ts";
 export { GROUPS_FILE } from "./groups/groups-file.ts";
 export { ACTIVATE_TOPIC, activationCodecs } from "./groups/group-upgrades.ts";
 export type { NodeHooks } from "./node-options.ts";
+export { NodeAccess } from "./groups/node-access.ts";
 export { changeSiteSettings } from "./admin/site-settings.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
 export { FREEZE_TOPIC, freezeCodec } from "./transactions/backup-images.ts";

@@ -15,3 +15,4 @@ export type { Access, CertificateOwner, Rights } from "./server/access.ts";
 export { AddressCounts } from "./address-counts.ts";
 export { createCounters } from "./counters.ts";
 export { dialWithoutStatus } from "./dial-websocket.ts";
+export { decodeStatus, encodeStatus } from "./codec/status.ts";

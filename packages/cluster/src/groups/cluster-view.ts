@@ -3,6 +3,7 @@ import { type CatalogNode, catalogMachine, type CatalogState } from "@quorate/ca
 import type { Client } from "@quorate/client";
 import { addHealth, type AskNode, type GroupState, groupsOf, readView, type View } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
+import { NodeAccess } from "./node-access.ts";
 
 /** The state of the cluster: the catalog, and the reports of all nodes. */
 export interface ClusterView {
@@ -31,15 +32,12 @@ export async function addReports(quorate: Quorate, catalog: CatalogState): Promi
 }
 
 /**
- * Returns a function that sends requests to nodes. It needs the addresses of the nodes, so `client`
- * must have been connected before.
+ * Returns a function that sends requests to nodes, if necessary through their peers. It needs the addresses of the
+ * nodes, so `client` must have been connected before.
  */
 export function createAskNode(client: Client, timeoutMs: number = REPORT_TIMEOUT_MS): AskNode {
-  return (node, topic, content) => {
-    const endpoint = client.endpoints().find((known) => known.node === node)?.endpoint;
-    if (endpoint !== undefined) return client.askNode(endpoint, topic, content, { timeoutMs });
-    return Promise.reject(new QuorateError("NO_REPLICA", "not-applied", `no address of node ${node} is known`));
-  };
+  const nodes = new NodeAccess(client);
+  return (node, topic, content) => nodes.askNode(nodes.endpointOf(node), topic, content, { timeoutMs });
 }
 
 /**

@@ -1,0 +1,61 @@
+import { setTimeout as delay } from "node:timers/promises";
+
+import { QuorateError } from "@quorate/base";
+import { NodeAccess } from "@quorate/cluster";
+import type { Quorate } from "@quorate/sdk";
+
+const POLL_MS = 500;
+const STATUS_LIMIT = { timeoutMs: 2_000 };
+
+/**
+ * Waits until a node answers a linearizable read, which it can do only once its replica of the main group has caught
+ * up. If only its peers reach the node, waits until its status shows that it serves and knows a leader.
+ */
+export async function untilServes(
+  { client, kv }: Quorate,
+  node: number,
+  limit: { readonly timeoutMs: number },
+): Promise<void> {
+  const nodes = new NodeAccess(client);
+  const ended = new AbortController();
+  const { signal } = ended;
+  /** What a node that only its peers reach has last said, while it does not serve. */
+  let obstacle = "";
+  const servesBehindPeer = async (): Promise<boolean> => {
+    try {
+      const {
+        through,
+        role = "removed",
+        leader = 0,
+        halt = "",
+      } = await nodes.status(nodes.endpointOf(node), STATUS_LIMIT);
+      if (through === undefined) return false;
+      if (role === "removed") obstacle = "it is starting, or is not a member";
+      else obstacle = halt || (leader === 0 ? "it knows no leader" : "");
+      return obstacle === "";
+    } catch (error) {
+      // The read reports why a node does not answer.
+      if (error instanceof QuorateError && !("reachedBy" in error.detail)) return false;
+      throw error;
+    }
+  };
+  const read = async (): Promise<void> => {
+    try {
+      await kv.get("quorate/ready", { at: node, ...limit, signal });
+    } catch (error) {
+      if (signal.aborted || (await servesBehindPeer())) return;
+      if (obstacle === "") throw error;
+      const message = `node ${node} runs, but does not serve yet: ${obstacle}. To see more: quorate status`;
+      throw new QuorateError("DEADLINE", "not-applied", message, {}, null, error);
+    }
+  };
+  const poll = async (): Promise<void> => {
+    do await delay(POLL_MS, undefined, { signal });
+    while (!(await servesBehindPeer()));
+  };
+  try {
+    await Promise.race([read(), poll()]);
+  } finally {
+    ended.abort();
+  }
+}
