@@ -62,6 +62,8 @@ const CALLS = {
   "queue.add with a key": (q, options) => q.queue(mails).add("a", { ...options, key: "k" }),
   "queue.cancel": (q, options) => q.queue(mails).cancel("k", options),
   "queue.retryFailed": (q, options) => q.queue(mails).retryFailed(options),
+  "log.append": (q, options) => q.log("l").append(1, options),
+  "jobQueue.add": (q, options) => jobQueue(q, "j").add("a", options),
   "oncePer a period": (q, options, id) => oncePer(q, id, 60_000, nothing, options),
   "oncePer a calendar": (q, options, id) => oncePer(q, id, EACH_MINUTE, nothing, options),
 };
@@ -95,12 +97,12 @@ const OUTAGES = {
 };
 
 /** Makes each call during an outage, on a new client and on one that has made it before. */
-async function callAll(t, beginOutage, calls, optionsOf, outageMs) {
+async function callAll(t, beginOutage, calls, optionsOf, outageMs, connectOptions = {}) {
   const { cluster, world } = await start(t);
   // A write that was sent in a session cannot outlive it.
-  const q = cluster.connect({ sessionTtlMs: 60_000 });
+  const q = cluster.connect({ sessionTtlMs: 60_000, ...connectOptions });
   for (const [name, call] of Object.entries(CALLS)) await call(q, {}, `first ${name}`);
-  const clients = { used: q, new: cluster.connect() };
+  const clients = { used: q, new: cluster.connect(connectOptions) };
   const endOutage = beginOutage(cluster, Object.values(clients));
   const [beganMs, options] = [world.nowMs, optionsOf(world)];
   const ends = Object.entries(clients).flatMap(([client, connection]) =>
@@ -229,3 +231,25 @@ for (const [outage, begin] of Object.entries(OUTAGES)) {
     );
   });
 }
+
+const withoutWatches = (calls) =>
+  Object.fromEntries(Object.entries(calls).filter(([name]) => !/watch|observe/u.test(name)));
+
+test("each call without a limit of its own ends at the default limit of its connection", async (t) => {
+  const calls = withoutWatches({ ...CALLS, ...LONE_CALLS });
+  const ends = await callAll(t, OUTAGES["the clients are cut off"], calls, () => ({}), 4_000, {
+    defaultTimeoutMs: 3_000,
+  });
+  assert.deepEqual(
+    ends.filter(({ tookMs }) => Math.abs(tookMs - 3_000) > 250),
+    [],
+  );
+});
+
+test("each call of a connection without a default limit outlives an outage of 25 s", async (t) => {
+  const ends = await callAll(t, OUTAGES["the clients are cut off"], CALLS, () => ({}), 25_000, { defaultTimeoutMs: 0 });
+  assert.deepEqual(
+    ends.filter(({ code }) => code !== "ok"),
+    [],
+  );
+});

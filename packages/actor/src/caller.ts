@@ -39,7 +39,7 @@ export interface ActorCallerParts {
 }
 
 /** Long enough for another worker to take over. */
-const CALL_TIMEOUT_MS = 30_000;
+export const CALL_TIMEOUT_MS = 30_000;
 /** The first attempt may take this much longer than `handle`. */
 const ATTEMPT_EXTRA_MS = 2_000;
 const PAUSE_MS_MIN = 20;

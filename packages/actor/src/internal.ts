@@ -3,7 +3,7 @@
  *
  * This file is for the other packages of the workspace. Users cannot import this file.
  */
-export { ActorCaller, type ActorCallerParts, type Send, type WorkerList } from "./caller.ts";
+export { ActorCaller, type ActorCallerParts, CALL_TIMEOUT_MS, type Send, type WorkerList } from "./caller.ts";
 export {
   actor,
   type ActorContext,

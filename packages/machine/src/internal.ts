@@ -21,6 +21,7 @@ export {
   peekBatchLogTimeMs,
 } from "./contract/batch.ts";
 export { KEY_LENGTH_MAX, KEY_LIST_MAX, TIMER_DUE } from "./rooms/keyed/definition.ts";
+export { defaultTimeoutOf, setDefaultTimeout } from "./contract/default-timeout.ts";
 export { LogTimeStamper, nextLogTimeMs } from "./contract/log-time.ts";
 export {
   type OwnedPositions,

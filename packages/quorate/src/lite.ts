@@ -1,4 +1,11 @@
-import { connectLiteFrom, type ConnectOptions, LOCAL_ENDPOINTS, type QuorateLite } from "@quorate/sdk";
+import {
+  connectLiteFrom,
+  type ConnectArgument,
+  type ConnectOptions,
+  type DynamicConnectOptions,
+  LOCAL_ENDPOINTS,
+  type QuorateLite,
+} from "@quorate/sdk";
 import { nodePlatform } from "@quorate/server/connect";
 
 export * from "@quorate/sdk/lite-exports";
@@ -15,6 +22,7 @@ export * from "@quorate/sdk/lite-exports";
  * await q.close();
  * ```
  */
-export function connect(options: ConnectOptions | readonly string[] | string = LOCAL_ENDPOINTS): QuorateLite {
-  return connectLiteFrom(nodePlatform(), options);
+export function connect(options?: ConnectOptions | DynamicConnectOptions | readonly string[] | string): QuorateLite;
+export function connect(options: ConnectArgument = LOCAL_ENDPOINTS, ...surplus: unknown[]): QuorateLite {
+  return connectLiteFrom(nodePlatform(), options, surplus);
 }

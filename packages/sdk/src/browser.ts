@@ -1,6 +1,6 @@
 import { dialOver } from "@quorate/net";
 import { browserPlatform } from "./browser-platform.ts";
-import type { ConnectOptions } from "./connect-options.ts";
+import type { ConnectArgument, ConnectOptions, DynamicConnectOptions } from "./connect-options.ts";
 import { connectFrom } from "./connect-from.ts";
 import type { Quorate } from "./connection.ts";
 
@@ -14,6 +14,7 @@ export * from "./client-exports.ts";
  * @throws QuorateError `BAD_OPTION` for a malformed endpoint. If no replica can be reached, later
  * calls throw `NO_REPLICA`, which lists each endpoint and why it failed.
  */
-export function connect(options: ConnectOptions | readonly string[] | string): Quorate {
-  return connectFrom(browserPlatform(dialOver), options);
+export function connect(options: ConnectOptions | DynamicConnectOptions | readonly string[] | string): Quorate;
+export function connect(options: ConnectArgument, ...surplus: unknown[]): Quorate {
+  return connectFrom(browserPlatform(dialOver), options, surplus);
 }

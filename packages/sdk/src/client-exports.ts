@@ -2,7 +2,7 @@
  * The exports that Node and browsers share: all that a client needs, including every type that
  * appears in a signature of `connect()`.
  */
-export { type ConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
+export { type ConnectOptions, type DynamicConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
 export type { Quorate } from "./connection.ts";
 export * from "./recipes/index.ts";
 export {

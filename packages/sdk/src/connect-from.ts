@@ -2,11 +2,12 @@ import { warn } from "@quorate/base";
 import { createHostedClient, keyedInteger, routerOf } from "@quorate/client";
 import { keyspaceClient, kv, LogSender, RecordSender, tenantsClient } from "@quorate/kv";
 import { lock } from "@quorate/lock";
+import { defaultTimeoutOf, setDefaultTimeout } from "@quorate/machine";
 import { actorClient } from "./actors/actor-client.ts";
 import { appMethods } from "./app/app-connection.ts";
-import { scopeOfToken } from "./app/app-scope.ts";
+import { ClientScope } from "./app/client-scope.ts";
 import { Preparations } from "./app/tables/preparations.ts";
-import type { ConnectOptions } from "./connect-options.ts";
+import type { ConnectArgument } from "./connect-options.ts";
 import type { Quorate } from "./connection.ts";
 import { attachParts, partsOf } from "./connection-parts.ts";
 import { nodeEndpointOf } from "./endpoint.ts";
@@ -21,14 +22,17 @@ import { Lobby } from "./transactions/lobby.ts";
 import { transact } from "./transactions/transact.ts";
 
 /** Creates the client that `connect` returns, both in Node and in browsers. */
-export function connectFrom(platform: Platform, options: ConnectOptions | readonly string[] | string): Quorate {
-  const connectOptions = checkConnectOptions(options);
-  const { onWarning = platform.onWarning } = connectOptions;
+export function connectFrom(platform: Platform, options: ConnectArgument, surplus: readonly unknown[] = []): Quorate {
+  const connectOptions = checkConnectOptions(options, surplus);
+  const { onWarning = platform.onWarning ?? ((message) => warn(new Error(message))) } = connectOptions;
   const { clock, seed, owner, followPage } = platform;
-  const client = createHostedClient(clientOptionsOf(platform, connectOptions), {
+  const scope = new ClientScope(connectOptions.token, clock, onWarning);
+  const clientOptions = clientOptionsOf(platform, connectOptions, (token) => scope.noteAccepted(token));
+  const client = createHostedClient(clientOptions, {
     followPage,
     endpointOf: (address) => nodeEndpointOf(address, connectOptions),
   });
+  setDefaultTimeout(client, connectOptions.defaultTimeoutMs);
   attachParts(client, clock, platform.idSeed ?? seed);
   const store = kv(client);
   let transactionCount = 0;
@@ -44,18 +48,19 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
     ...appMethods(
       () => quorate,
       (run, callOptions) => transact(transactions, run, callOptions),
-      scopeOfToken(connectOptions.token),
+      scope,
       new RecordSender(keyspaces),
-      new Preparations(clock),
+      new Preparations(clock, defaultTimeoutOf(client)),
     ),
     ...logMethods({
       clock,
+      defaultTimeoutMs: defaultTimeoutOf(client),
       router: keyspaces,
       sender: new LogSender(keyspaces),
       transact: (run, callOptions) => transact(transactions, run, callOptions),
       settle: (request, callOptions) => client.settle(request, callOptions),
       newId: () => partsOf({ client }).newId(),
-      onWarning: onWarning ?? ((message) => warn(new Error(message))),
+      onWarning,
     }),
     kv: store,
     lock: lock(client, clock, { owner }),

@@ -2,8 +2,8 @@ import type { AsyncClosable } from "@quorate/base";
 import { createMainCaller } from "@quorate/client";
 import { type Kv, kv } from "@quorate/kv";
 import { lock, type LockClient } from "@quorate/lock";
-import type { Caller } from "@quorate/machine";
-import type { ConnectOptions } from "./connect-options.ts";
+import { type Caller, setDefaultTimeout } from "@quorate/machine";
+import type { ConnectArgument } from "./connect-options.ts";
 import { checkConnectOptions, clientOptionsOf, type Platform } from "./platform.ts";
 
 /** A connection with only keys and locks. A `Quorate` can be used in its place. */
@@ -19,8 +19,14 @@ export interface QuorateLite extends AsyncClosable {
 }
 
 /** Creates the client that `connect` of `quorate/lite` returns, both in Node and in browsers. */
-export function connectLiteFrom(platform: Platform, options: ConnectOptions | readonly string[] | string): QuorateLite {
+export function connectLiteFrom(
+  platform: Platform,
+  options: ConnectArgument,
+  surplus: readonly unknown[] = [],
+): QuorateLite {
   const { clock, owner, followPage } = platform;
-  const { close, ...client } = createMainCaller(clientOptionsOf(platform, checkConnectOptions(options)), followPage);
+  const connectOptions = checkConnectOptions(options, surplus);
+  const { close, ...client } = createMainCaller(clientOptionsOf(platform, connectOptions), followPage);
+  setDefaultTimeout(client, connectOptions.defaultTimeoutMs);
   return { kv: kv(client), lock: lock(client, clock, { owner }), client, owner, close, [Symbol.asyncDispose]: close };
 }

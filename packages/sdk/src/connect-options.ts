@@ -17,6 +17,11 @@ export interface ConnectOptions {
    */
   readonly sessionTtlMs?: number;
   /**
+   * Time limit in milliseconds of each call that passes no `timeoutMs`, including the wait for a lock. 0 means no limit.
+   * Watches do not use it. The default is 10,000, and 30,000 for calls to actors.
+   */
+  readonly defaultTimeoutMs?: number;
+  /**
    * Whether the client sends all requests to one node, which passes them on to the leader. Set this
    * if the client cannot reach every node, for example because it connects through a forwarded
    * port. If this is false, the client connects to the leader itself, which is faster. The default
@@ -32,7 +37,7 @@ export interface ConnectOptions {
   /**
    * The token that gives this client its rights. `quorate token add` prints it. A client with a
    * token uses TLS for addresses on other machines, unless they begin with `ws://`. By default, the
-   * client has no token.
+   * client has no token. `connect` also takes a function: see `DynamicConnectOptions`.
    */
   readonly token?: string;
   /**
@@ -48,11 +53,26 @@ export interface ConnectOptions {
    */
   readonly tls?: string;
   /**
-   * Called when the client meets a second cluster, or a node that a failover has left behind. The default is
-   * `process.emitWarning`, or `console.warn` in a browser.
+   * Called when the client meets a second cluster, or a node that a failover has left behind, and when its token
+   * function fails. The default is `process.emitWarning`, or `console.warn` in a browser.
    */
   readonly onWarning?: (message: string) => void;
 }
+
+/** Options of `connect` whose `token` may be a function, so that a running client can take a new token. */
+export interface DynamicConnectOptions extends Omit<ConnectOptions, "token"> {
+  /**
+   * A token, or a function that returns the current one. The client calls the function for each new connection.
+   *
+   * If the function throws, returns no token, or takes more than 10 s, only that connection fails. The client passes
+   * the reason to `onWarning`, and retries with backoff. Idempotency keys and schedules stay in the scope of the first
+   * token that a node has accepted.
+   */
+  readonly token?: string | (() => string | PromiseLike<string>);
+}
+
+/** The argument of `connect`: options, or only the endpoints. */
+export type ConnectArgument = DynamicConnectOptions | readonly string[] | string;
 
 /** The endpoints of the cluster that `quorate up` starts. */
 export const LOCAL_ENDPOINTS: readonly string[] = [7401, 7402, 7403].map((port) => `ws://127.0.0.1:${port}`);

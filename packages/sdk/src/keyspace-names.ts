@@ -1,7 +1,7 @@
 import { argument, type Clock, type Code, QuorateError } from "@quorate/base";
 import { type Client, retryWithin } from "@quorate/client";
 import { NAMES_TOPIC, namesCodecs, type NamesPage, type NamesRequest } from "@quorate/kv";
-import { CALL_OPTIONS, type CallOptions } from "@quorate/machine";
+import { CALL_OPTIONS, type CallOptions, defaultTimeoutOf } from "@quorate/machine";
 import { POSITIONS } from "@quorate/ranges";
 import { needsNewerNodes } from "./room-pages.ts";
 
@@ -50,8 +50,9 @@ async function readPage(
     const content = namesCodecs.request.encode({ ...request, timeoutMs: Math.ceil(0.75 * limit.timeoutMs) });
     return client.askNode(null, NAMES_TOPIC, content, limit);
   };
+  const limits = { ...options, timeoutMs: options.timeoutMs ?? defaultTimeoutOf(client) };
   try {
-    return namesCodecs.answer.decode(await retryWithin(clock, options, ask, ({ code }) => !FINAL.has(code)));
+    return namesCodecs.answer.decode(await retryWithin(clock, limits, ask, ({ code }) => !FINAL.has(code)));
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     if (error.code === "BAD_COMMAND") throw needsNewerNodes("Listing keyspaces or tenants", error);

@@ -1,9 +1,10 @@
-import { argument, type Clock } from "@quorate/base";
+import { argument, type Clock, isFirstWarning, warnOfIgnored } from "@quorate/base";
 import type { ClientLimits, ClientOptions, Dial, FollowPage } from "@quorate/client";
 import { CONNECT_ARGUMENTS } from "./arguments.ts";
-import type { ConnectOptions } from "./connect-options.ts";
+import type { ConnectArgument, ConnectOptions, DynamicConnectOptions } from "./connect-options.ts";
 import { clientEndpointOf } from "./endpoint.ts";
 import { createProvingDial } from "./proving-dial.ts";
+import { createTokenDial } from "./token-dial.ts";
 
 /** What a client needs from its environment, Node or a browser. */
 export interface Platform {
@@ -29,28 +30,58 @@ export interface Platform {
   readonly limits?: Partial<ClientLimits>;
 }
 
-/** Checks the argument of `connect`, and returns its long form. */
-export function checkConnectOptions(options: ConnectOptions | readonly string[] | string): ConnectOptions {
+/** Checks the arguments of `connect`, and returns the long form of the first one. */
+export function checkConnectOptions(options: ConnectArgument, surplus: readonly unknown[]): DynamicConnectOptions {
   argument.checkArguments("connect", CONNECT_ARGUMENTS, [options]);
+  warnOfSurplus(surplus);
   if (typeof options === "string") return { endpoints: options.replace(/,\s*$/, "").split(",") };
   if (!("endpoints" in options)) return { endpoints: options };
   // A token that was read from a file ends with a line break.
-  return options.token === undefined ? options : { ...options, token: options.token.trim() };
+  return typeof options.token === "string" ? { ...options, token: options.token.trim() } : options;
 }
 
-export function clientOptionsOf(platform: Platform, connectOptions: ConnectOptions): ClientOptions {
-  const { staysAtEndpoints = false, onWarning = platform.onWarning } = connectOptions;
-  const { clock, createDial, seed } = platform;
+/** The warning shows no values, because one may be a token. */
+function warnOfSurplus([second, third]: readonly unknown[]): void {
+  const isCalledByMap = typeof second === "number" && Array.isArray(third);
+  if (second === undefined || isCalledByMap) return;
+  const given = typeof second === "object" && second !== null ? `{ ${Object.keys(second).join(", ")} }` : typeof second;
+  if (!isFirstWarning(`connect ${given}`)) return;
+  warnOfIgnored(
+    `connect ignores its second argument (${given}). Pass one object, as in connect({ endpoints: [...], token, defaultTimeoutMs }).`,
+  );
+}
+
+/** @param onAccepted - gets each result of a token function that a node has accepted. */
+export function clientOptionsOf(
+  platform: Platform,
+  connectOptions: DynamicConnectOptions,
+  onAccepted?: (token: string) => void,
+): ClientOptions {
+  const { staysAtEndpoints = false, defaultTimeoutMs, onWarning = platform.onWarning } = connectOptions;
+  const { clock, seed } = platform;
+  // The client also uses this limit for how long a watch waits out an overload, where 0 would mean "not at all".
+  const timeLimit = defaultTimeoutMs === undefined ? {} : { timeoutMs: defaultTimeoutMs || Infinity };
   return {
     endpoints: connectOptions.endpoints.map((address) => clientEndpointOf(address, connectOptions)),
-    dial:
-      connectOptions.token === undefined ? createDial(connectOptions) : createProvingDial(createDial(connectOptions)),
+    dial: dialOf(platform, connectOptions, onAccepted),
     clock,
     seed,
     staysAtOneNode: connectOptions.staysAtOneNode ?? (staysAtEndpoints || platform.staysAtOneNode),
     staysAtEndpoints,
-    limits: platform.limits ?? {},
+    limits: { ...platform.limits, ...timeLimit },
     ...(onWarning === undefined ? {} : { onWarning }),
     ...(connectOptions.sessionTtlMs === undefined ? {} : { sessionTtlMs: connectOptions.sessionTtlMs }),
   };
+}
+
+function dialOf(platform: Platform, options: DynamicConnectOptions, onAccepted?: (token: string) => void): Dial {
+  const { clock, createDial } = platform;
+  const { token, cluster, tls, onWarning = platform.onWarning } = options;
+  const common = { ...(cluster === undefined ? {} : { cluster }), ...(tls === undefined ? {} : { tls }) };
+  const dialWith = (text: string): Dial => createDial({ ...common, token: text });
+  if (token === undefined) return createDial(common);
+  if (typeof token === "string") return createProvingDial(dialWith(token));
+  createDial(common); // Throws now if `tls` cannot be used.
+  // The proving dial is outermost, so that sessions outlive a change of the token.
+  return createProvingDial(createTokenDial({ clock, getToken: token, dialWith, onAccepted, onWarning }));
 }

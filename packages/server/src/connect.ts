@@ -2,7 +2,15 @@ import { hostname } from "node:os";
 
 import { createNodeClock } from "@quorate/log/node/clock";
 import { dialWebSocket } from "@quorate/net/node/dial";
-import { connectFrom, type ConnectOptions, LOCAL_ENDPOINTS, type Platform, type Quorate } from "@quorate/sdk";
+import {
+  connectFrom,
+  type ConnectArgument,
+  type ConnectOptions,
+  type DynamicConnectOptions,
+  LOCAL_ENDPOINTS,
+  type Platform,
+  type Quorate,
+} from "@quorate/sdk";
 import { randomSeed } from "./random-seed.ts";
 import { readClientTls } from "./security/tls-folder.ts";
 
@@ -23,8 +31,9 @@ import { readClientTls } from "./security/tls-folder.ts";
  * await q.close();
  * ```
  */
-export function connect(options: ConnectOptions | readonly string[] | string = LOCAL_ENDPOINTS): Quorate {
-  return connectFrom(nodePlatform(), options);
+export function connect(options?: ConnectOptions | DynamicConnectOptions | readonly string[] | string): Quorate;
+export function connect(options: ConnectArgument = LOCAL_ENDPOINTS, ...surplus: unknown[]): Quorate {
+  return connectFrom(nodePlatform(), options, surplus);
 }
 
 /** Returns the platform for one client in Node. */

@@ -4,6 +4,7 @@ import {
   type Caller,
   type CallOptions,
   callOptionsOf,
+  defaultTimeoutOf,
   type ReadOptions,
   readOptionsOf,
   type Reply,
@@ -234,6 +235,7 @@ class KvClient implements Kv {
     return {
       read: (options) => this.range(range, options),
       watch: (options) => this.watch(range, options),
+      defaultTimeoutMs: defaultTimeoutOf(this.#caller),
       sleep: (ms, signal) => this.#sleep(range, ms, signal),
     };
   }

@@ -26,7 +26,7 @@ import type { KvWatchEvent, WatchOptions } from "./watch.ts";
 
 const START_ATTEMPTS_MAX = 10;
 const UNDO_BYTES_MAX = 128 << 20;
-/** How long a scan without a `timeoutMs` waits for its watch. Older nodes may never report the progress that it needs. */
+/** How long a scan without a `timeoutMs` waits for its watch at most. Older nodes may never report the progress that it needs. */
 const WATCH_WAIT_MS = 10_000;
 
 /** Closes the undo log of a scan whose consumer has dropped the iterator without ending it. */
@@ -34,6 +34,7 @@ const abandonedScans = /* @__PURE__ */ new FinalizationRegistry<UndoLog>((log) =
 
 /** The range that a scan reads. */
 export interface ScanSource {
+  readonly defaultTimeoutMs?: number;
   readonly read: (options: RangeOptions) => Promise<KvPage>;
   readonly watch: (options: WatchOptions) => AsyncIterable<KvWatchEvent>;
   /** Resolves after `ms`, and rejects when `signal` aborts. */
@@ -128,11 +129,10 @@ export class SnapshotScan {
   async #waitFor(log: UndoLog, revision: number): Promise<void> {
     if (log.revision >= revision || log.whyStopped !== null) return;
     const timer = new AbortController();
+    const { defaultTimeoutMs = WATCH_WAIT_MS } = this.#source;
+    const { timeoutMs = Math.min(defaultTimeoutMs, WATCH_WAIT_MS) } = this.#options;
     try {
-      await Promise.race([
-        log.reach(revision),
-        this.#source.sleep(this.#options.timeoutMs || WATCH_WAIT_MS, timer.signal),
-      ]);
+      await Promise.race([log.reach(revision), this.#source.sleep(timeoutMs || WATCH_WAIT_MS, timer.signal)]);
     } finally {
       timer.abort();
     }

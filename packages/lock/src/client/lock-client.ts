@@ -86,7 +86,7 @@ export interface LockClient {
    * can still cause a deadlock.
    *
    * Locks are not re-entrant: a second acquisition by the same session waits like any other.
-   * `timeoutMs` includes the time in the queue (by default 10,000; 0 means no limit). After it,
+   * `timeoutMs` includes the time in the queue (by default that of the connection; 0 means no limit). After it,
    * the call throws `DEADLINE`, whose `reason` says why, and whose `detail` names the holder.
    */
   acquire(names: string | readonly string[], options?: AcquireOptions | IfAvailableOptions): Promise<HeldLock>;

@@ -10,6 +10,7 @@ import {
 import {
   type Caller,
   callOptionsOf,
+  defaultTimeoutOf,
   DRIFT_DEFAULT,
   type ReadOptions,
   readOptionsOf,
@@ -33,7 +34,6 @@ import type { AcquireOptions, ForceOptions, IfAvailableOptions, LockClient, Lock
  * disappeared without releasing it.
  */
 export const DELAY_MS_DEFAULT = 1000;
-const TIMEOUT_MS_DEFAULT = 10_000;
 
 /** Options of `lock()`. */
 export interface LockClientOptions {
@@ -75,6 +75,7 @@ class CallerLocks implements LockClient {
   readonly #caller: Caller;
   readonly #clock: Clock;
   readonly #drift: number;
+  readonly #defaultTimeoutMs: number;
   readonly #owner: Uint8Array;
   readonly #confirmers = new WeakMap<SessionLease, ClaimConfirmer>();
 
@@ -82,6 +83,7 @@ class CallerLocks implements LockClient {
     this.#caller = caller;
     this.#clock = clock;
     this.#drift = drift;
+    this.#defaultTimeoutMs = defaultTimeoutOf(caller);
     this.#owner = new TextEncoder().encode(owner);
   }
 
@@ -170,7 +172,7 @@ class CallerLocks implements LockClient {
     const caller = this.#caller;
     const clock = this.#clock;
     const drift = this.#drift;
-    const { delayMs = DELAY_MS_DEFAULT, value = this.#owner, timeoutMs = TIMEOUT_MS_DEFAULT, signal } = options;
+    const { delayMs = DELAY_MS_DEFAULT, value = this.#owner, timeoutMs = this.#defaultTimeoutMs, signal } = options;
     const wants = createWants(typeof names === "string" ? [names] : names, options);
     const claim = (claimNumbers.get(caller) ?? 0) + 1;
     claimNumbers.set(caller, claim);

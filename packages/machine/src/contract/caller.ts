@@ -39,7 +39,7 @@ export type ReadLevel = "linearizable" | "lease" | "session" | "stale";
 
 /** Options of every call. */
 export interface CallOptions {
-  /** Time limit in milliseconds. The default is 10,000. 0 means no limit. */
+  /** Time limit in milliseconds. 0 means no limit. The default is the `defaultTimeoutMs` of `connect`, or 10,000. */
   readonly timeoutMs?: number;
   /** Cancels the wait for the result. The request may still be applied. */
   readonly signal?: AbortSignal;

@@ -3,12 +3,13 @@ import {
   ActorCaller,
   type ActorDefinition,
   type AnyActor,
+  CALL_TIMEOUT_MS,
   KEY_RULE,
   type Send,
   type WorkerList,
 } from "@quorate/actor";
 import { argument, onAbort } from "@quorate/base";
-import type { CallOptions } from "@quorate/machine";
+import { type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
 import { type KvConnection, partsOf } from "../connection-parts.ts";
 import { followService } from "../recipes/service-keys.ts";
 import { sendByFetch } from "./http.ts";
@@ -26,7 +27,7 @@ export interface ActorKeyClient<Message, Result> {
   readonly key: string;
   /**
    * Sends a message, and returns the result of `handle`. The state changes once, even if the call must be repeated at
-   * another worker. The default `timeoutMs` is 30,000, which covers a takeover.
+   * another worker. The default `timeoutMs` is 30,000, which covers a takeover, unless `connect` has a `defaultTimeoutMs`.
    *
    * @throws QuorateError `REFUSED`, `ACTOR_FAILED`, `NO_WORKER`, `DEADLINE` and others. `outcome` says whether the state changed.
    */
@@ -79,7 +80,9 @@ export function actorClient<State, Message, Result, Resource>(
         key,
         async call(message, callOptions = {}) {
           argument.checkArguments("call", CALL_OPTIONS, [callOptions]);
-          return (await caller.call(definition as AnyActor, key, message, send, callOptions)) as Result;
+          const { timeoutMs = defaultTimeoutOf(quorate.client, CALL_TIMEOUT_MS) } = callOptions;
+          const limits = { ...callOptionsOf(callOptions), timeoutMs };
+          return (await caller.call(definition as AnyActor, key, message, send, limits)) as Result;
         },
       };
     },

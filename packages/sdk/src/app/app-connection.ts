@@ -7,14 +7,16 @@ import {
   type TableDefinition,
 } from "@quorate/app";
 import { argument } from "@quorate/base";
+import { shareTimeLimit } from "@quorate/client";
 import { type RecordSender, TABLE_KEYSPACES, type Tenants } from "@quorate/kv";
-import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
+import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { partsOf } from "../connection-parts.ts";
 import { schedule } from "../recipes/schedule.ts";
 import { misuse } from "../transactions/arguments.ts";
 import type { Transact, TransactionRun } from "../transactions/transact.ts";
-import { type AppScope, onceKeyspacesOf, scheduleLocksOf } from "./app-scope.ts";
+import { onceKeyspacesOf, scheduleLocksOf } from "./app-scope.ts";
+import type { ClientScope } from "./client-scope.ts";
 import { runOnce } from "./once.ts";
 import { deferredQueue, queueClient } from "./queues.ts";
 import { explainRoomError } from "./room-errors.ts";
@@ -37,7 +39,7 @@ const TRANSACT_ARGUMENTS = {
 export function appMethods(
   connection: () => Quorate,
   transact: Transact,
-  scope: AppScope,
+  scope: ClientScope,
   sender: RecordSender,
   preparations: Preparations,
 ): Pick<Quorate, "room" | "table" | "queue" | "schedule" | "transact"> {
@@ -77,16 +79,17 @@ export function appMethods(
     async schedule(name, options, run, ...more: readonly unknown[]) {
       if (more.length > 0)
         throw misuse("schedule takes its options before its function, as in { cron, timeZone, signal }.");
-      return schedule(connection(), scheduleLocksOf(scope), name, options, run);
+      return schedule(connection(), () => scheduleLocksOf(scope.current!), name, options, run);
     },
     async transact(run, options = {}) {
       argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
       const { idempotencyKey: key } = options;
-      const limits = callOptionsOf(options);
+      let limits = callOptionsOf(options);
+      if (key !== undefined && scope.current === null) limits = await awaitScope(connection(), scope, limits);
       const runAll = (each: TransactionRun, numberings: Numberings): ReturnType<typeof run> => {
         const runFunction = (): ReturnType<typeof run> => run(transactionOf(each, limits, numberings));
         if (key === undefined) return runFunction();
-        const places = onceKeyspacesOf(scope).map((name) => each.in(connection().keyspace(name)));
+        const places = onceKeyspacesOf(scope.current!).map((name) => each.in(connection().keyspace(name)));
         return runOnce(places, key, runFunction);
       };
       const result = withNumbering((numberings) =>
@@ -95,6 +98,14 @@ export function appMethods(
       return result.catch((error: unknown) => explainRoomError(error, null));
     },
   };
+}
+
+/** Connects, so that the scope is known. Returns `options` with the remaining time. */
+async function awaitScope({ client }: Quorate, scope: ClientScope, options: CallOptions): Promise<CallOptions> {
+  const remaining = shareTimeLimit(partsOf({ client }).clock, options, defaultTimeoutOf(client));
+  // The request for a session makes the client dial, and its error says why that has failed.
+  await Promise.race([scope.decided, client.session(remaining())]);
+  return remaining();
 }
 
 function requireKind<Given extends Definition>(kind: Given["kind"], given: Given): Given {

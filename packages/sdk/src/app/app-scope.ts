@@ -1,6 +1,6 @@
 /**
  * Where a client keeps its idempotency keys and schedules. The text of its token decides: so nodes of any release
- * enforce it by ordinary rights, and it never changes under a running client.
+ * enforce it by ordinary rights, and it never changes under a running client (see `ClientScope`).
  */
 
 /** Without a name, or in a client of release 0.3.0, only the places that all clients share are used. */

@@ -9,7 +9,7 @@
  * Invariant: when a batch is sent, each earlier one is in the log, or can never get there.
  */
 import { Knob, QuorateError, type RequestId } from "@quorate/base";
-import { CLIENT_LIMITS, limitCall, pause } from "@quorate/client";
+import { limitCall, pause } from "@quorate/client";
 import { APPENDED_ENTRIES_MAX, entryKey, type KeyspaceInTransaction, type KeyspacePage, withLink } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { TransactionRun } from "../transactions/transact.ts";
@@ -50,7 +50,10 @@ export class Appender {
     return !this.#isSending && this.#unsettled === null;
   }
 
-  append(entry: Uint8Array, { timeoutMs = CLIENT_LIMITS.timeoutMs, signal }: CallOptions): Promise<number> {
+  append(
+    entry: Uint8Array,
+    { timeoutMs = this.#log.connection.defaultTimeoutMs, signal }: CallOptions,
+  ): Promise<number> {
     const { clock } = this.#log.connection;
     let stopLimit: () => void;
     const appended = new Promise<number>((resolve, reject) => {

@@ -12,7 +12,7 @@
  * - An outage never ends the replica. Once it has ended, no further batch begins, and the store is closed.
  */
 import { type Code, QuorateError, reasonOf, warn } from "@quorate/base";
-import { CLIENT_LIMITS, limitWait, shareTimeLimit } from "@quorate/client";
+import { limitWait, shareTimeLimit } from "@quorate/client";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
 import { encodeLogValue, type Place, type StoredEntry } from "./entries.ts";
 import { withOutcome } from "./failures.ts";
@@ -129,7 +129,7 @@ export class RunningReplica<Command, Result> {
   }
 
   #limitTime(options: CallOptions): () => CallOptions {
-    return shareTimeLimit(this.#log.connection.clock, callOptionsOf(options), CLIENT_LIMITS.timeoutMs);
+    return shareTimeLimit(this.#log.connection.clock, callOptionsOf(options), this.#log.connection.defaultTimeoutMs);
   }
 
   async #appendAndWait(entry: Uint8Array, options: CallOptions): Promise<number> {

@@ -25,6 +25,7 @@ import { withOutcome } from "./failures.ts";
 /** What the logs of one connection share. */
 export interface LogConnection {
   readonly clock: Clock;
+  readonly defaultTimeoutMs: number;
   readonly sender: LogSender;
   readonly router: KeyspaceRouter;
   readonly transact: Transact;

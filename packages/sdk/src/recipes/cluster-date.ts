@@ -1,6 +1,6 @@
 import { checkInt, type Codec, tupleCodec } from "@quorate/base";
 import { retryWithin } from "@quorate/client";
-import type { CallOptions } from "@quorate/machine";
+import { type CallOptions, defaultTimeoutOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { toolsOf } from "./tools.ts";
 
@@ -11,5 +11,6 @@ export const dateCodec: Codec<number> = tupleCodec(checkInt(0, Number.MAX_SAFE_I
 /** Returns milliseconds since 1970. Neither the clock of this machine nor that of one node can raise them. */
 export async function readClusterDate({ client }: Pick<Quorate, "client">, options: CallOptions): Promise<number> {
   const ask = (limit: CallOptions): Promise<Uint8Array> => client.askNode(null, DATE_TOPIC, new Uint8Array(0), limit);
-  return dateCodec.decode(await retryWithin(toolsOf({ client }).clock, options, ask));
+  const limits = { ...options, timeoutMs: options.timeoutMs ?? defaultTimeoutOf(client) };
+  return dateCodec.decode(await retryWithin(toolsOf({ client }).clock, limits, ask));
 }

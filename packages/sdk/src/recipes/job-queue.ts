@@ -1,7 +1,7 @@
 import { argument, errorAfterWorkBegan, findJsonLoss, QuorateError, warn } from "@quorate/base";
-import { CLIENT_LIMITS, shareTimeLimit } from "@quorate/client";
+import { shareTimeLimit } from "@quorate/client";
 import { compare, type Operation, operation } from "@quorate/kv";
-import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
+import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { whileHolding } from "./holding.ts";
 import type { AnyJobHandler, WorkOptions } from "./job.ts";
@@ -170,7 +170,7 @@ class KvJobQueue<T> implements JobQueue<T> {
   }
 
   #shareTimeLimit(options: CallOptions): () => CallOptions {
-    return shareTimeLimit(toolsOf(this.#quorate).clock, callOptionsOf(options), CLIENT_LIMITS.timeoutMs);
+    return shareTimeLimit(toolsOf(this.#quorate).clock, callOptionsOf(options), defaultTimeoutOf(this.#quorate.client));
   }
 
   /**

@@ -1,7 +1,7 @@
 import { argument, errorAfterWorkBegan, errorAfterWorkEnded, QuorateError } from "@quorate/base";
-import { CLIENT_LIMITS, limitWait, shareTimeLimit } from "@quorate/client";
+import { limitWait, shareTimeLimit } from "@quorate/client";
 import type { AcquireOptions, HeldLock } from "@quorate/lock";
-import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
+import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { checkCalendar, parseCalendar } from "./calendar.ts";
 import type { Calendar } from "./calendar-types.ts";
@@ -53,7 +53,7 @@ export async function oncePer(
   argument.checkArguments("oncePer", { ...rule, job: argument.callback, options: OPTIONS }, [periodMs, job, options]);
   if (isCalendar) parseCalendar(periodMs);
   const { clock } = toolsOf(quorate);
-  const remaining = shareTimeLimit(clock, callOptionsOf(options), CLIENT_LIMITS.timeoutMs);
+  const remaining = shareTimeLimit(clock, callOptionsOf(options), defaultTimeoutOf(quorate.client));
   const { delayMs } = options as AcquireOptions;
   const held = await quorate.lock.tryAcquire(name, delayMs === undefined ? remaining() : { ...remaining(), delayMs });
   if (held === null) return false;

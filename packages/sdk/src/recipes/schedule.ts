@@ -25,10 +25,10 @@ const ARGUMENTS = {
   run: callback,
 };
 
-/** Implements `Quorate.schedule`. `locks` is the prefix of its lock. */
+/** Implements `Quorate.schedule`. `locks` returns the prefix of its lock, once a node has answered. */
 export async function schedule(
   quorate: Quorate,
-  locks: string,
+  locks: () => string,
   name: string,
   options: ScheduleOptions,
   run: (signal: AbortSignal) => unknown,
@@ -46,7 +46,7 @@ export async function schedule(
     };
     try {
       const beforeMs = await readClusterDate(quorate, { signal });
-      await runIfDue(quorate, locks, name, { cron, timeZone }, begin, signal);
+      await runIfDue(quorate, locks(), name, { cron, timeZone }, begin, signal);
       hasBegun = false;
       pauseMs = Math.min(CHECK_MS, nextTime(beforeMs) + LATE_MS - (await readClusterDate(quorate, { signal })));
     } catch (error) {

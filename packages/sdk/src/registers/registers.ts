@@ -1,7 +1,7 @@
 import { argument, type Outcome, QuorateError } from "@quorate/base";
 import { limitWait } from "@quorate/client";
 import { KV_LIMITS, type Value } from "@quorate/kv";
-import type { CallOptions } from "@quorate/machine";
+import { type CallOptions, defaultTimeoutOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { CONNECTION_RULE, type ConnectionParts, partsOf } from "../connection-parts.ts";
 import { NAME_RULE } from "../recipes/name-rule.ts";
@@ -25,7 +25,7 @@ export interface RegistersOptions extends Quorums {
   readonly stores: readonly Quorate[];
 }
 
-/** Options of a call. `timeoutMs` is at most 10,000. */
+/** Options of a call. `timeoutMs` is at most 10,000. Its default is the shortest `defaultTimeoutMs` of the stores. */
 export interface RegisterCallOptions extends Quorums, CallOptions {}
 
 /** The value of a register. */
@@ -110,6 +110,7 @@ class QuorumRegisters implements Registers {
   readonly #parts: ConnectionParts;
   readonly #stores: readonly Store[];
   readonly #quorums: Required<Quorums>;
+  readonly #defaultTimeoutMs: number;
   readonly #pending = new Set<Promise<unknown>>();
   /** By store: the marker whose renewal has been tried. */
   readonly #renewed = new Map<Store, number>();
@@ -120,6 +121,7 @@ class QuorumRegisters implements Registers {
     this.#parts = partsOf(stores[0]!);
     this.#stores = stores.map(({ kv }, index) => new Store(kv, this.#parts.clock, name, index, stores.length));
     this.#quorums = { w: w ?? majority, r: r ?? majority };
+    this.#defaultTimeoutMs = Math.min(CALL_MS_MAX, ...stores.map(({ client }) => defaultTimeoutOf(client)));
   }
 
   async get(key: string, options: RegisterCallOptions = {}): Promise<RegisterEntry | null> {
@@ -149,7 +151,8 @@ class QuorumRegisters implements Registers {
   }
 
   repair(options: RepairOptions = {}): Promise<RepairResult> {
-    const repair = new Repair(this.#name, this.#stores.length, this.#parts, options);
+    const { timeoutMs = this.#defaultTimeoutMs } = options;
+    const repair = new Repair(this.#name, this.#stores.length, this.#parts, { ...options, timeoutMs });
     return repair.run(this.#stores, options.w ?? this.#quorums.w);
   }
 
@@ -183,7 +186,7 @@ class QuorumRegisters implements Registers {
 
   #begin(verb: string, key: string, options: RegisterCallOptions): Call {
     const { clock, leaseClock } = this.#parts;
-    const { timeoutMs = CALL_MS_MAX, signal } = options;
+    const { timeoutMs = this.#defaultTimeoutMs, signal } = options;
     const began = leaseClock.read();
     const what = (): string => `The ${verb} of ${JSON.stringify(key)} in the registers "${this.#name}"`;
     const endError = (code: "DEADLINE" | "ABORTED", why: string): QuorateError =>

@@ -44,8 +44,13 @@ export class Repair {
   #keys = 0;
   #copied = 0;
 
-  constructor(name: string, count: number, parts: ConnectionParts, options: RepairOptions) {
-    const { timeoutMs = CALL_MS_MAX, signal } = options;
+  constructor(
+    name: string,
+    count: number,
+    parts: ConnectionParts,
+    options: RepairOptions & { readonly timeoutMs: number },
+  ) {
+    const { timeoutMs, signal } = options;
     this.#name = name;
     this.#count = count;
     this.#parts = parts;

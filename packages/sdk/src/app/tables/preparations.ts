@@ -6,17 +6,19 @@ import { type Clock, forwardAbort } from "@quorate/base";
 import { pause } from "@quorate/client";
 import type { CallOptions } from "@quorate/machine";
 
-/** For a call that names no time limit, or has none. */
+/** The longest wait of a call that names no time limit, or has none. */
 const WAIT_MS_DEFAULT = 10_000;
 
 type Ending = PromiseSettledResult<unknown>;
 
 export class Preparations {
   readonly #clock: Pick<Clock, "after">;
+  readonly #waitMs: number;
   readonly #running = new Map<string, Promise<Ending>>();
   readonly #announced = new WeakSet<Promise<unknown>>();
 
-  constructor(clock: Pick<Clock, "after">) {
+  constructor(clock: Pick<Clock, "after">, defaultTimeoutMs: number) {
+    this.#waitMs = Math.min(defaultTimeoutMs, WAIT_MS_DEFAULT);
     this.#clock = clock;
   }
 
@@ -43,7 +45,7 @@ export class Preparations {
    * Returns how the work has ended; null if there is none, or the caller's time limit or signal came first. The caller
    * then repeats its own request, which fails if the signal has fired or the cluster does not answer.
    */
-  async wait(goal: string, { timeoutMs, signal }: CallOptions): Promise<Ending | null> {
+  async wait(goal: string, { timeoutMs = this.#waitMs, signal }: CallOptions): Promise<Ending | null> {
     const stop = new AbortController();
     const stopForwarding = forwardAbort(signal === undefined ? [] : [signal], stop);
     const late = pause(this.#clock, timeoutMs || WAIT_MS_DEFAULT, stop.signal).then(() => null);
