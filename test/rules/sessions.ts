@@ -107,6 +107,30 @@ export const SESSIONS: readonly Removal[] = [
     test: "test/log/replica/requests/pending-requests.test.ts",
   },
   {
+    rule: 23,
+    without: "a command overtakes one that was refused",
+    patches: [
+      {
+        file: "packages/machine/src/session/requests.ts",
+        anchor: "    return this.#lastOverloaded > this.releasedTo;\n",
+        replacement: "    return this.#lastOverloaded < 0;\n",
+      },
+    ],
+    test: "test/machine/session/model.slow.test.ts",
+  },
+  {
+    rule: 23,
+    without: "a call that the log has refused goes to the end of the queue",
+    patches: [
+      {
+        file: "packages/client/src/requests/requests.ts",
+        anchor: "this.#callQueue.addFirst(request);",
+        replacement: "this.#callQueue.add(request);",
+      },
+    ],
+    test: "test/cluster/call-order.slow.test.ts",
+  },
+  {
     rule: 24,
     without: "a refusal is believed though an earlier copy may have got through",
     patches: [
