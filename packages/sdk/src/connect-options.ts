@@ -18,7 +18,7 @@ export interface ConnectOptions {
   readonly sessionTtlMs?: number;
   /**
    * Time limit in milliseconds of each call that passes no `timeoutMs`, including the wait for a lock. 0 means no limit.
-   * Watches do not use it. The default is 10,000, and 30,000 for calls to actors.
+   * Watches use it only to wait out an overload. The default is 10,000, and 30,000 for calls to actors.
    */
   readonly defaultTimeoutMs?: number;
   /**
