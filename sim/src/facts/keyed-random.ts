@@ -39,6 +39,7 @@ export const Purpose = {
   nodeZone: 37,
   runner: 38,
   diskTail: 39,
+  balancer: 40,
 } as const;
 
 /** One of the values of {@link Purpose}. */

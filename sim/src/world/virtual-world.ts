@@ -6,6 +6,7 @@ import { Coverage } from "../facts/coverage.ts";
 import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
 import { areDefaults, limitsOfPart, type LowLimits } from "../facts/low-limits.ts";
 import type { Observer } from "../facts/observer.ts";
+import { type Backend, Balancer, type BalancerOptions } from "./balancer.ts";
 import { MachineClocks } from "./machine-clocks.ts";
 import { SimulatedNetwork } from "./network.ts";
 import { Process } from "./process.ts";
@@ -90,6 +91,8 @@ export class VirtualWorld {
   /** For the nodes and clients that are added later. The options of a cluster override them. */
   lowLimits: LowLimits = {};
   readonly #clients: End[] = [];
+  /** By endpoint. */
+  readonly #balancers = new Map<string, Balancer>();
   /** Those of each cluster. */
   readonly #observers: Observer[] = [];
   #lastAddress = CLIENT_ADDRESS_BASE;
@@ -165,10 +168,12 @@ export class VirtualWorld {
     return changeLinks(one, other, isOneWay, (from, to) => this.network.cut(from, to));
   }
 
-  /** Cuts machines off from all other nodes and clients that exist now. */
+  /** Cuts machines off from all other nodes, clients and balancers that exist now. */
   isolate(ends: Ends): () => void {
     const inside = [ends].flat();
-    const others = [...this.nodes.values(), ...this.#clients].filter((end) => !inside.includes(end));
+    const others = [...this.nodes.values(), ...this.#clients, ...this.#balancers.values()].filter(
+      (end) => !inside.includes(end),
+    );
     return this.cut(inside, others);
   }
 
@@ -215,11 +220,20 @@ export class VirtualWorld {
     return Object.assign(end, quorate);
   }
 
+  /** Starts a load balancer on a new machine. Clients reach the nodes through its `endpoint`. */
+  addBalancer(nodes: readonly Backend[], options: BalancerOptions = {}): Balancer {
+    const balancer = new Balancer(this, this.nextAddress(), nodes, options);
+    this.#balancers.set(balancer.endpoint, balancer);
+    return balancer;
+  }
+
   /** Returns a dialler by which a process on the machine `from` reaches the client port of any node. */
   createDial(from: DiallingEnd, process: Process, cluster = "", credential = ""): Dial {
     const openSocket = this.createSocketOpener(from, process);
     const dial = dialOver({ clock: process.clock, cluster, credential, openSocket });
-    return this.traffic.wrapDial(dial, from, process, (endpoint) => this.nodes.get(endpoint));
+    const dialNode = this.traffic.wrapDial(dial, from, process, (endpoint) => this.nodes.get(endpoint));
+    // No node listens at the balancer's own endpoint, so a balancer without ready nodes refuses the connection.
+    return (endpoint, events) => dialNode(this.#balancers.get(endpoint)?.choose(from)?.endpoint ?? endpoint, events);
   }
 
   createSocketOpener({ address, sockets }: DiallingEnd, process: Process): OpenSocket {

@@ -55,4 +55,9 @@ export const linkBugs: readonly Mutant[] = [
     "piecesMax: ENGINE_DEFAULTS.limits.windowSlots,",
     "piecesMax: 8,",
   ]),
+  bug("350", "links", ["K16"], "A client behind a balancer tries one connection after the other.", [
+    "client/src/connections/spare-links.ts",
+    "const SPARES_MAX = 8;",
+    "const SPARES_MAX = 0;",
+  ]),
 ];
