@@ -111,9 +111,9 @@ export const SESSIONS: readonly Removal[] = [
     without: "a command overtakes one that was refused",
     patches: [
       {
-        file: "packages/machine/src/session/requests.ts",
-        anchor: "    return this.#lastOverloaded > this.releasedTo;\n",
-        replacement: "    return this.#lastOverloaded < 0;\n",
+        file: "packages/machine/src/step/requests.ts",
+        anchor: "lastOverloaded > releasedTo &&",
+        replacement: "lastOverloaded < 0 &&",
       },
     ],
     test: "test/machine/session/model.slow.test.ts",

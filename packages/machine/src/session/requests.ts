@@ -15,17 +15,12 @@ export class SessionRequests {
   releasedTo = 0;
   /** Size of the stored settlements in bytes, including `SETTLEMENT_OVERHEAD_BYTES` for each. */
   bytesKept = 0;
-  #settlements = new IdMap<Settlement>();
   /** The highest number that was settled as `OVERLOADED`. A restore rebuilds it from the stored settlements. */
-  #lastOverloaded = 0;
+  lastOverloaded = 0;
+  #settlements = new IdMap<Settlement>();
 
   get count(): number {
     return this.#settlements.size;
-  }
-
-  /** Whether a request was refused as `OVERLOADED`, and the client has not released that refusal. */
-  get hasUnreleasedRefusal(): boolean {
-    return this.#lastOverloaded > this.releasedTo;
   }
 
   /**
@@ -43,7 +38,7 @@ export class SessionRequests {
     if (number <= this.releasedTo || this.#settlements.has(number))
       throw new Error(`request ${number} would be settled twice`);
     this.#settlements.set(number, settlement);
-    if (settlement.error === "OVERLOADED") this.#lastOverloaded = Math.max(this.#lastOverloaded, number);
+    if (settlement.error === "OVERLOADED") this.lastOverloaded = Math.max(this.lastOverloaded, number);
     this.bytesKept += settlement.bytes.length + SETTLEMENT_OVERHEAD_BYTES;
   }
 
@@ -70,7 +65,7 @@ export class SessionRequests {
     const copy = new SessionRequests();
     copy.releasedTo = this.releasedTo;
     copy.bytesKept = this.bytesKept;
-    copy.#lastOverloaded = this.#lastOverloaded;
+    copy.lastOverloaded = this.lastOverloaded;
     copy.#settlements = this.#settlements.copy();
     return copy;
   }

@@ -51,7 +51,8 @@ function applyToMachine(step: Step, session: Session, { request, machine, comman
     return step.refused("OVERLOADED", "the session has too many unreleased results");
   }
   // The client will send the refused command again, so the ones behind it must wait.
-  const isBehindRefusal = session.requests.hasUnreleasedRefusal && request.number !== session.requests.releasedTo + 1;
+  const { lastOverloaded, releasedTo } = session.requests;
+  const isBehindRefusal = lastOverloaded > releasedTo && request.number !== releasedTo + 1;
   if (isBehindRefusal && step.machines.rules.refusalsKeepOrder && asksForOrder(session.nonce))
     return step.refused("OVERLOADED", "the session has an unreleased refusal");
   return applyCommand(step, active, request, command);
