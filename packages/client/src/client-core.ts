@@ -12,7 +12,7 @@
  * - No call is sent from then on until the page returns. A retry loop would otherwise take a lock into the cache.
  */
 import { argument, LeaseClock } from "@quorate/base";
-import { type Caller, DRIFT_DEFAULT } from "@quorate/machine";
+import { type Caller, DRIFT_DEFAULT, LINEAGE } from "@quorate/machine";
 import { CALLER_ARGUMENTS } from "./caller-arguments.ts";
 import type { ClientOptions, FollowPage } from "./client-options.ts";
 import type { EndpointRequests } from "./groups/endpoint-requests.ts";
@@ -27,7 +27,7 @@ import { WakeUps } from "./wake-ups.ts";
 export function createMainCaller(options: ClientOptions, followPage?: FollowPage): Caller & { close(): Promise<void> } {
   const core = new ClientCore(options, followPage);
   const caller = argument.withCheckedArguments("client", core.main as Caller, CALLER_ARGUMENTS, ["watch"]);
-  return { ...caller, close: () => core.close() };
+  return Object.assign(caller, { close: () => core.close(), [LINEAGE]: core.main.lineage });
 }
 
 export class ClientCore {

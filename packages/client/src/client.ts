@@ -1,5 +1,12 @@
 import { argument, QuorateError, type RequestId } from "@quorate/base";
-import { type CallOptions, type ReadOptions, type Reply, type SessionLease, type Settled } from "@quorate/machine";
+import {
+  type CallOptions,
+  LINEAGE,
+  type ReadOptions,
+  type Reply,
+  type SessionLease,
+  type Settled,
+} from "@quorate/machine";
 import { CLIENT_ARGUMENTS, CREATE_CLIENT_ARGUMENTS } from "./arguments.ts";
 import type { MemberChange } from "./connections/dial.ts";
 import { ClientCore } from "./client-core.ts";
@@ -31,7 +38,8 @@ export function createHostedClient(options: ClientOptions, host: ClientHost): Cl
   const checked = argument.withCheckedArguments("client", client as Omit<Client, "groups">, CLIENT_ARGUMENTS, [
     "watch",
   ]);
-  return { ...checked, groups: client.groups };
+  const { groups } = client;
+  return Object.assign(checked, { groups, [LINEAGE]: groups.main.lineage });
 }
 
 class EndpointClient implements Client {

@@ -204,3 +204,13 @@ export { keyBeside, POSTPONED_MS, type SideRow, type TimedState, TimedStates } f
 export { ReducerLogic } from "./rooms/reducer/reducer-logic.ts";
 export { dueMsOfDate } from "./system/date/due-dates.ts";
 export type { AnyReducerDefinition } from "./rooms/reducer/definition.ts";
+export {
+  clusterReplacedError,
+  endingWithCluster,
+  ENDS_WITH_CLUSTER,
+  type InternalWatchOptions,
+  isClusterReplaced,
+  LINEAGE,
+  type Lineage,
+  lineageOf,
+} from "./contract/lineage.ts";

@@ -45,6 +45,8 @@ export interface MachineClient<S extends Shape> {
    * each lost connection. It gets the last revision whose events were all delivered, so the watch
    * can continue there. With a fixed request, events may be delivered again after a lost
    * connection.
+   * @throws QuorateError `COMPACTED` if the request depends on that revision, and another cluster has
+   * replaced this one, as after a restore.
    */
   watch(...request: RequestArguments<S["watch"] | WatchRequest<S>, CallOptions>): AsyncIterable<S["event"]>;
 }

@@ -1,12 +1,21 @@
 import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import type { RangeRouter } from "@quorate/client";
 import { type GroupStream, GroupStreams } from "@quorate/kv";
-import type { CallOptions, FeedEvent, FeedRequest } from "@quorate/machine";
+import {
+  type CallOptions,
+  endingWithCluster,
+  type FeedEvent,
+  type FeedRequest,
+  isClusterReplaced,
+  type Lineage,
+  lineageOf,
+} from "@quorate/machine";
 import {
   ALL_KEYS,
   hasKey,
   intersect,
   IntervalMap,
+  MAIN_GROUP,
   positionOf,
   POSITIONS,
   positionsOfSpan,
@@ -71,12 +80,17 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
   readonly #streams = new GroupStreams<Feed>();
   /** By group: how often it has refused the watch since its last event. */
   readonly #refusals = new Map<number, number>();
+  readonly #lineage: Lineage;
+  /** `Lineage.replacements` of the cluster to which the marks belong. */
+  #cluster: number;
   #isSynced = false;
 
   constructor(router: RangeRouter, machine: string, options: WatchAllOptions) {
     this.#router = router;
     this.#machine = machine;
     this.#options = options;
+    this.#lineage = lineageOf(router.callerOf(MAIN_GROUP));
+    this.#cluster = this.#lineage.replacements;
     this.#marks.set(ALL_KEYS, { group: 0, revision: NONE });
     if (options.cursor !== undefined) this.#readCursor(options.cursor);
   }
@@ -133,8 +147,12 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
     return event[1] === "deleted" ? { kind: "deleted", key } : { kind: "unreadable", key, reason: event[3] };
   }
 
-  /** Throws `error`, unless rooms of the stream have moved. */
+  /** Throws `error`, unless rooms of the stream have moved, or the cluster was replaced. */
   async #relocate({ group, ranges }: Stream, error: unknown, remaining: () => CallOptions): Promise<null> {
+    if (isClusterReplaced(error)) {
+      await this.#openStreams(remaining);
+      return null;
+    }
     if (error instanceof QuorateError && error.code === "BAD_COMMAND") throw needsNewerNodes("watchAll", error);
     if (!(error instanceof QuorateError) || error.code !== "WRONG_GROUP") throw error;
     this.#streams.close(group);
@@ -150,7 +168,7 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
   async #openStreams(remaining: () => CallOptions): Promise<void> {
     const owned = new Map<number, RangeHint[]>();
     const changedGroups = new Set<number>();
-    for (const range of await this.#router.owners(this.#machine, ALL_KEYS, remaining())) {
+    for (const range of await this.#findOwners(remaining)) {
       const { group } = range;
       owned.set(group, [...(owned.get(group) ?? []), range]);
       for (const { value, ...span } of this.#marks.overlapping(range)) {
@@ -162,6 +180,18 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
     }
     for (const group of changedGroups) this.#streams.close(group);
     for (const [group, ranges] of owned) if (!this.#streams.has(group)) this.#open(group, ranges, remaining());
+  }
+
+  /** In a new cluster, the marks lose their revisions. Each group then begins with `reset`. */
+  async #findOwners(remaining: () => CallOptions): Promise<readonly RangeHint[]> {
+    for (;;) {
+      const owners = await this.#router.owners(this.#machine, ALL_KEYS, remaining());
+      if (this.#cluster === this.#lineage.replacements) return owners;
+      this.#cluster = this.#lineage.replacements;
+      for (const { group } of this.#streams.all) this.#streams.close(group);
+      for (const { value, ...span } of [...this.#marks.all])
+        if (value.revision !== NONE) this.#marks.set(span, { group: value.group, revision: SOME });
+    }
   }
 
   #open(group: number, ranges: readonly RangeHint[], { signal, timeoutMs = 0 }: CallOptions): void {
@@ -179,7 +209,7 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
       } satisfies FeedRequest);
     };
     this.#streams.open(stream, signal, (stopped) =>
-      this.#router.callerOf(group).watch(this.#machine, request, { timeoutMs, signal: stopped }),
+      this.#router.callerOf(group).watch(this.#machine, request, endingWithCluster({ timeoutMs, signal: stopped })),
     );
   }
 
@@ -194,7 +224,10 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
       const [end = 0, group = 0, revision = 0] =
         /^(\d{1,5})\.(\d{1,9})\.(-[12]|\d{1,16})$/u.exec(mark)?.slice(1).map(Number) ?? [];
       if (!(from < end && end <= POSITIONS && Number.isSafeInteger(revision))) from = Infinity;
-      else this.#marks.set(spanOfPositions({ from, end }), { group, revision });
+      else {
+        const isFormer = revision > 0 && lineageOf(this.#router.callerOf(group)).isFormerRevision(revision);
+        this.#marks.set(spanOfPositions({ from, end }), { group, revision: isFormer ? SOME : revision });
+      }
       from = Math.max(from, end);
     }
     if (checksum === this.#checksum() && from === POSITIONS) return;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kv, kvMachine, type KvWatch, type KvWatchEvent, operation } from "@quorate/kv";
+import { endingWithCluster } from "@quorate/machine";
 import { LogOfOne } from "../log-of-one.ts";
 
 /** Returns the next `count` change events of a watch as short texts, then closes the watch. */
@@ -84,10 +85,10 @@ async function scripted(events, options) {
 test("a revision that arrives twice is reported once, and progress only on request", async () => {
   const changes = { kind: "changes", revision: 3, changes: [], fragment: 0, last: true };
   const events = [changes, changes, { kind: "progress", revision: 2 }, { kind: "progress", revision: 5 }];
-  assert.deepEqual(await scripted(events, {}), { seen: ["changes 3"], revision: 5, given: {} });
+  assert.deepEqual(await scripted(events, {}), { seen: ["changes 3"], revision: 5, given: endingWithCluster({}) });
   assert.deepEqual(await scripted(events, { progress: true, timeoutMs: 9 }), {
     seen: ["changes 3", "progress 5"],
     revision: 5,
-    given: { timeoutMs: 9 },
+    given: endingWithCluster({ timeoutMs: 9 }),
   });
 });

@@ -2,6 +2,7 @@ import { type Clock, type LeaseClock, nameRequest, QuorateError, type RequestId 
 import {
   type Caller,
   type CallOptions,
+  LINEAGE,
   type ReadOptions,
   type Reply,
   SESSION_MACHINE,
@@ -16,6 +17,7 @@ import type { Session } from "../requests/session.ts";
 import { Sessions } from "../sessions/sessions.ts";
 import type { KnownOutcomes } from "../requests/settlement.ts";
 import { Watches } from "../watches/watches.ts";
+import { GroupLineage } from "./group-lineage.ts";
 
 /** Options of a {@link GroupClient}. */
 export interface GroupClientOptions extends GroupLinksOptions {
@@ -43,6 +45,7 @@ export class GroupClient implements Caller {
   readonly #clock: Clock;
   readonly #limits: ClientLimits;
   readonly links: GroupLinks;
+  readonly lineage: GroupLineage = new GroupLineage(() => this.#requests.seenRevision);
   readonly #requests: Requests;
   readonly #sessions: Sessions;
   readonly #watches: Watches;
@@ -63,6 +66,8 @@ export class GroupClient implements Caller {
     this.#limits = limits;
     this.#outcomes = outcomes;
     this.links = links;
+    // For `lineageOf`. With `isolatedDeclarations`, a class cannot declare this key.
+    Object.assign(this, { [LINEAGE]: this.lineage });
     this.#sessions = new Sessions({
       ...options,
       send: (session, number, bytes, timeoutMs, onEnd) =>
@@ -86,7 +91,7 @@ export class GroupClient implements Caller {
       settle: (session, number, settled) => this.#sessions.settle(session, number, settled),
       wakeAt,
     });
-    links.endpoints.onClusterReplaced(() => this.#requests.forgetRevisions());
+    links.endpoints.onClusterReplaced(() => this.#handleClusterReplaced());
     this.#watches = new Watches({
       group,
       clock,
@@ -101,12 +106,14 @@ export class GroupClient implements Caller {
   call(machine: string, command: Uint8Array, options: CallOptions = {}): Promise<Reply> {
     const refusal = this.#findRefusal(`The call to "${machine}"`, machine, command);
     if (refusal !== null) return Promise.reject(refusal);
+    if (this.lineage.awaitsFirstRevision) this.lineage.noteFirstRevision();
     return this.#requests.ask({ kind: "call", machine, bytes: command }, options);
   }
 
   read(machine: string, query: Uint8Array, options: ReadOptions = {}): Promise<Reply> {
     const refusal = this.#findRefusal(`The read from "${machine}"`, machine, query);
     if (refusal !== null) return Promise.reject(refusal);
+    if (this.lineage.awaitsFirstRevision) this.lineage.noteFirstRevision();
     const { level = "linearizable", at = 0 } = options;
     if (level === "session" && this.#watches.isAhead)
       return this.#watches.catchUp(this.read(machine, query, { ...options, level: "linearizable" }));
@@ -241,6 +248,12 @@ export class GroupClient implements Caller {
   /** Fails the requests that the client itself has sent. `close` does not end them. */
   failAll(): void {
     this.#requests.failAll();
+  }
+
+  #handleClusterReplaced(): void {
+    this.lineage.handleReplacement();
+    this.#requests.forgetRevisions();
+    this.#watches.handleClusterReplaced();
   }
 
   #findRefusal(what: string, machine: string, bytes: Uint8Array): QuorateError | null {

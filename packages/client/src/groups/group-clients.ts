@@ -1,5 +1,5 @@
 import { argument, Knob, type RequestId } from "@quorate/base";
-import type { Caller, CallOptions, Settled } from "@quorate/machine";
+import { type Caller, type CallOptions, LINEAGE, type Settled } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";
 import { GROUPS_ARGUMENTS } from "../arguments.ts";
 import { CALLER_ARGUMENTS } from "../caller-arguments.ts";
@@ -59,6 +59,11 @@ export class GroupClients implements GroupCallers {
       callerOf: (group, endsWithClient) => this.#find(group, endsWithClient),
       noteRevision: (group, revision) => this.#noteRevision(group, revision),
     });
+    core.endpoints.onClusterReplaced(() => {
+      this.#minRevisions.clear();
+      this.#maps.forget();
+      this.router.forget();
+    });
   }
 
   callerOf(machine: string, key: string, options?: { readonly endsWithClient?: boolean }): Caller {
@@ -88,7 +93,8 @@ export class GroupClients implements GroupCallers {
           session: (...session) => client.session(...session),
           settle: (...settle) => this.settle(...settle),
         };
-        return argument.withCheckedArguments("caller", caller, CALLER_ARGUMENTS, ["watch"]);
+        const checked = argument.withCheckedArguments("caller", caller, CALLER_ARGUMENTS, ["watch"]);
+        return { ...checked, [LINEAGE]: client.lineage };
       });
   }
 

@@ -23,7 +23,7 @@ export interface GroupMapsOptions {
 interface MapWaiter {
   readonly machine: string;
   /** The map must have a higher version than this. */
-  readonly versionBefore: number;
+  versionBefore: number;
   /** The main group's answer that it lacks the machine, while a node says that there are no other groups. */
   unknown: QuorateError | null;
   resolve(map: GroupMap): void;
@@ -110,6 +110,13 @@ export class GroupMaps {
       });
       if (!this.#isAsking) void this.#askUntilFound();
     });
+  }
+
+  /** Must be called when the client continues in another cluster, whose map may have a lower version. */
+  forget(): void {
+    this.#map = null;
+    this.#inMainGroup.clear();
+    for (const waiter of this.#waiters) waiter.versionBefore = -1;
   }
 
   close(): void {

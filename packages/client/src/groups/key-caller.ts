@@ -1,5 +1,14 @@
 import { argument, type RequestId } from "@quorate/base";
-import type { Caller, CallOptions, ReadOptions, Reply, SessionLease, Settled } from "@quorate/machine";
+import {
+  type Caller,
+  type CallOptions,
+  endingWithCluster,
+  isClusterReplaced,
+  type ReadOptions,
+  type Reply,
+  type SessionLease,
+  type Settled,
+} from "@quorate/machine";
 import { routingKeyOfRoom } from "@quorate/ranges";
 import { CALLER_ARGUMENTS } from "../caller-arguments.ts";
 import { type OptionsWithOrigin, ORIGIN } from "../requests/origin.ts";
@@ -73,10 +82,12 @@ export class KeyCaller implements Caller {
     let range = await router.locate(machine, this.#routingKey, remaining());
     for (let refusals = 0; ; refusals++) {
       try {
-        yield* router.callerOf(range.group, endsWithClient).watch(address, request, remaining());
+        yield* router.callerOf(range.group, endsWithClient).watch(address, request, endingWithCluster(remaining()));
         return;
       } catch (error) {
-        range = await router.relocate(machine, this.#routingKey, range, error, refusals, remaining);
+        // Another group may have the room in the new cluster, and the old group may not exist there.
+        if (isClusterReplaced(error)) range = await router.locate(machine, this.#routingKey, remaining());
+        else range = await router.relocate(machine, this.#routingKey, range, error, refusals, remaining);
       }
     }
   }

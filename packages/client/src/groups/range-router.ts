@@ -79,6 +79,12 @@ export class RangeRouter {
     return ranges;
   }
 
+  /** Drops all hints. Must be called when the client continues in another cluster, which may have other groups. */
+  forget(): void {
+    this.#caches.clear();
+    this.#caches.set(KEYSPACE_MACHINE, new RangeCache());
+  }
+
   /** Drops a hint after `WRONG_GROUP`. The next `locate` in it asks a node. */
   refused(machine: string, range: RangeHint): void {
     this.#findCache(machine)?.refuse(range);
@@ -149,16 +155,16 @@ export class RangeRouter {
     if (map === null) return null;
     const cache = new RangeCache();
     this.#caches.set(machine, cache);
-    this.#addMap(machine, map, -1);
+    this.#addMap(cache, machine, map, -1);
     return cache;
   }
 
-  #addMap(machine: string, map: GroupMap, confirmedAt: number): void {
-    for (const hint of hintsOfMap(map, machine)) this.#add(machine, hint, confirmedAt);
+  #addMap(cache: RangeCache, machine: string, map: GroupMap, confirmedAt: number): void {
+    for (const hint of hintsOfMap(map, machine)) this.#add(cache, hint, confirmedAt);
   }
 
-  #add(machine: string, hint: RangeHint, confirmedAt: number): void {
-    this.#caches.get(machine)!.add(hint, confirmedAt);
+  #add(cache: RangeCache, hint: RangeHint, confirmedAt: number): void {
+    cache.add(hint, confirmedAt);
     if (hint.revision > 0) this.noteRevision(hint.group, hint.revision);
   }
 
@@ -236,7 +242,12 @@ export class RangeRouter {
 
   async #askNode(machine: string, key: string, options: CallOptions): Promise<void> {
     const { maps, askToLocate } = this.#options;
-    const cache = this.#caches.get(machine)!;
+    const cache = this.#findCache(machine);
+    if (cache === null) {
+      // The cluster was replaced during this lookup.
+      await maps.wait(machine, -1, options);
+      return;
+    }
     const isFresh = cache.knows(key);
     const confirmedAt = isFresh ? cache.time : -1;
     let answer: Uint8Array;
@@ -246,11 +257,12 @@ export class RangeRouter {
       if (!(error instanceof QuorateError) || (error.code !== "BAD_COMMAND" && error.code !== "DENIED")) throw error;
       if (machine === KEYSPACE_MACHINE) throw error.code === "DENIED" ? error : oldRelease();
       // A node of an older release knows only the map.
-      return this.#addMap(machine, await maps.wait(machine, maps.find(machine)!.version, options), confirmedAt);
+      const map = await maps.wait(machine, maps.find(machine)?.version ?? -1, options);
+      return this.#addMap(cache, machine, map, confirmedAt);
     }
     const hint = locateCodecs.answer.decode(answer);
     if (!hasKey(hint, key)) throw new QuorateError("BAD_COMMAND", "not-applied", "A node has named another range.");
-    this.#add(machine, hint, confirmedAt);
+    this.#add(cache, hint, confirmedAt);
   }
 
   #pause(tries: number, { signal }: CallOptions): Promise<void> {

@@ -1,5 +1,5 @@
-import { QuorateError } from "@quorate/base";
-import type { Reply } from "@quorate/machine";
+import { QuorateError, sameBytes } from "@quorate/base";
+import { clusterReplacedError, type Reply } from "@quorate/machine";
 import type { ErrorFrame, EventFrame, ServerFrame } from "../connections/dial.ts";
 import { FINAL_CODES, parseCode } from "../retry/final-codes.ts";
 import type { ResponseHandler, Link } from "../connections/link.ts";
@@ -46,6 +46,8 @@ export interface WatchOptions {
   readonly overloadedMs: number;
   /** Whether an event replaces those that the reader has not consumed. */
   readonly newestOnly: boolean;
+  /** See `ENDS_WITH_CLUSTER`. */
+  readonly endsWithCluster: boolean;
 }
 
 /**
@@ -158,6 +160,18 @@ export class Watch implements ResponseHandler {
   lost(): void {
     this.#link = null;
     if (!this.#isOver) this.#owner.waits(this);
+  }
+
+  /** A watch that continues at a revision has lost its history. Any other begins again in the new cluster. */
+  handleClusterReplaced(): void {
+    const { machine, request, endsWithCluster } = this.#options;
+    this.#events = [];
+    this.#nextEventIndex = 0;
+    if (endsWithCluster || !sameBytes(request(this.#afterRevision), request(0)))
+      return this.end(clusterReplacedError(`The watch of "${machine}"`));
+    this.#afterRevision = 0;
+    this.#link?.cancel(this.#frameId);
+    this.lost();
   }
 
   /**

@@ -1,5 +1,5 @@
 import { type Clock, QuorateError } from "@quorate/base";
-import type { Reply, WatchCallOptions } from "@quorate/machine";
+import { ENDS_WITH_CLUSTER, type InternalWatchOptions, type Reply } from "@quorate/machine";
 import type { GroupLinks } from "../routing/group-links.ts";
 import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
@@ -70,12 +70,12 @@ export class Watches implements WatchOwner {
   start(
     machine: string,
     request: (afterRevision: number) => Uint8Array,
-    options: WatchCallOptions,
+    options: InternalWatchOptions,
   ): AsyncIterator<Reply, undefined> {
     const { clock, limits } = this.#options;
-    const { timeoutMs = 0, signal, newestOnly = false } = options;
+    const { timeoutMs = 0, signal, newestOnly = false, [ENDS_WITH_CLUSTER]: endsWithCluster = false } = options;
     const { watchWindowBytes: windowBytes, timeoutMs: overloadedMs } = limits;
-    const watch = new Watch(this, { machine, request, windowBytes, overloadedMs, newestOnly });
+    const watch = new Watch(this, { machine, request, windowBytes, overloadedMs, newestOnly, endsWithCluster });
     this.#openWatches.add(watch);
     watch.onEnd = limitCall(clock, timeoutMs, signal, (code, why) =>
       watch.end(new QuorateError(code, "not-applied", `The watch of "${machine}" ended: ${why}.`)),
@@ -100,6 +100,10 @@ export class Watches implements WatchOwner {
     watch.resume();
     if (watch.isWaiting) this.#waiting.add(watch);
     else this.#waiting.delete(watch);
+  }
+
+  handleClusterReplaced(): void {
+    for (const watch of [...this.#openWatches]) watch.handleClusterReplaced();
   }
 
   /** Ends all watches. Without an error, their loops end normally. */

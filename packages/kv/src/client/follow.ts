@@ -1,4 +1,4 @@
-import { forwardAbort, QuorateError } from "@quorate/base";
+import { forwardAbort, QuorateError, sameBytes } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import type { KvEntry } from "./entry.ts";
 import type { FollowedChange, FollowedMap, FollowOptions } from "./followed-map.ts";
@@ -160,7 +160,7 @@ class LiveMap implements FollowedMap {
     for (const [key, previous] of this.#entries) if (!loaded.has(key)) changes.push({ key, entry: null, previous });
     for (const [key, entry] of loaded) {
       const previous = this.#entries.get(key) ?? null;
-      if (previous?.modRevision !== entry.modRevision) changes.push({ key, entry, previous });
+      if (previous === null || !isSameEntry(previous, entry)) changes.push({ key, entry, previous });
     }
     this.#entries = loaded;
     this.#revision = revision;
@@ -177,7 +177,7 @@ class LiveMap implements FollowedMap {
       }
       if (!isCompacted) return;
       // The store dropped changes from its history before this map received them, for example
-      // during a long outage. Load the range again.
+      // during a long outage, or another cluster has replaced it. Load the range again.
       watch = await this.#load({ timeoutMs: 0 });
     }
   }
@@ -205,6 +205,12 @@ class LiveMap implements FollowedMap {
       void Promise.reject(error);
     }
   }
+}
+
+/** In another cluster, the same revision may have made another change. */
+function isSameEntry(one: KvEntry, other: KvEntry): boolean {
+  const fields = ["modRevision", "createRevision", "version", "session", "expiresAtMs"] as const;
+  return fields.every((field) => one[field] === other[field]) && sameBytes(one.value, other.value);
 }
 
 function closedError(): QuorateError {

@@ -4,7 +4,9 @@ import {
   type Caller,
   type CallOptions,
   callOptionsOf,
+  clusterReplacedError,
   defaultTimeoutOf,
+  lineageOf,
   type ReadOptions,
   readOptionsOf,
   type Reply,
@@ -34,7 +36,7 @@ import {
   type RangeOptions,
   type Value,
 } from "./entry.ts";
-import { toKvError } from "./errors.ts";
+import { KvError, toKvError } from "./errors.ts";
 import { follow, loadAtRevision } from "./follow.ts";
 import type { FollowedMap, FollowOptions } from "./followed-map.ts";
 import type { BoundWriteResult, Kv, KvPage, KvRead, KvStatus, WriteResult } from "./kv.ts";
@@ -68,10 +70,13 @@ type AnswerOf<K extends Answer["kind"]> = Extract<Answer, { readonly kind: K }>;
 class KvClient implements Kv {
   readonly #caller: Caller;
   readonly #machine: string;
+  /** Called after each read. See `#inOneCluster`. */
+  readonly #checkCluster: (() => void) | null;
 
-  constructor(caller: Caller, machine: string) {
+  constructor(caller: Caller, machine: string, checkCluster: (() => void) | null = null) {
     this.#caller = caller;
     this.#machine = machine;
+    this.#checkCluster = checkCluster;
   }
 
   async put(
@@ -135,25 +140,27 @@ class KvClient implements Kv {
   /** Reads each page at the revision of the one before. Unless the caller has named it, a dropped one gives way to the present. */
   async *#readPages(range: KvRange, options: RangeOptions): AsyncGenerator<KvPage, void, undefined> {
     let remaining = options.limit ?? 0;
-    let page = await this.range(range, options);
+    let reader = this.#inOneCluster();
+    let page = await reader.range(range, options);
     for (;;) {
       yield page;
       if (remaining > 0) remaining -= page.entries.length;
       if (page.next === "" || (options.limit !== undefined && options.limit > 0 && remaining <= 0)) return;
       const rest = { ...options, limit: remaining, after: page.next };
       try {
-        page = await this.range(range, { ...rest, atRevision: page.revision });
+        page = await reader.range(range, { ...rest, atRevision: page.revision });
       } catch (error) {
         if (!mayGoOn(error, options)) throw error;
         // The caller has the earlier entries, so the scan cannot begin again.
-        page = await this.range(range, rest);
+        reader = this.#inOneCluster();
+        page = await reader.range(range, rest);
       }
     }
   }
 
   async count(range: KvRange, options: KvReadOptions = {}): Promise<{ revision: number; count: number }> {
     try {
-      return await repeatIfCompacted(options, () => this.#countAtOneRevision(range, options));
+      return await repeatIfCompacted(options, () => this.#inOneCluster().#countAtOneRevision(range, options));
     } catch (error) {
       if (!mayGoOn(error, options)) throw error;
     }
@@ -205,7 +212,7 @@ class KvClient implements Kv {
   transaction(): TransactionBuilder {
     return new TransactionBuilder(async (command, options): Promise<TransactionResult> => {
       const reads = toReadTransaction(command);
-      if (reads !== null) return repeatIfCompacted({}, () => this.#readTransaction(reads, options));
+      if (reads !== null) return repeatIfCompacted({}, () => this.#inOneCluster().#readTransaction(reads, options));
       const reply = await this.#send(command, options);
       const { succeeded, results } = decodeResult("transaction", reply);
       return { revision: reply.revision, succeeded, results: results.map(toOperationResult) };
@@ -231,9 +238,21 @@ class KvClient implements Kv {
     return { revision: reply.revision, ...status };
   }
 
+  /** Returns a client for a read of several pages. It throws `COMPACTED` if a page is from another cluster than the first. */
+  #inOneCluster(): KvClient {
+    const lineage = lineageOf(this.#caller);
+    let first: number | undefined;
+    return new KvClient(this.#caller, this.#machine, () => {
+      first ??= lineage.replacements;
+      if (first !== lineage.replacements)
+        throw new KvError("COMPACTED", clusterReplacedError("A read of several pages").message, "cluster", 0, 0);
+    });
+  }
+
   #sourceOf(range: KvRange): ScanSource {
+    const reader = this.#inOneCluster();
     return {
-      read: (options) => this.range(range, options),
+      read: (options) => reader.range(range, options),
       watch: (options) => this.watch(range, options),
       defaultTimeoutMs: defaultTimeoutOf(this.#caller),
       sleep: (ms, signal) => this.#sleep(range, ms, signal),
@@ -296,6 +315,7 @@ class KvClient implements Kv {
     options: KvReadOptions,
   ): Promise<readonly [AnswerOf<K>, Reply]> {
     const reply = await this.#caller.read(this.#machine, kvCodecs.query.encode(query), readOptionsOf(options));
+    this.#checkCluster?.();
     const answer = kvCodecs.answer.decode(reply.bytes);
     expectKind(kind, answer);
     const { atRevision = 0 } = options;

@@ -120,7 +120,8 @@ export interface Kv {
    * of several pages watches the range, and keeps the old entries of the unread keys that change.
    *
    * @throws KvError `COMPACTED` if the history has dropped the revision, and the watch has missed changes or the old
-   * entries exceed 128 MiB. With `atRevision`, as soon as the history has dropped that revision.
+   * entries exceed 128 MiB. With `atRevision`, as soon as the history has dropped that revision. Also if another
+   * cluster replaces this one during the scan.
    */
   scan(range: KvRange, options?: RangeOptions): AsyncIterable<KvEntry>;
   /**

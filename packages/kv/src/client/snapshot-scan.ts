@@ -18,6 +18,7 @@
  * - The scan yields the entries of the snapshot, or throws. Only its success depends on the watch.
  * - The undo log has no reference to the scan, so that an abandoned scan can be garbage collected.
  */
+import { isClusterReplaced } from "@quorate/machine";
 import type { KvEntry, RangeOptions } from "./entry.ts";
 import { KvError } from "./errors.ts";
 import type { KvPage } from "./kv.ts";
@@ -139,8 +140,9 @@ export class SnapshotScan {
   }
 }
 
+/** No undo log leads from one cluster to another. */
 function isCompacted(error: unknown): error is KvError {
-  return error instanceof KvError && error.refusal === "COMPACTED";
+  return error instanceof KvError && error.refusal === "COMPACTED" && !isClusterReplaced(error);
 }
 
 function snapshotLost({ snapshotRevision, whyStopped }: UndoLog, compactedTo: number): KvError {

@@ -1,4 +1,5 @@
-import type { Caller, CallOptions } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import { type Caller, type CallOptions, endingWithCluster, isClusterReplaced, lineageOf } from "@quorate/machine";
 import { kvCodecs } from "../machine/codecs.ts";
 import {
   type ChangeCause,
@@ -56,8 +57,8 @@ export type KvChange = WithType<
  * - `changes`: all changes that one revision made to the watched keys.
  * - `progress`: every change up to `revision` has been reported.
  * - `compacted`: the watch has ended, because the store dropped changes up to `revision` before
- *   they were reported. Read the keys again. Then start a new watch, and set its `fromRevision` to
- *   the revision of this read plus 1.
+ *   they were reported, or because another cluster has replaced it, as after a restore. Read the keys
+ *   again. Then start a new watch, and set its `fromRevision` to the revision of this read plus 1.
  */
 export type KvWatchEvent = WithType<
   | { readonly kind: "changes"; readonly revision: number; readonly changes: readonly KvChange[] }
@@ -77,6 +78,8 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
   #startRevision: Promise<number> | null = null;
   /** All changes up to this revision have been reported. */
   #reportedTo = 0;
+  /** `Lineage.replacements` of the cluster to which `#reportedTo` belongs; null if that is known to be a former one. */
+  #cluster: number | null;
   readonly #fragments: Fragments = new Fragments();
 
   constructor(caller: Caller, machine: string, range: KvRange, options: WatchOptions) {
@@ -84,6 +87,8 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
     this.#machine = machine;
     this.#range = toKeyRange(range);
     this.#options = options;
+    const lineage = lineageOf(caller);
+    this.#cluster = lineage.isFormerRevision((options.fromRevision ?? 0) - 1) ? null : lineage.replacements;
   }
 
   /**
@@ -114,11 +119,28 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
         afterRevision: this.#reportedTo,
         flags: encodeWatchFlags(this.#options),
       });
-    for await (const reply of this.#caller.watch(this.#machine, request, this.#callOptions())) {
-      const event = this.#assembleEvent(kvCodecs.event.decode(reply.bytes));
-      if (event === null) continue;
-      yield event;
-      if (event.kind === "compacted") return;
+    if (this.#cluster !== lineageOf(this.#caller).replacements) return yield* this.#reportReplacement();
+    try {
+      for await (const reply of this.#caller.watch(this.#machine, request, endingWithCluster(this.#callOptions()))) {
+        const event = this.#assembleEvent(kvCodecs.event.decode(reply.bytes));
+        if (event === null) continue;
+        yield event;
+        if (event.kind === "compacted") return;
+      }
+    } catch (error) {
+      if (!isClusterReplaced(error)) throw error;
+      yield* this.#reportReplacement();
+    }
+  }
+
+  /** The event has a revision of the new cluster, so that a watch can continue after it, as after a compaction. */
+  async *#reportReplacement(): AsyncGenerator<KvWatchEvent, void, undefined> {
+    try {
+      const revision = await this.#readRevision({ timeoutMs: 0, ...this.#callOptions() });
+      yield withType({ kind: "compacted", revision });
+    } catch (error) {
+      // Closing the client ends each watch without an error.
+      if (!(error instanceof QuorateError) || error.code !== "CLOSED") throw error;
     }
   }
 
@@ -128,13 +150,13 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
       this.#reportedTo = fromRevision - 1;
       return this.#reportedTo;
     }
-    const reply = await this.#caller.read(
-      this.#machine,
-      kvCodecs.query.encode({ kind: "status" }),
-      this.#callOptions(),
-    );
-    this.#reportedTo = reply.revision;
+    this.#reportedTo = await this.#readRevision(this.#callOptions());
+    this.#cluster = lineageOf(this.#caller).replacements;
     return this.#reportedTo;
+  }
+
+  async #readRevision(options: CallOptions): Promise<number> {
+    return (await this.#caller.read(this.#machine, kvCodecs.query.encode({ kind: "status" }), options)).revision;
   }
 
   #callOptions(): CallOptions {

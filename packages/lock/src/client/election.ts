@@ -1,5 +1,5 @@
 import { argument, type AsyncClosable } from "@quorate/base";
-import { type Caller, type CallOptions, callOptionsOf, type ReadOptions } from "@quorate/machine";
+import { type Caller, type CallOptions, callOptionsOf, lineageOf, type ReadOptions } from "@quorate/machine";
 
 import { encodeCommand, decodeResult } from "../machine/command.ts";
 import type { Leader } from "../machine/election.ts";
@@ -96,7 +96,10 @@ class LockElection implements Election {
       if (event.kind !== "leader") throw unexpectedAnswerError("watch", event.kind);
       const { leader } = event;
       // After a reconnect the watch reports the current state again, even if nothing changed.
-      const fingerprint = leader === null ? "nobody" : `${leader.token} ${leader.valueRevision} ${leader.endsAtMs}`;
+      // Another cluster may give the same token to another leader.
+      const cluster = lineageOf(this.#caller).replacements;
+      const fingerprint =
+        leader === null ? "nobody" : `${cluster} ${leader.token} ${leader.valueRevision} ${leader.endsAtMs}`;
       if (fingerprint !== lastFingerprint) yield leader;
       lastFingerprint = fingerprint;
     }

@@ -113,6 +113,9 @@ export interface Caller {
    * Returns the events of a watch, one Reply each. The watch survives reconnects, changes of leader
    * and outages. The watch ends with an error only if every replica would refuse it.
    *
+   * If another cluster replaces this one, as after a restore, the watch begins again there. But if its
+   * request depends on `afterRevision`, it throws `COMPACTED`.
+   *
    * @param request - returns the encoded watch request. It is called again after each reconnect.
    * `afterRevision` is the last revision whose events were all delivered. Later events may be
    * delivered twice, so the receiver must recognize duplicates.

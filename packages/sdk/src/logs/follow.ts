@@ -19,7 +19,7 @@ const BUFFERED_BYTES_MAX = new Knob("logs.bufferedBytesMax", 4 << 20);
 /** The rough size of an entry besides its value, in memory or on disk. */
 export const ENTRY_OVERHEAD_BYTES = 100;
 const OUTAGE_PAUSE_MS = 100;
-/** A watch survives a restore, but may then listen to a group that no longer has the log. */
+/** Older nodes do not name their cluster. A watch then survives a restore, but may listen to a group that no longer has the log. */
 const SILENCE_MS = 5_000;
 
 export async function* followLog(

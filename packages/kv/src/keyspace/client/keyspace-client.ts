@@ -3,6 +3,7 @@ import {
   CALL_OPTIONS,
   type CallOptions,
   callOptionsOf,
+  clusterReplacedError,
   PARTICIPANT,
   PARTS_MAX,
   type ReadOptions,
@@ -50,7 +51,7 @@ import type {
 } from "./keyspace.ts";
 import { createParticipant } from "./participant.ts";
 import { hasKeys, readKey, readPage, readPages } from "./reads.ts";
-import type { KeyspaceRouter } from "./router.ts";
+import { countReplacements, type KeyspaceRouter } from "./router.ts";
 import { Scope, unsupported } from "./scope.ts";
 import { RangesWatch } from "./watch.ts";
 
@@ -334,10 +335,12 @@ class KeyspaceClient implements Methods {
     const marks: Mark[] = [];
     // Refuses an empty range, as `watch` does.
     this.watch(range);
+    const cluster = countReplacements(this.#router);
     for await (const page of readPages(this.#router, this.#spanOf(range), 0, 0, options)) {
       for (const entry of page.entries.map(this.#scope.entry)) entries.set(entry.key, entry);
       marks.push({ ...page.covered, group: page.group, revision: page.revision });
     }
+    if (cluster !== countReplacements(this.#router)) throw clusterReplacedError("To load a followed map");
     const cursor = new Cursor(marks).toString();
     return { entries, revision: 0, watch: (signal) => this.watch(range, { cursor, signal }) };
   }

@@ -1,5 +1,5 @@
-import type { Caller, CallOptions } from "@quorate/machine";
-import type { Span } from "@quorate/ranges";
+import { type Caller, type CallOptions, lineageOf } from "@quorate/machine";
+import { MAIN_GROUP, type Span } from "@quorate/ranges";
 import type { Transaction } from "../../machine/command.ts";
 import type { Keyspace, KeyspaceTransactionResult } from "./keyspace.ts";
 
@@ -22,4 +22,9 @@ export interface KeyspaceRouter {
   /** Yields the tenants of a keyspace. */
   tenantsOf(keyspace: string, options: CallOptions): AsyncIterable<string>;
   nowMs(): number;
+}
+
+/** Returns how often the connection has changed clusters. Only the caller of the main group has witnessed each change. */
+export function countReplacements(router: Pick<KeyspaceRouter, "callerOf">): number {
+  return lineageOf(router.callerOf(MAIN_GROUP)).replacements;
 }

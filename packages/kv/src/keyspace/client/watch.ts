@@ -1,4 +1,5 @@
 import { QuorateError } from "@quorate/base";
+import { endingWithCluster, lineageOf } from "@quorate/machine";
 import type { Span } from "@quorate/ranges";
 import { encodeWatchFlags, Fragments, toKvChange } from "../../client/watch.ts";
 import { FLAG_COUNT_ONLY, type KeyRange } from "../../machine/command.ts";
@@ -8,7 +9,7 @@ import { Cursor, type Mark } from "./cursor.ts";
 import { type GroupStream, GroupStreams } from "./group-streams.ts";
 import type { KeyspaceWatch, KeyspaceWatchEvent, KeyspaceWatchOptions } from "./keyspace.ts";
 import { readPage } from "./reads.ts";
-import type { KeyspaceRouter } from "./router.ts";
+import { countReplacements, type KeyspaceRouter } from "./router.ts";
 import type { Scope } from "./scope.ts";
 
 /** The history of the whole watched range in one group. The cursor decides which of its events count. */
@@ -28,6 +29,8 @@ export class RangesWatch implements KeyspaceWatch {
   readonly #options: KeyspaceWatchOptions;
   readonly #streams = new GroupStreams<History>();
   #cursor: Cursor | null;
+  /** `countReplacements` for the cluster to which the cursor belongs; null if that is a former one, or there is no cursor. */
+  #cluster: number | null = null;
   #started: Promise<string> | null = null;
   #endMs = Infinity;
 
@@ -45,6 +48,11 @@ export class RangesWatch implements KeyspaceWatch {
         "watch: the range is empty, because its end is not above from.",
       );
     this.#cursor = options.cursor === undefined ? null : Cursor.parse(options.cursor, span);
+    if (this.#cursor === null) return;
+    const isFormer = [...this.#cursor.lowestRevisions()].some(([group, revision]) =>
+      lineageOf(router.callerOf(group)).isFormerRevision(revision),
+    );
+    if (!isFormer) this.#cluster = countReplacements(router);
   }
 
   get cursor(): string {
@@ -62,9 +70,11 @@ export class RangesWatch implements KeyspaceWatch {
     const { timeoutMs = 0 } = this.#options;
     if (timeoutMs > 0) this.#endMs = this.#router.nowMs() + timeoutMs;
     try {
+      if (this.#isClusterReplaced) return yield { kind: "compacted" };
       this.#openStreams();
       for (;;) {
         const [stream, arrival] = await this.#streams.next();
+        if (this.#isClusterReplaced) return yield { kind: "compacted" };
         const reply = await arrival;
         if (reply.done === true) return;
         const event = this.#handle(stream, keyspaceCodecs.event.decode(reply.value.bytes));
@@ -77,8 +87,16 @@ export class RangesWatch implements KeyspaceWatch {
     }
   }
 
+  get #isClusterReplaced(): boolean {
+    return this.#cluster !== countReplacements(this.#router);
+  }
+
   async #start(): Promise<string> {
-    this.#cursor ??= await this.#readCursor(spanOfRange(this.#range));
+    while (this.#cursor === null) {
+      this.#cluster = countReplacements(this.#router);
+      const cursor = await this.#readCursor(spanOfRange(this.#range));
+      if (!this.#isClusterReplaced) this.#cursor = cursor;
+    }
     return this.cursor;
   }
 
@@ -142,7 +160,7 @@ export class RangesWatch implements KeyspaceWatch {
     const request = (): Uint8Array =>
       keyspaceCodecs.watch.encode({ range: this.#range, afterRevision: stream.revision, flags });
     this.#streams.open(stream, this.#options.signal, (signal) =>
-      this.#router.callerOf(group).watch(KEYSPACE_MACHINE, request, { timeoutMs, signal }),
+      this.#router.callerOf(group).watch(KEYSPACE_MACHINE, request, endingWithCluster({ timeoutMs, signal })),
     );
   }
 }

@@ -1,0 +1,45 @@
+/**
+ * How a typed client learns that its caller has given up its cluster for another one, as after a restore. The revisions
+ * of the two are unrelated. The keys are symbols, because none of this is for users.
+ */
+import { QuorateError } from "@quorate/base";
+import type { Caller, WatchCallOptions } from "./caller.ts";
+
+/** The clusters that the caller of one group has used. */
+export interface Lineage {
+  /** How often the caller has changed clusters. Two revisions can be compared only if this has not changed between them. */
+  readonly replacements: number;
+  /** Whether a revision of unknown origin may be one of an earlier cluster, and is not known to be one of the present. */
+  isFormerRevision(revision: number): boolean;
+}
+
+/** The key under which a caller offers its {@link Lineage}. */
+export const LINEAGE: unique symbol = Symbol.for("quorate.lineage");
+
+/** An option of `Caller.watch`: if the cluster is replaced, the watch ends with {@link clusterReplacedError}. */
+export const ENDS_WITH_CLUSTER: unique symbol = Symbol.for("quorate.endsWithCluster");
+
+export interface InternalWatchOptions extends WatchCallOptions {
+  readonly [ENDS_WITH_CLUSTER]?: boolean;
+}
+
+const ONE_CLUSTER: Lineage = { replacements: 0, isFormerRevision: () => false };
+
+/** A caller that a user has made by hand has no lineage, and counts as staying in one cluster. */
+export function lineageOf(caller: Caller): Lineage {
+  return (caller as { readonly [LINEAGE]?: Lineage })[LINEAGE] ?? ONE_CLUSTER;
+}
+
+export function endingWithCluster(options: WatchCallOptions): InternalWatchOptions {
+  return { ...options, [ENDS_WITH_CLUSTER]: true };
+}
+
+/** @param what - the subject of the message. */
+export function clusterReplacedError(what: string): QuorateError {
+  const message = `${what} cannot continue: another cluster has replaced the one in which it began. Read the present state again.`;
+  return new QuorateError("COMPACTED", "not-applied", message, { subject: "cluster" });
+}
+
+export function isClusterReplaced(error: unknown): boolean {
+  return error instanceof QuorateError && error.code === "COMPACTED" && error.detail["subject"] === "cluster";
+}
