@@ -200,7 +200,10 @@ const REPLACEMENTS: {
     async prepare(cluster) {
       const operator = cluster.connect({ onWarning: () => undefined });
       const [{ clock }, node] = [operator.process, cluster.node(1)];
-      const read = await openBackup(await saveBackup(operator, clock, cluster.endpoints, LIMIT.timeoutMs, false), clock);
+      const read = await openBackup(
+        await saveBackup(operator, clock, cluster.endpoints, LIMIT.timeoutMs, false),
+        clock,
+      );
       return async () => {
         node.kill();
         const disk = new MemoryDisk({ runLater: (run) => cluster.time.after(0, run) });
@@ -282,6 +285,25 @@ describe("in a new cluster that repeats the revisions of the old one", () => {
     );
     assert.equal(leader(), "new");
   });
+
+  for (const { after, value, expected } of [
+    { after: 0, value: "old", expected: "next" },
+    { after: 0, value: "new", expected: "LOG_CHANGED" },
+    { after: 1, value: "new", expected: "LOG_CHANGED" },
+  ])
+    test(`the follower of a log from entry ${after} gets ${expected} if the ${value} value has its position`, async (t) => {
+      const positions = new Set<string>();
+      const write = async (q: VirtualClient, cluster: string) => {
+        await q.log("log").append(cluster === "old" ? "old" : value);
+        positions.add((await q.log("log").end()).position);
+        if (cluster === "new") await q.log("log").append("next");
+      };
+      const last = await outlive(t, write, async (q) =>
+        lastOf<any>(q.log("log").follow({ after }), (batch) => batch.at(-1).value),
+      );
+      assert.equal(positions.size, 1);
+      assert.equal(last(), expected);
+    });
 
   for (const { options, expected } of [
     { options: {}, expected: "COMPACTED" },

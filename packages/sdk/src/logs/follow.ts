@@ -5,12 +5,13 @@
  * 2. If more pages follow, it begins again. A watch that nobody iterates costs only one read.
  * 3. At the end of the log, it collects the entries of the watch while the caller works, and yields them as one batch.
  * 4. If the watch ends, skips an entry, is too far ahead or stays silent, it begins again.
+ * 5. In another cluster, the same position may name another entry. So it first compares the last entry that it has seen.
  *
  * Invariant: each entry that it yields is linked to the one before. Only a read decides that the log has changed.
  */
 import { type Clock, forwardAbort, Knob } from "@quorate/base";
 import { pause } from "@quorate/client";
-import type { KeyspaceWatch } from "@quorate/kv";
+import { countReplacements, type KeyspaceWatch } from "@quorate/kv";
 import { ALL_ENTRIES, isNext, type Place, readEntry, type StoredEntry } from "./entries.ts";
 import { logWaitsOut, persistUntil } from "./failures.ts";
 import { PAGE_ENTRIES, type StoredLog } from "./stored-log.ts";
@@ -27,23 +28,33 @@ export async function* followLog(
   after: Place | null,
   signal?: AbortSignal,
 ): AsyncGenerator<readonly StoredEntry[], void, undefined> {
-  const { clock } = log.connection;
+  const { clock, router } = log.connection;
   const signals = signal === undefined ? [] : [signal];
   const isStopped = (): boolean => signal?.aborted === true;
   let place = after;
+  /** The entry at `place`; null until it is read. */
+  let last: StoredEntry | null = null;
+  let cluster = countReplacements(router);
   while (!isStopped()) {
     const round = new AbortController();
     const disconnect = forwardAbort(signals, round);
     try {
       const watch = log.keys.watch(ALL_ENTRIES, { only: "puts", signal: round.signal });
       await watch.started();
-      const page = await persistUntil(clock, round.signal)(log.read.bind(log, place, PAGE_ENTRIES.value));
+      const persist = persistUntil(clock, round.signal);
+      const page = await persist(log.read.bind(log, place, PAGE_ENTRIES.value));
+      const present = countReplacements(router);
+      if (present !== cluster && last !== null) await persist(log.requireUnchanged.bind(log, last));
+      cluster = present;
       place = page.place;
+      last = page.entries.at(-1) ?? last;
+      if (last === null && place.index > 0) last = await persist(log.get.bind(log, place.index));
       if (page.entries.length > 0) yield page.entries;
       if (page.hasMore) continue;
       const tail = new Tail(watch, place, clock);
       for (let entries = await tail.take(); entries.length > 0 && !isStopped(); entries = await tail.take()) {
-        place = entries.at(-1)!;
+        last = entries.at(-1)!;
+        place = last;
         yield entries;
       }
     } catch (error) {

@@ -1,4 +1,4 @@
-import { type Clock, type Code, Knob, QuorateError } from "@quorate/base";
+import { type Clock, type Code, Knob, QuorateError, sameBytes } from "@quorate/base";
 import {
   ENTRIES_END,
   entryKey,
@@ -83,6 +83,20 @@ export class StoredLog {
     }
   }
 
+  async get(index: number, options: CallOptions): Promise<StoredEntry | null> {
+    const stored = await this.keys.get(entryKey(index), options);
+    return stored === null ? null : readEntry(stored);
+  }
+
+  /** Throws `LOG_CHANGED` if another entry has the position of `seen`. A cluster that is made anew uses revisions again. */
+  async requireUnchanged(seen: StoredEntry, options: CallOptions): Promise<void> {
+    const found = await this.get(seen.index, options);
+    if (found === null || (found.tag === seen.tag && sameBytes(found.bytes, seen.bytes))) return;
+    const [{ index: first }, { index: last }] = [await this.#findOutermost(false, options), await this.end(options)];
+    const message = `The log ${JSON.stringify(this.name)} has lost the entry ${positionOfPlace(seen)}, because another cluster has replaced its own. It has the entries ${first} to ${last}.`;
+    throw new QuorateError("LOG_CHANGED", "not-applied", message, { first, last });
+  }
+
   /** Returns `place` with its revision; null if the log does not have that entry. */
   async find(place: Place, options: CallOptions): Promise<Place | null> {
     if (place.index === 0) return place;
@@ -98,7 +112,7 @@ export class StoredLog {
   async explain(place: Place, options: CallOptions): Promise<QuorateError | null> {
     const last = await this.end(options);
     if (last.index === place.index && (place.revision === null || place.revision === last.revision)) return null;
-    const next = await this.#get(place.index + 1, options);
+    const next = await this.get(place.index + 1, options);
     if (next !== null && (isNext(next, place) || (await this.#isSeam(place, next, options)))) return null;
     const { index: first } = await this.#findOutermost(false, options);
     const range = last.index === 0 ? "It is empty" : `It has the entries ${first} to ${Math.max(first, last.index)}`;
@@ -156,13 +170,8 @@ export class StoredLog {
   async #spareSeam(kept: Place, options: CallOptions): Promise<Place> {
     const previous = kept.index > 1 ? await this.find({ index: kept.index - 1, revision: null }, options) : null;
     if (previous === null || previous.revision === kept.revision) return kept;
-    const entry = await this.#get(kept.index, options);
+    const entry = await this.get(kept.index, options);
     return entry?.link === 0 && entry.revision === kept.revision ? previous : kept;
-  }
-
-  async #get(index: number, options: CallOptions): Promise<StoredEntry | null> {
-    const stored = await this.keys.get(entryKey(index), options);
-    return stored === null ? null : readEntry(stored);
   }
 
   async #findStart(options: CallOptions): Promise<Place> {
