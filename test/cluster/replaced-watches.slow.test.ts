@@ -8,6 +8,7 @@ import { fromReducer, keyed } from "@quorate/machine";
 import { restoreFolders } from "@quorate/server/portable";
 import { liveConfig } from "../../packages/sdk/src/recipes/live-config.ts";
 import { rateLimiter } from "../../packages/sdk/src/recipes/rate-limiter.ts";
+import type { RoomEvent } from "../../packages/sdk/src/rooms-watch.ts";
 import { openBackup, saveBackup } from "../../sim/src/clients/backup-file.ts";
 import { startCluster, type VirtualClient, type VirtualCluster } from "./virtual-cluster.ts";
 
@@ -45,7 +46,7 @@ const kindOf = (event?: { readonly kind: string }) => event?.kind;
 const textsOf = (map: ReadonlyMap<string, { readonly text: string }>) =>
   Object.fromEntries([...map].map(([key, entry]) => [key, entry.text]));
 
-function copyOf(events: AsyncIterable<any>): () => unknown {
+function copyOf(events: AsyncIterable<RoomEvent<string>>): () => unknown {
   const copy = new Map<string, string>();
   return lastOf(events, (event) => {
     if (event.kind === "changed") copy.set(event.key, event.state);
@@ -245,7 +246,11 @@ for (const { how, prepare } of REPLACEMENTS)
 
 describe("in a new cluster that repeats the revisions of the old one", () => {
   /** Runs `write` in a cluster, then `begin`, and then `write` in its successor. */
-  async function outlive<T>(t, write: (q: VirtualClient, value: string) => Promise<unknown>, begin: (q) => Promise<T>) {
+  async function outlive<T>(
+    t,
+    write: (q: VirtualClient, value: string) => Promise<unknown>,
+    begin: (q: VirtualClient) => Promise<T>,
+  ) {
     const cluster = await startCluster(t, { nodes: 1 });
     await cluster.world.sleep(1_000);
     const q = cluster.connect({ onWarning: () => undefined });
@@ -280,8 +285,7 @@ describe("in a new cluster that repeats the revisions of the old one", () => {
     const leader = await outlive(
       t,
       (q, value) => election("boss", q.client, q.lock).campaign(new TextEncoder().encode(value)),
-      async (q) =>
-        lastOf<any>(election("boss", q.client, q.lock).observe(), ({ value }) => new TextDecoder().decode(value)),
+      async (q) => lastOf(election("boss", q.client, q.lock).observe(), ({ value }) => new TextDecoder().decode(value)),
     );
     assert.equal(leader(), "new");
   });
@@ -299,7 +303,7 @@ describe("in a new cluster that repeats the revisions of the old one", () => {
         if (cluster === "new") await q.log("log").append("next");
       };
       const last = await outlive(t, write, async (q) =>
-        lastOf<any>(q.log("log").follow({ after }), (batch) => batch.at(-1).value),
+        lastOf(q.log("log").follow({ after }), (batch) => batch.at(-1).value),
       );
       assert.equal(positions.size, 1);
       assert.equal(last(), expected);
