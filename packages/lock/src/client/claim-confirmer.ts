@@ -2,7 +2,7 @@ import { type Clock, type LeaseTime, onAbort, QuorateError } from "@quorate/base
 import type { Caller, CallOptions, SessionLease } from "@quorate/machine";
 
 import { encodeCommand, decodeResult } from "../machine/command.ts";
-import { LOCK_LIMITS } from "../machine/limits.ts";
+import { CONFIRMED_LIMIT } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import type { ClaimStatus } from "../machine/status.ts";
 import { unexpectedAnswerError } from "./errors.ts";
@@ -145,8 +145,8 @@ export class ClaimConfirmer {
       while (this.#mustConfirmAgain && this.#claims.size > 0 && !this.lease.ended.aborted) {
         this.#mustConfirmAgain = false;
         const claims = [...this.#claims];
-        for (let from = 0; from < claims.length; from += LOCK_LIMITS.confirmed.value) {
-          await this.#confirmClaims(claims.slice(from, from + LOCK_LIMITS.confirmed.value));
+        for (let from = 0; from < claims.length; from += CONFIRMED_LIMIT.value) {
+          await this.#confirmClaims(claims.slice(from, from + CONFIRMED_LIMIT.value));
         }
         this.lastError = null;
       }

@@ -45,16 +45,19 @@ export const DESCRIBED_CLAIMS_MAX = 16;
 /** Maximum number of holders that one forced release revokes. Repeat the command for the rest. */
 export const FORCED_CLAIMS_MAX = 100;
 
+/** Clients need only this one of `LOCK_LIMITS`, so bundlers can drop the others. */
+export const CONFIRMED_LIMIT: Knob = new Knob("locks.confirmedMax", CONFIRMED_CLAIMS_MAX);
+
 /** The limits that a few dozen calls cannot reach, as the machine and the client obey them. Codecs use the constants. */
 export const LOCK_LIMITS: Readonly<
   Record<"locks" | "waiters" | "claimsPerSession" | "claims" | "confirmed" | "audit" | "described" | "forced", Knob>
 > = {
-  locks: new Knob("locks.locksMax", LOCKS_MAX),
-  waiters: new Knob("locks.waitersMax", WAITERS_MAX),
-  claimsPerSession: new Knob("locks.claimsPerSessionMax", CLAIMS_PER_SESSION_MAX),
-  claims: new Knob("locks.claimsMax", CLAIMS_MAX),
-  confirmed: new Knob("locks.confirmedMax", CONFIRMED_CLAIMS_MAX),
-  audit: new Knob("locks.auditMax", AUDIT_ENTRIES_MAX),
-  described: new Knob("locks.describedMax", DESCRIBED_CLAIMS_MAX),
-  forced: new Knob("locks.forcedMax", FORCED_CLAIMS_MAX),
+  locks: /* @__PURE__ */ new Knob("locks.locksMax", LOCKS_MAX),
+  waiters: /* @__PURE__ */ new Knob("locks.waitersMax", WAITERS_MAX),
+  claimsPerSession: /* @__PURE__ */ new Knob("locks.claimsPerSessionMax", CLAIMS_PER_SESSION_MAX),
+  claims: /* @__PURE__ */ new Knob("locks.claimsMax", CLAIMS_MAX),
+  confirmed: CONFIRMED_LIMIT,
+  audit: /* @__PURE__ */ new Knob("locks.auditMax", AUDIT_ENTRIES_MAX),
+  described: /* @__PURE__ */ new Knob("locks.describedMax", DESCRIBED_CLAIMS_MAX),
+  forced: /* @__PURE__ */ new Knob("locks.forcedMax", FORCED_CLAIMS_MAX),
 };

@@ -85,8 +85,9 @@ const LOOP_BYTES_MAX = 24;
 /** Caches encoded machine names. 16 are enough, since a log has only a handful of machines. */
 const nameCache: TextCache = /* @__PURE__ */ new TextCache(16, MACHINE_ADDRESS_LENGTH_MAX);
 
-const logTimeBytes = /* @__PURE__ */ new Uint8Array(8);
-const logTimeView = new DataView(logTimeBytes.buffer);
+const logTimeBuffer = /* @__PURE__ */ new ArrayBuffer(8);
+const logTimeBytes = /* @__PURE__ */ new Uint8Array(logTimeBuffer);
+const logTimeView = /* @__PURE__ */ new DataView(logTimeBuffer);
 
 /**
  * Encodes one batch. The same bytes go to the disk and to every peer. A batch without commands and

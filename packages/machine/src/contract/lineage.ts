@@ -36,7 +36,7 @@ export function endingWithCluster(options: WatchCallOptions): InternalWatchOptio
 
 /** @param what - the subject of the message. */
 export function clusterReplacedError(what: string): QuorateError {
-  const message = `${what} cannot continue: another cluster has replaced the one in which it began. Read the present state again.`;
+  const message = `${what} has ended, because the cluster was replaced. Read the state again.`;
   return new QuorateError("COMPACTED", "not-applied", message, { subject: "cluster" });
 }
 

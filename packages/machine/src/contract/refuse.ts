@@ -49,11 +49,12 @@ export const STALE: Error = /* @__PURE__ */ new Error("the room has changed whil
 /** The text of the `OVERLOADED` refusal of a reserved key. Clients of all releases retry this code. */
 export const RESERVED_WORDS: string = REASONS["key-reserved"].words;
 /** What a query throws if it must wait. One object serves all, because the replica catches it. */
-export const KEY_RESERVED: QuorateError = new QuorateError(
-  "OVERLOADED",
-  "not-applied",
-  `Cannot read yet: ${RESERVED_WORDS}.`,
-);
+export const KEY_RESERVED: QuorateError = /* @__PURE__ */ createKeyReserved();
+
+/** A function, so that bundlers can drop the error from clients. */
+function createKeyReserved(): QuorateError {
+  return new QuorateError("OVERLOADED", "not-applied", `Cannot read yet: ${RESERVED_WORDS}.`);
+}
 
 function findMarked(thrown: unknown, mark: symbol): string | null {
   try {

@@ -340,7 +340,7 @@ class KeyspaceClient implements Methods {
       for (const entry of page.entries.map(this.#scope.entry)) entries.set(entry.key, entry);
       marks.push({ ...page.covered, group: page.group, revision: page.revision });
     }
-    if (cluster !== countReplacements(this.#router)) throw clusterReplacedError("To load a followed map");
+    if (cluster !== countReplacements(this.#router)) throw clusterReplacedError("The load of a followed map");
     const cursor = new Cursor(marks).toString();
     return { entries, revision: 0, watch: (signal) => this.watch(range, { cursor, signal }) };
   }
