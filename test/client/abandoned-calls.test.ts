@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient } from "@quorate/client";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 test("calls that have timed out without a session do not count as waiting, though an earlier call still waits", async () => {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 1);
   // Without a quorum, the replica answers only stale reads.
   let hasQuorum = false;

@@ -4,11 +4,11 @@ import { QuorateError } from "@quorate/base";
 import { type Client, createClient, groupMapAnswer } from "@quorate/client";
 import { type Caller, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { initialGroupMap } from "@quorate/ranges";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 interface World {
-  readonly clock: FakeClock;
+  readonly clock: TestClock;
   readonly cluster: FakeCluster;
   readonly client: Client;
   /** A caller for a key that is not in group 1. */
@@ -16,7 +16,7 @@ interface World {
 }
 
 function world(endsWithClient = false): World {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 1);
   cluster.leaders = [];
   cluster.ttlMs = endsWithClient ? 10_000 : 300_000;

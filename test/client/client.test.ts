@@ -4,20 +4,20 @@ import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { type Client, type ClientOptions, createClient } from "@quorate/client";
 import { localLeaseMs, type Reply, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 const words = (text: string): Uint8Array => new TextEncoder().encode(text);
 const said = (reply: Reply | undefined): string => new TextDecoder().decode(reply?.bytes);
 
 interface World {
-  readonly clock: FakeClock;
+  readonly clock: TestClock;
   readonly cluster: FakeCluster;
   readonly client: Client;
 }
 
 function world(nodes = 3, options: Partial<ClientOptions> = {}): World {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, nodes);
   const client = createClient({ endpoints: cluster.endpoints, dial: cluster.dial, clock, seed: 7, ...options });
   return { clock, cluster, client };
@@ -126,7 +126,7 @@ test("replicas that name each other as leader are left for the others, and the o
 test("a replica that knows no leader and another that never answers do not keep a client from the third", async () => {
   for (const silent of [1, 2, 3]) {
     for (const leader of [1, 2, 3]) {
-      const clock = new FakeClock();
+      const clock = new TestClock();
       const cluster = new FakeCluster(clock, 3);
       const dial: typeof cluster.dial = (endpoint, events) =>
         endpoint === `fake://${silent}`
@@ -182,7 +182,7 @@ test("a lost quorum is named: who answers, who does not, and that no leader is k
 test("many that never answer, and are dialled for as long as it takes to try them all, do not keep a client from the one that leads", async () => {
   const DIAL_MS = 1000;
   for (let seed = 0; seed < 12; seed++) {
-    const clock = new FakeClock();
+    const clock = new TestClock();
     const cluster = new FakeCluster(clock, 7);
     const isDark = (endpoint: string): boolean => ["1", "2", "6", "7"].some((node) => endpoint === `fake://${node}`);
     const dial: typeof cluster.dial = (endpoint, events) => {
@@ -274,7 +274,7 @@ test("calls that give up early do not keep a client on a connection to a dead ma
 });
 
 test("a process that is too busy to take an answer does not dial one node after the other", async () => {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 3);
   const dial: typeof cluster.dial = (endpoint, events) =>
     cluster.dial(endpoint, { ...events, opened: (hello) => void clock.after(100, () => events.opened(hello)) });
@@ -770,7 +770,7 @@ test("attempts to reach replicas that are down become rarer, and end in success 
 });
 
 test("a wrong cluster or credential is told at once, not after the deadline", async () => {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const client = createClient({
     endpoints: ["fake://1"],
     clock,
@@ -947,7 +947,7 @@ test("the status of an endpoint is its own answer, and one that cannot be reache
 });
 
 test("a client without an endpoint is refused", () => {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const make = (): Client => createClient({ endpoints: [], dial: new FakeCluster(clock, 1).dial, clock, seed: 1 });
   assert.throws(make, (error) => error instanceof QuorateError && error.code === "BAD_OPTION");
 });

@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { type Client, createClient } from "@quorate/client";
 import { SESSION_MACHINE } from "@quorate/machine";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 interface World {
-  readonly clock: FakeClock;
+  readonly clock: TestClock;
   readonly cluster: FakeCluster;
   readonly client: Client;
   /** Nodes whose tokens file lacks the token of the client. */
@@ -17,7 +17,7 @@ interface World {
 }
 
 function createWorld(denying: readonly number[]): World {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 3);
   const client = createClient({
     endpoints: cluster.endpoints,

@@ -3,18 +3,18 @@ import { test } from "node:test";
 import { crc32c, QuorateError } from "@quorate/base";
 import { type Client, type ClientFrame, createClient, groupMapAnswer } from "@quorate/client";
 import { initialGroupMap } from "@quorate/ranges";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 import { endpointOf, NO_BYTES, scriptedClient, track } from "./scripted-nodes.ts";
 
 interface World {
-  readonly clock: FakeClock;
+  readonly clock: TestClock;
   readonly cluster: FakeCluster;
   readonly client: Client;
 }
 
 function world(): World {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 3);
   return { clock, cluster, client: createClient({ endpoints: cluster.endpoints, dial: cluster.dial, clock, seed: 5 }) };
 }

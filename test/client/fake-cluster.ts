@@ -8,7 +8,7 @@ import type {
   ServerFrame,
 } from "@quorate/client";
 import { SESSION_MACHINE, sessionCommands, sessionResults } from "@quorate/machine";
-import type { FakeClock } from "./fake-clock.ts";
+import type { TestClock } from "../test-clock.ts";
 
 /** The fake log's record of one request. */
 interface Kept {
@@ -30,7 +30,7 @@ const encoder = new TextEncoder();
  * behaviour through the fields.
  */
 export class FakeCluster {
-  readonly clock: FakeClock;
+  readonly clock: TestClock;
   leader = 1;
   /** Nodes that are not running. */
   readonly down = new Set<number>();
@@ -64,7 +64,7 @@ export class FakeCluster {
   readonly #kept = new Map<string, Kept | "burnt">();
   readonly #connections = new Set<FakeConnection>();
 
-  constructor(clock: FakeClock, nodes: number) {
+  constructor(clock: TestClock, nodes: number) {
     this.clock = clock;
     this.#nodes = nodes;
   }

@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { createClient } from "@quorate/client";
 import { SESSION_MACHINE, type SessionCommand, sessionCommands } from "@quorate/machine";
 import { createProvingDial } from "../../packages/sdk/src/proving-dial.ts";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 /** The first command of this kind gets the result of another request, as an older node of a replaced cluster may send. */
 function start(kind: SessionCommand["kind"]) {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 1);
   const client = createClient({ endpoints: cluster.endpoints, dial: createProvingDial(cluster.dial), clock, seed: 7 });
   cluster.intercept = (frame, connection) => {

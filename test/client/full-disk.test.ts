@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { type Client, createClient } from "@quorate/client";
 import type { Reply } from "@quorate/machine";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 interface World {
-  readonly clock: FakeClock;
+  readonly clock: TestClock;
   readonly cluster: FakeCluster;
   readonly client: Client;
   /** Whether the leader refuses all commands because its disk is full. */
@@ -17,7 +17,7 @@ interface World {
 }
 
 async function startShortage(timeoutMs: number): Promise<World> {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 1);
   const { endpoints, dial } = cluster;
   const client = createClient({ endpoints, dial, clock, seed: 7, limits: { windowMax: 10 } });
@@ -40,7 +40,7 @@ function call(client: Client, text: string, timeoutMs: number): Promise<Reply> {
 }
 
 /** Advances the clock by `ms`, and returns the error of the call that ends in this time. */
-async function errorWithin(clock: FakeClock, ms: number, failing: Promise<Reply>): Promise<QuorateError> {
+async function errorWithin(clock: TestClock, ms: number, failing: Promise<Reply>): Promise<QuorateError> {
   const [error] = await Promise.all([failing.catch((reason: unknown) => reason), clock.pass(ms)]);
   assert.ok(error instanceof QuorateError);
   return error;

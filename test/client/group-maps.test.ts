@@ -4,7 +4,7 @@ import { QuorateError } from "@quorate/base";
 import { groupMapAnswer } from "@quorate/client";
 import { initialGroupMap } from "@quorate/ranges";
 import { GroupMaps } from "../../packages/client/src/groups/group-maps.ts";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { NO_BYTES, track } from "./scripted-nodes.ts";
 
 test("a machine that the main group lacks is unknown only if a node has answered that it has no map", async () => {
@@ -31,7 +31,7 @@ const mapOf = (version) => groupMapAnswer.encode(initialGroupMap(version, 2, [])
 
 /** Nodes answer with the next of `answers`, and repeat the last one. The main group answers by machine. */
 function setUp(answers, mainGroup = {}) {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const asked: string[] = [];
   const respond = async (what, result) => (asked.push(what), result instanceof Error ? Promise.reject(result) : result);
   const maps = new GroupMaps({

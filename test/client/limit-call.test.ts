@@ -3,7 +3,7 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { limitWait, pause } from "@quorate/client";
 import { limitCall, shareTimeLimit } from "../../packages/client/src/retry/limit-call.ts";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { track } from "./scripted-nodes.ts";
 
 test("a limit ends a call at most once, and leaves neither a timer nor a listener", async () => {
@@ -13,7 +13,7 @@ test("a limit ends a call at most once, and leaves neither a timer nor a listene
     ["earlier signal", ["ABORTED"]],
     ["stop", []],
   ]) {
-    const [clock, controller, codes] = [new FakeClock(), new AbortController(), []];
+    const [clock, controller, codes] = [new TestClock(), new AbortController(), []];
     if (first === "earlier signal") controller.abort();
     const stop = limitCall(clock, 10, controller.signal, (code) => codes.push(code));
     if (first === "time") await clock.pass(10);
@@ -26,13 +26,13 @@ test("a limit ends a call at most once, and leaves neither a timer nor a listene
 });
 
 test("a time limit of 0 means none", () => {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   limitCall(clock, 0, undefined, assert.fail);
   assert.deepEqual([clock.timers, shareTimeLimit(clock, { timeoutMs: 0 }, 50)()], [0, { timeoutMs: 0 }]);
 });
 
 test("a shared time limit shrinks, but never to 0", () => {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const remaining = shareTimeLimit(clock, {}, 50);
   assert.deepEqual(
     [20.5, 100].map((ms) => (clock.freeze(ms), remaining().timeoutMs)),
@@ -41,7 +41,7 @@ test("a shared time limit shrinks, but never to 0", () => {
 });
 
 test("a limited wait ends with its work or at its limit, and a pause of 0 ms ends, too", async () => {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const wait = (work) => track(limitWait(clock, 10, undefined, work, (code) => ({ code, outcome: "unknown" })));
   const waits = [wait(Promise.resolve()), wait(new Promise(() => undefined)), track(pause(clock, 0))];
   await clock.pass(10);

@@ -5,7 +5,7 @@ import { locateCodecs } from "@quorate/client";
 import { initialGroupMap, KEYSPACE_MACHINE as KEYS } from "@quorate/ranges";
 import { KeyCaller } from "../../packages/client/src/groups/key-caller.ts";
 import { RangeRouter } from "../../packages/client/src/groups/range-router.ts";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { NO_BYTES, track } from "./scripted-nodes.ts";
 
 const errorOf = (code) => new QuorateError(code, "not-applied", code);
@@ -13,7 +13,7 @@ const hint = (group, revision, from = "", end = "z") => ({ from, end, group, rev
 
 /** The test answers the requests in `lookups`. `maps` has the maps that the client knows and will get next. */
 function setUp(maps = [], callerOf = (group): unknown => group) {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const lookups = [];
   const revisions = [];
   const awaited = [];

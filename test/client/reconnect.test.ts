@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, type ClientOptions, createClient } from "@quorate/client";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 interface World {
-  readonly clock: FakeClock;
+  readonly clock: TestClock;
   readonly cluster: FakeCluster;
   readonly client: Client;
   /** Returns the nodes to which the client is connected. */
@@ -14,7 +14,7 @@ interface World {
 
 /** Starts a client that has no session and no watch, and is connected to one of three nodes. */
 async function startIdleClient(options: Partial<ClientOptions> = {}): Promise<World> {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 3);
   const client = createClient({ endpoints: cluster.endpoints, dial: cluster.dial, clock, seed: 7, ...options });
   await Promise.all([client.read("kv", new Uint8Array(1), { level: "stale" }), clock.pass(1000)]);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type ClientFrame, type ClientOptions, type ConnectionEvents, createClient } from "@quorate/client";
 import { SESSION_MACHINE, sessionCommands, sessionResults } from "@quorate/machine";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 
 export const NO_BYTES = new Uint8Array(0);
 
@@ -17,9 +17,9 @@ export class ScriptedConnection {
   answersPings = false;
   readonly node: number;
   readonly #events: ConnectionEvents;
-  readonly #clock: FakeClock;
+  readonly #clock: TestClock;
 
-  constructor(node: number, events: ConnectionEvents, clock: FakeClock) {
+  constructor(node: number, events: ConnectionEvents, clock: TestClock) {
     this.node = node;
     this.#events = events;
     this.#clock = clock;
@@ -87,7 +87,7 @@ function kindOf(frame: ClientFrame): string {
 }
 
 export class ScriptedNodes {
-  readonly clock = new FakeClock();
+  readonly clock = new TestClock();
   readonly connections: ScriptedConnection[] = [];
 
   readonly dial = (endpoint: string, events: ConnectionEvents): ScriptedConnection => {

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { LeaseClock, type LeaseTime } from "@quorate/base";
 import { localLeaseMs } from "@quorate/machine";
 import { Session } from "../../packages/client/src/requests/session.ts";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 
 function session(windowMax = 10, sentMs = 0, renewalMayBeDue = (): void => undefined): Session {
-  const clock = new LeaseClock(new FakeClock());
+  const clock = new LeaseClock(new TestClock());
   return new Session({ id: 7, clock, ttlMs: 9000, openSentAt: at(sentMs), windowMax, drift: 0.02, renewalMayBeDue });
 }
 

@@ -6,7 +6,7 @@ import { CLIENT_LIMITS } from "@quorate/client";
 import { sessionCommands, sessionResults } from "@quorate/machine";
 import { KnownOutcomes } from "../../packages/client/src/requests/settlement.ts";
 import { Sessions } from "../../packages/client/src/sessions/sessions.ts";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { clientWithSession, NO_BYTES, settledAsApplied, track } from "./scripted-nodes.ts";
 
 const TTL_MS = 9000;
@@ -14,7 +14,7 @@ const errorOf = (code) => new QuorateError(code, "not-applied", code);
 
 /** The test answers the session commands in `sent`. */
 function setUp(endsWithClient = true) {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const leaseClock = new LeaseClock(clock);
   const outcomes = new KnownOutcomes(10);
   const sent = [];

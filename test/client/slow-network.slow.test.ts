@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClientOptions, createClient, type Dial, groupMapAnswer } from "@quorate/client";
 import { initialGroupMap } from "@quorate/ranges";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 const MEBIBYTE = new Uint8Array(1 << 20);
@@ -29,7 +29,7 @@ function dialSlowly(cluster: FakeCluster, bytesPerMs: number): Dial {
 }
 
 test("while 64 groups send large calls, each gets its turn, and small calls of another group wait for less than a second", async () => {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 1);
   const map = initialGroupMap(1, 65, []);
   cluster.leaders = map.ranges.map(({ group }) => ({ group, node: 1 }));
@@ -69,8 +69,8 @@ test("while 64 groups send large calls, each gets its turn, and small calls of a
 /** Starts a client whose first connection has too many bytes to send. */
 async function startWithFullConnection(
   options: Partial<ClientOptions>,
-): Promise<{ readonly clock: FakeClock; readonly cluster: FakeCluster; readonly read: () => Promise<boolean> }> {
-  const clock = new FakeClock();
+): Promise<{ readonly clock: TestClock; readonly cluster: FakeCluster; readonly read: () => Promise<boolean> }> {
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 3);
   let isFull = false;
   const dial: Dial = (endpoint, events) => {
@@ -115,7 +115,7 @@ for (const reportsProgress of [true, false]) {
   const limitMs = reportsProgress ? 4000 : 8000;
   const platform = reportsProgress ? "reports" : "does not report";
   test(`a node that dies during a large call is noticed after ${limitMs} ms if the platform ${platform} which part was sent`, async () => {
-    const clock = new FakeClock();
+    const clock = new TestClock();
     const cluster = new FakeCluster(clock, 1);
     const client = createClient({ endpoints: cluster.endpoints, dial: cluster.dial, clock, seed: 7 });
     await Promise.all([client.read("kv", QUERY), clock.settle()]);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { type Client, type ClientFrame, createClient, type WatchFrame } from "@quorate/client";
 import type { Reply } from "@quorate/machine";
-import { FakeClock } from "./fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 const words = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -12,7 +12,7 @@ const said = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 type Connection = Parameters<NonNullable<FakeCluster["intercept"]>>[1];
 
 interface World {
-  readonly clock: FakeClock;
+  readonly clock: TestClock;
   readonly cluster: FakeCluster;
   readonly client: Client;
   /** Every watch request that reached a replica, with its connection. */
@@ -21,7 +21,7 @@ interface World {
 }
 
 function world(nodes: number, watchWindowBytes = 1000): World {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, nodes);
   const watches: World["watches"] = [];
   const others: ClientFrame[] = [];

@@ -5,7 +5,8 @@ import { memoryNetwork } from "@quorate/log";
 import { fromReducer } from "@quorate/machine";
 import { hostLimitsOf } from "../../sim/src/world/node-options.ts";
 import { servedOf } from "../../sim/src/world/node-replicas.ts";
-import { failure, type Message, TestClock } from "./fakes.ts";
+import { failure, type Message } from "./fakes.ts";
+import { TestClock } from "../test-clock.ts";
 import { fakeDisk } from "./groups/fake-disk.ts";
 
 /** The only node of its cluster. `heard` notes the calls of its hooks. */

@@ -1,7 +1,5 @@
-/** Neighbours for the unit tests of a node's controllers: a clock, a replica and a connection that follow a script. */
-import assert from "node:assert/strict";
-import { setImmediate } from "node:timers/promises";
-import { type Clock, type Code, QuorateError } from "@quorate/base";
+/** Neighbours for the unit tests of a node's controllers: a replica and a connection that follow a script. */
+import { type Code, QuorateError } from "@quorate/base";
 import { catalogMachine, rangesOf } from "@quorate/catalog";
 import { kvMachine } from "@quorate/kv";
 import {
@@ -25,11 +23,7 @@ import { DISK_TOPIC, diskCodecs, type DiskReport } from "../../packages/cluster/
 import { Bugs } from "../../packages/cluster/src/runtime/bugs.ts";
 import { createNodeContext } from "../../packages/cluster/src/runtime/node-context.ts";
 import { rangesAnswers } from "../../packages/machine/src/system/transactions/queries.ts";
-import { VirtualTime } from "../../sim/src/world/virtual-time.ts";
 import { HEALTHY } from "../placement/healthy.ts";
-
-const TIMERS_MAX = 1_000;
-const POLL_MS_MAX = 250;
 
 export const NO_BYTES = new Uint8Array(0);
 export const nothing = (): void => undefined;
@@ -44,61 +38,6 @@ export function failure(code: Code, outcome: QuorateError["outcome"] = "not-appl
 /** The error with which a group aborts an attempt. */
 export function aborting(cause: string, part = 0): QuorateError {
   return new QuorateError("REFUSED", "not-applied", "refused", { reason: `${cause} ${part} ` });
-}
-
-/** Lets promise chains of any length end between two timers. */
-export class TestClock implements Clock {
-  wallAheadMs = 1_000_000;
-  readonly #time = new VirtualTime();
-  readonly #pending = new Set<object>();
-
-  nowMs = (): number => this.#time.nowMs;
-  uptimeMs = this.nowMs;
-  wallMs = (): number => this.#time.nowMs + this.wallAheadMs;
-  endOfTurn = (run: () => void): void => this.#time.after(0, run);
-
-  after(ms: number, run: () => void): () => void {
-    const timer = {};
-    this.#pending.add(timer);
-    this.#time.after(ms, () => this.#pending.delete(timer) && run());
-    return () => void this.#pending.delete(timer);
-  }
-
-  get timers(): number {
-    return this.#pending.size;
-  }
-
-  async pass(ms = 0): Promise<void> {
-    const endMs = this.nowMs() + ms;
-    for (await setImmediate(); this.#time.nextMs <= endMs; await setImmediate()) this.#step();
-    this.#time.nowMs = endMs;
-  }
-
-  /** Lets time pass until `promise` settles. */
-  async finish<T>(promise: Promise<T>): Promise<T> {
-    const run = track(promise);
-    await this.until(() => run.outcome !== "pending");
-    return promise;
-  }
-
-  /** Lets time pass until `isTrue` returns true. */
-  async until(isTrue: () => unknown): Promise<void> {
-    for (await setImmediate(); !isTrue(); await setImmediate()) {
-      assert.ok(this.#time.nextMs < Infinity, `never true: ${String(isTrue)}`);
-      this.#step();
-    }
-  }
-
-  /** Asserts that a wait for the moment `ms` has ended at the first poll after it, whatever the interval is. */
-  assertSoonAfter(ms: number): void {
-    const lateMs = this.nowMs() - ms;
-    assert.ok(lateMs >= 0 && lateMs < POLL_MS_MAX, `${this.nowMs()} ms is not soon after ${ms} ms`);
-  }
-
-  #step(): void {
-    assert.ok(this.#time.eventsRun < TIMERS_MAX, "the timers never end");
-    this.#time.step();
-  }
 }
 
 /** `outcome` becomes the value of `promise`, or the code of its error. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { handOverAll } from "../../packages/cluster/src/hand-over.ts";
-import { FakeClock } from "../client/fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { startCluster } from "./virtual-cluster.ts";
 
 /** A replica on node 1. */
@@ -21,7 +21,7 @@ function replicaOf(group: number, { role = "leader", voters = [1, 2, 3], refusin
 }
 
 async function begin(...replicas: ReturnType<typeof replicaOf>[]) {
-  const run = { clock: new FakeClock(), hasEnded: false };
+  const run = { clock: new TestClock(), hasEnded: false };
   void handOverAll(run.clock, 1, replicas as never, 1_000).then(() => (run.hasEnded = true));
   await run.clock.settle();
   return run;

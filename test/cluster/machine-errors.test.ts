@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QuorateError } from "@quorate/base";
 import { MachineErrors } from "../../packages/cluster/src/machine-errors.ts";
-import { TestClock } from "./fakes.ts";
+import { TestClock } from "../test-clock.ts";
 
 function start() {
   const [clock, reported] = [new TestClock(), [] as QuorateError[]];

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeReportCodec, TOPICS } from "@quorate/placement";
 import { NodePlacement } from "../../packages/cluster/src/node-placement.ts";
-import { failure, fakeCluster, fakeNode, fakeReplica, nodeReportOf, TestClock } from "./fakes.ts";
+import { failure, fakeCluster, fakeNode, fakeReplica, nodeReportOf } from "./fakes.ts";
+import { TestClock } from "../test-clock.ts";
 
 /** Node 3, which has a replica of group 2. */
 function start() {

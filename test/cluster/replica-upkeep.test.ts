@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reportCheckpointErrors } from "../../packages/cluster/src/replica-upkeep.ts";
-import { failure, fakeNode, fakeReplica, TestClock } from "./fakes.ts";
+import { failure, fakeNode, fakeReplica } from "./fakes.ts";
+import { TestClock } from "../test-clock.ts";
 
 test("of several failed checkpoints in a row, only the first is reported", async () => {
   const [clock, replica, reported] = [new TestClock(), fakeReplica(), [] as string[]];

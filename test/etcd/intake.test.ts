@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { Exchange } from "../../packages/etcd/src/exchange.ts";
 import { Intake } from "../../packages/etcd/src/intake.ts";
 import { ALL_KEYS } from "../../packages/etcd/src/rights.ts";
-import { FakeClock } from "../client/fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 
 /** A port whose handler answers 100 requests a second, one after the other. */
 function createPort() {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const intake = new Intake(clock);
   const port = { clock, intake, freeMs: 0, ask };
   const handler = () =>

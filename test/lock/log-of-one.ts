@@ -126,79 +126,6 @@ export class LogOfOne {
   }
 }
 
-/** A clock that tests control. */
-export class HandClock implements Clock {
-  private now = 1000;
-  private wall = 5_000_000;
-  private uptime = 70_000;
-  private timers: { readonly atMs: number; readonly run: () => void }[] = [];
-
-  nowMs(): number {
-    return this.now;
-  }
-
-  wallMs(): number {
-    return this.wall;
-  }
-
-  uptimeMs(): number {
-    return this.uptime;
-  }
-
-  after(ms: number, run: () => void): () => void {
-    const timer = { atMs: this.now + ms, run };
-    this.timers.push(timer);
-    return () => {
-      this.timers = this.timers.filter((other) => other !== timer);
-    };
-  }
-
-  endOfTurn(run: () => void): void {
-    this.after(0, run);
-  }
-
-  /** Advances all clocks by `ms`, runs every timer when it is due, and waits for its effects. */
-  async pass(ms: number): Promise<void> {
-    const endMs = this.now + ms;
-    await settled();
-    for (;;) {
-      const next = this.timers.filter((timer) => timer.atMs <= endMs).sort((a, b) => a.atMs - b.atMs)[0];
-      if (next === undefined) break;
-      this.timers = this.timers.filter((timer) => timer !== next);
-      this.tick(Math.max(0, next.atMs - this.now));
-      next.run();
-      await settled();
-    }
-    this.tick(endMs - this.now);
-    await settled();
-  }
-
-  /** Advances all clocks without running timers, as when the event loop is blocked. */
-  tick(ms: number): void {
-    this.now += ms;
-    this.wall += ms;
-    this.uptime += ms;
-  }
-
-  /** Simulates a suspended machine: the monotonic clock stops, the others advance. */
-  sleep(ms: number): void {
-    this.wall += ms;
-    this.uptime += ms;
-  }
-
-  /**
-   * Changes only the wall clock, as when somebody sets it. A pause by the host of a virtual machine
-   * looks the same: its wall clock is corrected afterwards.
-   */
-  step(ms: number): void {
-    this.wall += ms;
-  }
-
-  get timersSet(): number {
-    return this.timers.length;
-  }
-}
-
 /** Waits until all work that needs no timer has finished. */
 export async function settled(): Promise<void> {
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
@@ -220,7 +147,7 @@ export class TestCaller implements Caller {
   private waiting: (() => void)[] = [];
   private lastNumber = 0;
 
-  constructor(log: LogOfOne, clock: HandClock, session: number, ttlMs: number = 900) {
+  constructor(log: LogOfOne, clock: Clock, session: number, ttlMs: number = 900) {
     this.log = log;
     const leaseClock = new LeaseClock(clock);
     this.localLease = new LocalLease(leaseClock, leaseClock.read(), ttlMs);

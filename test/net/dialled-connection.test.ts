@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CloseCode, dialOver } from "@quorate/net";
 import { decodeClientFrames, decodeClientHello, encodeServerFrames, encodeServerHello } from "@quorate/net/codec";
-import { FakeClock } from "../client/fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { frameOf, GARBAGE, openInto } from "./scripted-socket.ts";
 
 const HELLO = encodeServerHello({ cluster: "c", node: 1, endpoints: [] });
 const pongs = (...ids) => encodeServerFrames(ids.map((id) => ({ kind: "pong", id })));
 
 function setUp(options = {}, onFrame = (_connection) => undefined) {
-  const [clock, sockets, log] = [new FakeClock(), [], []];
+  const [clock, sockets, log] = [new TestClock(), [], []];
   const connection = dialOver({ clock, openSocket: openInto(sockets), helloMs: 1000, ...options })("ws://node/", {
     opened: () => log.push("opened"),
     received: ({ id }) => (log.push(id), onFrame(connection)),
@@ -89,7 +89,7 @@ test("the end of a connection is explained by its reason, its code, or the refus
     [{ refused: true }, "connection refused: no process listens there"],
   ]) {
     const [sockets, ends] = [[], []];
-    dialOver({ clock: new FakeClock(), openSocket: openInto(sockets) })("ws://node", {
+    dialOver({ clock: new TestClock(), openSocket: openInto(sockets) })("ws://node", {
       closed: (each) => ends.push(each),
     });
     sockets[0].end(end);

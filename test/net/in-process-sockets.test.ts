@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ConnectionEnd, ServerFrame } from "@quorate/client";
 import { type ClientPort, type ClientPortOptions, createClientPort, dialInProcess } from "@quorate/net";
 import { createInProcessOpener } from "../../packages/net/src/in-process-sockets.ts";
-import { FakeClock } from "../client/fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { eventsInto, frameOf, scriptedPort } from "./scripted-socket.ts";
 import { clock, FakeReplica, until } from "./sockets.ts";
 
@@ -69,7 +69,7 @@ test("a port that accepts no more clients still serves its own process", async (
 });
 
 async function openPair() {
-  const [time, logs, sockets] = [new FakeClock(), [[], []], []];
+  const [time, logs, sockets] = [new TestClock(), [[], []], []];
   sockets[0] = createInProcessOpener(time, (make) => (sockets[1] = make(eventsInto(logs[1]))))("", eventsInto(logs[0]));
   await time.settle();
   assert.deepEqual(

@@ -1,7 +1,7 @@
 /** Sockets whose far ends a test plays message by message, and a client port over them. */
 import { type ClientPortOptions, createClientPort, type SocketEvents } from "@quorate/net";
 import { decodeServerFrames, encodeClientFrames, encodeClientHello } from "@quorate/net/codec";
-import { FakeClock } from "../client/fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeReplica } from "./sockets.ts";
 
 export const GARBAGE = Uint8Array.of(0xff);
@@ -125,7 +125,7 @@ export class PromptReplica extends FakeReplica {
 
 /** The port of node 1, which has a replica of group 1 only, unless `options` say otherwise. */
 export function scriptedPort(options: Partial<ClientPortOptions> = {}) {
-  const clock = options.clock ?? new FakeClock();
+  const clock = options.clock ?? new TestClock();
   const replica = new PromptReplica();
   const defaults = { cluster: "c", node: 1, endpoints: new Map(), replica: (group) => (group === 1 ? replica : null) };
   const port = createClientPort({ ...defaults, clock, ...options });

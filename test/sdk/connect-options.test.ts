@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connectFrom, connectLiteFrom } from "@quorate/sdk";
-import { FakeClock } from "../client/fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "../client/fake-cluster.ts";
 
 const NO_BYTES = new Uint8Array(0);
@@ -10,7 +10,7 @@ const tokenOf = (app: string): string => `quorate_${"x".repeat(43)}.${app}`;
 
 /** One node, which refuses the token `wrong`. */
 function createWorld() {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 1);
   const [tokens, warnings]: string[][] = [[], []];
   const createDial =

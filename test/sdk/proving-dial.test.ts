@@ -7,12 +7,12 @@ import { createClientPort } from "@quorate/net";
 import { dialWebSocket, type Rights } from "@quorate/net/node";
 import { initialGroupMap } from "@quorate/ranges";
 import { createProvingDial } from "../../packages/sdk/src/proving-dial.ts";
-import { FakeClock } from "../client/fake-clock.ts";
+import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "../client/fake-cluster.ts";
 import { clock as nodeClock, closing, FakeReplica, listening, until } from "../net/sockets.ts";
 
 interface OneNode {
-  readonly clock: FakeClock;
+  readonly clock: TestClock;
   readonly cluster: FakeCluster;
   readonly client: Client;
   /** Returns the requests to open a session that the node has received, as `group/number`. */
@@ -21,7 +21,7 @@ interface OneNode {
 
 /** Connects a client that proves its sessions to one node, which has all keyed machines in group 2. */
 function connectToOneNode(): OneNode {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const cluster = new FakeCluster(clock, 1);
   cluster.leaders = [];
   cluster.intercept = (frame, connection) => {

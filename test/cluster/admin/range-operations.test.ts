@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RangeOperator } from "@quorate/cluster";
 import { ALL_KEYS, KEYSPACE_MACHINE } from "@quorate/ranges";
-import { catalogOf, inTurn, nodeOf, TestClock } from "../fakes.ts";
+import { catalogOf, inTurn, nodeOf } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { fakeRanges, groupOf, keyspace, rooms, segmentsOf, TENANT, TENANT_END } from "../ranges/fake-ranges.ts";
 
 const ROOMS = { machine: "m", ...ALL_KEYS };

@@ -8,7 +8,8 @@ import {
   forceCodec,
   STANDBY_TOPICS,
 } from "../../../packages/cluster/src/standby/messages.ts";
-import { failure, fakeCluster, inTurn, NO_BYTES, nodeOf, nodeReportOf, TestClock } from "../fakes.ts";
+import { failure, fakeCluster, inTurn, NO_BYTES, nodeOf, nodeReportOf } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { membersOf, SETTINGS, sitesCatalog } from "../standby/fake-sites.ts";
 
 const NODES = [nodeOf(1, { site: "east" }), nodeOf(5, { site: "west" }), nodeOf(4, { site: "west" })];

@@ -1,7 +1,8 @@
 /** The wall clocks of other nodes, as node 1 reads them. */
 import { pause } from "@quorate/client";
 import { WALL_CLOCK_TOPIC, wallClockCodec } from "../../../packages/cluster/src/dates/majority-clock.ts";
-import { failure, fakeCluster, fakeNode, TestClock } from "../fakes.ts";
+import { failure, fakeCluster, fakeNode } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 /** @param aheadMs - by node: how far its clock is ahead of that of node 1. A node without an entry is down. */
 export function startClocks(aheadMs: Record<number, number> = { 2: 0, 3: 0 }, delayMs: Record<number, number> = {}) {

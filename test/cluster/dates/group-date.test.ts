@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { DATE_MACHINE } from "@quorate/machine";
 import { DATE_STEP_TOPIC, GroupDate } from "../../../packages/cluster/src/dates/group-date.ts";
 import { MajorityClock } from "../../../packages/cluster/src/dates/majority-clock.ts";
-import { callback, failure, fakeReplica, gate, type TestClock } from "../fakes.ts";
+import { callback, failure, fakeReplica, gate } from "../fakes.ts";
+import type { TestClock } from "../../test-clock.ts";
 import { startClocks } from "./clocks.ts";
 
 /** The log takes each date that the clocks agree on, and its date is `log.aheadMs` above that. */

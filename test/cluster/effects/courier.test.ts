@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { BACKLOG_FULL, EFFECTS_MACHINE, QuorateError } from "@quorate/machine";
 import { Courier } from "../../../packages/cluster/src/effects/courier.ts";
-import { failure, fakeCluster, fakeNode, fakeReplica, gate, inTurn, membershipOf, TestClock } from "../fakes.ts";
+import { failure, fakeCluster, fakeNode, fakeReplica, gate, inTurn, membershipOf } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const channelTo = (machine: string, key: string): string => JSON.stringify(["carts", "a", machine, key]);
 const CHANNEL = channelTo("stock", "k");

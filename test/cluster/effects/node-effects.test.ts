@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EFFECTS_MACHINE, effectsCommands } from "@quorate/machine";
 import { NodeEffects } from "../../../packages/cluster/src/effects/node-effects.ts";
-import { callback, failure, fakeCluster, fakeNode, fakeReplica, inTurn, NO_BYTES, TestClock } from "../fakes.ts";
+import { callback, failure, fakeCluster, fakeNode, fakeReplica, inTurn, NO_BYTES } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 function start(machines: object[] = [{ name: "plain" }, { name: "carts", reducer: { effects: true } }]) {
   const clock = new TestClock();

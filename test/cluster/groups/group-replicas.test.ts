@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GroupReplicas } from "../../../packages/cluster/src/groups/group-replicas.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
-import { catalogOf, diskOf, failure, fakeReplica, type Message, TestClock, track } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
+import { catalogOf, diskOf, failure, fakeReplica, type Message, track } from "../fakes.ts";
 
 type Done = (error: { code: string } | null) => void;
 
@@ -24,7 +24,7 @@ function serve(answers: string[]) {
   };
   const replicas = new GroupReplicas({
     node: 1,
-    clock: new FakeClock(),
+    clock: new TestClock(),
     machines: { composeKeyedGroup: () => null },
     beforeOpen: (options: unknown) => options,
     observe: (opened: unknown) => opened,

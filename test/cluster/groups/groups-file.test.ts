@@ -4,7 +4,8 @@ import { crc32c } from "@quorate/base";
 import { readWholeFile, replaceFile } from "@quorate/log";
 import { GROUPS_FILE, GroupsFile } from "../../../packages/cluster/src/groups/groups-file.ts";
 import { knownGroupsOf } from "../../../packages/cluster/src/groups/known-groups.ts";
-import { catalogOf, diskOf, failure, TestClock } from "../fakes.ts";
+import { catalogOf, diskOf, failure } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { fakeDisk } from "./fake-disk.ts";
 
 const SAVED = { ...knownGroupsOf(catalogOf(1) as never, 5)!, incarnation: 101, machines: ["m"] };

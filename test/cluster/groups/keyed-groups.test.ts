@@ -17,8 +17,8 @@ import {
   type Message,
   nodeOf,
   nothing,
-  TestClock,
 } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { fakeDisk } from "./fake-disk.ts";
 
 const registered = (...keyed: string[][]) => ({

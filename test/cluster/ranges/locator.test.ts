@@ -4,7 +4,8 @@ import { KEYSPACE_MACHINE, ROUTING_END } from "@quorate/ranges";
 import { knownGroupsOf } from "../../../packages/cluster/src/groups/known-groups.ts";
 import { Locator } from "../../../packages/cluster/src/ranges/locator.ts";
 import { writeMetaTable } from "../../../packages/cluster/src/ranges/meta-table.ts";
-import { catalogOf, failure, fakeCluster, inTurn, TestClock } from "../fakes.ts";
+import { catalogOf, failure, fakeCluster, inTurn } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { addMetaTable, placeOf, TENANT, TENANT_END } from "./fake-ranges.ts";
 
 const KEY = `${TENANT}k`;

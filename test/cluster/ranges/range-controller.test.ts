@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { RANGE_LIMITS, RANGE_TOPICS } from "@quorate/placement";
 import { KEYSPACE_MACHINE, positionBound } from "@quorate/ranges";
 import { RangeController } from "../../../packages/cluster/src/ranges/range-controller.ts";
-import { catalogOf, fakeNode, type Message, TestClock } from "../fakes.ts";
+import { catalogOf, fakeNode, type Message } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { addMetaTable, fakeRanges, groupOf, keyspace, rooms, segmentsOf } from "./fake-ranges.ts";
 
 const LIMITS = { ...RANGE_LIMITS, splitBytes: 1_000, mergeBytes: 100, rangeRoundMs: 2_000, moveRetryMs: 10_000 };

@@ -5,7 +5,8 @@ import { rangeCodecs } from "@quorate/placement";
 import { ALL_KEYS, hasKey, KEYSPACE_MACHINE, spanOfKey } from "@quorate/ranges";
 import { RangeReporter } from "../../../packages/cluster/src/ranges/range-reporter.ts";
 import { survey as askForSurvey } from "../../../packages/cluster/src/ranges/range-view.ts";
-import { failure, fakeReplica, gate, nothing, TestClock } from "../fakes.ts";
+import { failure, fakeReplica, gate, nothing } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { placeOf } from "./fake-ranges.ts";
 
 const TWO_RANGES = [placeOf("", "c", 2), placeOf("c", "e", 3, "forwarded"), placeOf("e", "~", 2)];

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { readLossReport, untilRepaired } from "@quorate/cluster";
 import { spanOfKey } from "@quorate/ranges";
 import { storeHalves } from "../../../packages/cluster/src/ranges/repair-report.ts";
-import { catalogOf, failure, fakeCluster, TestClock } from "../fakes.ts";
+import { catalogOf, failure, fakeCluster } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const LIMIT = { timeoutMs: 1_000 };
 

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { crc32c } from "@quorate/base";
 import { SliceMove } from "../../../packages/cluster/src/ranges/slice-move.ts";
 import { AttemptCalls } from "../../../packages/cluster/src/transactions/attempt-calls.ts";
-import { aborting, catalogOf, failure, fakeCluster, fakeNode, inTurn, TestClock } from "../fakes.ts";
+import { aborting, catalogOf, failure, fakeCluster, fakeNode, inTurn } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const RESERVED = { kind: "slice-reserved", version: 3, revision: 20 };
 const UNTIL_RESERVED = "measure@2 status@3 reserve-slice@2";

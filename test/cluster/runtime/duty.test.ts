@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Bugs } from "../../../packages/cluster/src/runtime/bugs.ts";
 import { type DutyOptions, IDLE } from "../../../packages/cluster/src/runtime/duty.ts";
-import { failure, fakeCluster, fakeNode, gate, TestClock } from "../fakes.ts";
+import { failure, fakeCluster, fakeNode, gate } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 /** `rounds` has the time of each round. `round` gets its number, from 1. */
 function start(round: (number: number) => unknown, options: Partial<DutyOptions> = {}) {

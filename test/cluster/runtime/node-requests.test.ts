@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { checkBytes, tupleCodec } from "@quorate/base";
 import { Bugs } from "../../../packages/cluster/src/runtime/bugs.ts";
 import { answerTopics, askThrough, decodeContent } from "../../../packages/cluster/src/runtime/node-requests.ts";
-import { failure, NO_BYTES, nothing, TestClock } from "../fakes.ts";
+import { failure, NO_BYTES, nothing } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 test("the sender of a node request gets the error of its topic, and only a fault of the node counts as a bug", async () => {
   const topics = {

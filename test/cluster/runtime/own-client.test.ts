@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { callGroup, changeRanges } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { OwnClient } from "../../../packages/cluster/src/runtime/own-client.ts";
-import { fakeCluster, gate, TestClock } from "../fakes.ts";
+import { fakeCluster, gate } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 function start() {
   const [clock, cluster] = [new TestClock(), fakeCluster()];

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { failOverHere } from "../../../packages/cluster/src/standby/decide.ts";
 import { STANDBY_TOPICS, surveyCodec, timelineOf } from "../../../packages/cluster/src/standby/messages.ts";
-import { bugs, diskOf, failure, fakeCluster, fakeReplica, inTurn, nodeOf, TestClock } from "../fakes.ts";
+import { bugs, diskOf, failure, fakeCluster, fakeReplica, inTurn, nodeOf } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { DECISION, fakeArbiter, FIRST, holdingsOf, MARK, membersOf, NODES, sitesCatalog, USUAL } from "./fake-sites.ts";
 
 const LOSS = { group: 1, why: "it is out of sync", revision: 5, silentMs: null };

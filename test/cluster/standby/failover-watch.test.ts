@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { fakeCluster, fakeNode, gate, TestClock } from "../fakes.ts";
+import { fakeCluster, fakeNode, gate } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { FailoverWatch } from "../../../packages/cluster/src/standby/failover-watch.ts";
 import { arbiterNamed } from "./fake-sites.ts";
 

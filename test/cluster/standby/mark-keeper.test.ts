@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { standbyReportCodec, TOPICS } from "@quorate/placement";
 import { MarkKeeper } from "../../../packages/cluster/src/standby/mark-keeper.ts";
-import { failure, fakeCluster, fakeNode, fakeReplica, gate, TestClock } from "../fakes.ts";
+import { failure, fakeCluster, fakeNode, fakeReplica, gate } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { arbiterNamed, fakeArbiter, fakeHost, membersOf } from "./fake-sites.ts";
 
 /** The progress of a leader whose latest request has this number. */

@@ -7,7 +7,8 @@ import {
   timelineOf,
 } from "../../../packages/cluster/src/standby/messages.ts";
 import { NodeFailover } from "../../../packages/cluster/src/standby/node-failover.ts";
-import { diskOf, failure, fakeCluster, fakeNode, TestClock } from "../fakes.ts";
+import { diskOf, failure, fakeCluster, fakeNode } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { DECISION, fakeHost, FIRST, holdingsOf, sitesCatalog, USUAL } from "./fake-sites.ts";
 
 const LOSSY = { ...DECISION, marks: [] };

@@ -10,7 +10,8 @@ import {
   timelineOf,
 } from "../../../packages/cluster/src/standby/messages.ts";
 import { NodeStandby } from "../../../packages/cluster/src/standby/node-standby.ts";
-import { diskOf, failure, fakeCluster, fakeNode, fakeReplica, membershipOf, NO_BYTES, TestClock } from "../fakes.ts";
+import { diskOf, failure, fakeCluster, fakeNode, fakeReplica, membershipOf, NO_BYTES } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 import { DECISION, fakeArbiterCluster, fakeHost, holdingsOf, membersOf, sitesCatalog } from "./fake-sites.ts";
 
 const standbyOf = (mode: string) => ({ membership: { members: membersOf([4], [1], { mode, arbiter: "" } as never) } });

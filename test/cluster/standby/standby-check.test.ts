@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { StandbyCheck } from "../../../packages/cluster/src/standby/standby-check.ts";
-import { failure, fakeReplica, TestClock } from "../fakes.ts";
+import { failure, fakeReplica } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const STORED = { standby: { lagSlots: 0 } };
 const LAGGING = { standby: { lagSlots: 1, standbyTo: 9, lagMs: 0 } };

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { waitForStandby } from "../../../packages/cluster/src/standby/wait-for-standby.ts";
-import { fakeReplica, TestClock } from "../fakes.ts";
+import { fakeReplica } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 test("a leader waits up to 500 ms for what it had applied, and not if the lag is greater (standby rule 12)", async () => {
   const behind = { lagSlots: 1, standbyTo: 9, lagMs: 500 };

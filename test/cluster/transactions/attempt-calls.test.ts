@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { spanOfKey } from "@quorate/ranges";
 import { abortOf, AttemptCalls } from "../../../packages/cluster/src/transactions/attempt-calls.ts";
-import { aborting, catalogOf, failure, fakeCluster, fakeNode, inTurn, TestClock } from "../fakes.ts";
+import { aborting, catalogOf, failure, fakeCluster, fakeNode, inTurn } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 function start() {
   const [clock, cluster] = [new TestClock(), fakeCluster()];

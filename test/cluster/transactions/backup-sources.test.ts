@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { findSources } from "@quorate/cluster";
 import { nodeReportCodec } from "@quorate/placement";
 import { pause } from "@quorate/client";
-import { failure, nodeReportOf, TestClock } from "../fakes.ts";
+import { failure, nodeReportOf } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 test("a backup that meets an election waits for the new leader, and not for a silent node", async () => {
   const [clock, electedMs, timeoutMs] = [new TestClock(), 600, 10_000];

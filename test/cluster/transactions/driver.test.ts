@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { rangesResults } from "@quorate/machine";
 import { AttemptCalls } from "../../../packages/cluster/src/transactions/attempt-calls.ts";
 import { Driver } from "../../../packages/cluster/src/transactions/driver.ts";
-import { aborting, bugs, callback, failure, fakeCluster, fakeNode, NO_BYTES, TestClock } from "../fakes.ts";
+import { aborting, bugs, callback, failure, fakeCluster, fakeNode, NO_BYTES } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const ATTEMPT = { id: "a", coordinator: 2, beganAt: 1, patienceMs: 2_000 };
 const CLAIMANT = { id: "c", sinceMs: 1 };

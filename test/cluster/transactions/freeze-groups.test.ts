@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FREEZE_TOPIC, freezeCodec, freezeGroups } from "@quorate/cluster";
-import { failure, fakeCluster, gate, nodeReportOf, TestClock } from "../fakes.ts";
+import { failure, fakeCluster, gate, nodeReportOf } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const frozen = ({ content }) => freezeCodec.encode(10 * freezeCodec.decode(content));
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Lines } from "../../../packages/cluster/src/transactions/lines.ts";
-import { TestClock } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 test("attempts wait only in their own line, and not for one that is stuck", () => {
   const timers = new Set<() => void>();

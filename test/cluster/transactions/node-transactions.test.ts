@@ -23,8 +23,8 @@ import {
   membershipOf,
   NO_BYTES,
   nothing,
-  TestClock,
 } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const WITH_STANDBY = { membership: membershipOf([1], { standby: { mode: "performance", arbiter: "" } }) };
 const SPAN = { from: "a", end: "b" };

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AttemptCalls } from "../../../packages/cluster/src/transactions/attempt-calls.ts";
 import { Releases } from "../../../packages/cluster/src/transactions/releases.ts";
-import { failure, fakeCluster, fakeNode, gate, TestClock } from "../fakes.ts";
+import { failure, fakeCluster, fakeNode, gate } from "../fakes.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const RELEASABLE = { upTo: 5, groups: [3, 4] };
 const SLICES = [{ id: "s", target: 5 }] as never;

@@ -3,10 +3,11 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { lock, lockMachine } from "@quorate/lock";
-import { HandClock, LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
+import { LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
+import { TestClock } from "../../test-clock.ts";
 
 function setUp() {
-  const [log, clock] = [new LogOfOne(), new HandClock()];
+  const [log, clock] = [new LogOfOne(), new TestClock()];
   const caller = new TestCaller(log, clock, 1);
   return { log, clock, caller, locks: lock(caller, clock) };
 }

@@ -4,10 +4,11 @@ import { QuorateError } from "@quorate/base";
 import { lockMachine } from "@quorate/lock";
 import { ClaimConfirmer, RETRY_MS } from "../../../packages/lock/src/client/claim-confirmer.ts";
 import { CONFIRMED_CLAIMS_MAX } from "../../../packages/lock/src/machine/limits.ts";
-import { HandClock, LogOfOne, settled, TestCaller } from "../log-of-one.ts";
+import { LogOfOne, settled, TestCaller } from "../log-of-one.ts";
+import { TestClock } from "../../test-clock.ts";
 
 function setUp(claims = 1) {
-  const clock = new HandClock();
+  const clock = new TestClock();
   const caller = new TestCaller(new LogOfOne(), clock, 1);
   const confirmer = new ClaimConfirmer(caller, clock, caller.lease);
   const held = Array.from({ length: claims }, (_, index) => {
@@ -32,7 +33,7 @@ test("one timer lets all locks read their clocks each second, as long as there a
     [3, 3],
   );
   for (const claim of held) confirmer.remove(claim);
-  assert.equal(clock.timersSet, 0);
+  assert.equal(clock.timers, 0);
   confirmer.add(held[0]);
   await clock.pass(1_000);
   assert.equal(held[0].checks, 4);
@@ -49,7 +50,7 @@ test("a check that ends the last lock leaves no timer, and one that replaces it 
       if (isReplaced) confirmer.add({ claim: 2 });
     };
     await clock.pass(1_000);
-    assert.equal(clock.timersSet, timers);
+    assert.equal(clock.timers, timers);
   }
 });
 

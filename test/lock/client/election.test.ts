@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { election, lock } from "@quorate/lock";
-import { HandClock, LogOfOne, TestCaller } from "../log-of-one.ts";
+import { LogOfOne, TestCaller } from "../log-of-one.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 test("a proclamation by a leader that the log has replaced is refused by the log", async () => {
   const log = new LogOfOne();
-  const clock = new HandClock();
+  const clock = new TestClock();
   const caller = new TestCaller(log, clock, 1);
   const term = await election("boss", caller, lock(caller, clock)).campaign(bytes("one"));
   log.apply(4, { kind: "force", lock: "boss", token: 0, now: true, reason: "test" });

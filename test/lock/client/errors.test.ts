@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { election, lock, lockMachine } from "@quorate/lock";
-import { HandClock, LogOfOne, TestCaller, want } from "../log-of-one.ts";
+import { LogOfOne, TestCaller, want } from "../log-of-one.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const { result, answer, event } = lockMachine.codecs;
 
@@ -34,7 +35,7 @@ for (const [what, replies, asked, got, run] of [
   ],
 ] as const)
   test(`${what} reports a reply of another kind as a mismatch of versions`, async () => {
-    const [log, clock] = [new LogOfOne(), new HandClock()];
+    const [log, clock] = [new LogOfOne(), new TestClock()];
     const caller = new TestCaller(log, clock, 1);
     const locks = lock(caller, clock);
     const boss = election("boss", caller, locks);

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type HeldLock, lock } from "@quorate/lock";
 import { localLeaseMs } from "@quorate/machine";
-import { HandClock, LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
+import { LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const TTL_MS = 900;
 /** How long the client may rely on one confirmation. */
@@ -12,7 +13,7 @@ const DELAY_MS = 500;
 
 interface Scene {
   readonly log: LogOfOne;
-  readonly clock: HandClock;
+  readonly clock: TestClock;
   readonly caller: TestCaller;
   readonly held: HeldLock;
   /** Every state that was reported, and "signal" when the abort signal fired. */
@@ -21,7 +22,7 @@ interface Scene {
 
 async function hold(): Promise<Scene> {
   const log = new LogOfOne();
-  const clock = new HandClock();
+  const clock = new TestClock();
   const caller = new TestCaller(log, clock, 1, TTL_MS);
   const held = await lock(caller, clock).acquire("a", { delayMs: DELAY_MS });
   const told: string[] = [];
@@ -44,7 +45,7 @@ test("without renewals a lock is held, then in jeopardy, then lost, and the sign
   assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" });
   assert.ok(SPAN_MS < TTL_MS);
   await clock.pass(DELAY_MS);
-  assert.equal(clock.timersSet, 0);
+  assert.equal(clock.timers, 0);
 });
 
 test("a renewed session alone does not prolong the local lease of the lock", async () => {
@@ -87,7 +88,7 @@ test("an answer that comes after the local lease ended revives nothing", async (
 
 test("assertHeld compares clocks, so a blocked event loop does not hide the loss", async () => {
   const { clock, held, told } = await hold();
-  clock.tick(SPAN_MS + 1);
+  clock.freeze(SPAN_MS + 1);
   assert.deepEqual(told, []);
   assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" });
   assert.equal(held.signal.aborted, true);
@@ -190,7 +191,7 @@ test("a client leaves the lock delay to the log if the session ends after the lo
   await clock.pass(SPAN_MS);
   assert.equal(held.state, "lost");
   caller.end();
-  assert.equal(clock.timersSet, 0);
+  assert.equal(clock.timers, 0);
   assert.deepEqual(caller.commands, ["acquire"]);
 });
 
@@ -255,9 +256,9 @@ test("a lock in doubt asks the log once, however often its state is read", async
 
 test("reading the state sets no new timer, unless a sleep has made the next check due earlier", async (t) => {
   const { clock, held } = await hold();
-  const timers = clock.timersSet;
+  const timers = clock.timers;
   const after = t.mock.method(clock, "after");
   assert.deepEqual([held.state, held.state, after.mock.callCount()], ["held", "held", 0]);
   clock.sleep(100);
-  assert.deepEqual([held.state, after.mock.callCount(), clock.timersSet], ["held", 1, timers]);
+  assert.deepEqual([held.state, after.mock.callCount(), clock.timers], ["held", 1, timers]);
 });

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type HeldLock, lock } from "@quorate/lock";
 import fc from "fast-check";
-import { HandClock, LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
+import { LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
+import { TestClock } from "../../test-clock.ts";
 import { assertCoverage } from "../../seeded-random.ts";
 
 const TTL_MS = 900;
@@ -18,7 +19,7 @@ const LOG_RATE = 1.02 / 0.98;
  */
 class World {
   readonly log = new LogOfOne();
-  readonly clock = new HandClock();
+  readonly clock = new TestClock();
   readonly caller = new TestCaller(this.log, this.clock, 1, TTL_MS);
   held!: HeldLock;
   #expiresAtMs = TTL_MS;
@@ -43,7 +44,7 @@ class World {
   /** Time passes without any timer or reading of a clock, as on a busy machine. */
   async busy(ms: number): Promise<void> {
     this.#logPasses(ms);
-    this.clock.tick(ms);
+    this.clock.freeze(ms);
     await settled();
   }
 

@@ -2,16 +2,17 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { lock } from "@quorate/lock";
-import { HandClock, LogOfOne, settled, TestCaller } from "../log-of-one.ts";
+import { LogOfOne, settled, TestCaller } from "../log-of-one.ts";
+import { TestClock } from "../../test-clock.ts";
 
-function setUp(): { log: LogOfOne; clock: HandClock; first: TestCaller; second: TestCaller } {
+function setUp(): { log: LogOfOne; clock: TestClock; first: TestCaller; second: TestCaller } {
   const log = new LogOfOne();
-  const clock = new HandClock();
+  const clock = new TestClock();
   return { log, clock, first: new TestCaller(log, clock, 1), second: new TestCaller(log, clock, 2) };
 }
 
 /** Advances the clock, and renews the sessions of the callers every 100 ms. */
-async function passRenewed(clock: HandClock, ms: number, ...callers: readonly TestCaller[]): Promise<void> {
+async function passRenewed(clock: TestClock, ms: number, ...callers: readonly TestCaller[]): Promise<void> {
   for (let passed = 0; passed < ms; passed += 100) {
     await clock.pass(100);
     for (const caller of callers) caller.renew();
@@ -70,7 +71,7 @@ test("a grant that arrives too late is refused if the log gave the lock to anoth
 test("a lock can be had while the wall clock is set, and while it stands still", async () => {
   const { clock, first } = setUp();
   const locks = lock(first, clock);
-  clock.step(-3_600_000);
+  clock.step(-600_000);
   await (await locks.acquire("a")).release();
   clock.step(20_000);
   const acquired = locks.acquire("a");

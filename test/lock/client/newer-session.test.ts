@@ -4,7 +4,7 @@ import type { Code } from "@quorate/base";
 import { type Client, createClient } from "@quorate/client";
 import { lock, lockMachine } from "@quorate/lock";
 import type { Caller } from "@quorate/machine";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 import { FakeCluster } from "../../client/fake-cluster.ts";
 import { LogOfOne } from "../log-of-one.ts";
 
@@ -13,7 +13,7 @@ const { command: commandCodec, result: resultCodec } = lockMachine.codecs;
 /** A client whose session expires before the log applies its first acquire command. */
 class World {
   readonly log = new LogOfOne();
-  readonly clock = new FakeClock();
+  readonly clock = new TestClock();
   readonly cluster = new FakeCluster(this.clock, 1);
   readonly client: Client;
   /** Whether the node stops after each acquire command, so that the reply is lost. */

@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { election, lock } from "@quorate/lock";
-import { HandClock, LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
+import { LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
+import { TestClock } from "../../test-clock.ts";
 
 function setUp() {
-  const [log, clock] = [new LogOfOne(), new HandClock()];
+  const [log, clock] = [new LogOfOne(), new TestClock()];
   const caller = new TestCaller(log, clock, 1, 60_000);
   const self = lock(caller, clock, { owner: "self" });
   const other = lock(new TestCaller(log, clock, 2, 60_000), clock, { owner: "other" });

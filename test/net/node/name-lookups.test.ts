@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import dns from "node:dns";
 import { test } from "node:test";
 import { NameLookups } from "../../../packages/net/src/node/name-lookups.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const PEER = {
   node: 2,
@@ -17,7 +17,7 @@ const PEER = {
 test("a name counts as unresolved while the name server is silent or denies it, and no longer", async (t) => {
   const answers: ((error: object | null) => void)[] = [];
   t.mock.method(dns, "lookup", (_host: string, _options: object, done: () => void) => answers.push(done));
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const names = new NameLookups(clock);
   const lookUp = () => names.lookup("two.invalid", {}, () => undefined);
   lookUp();
@@ -37,7 +37,7 @@ test("a name counts as unresolved while the name server is silent or denies it, 
 
 test("a failed lookup explains only a link that is not open, and only for a minute after the last attempt", (t) => {
   t.mock.method(dns, "lookup", (_host, _options, done) => done({ code: "ENOTFOUND" }));
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const names = new NameLookups(clock);
   const isUnresolved = (changes = {}) => names.explain({ ...PEER, ...changes }).isUnresolved === true;
   for (const ms of [0, 30_000]) {

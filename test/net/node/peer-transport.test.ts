@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodePeerHello } from "@quorate/net/codec";
 import { createPeerTransport } from "@quorate/net/node";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 import { ignore, ScriptedSocket } from "../scripted-socket.ts";
 
 test("cutting a node off breaks its open connections and all new ones, until it is connected again", () => {
   const peers = new Map([1, 2].map((node) => [node, `ws://127.0.0.1:${node}`]));
   // Node 2 dials nobody while no time passes.
-  const transport = createPeerTransport({ cluster: "c", node: 2, peers, clock: new FakeClock(), seed: 1 });
+  const transport = createPeerTransport({ cluster: "c", node: 2, peers, clock: new TestClock(), seed: 1 });
   transport.open(ignore, ignore);
   const accept = () => {
     const socket = new ScriptedSocket();

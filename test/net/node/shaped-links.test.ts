@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shapeLinks, withShapes } from "../../../packages/net/src/node/shaped-links.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 import { eventsInto, GARBAGE, openInto } from "../scripted-socket.ts";
 
 const shape = (isCut) => shapeLinks({ "far:1": { rttMs: 20, isCut } });
 
 /** Opens a connection over a link with a round trip of 20 ms, in virtual time. */
 function setUp(t, url = "ws://far:1/peer") {
-  const [clock, sockets, log] = [new FakeClock(), [], []];
+  const [clock, sockets, log] = [new TestClock(), [], []];
   t.mock.method(performance, "now", () => clock.nowMs());
   t.mock.method(globalThis, "setTimeout", (run, ms) => clock.after(ms, run));
   t.mock.method(globalThis, "clearTimeout", (cancel) => cancel?.());

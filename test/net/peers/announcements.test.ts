@@ -4,13 +4,13 @@ import { NET_LIMITS, type SocketEvents } from "@quorate/net";
 import { encodePeerHello } from "@quorate/net/codec";
 import { createCounters } from "../../../packages/net/src/counters.ts";
 import { PeerLink } from "../../../packages/net/src/peers/peer-link.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const NEWS = Uint8Array.of(1);
 const ignore = (): void => undefined;
 
 function startDialling() {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const sent: Uint8Array[] = [];
   const socket = {
     queuedBytes: 0,

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { decodeTuple } from "@quorate/base";
 import { CloseCode, createPeerTransportOver, NET_LIMITS } from "@quorate/net";
 import { decodePeerFrame, encodePeerHello, encodePeerMessage, encodeSender } from "@quorate/net/codec";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 import { GARBAGE, openInto, ScriptedSocket } from "../scripted-socket.ts";
 
 const at = (node, host = "n") => `ws://${host}:${node}`;
@@ -27,7 +27,7 @@ const greetingOf = (node, endpoint) => [
 
 /** The transport of node 2, which waits for node 1, and dials the nodes 3 and 4. */
 function setUp(options = {}, opens = true) {
-  const [clock, dialled, received, saved, refused] = [new FakeClock(), [], [], [], []];
+  const [clock, dialled, received, saved, refused] = [new TestClock(), [], [], [], []];
   const peers = new Map([4, 1, 2, 3].map((node) => [node, at(node)]));
   const saveAddresses = (addresses) => saved.push(addresses.map(({ node }) => node).join(" "));
   const common = { cluster: "c", node: 2, peers, clock, seed: 1, saveAddresses };

@@ -4,7 +4,7 @@ import { CloseCode, NET_LIMITS } from "@quorate/net";
 import { decodePeerHello, encodePeerHello } from "@quorate/net/codec";
 import { createCounters } from "../../../packages/net/src/counters.ts";
 import { PeerLink } from "../../../packages/net/src/peers/peer-link.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 import { GARBAGE, openInto, ScriptedSocket } from "../scripted-socket.ts";
 
 const { redialMsMin, redialMsMax, helloMs, pingMs, peerSilenceMs } = NET_LIMITS;
@@ -14,7 +14,7 @@ const helloOf = (changes = {}) => encodePeerHello({ ...HELLO, ...changes });
 const [DIALLER, WAITER] = [1, 3];
 
 function setUp(self: number) {
-  const [clock, sockets, counters] = [new FakeClock(), [], createCounters()];
+  const [clock, sockets, counters] = [new TestClock(), [], createCounters()];
   clock.freeze(100_000);
   const peer = { urls: ["ws://a"], isMember: true, isExpected: true, frames: 0, refusals: 0 };
   const link = new PeerLink({

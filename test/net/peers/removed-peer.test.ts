@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createPeerTransportOver, type Socket, type SocketEvents } from "@quorate/net";
 import { encodePeerHello } from "@quorate/net/codec";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const SOCKET: Socket = {
   queuedBytes: 0,
@@ -13,7 +13,7 @@ const SOCKET: Socket = {
 };
 
 test("a node that was removed and stopped is only probed now and then, and not listed until it calls", async () => {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const at = (node: number): string => `ws://127.0.0.1:${node}`;
   const dialled: string[] = [];
   const answering = new Set<string>();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createPeerTransportOver, type PeerStatus, type PeerTransport, type SocketEvents } from "@quorate/net";
 import { encodePeerHello } from "@quorate/net/codec";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const OLD_DISK = 10;
 const NEW_DISK = 11;
@@ -19,7 +19,7 @@ interface Connection {
 
 /** Node 2, whose peer runs on two machines, with different disks. */
 class NodeWithPeer {
-  readonly clock = new FakeClock();
+  readonly clock = new TestClock();
   /** The connections that node 2 opened to the peer. */
   readonly dialled: Connection[] = [];
   /** The disk with which the peer is a member, as far as node 2 knows. */

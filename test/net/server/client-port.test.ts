@@ -4,7 +4,7 @@ import { type ClientPort, type ClientPortOptions, createClientPort } from "@quor
 import { dialWebSocket, type Listener } from "@quorate/net/node";
 import { decodeServerFrames, decodeServerHello, encodeClientFrames, encodeClientHello } from "@quorate/net/codec";
 import { type ClientFrame, DIRECT_ROUTE, type ServerFrame } from "@quorate/client";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 import { clock, closing, FakeReplica, listening, type RawSocket, rawSocket, until } from "../sockets.ts";
 
 const open: Listener[] = [];
@@ -118,7 +118,7 @@ for (const [what, bytes, code, counter] of [
 }
 
 test("the clients of another node share a link, so the limits for one client do not apply to it", async () => {
-  const fakeClock = new FakeClock();
+  const fakeClock = new TestClock();
   const replica = new FakeReplica();
   const options = { cluster: "c", node: 1, endpoints: new Map(), clock: fakeClock, limits: { inFlightMax: 1 } };
   const port = createClientPort({ ...options, replica: () => replica });

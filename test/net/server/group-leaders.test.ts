@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeServerFrames } from "@quorate/net/codec";
 import { GroupLeaders } from "../../../packages/net/src/server/group-leaders.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 
 function setUp() {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const known = { leaders: [[2, 1]], timeline: null, clusterId: 5, reads: 0 };
   const read = () => ((known.reads += 1), new Map(known.leaders));
   const leaders = new GroupLeaders(read, clock, { clusterId: () => known.clusterId, timeline: () => known.timeline });

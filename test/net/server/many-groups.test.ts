@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { CallFrame, ClientFrame, ServerFrame, WatchFrame } from "@quorate/client";
 import { type ClientPort, createClientPort } from "@quorate/net";
 import { decodeServerFrames, encodeClientFrames, encodeClientHello } from "@quorate/net/codec";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 import { FakeReplica, type QuorateError } from "../sockets.ts";
 
 const CALL: CallFrame = {
@@ -30,7 +30,7 @@ const WATCH: WatchFrame = {
 
 /** The client ports of three nodes in memory, and a client of node 1. */
 class Ports {
-  readonly clock = new FakeClock();
+  readonly clock = new TestClock();
   /** The leader of each group. All nodes know it, also those without a replica of the group. */
   readonly leaders = new Map<number, number>();
   /** Nodes whose messages to other nodes are lost. */

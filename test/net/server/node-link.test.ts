@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeClientFrames, encodeServerFrames, encodeServerHello } from "@quorate/net/codec";
 import { NodeLink } from "../../../packages/net/src/server/node-link.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 import { ignore, openInto } from "../scripted-socket.ts";
 
 function setUp(isClusterLarge = () => false) {
-  const [clock, sockets, got] = [new FakeClock(), [], []];
+  const [clock, sockets, got] = [new TestClock(), [], []];
   const options = { cluster: "c", node: 2, clock, seed: 1, isClusterLarge };
   const link = new NodeLink({ ...options, sockets: { open: openInto(sockets) } });
   const use = () => link.whenOpen((open) => got.push(open !== null));

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Relay } from "@quorate/log";
 import type { Socket, SocketEvents } from "@quorate/net";
 import { RelaySockets } from "../../../packages/net/src/server/relay-sockets.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -22,7 +22,7 @@ class End {
 
 /** Two processes on nodes 1 and 2. The test passes their messages on. */
 class Pair {
-  readonly clock = new FakeClock();
+  readonly clock = new TestClock();
   /** Messages that nobody has received yet, with their receivers. */
   readonly waiting: { readonly to: number; readonly message: Relay }[] = [];
   /** The connections that node 2 has accepted. */
@@ -174,7 +174,7 @@ test("a message from another node or connection does not enter a connection, and
 });
 
 test("a connection is drained once the link between the nodes is nearly empty, and never after its end", async () => {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   let [queued, drains] = [64 * 1024 + 1, 0];
   const carrier = () => ({ relay: () => undefined, queuedBytes: () => queued });
   const events = { ...new End().events, drained: () => (drains += 1) };

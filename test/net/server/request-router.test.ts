@@ -4,7 +4,7 @@ import { QuorateError } from "@quorate/base";
 import { createCounters } from "../../../packages/net/src/counters.ts";
 import { RequestRouter } from "../../../packages/net/src/server/request-router.ts";
 import { decodeClientFrames, encodeServerFrames, encodeServerHello } from "@quorate/net/codec";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 import { frameOf, ignore, PromptReplica, scriptedPort } from "../scripted-socket.ts";
 
 const MIB = 1024 * 1024;
@@ -13,7 +13,7 @@ const errorOf = (code) => new QuorateError(code, "not-applied", code);
 
 /** The router of node 1. The test plays node 2, which leads at first. */
 function setUp() {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const [relayed, results] = [[], []];
   const carrier = { relay: (_node, message) => relayed.push(message), queued: 0, queuedBytes: () => carrier.queued };
   const options = { cluster: "c", node: 1, clock, seed: 1, limits: { relayedEventBytesMax: MIB }, accept: ignore };

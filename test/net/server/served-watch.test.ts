@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { RelayedWatch } from "../../../packages/net/src/server/relayed-watch.ts";
 import { ServedWatch } from "../../../packages/net/src/server/served-watch.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 
 const ignore = () => undefined;
 
@@ -15,7 +15,7 @@ function revisionsOf(watcher) {
     group: 1,
     windowBytes: 10_000,
     pullBytes: 100,
-    clock: new FakeClock(),
+    clock: new TestClock(),
     revision: () => 9,
     write: (frame) => revisions.push(frame.revision),
     ready: ignore,
@@ -54,7 +54,7 @@ function startWatch() {
     group: 1,
     windowBytes: 20,
     pullBytes: 100,
-    clock: new FakeClock(),
+    clock: new TestClock(),
     revision: () => 9,
     write: ({ kind }) => log.push(kind),
     ready: () => log.push("ready"),

@@ -5,14 +5,14 @@ import type { Done } from "@quorate/log";
 import type { Watcher } from "@quorate/machine";
 import { type ClientPort, createClientPort, type NetLimits, type SocketEvents } from "@quorate/net";
 import { decodeServerFrames, encodeClientFrames, encodeClientHello } from "@quorate/net/codec";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { TestClock } from "../../test-clock.ts";
 import { FakeReplica } from "../sockets.ts";
 
 const EVENT_BYTES = 1000;
 
 /** A client port whose watches all follow one key with a large value. */
 class LargeKey extends FakeReplica {
-  readonly clock = new FakeClock();
+  readonly clock = new TestClock();
   readonly port: ClientPort;
   /** Size of the events that were pulled, but not passed to a socket yet. */
   unsentBytes = 0;
