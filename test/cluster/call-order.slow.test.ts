@@ -56,7 +56,8 @@ for (const { what, limit, valueBytes, abortsEvery } of [
         .transaction()
         .do(operation.put("key", "v".repeat(valueBytes)), operation.get("key"))
         .commit(options);
-    const [writes, aborted] = [[], []];
+    const writes: ReturnType<typeof write>[] = [];
+    const aborted: Promise<void>[] = [];
     for (let index = 0; index < 100; index++) {
       if (index % abortsEvery !== 0) writes.push(write({}));
       else aborted.push(assert.rejects(write({ signal: stop.signal }), { code: "ABORTED" }));

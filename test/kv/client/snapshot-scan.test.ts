@@ -14,7 +14,7 @@ const KEYS = "abcdefghij".split("").map((name) => `in/${name}`);
 const RANGE = { prefix: "in/" };
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-const fieldsOf = ({ value: _, ...fields }: KvEntry): object => fields;
+const fieldsOf = (entry: KvEntry): object => ({ ...entry, value: null });
 const textOf = (entries: Iterable<KvEntry>): string =>
   [...entries].map(({ key, text }) => `${key.slice(3)}=${text}`).join(" ");
 
