@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explainMissingLeader, type NodeAnswer } from "../../packages/cli/src/quorum.ts";
+import { explainLostVotes, explainMissingLeader, type NodeAnswer } from "../../packages/cli/src/quorum.ts";
 import { describePendingUpgrades } from "../../packages/cli/src/upgrade.ts";
 
 const answered = (node: number, role: "leader" | "follower"): NodeAnswer => ({
@@ -42,6 +42,47 @@ test("a node that lost its vote does not count", () => {
     explainMissingLeader([answered(1, "follower"), lost, silent(3)]),
     /1 of 3 voters answers.*node 2.*lost its vote/,
   );
+});
+
+const withoutVote = (node: number): NodeAnswer => ({ ...answered(node, "follower"), vote: "lost" });
+
+for (const { what, answers, next } of [
+  {
+    what: "two of three logs are damaged",
+    answers: [withoutVote(1), withoutVote(2), answered(3, "follower")],
+    next: /^nodes 1, 2 have lost their votes.*Too few voters are left/u,
+  },
+  {
+    what: "the leader has not yet noticed that two of three logs are damaged",
+    answers: [withoutVote(1), withoutVote(2), answered(3, "leader")],
+    next: /Too few voters are left/u,
+  },
+  {
+    what: "one log is damaged, and another voter is down",
+    answers: [withoutVote(1), silent(2), answered(3, "follower")],
+    next: /^node 1 has lost its vote.*Start the voters that are down/u,
+  },
+  {
+    what: "the only node has a damaged log",
+    answers: [{ ...withoutVote(1), voters: "1" }],
+    next: /Too few voters are left/u,
+  },
+]) {
+  test(`status says to keep all folders if ${what}`, () => {
+    const advice = explainLostVotes(answers).join("\n");
+    assert.match(advice, next);
+    assert.match(advice, /Keep all data folders.*"Lost quorum"/u);
+    assert.doesNotMatch(advice, /delete|empty|aside|--join|replace/u);
+  });
+}
+
+test("status advises replacing a node without a vote while the others are a quorum, and keeps its folder", () => {
+  const others = [answered(2, "leader"), answered(3, "follower")];
+  assert.match(
+    explainLostVotes([withoutVote(1), ...others]).join("\n"),
+    /each group has a leader.*move its data folder aside.*quorate member replace 1$/u,
+  );
+  assert.deepEqual(explainLostVotes([answered(1, "follower"), ...others]), []);
 });
 
 test("a new cluster names the nodes that it waits for", () => {

@@ -28,10 +28,8 @@ export function explainMissingLeader(answers: readonly NodeAnswer[]): string {
   // A leader that only its peers can reach, and that is too old to send its status through them.
   const isNamedLeader = (node?: number): boolean => reachedNodes.some(({ leader }) => leader === node);
   if (answers.some(({ node, state }) => state === "running" && isNamedLeader(node))) return "";
-  const [latest] = reachedNodes
-    .filter(({ voters = "" }) => voters !== "")
-    .sort((one, silentEndpoint) => (silentEndpoint.applied ?? 0) - (one.applied ?? 0));
-  if (latest === undefined) {
+  const { voters, respondingVoters, needed } = countVoters(answers);
+  if (voters.length === 0) {
     const awaited = [...new Set(reachedNodes.flatMap(({ missing = "" }) => missing.split(" ")))].filter(
       (node) => node !== "",
     );
@@ -39,11 +37,6 @@ export function explainMissingLeader(answers: readonly NodeAnswer[]): string {
       ? "no leader: the nodes are starting"
       : `no leader: the cluster is new, and waits for ${nameNodes(awaited.sort())}`;
   }
-  const voters = parseNodeIds(latest.voters);
-  const respondingVoters = voters.filter((voter) =>
-    reachedNodes.some(({ node, vote }) => node === voter && vote !== "lost"),
-  );
-  const needed = Math.floor(voters.length / 2) + 1;
   const respondingVotersText = `no leader: ${respondingVoters.length} of ${voters.length} voters ${respondingVoters.length === 1 ? "answers" : "answer"}`;
   if (respondingVoters.length >= needed)
     return `${respondingVotersText}, so an election is in progress. Try again in a moment`;
@@ -60,4 +53,45 @@ export function explainMissingLeader(answers: readonly NodeAnswer[]): string {
       return other === undefined ? `node ${voter}: its address is not known` : `${other.endpoint}: ${other.why}`;
     });
   return `${respondingVotersText}, ${needed} are needed; ${silentVoterTexts.join("; ")}`;
+}
+
+/**
+ * Says which nodes have lost their vote in the main group, and what to do. It advises a replacement only while the
+ * other voters are a quorum with a leader. Otherwise a damaged folder may hold the last copy of a write.
+ */
+export function explainLostVotes(answers: readonly NodeAnswer[]): readonly string[] {
+  const lost = [...new Set(answers.filter(({ vote }) => vote === "lost").map(({ node }) => node!))];
+  if (lost.length === 0) return [];
+  const { voters, respondingVoters, needed } = countVoters(answers);
+  if (respondingVoters.length >= needed && explainMissingLeader(answers) === "") {
+    // The answers do not show whether each keyed group has a quorum, so the text states that condition.
+    return lost.map(
+      (node) =>
+        `node ${node} has lost its vote in the main group, so one more failure may stop all writes. ` +
+        `It regains the vote once all other voters run and any upgrade is complete. If it does not, and each group has a leader (quorate group list), ` +
+        `stop it, move its data folder aside, start it with --join, and run: quorate member replace ${node}`,
+    );
+  }
+  // A node regains its vote only from a leader, which the other voters must elect without it.
+  const canElect = voters.filter((voter) => !lost.includes(voter)).length >= needed;
+  const next = canElect
+    ? "Start the voters that are down. If too many are lost for good, follow"
+    : "Too few voters are left to elect a leader. To save the data, follow";
+  return [
+    `${nameNodes(lost)} ${lost.length === 1 ? "has lost its vote" : "have lost their votes"} in the main group. ` +
+      `Keep all data folders, even damaged ones: they may hold the last copy of a write. ${next} "Lost quorum" in docs/operating/cluster.md`,
+  ];
+}
+
+/** Returns the voters that the most up-to-date node knows, those that answer and can vote, and the size of a quorum. */
+function countVoters(answers: readonly NodeAnswer[]) {
+  const reachedNodes = answers.filter(({ why }) => why === undefined);
+  const [latest] = reachedNodes
+    .filter(({ voters = "" }) => voters !== "")
+    .sort((one, other) => (other.applied ?? 0) - (one.applied ?? 0));
+  const voters = parseNodeIds(latest?.voters);
+  const respondingVoters = voters.filter((voter) =>
+    reachedNodes.some(({ node, vote }) => node === voter && vote !== "lost"),
+  );
+  return { voters, respondingVoters, needed: Math.floor(voters.length / 2) + 1 };
 }

@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { endpointOf, parseNodeIds } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "./options.ts";
 import { printJson, printMessage, printTable } from "./output.ts";
-import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
+import { explainLostVotes, explainMissingLeader, type NodeAnswer } from "./quorum.ts";
 import { isLeftBehind, requireOneCluster } from "./rivals.ts";
 import { showBytes } from "./units.ts";
 
@@ -35,7 +35,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...groupProblemsIn(answers),
         ...rangeProblemsIn(answers),
         ...backgroundProblemsIn(answers),
-        ...lostVotesIn(answers),
+        ...explainLostVotes(answers),
         ...diskProblemsIn(answers),
         ...slowNodesIn(answers),
         ...memoryProblemsIn(answers),
@@ -242,17 +242,6 @@ function memoryProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
         : [`node ${node} has ${oversizedKeys} keys that are too large to read; see its log`]),
     ];
   });
-}
-
-/** Returns which nodes cannot vote now in the main group, and what to do. */
-function lostVotesIn(answers: readonly NodeAnswer[]): readonly string[] {
-  return answers
-    .filter(({ vote }) => vote === "lost")
-    .map(
-      ({ node }) =>
-        `node ${node} has lost its vote in the main group, so one more failure may stop all writes. ` +
-        `It regains the vote once all other voters run and any upgrade is complete. If it does not, stop it, delete its data folder, start it with --join, and run: quorate member replace ${node}`,
-    );
 }
 
 /** Returns the differences between the settings of the nodes, as sentences without duplicates. */

@@ -96,7 +96,8 @@ function findProblems(id: number, report: Readonly<Record<string, string | numbe
   if (report["memory"] === "full")
     problems.push(`Node ${id}: the memory is full. Give it more, or delete data that stays in memory.`);
   if (report["shortage"]) problems.push(`Node ${id} lacks ${report["shortage"]}.`);
-  if (report["vote"] === "lost") problems.push(`Node ${id} lost its record of votes. Replace it: quorate member.`);
+  if (report["vote"] === "lost")
+    problems.push(`Node ${id} has lost its vote. Keep its data folder, and see: quorate status.`);
   if (report["damagedPlaces"])
     problems.push(`Node ${id} has found damage since its start, first in ${report["damage"]}. Check its disk.`);
   if (report["checkpointError"]) problems.push(`Node ${id} cannot save a checkpoint: ${report["checkpointError"]}`);
