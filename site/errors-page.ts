@@ -144,7 +144,7 @@ ${refusals.join("\n")}
 
 /** The texts are written for terminals, so their commands and flags have no backticks yet. */
 function withCode(text: string): string {
-  const command = /quorate (?:status|(?:upgrade|token|member|node) \w+)|--[a-z-]+(?: FILE)?/gu;
+  const command = /quorate (?:status|snapshot save --data|(?:upgrade|token|member|node) \w+)|--[a-z-]+(?: FILE)?/gu;
   return text
     .replaceAll(command, "`$&`")
     .replaceAll(/\b(?:timeoutMs|detail\.reason|settle|repair\(\))(?!\w)/gu, "`$&`");

@@ -323,11 +323,11 @@ const MEANINGS: { readonly [C in Code]: Explanation } = {
   ],
   LOG_FAILED: [
     "A write or sync of the log failed, so the content of the disk is uncertain.",
-    "Correct the cause or replace the disk, then restart the node. It recovers from what it can read.",
+    "Correct the cause, or copy the data folder to another disk. Then restart the node. It recovers from what it can read.",
   ],
   LOG_CORRUPT: [
     "Bytes of the log or of a snapshot are damaged.",
-    "Restart the node if it has stopped. It repairs them from other nodes once it reads them. If it cannot, replace it as a member. If no replica is intact, restore a backup.",
+    "Restart the node if it has stopped. It repairs them from other nodes once it reads them. If it cannot and each group has a leader, move its data folder aside and replace the node. Otherwise keep all folders, and save them with quorate snapshot save --data, or restore a backup.",
   ],
   LOG_NEWER: [
     "A newer release wrote the log or the snapshot.",
@@ -351,11 +351,11 @@ const MEANINGS: { readonly [C in Code]: Explanation } = {
   ],
   WIPED: [
     "The data folder is empty or an old copy, although the cluster exists. The node may have forgotten votes.",
-    "Start the node with an empty folder and --join. Then run quorate member replace, or quorate node add.",
+    "If the other nodes have a quorum, move the folder aside, start the node with --join, and run quorate member replace or quorate node add. Otherwise keep all folders, and save them with quorate snapshot save --data.",
   ],
   SUPERSEDED: [
     "A failover has made another site the primary without this node. Its log may differ from the cluster's.",
-    "Keep the data folder if you need writes that were lost. Let the node join with an empty one.",
+    "Move the data folder aside, and start the node with --join. The old folder may hold writes that the failover has lost.",
   ],
   DIVERGED: [
     "Two replicas applied the same entries with different results.",

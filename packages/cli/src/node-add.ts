@@ -77,7 +77,8 @@ class NodeAddition {
       this.#voterCount = members.voters.length;
     const target = withDisk(members, report, this.#voterCount);
     const entry = catalog.nodes.find((each) => each.node === node && each.incarnation === report.incarnation);
-    if (entry?.state === "removed") return "its disk was removed. Start it again with an empty folder";
+    if (entry?.state === "removed")
+      return "its disk was removed. Stop it, move its data folder aside, and start it with --join";
     this.hasChanged ||= target !== null || entry?.state !== "up";
     if (target !== null) return startChange(ask, main, target, node);
     if (entry?.life !== report.life) return "it has not registered yet";

@@ -29,6 +29,6 @@ export function explainRivalClusters(answers: readonly NodeAnswer[]): string {
   });
   return (
     `these nodes belong to ${ids.size} clusters with separate data: ${clusters.join("; ")}. Check --endpoints. ` +
-    `If emptied nodes were started without --join, stop them, and start them with empty folders and --join`
+    `If emptied nodes were started without --join, stop them, move their data folders aside, and start them with --join`
   );
 }

@@ -181,7 +181,9 @@ function printFailover(site: string, { timeline, participants, isOpen, losses }:
   if (!isOpen) return losses.length === 0 ? print(`A failover to site ${site} would lose nothing.`) : undefined;
   const outcome = losses.length === 0 ? "Nothing was lost." : "All sessions have ended, and their locks are lost.";
   print(`Site ${site} is the primary, in timeline ${timeline}, with ${nameNodes(participants)}. ${outcome}`);
-  print("It has no standby now. Start the other nodes with empty folders and --join, and run: quorate node add <id>");
+  print(
+    "It has no standby now. Stop the other nodes, move their data folders aside, start them with --join, and run: quorate node add <id>",
+  );
 }
 
 function printStatus(status: StandbyStatus, { json }: CommonOptions): void {

@@ -196,7 +196,7 @@ function replacementWarnings({ note, head }: SavedSnapshot): string[] {
   return [
     `UNSAFE: cluster ${note.cluster} now restarts from the state after slot ${head.slot}, revision ${head.revision}, saved at ${note.savedAt}.`,
     `UNSAFE: everything acknowledged after that is lost: writes, locks, sessions, and the record of applied requests (a request may be applied twice).`,
-    `UNSAFE: never start an old node of ${note.cluster} again: it would serve a different history under the same name. Rename its folder or remove it.`,
+    `UNSAFE: never start an old node of ${note.cluster} again: it would serve a different history under the same name. Move its folder aside, and keep it until you have checked the restored data.`,
     `UNSAFE: a client may believe that it still holds a lock of the old cluster, for up to its --ttl after the last old node stopped. Wait that long before you start the new cluster.`,
     `UNSAFE: watches continue after the gap and do not report the lost changes. Restart the programs that use them.`,
   ];

@@ -43,7 +43,7 @@ const DATA_FOLDER = ".quorate";
 
 const HELP = `
 The data folder remembers --machine, --actors and --allow-deploy (which --app includes) in up.json, and later starts
-add them. A file in --machine replaces the one that had the same machine. To start anew, remove the data folder.`;
+add them. A file in --machine replaces the one that had the same machine. To start anew, move the data folder aside.`;
 
 /** Adds the command `quorate up`, which runs replicas as processes on this machine until Ctrl-C. */
 export function addUp(program: Command): void {

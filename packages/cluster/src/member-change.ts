@@ -73,7 +73,7 @@ function whyNoQuorum(self: number, voters: readonly Member[], peers: readonly Pe
   const nodes = nameNodes(silent.map(({ node }) => node));
   return (
     `${voters.length} voters would remain, but there is no answer now from ${nodes}, so the cluster could not write. ` +
-    `Remove, replace or restart what does not answer first, or force the change (--force)`
+    `Remove, replace or restart what does not answer first. Use --force only if it will come back`
   );
 }
 

@@ -216,8 +216,8 @@ export function wiped(node: number, why: string): QuorateError {
   return new QuorateError(
     "WIPED",
     "not-applied",
-    `node ${node} must not vote: ${why}. Restore its latest data folder. If it is lost, remove node ${node} from the cluster, ` +
-      `empty the folder and start the node with join`,
+    `node ${node} must not vote: ${why}. Restore its latest data folder. If that is lost and the other nodes have a quorum, ` +
+      `remove node ${node} from the cluster, move this folder aside, and start the node with join`,
     { node },
   );
 }
@@ -232,8 +232,8 @@ export function logCorrupt(file: string, offset: number, why: string, cause?: un
   return new QuorateError(
     "LOG_CORRUPT",
     "not-applied",
-    `${file} is damaged at offset ${offset}: ${why}. If the node cannot repair that, keep a copy of the folder for inspection. Then remove the ` +
-      `node from the cluster, and let it join again with an empty folder`,
+    `${file} is damaged at offset ${offset}: ${why}. Keep the data folder. If the node cannot repair it and the other nodes have a quorum, ` +
+      `move the folder aside and replace the node. Without a quorum, save all folders (quorate snapshot save --data)`,
     { file, offset },
     null,
     cause,
@@ -302,8 +302,8 @@ export function superseded(node: number, peer: number | "arbiter", timeline: num
   return new QuorateError(
     "SUPERSEDED",
     "not-applied",
-    `node ${node} must not serve, because a failover has left it behind: ${source}. Keep its folder if you need ` +
-      `writes that the failover has lost (quorate snapshot save --data). Start the node with an empty folder and --join`,
+    `node ${node} must not serve, because a failover has left it behind: ${source}. Move its folder aside, and start ` +
+      `the node with --join. The old folder may hold writes that the failover has lost (quorate snapshot save --data)`,
     { node },
   );
 }

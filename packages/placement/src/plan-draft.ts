@@ -61,7 +61,9 @@ export class PlanDraft {
     this.outage = findOutage(this.nodes);
     for (const { node, report } of this.nodes.present) {
       if (report?.hasLostPromises === true)
-        this.notes.add(`Node ${node} gets no replicas, because its disk has lost data. Give the node an empty folder.`);
+        this.notes.add(
+          `Node ${node} gets no replicas, because its disk has lost data. If each group has a leader, move its data folder aside and replace the node.`,
+        );
       if (report?.diskFull === true)
         this.notes.add(
           `Node ${node} gets no replicas, because its disk has too little free space, or its memory is full.`,

@@ -172,7 +172,7 @@ function roleOf(
 
 /** The catalog has no nodes in an old primary. */
 function fencedCard({ processes }: ObservedCluster, name: string): Card {
-  const facts = ["A failover has left it behind. With empty folders, it can become the standby."];
+  const facts = ["A failover has left it behind. Once its data folders are moved aside, it can rejoin as the standby."];
   return {
     name,
     mood: "bad",

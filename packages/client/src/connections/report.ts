@@ -4,7 +4,7 @@ import type { Refusals } from "./refusals.ts";
 import { withFullStop } from "./with-full-stop.ts";
 
 export const TWO_CLUSTERS_ADVICE =
-  "Check the endpoints. If the new cluster is the right one, restart this program. If emptied nodes were started without --join, stop them all, and start them with empty folders and --join.";
+  "Check the endpoints. If the new cluster is the right one, restart this program. If emptied nodes were started without --join, stop them all, move their data folders aside, and start them with --join.";
 const TWO_CLUSTERS = ["The endpoints lead to several clusters with separate data.", TWO_CLUSTERS_ADVICE] as const;
 
 /** Explains why requests get no answer. Used in the errors of requests that failed. */

@@ -156,7 +156,7 @@ export class DiskSurvey {
     if (2 * fit.length > count)
       return [...preferFit(possible, canVote, count), ...fromMissingZone(fit, unfit), ...replicas];
     const who = unfit.length === 0 ? "no node can vote" : `${nameNodes(unfit.map(({ node }) => node))} cannot vote`;
-    const message = `a new group would have no quorum, because ${who}. Start nodes that are down, and replace full or damaged disks`;
+    const message = `a new group would have no quorum, because ${who}. Start nodes that are down. For full or damaged disks, see: quorate status`;
     throw new QuorateError("NO_REPLICA", "not-applied", message);
   }
 }

@@ -65,7 +65,7 @@ export async function claimTimeline(context: StandbyContext, decision: Decision)
 
 export function explainOvertaken(site: string): string {
   return (
-    `the arbiter has recorded another failover. If the other site serves, let the nodes of site ${site} join it with empty folders. ` +
+    `the arbiter has recorded another failover. If the other site serves, stop the nodes of site ${site}, move their data folders aside, and start them with --join. ` +
     `To discard its writes instead, run: quorate site failover ${site} --accept-loss`
   );
 }

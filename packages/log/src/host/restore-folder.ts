@@ -102,7 +102,7 @@ function createNotEmptyError(node: number, name: string): QuorateError {
   return new QuorateError(
     "BAD_OPTION",
     "not-applied",
-    `the folder of node ${node} is not empty, it holds ${name}: nothing is ever restored over a folder. Name another, or remove it if it is not needed any more`,
+    `the folder of node ${node} is not empty, it holds ${name}: nothing is ever restored over a folder. Name another, or move this one aside`,
     { node, name },
   );
 }

@@ -158,7 +158,7 @@ export class TimelineFence implements Timelines {
       .map(
         ([node]) =>
           `there are two primaries: node ${node} and node ${this.#context.options.id} were opened by different failovers. ` +
-          `Stop the nodes of one, and let them join the other with empty folders`,
+          `Each may have writes that the other lacks. Stop the nodes of one, move their data folders aside, and start them with --join`,
       );
   }
 

@@ -84,7 +84,8 @@ export function inspectSegment(
   };
 }
 
-const TRUNCATED_FILE_ADVICE = "put the whole file back; if it is gone, let the node join anew with an empty folder";
+const TRUNCATED_FILE_ADVICE =
+  "put the whole file back; if it is gone and the other nodes have a quorum, move the folder aside and replace the node";
 
 /** The lowest and the highest of the added numbers; both are 0 if there are none. */
 class NumberRange {

@@ -44,7 +44,7 @@ export class OtherClusters {
         ([node, { id, endpoint }]) =>
           `there are two clusters with the same name: node ${self} belongs to ${this.ownId!.toString(16)}, and ` +
           `node ${node}${endpoint === "" ? "" : ` at ${endpoint}`} to another cluster, ${id.toString(16)}. If emptied ` +
-          `nodes were started without --join, stop them all, and start them with empty folders and --join`,
+          `nodes were started without --join, stop them all, move their data folders aside, and start them with --join`,
       );
   }
 }

@@ -106,7 +106,8 @@ export function decodeRecords(bytes: Uint8Array): WriteUnit {
     return decodeFrame(RECORDS_FORMAT, writeUnit, bytes);
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
-    const advice = "Do not skip them. If they are damaged, replace this member by one with a new incarnation.";
+    const advice =
+      "Do not skip them. If they are damaged, keep them, and replace this member by one with a new incarnation.";
     throw new RangeError(`Cannot decode stored records: ${cause.message}. ${advice}`, { cause });
   }
 }

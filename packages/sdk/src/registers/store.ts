@@ -123,6 +123,6 @@ function rangeOf(result: OperationResult): Extract<OperationResult, { readonly k
 function recordOf({ key, value }: KvEntry): RegisterRecord {
   const record = decodeRecord(value);
   if (record !== null) return record;
-  const message = `the key ${JSON.stringify(key)} was not written as a register. Delete it, and run repair().`;
+  const message = `the key ${JSON.stringify(key)} was not written as a register. Save its value if you need it. Then delete it, and run repair().`;
   throw new QuorateError("BAD_COMMAND", "not-applied", message);
 }
