@@ -26,7 +26,7 @@ groups:
         expr: up{job="quorate"} == 0
         for: 2m
         annotations:
-          summary: One more failure may stop all writes. Restart or replace the node.
+          summary: One more failure may stop all writes. Restart the node. Replace it only while the others have a quorum.
       - alert: QuorateDiskIsFull
         expr: quorate_disk_full == 1
         annotations:
@@ -48,7 +48,7 @@ groups:
         expr: quorate_disk_stalled == 1
         for: 30s
         annotations:
-          summary: The disk of this node completes no writes, so its groups lack a copy. Check the disk, or replace the node.
+          summary: The disk of this node completes no writes, so its groups lack a copy. Check the disk. Replace the node only while the others have a quorum.
       - alert: QuorateNodeAvoidsLeading
         expr: quorate_avoids_leading == 1
         for: 5m
