@@ -1,4 +1,4 @@
-import { describeThrown, QuorateError } from "@quorate/base";
+import { describeThrown, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import {
   type Caller,
   type CallOptions,
@@ -63,6 +63,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
   const { name, codecs } = definition;
   const client: MachineClient<S> = {
     async call(command: S["command"], options?: CallOptions) {
+      refuseIdempotencyKey("call", options);
       const bytes = prepare(name, "command", () => codecs.command.encode(command));
       const reply = await caller.call(
         prepare(name, "command", () => machineAddress(definition, command)),

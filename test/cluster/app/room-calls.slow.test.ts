@@ -57,17 +57,6 @@ test("an idempotency key stands for one successful call of one method of one roo
   for (let round = 0; round < 2; round++) assert.equal((await at("large", "1").fill(100_000)).length, 100_000);
 });
 
-test("a call with an idempotency key works, with a warning, in a group that is not upgraded", async (t) => {
-  const warn = t.mock.method(process, "emitWarning", () => undefined);
-  const beforeOpen = (options) => {
-    options.machine.machines[0] = { name: "session", versionMin: 1, versionMax: 6 };
-    return options;
-  };
-  const { q } = await startApp(t, { accounts }, { ...ALONE, perNode: () => ({ hooks: { beforeOpen } }) });
-  assert.equal(await q.room(accounts).at("ann", { idempotencyKey: "1" }).charge({ cents: 5 }), 5);
-  assert.match(warn.mock.calls[0].arguments[0].message, /ignores its idempotencyKey/);
-});
-
 for (const workMs of [80, 400])
   test(`a burst of calls runs between portions of ${workMs} ms, and stops no runner`, async (t) => {
     const { q, world, cluster, faults } = await startApp(t, { games }, { ...ALONE, takesTime: true });

@@ -1,5 +1,5 @@
 /** Runs the methods, queries and timers of an application. This code is a part of each bundle (deploy rule 2). */
-import { QuorateError } from "@quorate/base";
+import { idempotencyKeyIn, QuorateError } from "@quorate/base";
 import { refuse } from "@quorate/machine";
 import type { QueueAddOptions, QueueDefinition } from "../definitions/queue.ts";
 import { addCalls, keyOfRoom, splitRoomKey } from "../definitions/room.ts";
@@ -216,7 +216,12 @@ class App implements AppCode {
         const { methods } = (this.#rooms.get(target.name) ?? notExported(target)).definition;
         const send = (key: string): never =>
           addCalls({}, methods, (method, input) => host.send(key, method, state.snapshotToSend(input))) as never;
-        return { at: (targetId) => send(keyOfRoom(target.name, targetId)) };
+        return {
+          at(targetId, surplus?: unknown) {
+            refuseKey("c.room(…).at", surplus);
+            return send(keyOfRoom(target.name, targetId));
+          },
+        };
       },
       queue: (target) => {
         const queue = this.#queues.get(target.name) ?? notExported(target);
@@ -226,9 +231,16 @@ class App implements AppCode {
   }
 
   #addJob(queue: QueueDefinition<unknown>, data: unknown, options: QueueAddOptions | undefined, host: RoomHost): void {
+    refuseKey("c.queue(…).add", options);
     const checked = validate(queue.job, data, (why) => refuse(`the job for queue "${queue.name}" is invalid: ${why}`));
     host.addJob(queue.name, checked, options);
   }
+}
+
+/** An effect is delivered once, but each run of the method would send another. */
+function refuseKey(method: string, options: unknown): void {
+  if (idempotencyKeyIn(options) !== undefined)
+    refuse(`${method} cannot obey an idempotencyKey. Remove it, and give it to the call of this method instead`);
 }
 
 type Actions = Omit<RoomContext<unknown>, "state" | "id" | "dateMs">;

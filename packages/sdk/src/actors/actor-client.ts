@@ -8,7 +8,7 @@ import {
   type Send,
   type WorkerList,
 } from "@quorate/actor";
-import { argument, onAbort } from "@quorate/base";
+import { argument, onAbort, refuseIdempotencyKey } from "@quorate/base";
 import { type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
 import { type KvConnection, partsOf } from "../connection-parts.ts";
 import { followService } from "../recipes/service-keys.ts";
@@ -79,6 +79,7 @@ export function actorClient<State, Message, Result, Resource>(
       return {
         key,
         async call(message, callOptions = {}) {
+          refuseIdempotencyKey("call", callOptions);
           argument.checkArguments("call", CALL_OPTIONS, [callOptions]);
           const { timeoutMs = defaultTimeoutOf(quorate.client, CALL_TIMEOUT_MS) } = callOptions;
           const limits = { ...callOptionsOf(callOptions), timeoutMs };

@@ -1,12 +1,6 @@
 /** The methods of a connection for the definitions of an application. */
-import {
-  IDEMPOTENCY_KEY_LENGTH_MAX,
-  keyOfRoom,
-  type QueueDefinition,
-  type RoomDefinition,
-  type TableDefinition,
-} from "@quorate/app";
-import { argument } from "@quorate/base";
+import { type AnyRoom, keyOfRoom, type QueueDefinition, type RoomDefinition, type TableDefinition } from "@quorate/app";
+import { argument, idempotencyKeyIn } from "@quorate/base";
 import { shareTimeLimit } from "@quorate/client";
 import { type RecordSender, TABLE_KEYSPACES, type Tenants } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
@@ -17,6 +11,7 @@ import { misuse } from "../transactions/arguments.ts";
 import type { Transact, TransactionRun } from "../transactions/transact.ts";
 import { onceKeyspacesOf, scheduleLocksOf } from "./app-scope.ts";
 import type { ClientScope } from "./client-scope.ts";
+import { storedKeyOf, USABLE_KEY } from "./idempotency-key.ts";
 import { runOnce } from "./once.ts";
 import { deferredQueue, queueClient } from "./queues.ts";
 import { explainRoomError } from "./room-errors.ts";
@@ -33,7 +28,10 @@ type Definition =
 
 const TRANSACT_ARGUMENTS = {
   run: argument.callback,
-  options: argument.options({ ...CALL_OPTIONS, idempotencyKey: argument.text(1, IDEMPOTENCY_KEY_LENGTH_MAX) }),
+  options: argument.options({
+    ...CALL_OPTIONS,
+    idempotencyKey: (key) => (storedKeyOf(key) === null ? USABLE_KEY : ""),
+  }),
 };
 
 export function appMethods(
@@ -47,13 +45,14 @@ export function appMethods(
   const rooms = (): AllRooms => (allRooms ??= connectRooms(connection().client));
   const tenantsOf = (table: AnyTable): Tenants =>
     connection().tenants(TABLE_KEYSPACES + requireKind("table", table).name);
-  const transactionOf = (run: TransactionRun, options: CallOptions, numberings: Numberings): Transaction => ({
+  const transactionOf = (
+    run: TransactionRun,
+    options: CallOptions,
+    numberings: Numberings,
+    ownKey: string | undefined,
+  ): Transaction => ({
     in: run.in,
-    room(room) {
-      requireKind("room", room);
-      const view = (key: string): never => deferredRoom(room, key, run.in(rooms().at(key))) as never;
-      return { at: (id) => view(keyOfRoom(room.name, id)) };
-    },
+    room: (room) => deferredRooms(requireKind("room", room), rooms, run, ownKey) as never,
     table(table) {
       const tenants = tenantsOf(table);
       return {
@@ -63,6 +62,7 @@ export function appMethods(
             { table, keyspace: tenants.at(name), sender, preparations, transact, options },
             run,
             numberings,
+            unlessObeyed(surplus, ownKey),
           ) as never;
         },
       };
@@ -83,11 +83,11 @@ export function appMethods(
     },
     async transact(run, options = {}) {
       argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
-      const { idempotencyKey: key } = options;
+      const key = options.idempotencyKey === undefined ? undefined : storedKeyOf(options.idempotencyKey)!;
       let limits = callOptionsOf(options);
       if (key !== undefined && scope.current === null) limits = await awaitScope(connection(), scope, limits);
       const runAll = (each: TransactionRun, numberings: Numberings): ReturnType<typeof run> => {
-        const runFunction = (): ReturnType<typeof run> => run(transactionOf(each, limits, numberings));
+        const runFunction = (): ReturnType<typeof run> => run(transactionOf(each, limits, numberings, key));
         if (key === undefined) return runFunction();
         const places = onceKeyspacesOf(scope.current!).map((name) => each.in(connection().keyspace(name)));
         return runOnce(places, key, runFunction);
@@ -98,6 +98,21 @@ export function appMethods(
       return result.catch((error: unknown) => explainRoomError(error, null));
     },
   };
+}
+
+function deferredRooms(room: AnyRoom, rooms: () => AllRooms, run: TransactionRun, ownKey: string | undefined): object {
+  return {
+    at(id: string, surplus?: unknown) {
+      const key = keyOfRoom(room.name, id);
+      return deferredRoom(room, key, run.in(rooms().at(key)), unlessObeyed(surplus, ownKey));
+    },
+  };
+}
+
+/** A program may pass the options of `transact` to `at` too. The transaction then obeys their key. */
+function unlessObeyed(atOptions: unknown, ownKey: string | undefined): unknown {
+  const given = idempotencyKeyIn(atOptions);
+  return given === undefined || storedKeyOf(given) === ownKey ? undefined : atOptions;
 }
 
 /** Connects, so that the scope is known. Returns `options` with the remaining time. */

@@ -8,11 +8,10 @@ import {
   appProtocol,
   type AppQuery,
   type Deferred,
-  IDEMPOTENCY_KEY_LENGTH_MAX,
   keyOfRoom,
   nameRoom,
 } from "@quorate/app";
-import { argument, isFirstWarning, QuorateError, warnOfIgnored } from "@quorate/base";
+import { argument, idempotencyKeyIn, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import type { Client } from "@quorate/client";
 import {
   CALL_OPTIONS,
@@ -24,6 +23,7 @@ import {
 } from "@quorate/machine";
 import { anyRoomsClient, type KeyedClient, type KeysOptions, type RoomInTransaction } from "../keyed-client.ts";
 import type { RoomEvent, RoomsWatch, WatchAllOptions } from "../rooms-watch.ts";
+import { storedKeyOf, USABLE_KEY } from "./idempotency-key.ts";
 import { explainRoomError, inUsersWords, withRoomErrors } from "./room-errors.ts";
 
 type Awaitable<Calls> = {
@@ -47,7 +47,7 @@ export type DeferredRoom<State, Calls, Reads> = Deferred<Calls> & Awaitable<Read
 /** Options of one room. */
 export interface RoomOptions extends ReadOptions {
   /**
-   * 1 to 200 characters. For 24 hours, a call of the same method of this room with the same key changes nothing, and
+   * Not empty, of any length. For 24 hours, a call of the same method of this room with the same key changes nothing, and
    * returns the first result. With another argument, it is refused. An error is not stored.
    */
   readonly idempotencyKey?: string | undefined;
@@ -71,8 +71,7 @@ export interface Rooms<State, Calls, Reads> {
 /** The rooms of all names. Watches and lists yield the states that users know, so the state has no type here. */
 export type AllRooms = KeyedClient<unknown, AppCall, unknown, AppQuery, AppAnswer>;
 
-const AT_ARGUMENTS = { options: argument.options(READ_OPTIONS) };
-const idempotencyKeyRule = argument.text(1, IDEMPOTENCY_KEY_LENGTH_MAX);
+const AT_ARGUMENTS = { options: argument.options({ ...READ_OPTIONS, idempotencyKey: argument.anything }) };
 const keyStart = argument.text();
 const LIST_ARGUMENTS = { options: argument.options({ ...READ_OPTIONS, prefix: keyStart, after: keyStart }) };
 const WATCH_ARGUMENTS = { options: argument.options({ ...CALL_OPTIONS, prefix: keyStart, cursor: keyStart }) };
@@ -90,10 +89,8 @@ export function roomsClient(all: AllRooms, room: AnyRoom): Rooms<unknown, unknow
   };
   return {
     at(id, options?: RoomOptions) {
-      const key = options?.idempotencyKey;
-      const others = key === undefined ? options : { ...options, idempotencyKey: undefined };
-      if (others !== undefined) argument.checkArguments("room.at", AT_ARGUMENTS, [others]);
-      return roomHandle(all, room, id, others, readIdempotencyKey(key));
+      if (options !== undefined) argument.checkArguments("room.at", AT_ARGUMENTS, [options]);
+      return roomHandle(all, room, id, options);
     },
     async *keys(options) {
       for await (const key of withRoomErrors(all.keys(listOptions("keys", options)), start))
@@ -124,63 +121,54 @@ export function withId(start: string, event: RoomEvent<unknown>): RoomEvent<unkn
   return event.kind === "synced" ? event : { ...event, key: event.key.slice(start.length) };
 }
 
-/** Earlier releases take any value in this field, so a wrong one gets a warning. */
-function readIdempotencyKey(given: unknown): string | undefined {
-  if (given === undefined || given === null) return undefined;
-  const key = Number.isFinite(given) ? (given as number).toString() : given;
-  const expected = idempotencyKeyRule(key);
-  if (expected === "") return key as string;
-  if (isFirstWarning("room.at idempotencyKey"))
-    warnOfIgnored(`room.at ignores an idempotencyKey that is not ${expected}, so a repetition is applied again.`);
-  return undefined;
-}
-
 function roomHandle(
   all: AllRooms,
   room: AnyRoom,
   id: string,
-  options: ReadOptions | undefined,
-  idempotencyKey: string | undefined,
+  options: RoomOptions | undefined,
 ): RoomHandle<unknown, unknown, unknown> {
   const client = all.at(keyOfRoom(room.name, id));
   const callOptions: CallOptions | undefined = options && callOptionsOf(options);
   const explain = (error: unknown): never => explainRoomError(error, client.key);
+  const given = idempotencyKeyIn(options);
+  const idempotencyKey = given === undefined ? undefined : storedKeyOf(given);
+  const readOptions = options?.idempotencyKey === undefined ? options : { ...options, idempotencyKey: undefined };
   const ask = (query: AppQuery): Promise<unknown> =>
-    client.read(query, options).then((answer) => valueOf(client.key, answer), explain);
+    client.read(query, readOptions).then((answer) => valueOf(client.key, answer), explain);
   const handle = { id, read: () => ask(null), watch: () => withRoomErrors(client.watch(callOptions), client.key) };
   addCalls(handle, room.queries, (name, input) => ask([name, input]));
   const send = (call: AppCall): Promise<unknown> => client.call(call, callOptions);
   return addCalls(handle, room.methods, (name, input) => {
     if (idempotencyKey === undefined) return send([name, input, 0]).catch(explain);
-    return sendWithKey(send, client.key, [name, input, 0, idempotencyKey]).catch(explain);
+    // Only methods fail, because a read needs no key.
+    if (idempotencyKey === null) return Promise.reject(unusableKeyError(client.key, name));
+    return send([name, input, 0, idempotencyKey]).catch((error: unknown) =>
+      explain(explainOldGroup(error, client.key)),
+    );
   });
 }
 
-/** A group that is not upgraded does not understand the key. Programs pass it to such groups, and must keep working. */
-async function sendWithKey(send: (call: AppCall) => Promise<unknown>, room: string, call: AppCall): Promise<unknown> {
-  try {
-    return await send(call);
-  } catch (error) {
-    if (
-      !(error instanceof QuorateError) ||
-      error.reason !== "not-understood" ||
-      error.outcome !== "not-applied" ||
-      error.request === null
-    )
-      throw error;
-  }
-  const [method, input, deploy] = call;
-  if (isFirstWarning(`idempotencyKey of ${method}`))
-    warnOfIgnored(
-      `"${method}" of ${nameRoom(room)} ignores its idempotencyKey until all nodes run release 0.5.0, so a repetition is applied again. See: quorate upgrade status`,
-    );
-  return send([method, input, deploy]);
+function unusableKeyError(room: string, method: string): QuorateError {
+  const message = `"${method}" of ${nameRoom(room)}: idempotencyKey must be ${USABLE_KEY}. For a call without a key, pass undefined. Nothing was sent.`;
+  return new QuorateError("BAD_OPTION", "not-applied", message, { argument: "options" });
 }
 
+/** A group that is not upgraded does not understand a call with a key. */
+function explainOldGroup(error: unknown, room: string): unknown {
+  if (!(error instanceof QuorateError) || error.reason !== "not-understood") return error;
+  if (error.outcome !== "not-applied" || error.request === null) return error;
+  const message =
+    `A call to ${nameRoom(room)} with an idempotencyKey needs release 0.5.0 or later on all nodes. ` +
+    "Complete the upgrade (see: quorate upgrade status), or call the room within q.transact(run, { idempotencyKey }).";
+  return new QuorateError("NOT_ACTIVE", "not-applied", message, error.detail, error.request, error);
+}
+
+/** @param atOptions - the second argument of `at`. */
 export function deferredRoom(
   room: AnyRoom,
   key: string,
   view: RoomInTransaction<AppCall, AppQuery, AppAnswer>,
+  atOptions: unknown,
 ): DeferredRoom<unknown, unknown, unknown> {
   const ask = (query: AppQuery): Promise<unknown> =>
     view.read(query).then(
@@ -189,6 +177,8 @@ export function deferredRoom(
     );
   const handle = addCalls({ read: () => ask(null) }, room.queries, (name, input) => ask([name, input]));
   return addCalls(handle, room.methods, (name, input) => {
+    // Skipping only this call would repeat the other writes of the transaction.
+    refuseIdempotencyKey("tx.room.at", atOptions);
     try {
       view.call([name, input, 0]);
     } catch (error) {

@@ -24,7 +24,7 @@ export interface Transaction {
 /** Options of `transact`. */
 export interface TransactOptions extends CallOptions {
   /**
-   * 1 to 200 characters. The result is stored with the transaction for 24 hours. A transaction with the same key
+   * Not empty, of any length. The result is stored with the transaction for 24 hours. A transaction with the same key
    * returns that result, and runs nothing. An error is not stored. A key from a user's request must include that user.
    */
   readonly idempotencyKey?: string | undefined;

@@ -1,5 +1,5 @@
 /** `q.log` and `q.replicate`: the public objects, which check their arguments. */
-import { argument, Knob, QuorateError } from "@quorate/base";
+import { argument, Knob, QuorateError, refuseIdempotencyKey, withoutIdempotencyKey } from "@quorate/base";
 import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
 import { CALL_OPTIONS, callOptionsOf, PARTICIPANT, type TransactionScope } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
@@ -16,7 +16,7 @@ const PLACE = argument.anyOf(argument.wholeNumber(0), POSITION_RULE);
 const OPTIONS = argument.options(CALL_OPTIONS);
 const OPTIONAL_METHOD = argument.optional(argument.callback);
 const LOG_ARGUMENTS = {
-  append: { value: argument.anything, options: OPTIONS },
+  append: { value: argument.anything, options: withoutIdempotencyKey(OPTIONS) },
   read: { options: argument.exactOptions({ ...CALL_OPTIONS, after: PLACE, limit: argument.wholeNumber(1) }) },
   follow: { options: argument.exactOptions({ after: PLACE, signal: argument.abortSignal }) },
   end: { options: OPTIONS },
@@ -35,7 +35,7 @@ const REPLICATE_ARGUMENTS = {
   options: argument.exactOptions({ snapshotBytes: argument.wholeNumber(1), onWarning: argument.callback }),
 };
 const REPLICA_ARGUMENTS = {
-  call: { command: argument.anything, options: OPTIONS },
+  call: { command: argument.anything, options: withoutIdempotencyKey(OPTIONS) },
   barrier: { options: OPTIONS },
   compare: { options: OPTIONS },
   close: null,
@@ -119,5 +119,12 @@ function viewLog<Value>({ name, keys }: StoredLog, scope: TransactionScope): Log
   const byName = appendsOfRuns.get(scope) ?? new Map<string, TransactionAppends>();
   const appends = byName.get(name) ?? new TransactionAppends(keys[PARTICIPANT]!.view(scope));
   appendsOfRuns.set(scope, byName.set(name, appends));
-  return { append: async (value) => appends.add([encodeLogValue(value)]) };
+  const add = async (value: Value): ReturnType<typeof appends.add> => appends.add([encodeLogValue(value)]);
+  return {
+    append(value, surplus?: unknown) {
+      // It throws at once, so that the transaction fails even if nobody awaits the append.
+      refuseIdempotencyKey("log.append", surplus);
+      return add(value);
+    },
+  };
 }

@@ -1,4 +1,4 @@
-import { argument, errorAfterWorkBegan, findJsonLoss, QuorateError, warn } from "@quorate/base";
+import { argument, errorAfterWorkBegan, findJsonLoss, QuorateError, warn, withoutIdempotencyKey } from "@quorate/base";
 import { shareTimeLimit } from "@quorate/client";
 import { compare, type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
@@ -73,15 +73,17 @@ export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
   return argument.withCheckedArguments("jobQueue", new KvJobQueue<T>(quorate, name) as JobQueue<T>, {
     add: {
       data: argument.anything,
-      options: argument.options({
-        ...CALL_OPTIONS,
-        delayMs: argument.wholeNumber(0),
-        dueDateMs: argument.wholeNumber(0),
-        key: KEY_RULE,
-        operations: argument.listOf(argument.fields({})),
-      }),
+      options: withoutIdempotencyKey(
+        argument.options({
+          ...CALL_OPTIONS,
+          delayMs: argument.wholeNumber(0),
+          dueDateMs: argument.wholeNumber(0),
+          key: KEY_RULE,
+          operations: argument.listOf(argument.fields({})),
+        }),
+      ),
     },
-    cancel: { key: KEY_RULE, options: argument.options(CALL_OPTIONS) },
+    cancel: { key: KEY_RULE, options: withoutIdempotencyKey(argument.options(CALL_OPTIONS)) },
     work: { handle: argument.callback, options: argument.anything },
     retryFailed: { options: (value) => (isOptions(value) ? RETRY_OPTIONS(value) : "") },
   });

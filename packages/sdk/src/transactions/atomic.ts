@@ -1,4 +1,4 @@
-import { argument, encodeCbor, type Uninferred } from "@quorate/base";
+import { argument, encodeCbor, refuseIdempotencyKey, type Uninferred } from "@quorate/base";
 import {
   type CallOptions,
   mayPass,
@@ -101,6 +101,7 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
   };
   const atomic: Atomic = {
     call(room: Transactional<unknown, unknown, unknown>, command: unknown, options?: { readonly expect?: unknown }) {
+      refuseIdempotencyKey("atomic.call", options);
       argument.checkArguments("atomic.call", CALL_ARGUMENTS, [options]);
       const expected = options?.expect === undefined ? {} : { expected: encodeCbor(options.expect) };
       return add(commands, [{ ...plan("call", room, [command])[0]!, ...expected }]);
@@ -117,6 +118,7 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
     do: (keyspace, ...operations) => add(commands, plan("do", keyspace, operations)),
     otherwise: (target, ...operations) => add(otherwise, plan("otherwise", target, operations)),
     async commit(options = {}) {
+      refuseIdempotencyKey("atomic.commit", options);
       argument.checkArguments("atomic.commit", COMMIT_ARGUMENTS, [options]);
       requireFewParts(conditions.length + commands.length + otherwise.length);
       if (otherwise.length > 0 && conditions.length === 0) throw misuse("atomic.commit: otherwise needs a condition.");

@@ -13,6 +13,7 @@ import { type KvEntry, type KvRange, toEntries, toEntry, toKeyRange, type Value 
 import { toKvError } from "../../client/errors.ts";
 import { follow, type Loaded } from "../../client/follow.ts";
 import type { KvRead } from "../../client/kv.ts";
+import { refusingIdempotencyKeys } from "../../client/refuse-idempotency-keys.ts";
 import type { ExpectedState, TransactionResult } from "../../client/transaction.ts";
 import {
   encodeRangeFlags,
@@ -108,8 +109,9 @@ function createKeyspace(router: KeyspaceRouter, name: string, tenant: string): K
   const client: Methods = new KeyspaceClient(router, scope, (...transaction) =>
     router.commit(keyspace, ...transaction),
   );
+  const checked = argument.withCheckedArguments("keyspace", client, KEYSPACE_ARGUMENTS, ["watch", "scan"]);
   const keyspace: Keyspace = {
-    ...argument.withCheckedArguments("keyspace", client, KEYSPACE_ARGUMENTS, ["watch", "scan"]),
+    ...refusingIdempotencyKeys("keyspace", checked),
     ...OMITTED_METHODS,
     name,
     tenant,

@@ -1,8 +1,8 @@
 /** The clients of tables. A table is stored in the tenants of a keyspace, so it needs no deploy. */
 import { checksNothing } from "@quorate/app";
-import { argument, QuorateError } from "@quorate/base";
+import { argument, idempotencyKeyIn, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import { isKeptUp, namePlace, NO_VALUE, type RecordCommand, type Row, type Tenants } from "@quorate/kv";
-import { CALL_OPTIONS, type CallOptions } from "@quorate/machine";
+import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import { tenantPrefix } from "@quorate/ranges";
 import type { TransactionRun } from "../../transactions/transact.ts";
 import { type Numbering, type Numberings, placeOf, SKIPPING } from "./numbers.ts";
@@ -51,15 +51,21 @@ export function tableClient(
 ): Table<Row, unknown, string, Named> {
   const tenantOf = (method: string, name: string, options: CallOptions): Tenant => {
     argument.checkArguments(method, OPTIONS, [options]);
-    return { ...base, keyspace: tenants.at(name), options };
+    // A read may build an index, and those writes would refuse the key.
+    const limits = idempotencyKeyIn(options) === undefined ? options : callOptionsOf(options);
+    return { ...base, keyspace: tenants.at(name), options: limits };
   };
   const forEachTenant = async (options: CallOptions, work: (tenant: Tenant) => Promise<void>): Promise<void> => {
-    for await (const name of tenants.list(options)) await work({ ...base, keyspace: tenants.at(name), options });
+    for await (const name of tenants.list(options))
+      await work({ ...base, keyspace: tenants.at(name), options: callOptionsOf(options) });
   };
   return {
-    at: (name, options = {}) => directHandle(tenantOf("table.at", name, options)),
+    at: (name, options = {}) => directHandle(tenantOf("table.at", name, options), options),
     tenants: (options) => tenants.list(options),
-    deleteTenant: async (name, options = {}) => deleteTenant(tenantOf("table.deleteTenant", name, options)),
+    async deleteTenant(name, options = {}) {
+      refuseIdempotencyKey("table.deleteTenant", options);
+      return deleteTenant(tenantOf("table.deleteTenant", name, options));
+    },
     async buildIndexes(options = {}) {
       argument.checkArguments("table.buildIndexes", OPTIONS, [options]);
       await forEachTenant(options, buildAll);
@@ -98,7 +104,7 @@ function sendWrite(tenant: Tenant, recordKey: string, { action, value }: Write):
   return sender.write(prefix, { kind: "record", key, action, value, keyField: table.key, migration, unique }, options);
 }
 
-function directHandle(tenant: Tenant): Handle<Promise<void>> {
+function directHandle(tenant: Tenant, atOptions: unknown): Handle<Promise<void>> {
   const { table, keyspace, preparations, transact, options } = tenant;
   // Nothing tells what becomes of a number that leaves its transaction, so it may become a key.
   const inTransaction = <T>(run: (records: TenantRecords) => T | Promise<T>): Promise<T> =>
@@ -127,7 +133,7 @@ function directHandle(tenant: Tenant): Handle<Promise<void>> {
     nextNumber: () => inTransaction((records) => records.nextNumber()),
     watch: (selection, { signal, ...page }) => watchPage(tenant, selection, page, signal),
   };
-  const handle = createHandle(tenant, access);
+  const handle = createHandle(tenant, access, atOptions);
   const { put, insert, update, delete: remove } = handle;
   // Bad arguments reject, too. Each call of `at` comes here, and a copy of the handle would cost a fifth of a write.
   return Object.assign(handle, {
@@ -138,10 +144,15 @@ function directHandle(tenant: Tenant): Handle<Promise<void>> {
   });
 }
 
-export function deferredTable(tenant: Tenant, run: TransactionRun, numberings: Numberings): Handle<void> {
+export function deferredTable(
+  tenant: Tenant,
+  run: TransactionRun,
+  numberings: Numberings,
+  atOptions: unknown,
+): Handle<void> {
   const records = bufferOf(tenant, run, numberings.get(placeOf(tenant)));
   const use = (): TenantRecords => (run.noteUse(), records);
-  return createHandle(tenant, {
+  const access: Access<void> = {
     read: (work) => work(use()),
     page: (selection, paging) => readPage(records, selection, paging),
     count: (selection) => countRecords(records, selection),
@@ -150,7 +161,8 @@ export function deferredTable(tenant: Tenant, run: TransactionRun, numberings: N
     watch() {
       throw tableError(tenant, "", "a transaction cannot watch");
     },
-  });
+  };
+  return createHandle(tenant, access, atOptions);
 }
 
 function bufferOf(tenant: Tenant, run: TransactionRun, numbering: Numbering | undefined): TenantRecords {
@@ -215,10 +227,16 @@ async function readFirst(query: LiveTableQuery<Row>): Promise<Row | null> {
   return null;
 }
 
-function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> {
+/** @param atOptions - the second argument of `at`. */
+function createHandle<Done>(tenant: Tenant, access: Access<Done>, atOptions: unknown): Handle<Done> {
+  const checkWriteOptions = (method: string, surplus: unknown): void => {
+    refuseIdempotencyKey("table.at", atOptions);
+    if (surplus !== undefined) refuseIdempotencyKey(`table.${method}`, surplus);
+    warnOfOptions(method, surplus);
+  };
   const queryOf = (selection: Selection): LiveTableQuery<Row> => createQuery(tenant, access, selection);
   const write = (action: "put" | "insert", record: Row, surplus: unknown): Done => {
-    warnOfOptions(action, surplus);
+    checkWriteOptions(action, surplus);
     const checked = checkRecord(tenant, record);
     const needsOld = action === "put" && checked.given !== null && !demandsOf(tenant.table).isBasic;
     const command = needsOld ? null : { action, value: checked.bytes };
@@ -255,19 +273,19 @@ function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> 
     insert: (record, surplus?: unknown) => write("insert", record, surplus),
     put: (record, surplus?: unknown) => write("put", record, surplus),
     update(key, changes, surplus?: unknown) {
-      warnOfOptions("update", surplus);
+      checkWriteOptions("update", surplus);
       const recordKey = keyOf(tenant, key);
       const value = checkChanges(tenant, recordKey, changes);
       const command = checksNothing(tenant.table.record) ? ({ action: "update", value } as const) : null;
       return access.write(recordKey, command, (records) => records.update(recordKey, value));
     },
     delete(key, surplus?: unknown) {
-      warnOfOptions("delete", surplus);
+      checkWriteOptions("delete", surplus);
       const recordKey = keyOf(tenant, key);
       return access.write(recordKey, { action: "delete", value: NO_VALUE }, (records) => records.delete(recordKey));
     },
-    nextNumber(surplus?: unknown) {
-      warnOfOptions("nextNumber", surplus);
+    async nextNumber(surplus?: unknown) {
+      checkWriteOptions("nextNumber", surplus);
       return access.nextNumber();
     },
   };

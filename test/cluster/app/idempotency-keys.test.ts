@@ -1,0 +1,134 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { test } from "node:test";
+import { queue, room, table, typed } from "@quorate/app";
+import { operation } from "@quorate/kv";
+import { storedKeyOf } from "../../../packages/sdk/src/app/idempotency-key.ts";
+import { sha256 } from "../../../packages/sdk/src/app/sha256.ts";
+import { startApp } from "./app-cluster.ts";
+
+const ALONE = { nodes: 1, groups: 1 };
+const BAD_OPTION = { code: "BAD_OPTION", outcome: "not-applied", message: /idempotencyKey/ };
+const KEY = { idempotencyKey: "request 1" };
+const LONG = "r".repeat(200);
+
+const mails = queue({ name: "mails", job: typed() });
+const users = table({ name: "users", record: typed(), key: "id" });
+const accounts = room({
+  name: "accounts",
+  state: { charges: 0 },
+  methods: {
+    charge: (c) => ++c.state.charges,
+    forward: (c) => c.room(accounts).at("bob", KEY).charge(),
+    mail: (c) => c.queue(mails).add("hello", KEY),
+  },
+});
+const app = { accounts, mails, users };
+const digestOf = (data) => createHash("sha256").update(data).digest("hex");
+
+test("SHA-256 agrees with that of Node around the ends of blocks", () => {
+  for (let length = 0; length < 200; length++) {
+    const bytes = Uint8Array.from({ length }, (_, index) => index * 37 + length);
+    assert.equal(sha256(bytes), digestOf(bytes));
+  }
+});
+
+test("the stored form of a key never changes", () => {
+  for (const key of ["1", LONG, "\0é😀"]) assert.equal(storedKeyOf(key), key);
+  for (const key of [12, 12n]) assert.equal(storedKeyOf(key), "12");
+  assert.equal(storedKeyOf(`${LONG}x`), `\0quorate.sha256:${digestOf(`"${LONG}x"`)}`);
+  assert.equal(
+    storedKeyOf({ b: [1n, null, true], a: new Date(5), c: Buffer.of(1, 2) }),
+    `\0quorate.sha256:${digestOf('{"a":date(5),"b":[1,null,true],"c":bytes(1,2)}')}`,
+  );
+});
+
+test("each key protects its own call, and no other", async (t) => {
+  const { q } = await startApp(t, app, ALONE);
+  const texts = [LONG, `${LONG}a`, `${LONG}b`, storedKeyOf(`${LONG}a`), "x".repeat(20_000), "\ud800", "\ud801", "[1]"];
+  const keys = [...texts, 7, 12345n, 10n ** 300n, [1], ["1"], { id: 1 }, Uint8Array.of(1), new Date(1)];
+  let runs = 0;
+  for (let round = 0; round < 2; round++)
+    for (const [index, idempotencyKey] of keys.entries()) {
+      assert.equal(await q.room(accounts).at("ann", { idempotencyKey }).charge(), index + 1);
+      assert.equal(await q.transact(() => ++runs, { idempotencyKey }), index + 1);
+    }
+});
+
+test("a key that identifies no request fails a call, but not a read", async (t) => {
+  const { q } = await startApp(t, app, ALONE);
+  const cyclic = [];
+  cyclic.push(cyclic);
+  const empty = ["", [], {}, new Uint8Array(0), NaN, new Date(NaN), ["ann", undefined]];
+  for (const idempotencyKey of [...empty, true, Symbol("a"), () => 1, new Map(), Promise.resolve("a"), cyclic]) {
+    const ann = q.room(accounts).at("ann", { idempotencyKey });
+    await assert.rejects(ann.charge(), BAD_OPTION);
+    await assert.rejects(q.transact(assert.fail, { idempotencyKey }), BAD_OPTION);
+    assert.deepEqual(await ann.read(), { charges: 0 });
+  }
+  assert.throws(() => q.room(accounts).at("ann", { idempotency_key: "1" }), BAD_OPTION);
+  assert.equal(await q.room(accounts).at("ann", { idempotencyKey: null }).charge(), 1);
+});
+
+test("a write that cannot obey a key fails, and changes nothing", async (t) => {
+  t.mock.method(process, "emitWarning", () => undefined);
+  const { q } = await startApp(t, app, ALONE);
+  const keys = q.keyspace("keys");
+  const replica = await q.replicate("events", { open: () => null, apply: (entries) => entries });
+  const writes = [
+    ...[q.kv, keys].flatMap((store) => [
+      () => store.put("a", "1", KEY),
+      () => store.touch("a", KEY),
+      () => store.delete("a", KEY),
+      () => store.deleteRange({ prefix: "a" }, KEY),
+      () => store.compareAndSet("a", null, "1", KEY),
+      () => store.increment("a", 1, KEY),
+      () => store.append("a", "1", KEY),
+      () => store.transaction().do(operation.put("a", "1")).commit(KEY),
+    ]),
+    () => q.atomic().do(keys, operation.put("a", "1")).commit(KEY),
+    () => q.log("events").append(1, KEY),
+    () => replica.call(1, KEY),
+    () => q.queue(mails).add("hello", KEY),
+    () => q.queue(mails).cancel("hello", KEY),
+    () => q.table(users).at("t", KEY).insert({ id: 1 }),
+    () => q.table(users).at("t", KEY).nextNumber(),
+    () => q.table(users).at("t").put({ id: 1 }, KEY),
+    () => q.table(users).at("t").update(1, {}, KEY),
+    () => q.table(users).at("t").delete(1, KEY),
+    () => q.table(users).deleteTenant("t", KEY),
+    () => q.transact((tx) => tx.room(accounts).at("ann", KEY).charge()),
+    () => q.transact((tx) => tx.room(accounts).at("ann", KEY).charge(), { idempotencyKey: "another" }),
+    () => q.transact((tx) => tx.table(users).at("t", KEY).insert({ id: 1 })),
+    () => q.transact((tx) => tx.queue(mails).add("hello", KEY)),
+    () => q.transact((tx) => tx.in(keys).increment("a", 1, KEY)),
+    () => q.transact((tx) => void tx.in(q.log("events")).append(1, KEY)),
+  ];
+  for (const write of writes) await assert.rejects(write, BAD_OPTION, String(write));
+  for (const method of ["forward", "mail"])
+    await assert.rejects(q.room(accounts).at("ann")[method](), { ...BAD_OPTION, code: "REFUSED" });
+  await replica.close();
+  for (const store of [q.kv, keys]) assert.equal(await store.get("a", KEY), null);
+  assert.equal(await q.table(users).at("t", KEY).get(1), null);
+  assert.deepEqual(await q.log("events").read(), []);
+  assert.deepEqual(await q.transact((tx) => tx.room(accounts).at("ann", KEY).read()), { charges: 0 });
+  await q.log("events").append(KEY);
+});
+
+test("a room may be given the key of its transaction", async (t) => {
+  const { q } = await startApp(t, app, ALONE);
+  for (let round = 0; round < 2; round++) await q.transact((tx) => tx.room(accounts).at("ann", KEY).charge(), KEY);
+  assert.deepEqual(await q.room(accounts).at("ann").read(), { charges: 1 });
+});
+
+test("in a group that is not upgraded, a call with a key fails, and a transaction obeys it", async (t) => {
+  const beforeOpen = (options) => {
+    options.machine.machines[0] = { name: "session", versionMin: 1, versionMax: 6 };
+    return options;
+  };
+  const { q } = await startApp(t, app, { ...ALONE, perNode: () => ({ hooks: { beforeOpen } }) });
+  const notActive = { code: "NOT_ACTIVE", outcome: "not-applied", message: /quorate upgrade status/ };
+  await assert.rejects(q.room(accounts).at("ann", KEY).charge(), notActive);
+  for (let round = 0; round < 2; round++) await q.transact((tx) => tx.room(accounts).at("ann").charge(), KEY);
+  assert.deepEqual(await q.room(accounts).at("ann").read(), { charges: 1 });
+});
