@@ -180,6 +180,18 @@ export const SESSIONS: readonly Removal[] = [
   },
   {
     rule: 25,
+    without: "an evicted session ends at once",
+    patches: [
+      {
+        file: "packages/machine/src/contract/log-rules.ts",
+        anchor: "evictionsAwaitExpiry: { since: 8 }",
+        replacement: "evictionsAwaitExpiry: { since: 99 }",
+      },
+    ],
+    test: "test/cluster/evicted-sessions.slow.test.ts",
+  },
+  {
+    rule: 25,
     without: "a session is believed in for all of its lifetime, whatever clocks do",
     patches: [
       {

@@ -8,6 +8,7 @@ import { startStep } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { connectFrom, type Quorate } from "@quorate/sdk";
 import { type OperatedNode, operatorTopics } from "./groups/operator-topics.ts";
+import { reportEviction } from "./groups/evictions.ts";
 import { NodeDates } from "./dates/node-dates.ts";
 import { NodeDeploys } from "./deploys/node-deploys.ts";
 import { NodeRuns } from "./deploys/node-runs.ts";
@@ -334,6 +335,7 @@ export class AssembledNode {
         tryToLoad: (code) => runs.tryToLoad(code),
       },
       onUnfinished: (group) => this.transactions.noteUnfinished(group),
+      onEvicted: (group, sessions) => reportEviction(this.#context, group, sessions),
       onFault,
     });
   }

@@ -27,6 +27,8 @@ interface Step {
   readonly entry: Entry;
   readonly tookEffect: boolean;
   readonly logTimeMs: number;
+  /** Whether an evicted session must live until it expires (rule 25). */
+  readonly keepsEvicted: boolean;
   readonly settledRequests: readonly SettledRequest[];
 }
 
@@ -65,8 +67,9 @@ export class SessionChecker extends Checker {
    * Checks the effect of each request. When the first node applies a slot, this method also updates
    * the sessions, and checks that the sessions of the commands were alive.
    */
-  override applied(node: number, entry: Entry, tookEffect: boolean, { logTimeMs }: Composite): void {
-    this.#take({ node, entry, tookEffect, logTimeMs, settledRequests: this.ghost.outcomes.all });
+  override applied(node: number, entry: Entry, tookEffect: boolean, { logTimeMs, versions }: Composite): void {
+    const keepsEvicted = (versions.get(SESSION_MACHINE) ?? 0) >= 8;
+    this.#take({ node, entry, tookEffect, logTimeMs, keepsEvicted, settledRequests: this.ghost.outcomes.all });
   }
 
   #take(step: Step): void {
@@ -84,7 +87,7 @@ export class SessionChecker extends Checker {
     const commands = commandsOf(entry.bytes);
     for (const [index, command] of commands.entries()) {
       this.sessions.setCommandIndex(index);
-      this.#checkSettlement(node, entry, command, settledRequests[index]!, logTimeMs);
+      this.#checkSettlement(step, command, settledRequests[index]!);
     }
   }
 
@@ -119,13 +122,9 @@ export class SessionChecker extends Checker {
     }
   }
 
-  #checkSettlement(
-    node: number,
-    { slot, origin }: Entry,
-    command: BatchCommand,
-    settled: SettledRequest,
-    logTimeMs: number,
-  ): void {
+  #checkSettlement(step: Step, command: BatchCommand, settled: SettledRequest): void {
+    const { node, logTimeMs, keepsEvicted } = step;
+    const { slot, origin } = step.entry;
     const { request, settlement, isNew } = settled;
     const id = requestKeyOf(request);
     if (request.session === 0) {
@@ -147,10 +146,11 @@ export class SessionChecker extends Checker {
         `request ${id} was applied on node ${node} at revision ${settlement.revision} in slot ${slot}, but ${why}`,
       );
     } else if (settlement.error === "SESSION_ENDED" && isSessionAlive) {
-      // If the result contains a message, this request itself ended the session, because too many
-      // earlier results were still waiting for confirmation by the client.
-      if (settlement.bytes.length > 0)
-        return this.sessions.end(request.session, "too many of its results were unconfirmed");
+      // Only an eviction has a message.
+      if (settlement.bytes.length > 0) {
+        if (!keepsEvicted) this.sessions.end(request.session, "too many of its results were unconfirmed");
+        return;
+      }
       this.report(
         "F3",
         `request ${id} was refused on node ${node} in slot ${slot} because its session had ended, but that session is alive`,

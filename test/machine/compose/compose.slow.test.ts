@@ -477,6 +477,8 @@ test("a session that never releases ends, so that its memory does", () => {
     [last.error, words(last)],
     ["SESSION_ENDED", "the session ended because it left too many results unreleased"],
   );
+  assert.deepEqual(log.notes().ended, [], "its client may still rely on it");
+  log.pass(5000);
   assert.deepEqual(log.notes().ended, [session]);
   assert.equal(settlementError({ session, number: 5 }, last)?.outcome, "unknown");
 });
@@ -490,8 +492,7 @@ test("a client whose sessions release nothing cannot keep the others from writin
   // Its first command may be refused too, but then the log makes room for the next one.
   log.note(honest, 1, "honest");
   assert.equal(log.note(honest, 2, "honest", 1).error, "");
-  const { ended } = log.notes();
-  assert.ok(ended.length > 0 && !ended.includes(honest));
+  assert.ok(greedy.some((session) => log.renew(session, 2).error === "SESSION_ENDED"));
 });
 
 test("more sessions than allowed are refused, and one that ends makes room", () => {

@@ -100,6 +100,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
 
 interface ModelSession {
   readonly nonce: number;
+  isEvicted?: boolean;
   expiresMs: number;
   releasedTo: number;
   readonly settled: Map<number, string>;
@@ -133,14 +134,14 @@ class Model {
   request(id: number, operation: Exclude<Operation, { kind: "open" | "pass" | "restore" }>): string {
     const open = this.sessions.get(id);
     if (open === undefined) return "SESSION_ENDED";
+    if (open.isEvicted) return operation.kind === "close" ? this.apply(id, open, operation) : "SESSION_ENDED";
     open.releasedTo = Math.max(open.releasedTo, operation.releasedTo);
     for (const settled of open.settled.keys()) if (settled <= open.releasedTo) open.settled.delete(settled);
     const first = open.settled.get(operation.number);
     if (first !== undefined) return first;
     if (operation.number <= open.releasedTo) return "RELEASED";
     if (open.settled.size >= SETTLEMENTS_MAX) {
-      this.revision++;
-      this.end(id);
+      open.isEvicted = true;
       return "SESSION_ENDED";
     }
     const answer = this.apply(id, open, operation);

@@ -82,7 +82,7 @@ for (const [sizes, limits, isOverloaded] of [
   });
 }
 
-test("at twice the limit of all results, the largest sessions end, the older one first, until the rest is below the limit", () => {
-  const endedOf = (...sizes: number[]) => tableWith(sizes, { unreleasedBytesTotalMax: 200 }).endLargest();
+test("at twice the limit of all results, the largest sessions must go, the older one first, until the rest is below the limit", () => {
+  const endedOf = (...sizes: number[]) => tableWith(sizes, { unreleasedBytesTotalMax: 200 }).findLargest();
   assert.deepEqual([endedOf(100, 299), endedOf(100, 300), endedOf(100, 100, 200)], [[], [2], [1, 3]]);
 });

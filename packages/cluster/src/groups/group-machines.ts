@@ -38,6 +38,8 @@ export interface GroupMachinesOptions {
   readonly onFault: (group: number, fault: MachineFault) => void;
   /** See `ComposeOptions.onUnfinished`. */
   readonly onUnfinished?: (group: number) => void;
+  /** See `ComposeOptions.onEvicted`. */
+  readonly onEvicted?: (group: number, sessions: readonly number[]) => void;
   /** See `LockCounts`. */
   readonly leadsMainGroup?: () => boolean;
   /** See `EffectsOptions.onWork`. */
@@ -118,6 +120,7 @@ export class GroupMachines {
       skippedRequests,
       onFault: (fault) => onFault(group, fault),
       onUnfinished: () => this.#options.onUnfinished?.(group),
+      onEvicted: (sessions) => this.#options.onEvicted?.(group, sessions),
       onlyIfPresent: [...onlyIfPresent, ...this.#unneeded],
       auditedOften: machines.map(({ name }) => name),
       ...(tracer === undefined ? {} : { tracer }),

@@ -7,6 +7,7 @@ export type WarningKind =
   | "method-slow"
   | "runner-busy"
   | "runner-lost"
+  | "sessions-evicted"
   | "avoids-leading"
   | "history-shortened"
   | "history-not-shortened"

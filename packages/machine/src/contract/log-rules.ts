@@ -63,6 +63,8 @@ const LOG_RULES = {
   conflictsNeedNoOutcomes: { since: 7 },
   /** No command of an ordered session overtakes one that was refused as `OVERLOADED` (rule 23). */
   refusalsKeepOrder: { since: 8 },
+  /** A session with too many unreleased results is evicted, and ends only when its lease is over (rule 25). */
+  evictionsAwaitExpiry: { since: 8 },
 } as const;
 
 export type LogRules = Readonly<Record<keyof typeof LOG_RULES, boolean>>;

@@ -6,6 +6,7 @@ import {
   checkOneOf,
   checkTuple,
   type Codec,
+  sameBytes,
   tupleCodec,
 } from "@quorate/base";
 import type { Settlement, SupportedMachine } from "../contract/composite.ts";
@@ -158,6 +159,10 @@ export const sessionCommands: {
     }
   },
 };
+
+export function isClose(machine: string, command: Uint8Array): boolean {
+  return machine === SESSION_MACHINE && sameBytes(command, closeCommand);
+}
 
 /** Returns the number of the request that a `settle` asks about; 0 for any other command. */
 export function findSettledNumber(machine: string, command: Uint8Array): number {

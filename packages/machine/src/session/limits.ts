@@ -30,9 +30,10 @@ export interface SessionLimits {
    */
   readonly resultsMax: number;
   /**
-   * If a session has this many unreleased results, the log ends the session at its next request.
+   * If a session has this many unreleased results, the log evicts the session at its next request.
    * Renewals and refused commands leave results too, so a client that releases nothing would
-   * otherwise fill the memory.
+   * otherwise fill the memory. An evicted session gets `SESSION_ENDED`, but keeps its locks and
+   * ephemeral keys until it expires or is closed.
    */
   readonly settlementsMax: number;
   /**
@@ -52,7 +53,7 @@ export interface SessionLimits {
    * reaches this limit, the log refuses the commands of each session that uses more than an equal
    * share: this limit divided by the number of sessions.
    *
-   * Once the total reaches twice this limit, the log ends the sessions with the largest results.
+   * Once the total reaches twice this limit, the log evicts the sessions with the largest results.
    * Otherwise a client with many sessions could keep all others from writing.
    */
   readonly unreleasedBytesTotalMax: number;

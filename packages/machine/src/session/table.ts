@@ -4,6 +4,12 @@ import { ExpiryQueue } from "./expiry.ts";
 import type { SessionLimits } from "./limits.ts";
 import { SessionRequests } from "./requests.ts";
 
+/**
+ * The `releasedTo` of an _evicted_ session. It has lost its results and can only be closed. But its client may not know
+ * that, so it stays in the table, with its locks and ephemeral keys, until it expires.
+ */
+export const EVICTED: number = Number.MAX_SAFE_INTEGER;
+
 /** One living session. */
 export interface Session {
   /** The id of the session: the revision of the step that opened it. */
@@ -155,23 +161,27 @@ export class SessionTable {
     this.#expiry.rebuildIfSparse(this.#sessions.size);
   }
 
+  /** Drops the results of a living session, and marks it as `EVICTED`. */
+  evict(id: number): void {
+    this.release(this.getForUpdate(id)!, EVICTED);
+  }
+
   /**
-   * If the unreleased results of all sessions have reached twice `unreleasedBytesTotalMax`, ends
-   * the sessions with the largest results, until the total is below `unreleasedBytesTotalMax`.
-   * Returns the ids of the ended sessions in ascending order.
+   * If the unreleased results of all sessions have reached twice `unreleasedBytesTotalMax`, returns the sessions with the
+   * largest results, without which the total is below `unreleasedBytesTotalMax`. The ids are in ascending order.
    */
-  endLargest(): readonly number[] {
+  findLargest(): readonly number[] {
     const { unreleasedBytesTotalMax: totalMax } = this.limits;
-    const endedIds: number[] = [];
-    if (this.resultBytesTotal < 2 * totalMax) return endedIds;
+    const ids: number[] = [];
+    let total = this.resultBytesTotal;
+    if (total < 2 * totalMax) return ids;
     const sizes = [...this.#sessions.values()].map(({ id, requests }) => [id, requests.bytesKept] as const);
-    for (const [id] of sizes.sort(([one, size], [other, otherSize]) => otherSize - size || one - other)) {
-      if (this.resultBytesTotal < totalMax) break;
-      this.#remove(id);
-      endedIds.push(id);
+    for (const [id, size] of sizes.sort(([one, size], [other, otherSize]) => otherSize - size || one - other)) {
+      if (total < totalMax) break;
+      total -= size;
+      ids.push(id);
     }
-    this.#expiry.rebuildIfSparse(this.#sessions.size);
-    return endedIds.sort((one, other) => one - other);
+    return ids.sort((one, other) => one - other);
   }
 
   /** Ends every session that has expired, and returns their ids in ascending order. */

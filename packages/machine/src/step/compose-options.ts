@@ -59,6 +59,8 @@ export interface ComposeOptions {
   readonly tracer?: CallTracer;
   /** Called within a step, or after a restore, if transactions or moves are unfinished. It must only set a flag. */
   readonly onUnfinished?: () => void;
+  /** Called within a step that evicts sessions (see `SessionLimits`). It must not throw, or use the machines. */
+  readonly onEvicted?: (sessions: readonly number[]) => void;
 }
 
 /** The options of `compose` that are not about limits, with defaults filled in. */
@@ -67,6 +69,7 @@ export interface ComposeSettings {
   readonly auditedOften: ReadonlySet<string>;
   readonly tracer: CallTracer | null;
   readonly onUnfinished: () => void;
+  readonly onEvicted: (sessions: readonly number[]) => void;
   readonly onFault: (fault: MachineFault) => void;
   readonly onlyIfPresent: readonly string[];
   /** Returns whether `request` is one of `skippedRequests`. Null if there are none. */
@@ -83,6 +86,7 @@ export function composeSettings(options: ComposeOptions): ComposeSettings {
     auditedOften: new Set(options.auditedOften),
     tracer: options.tracer ?? null,
     onUnfinished: options.onUnfinished ?? (() => undefined),
+    onEvicted: options.onEvicted ?? (() => undefined),
     onFault,
     onlyIfPresent,
     isSkipped:

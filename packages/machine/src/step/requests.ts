@@ -4,8 +4,8 @@ import type { Settlement } from "../contract/composite.ts";
 import { CallFailure } from "../contract/machine-calls.ts";
 import { machineNameOf, machineVersionOf } from "../contract/versions.ts";
 import { applySessionCommand } from "../session/apply-command.ts";
-import { asksForOrder, SESSION_MACHINE, sessionResults } from "../session/command.ts";
-import type { Session } from "../session/table.ts";
+import { asksForOrder, isClose, SESSION_MACHINE, sessionResults } from "../session/command.ts";
+import { EVICTED, type Session } from "../session/table.ts";
 import { applyCommand, refuseVersion } from "./apply-command.ts";
 import { notifyOfEndedSessions, runClockStep } from "./clock-step.ts";
 import { openingTtlMs } from "./command-decoding.ts";
@@ -20,20 +20,20 @@ export function applyOnce(step: Step, command: BatchCommand): Settlement {
   const { table } = step.machines;
   const session = table.getForUpdate(request.session);
   if (session === undefined) return step.refused("SESSION_ENDED");
+  if (session.requests.releasedTo === EVICTED && step.machines.rules.evictionsAwaitExpiry)
+    return isClose(machine, command.command) ? applyToSession(step, session, command) : refuseEvicted(step);
   table.release(session, releasedTo);
   const firstSettlement = session.requests.find(request.number);
   if (firstSettlement !== undefined) return firstSettlement;
   if (request.number <= session.requests.releasedTo) return step.refused("RELEASED");
   if (session.requests.count >= table.limits.settlementsMax) {
-    step.position.revision++;
-    table.end(session.id);
-    notifyOfEndedSessions(step, [session.id]);
-    return step.refused("SESSION_ENDED", "the session ended because it left too many results unreleased");
+    evict(step, [session.id]);
+    return refuseEvicted(step);
   }
   const settlement =
     machine === SESSION_MACHINE ? applyToSession(step, session, command) : applyToMachine(step, session, command);
-  // The command may have ended its session, and an ended session keeps no results.
-  if (table.isAlive(session.id) && settlement.error !== "TOO_STALE")
+  // The command may have ended or evicted its session, which then keeps no results.
+  if (table.isAlive(session.id) && session.requests.releasedTo !== EVICTED && settlement.error !== "TOO_STALE")
     table.storeSettlement(session, request.number, settlement);
   return settlement;
 }
@@ -45,9 +45,7 @@ function applyToMachine(step: Step, session: Session, { request, machine, comman
   if (active === undefined) return step.refused("UNKNOWN_MACHINE");
   if (machineVersionOf(machine) > active.version) return refuseVersion(step, active, machine);
   if (step.machines.table.isOverloaded(session, step.machines.rules.admitsOldestRequest ? request.number : 0)) {
-    const endedSessions = step.machines.table.endLargest();
-    if (endedSessions.length > 0) step.position.revision++;
-    notifyOfEndedSessions(step, endedSessions);
+    evict(step, step.machines.table.findLargest());
     return step.refused("OVERLOADED", "the session has too many unreleased results");
   }
   // The client will send the refused command again, so the ones behind it must wait.
@@ -56,6 +54,23 @@ function applyToMachine(step: Step, session: Session, { request, machine, comman
   if (isBehindRefusal && step.machines.rules.refusalsKeepOrder && asksForOrder(session.nonce))
     return step.refused("OVERLOADED", "the session has an unreleased refusal");
   return applyCommand(step, active, request, command);
+}
+
+/** Frees the results of these sessions. Older logs also end them at once, although their clients may rely on their leases. */
+function evict(step: Step, ids: readonly number[]): void {
+  const { table, rules } = step.machines;
+  if (ids.length === 0) return;
+  if (rules.evictionsAwaitExpiry) for (const id of ids) table.evict(id);
+  else {
+    step.position.revision++;
+    for (const id of ids) table.end(id);
+    notifyOfEndedSessions(step, ids);
+  }
+  step.settings.onEvicted(ids);
+}
+
+function refuseEvicted(step: Step): Settlement {
+  return step.refused("SESSION_ENDED", "the session ended because it left too many results unreleased");
 }
 
 function applyToSession(step: Step, session: Session, { request, command }: BatchCommand): Settlement {

@@ -100,6 +100,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "runner-busy": WARNING,
   "avoids-leading": WARNING,
   "runner-lost": WARNING,
+  "sessions-evicted": WARNING,
   "history-shortened": WARNING,
   "history-not-shortened": WARNING,
   "replay-unchecked": WARNING,

@@ -98,6 +98,8 @@ export type NodeEvent =
   | { readonly kind: "avoids-leading"; readonly what: string }
   /** A process that runs deployed code was stopped, has died, or cannot load it. */
   | { readonly kind: "runner-lost"; readonly what: string }
+  /** A group has evicted sessions, because their unreleased results exceeded a limit. */
+  | { readonly kind: "sessions-evicted"; readonly what: string }
   /** The date of a group is ahead of the clocks, and stands still. */
   | { readonly kind: "date-stopped"; readonly what: string }
   /** The arbiter does not store whether the standby is in sync, so this site cannot continue alone. */
