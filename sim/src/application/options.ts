@@ -1,7 +1,6 @@
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import type { ClientTools } from "../clients/client-tools.ts";
-import type { Origin } from "../report/origin.ts";
 import type { Repro } from "../report/repro.ts";
 
 /** The faults of a simulation. `move` splits or merges the ranges of a keyed machine. */
@@ -101,7 +100,11 @@ export interface ApplicationRunOptions extends ReportOptions {
 }
 
 /** Identifies one run of a simulation. It survives JSON. */
-export interface ApplicationRun extends Origin {
+export interface ApplicationRun {
+  /** The version of Quorate that has saved the run. Releases up to 0.5.0 saved none. */
+  readonly release?: string;
+  /** Tells apart two builds with the same version. */
+  readonly build?: string;
   readonly seed: number;
   /** The numbers of the faults that strike; null for all. */
   readonly faults: readonly number[] | null;

@@ -8,11 +8,9 @@ import fc from "fast-check";
 /** `release/build.ts` replaces this text with a digest of the package's code. */
 const CODE_DIGEST = "unbundled-source";
 
-/** The code that has saved a run. Releases up to 0.5.0 saved neither field. */
-export interface Origin {
-  /** The version of Quorate. */
+/** The fields by which `Repro` and `ApplicationRun` name the code that has saved them. */
+interface Origin {
   readonly release?: string;
-  /** Tells apart two builds with the same version. */
   readonly build?: string;
 }
 

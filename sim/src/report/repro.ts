@@ -7,11 +7,15 @@ import { showFault } from "../faults/table.ts";
 import { INVARIANTS, type InvariantId, type Violation } from "../facts/catalogue.ts";
 import type { Shrunk } from "../shrink/shrink.ts";
 import type { RunConfig } from "../facts/config.ts";
-import { ORIGIN, type Origin } from "./origin.ts";
+import { ORIGIN } from "./origin.ts";
 
 /** A saved failing run: everything that is needed to replay it, and its expected result. */
-export interface Repro extends Origin {
+export interface Repro {
   readonly format: 2;
+  /** The version of Quorate that has saved the run. Releases up to 0.5.0 saved none. */
+  readonly release?: string;
+  /** Tells apart two builds with the same version. */
+  readonly build?: string;
   /** Names of the state machines. The program that replays the run must have the same ones. */
   readonly machines: readonly string[];
   readonly invariant: InvariantId;
