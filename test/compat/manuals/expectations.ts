@@ -150,6 +150,9 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
         const events = ["invoke", "ok"].map((type) => ({ process: 0, type, f: "txn", value: [["append", 1, 1]] }));
         writeFileSync("history.jsonl", events.map((event) => JSON.stringify(event)).join("\\n"));`,
     },
+    "reference/api 26": {
+      edit: { why: "no node of the test has that address", from: '"127.0.0.1:7401"', to: "globalThis.endpoints" },
+    },
     "reference/api 27": TESTS_PASS,
     "reference/api 28": { prints: lines("no failure") },
   },
