@@ -15,7 +15,7 @@ export class SessionRequests {
   releasedTo = 0;
   /** Size of the stored settlements in bytes, including `SETTLEMENT_OVERHEAD_BYTES` for each. */
   bytesKept = 0;
-  /** The highest number that was settled as `OVERLOADED`. A restore rebuilds it from the stored settlements. */
+  /** The highest number with a stored `OVERLOADED`; 0 if there is none. A restore rebuilds it from the settlements. */
   lastOverloaded = 0;
   #settlements = new IdMap<Settlement>();
 
@@ -54,6 +54,7 @@ export class SessionRequests {
       for (const [number] of this.#settlements.entries()) if (number <= releasedTo) this.#delete(number);
     }
     this.releasedTo = releasedTo;
+    if (this.lastOverloaded <= releasedTo) this.lastOverloaded = 0;
   }
 
   /** Returns the settlements with their request numbers, in ascending order of the numbers. */
