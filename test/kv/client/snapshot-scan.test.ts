@@ -14,7 +14,7 @@ const KEYS = "abcdefghij".split("").map((name) => `in/${name}`);
 const RANGE = { prefix: "in/" };
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-const fieldsOf = (entry: KvEntry): object => ({ ...entry, value: null });
+const fieldsOf = (entry: KvEntry): object => Object.entries(entry).filter(([name]) => name !== "value");
 const textOf = (entries: Iterable<KvEntry>): string =>
   [...entries].map(({ key, text }) => `${key.slice(3)}=${text}`).join(" ");
 
