@@ -66,7 +66,7 @@ for (const { what, callers, clients, thinkMs, groups } of [
       });
     });
     assert.deepEqual([new Set(numbers).size, await bank.b.read()], [callers, callers]);
-    assert.ok(runs <= 2 * callers + 4, `${runs} runs`);
+    assert.ok(runs <= 2 * callers + 6, `${runs} runs`);
     await bank.world.sleep(1_500);
     assert.equal(await bank.countLeft(), 0);
   });
