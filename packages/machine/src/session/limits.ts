@@ -84,8 +84,9 @@ export const SETTLEMENT_OVERHEAD_BYTES = 64;
 export function sessionLimits(
   changed: Partial<SessionLimits> & { readonly resultBytesTotalMax?: number },
 ): SessionLimits {
-  const { resultBytesTotalMax = SESSION_LIMITS.unreleasedBytesTotalMax, ...given } = changed;
-  const limits = { ...asKnobs("session", SESSION_LIMITS), unreleasedBytesTotalMax: resultBytesTotalMax, ...given };
+  const defaults = asKnobs("session", SESSION_LIMITS);
+  const { resultBytesTotalMax = defaults.unreleasedBytesTotalMax, ...given } = changed;
+  const limits = { ...defaults, unreleasedBytesTotalMax: resultBytesTotalMax, ...given };
   for (const [name, value] of Object.entries(limits)) {
     if (!Number.isSafeInteger(value) || value < 1)
       throw badLimit(`${name} is ${String(value)}, not an integer of 1 or more`);
