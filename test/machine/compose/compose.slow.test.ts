@@ -495,6 +495,21 @@ test("a client whose sessions release nothing cannot keep the others from writin
   assert.ok(greedy.some((session) => log.renew(session, 2).error === "SESSION_ENDED"));
 });
 
+for (const { what, send } of [
+  { what: "renewals", send: (log, session, number) => log.renew(session, number) },
+  { what: "questions about one result", send: (log, session, number) => log.settle(session, number, 1) },
+  { what: "calls of no machine", send: (log, session, number) => log.call(session, number, "nobody", encodeCbor(0)) },
+]) {
+  test(`unreleased results of ${what} cannot exceed the limit of all sessions`, () => {
+    const log = logOf({ unreleasedBytesTotalMax: 200 });
+    const session = log.open(5000);
+    log.note(session, 1, "first");
+    const errors = Array.from({ length: 8 }, (_, index) => send(log, session, index + 2).error);
+    assert.equal(errors.at(-1), "SESSION_ENDED");
+    assert.deepEqual(log.notes().ended, [], "its client may still rely on it");
+  });
+}
+
 test("more sessions than allowed are refused, and one that ends makes room", () => {
   const log = logOf({ sessionsMax: 2 });
   const first = log.open(5000);
