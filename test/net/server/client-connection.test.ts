@@ -334,3 +334,16 @@ test("by default, the status has the numbers and texts of the replica, or says t
     ]);
   }
 });
+
+test("a connection that cannot remember another refusal is closed before a later call overtakes the refused one", async () => {
+  const { client, replica, exchange } = setUp({ limits: { inFlightBytesMax: 10 } });
+  const call = (id, session, number, size) =>
+    frameOf("call", id, { session, number, releasedTo: 0, command: new Uint8Array(size) });
+  const sessions = Array.from({ length: 4_096 }, (_, index) => index + 2);
+  await exchange(call(1, 1, 1, 1));
+  for (const session of sessions) client.say(call(session, session, 1, 100));
+  assert.deepEqual(client.ends, []);
+  await exchange(call(5_000, 5_000, 1, 100), call(5_001, 5_000, 2, 1));
+  assert.equal(replica.asked.length, 1);
+  assert.deepEqual(client.ends, [CloseCode.goingAway]);
+});

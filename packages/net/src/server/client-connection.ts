@@ -465,6 +465,8 @@ export class ClientConnection {
     if (frame.kind === "call") this.#fences.noteRefusal(frame, error);
     const { id, group } = frame;
     this.#writer.write(errorFrame(id, error, this.#port.replica(group, false)?.status().leader ?? 0));
+    // On a new connection, clients send their open calls again in order.
+    if (this.#fences.hasOverflowed) this.close(CloseCode.goingAway, "too many sessions were refused: connect again");
   }
 
   #end(): void {

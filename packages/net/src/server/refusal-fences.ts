@@ -15,7 +15,7 @@ import { isSettled } from "./port-context.ts";
 
 /** For sessions that never return. The connection of a relay outlives many. */
 const FENCE_LIFETIME_MS = 60_000;
-/** Bounds the memory of a connection whose client invents sessions. */
+/** Bounds the memory of a connection. A relay reaches this if many short-lived clients are refused. */
 const FENCES_MAX = 4_096;
 
 interface Fence {
@@ -27,6 +27,8 @@ interface Fence {
 
 export class RefusalFences {
   readonly #bySession = new Map<number, Fence>();
+  /** Whether a refusal has found no capacity for its fence. The connection must then take no further call. */
+  hasOverflowed = false;
 
   /** Must be called for each call that arrives. Returns the error to refuse it with; null if it may pass. */
   check(call: CallFrame): QuorateError | null {
@@ -45,9 +47,8 @@ export class RefusalFences {
     if (isSettled(cause) || FINAL_CODES.has(cause.code) || !isOrdered(call)) return;
     const fence = this.#bySession.get(call.session);
     if (fence !== undefined) fence.highestRefused = Math.max(fence.highestRefused, call.number);
-    else if (this.#bySession.size < FENCES_MAX) {
-      this.#bySession.set(call.session, { cause, highestRefused: call.number });
-    }
+    else if (this.#bySession.size >= FENCES_MAX) this.hasOverflowed = true;
+    else this.#bySession.set(call.session, { cause, highestRefused: call.number });
   }
 
   removeExpired(nowMs: number): void {
