@@ -37,6 +37,8 @@ export interface NodeOptions extends Partial<Omit<AssembleNodeOptions, "hooks">>
   readonly isMemoryFull?: () => boolean;
   /** The limits of the production transport between nodes. */
   readonly peerLimits?: Partial<NetLimits>;
+  /** The address from which all clients seem to come, as behind a proxy. By default, the node knows no addresses. */
+  readonly clientAddress?: string;
   /** Wraps each connection of a client, as the listener of `createNode` does to check its rights. */
   readonly guard?: (make: Parameters<ListeningSide["accept"]>[0]) => Parameters<ListeningSide["accept"]>[0];
 }

@@ -103,7 +103,8 @@ export class NodeProcess {
   listener(isPeer: boolean): Pick<ListeningSide, "process" | "accept"> {
     const { process } = this;
     if (isPeer) return { process, accept: (make) => this.transport!.accept(make) };
-    return { process, accept: (make) => this.node.clients.accept(this.options.guard?.(make) ?? make) };
+    const { guard, clientAddress } = this.options;
+    return { process, accept: (make) => this.node.clients.accept(guard?.(make) ?? make, clientAddress) };
   }
 
   /** Handles an error with which the process, or one of its groups, has stopped serving. */
