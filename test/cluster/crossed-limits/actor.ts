@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { room } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { operation } from "@quorate/kv";
+import type { CallOptions } from "@quorate/machine";
+import { kvCodecs } from "../../../packages/kv/src/machine/codecs.ts";
 import { spend } from "../../../sim/src/world/runners.ts";
 import type { VirtualClient, VirtualWorld } from "../virtual-cluster.ts";
 
@@ -95,15 +97,15 @@ export class Actor {
   }
 
   /** Resolves once the outcome is known, or forgotten. */
-  async call(target: Target, excess: Excess = {}): Promise<void> {
+  async call(target: Target, excess: Excess = {}, options: CallOptions = {}): Promise<void> {
     const call: Call = { target, key: `${CALLS.prefix}${this.name}/${this.calls.length}`, outcome: "open" };
     this.calls.push(call);
     try {
-      await this.#send(call, excess);
+      await this.#send(call, excess, options);
       call.outcome = "succeeded";
     } catch (thrown) {
       const error = this.#noteError(thrown);
-      call.outcome = error.outcome === "unknown" ? await this.#settle(error.request!) : outcomeOf(error);
+      call.outcome = error.outcome === "unknown" ? await this.#settle(target, error.request!) : outcomeOf(error);
     }
   }
 
@@ -148,17 +150,20 @@ export class Actor {
     }
   }
 
-  async #send({ target, key }: Call, excess: Excess): Promise<void> {
+  async #send({ target, key }: Call, excess: Excess, options: CallOptions): Promise<void> {
     const { operations = [], roomBytes = 0, methodMs = 0, roomId = "all" } = excess;
     if (target === "room")
       return void (await this.client.room(counters).at(roomId).count({ key, bytes: roomBytes, ms: methodMs }));
     const transaction = this.#store(target).transaction();
-    await transaction.do(operation.increment(key), ...(target === "kv" ? operations : [])).commit();
+    await transaction.do(operation.increment(key), ...(target === "kv" ? operations : [])).commit(options);
   }
 
-  async #settle(request: NonNullable<QuorateError["request"]>): Promise<Call["outcome"]> {
+  async #settle(target: Target, request: NonNullable<QuorateError["request"]>): Promise<Call["outcome"]> {
     try {
-      return (await this.client.client.settle(request, { timeoutMs: 0 })).outcome;
+      const settled = await this.client.client.settle(request, { timeoutMs: 0 });
+      if (settled.outcome !== "applied" || target !== "kv") return settled.outcome;
+      // To the log, a refusal by the store is a result.
+      return kvCodecs.result.decode(settled.reply.bytes).kind === "refused" ? "not-applied" : "applied";
     } catch (error) {
       // For a call that was applied with an error, `settle` throws that error.
       assert.equal(this.#noteError(error).outcome, "applied");

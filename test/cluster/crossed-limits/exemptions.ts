@@ -44,7 +44,7 @@ export const EXEMPTIONS: Readonly<Record<string, string>> = {
   "calls to one room": "A throughput. Further calls wait, until they meet waitingCommandsMax.",
   "rooms on one node": "The size of the disk. The simulator fills disks under all workloads.",
   groups: "The planner adds groups, and stops splitting at this number. No call is refused.",
-  "ranges of rooms": "The planner adds ranges, and stops splitting at this number. No call is refused.",
+  "ranges of rooms": "Only moves and new machines add ranges. The catalog refuses those, and no call of a client.",
   nodes: "Only the operator adds nodes.",
   "distance between nodes": "The operator chooses it.",
   "unfinished WebSocket handshakes from one address": "Closes a socket before it can carry a call.",

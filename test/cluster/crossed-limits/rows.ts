@@ -216,7 +216,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     limits: ["splitBytes"],
-    cluster: { rangeLimits: { splitBytes: 4_000, mergeBytes: 0, rangeRoundMs: 200 } },
+    cluster: { rangeLimits: { splitBytes: 2_000, mergeBytes: 0, rangeRoundMs: 200 } },
     proof: [/^WRONG_GROUP/u],
   },
   fullMemoryRow(),
@@ -285,6 +285,8 @@ export const ROWS: readonly Row[] = [
     limits: ["unreleased results of a session"],
     what: "their size",
     knobs: { "session.unreleasedBytesMax": 2_500 },
+    // New calls then release results while refusals are on their way.
+    clientLimits: { windowMax: 12 },
     excess: LARGE_RESULT,
     proof: [/^OVERLOADED .*too many unreleased results/u],
   },
@@ -361,7 +363,7 @@ export const ROWS: readonly Row[] = [
     hasRoom: true,
     cluster: { runnerLimits: { methodMsMax: 100 } },
     excess: { methodMs: 150 },
-    proof: [/100 ms/u],
+    proof: [/ran for more than 100 ms/u],
   },
   {
     limits: ["id of a room"],

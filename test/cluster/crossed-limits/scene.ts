@@ -41,6 +41,8 @@ export interface Scene {
 
 const CALLS_PER_ROUND = { offender: 18, bystander: 3 };
 const FAULT_MS = 400;
+/** Such a call gives up during a fault, so its outcome is unknown until it is settled. */
+const IMPATIENT = { timeoutMs: FAULT_MS / 4 };
 /** Its value makes the result of a call large. */
 export const LARGE_KEY = "large";
 
@@ -130,10 +132,15 @@ function isTelling(packet: Packet): boolean {
 }
 
 function sendRound(actor: Actor, count: number, targets: readonly Target[], excess?: Excess): Promise<void>[] {
-  return Array.from({ length: count }, (_, index) => [
-    ...targets.map((target) => actor.call(target, index % 3 === 1 ? excess : {})),
-    actor.readOwnWrite(index % 2 === 0 ? "linearizable" : "session"),
-  ]).flat();
+  const sent: Promise<void>[] = [];
+  for (let index = 0; index < count; index++) {
+    const options = index % 5 === 2 ? IMPATIENT : {};
+    // Only `kv` promises an order, so the other targets need fewer calls.
+    for (const target of index < 5 ? targets : (["kv"] as const))
+      sent.push(actor.call(target, index % 3 === 1 ? excess : {}, options));
+    if (index < 8) sent.push(actor.readOwnWrite(index % 2 === 0 ? "linearizable" : "session"));
+  }
+  return sent;
 }
 
 /** Returns a set that collects the locks of which two grants pass `assertHeld` at the same moment. */
