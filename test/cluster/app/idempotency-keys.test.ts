@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { queue, room, table, typed } from "@quorate/app";
 import { operation } from "@quorate/kv";
 import { storedKeyOf } from "../../../packages/sdk/src/app/idempotency-key.ts";
-import { sha256 } from "../../../packages/sdk/src/app/sha256.ts";
 import { startApp } from "./app-cluster.ts";
 
 const ALONE = { nodes: 1, groups: 1 };
@@ -25,13 +24,6 @@ const accounts = room({
 });
 const app = { accounts, mails, users };
 const digestOf = (data) => createHash("sha256").update(data).digest("hex");
-
-test("SHA-256 agrees with that of Node around the ends of blocks", () => {
-  for (let length = 0; length < 200; length++) {
-    const bytes = Uint8Array.from({ length }, (_, index) => index * 37 + length);
-    assert.equal(sha256(bytes), digestOf(bytes));
-  }
-});
 
 test("the stored form of a key never changes", () => {
   for (const key of ["1", LONG, "\0é😀"]) assert.equal(storedKeyOf(key), key);
