@@ -4,7 +4,7 @@ import { gzipSync } from "node:zlib";
 import { bundleForBrowser } from "./browser-bundle.ts";
 
 const BUNDLES = [
-  { program: 'export * from "quorate/lite"', bytesMax: 55_000 },
+  { program: 'export * from "quorate/lite"', bytesMax: 56_000 },
   { program: 'export { connect } from "quorate"', bytesMax: 170_000 },
   { program: 'export { createEngine } from "quorate/paxos"', bytesMax: 50_000 },
 ];

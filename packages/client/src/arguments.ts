@@ -1,4 +1,4 @@
-import { argument, type Signature } from "@quorate/base";
+import { argument, asWrite, type Signature } from "@quorate/base";
 import { CALL_OPTIONS, KEY_LENGTH_MAX } from "@quorate/machine";
 import { bytes, CALLER_ARGUMENTS, machine } from "./caller-arguments.ts";
 import type { Client } from "./client-interface.ts";
@@ -32,23 +32,23 @@ export const GROUPS_ARGUMENTS: { readonly [K in keyof GroupCallers]: Signature }
 export const CLIENT_ARGUMENTS: { readonly [K in keyof Omit<Client, "groups">]: Signature | null } = {
   ...CALLER_ARGUMENTS,
   status: { endpoint: text(1), options: options(CALL_OPTIONS) },
-  changeMembers: {
+  changeMembers: asWrite({
     endpoint: text(1),
     change: knownFields({ action: oneOf("add", "remove", "transfer"), node: wholeNumber(1, 1023), force: flag }),
     options: options(CALL_OPTIONS),
-  },
-  activateVersions: { endpoint: text(1), force: flag, options: options(CALL_OPTIONS) },
+  }),
+  activateVersions: asWrite({ endpoint: text(1), force: flag, options: options(CALL_OPTIONS) }),
   snapshotPart: {
     endpoint: text(1),
     place: fields({ slot: wholeNumber(0), position: wholeNumber(0), minRevision: wholeNumber(0) }),
     options: options(CALL_OPTIONS),
   },
-  askNode: {
+  askNode: asWrite({
     endpoint: argument.nullable(text(1)),
     topic: text(1, 64),
     content: bytes,
     options: options(CALL_OPTIONS),
-  },
+  }),
   endpoints: null,
   close: null,
   [Symbol.asyncDispose]: null,

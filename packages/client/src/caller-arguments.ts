@@ -1,4 +1,4 @@
-import { argument, type Signature } from "@quorate/base";
+import { argument, asWrite, type Signature } from "@quorate/base";
 import { CALL_OPTIONS, type Caller, READ_OPTIONS } from "@quorate/machine";
 
 const { callback, fields, flag, optional, options, text, wholeNumber } = argument;
@@ -8,7 +8,7 @@ export const bytes: argument.ArgumentRule = argument.bytes(Infinity);
 
 /** Rules that check the arguments of each method of `Caller`. */
 export const CALLER_ARGUMENTS: { readonly [K in keyof Caller]: Signature } = {
-  call: { machine, command: bytes, options: options(CALL_OPTIONS) },
+  call: asWrite({ machine, command: bytes, options: options(CALL_OPTIONS) }),
   read: { machine, query: bytes, options: options(READ_OPTIONS) },
   watch: { machine, request: callback, options: options({ ...CALL_OPTIONS, newestOnly: flag }) },
   settle: {

@@ -20,7 +20,6 @@ export { FLAG_COUNT_ONLY, FLAG_KEYS_ONLY, FLAG_NO_DELETES, FLAG_NO_PUTS, FLAG_PR
 export { NO_VALUE } from "./machine/key-state.ts";
 export { isInBounds, toBounds } from "./machine/range.ts";
 export { etcdAddressOf, KV_VERSION, toPlainCommand } from "./store-machine.ts";
-export { refusingIdempotencyKeys } from "./client/refuse-idempotency-keys.ts";
 export { countReplacements, type KeyspaceRouter } from "./keyspace/client/router.ts";
 export { keyspaceClient, tenantsClient } from "./keyspace/client/keyspace-client.ts";
 export { type KeyspaceLimits, keyspaceMachine } from "./keyspace/machine/machine.ts";

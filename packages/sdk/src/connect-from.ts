@@ -1,6 +1,6 @@
 import { warn } from "@quorate/base";
 import { createHostedClient, keyedInteger, routerOf } from "@quorate/client";
-import { keyspaceClient, kv, LogSender, RecordSender, refusingIdempotencyKeys, tenantsClient } from "@quorate/kv";
+import { keyspaceClient, kv, LogSender, RecordSender, tenantsClient } from "@quorate/kv";
 import { lock } from "@quorate/lock";
 import { defaultTimeoutOf, setDefaultTimeout } from "@quorate/machine";
 import { actorClient } from "./actors/actor-client.ts";
@@ -34,7 +34,7 @@ export function connectFrom(platform: Platform, options: ConnectArgument, surplu
   });
   setDefaultTimeout(client, connectOptions.defaultTimeoutMs);
   attachParts(client, clock, platform.idSeed ?? seed);
-  const store = refusingIdempotencyKeys("kv", kv(client));
+  const store = kv(client);
   let transactionCount = 0;
   const transactions = {
     connection: client.groups,

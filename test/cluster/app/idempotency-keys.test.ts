@@ -3,6 +3,8 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { queue, room, table, typed } from "@quorate/app";
 import { operation } from "@quorate/kv";
+import { election } from "@quorate/lock";
+import { announce, oncePer, rateLimiter, whileLeader } from "../../../packages/sdk/src/recipes/index.ts";
 import { storedKeyOf } from "../../../packages/sdk/src/app/idempotency-key.ts";
 import { startApp } from "./app-cluster.ts";
 
@@ -67,6 +69,7 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
   const { q } = await startApp(t, app, ALONE);
   const keys = q.keyspace("keys");
   const replica = await q.replicate("events", { open: () => null, apply: (entries) => entries });
+  const limiter = rateLimiter(q, "a", { limit: 1, periodMs: 1_000 });
   const writes = [
     ...[q.kv, keys].flatMap((store) => [
       () => store.put("a", "1", KEY),
@@ -77,7 +80,29 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
       () => store.increment("a", 1, KEY),
       () => store.append("a", "1", KEY),
       () => store.transaction().do(operation.put("a", "1")).commit(KEY),
+      () => store.put("a", "1", { ttlMs: 60_000 }, KEY),
+      async () => store.transaction(KEY).do(operation.put("a", "1")).commit(),
+      async () =>
+        store
+          .transaction()
+          .do(operation.increment("a", 1, KEY))
+          .commit(),
     ]),
+    () => q.kv.compact(1, KEY),
+    () => q.lock.acquire("a", KEY),
+    () => q.lock.tryAcquire("a", KEY),
+    () => q.lock.withLock("a", assert.fail, KEY),
+    () => q.lock.forceRelease("a", { reason: "stuck", ...KEY }),
+    () => election("a", q.client, q.lock).campaign(new Uint8Array(1), KEY),
+    () => oncePer(q, "a", 60_000, assert.fail, KEY),
+    () => whileLeader(q, "a", assert.fail, KEY),
+    () => q.schedule("a", { cron: "* * * * *", timeZone: "UTC", ...KEY }, assert.fail),
+    () => announce(q, "web", "a:1", KEY),
+    () => limiter.acquire(KEY),
+    async () => limiter.tryAcquire(KEY),
+    () => q.queue(mails).retryFailed(KEY),
+    () => q.log("events").trim(1, KEY),
+    () => q.client.call("kv", new Uint8Array(1), KEY),
     () => q.atomic().do(keys, operation.put("a", "1")).commit(KEY),
     () => q.log("events").append(1, KEY),
     () => replica.call(1, KEY),
@@ -102,6 +127,7 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
   await replica.close();
   for (const store of [q.kv, keys]) assert.equal(await store.get("a", KEY), null);
   assert.equal(await q.table(users).at("t", KEY).get(1), null);
+  assert.deepEqual((await q.lock.list(KEY)).locks, []);
   assert.deepEqual(await q.log("events").read(), []);
   assert.deepEqual(await q.transact((tx) => tx.room(accounts).at("ann", KEY).read()), { charges: 0 });
   await q.log("events").append(KEY);

@@ -1,4 +1,4 @@
-import { argument, type Signature } from "@quorate/base";
+import { argument, asWrite, type Signature } from "@quorate/base";
 import { CALL_OPTIONS, READ_OPTIONS } from "@quorate/machine";
 import { addend, count, expected, key, PAGE_OPTIONS, range, revision, writeOptions } from "./argument-rules.ts";
 import type { Kv } from "./kv.ts";
@@ -19,26 +19,26 @@ export const WATCH_OPTIONS: Signature = {
 
 /** Rules for the arguments of each method of `Kv`. Null if the method has none. */
 export const KV_ARGUMENTS: { readonly [K in keyof Kv]: Signature | null } = {
-  put: { key, value: textOrBytes, options: writeOptions({ ...CALL_OPTIONS, previous: flag }) },
-  touch: { key, options: writeOptions(CALL_OPTIONS) },
+  put: asWrite({ key, value: textOrBytes, options: writeOptions({ ...CALL_OPTIONS, previous: flag }) }),
+  touch: asWrite({ key, options: writeOptions(CALL_OPTIONS) }),
   get: { key, options: options(readOptions) },
   read: { key, options: options(readOptions) },
-  delete: { key, options: options({ ...CALL_OPTIONS, previous: flag }) },
-  deleteRange: { range, options: options({ ...CALL_OPTIONS, previous: flag, limit: count }) },
+  delete: asWrite({ key, options: options({ ...CALL_OPTIONS, previous: flag }) }),
+  deleteRange: asWrite({ range, options: options({ ...CALL_OPTIONS, previous: flag, limit: count }) }),
   range: { range, options: options(pageOptions) },
   scan: { range, options: options(pageOptions) },
   count: { range, options: options(readOptions) },
-  compareAndSet: {
+  compareAndSet: asWrite({
     key,
     expected,
     value: nullable(textOrBytes),
     options: writeOptions(CALL_OPTIONS),
-  },
-  increment: { key, by: addend, options: options(CALL_OPTIONS) },
-  append: { key, tail: textOrBytes, options: options(CALL_OPTIONS) },
-  transaction: null,
+  }),
+  increment: asWrite({ key, by: addend, options: options(CALL_OPTIONS) }),
+  append: asWrite({ key, tail: textOrBytes, options: options(CALL_OPTIONS) }),
+  transaction: asWrite({}),
   watch: { range, options: options(WATCH_OPTIONS) },
   follow: { range: anyOf(text(), range), options: options({ onChange: callback, signal: argument.abortSignal }) },
-  compact: { revision, options: options(CALL_OPTIONS) },
+  compact: asWrite({ revision, options: options(CALL_OPTIONS) }),
   status: { options: options(READ_OPTIONS) },
 };

@@ -60,7 +60,11 @@ const READ_ATTEMPTS_MAX = 10;
  * @param machine - name of the state machine that contains the store. The default is `kv`.
  */
 export function kv(caller: Caller, machine: string = KV_NAME): Kv {
-  return argument.withCheckedArguments("kv", new KvClient(caller, machine) as Kv, KV_ARGUMENTS, ["watch", "scan"]);
+  return argument.withCheckedArguments("kv", new KvClient(caller, machine) as Kv, KV_ARGUMENTS, [
+    "watch",
+    "scan",
+    "transaction",
+  ]);
 }
 
 type ResultOf<K extends Command["kind"]> = Extract<Result, { readonly kind: K }>;

@@ -1,4 +1,4 @@
-import { argument, type ArgumentRule, type Signature } from "@quorate/base";
+import { argument, asWrite, type ArgumentRule, type Signature } from "@quorate/base";
 import { CALL_OPTIONS } from "@quorate/machine";
 import { addend, count, expected, key, PAGE_OPTIONS, range, writeOptions } from "./argument-rules.ts";
 import type { Comparisons, Operations } from "./transaction.ts";
@@ -13,13 +13,13 @@ const anyOperation: ArgumentRule = (value) =>
 
 /** Rules that check the arguments of the functions in `operation`. */
 export const OPERATION_ARGUMENTS: { readonly [K in keyof Operations]: Signature } = {
-  put: { key, value: textOrBytes, options: writeOptions({ previous: flag }) },
-  touch: { key, options: writeOptions() },
-  delete: { key, options: options({ previous: flag }) },
-  deleteRange: { range, options: options({ previous: flag, limit: count }) },
-  compareAndSet: { key, expected, value: nullable(textOrBytes), options: writeOptions() },
-  increment: { key, by: addend },
-  append: { key, tail: textOrBytes },
+  put: asWrite({ key, value: textOrBytes, options: writeOptions({ previous: flag }) }),
+  touch: asWrite({ key, options: writeOptions() }),
+  delete: asWrite({ key, options: options({ previous: flag }) }),
+  deleteRange: asWrite({ range, options: options({ previous: flag, limit: count }) }),
+  compareAndSet: asWrite({ key, expected, value: nullable(textOrBytes), options: writeOptions() }),
+  increment: asWrite({ key, by: addend }),
+  append: asWrite({ key, tail: textOrBytes }),
   get: { key },
   range: {
     range,
@@ -54,5 +54,5 @@ export const BUILDER_ARGUMENTS: Readonly<Record<"when" | "do" | "otherwise" | "c
   when: { conditions: listOf(condition) },
   do: { operations: listOf(anyOperation) },
   otherwise: { operations: listOf(anyOperation) },
-  commit: { options: options(CALL_OPTIONS) },
+  commit: asWrite({ options: options(CALL_OPTIONS) }),
 };

@@ -1,6 +1,6 @@
 /** The clients of an application's queues. The jobs are those of `jobQueue`; this adds completions in transactions. */
 import { type AppCall, type DeferredQueue, JOB_ROOMS, type QueueDefinition, validate } from "@quorate/app";
-import { argument, encodeCbor, findJsonLoss, QuorateError, warn, withoutIdempotencyKey } from "@quorate/base";
+import { argument, asWrite, encodeCbor, findJsonLoss, QuorateError, warn } from "@quorate/base";
 import { type Keyspace, KvError } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { isTransient } from "../recipes/holding.ts";
@@ -17,7 +17,7 @@ export const ENDINGS_KEYSPACE = "quorate.jobs";
 const COMPLETED = "completed";
 const FAILED = "failed";
 const JOB_LENGTH_MAX = 32 << 10;
-const ADD_ARGUMENTS = { options: withoutIdempotencyKey(argument.options({ dueDateMs: argument.wholeNumber(0) })) };
+const ADD_ARGUMENTS = asWrite({ options: argument.options({ dueDateMs: argument.wholeNumber(0) }) });
 
 export function queueClient<Data>(quorate: Quorate, queue: QueueDefinition<Data>): Queue<Data> {
   const jobs = jobQueue<Data>(quorate, queue.name);

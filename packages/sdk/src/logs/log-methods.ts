@@ -1,5 +1,5 @@
 /** `q.log` and `q.replicate`: the public objects, which check their arguments. */
-import { argument, Knob, QuorateError, refuseIdempotencyKey, withoutIdempotencyKey } from "@quorate/base";
+import { argument, asWrite, Knob, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
 import { CALL_OPTIONS, callOptionsOf, PARTICIPANT, type TransactionScope } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
@@ -16,11 +16,11 @@ const PLACE = argument.anyOf(argument.wholeNumber(0), POSITION_RULE);
 const OPTIONS = argument.options(CALL_OPTIONS);
 const OPTIONAL_METHOD = argument.optional(argument.callback);
 const LOG_ARGUMENTS = {
-  append: { value: argument.anything, options: withoutIdempotencyKey(OPTIONS) },
+  append: asWrite({ value: argument.anything, options: OPTIONS }),
   read: { options: argument.exactOptions({ ...CALL_OPTIONS, after: PLACE, limit: argument.wholeNumber(1) }) },
   follow: { options: argument.exactOptions({ after: PLACE, signal: argument.abortSignal }) },
   end: { options: OPTIONS },
-  trim: { before: PLACE, options: OPTIONS },
+  trim: asWrite({ before: PLACE, options: OPTIONS }),
 };
 const REPLICATE_ARGUMENTS = {
   name: NAME,
@@ -35,7 +35,7 @@ const REPLICATE_ARGUMENTS = {
   options: argument.exactOptions({ snapshotBytes: argument.wholeNumber(1), onWarning: argument.callback }),
 };
 const REPLICA_ARGUMENTS = {
-  call: { command: argument.anything, options: withoutIdempotencyKey(OPTIONS) },
+  call: asWrite({ command: argument.anything, options: OPTIONS }),
   barrier: { options: OPTIONS },
   compare: { options: OPTIONS },
   close: null,

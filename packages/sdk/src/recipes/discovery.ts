@@ -1,4 +1,4 @@
-import { argument, type AsyncClosable, forwardAbort, onAbort, QuorateError, waitBriefly } from "@quorate/base";
+import { argument, asWrite, type AsyncClosable, forwardAbort, onAbort, QuorateError, waitBriefly } from "@quorate/base";
 import { compare, type FollowedMap, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
@@ -47,7 +47,9 @@ export interface DiscoveredService extends AsyncClosable {
  * ```
  */
 export async function announce(quorate: Quorate, service: string, address: string): Promise<Announcement> {
-  argument.checkArguments("announce", { service: NAME_RULE, address: argument.text(1, 512) }, [service, address]);
+  // oxlint-disable-next-line prefer-rest-params -- the public type has no further parameter
+  const values = [service, address, arguments[3]];
+  argument.checkArguments("announce", asWrite({ service: NAME_RULE, address: argument.text(1, 512) }), values);
   const announcement = new KeptAnnouncement(quorate, announcementKey(service, address));
   await announcement.start();
   return announcement;

@@ -1,4 +1,4 @@
-import { argument, errorAfterWorkBegan, findJsonLoss, QuorateError, warn, withoutIdempotencyKey } from "@quorate/base";
+import { argument, asWrite, errorAfterWorkBegan, findJsonLoss, QuorateError, warn } from "@quorate/base";
 import { shareTimeLimit } from "@quorate/client";
 import { compare, type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
@@ -71,21 +71,19 @@ export interface JobQueue<T> {
 export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
   argument.checkArguments("jobQueue", { name: NAME_RULE }, [name]);
   return argument.withCheckedArguments("jobQueue", new KvJobQueue<T>(quorate, name) as JobQueue<T>, {
-    add: {
+    add: asWrite({
       data: argument.anything,
-      options: withoutIdempotencyKey(
-        argument.options({
-          ...CALL_OPTIONS,
-          delayMs: argument.wholeNumber(0),
-          dueDateMs: argument.wholeNumber(0),
-          key: KEY_RULE,
-          operations: argument.listOf(argument.fields({})),
-        }),
-      ),
-    },
-    cancel: { key: KEY_RULE, options: withoutIdempotencyKey(argument.options(CALL_OPTIONS)) },
+      options: argument.options({
+        ...CALL_OPTIONS,
+        delayMs: argument.wholeNumber(0),
+        dueDateMs: argument.wholeNumber(0),
+        key: KEY_RULE,
+        operations: argument.listOf(argument.fields({})),
+      }),
+    }),
+    cancel: asWrite({ key: KEY_RULE, options: argument.options(CALL_OPTIONS) }),
     work: { handle: argument.callback, options: argument.anything },
-    retryFailed: { options: (value) => (isOptions(value) ? RETRY_OPTIONS(value) : "") },
+    retryFailed: asWrite({ options: (value) => (isOptions(value) ? RETRY_OPTIONS(value) : "") }),
   });
 }
 

@@ -1,4 +1,4 @@
-import { argument, errorAfterWorkBegan, errorAfterWorkEnded, QuorateError } from "@quorate/base";
+import { argument, asWrite, errorAfterWorkBegan, errorAfterWorkEnded, QuorateError } from "@quorate/base";
 import { limitWait, shareTimeLimit } from "@quorate/client";
 import type { AcquireOptions, HeldLock } from "@quorate/lock";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
@@ -50,7 +50,8 @@ export async function oncePer(
   const rule = isCalendar
     ? { calendar: argument.knownFields({ cron: argument.text(1, 256), timeZone: argument.text(1, 256) }) }
     : { periodMs: argument.wholeNumber(PERIOD_MS_MIN) };
-  argument.checkArguments("oncePer", { ...rule, job: argument.callback, options: OPTIONS }, [periodMs, job, options]);
+  const signature = asWrite({ ...rule, job: argument.callback, options: OPTIONS });
+  argument.checkArguments("oncePer", signature, [periodMs, job, options]);
   if (isCalendar) parseCalendar(periodMs);
   const { clock } = toolsOf(quorate);
   const remaining = shareTimeLimit(clock, callOptionsOf(options), defaultTimeoutOf(quorate.client));

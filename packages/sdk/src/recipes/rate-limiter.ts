@@ -1,4 +1,4 @@
-import { argument, onAbort, QuorateError } from "@quorate/base";
+import { argument, asWrite, onAbort, QuorateError } from "@quorate/base";
 import type { Kv } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { pauseAfter } from "./holding.ts";
@@ -63,6 +63,9 @@ export function rateLimiter(quorate: Quorate, name: string, limit: RateLimit): R
   return new KvRateLimiter(quorate, name, limit);
 }
 
+const TRY_ARGUMENTS = asWrite({});
+const ACQUIRE_ARGUMENTS = asWrite({ options: argument.options({ signal: argument.abortSignal }) });
+
 class KvRateLimiter implements RateLimiter {
   readonly #quorate: Quorate;
   readonly #name: string;
@@ -75,13 +78,12 @@ class KvRateLimiter implements RateLimiter {
   }
 
   tryAcquire(...surplus: readonly unknown[]): Promise<boolean> {
-    argument.checkArguments("rateLimiter.tryAcquire", {}, surplus);
+    argument.checkArguments("rateLimiter.tryAcquire", TRY_ARGUMENTS, surplus);
     return new Promise((resolve, reject) => this.#queue().add({ waits: false, resolve, reject }));
   }
 
   async acquire(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
-    const rules = { options: argument.options({ signal: argument.abortSignal }) };
-    argument.checkArguments("rateLimiter.acquire", rules, [options]);
+    argument.checkArguments("rateLimiter.acquire", ACQUIRE_ARGUMENTS, [options]);
     const { signal = new AbortController().signal } = options;
     const aborted = (): QuorateError =>
       new QuorateError(

@@ -1,4 +1,4 @@
-import { argument, describeThrown, errorAfterWorkBegan, QuorateError, waitBriefly, warn } from "@quorate/base";
+import { argument, asWrite, describeThrown, errorAfterWorkBegan, QuorateError, waitBriefly, warn } from "@quorate/base";
 import type { Quorate } from "../connection.ts";
 import { parseCalendar } from "./calendar.ts";
 import type { Calendar, ScheduleOptions } from "./calendar-types.ts";
@@ -14,7 +14,7 @@ const RETRY_MS = 1_000;
 const LATE_MS = 50;
 
 const { abortSignal, callback, knownFields, optional, text } = argument;
-const ARGUMENTS = {
+const ARGUMENTS = asWrite({
   name: text(1, 128),
   options: knownFields({
     cron: text(1, 256),
@@ -23,7 +23,7 @@ const ARGUMENTS = {
     onFailed: optional(callback),
   }),
   run: callback,
-};
+});
 
 /** Implements `Quorate.schedule`. `locks` returns the prefix of its lock, once a node has answered. */
 export async function schedule(

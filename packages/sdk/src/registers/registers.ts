@@ -1,4 +1,4 @@
-import { argument, type Outcome, QuorateError, withoutIdempotencyKey } from "@quorate/base";
+import { argument, asWrite, type Outcome, QuorateError } from "@quorate/base";
 import { limitWait } from "@quorate/client";
 import { KV_LIMITS, type Value } from "@quorate/kv";
 import { type CallOptions, defaultTimeoutOf } from "@quorate/machine";
@@ -89,9 +89,11 @@ export function registers(options: RegistersOptions): Registers {
   const callOptions = argument.options({ w: quorum, r: quorum, timeoutMs, signal: abortSignal });
   return argument.withCheckedArguments<Registers>("registers", new QuorumRegisters(options), {
     get: { key, options: callOptions },
-    put: { key, value: argument.textOrBytes, options: withoutIdempotencyKey(callOptions) },
-    delete: { key, options: withoutIdempotencyKey(callOptions) },
-    repair: { options: argument.options({ w: quorum, acceptLoss: flag, timeoutMs: duration, signal: abortSignal }) },
+    put: asWrite({ key, value: argument.textOrBytes, options: callOptions }),
+    delete: asWrite({ key, options: callOptions }),
+    repair: asWrite({
+      options: argument.options({ w: quorum, acceptLoss: flag, timeoutMs: duration, signal: abortSignal }),
+    }),
     flush: null,
   });
 }

@@ -33,7 +33,7 @@ export const KEYSPACE_ARGUMENTS: {
   compareAndSet: write(KV_ARGUMENTS.compareAndSet),
   increment: KV_ARGUMENTS.increment,
   append: KV_ARGUMENTS.append,
-  transaction: null,
+  transaction: KV_ARGUMENTS.transaction,
   watch: without(
     { ...KV_ARGUMENTS.watch, options: argument.options({ ...WATCH_OPTIONS, cursor: argument.text(1) }) },
     "fromRevision",

@@ -13,7 +13,6 @@ import { type KvEntry, type KvRange, toEntries, toEntry, toKeyRange, type Value 
 import { toKvError } from "../../client/errors.ts";
 import { follow, type Loaded } from "../../client/follow.ts";
 import type { KvRead } from "../../client/kv.ts";
-import { refusingIdempotencyKeys } from "../../client/refuse-idempotency-keys.ts";
 import type { ExpectedState, TransactionResult } from "../../client/transaction.ts";
 import {
   encodeRangeFlags,
@@ -109,9 +108,13 @@ function createKeyspace(router: KeyspaceRouter, name: string, tenant: string): K
   const client: Methods = new KeyspaceClient(router, scope, (...transaction) =>
     router.commit(keyspace, ...transaction),
   );
-  const checked = argument.withCheckedArguments("keyspace", client, KEYSPACE_ARGUMENTS, ["watch", "scan"]);
+  const checked = argument.withCheckedArguments("keyspace", client, KEYSPACE_ARGUMENTS, [
+    "watch",
+    "scan",
+    "transaction",
+  ]);
   const keyspace: Keyspace = {
-    ...refusingIdempotencyKeys("keyspace", checked),
+    ...checked,
     ...OMITTED_METHODS,
     name,
     tenant,

@@ -1,5 +1,5 @@
 /** How a keyspace takes part in `atomic` and `transact`. */
-import { argument, QuorateError, refuseIdempotencyKey } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
 import {
   type Participant,
   type PlannedCommand,
@@ -164,16 +164,11 @@ function createView(
       argument.checkArguments("count", COUNT_ARGUMENTS, values);
       return { count: (await read(scope.span(toKeyRange(values[0])), 0, FLAG_COUNT_ONLY)).count };
     },
-    put: (...values) => write(operation.put(...withoutKey("put", values))),
-    touch: (...values) => write(operation.touch(...withoutKey("touch", values))),
-    delete: (...values) => write(operation.delete(...withoutKey("delete", values))),
-    deleteRange: (...values) => write(operation.deleteRange(...withoutKey("deleteRange", values))),
-    increment: (...values) => write(operation.increment(...withoutKey("increment", values))),
-    append: (...values) => write(operation.append(...withoutKey("append", values))),
+    put: (...values) => write(operation.put(...values)),
+    touch: (...values) => write(operation.touch(...values)),
+    delete: (...values) => write(operation.delete(...values)),
+    deleteRange: (...values) => write(operation.deleteRange(...values)),
+    increment: (...values) => write(operation.increment(...values)),
+    append: (...values) => write(operation.append(...values)),
   };
-}
-
-function withoutKey<Values extends readonly unknown[]>(method: string, values: Values): Values {
-  refuseIdempotencyKey(method, values.at(-1));
-  return values;
 }

@@ -1,6 +1,6 @@
 /** The clients of tables. A table is stored in the tenants of a keyspace, so it needs no deploy. */
 import { checksNothing } from "@quorate/app";
-import { argument, idempotencyKeyIn, QuorateError, refuseIdempotencyKey } from "@quorate/base";
+import { argument, asWrite, idempotencyKeyIn, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import { isKeptUp, namePlace, NO_VALUE, type RecordCommand, type Row, type Tenants } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import { tenantPrefix } from "@quorate/ranges";
@@ -43,7 +43,10 @@ interface Access<Done> {
 const ITERATED_PAGE = 200;
 const STILL_DEFINED = "remove the index from the definition before you drop it";
 const OPTIONS = { options: argument.options(CALL_OPTIONS) };
-const DROP_ARGUMENTS = { index: argument.anyOf(argument.text(), argument.listOf(argument.text(), 1, 4)), ...OPTIONS };
+const DROP_ARGUMENTS = asWrite({
+  index: argument.anyOf(argument.text(), argument.listOf(argument.text(), 1, 4)),
+  ...OPTIONS,
+});
 
 export function tableClient(
   base: Omit<Tenant, "keyspace" | "options">,
@@ -67,7 +70,7 @@ export function tableClient(
       return deleteTenant(tenantOf("table.deleteTenant", name, options));
     },
     async buildIndexes(options = {}) {
-      argument.checkArguments("table.buildIndexes", OPTIONS, [options]);
+      argument.checkArguments("table.buildIndexes", asWrite(OPTIONS), [options]);
       await forEachTenant(options, buildAll);
     },
     async dropIndex(index, options = {}) {
