@@ -394,7 +394,8 @@ export function refusal(roomName: string, file: string, specifier: string | null
   if (specifier === "quorate" || specifier.startsWith("@quorate/")) {
     return room.arrows.includes(specifier) ? null : `the table has no arrow ${roomName} → ${specifier}`;
   }
-  const place = room.libraries[specifier];
+  const library = specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
+  const place = room.libraries[library];
   if (place === undefined) return `${specifier} is no library of ${roomName}`;
   return isWithin(file, place) ? null : `${specifier} may only be touched in ${place}`;
 }

@@ -425,6 +425,8 @@ testModel("the key-value store and its watches agree with a map", {
     "a write is answered across a restart",
     "a transaction is refused",
   ],
+  // The drawn TTLs are so short that the delay of an expiry hides an early one.
+  example: [["put", "a", "1", { ttlMs: 3_000 }]],
   start: (run) => new KvModel(run),
   client: { sessionTtlMs: SESSION_TTL_MS },
   // The witness must keep up with the history.

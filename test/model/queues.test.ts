@@ -303,6 +303,7 @@ testModel("each job runs at least once, and takes effect once", {
   soaksClusters: true,
   small: { runs: 8, quickRuns: 1 },
   usesAll: false,
+  example: [["add", { name: "mail", plan: ["completes and throws"], content: null, waitMs: null }, false]],
   conditions: [...QUEUES_TEST.conditions, "worker dies during a job", "worker is cut off during a job"],
   targets: [keyTarget("", "counts"), keyTarget("", ENDINGS_KEYSPACE, "mail"), roomTarget(APP_MACHINE, "senders/a")],
 });

@@ -151,6 +151,20 @@ class RelaysModel {
     await this.call(caller, after, gapMs);
   }
 
+  /** The connection breaks after the log has applied a call, so the client sends it again. */
+  async loseReply(caller: Caller): Promise<void> {
+    const { world } = this.#run;
+    await this.#calls.make(caller, PLAIN_WISH);
+    this.#scene.patience.excuse(caller.client, 0);
+    const replies = world.drop(({ kind, to }) => kind === "reply" && to === caller.client);
+    const appliedCount = this.#scene.entries.length;
+    const call = this.#calls.make(caller, PLAIN_WISH);
+    await world.until(() => this.#scene.entries.length > appliedCount && replies.packets.length > 0);
+    replies.end();
+    world.resetConnections(caller.client);
+    await call;
+  }
+
   /** The leader can be reached again while calls are on their slow way through a relay. Later ones must not overtake. */
   async returnFromRelay(caller: Caller, latencyMs: number): Promise<void> {
     const { world, cluster, small } = this.#run;
@@ -289,6 +303,7 @@ testModel("calls, reads and watches keep their promises through relays", {
     "an unknown outcome is settled as applied",
     "an unknown outcome is settled as not-applied",
   ],
+  example: [["loseReply"]],
   limits: LIMITS,
   // A follower that lags gives up soon, and relays.
   cluster: { limits: { commandBytesMax: COMMAND_BYTES_MAX, staleWaitMs: 10, readWaitMs: 40 } },

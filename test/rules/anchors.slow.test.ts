@@ -21,7 +21,7 @@ test("each place at which a rule is taken out, or a bug of the explorer planted,
 
 test("the sources compile without each rule and with each planted bug, so that no patch uses a name that is gone", () => {
   const sets = new Map<string, readonly Patch[]>([
-    ...REMOVALS.map(({ rule, without, patches }) => [`rule ${rule}, ${without}`, patches] as const),
+    ...REMOVALS.map(({ without, patches }, index) => [`removal ${index}, ${without}`, patches] as const),
     ...MUTANTS.map(({ id, patches }) => [`planted bug ${id}`, patches] as const),
   ]);
   assert.deepEqual(typeErrorsOf(sets), []);

@@ -1,4 +1,4 @@
-// npm run rules -- [--rule N] [--json]: removes each rule from a copy of the sources, and checks
+// npm run rules -- [--rule N] [--guarantees] [--json]: removes each rule from a copy of the sources, and checks
 // that a test fails
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -11,7 +11,11 @@ import type { Removal } from "./removal.ts";
 import { REMOVALS } from "./removals.ts";
 
 const { values } = parseArgs({
-  options: { rule: { type: "string", default: "" }, json: { type: "boolean", default: false } },
+  options: {
+    rule: { type: "string", default: "" },
+    guarantees: { type: "boolean", default: false },
+    json: { type: "boolean", default: false },
+  },
 });
 
 /**
@@ -61,27 +65,36 @@ async function eachAtOnce<T, R>(items: readonly T[], work: (item: T) => Promise<
 }
 
 interface Line {
-  readonly rule: number;
+  readonly rule: number | undefined;
+  readonly guarantee: string | undefined;
   readonly without: string;
   readonly test: string;
   readonly killed: boolean;
   readonly seconds: number;
 }
 
-async function lineOf({ rule, without, patches, test }: Removal, broken: readonly string[]): Promise<Line> {
+function nameOf({ rule, guarantee }: Pick<Line, "rule" | "guarantee">): string {
+  return rule === undefined ? `"${guarantee}"` : `rule ${rule}`;
+}
+
+async function lineOf({ rule, guarantee, without, patches, test }: Removal, broken: readonly string[]): Promise<Line> {
   const startedMs = performance.now();
   const killed = !(await passes(test, patches)) && !broken.includes(test);
   const seconds = Math.round(performance.now() - startedMs) / 1_000;
-  const line = { rule, without, test, killed, seconds };
+  const line = { rule, guarantee, without, test, killed, seconds };
   if (values.json) process.stdout.write(`${JSON.stringify(line)}\n`);
-  else process.stdout.write(`${killed ? "killed  " : "SURVIVED"} rule ${rule}: ${without} (${test}, ${seconds} s)\n`);
+  else
+    process.stdout.write(`${killed ? "killed  " : "SURVIVED"} ${nameOf(line)}: ${without} (${test}, ${seconds} s)\n`);
   return line;
 }
 
-const removals = REMOVALS.filter(({ rule }) => values.rule === "" || rule === Number(values.rule));
+const removals = REMOVALS.filter(
+  ({ rule, guarantee }) =>
+    (values.rule === "" || rule === Number(values.rule)) && (!values.guarantees || guarantee !== undefined),
+);
 if (removals.length === 0) {
   process.stderr.write(
-    `no removal of rule ${values.rule}; there are ${[...new Set(REMOVALS.map(({ rule }) => rule))].join(", ")}\n`,
+    `no removal of rule ${values.rule}; there are ${[...new Set(REMOVALS.flatMap(({ rule }) => rule ?? []))].join(", ")}\n`,
   );
   process.exit(2);
 }
@@ -93,7 +106,7 @@ const broken = tests.filter((_, index) => !sound[index]);
 if (broken.length > 0) process.stderr.write(`FAIL WITHOUT ANY REMOVAL: ${broken.join(", ")}\n`);
 
 const lines = await eachAtOnce(removals, (removal) => lineOf(removal, broken));
-const survivors = lines.filter(({ killed }) => !killed).map(({ rule, without }) => `${rule}: ${without}`);
+const survivors = lines.filter(({ killed }) => !killed).map((line) => `${nameOf(line)}: ${line.without}`);
 const killed = lines.length - survivors.length;
 if (values.json) process.stdout.write(`${JSON.stringify({ removals: lines.length, killed, survivors })}\n`);
 else process.stdout.write(`${killed} of ${lines.length} removals killed\n`);

@@ -3,6 +3,7 @@ import { BIRTH } from "./birth.ts";
 import { DAMAGE } from "./damage.ts";
 import { ENGINE } from "./engine.ts";
 import { FAULTY_MACHINES } from "./faults.ts";
+import { GUARANTEES } from "./guarantees.ts";
 import { IDLE_GROUPS } from "./idle-groups.ts";
 import type { Removal } from "./removal.ts";
 import { ROWS } from "./rows.ts";
@@ -20,4 +21,5 @@ export const REMOVALS: readonly Removal[] = [
   ...BIRTH,
   ...DAMAGE,
   ...BEHIND,
-].sort((one, other) => one.rule - other.rule);
+  ...GUARANTEES,
+].sort((one, other) => (one.rule ?? 0) - (other.rule ?? 0));

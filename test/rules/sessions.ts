@@ -120,6 +120,7 @@ export const SESSIONS: readonly Removal[] = [
   },
   {
     rule: 23,
+    guarantee: "Order of unawaited calls",
     without: "a call that the log has refused goes to the end of the queue",
     patches: [
       {
@@ -180,6 +181,7 @@ export const SESSIONS: readonly Removal[] = [
   },
   {
     rule: 25,
+    guarantee: "Mutual exclusion",
     without: "an evicted session ends at once",
     patches: [
       {

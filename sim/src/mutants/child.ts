@@ -7,6 +7,7 @@ import { runDefaultCampaign } from "../campaign/campaign.ts";
 import type { Plan } from "../facts/config.ts";
 import type { FaultKind } from "../facts/fault.ts";
 import type { RecordedFailure } from "../report/record-failure.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 
 /** The campaign to run, that is, a series of runs with consecutive seeds. */
 export interface ChildTask {
@@ -14,6 +15,8 @@ export interface ChildTask {
   readonly seeds: number;
   /** See `Mutant.needs`. By default, no run is left out. */
   readonly needs?: string | undefined;
+  /** The only invariants whose violations count. By default, all do. */
+  readonly invariants?: readonly string[] | undefined;
   readonly seconds: number;
   readonly without: readonly FaultKind[];
   readonly cpuSecondsMax: number;
@@ -139,6 +142,7 @@ async function obey({ task, index }: ChildOrder): Promise<void> {
   globals.planted.fill(0);
   if (index >= 0) globals.planted[index] = 1;
   deadline[0] = idleAtSeconds + task.cpuSecondsMax + task.shrinkCpuSecondsMax + HUNG_CPU_SECONDS;
+  VirtualWorld.countedInvariants = task.invariants;
   const result = await run(task);
   deadline[0] = Infinity;
   idleAtSeconds += cpuSeconds();

@@ -73,7 +73,8 @@ export async function hunt(mutant: Mutant, options: HuntOptions): Promise<HuntRe
   const { seed, seconds, shrinkCpuSecondsMax } = options;
   const task = { seed, seeds: 1e9, seconds, without: [], cpuSecondsMax: options.cpuMinutes * 60, shrinkCpuSecondsMax };
   const needs = mutant.needs ?? "models";
-  const { runs, cpuSeconds, kill } = await runChild(mutant.patches, { ...task, needs }, options);
+  const invariants = mutant.guarantee === undefined ? undefined : mutant.expects;
+  const { runs, cpuSeconds, kill } = await runChild(mutant.patches, { ...task, needs, invariants }, options);
   return { id: mutant.id, patches: checksumOf(mutant), seconds, runs, cpuSeconds, kill, control: null };
 }
 

@@ -24,7 +24,8 @@ import { missingOf, summaryOf, tableOf } from "./table.ts";
 import { Workers } from "./workers.ts";
 
 const USAGE = `npm run sim:mutants -- [options]
-  --only 7,12b,20-29  rows or single mutants to hunt, in this order (default: all); "clean": the unmodified sources
+  --only 7,12b,20-29  rows or single mutants to hunt, in this order (default: all); "clean": the unmodified sources;
+                      "guarantees": the bugs that break one
   --seed S            seed of the first run (default 1)
   --seconds T         simulated seconds of load and faults in each run (default ${HUNT_SECONDS}; 0: drawn from the seed, as by npm run sim)
   --cpu-minutes M     maximum CPU time for finding one bug, in minutes (default 30)
@@ -245,7 +246,10 @@ async function main(): Promise<number> {
 function mutantsNamed(name: string): readonly Mutant[] {
   const [, first, last = first] = /^(\d+)(?:-(\d+))?$/u.exec(name) ?? [];
   const namedMutants = MUTANTS.filter(
-    ({ id }) => id === name || (rowOf(id) >= Number(first) && rowOf(id) <= Number(last)),
+    ({ id, guarantee }) =>
+      id === name ||
+      (name === "guarantees" && guarantee !== undefined) ||
+      (rowOf(id) >= Number(first) && rowOf(id) <= Number(last)),
   );
   if (namedMutants.length === 0 && name !== "clean")
     throw new UsageError(`--only ${name}: there is no such row or mutant`);

@@ -27,6 +27,11 @@ export interface Mutant {
   /** Ids of the invariants that should detect the bug. The kill table shows which one did. */
   readonly expects: readonly string[];
   /**
+   * The heading of the guarantee in docs/reference/guarantees.md that the bug breaks. The hunt then counts only the
+   * invariants in `expects`, because an internal one would often end the run before a client could see the bug.
+   */
+  readonly guarantee?: string;
+  /**
    * The kinds of fault that reveal the bug. In runs without these faults, the simulator must find
    * no violation.
    *

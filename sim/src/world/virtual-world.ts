@@ -58,6 +58,8 @@ type Ends = End | readonly End[];
 
 /** The time and the network that the clusters and clients of a run or a test share. */
 export class VirtualWorld {
+  /** Set only in the process that hunts a planted bug: violations of other invariants are then ignored. */
+  static countedInvariants: readonly string[] | undefined;
   readonly seed: number;
   readonly patienceMs: number;
   readonly time: RunningTime;
@@ -73,6 +75,7 @@ export class VirtualWorld {
   onViolation: () => void = () => undefined;
   /** Records a violation. Only the first one counts; the run ends after the current step. */
   readonly report: Report = (invariant, witness) => {
+    if (VirtualWorld.countedInvariants?.includes(invariant) === false) return;
     this.violation ??= { invariant, witness, atMs: this.time.nowMs };
     this.onViolation();
   };

@@ -51,6 +51,8 @@ export interface ModelTest extends Component, ProgramShape {
   readonly usesAll?: boolean;
   /** Rare states in which bugs hide. `run.hit` records that one holds. The soak lists those that never held. */
   readonly conditions?: readonly string[];
+  /** Commands with their parameters, which the few quick programs lack. One caller runs them on one node of the small world. */
+  readonly example?: readonly (readonly [name: string, ...parameters: unknown[]])[];
 }
 
 /** The programs of a model in one world. */
@@ -129,6 +131,16 @@ export function testModel(name: string, model: ModelTest): void {
   }
   if (runs > 0 || model.soaksClusters === true)
     testInWorld(name, model, { runs, quickRuns, world: "cluster", programs: programsOf(model), usesAll: !small });
+  if (model.example !== undefined && (QUORATE_SEED ?? MODEL_WORLD) === undefined)
+    testExample(name, model, model.example);
+}
+
+function testExample(modelName: string, model: ModelTest, example: NonNullable<ModelTest["example"]>): void {
+  const steps = example.map(([name, ...parameters]) => ({ name, parameters, lane: 0, pauseMs: 0 }));
+  const program: Program = { world: "small", seed: FIXED_SEED, nodes: 1, callers: 1, routes: [], limits: {}, steps };
+  test(`${modelName}, in its example`, async () => {
+    await new Run(program, model, new Interfaces(), new Conditions(model.conditions)).execute();
+  });
 }
 
 function testInWorld(modelName: string, model: ModelTest, plan: Plan): void {

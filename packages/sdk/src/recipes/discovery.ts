@@ -47,7 +47,7 @@ export interface DiscoveredService extends AsyncClosable {
  * ```
  */
 export async function announce(quorate: Quorate, service: string, address: string): Promise<Announcement> {
-  // oxlint-disable-next-line prefer-rest-params -- the public type has no further parameter
+  // The type has no options, but a program in JavaScript may pass some.
   const values = [service, address, arguments[3]];
   argument.checkArguments("announce", asWrite({ service: NAME_RULE, address: argument.text(1, 512) }), values);
   const announcement = new KeptAnnouncement(quorate, announcementKey(service, address));

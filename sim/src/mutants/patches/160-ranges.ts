@@ -30,11 +30,15 @@ export const rangeBugs: readonly Mutant[] = [
     "{ accesses, changes, slice: null }",
     "{ accesses: accesses.filter(({ machine, span }) => this.#step.machines.get(machine).shardable!.measure(span, 1, 1).keys > 0), changes, slice: null }",
   ]),
-  bug("160b", "A read does not wait for the intent of a transaction.", "R2", [
-    STATE,
-    "!mayPassLater || holder.slice !== null || holder.revision <= this.readWaitsUpTo",
-    "holder.slice !== null",
-  ]),
+  {
+    ...bug("160b", "A read does not wait for the intent of a transaction.", "R2", [
+      STATE,
+      "!mayPassLater || holder.slice !== null || holder.revision <= this.readWaitsUpTo",
+      "holder.slice !== null",
+    ]),
+    needs: "lists",
+    guarantee: "Transactions",
+  },
   bug("160c", "Timers fire and sessions end in a reserved room.", "R3 R4 R5", [
     STATE,
     "this.intents.conflicts(machine, spanOfKey(key), true).length > 0",

@@ -25,14 +25,17 @@ export const effectBugs: readonly Mutant[] = [
     "!date.holdsCommands)",
     "!date.leads || !date.holdsCommands)",
   ),
-  bug(
-    "202",
-    "Q3",
-    "The target of an effect ignores its receipt.",
-    `${EFFECTS}/receipts.ts`,
-    'if (id <= lastId) return "applied";',
-    "",
-  ),
+  {
+    ...bug(
+      "202",
+      "Q3",
+      "The target of an effect ignores its receipt.",
+      `${EFFECTS}/receipts.ts`,
+      'if (id <= lastId) return "applied";',
+      "",
+    ),
+    guarantee: "Effects",
+  },
   bug(
     "203",
     "Q3",

@@ -3,6 +3,7 @@ import type { Mutant } from "../mutant.ts";
 export const releaseOfAnother: readonly Mutant[] = [
   {
     id: "41",
+    guarantee: "Mutual exclusion",
     what: "The release of a lock does not check the session or the token, so it can release the lock of another client.",
     originalBug:
       "an unlock that names only the lock: in Quorate, a release also names the client's request for the lock",

@@ -85,6 +85,7 @@ import { denseBugs } from "./260-dense.ts";
 import { tableBugs } from "./270-tables.ts";
 import { linkBugs } from "./330-links.ts";
 import { logBugs } from "./340-logs.ts";
+import { sessionReadBugs } from "./400-session-reads.ts";
 import { overloadBugs } from "./290-overload.ts";
 import { healthBugs } from "./320-health.ts";
 import { siteBugs } from "./140-sites.ts";
@@ -182,4 +183,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...linkBugs,
   ...healthBugs,
   ...logBugs,
+  ...sessionReadBugs,
 ];

@@ -1,0 +1,164 @@
+import { MUTANTS } from "@quorate/sim/mutants";
+import type { Removal } from "./removal.ts";
+
+const RELAYS = "test/model/relays.test.ts";
+const KV = "test/model/kv.test.ts";
+
+/** Bugs that break a guarantee of docs/reference/guarantees.md, each with the test that the page names. */
+export const GUARANTEES: readonly Removal[] = [
+  {
+    guarantee: "Calls are applied once",
+    without: "a resent call is applied again",
+    patches: [
+      {
+        file: "packages/machine/src/step/requests.ts",
+        anchor: "  if (firstSettlement !== undefined) return firstSettlement;\n",
+        replacement: "  if (firstSettlement !== undefined) return applyToMachine(step, session, command);\n",
+      },
+    ],
+    test: RELAYS,
+  },
+  {
+    guarantee: "Outcomes are true",
+    without: "an aborted call is reported as not applied, although it was sent",
+    patches: [
+      {
+        file: "packages/client/src/requests/requests.ts",
+        anchor: 'const outcome = request.mayBeApplied ? "unknown"',
+        replacement: 'const outcome = request.mayBeApplied && code !== "ABORTED" ? "unknown"',
+      },
+    ],
+    test: RELAYS,
+  },
+  {
+    guarantee: "Idempotency keys",
+    without: "the log does not look for the stored result of a call to a room",
+    patches: [
+      {
+        file: "packages/app/src/machines/outcome-logic.ts",
+        anchor: "for (const each of resultKeysOf(resultKey)) {",
+        replacement: "for (const each of resultKeysOf(resultKey).slice(1)) {",
+      },
+    ],
+    test: "test/cluster/app/room-calls.slow.test.ts",
+  },
+  {
+    guarantee: "An idempotency key is not ignored",
+    without: "a write that cannot obey its key only warns of it",
+    patches: [
+      {
+        file: "packages/base/src/idempotency-option.ts",
+        anchor: "(idempotencyKeyIn(options) === undefined ? rule(options) : EXPECTED)",
+        replacement: "rule(options)",
+      },
+    ],
+    test: "test/cluster/app/idempotency-keys.test.ts",
+  },
+  {
+    guarantee: "Scans",
+    without: "a scan goes on at the present once its revision is compacted",
+    patches: [
+      {
+        file: "packages/kv/src/client/kv-client.ts",
+        anchor: "const isPlain = atRevision !== 0 || allowMixedRevisions;",
+        replacement: "const isPlain = true;",
+      },
+    ],
+    test: KV,
+  },
+  {
+    guarantee: "Watches",
+    without: "a watch resumes one revision too late after a lost connection",
+    patches: [
+      {
+        file: "packages/kv/src/client/watch.ts",
+        anchor: "afterRevision: this.#reportedTo,",
+        replacement: "afterRevision: this.#reportedTo + Math.min(requests++, 1),",
+      },
+      {
+        file: "packages/kv/src/client/watch.ts",
+        anchor: "    const request = (): Uint8Array =>",
+        replacement: "    let requests = 0;\n    const request = (): Uint8Array =>",
+      },
+    ],
+    test: KV,
+  },
+  {
+    guarantee: "Keys do not expire early",
+    without: "a key expires after half of its time",
+    patches: [
+      {
+        file: "packages/kv/src/machine/transaction.ts",
+        anchor: "step.logTimeMs + ttlMs,",
+        replacement: "step.logTimeMs + Math.ceil(ttlMs / 2),",
+      },
+    ],
+    test: KV,
+  },
+  {
+    guarantee: "Fencing tokens grow",
+    without: "a restored group goes on from the revision of its backup",
+    patches: [
+      {
+        file: "packages/server/src/snapshot/restored-revision.ts",
+        anchor: "return revision > savedRevision ? revision : savedRevision + REVISION_JUMP;",
+        replacement: "return savedRevision + 1;",
+      },
+    ],
+    test: "test/cluster/restores.test.ts",
+  },
+  {
+    guarantee: "Writes under a lock",
+    without: "the condition holds after the lock has been released",
+    patches: [
+      {
+        file: "packages/kv/src/machine/compare.ts",
+        anchor: "return step.context.holdsLock(compare.lock, compare.token);",
+        replacement: "return compare.token > 0;",
+      },
+    ],
+    test: "test/model/locks.test.ts",
+  },
+  {
+    guarantee: "Jobs",
+    without: "a completion is not recorded, so the next attempt repeats it",
+    patches: [
+      {
+        file: "packages/sdk/src/app/queues.ts",
+        anchor: "      tx.in(this.#endings).put(key, COMPLETED);\n",
+        replacement: "",
+      },
+    ],
+    test: "test/model/queues.test.ts",
+  },
+  {
+    guarantee: "Backups",
+    without: "a keyed group sends its last snapshot, although writes were acknowledged since",
+    patches: [
+      {
+        file: "packages/cluster/src/groups/group-replicas.ts",
+        anchor: "Math.max(minRevision, replica.status().revision)",
+        replacement: "minRevision",
+      },
+    ],
+    test: "test/cluster/restores.test.ts",
+  },
+  {
+    guarantee: "Linearizability",
+    without: "a linearizable read is answered from the state of any replica",
+    patches: [
+      {
+        file: "packages/client/src/requests/request.ts",
+        anchor: "      level: content.level,\n",
+        replacement: '      level: content.level === "linearizable" ? "stale" : content.level,\n',
+      },
+    ],
+    test: "test/cluster/acknowledged-writes.test.ts",
+  },
+  {
+    guarantee: "Durability",
+    without: "a follower reports votes that are not on its disk yet",
+    patches: MUTANTS.find(({ id }) => id === "2")!.patches,
+    test: "test/cluster/acknowledged-writes.test.ts",
+  },
+];
