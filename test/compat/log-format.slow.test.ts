@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { segmentPath } from "../../packages/log/src/wal/format.ts";
-import { accepted, CLUSTER, FORMED, Process, promised, SMALL } from "../log/wal/logs.ts";
+import { accepted, BLOCKS, CLUSTER, FORMED, Process, promised, SMALL } from "../log/wal/logs.ts";
 import { buildRelease, FIFTH_RELEASE, withoutHistory } from "./releases.ts";
 
 const skip = withoutHistory(FIFTH_RELEASE);
@@ -59,4 +59,20 @@ test("the inspection of 0.4.0 finds no damage in such a log", { skip }, async ()
   const content = turns.finish((done) => readContent(segment, 0, segment.contentBytes, done));
   const fail = (offset: number, why: string) => assert.fail(`at ${offset}: ${why}`);
   assert.equal(inspectSegment(segment, content, false, () => undefined, fail, fail).seals, 1);
+});
+
+test("0.4.0 reads and continues a log of whole blocks, and the next release goes on with it", { skip }, async () => {
+  const { openWal } = await importOld("wal/wal.js");
+  const log = new Process(null, BLOCKS);
+  for (let slot = 1; slot <= 12; slot++) log.write(1 + (slot % 2), accepted(slot, 7, "x".repeat(500 * slot)));
+  log.turns.advance(BLOCKS.sealMs);
+  const old = new Process(log.disk, BLOCKS, CLUSTER, openWal);
+  assert.deepEqual(old.opened.faults, []);
+  assert.deepEqual(old.opened.groups, new Process(log.disk, BLOCKS).opened.groups);
+
+  old.write(1, promised(11));
+  const next = new Process(old.disk, BLOCKS);
+  next.write(2, promised(12));
+  const { faults, groups } = next.reopen().opened;
+  assert.deepEqual([faults, groups.get(1)!.durable.promised, groups.get(2)!.durable.promised], [[], 11, 12]);
 });

@@ -100,6 +100,8 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "The size of one segment (file) of the write-ahead log. The log keeps two spare segments, and a starting node reads each segment into memory." },
     unitBytesMax: { default: 4 * MIB, unit: "bytes", min: 3_376,
       meaning: "The maximum size of one write to the log." },
+    physicalSectorBytes: { default: 4_096, unit: "bytes", min: 512, max: 4_096, step: 512,
+      meaning: "How much of the disk a power cut can destroy around a write. Above 512, each write to the log takes whole blocks of 4 KiB, and a segment at least 64 KiB. Set 512 only for disks with such sectors, or with power-loss protection." },
     sealMs: { default: 200, unit: "ms",
       meaning: "An idle log is sealed after this time, so that damage to its last records cannot pass for a torn write." },
     cacheBytesMax: { default: 32 * MIB, unit: "bytes",

@@ -14,6 +14,7 @@ export const EXEMPTIONS: Readonly<Record<string, string>> = {
   turnRoundsMax: "Postpones the engine's output to the next turn. The simulator lowers it to 1.",
 
   unitBytesMax: "Splits one write to the disk into several. A node refuses to start unless its largest batch fits.",
+  physicalSectorBytes: "It describes the disk, and no call reaches it.",
   sealMs: "An idle log reaches it, not a busy one.",
   cacheBytesMax: "Beyond it, the same entries are read from the disk. The simulator lowers it to 0.",
   recycledMax: "Decides only whether a segment that nobody needs is reused or deleted.",

@@ -78,6 +78,12 @@ test("a node restarts on a full disk where even overwriting fails, as soon as th
   cluster.client().open().appended("one");
   const { disk, failures } = cluster.node(1);
   cluster.kill(1);
+  // A start writes only if it has something to repair.
+  disk.flipBit(
+    disk.paths().find((path) => path.endsWith(".seg"))!,
+    0,
+    0,
+  );
   disk.bytesMax = disk.bytesUsed;
   disk.copiesOnWrite = true;
   cluster.start(1);

@@ -190,7 +190,7 @@ describe("opening a group", () => {
       first.clock.advance(300);
       first.disk.kill();
       const segment = first.disk.paths().find((path) => path.startsWith("wal/"))!;
-      first.disk.flipBit(segment, 1_600, 1);
+      first.disk.flipBit(segment, 2 * 4_096 + 64, 1);
       const clock = new Turns();
       const node = new LoneHost({ seed: 2 }, clock, first.disk.copy(clock.later));
       const [outcome] = node.tryOpen(2, { members });

@@ -105,7 +105,7 @@ describe("a host", () => {
     cluster.kill(1);
     const { disk } = cluster.node(1);
     const segment = disk.paths().find((path) => path.startsWith("wal/"))!;
-    disk.flipBit(segment, 1_600, 1);
+    disk.flipBit(segment, 2 * 4_096 + 64, 1);
     cluster.start(1);
     cluster.time.run(1_000);
     assert.deepEqual(codes(cluster, 1), ["LOG_CORRUPT"]);

@@ -23,7 +23,7 @@ class Cluster extends MemoryCluster {
     super({
       nodes,
       limits: { batchBytesMax: 2_000, commandBytesMax: 2_000, batchCommandsMax: 8 },
-      walLimits: { segmentBytes: 32 << 10, unitBytesMax: 16 << 10 },
+      walLimits: { physicalSectorBytes: 512, segmentBytes: 32 << 10, unitBytesMax: 16 << 10 },
     });
     this.startAll();
     this.awaitLeader();

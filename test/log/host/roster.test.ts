@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { initialMembers, type MemoryDisk } from "@quorate/log";
+import { initialMembers, type MemoryDisk, WAL_DEFAULTS } from "@quorate/log";
 import { Turns } from "../turns.ts";
 import { breakDisk, mendDisk } from "./fakes.ts";
 import { LoneHost } from "./lone-host.ts";
@@ -9,6 +9,9 @@ const ROSTER = "wal/roster.new";
 const SEGMENT = "wal/0000000000000001.seg";
 /** With a second member, a replica that has lost promises starts all the same. */
 const members = { ...initialMembers([1]), nonVoters: [{ node: 2, incarnation: 7, zone: 0 }] };
+
+/** The damaged segment stays, because the log does not fill it. */
+const ROOMY = { walLimits: { ...WAL_DEFAULTS, segmentBytes: 256 << 10, unitBytesMax: 16 << 10 } };
 
 const votes = (node: LoneHost, group: number): boolean => !node.open(group, { members }).state().damage.abstains;
 
@@ -19,11 +22,11 @@ function loseRecords(disk: MemoryDisk, bytes: number): void {
 
 /** Returns a node that has lost every record of group 2. Group 3 has later records. */
 function startDamaged(spoil: (disk: MemoryDisk) => void = () => undefined): LoneHost {
-  const first = new LoneHost();
+  const first = new LoneHost(ROOMY);
   first.open(2, { members });
   first.clock.advance(2_000);
   // After a start with any damage, no witness covers the earlier records.
-  const second = first.restart((disk) => disk.flipBit(SEGMENT, 0, 0));
+  const second = first.restart((disk) => disk.flipBit(SEGMENT, 0, 0), ROOMY);
   const { walBytesWritten } = first.host.status();
   second.open(3, { members });
   second.clock.advance(2_000);

@@ -44,7 +44,7 @@ test("the header of a segment needs its whole sector, and the magic number besid
 
 test("the header of a unit is read only if the whole unit is there", () => {
   for (const length of [32, 100]) {
-    const header = { unit: 7, bytes: length, recordCount: 0, isSeal: false, oldestSegment: 1 };
+    const header = { unit: 7, bytes: length, recordCount: 0, isSeal: false, takesWholeBlocks: true, oldestSegment: 1 };
     const bytes = new Uint8Array(length);
     putUnitHeader(bytes, 0, KEY, 504, header);
     assert.deepEqual(
@@ -59,5 +59,12 @@ test("a seal stays within its sector, and is read as long as one copy is intact"
   putSeal(bytes, 0, KEY, 504, 7, 1);
   assert.ok(bytes.subarray(SEAL_COPIES * 32).every((byte) => byte === 0));
   bytes.fill(0, 0, (SEAL_COPIES - 1) * 32);
-  assert.deepEqual(getSeal(bytes, KEY, 504, 0), { unit: 7, bytes: 32, recordCount: 0, isSeal: true, oldestSegment: 1 });
+  assert.deepEqual(getSeal(bytes, KEY, 504, 0), {
+    unit: 7,
+    bytes: 32,
+    recordCount: 0,
+    isSeal: true,
+    takesWholeBlocks: false,
+    oldestSegment: 1,
+  });
 });

@@ -7,7 +7,9 @@ import { Turns } from "../turns.ts";
 
 export const CLUSTER = "test";
 
+/** Units take sectors of 512 bytes, so that a small segment has many. */
 export const SMALL: WalLimits = {
+  physicalSectorBytes: 512,
   segmentBytes: 8 * 1024,
   unitBytesMax: 4 * 1024,
   sealMs: 200,
@@ -19,6 +21,14 @@ export const SMALL: WalLimits = {
   liveFractionMax: 0.25,
 };
 
+/** Units take whole blocks, as by default. */
+export const BLOCKS: WalLimits = {
+  ...SMALL,
+  physicalSectorBytes: 4096,
+  segmentBytes: 40 * 1024,
+  unitBytesMax: 12 * 1024,
+};
+
 /** Runs one process with an open log on a memory disk. */
 export class Process {
   readonly turns: Turns;
@@ -26,11 +36,13 @@ export class Process {
   readonly opened: OpenedWal;
   readonly failures: QuorateError[] = [];
   readonly #diskSeed: number;
+  readonly #limits: WalLimits;
 
   /** @param diskSeed - see `Turns.slowDisk`. */
   constructor(disk: MemoryDisk | null = null, limits = SMALL, cluster = CLUSTER, open = openWal, diskSeed = 0) {
     this.turns = new Turns();
     this.#diskSeed = diskSeed;
+    this.#limits = limits;
     const runLater = this.turns.slowDisk(diskSeed);
     this.disk = disk === null ? new MemoryDisk({ runLater }) : disk.copy(runLater);
     this.disk.kill();
@@ -97,7 +109,7 @@ export class Process {
   }
 
   #startNext(): Process {
-    return new Process(this.disk, SMALL, CLUSTER, openWal, this.#diskSeed === 0 ? 0 : this.#diskSeed + 1);
+    return new Process(this.disk, this.#limits, CLUSTER, openWal, this.#diskSeed === 0 ? 0 : this.#diskSeed + 1);
   }
 }
 

@@ -28,8 +28,7 @@ export function segmentFile(segment, units, oldestSegment = 1) {
     const offset = sector * CONTENT_BYTES;
     buffer.begin(key, offset, Infinity);
     for (const record of records) buffer.add(prepare(record));
-    const bytes =
-      records.length > 0 ? buffer.finish(unit, oldestSegment) : buffer.seal(key, offset, unit, oldestSegment);
+    const bytes = records.length > 0 ? buffer.finish(unit, oldestSegment) : buffer.seal(unit, oldestSegment);
     file.set(bytes, sector * 512);
     sector += bytes.length / 512;
   }

@@ -98,5 +98,10 @@ export interface DiskFile {
    * may change the result.
    */
   read(position: number, bytes: number, done: Done<Uint8Array>): void;
+  /**
+   * Like {@link read}, but returns what the device has, which after a failed sync may differ from the page cache. The
+   * result is `null` if the file system cannot tell.
+   */
+  readThrough?: ((position: number, bytes: number, done: Done<Uint8Array | null>) => void) | undefined;
   close(done: Done): void;
 }

@@ -85,6 +85,13 @@ export class MemoryHandle implements DiskFile {
     });
   }
 
+  readThrough(position: number, bytes: number, done: Done<Uint8Array | null>): void {
+    this.read(position, bytes, (error) => {
+      const end = position + bytes;
+      done(error, error === null ? this.#file.durableContent(position, end).slice(position, end) : null);
+    });
+  }
+
   close(done: Done): void {
     this.#run(this.#createOperation("close", 0, 0), done, () => done(null, undefined));
   }

@@ -141,11 +141,13 @@ export class RetryingDisk implements Disk {
  */
 class RetryingFile implements DiskFile {
   readonly path: string;
+  readonly readThrough: DiskFile["readThrough"];
   readonly #file: DiskFile;
   readonly #retry: Retry;
 
   constructor(file: DiskFile, retry: Retry) {
     this.path = file.path;
+    this.readThrough = file.readThrough?.bind(file);
     this.#file = file;
     this.#retry = retry;
   }

@@ -7,7 +7,7 @@ import { batchBytesAtMost } from "../replica/requests/batcher.ts";
 import type { ReplicaObserver } from "../replica/context/replica-observer.ts";
 import type { SnapshotLimits } from "../store/limits.ts";
 import type { Relay, Transport } from "../transport/transport.ts";
-import { entryBytesMax, type WalLimits } from "../wal/limits.ts";
+import { entryBytesMax, type WalLimits, withUsableSegments } from "../wal/limits.ts";
 
 /**
  * The settings of a host's consensus engines. The defaults are `ENGINE_DEFAULTS` of @quorate/paxos.
@@ -215,7 +215,8 @@ export function checkOptions(options: HostOptions): HostOptions {
   const limits = usableLimits(logRows, options.limits);
   const walLimits = usableLimits(LIMIT_TABLE.wal, options.walLimits);
   checkBatchFits(limits, walLimits);
-  return { ...options, limits, walLimits, snapshotLimits: usableLimits(LIMIT_TABLE.snapshot, options.snapshotLimits) };
+  const snapshotLimits = usableLimits(LIMIT_TABLE.snapshot, options.snapshotLimits);
+  return { ...options, limits, walLimits: withUsableSegments(walLimits), snapshotLimits };
 }
 
 /** @throws QuorateError `BAD_OPTION` unless the largest batch fits into one record of the log. */

@@ -1,5 +1,14 @@
 import { SECTOR_BYTES } from "../disk/sector.ts";
-import { RECORD_HEADER_BYTES, SEAL_COPIES, UNIT_HEADER_BYTES, CONTENT_BYTES } from "../wal/format.ts";
+import {
+  RECORD_HEADER_BYTES,
+  SEAL_COPIES,
+  UNIT_HEADER_BYTES,
+  CHAIN_END_BYTES,
+  CONTENT_BYTES,
+  DIRECTORY_END_BYTES,
+  DIRECTORY_LINE_BYTES,
+} from "../wal/format.ts";
+import { paddedEndOf } from "../wal/parity.ts";
 import { payloadOf, recordBytesOf } from "../wal/record-codec.ts";
 import { fileOffset, type SegmentContent } from "../wal/sector-stamp.ts";
 import type { FoundUnit, UnitContent } from "../wal/unit-reader.ts";
@@ -36,12 +45,17 @@ function* findDamagedContent(
     const { offset, end, header } = unit;
     if (header.isSeal) {
       yield* findDamagedSealBytes(segment, offset);
+      if (header.takesWholeBlocks)
+        yield* findNonZeroBytes(segment, offset + CONTENT_BYTES, paddedEndOf(offset + CONTENT_BYTES, end));
       continue;
     }
     for (const { offset: at, record } of content.found) {
       const { length } = payloadOf(record);
       yield* findNonZeroBytes(segment, at + RECORD_HEADER_BYTES + length, at + recordBytesOf(length));
     }
+    const last = content.damage.length === 0 ? content.found.at(-1) : undefined;
+    const directoryAt = offset + header.bytes - DIRECTORY_END_BYTES - header.recordCount * DIRECTORY_LINE_BYTES;
+    if (last !== undefined) yield* findNonZeroBytes(segment, last.offset + last.bytes + CHAIN_END_BYTES, directoryAt);
     yield* findNonZeroBytes(segment, offset + header.bytes, end);
   }
 }

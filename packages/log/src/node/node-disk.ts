@@ -332,6 +332,10 @@ class NodeFile implements DiskFile {
     });
   }
 
+  readThrough(position: number, bytes: number, done: Done<Uint8Array | null>): void {
+    this.#throughDescriptor.read(position, bytes, (stored) => done(null, stored));
+  }
+
   close(done: Done): void {
     this.#throughDescriptor.close((throughError) => {
       fs.close(this.#descriptor, (closeError) => {

@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
-import { SECTOR_BYTES } from "../disk/sector.ts";
+import { BLOCK_BYTES, SECTOR_BYTES } from "../disk/sector.ts";
 import { isShortage } from "./errno.ts";
-import { isAligned } from "./page-memory.ts";
+import { allocatePages, isAligned } from "./page-memory.ts";
 import { type FsErrorOrNull, writeAll } from "./write-all.ts";
 
-const { O_WRONLY, O_DSYNC, O_DIRECT } = fs.constants;
+const { O_RDONLY, O_WRONLY, O_DSYNC, O_DIRECT } = fs.constants;
 
 /**
  * A second descriptor of an open file, for writes that end only when their bytes are durable
@@ -48,6 +48,20 @@ export class ThroughDescriptor {
       // memory. From now on, write through the page cache.
       this.#usesDirectWrites = false;
       this.close(() => this.write(position, bytes, done, ifUnavailable));
+    });
+  }
+
+  /** Reads past the page cache. The result is `null` if that is impossible, or fails for any reason. */
+  read(position: number, bytes: number, done: (stored: Uint8Array | null) => void): void {
+    if (process.platform !== "linux") return void setImmediate(done, null);
+    const skipped = position % BLOCK_BYTES;
+    const length = Math.ceil((skipped + bytes) / BLOCK_BYTES) * BLOCK_BYTES;
+    fs.open(`/proc/self/fd/${this.#fileDescriptor}`, O_RDONLY | O_DIRECT, (openError, descriptor) => {
+      if (openError !== null) return done(null);
+      fs.read(descriptor, allocatePages(length), 0, length, position - skipped, (error, count, buffer) => {
+        const stored = error === null ? buffer.subarray(skipped, Math.min(count, skipped + bytes)) : null;
+        fs.close(descriptor, () => done(stored));
+      });
     });
   }
 

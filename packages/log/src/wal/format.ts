@@ -3,11 +3,11 @@
  * little-endian.
  *
  * A segment consists of 512-byte sectors: one for the file header, then write units of whole
- * sectors. So no write changes a sector that was already synced. Each sector ends with a stamp
- * (sector-stamp.ts). Offsets do not count the stamps.
+ * sectors, by default of whole 4 KiB blocks (parity.ts). So no write changes what was already synced.
+ * Each sector ends with a stamp (sector-stamp.ts). Offsets do not count the stamps.
  */
 import { crc32c } from "@quorate/base";
-import { SECTOR_BYTES } from "../disk/sector.ts";
+import { BLOCK_BYTES, SECTOR_BYTES } from "../disk/sector.ts";
 
 /** The format version that this code writes, and the newest that it reads. */
 export const WAL_VERSION = 1;
@@ -27,6 +27,9 @@ export const STAMP_BYTES = 8;
 
 /** Size of a sector in bytes, without its stamp. */
 export const CONTENT_BYTES: number = SECTOR_BYTES - STAMP_BYTES;
+
+/** Size of a physical block in bytes, without the stamps of its sectors. */
+export const BLOCK_CONTENT_BYTES: number = (BLOCK_BYTES / SECTOR_BYTES) * CONTENT_BYTES;
 
 /** Size of a write unit's header in bytes. */
 export const UNIT_HEADER_BYTES = 32;
@@ -110,6 +113,8 @@ export const FLAG_LEFT = 8;
 
 /** Unit flag: the unit is a seal, without records. */
 export const UNIT_FLAG_SEAL = 1;
+/** Unit flag: the unit ends with a block, and was written with a parity block if the segment had room for one. */
+const UNIT_FLAG_WHOLE_BLOCKS = 2;
 
 /**
  * Identifies a segment. It is part of every checksum, so that data which the disk wrote to the
@@ -261,6 +266,8 @@ export interface UnitHeader {
   readonly bytes: number;
   readonly recordCount: number;
   readonly isSeal: boolean;
+  /** Whether the unit has the layout of parity.ts. */
+  readonly takesWholeBlocks: boolean;
   /** Number, modulo 2^32, of the oldest segment that was needed when this unit was written. */
   readonly oldestSegment: number;
 }
@@ -280,7 +287,8 @@ export function putUnitHeader(
   view.setUint32(at + 4, header.bytes, true);
   setUint64(view, at + 8, header.unit);
   view.setUint32(at + 16, header.recordCount, true);
-  view.setUint32(at + 20, header.isSeal ? UNIT_FLAG_SEAL : 0, true);
+  const flags = (header.isSeal ? UNIT_FLAG_SEAL : 0) | (header.takesWholeBlocks ? UNIT_FLAG_WHOLE_BLOCKS : 0);
+  view.setUint32(at + 20, flags, true);
   view.setUint32(at + 24, header.oldestSegment >>> 0, true);
   view.setUint32(at + 28, crc32c(bytes, placeChecksum(key, offset), at, at + 28), true);
 }
@@ -306,6 +314,7 @@ export function getUnitHeader(
     bytes,
     recordCount: view.getUint32(at + 16, true),
     isSeal: (view.getUint32(at + 20, true) & UNIT_FLAG_SEAL) !== 0,
+    takesWholeBlocks: (view.getUint32(at + 20, true) & UNIT_FLAG_WHOLE_BLOCKS) !== 0,
     oldestSegment: view.getUint32(at + 24, true),
   };
 }
@@ -314,7 +323,7 @@ export function getUnitHeader(
  * Writes a seal, which fills one sector, at index `at`. It has as many copies of its header as fit,
  * so that it survives damage to some of them.
  *
- * @param unitBytes - the length in its header. Readers skip that much, although only one sector is written.
+ * @param unitBytes - the length in its header. Readers skip that much, even if less is written.
  */
 export function putSeal(
   bytes: Uint8Array,
@@ -324,8 +333,9 @@ export function putSeal(
   unit: number,
   oldestSegment: number,
   unitBytes: number = UNIT_HEADER_BYTES,
+  takesWholeBlocks: boolean = false,
 ): void {
-  const header = { unit, bytes: unitBytes, recordCount: 0, isSeal: true, oldestSegment };
+  const header = { unit, bytes: unitBytes, recordCount: 0, isSeal: true, takesWholeBlocks, oldestSegment };
   bytes.fill(0, at, at + CONTENT_BYTES);
   for (let copy = 0; copy < SEAL_COPIES; copy++)
     putUnitHeader(bytes, at + copy * UNIT_HEADER_BYTES, key, offset, header);

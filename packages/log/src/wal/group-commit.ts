@@ -13,7 +13,7 @@
  *
  * Invariants, by which recovery tells a torn write from corruption (torn-or-corrupt.ts):
  * - A unit is written only when the one before it is durable. So a later unit proves that the earlier one was synced.
- * - A unit takes whole sectors of one segment. So no write touches a sector that was synced.
+ * - A unit takes whole sectors of one segment, by default whole blocks (parity.ts). So no write touches a synced record.
  * - The log moves on only to a later segment, and only if the next unit does not fit in the current one. To leave
  *   a segment early, `leaveCurrent` fills it with a seal.
  */
@@ -21,9 +21,10 @@ import type { Clock, QuorateError } from "@quorate/base";
 import { must } from "@quorate/paxos";
 import { alignUp, CONTENT_BYTES } from "./format.ts";
 import type { LastWrites } from "./last-writes.ts";
-import type { WalLimits } from "./limits.ts";
+import { takesWholeBlocks, type WalLimits } from "./limits.ts";
+import { lastParityOffsetOf } from "./parity.ts";
 import { prepareRecord, type RecordToWrite, type StoredRecord, type WitnessRecord } from "./record-codec.ts";
-import { contentBytesOf, fileOffset } from "./sector-stamp.ts";
+import { fileOffset } from "./sector-stamp.ts";
 import { FIRST_UNIT_OFFSET, type Segment, type SegmentSupply } from "./segment.ts";
 import type { IndexedEntry } from "./slot-index.ts";
 import { UnitBuffer } from "./unit-buffer.ts";
@@ -82,6 +83,7 @@ export interface GroupCommitOptions {
 
 export class GroupCommit {
   readonly #options: GroupCommitOptions;
+  readonly #takesWholeBlocks: boolean;
   /** The next unit, as far as it is encoded. */
   #nextUnit: UnitBuffer;
   /** The buffer of the unit that is being written. It is reused for the unit after the next. */
@@ -118,8 +120,9 @@ export class GroupCommit {
 
   constructor(options: GroupCommitOptions) {
     this.#options = options;
-    this.#nextUnit = new UnitBuffer(options.buffer);
-    this.#bufferBeingWritten = new UnitBuffer(options.buffer);
+    this.#takesWholeBlocks = takesWholeBlocks(options.limits);
+    this.#nextUnit = new UnitBuffer(options.buffer, this.#takesWholeBlocks);
+    this.#bufferBeingWritten = new UnitBuffer(options.buffer, this.#takesWholeBlocks);
     this.#current = options.current;
     this.#position = options.position;
     this.#lastUnit = options.unit;
@@ -251,13 +254,17 @@ export class GroupCommit {
 
   /** Begins a new unit behind the last one. */
   #begin(position: number): void {
-    const bytesMax = Math.min(
-      this.#current.contentBytes - position,
-      alignUp(this.#options.limits.unitBytesMax, CONTENT_BYTES),
-    );
-    this.#nextUnit.begin(this.#current.key, position, bytesMax);
+    const bytesMax = Math.min(this.#bytesLeftAt(position), alignUp(this.#options.limits.unitBytesMax, CONTENT_BYTES));
+    this.#nextUnit.begin(this.#current.key, position, bytesMax, this.#current.contentBytes);
     this.#offsets = [];
     this.#isNextUnitFull = false;
+  }
+
+  /** The last block is left for parity, except by the first unit of a segment, so that the largest entry fits. */
+  #bytesLeftAt(position: number): number {
+    const { contentBytes } = this.#current;
+    const mayFillSegment = !this.#takesWholeBlocks || position === FIRST_UNIT_OFFSET;
+    return (mayFillSegment ? contentBytes : lastParityOffsetOf(contentBytes)) - position;
   }
 
   /** Encodes the waiting records into the next unit, in order, as far as they fit. */
@@ -298,23 +305,22 @@ export class GroupCommit {
 
   /** Moves on from a damaged segment, so that it can be removed. A seal first takes up the rest of it. */
   #leaveSegment(): void {
-    const { key, contentBytes } = this.#current;
-    const restBytes = contentBytes - this.#position;
-    if (restBytes <= 0) {
+    if (this.#bytesLeftAt(this.#position) <= 0) {
       this.#continueIn(this.#options.supply.nextSegment(false)!);
       // The last seal may be in the bad block, so the new segment needs its own.
       this.#isLastUnitSeal = false;
       return this.#writeNext();
     }
-    const seal = this.#nextUnit.seal(key, this.#position, this.#lastUnit + 1, this.#options.oldestSegment(), restBytes);
-    this.#writeThrough(seal, () => this.#writeNext(), restBytes);
+    const { contentBytes } = this.#current;
+    const seal = this.#nextUnit.seal(this.#lastUnit + 1, this.#options.oldestSegment(), contentBytes - this.#position);
+    this.#writeThrough(seal, () => this.#writeNext(), contentBytes);
   }
 
   #continueIn(segment: Segment): void {
     const previous = this.#current;
     const previousEnd = this.#position;
     must(segment.number > previous.number, "the log continues in a later segment");
-    must(this.#isNextUnitFull || previousEnd >= previous.contentBytes, "the log leaves a segment only when it is full");
+    must(this.#isNextUnitFull || this.#bytesLeftAt(previousEnd) <= 0, "the log leaves a segment only when it is full");
     this.#current = segment;
     this.#position = FIRST_UNIT_OFFSET;
     this.#begin(this.#position);
@@ -374,10 +380,9 @@ export class GroupCommit {
    * has its full size: some file systems need free space even to overwrite a file. After any other
    * error, the log stops.
    */
-  #writeThrough(bytes: Uint8Array, synced: () => void, unitBytes: number = contentBytesOf(bytes.length)): void {
-    const endPosition = this.#position + unitBytes;
+  #writeThrough(bytes: Uint8Array, synced: () => void, endPosition: number = this.#nextUnit.end): void {
     must(!this.#isWriting, "a unit is written only when the one before it is durable");
-    must(unitBytes % CONTENT_BYTES === 0, "a unit takes whole sectors");
+    must(endPosition % CONTENT_BYTES === 0, "a unit takes whole sectors");
     must(endPosition <= this.#current.contentBytes, "a unit lies in one segment");
     this.#isWriting = true;
     const onOldestRecorded = this.#onOldestRecorded;
@@ -427,7 +432,7 @@ export class GroupCommit {
    * only that takes the place of the seal.
    */
   #seal(sealed: () => void): void {
-    if (this.#position + CONTENT_BYTES > this.#current.contentBytes) {
+    if (this.#bytesLeftAt(this.#position) <= 0) {
       const next = this.#options.supply.nextSegment(this.#onOldestRecorded.length > 0);
       if (next === null) {
         if (this.#onOldestRecorded.length > 0) return;
@@ -441,7 +446,7 @@ export class GroupCommit {
     const oldestSegment = this.#options.oldestSegment();
     const bytes = this.#addWitness([])
       ? this.#nextUnit.finish(unit, oldestSegment)
-      : this.#nextUnit.seal(this.#current.key, this.#position, unit, oldestSegment);
+      : this.#nextUnit.seal(unit, oldestSegment);
     this.#writeThrough(bytes, sealed);
   }
 

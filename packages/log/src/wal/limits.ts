@@ -1,4 +1,5 @@
 import { defaultLimits } from "@quorate/base";
+import { BLOCK_BYTES, SECTOR_BYTES } from "../disk/sector.ts";
 import { contentBytesOf } from "./sector-stamp.ts";
 
 /** Limits of the write-ahead log. */
@@ -15,6 +16,11 @@ export interface WalLimits {
    * default is 4 MiB.
    */
   readonly unitBytesMax: number;
+  /**
+   * How much of the disk a power cut can destroy around a write, in bytes: 512, or the default of 4096. With more than
+   * 512, each write takes whole blocks of 4 KiB.
+   */
+  readonly physicalSectorBytes?: number;
   /**
    * An idle log appends a seal (a write unit without records) after this many milliseconds. From
    * then on, a damaged byte in the last records is known to be corruption, not a torn write. The
@@ -63,4 +69,18 @@ export const WAL_DEFAULTS: WalLimits = defaultLimits("wal");
  */
 export function entryBytesMax(limits: WalLimits): number {
   return Math.min(contentBytesOf(limits.segmentBytes), limits.unitBytesMax) - 2048;
+}
+
+/** Whether write units have the layout of parity.ts. */
+export function takesWholeBlocks({ physicalSectorBytes = BLOCK_BYTES }: WalLimits): boolean {
+  return physicalSectorBytes > SECTOR_BYTES;
+}
+
+/** Removing a segment takes some writes. If it had only a few blocks, these could fill the next one, without end. */
+const SEGMENT_BLOCKS_MIN = 16;
+
+/** Returns `limits`, with segments that are large enough for the layout of the units. */
+export function withUsableSegments(limits: WalLimits): WalLimits {
+  if (!takesWholeBlocks(limits)) return limits;
+  return { ...limits, segmentBytes: Math.max(limits.segmentBytes, SEGMENT_BLOCKS_MIN * BLOCK_BYTES) };
 }

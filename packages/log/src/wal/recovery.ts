@@ -2,10 +2,11 @@
  * Reads the log at a start, and finds out what each group has stored and what it may have lost.
  *
  * 1. The first pass (`#open`) finds the write units with intact headers. Until it meets damage, it also replays them.
+ *    If a power cut has destroyed a block at the end, `#mendTornBlock` writes it, and recovery starts again.
  * 2. `#plan` turns each gap in their numbers into a loss, and classifies the end of the log as clean, torn (never
  *    synced) or corrupt (synced, and damaged later).
  * 3. The second pass (`#replay`) hands the remaining records and losses to `RecoveredGroups`.
- * 4. It also erases a torn end, and writes the last unit again, which may have been only in the page cache.
+ * 4. It also erases a torn end, and makes sure that the last unit is on the disk, not only in the page cache.
  *
  * Invariants:
  * - Each segment is replayed exactly once, in log order. So a witness meets all damage that precedes it.
@@ -19,6 +20,7 @@ import { diskFailed } from "../disk/disk-errors.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { logNewer, wrongCluster } from "../errors.ts";
 import {
+  BLOCK_CONTENT_BYTES,
   CONTENT_BYTES,
   getSegmentHeader,
   parseSegmentName,
@@ -41,6 +43,7 @@ import { StraySectors } from "./stray-sectors.ts";
 import { repairSegment } from "./repair-segment.ts";
 import type { Recovery, RecoveryOptions } from "./recovered.ts";
 import { RecoveredGroups } from "./recovered-groups.ts";
+import { findMendedBlock, type MendedBlock } from "./torn-block.ts";
 import { classifyEnd, isTorn, type LogEnd, type LogTail } from "./torn-or-corrupt.ts";
 import { findIntactRecords, findUnits, type FoundUnit, readUnit, readWithoutHeader } from "./unit-reader.ts";
 
@@ -59,7 +62,8 @@ class Recoverer {
   readonly #units = new Map<number, readonly FoundUnit[]>();
   readonly #steps = new Map<number, RecoveryStep[]>();
   readonly #groups: RecoveredGroups;
-  readonly #reader = new SegmentReader();
+  readonly #mended: MendedBlock | null;
+  readonly #reader: SegmentReader;
   /** Numbers of the segments whose file header must be rewritten. */
   readonly #segmentsWithDamagedHeader = new Set<number>();
   /**
@@ -80,6 +84,8 @@ class Recoverer {
   #tails: readonly LogTail[] = [];
   /** Whether the end of the log is clean, torn or corrupt, and where the log continues. */
   #end: LogEnd = { state: "clean", unitsMax: 0, resumesAt: { segment: 0, offset: 0 }, isInFirstTail: true };
+  /** Whether the last unit with an intact header has the layout of parity.ts. */
+  #takesWholeBlocks = false;
   /** The lowest segment number. */
   #firstSegmentNumber = 0;
   /** Segments with a lower number are stale. */
@@ -103,7 +109,14 @@ class Recoverer {
   /** This many of `#segments` are replayed. */
   #replayedCount = 0;
 
-  constructor(options: RecoveryOptions, done: Done<Recovery>, replaysEarly: boolean) {
+  constructor(
+    options: RecoveryOptions,
+    done: Done<Recovery>,
+    replaysEarly: boolean,
+    mended: MendedBlock | null = null,
+  ) {
+    this.#mended = mended;
+    this.#reader = new SegmentReader(mended);
     this.#replaysEarly = replaysEarly;
     this.#options = options;
     this.#groups = new RecoveredGroups(options.coveredTo);
@@ -162,9 +175,40 @@ class Recoverer {
           const why = "not one block of the log can be read";
           return this.#fail(diskFailed("read", WAL_FOLDER, 0, why));
         }
-        this.#plan();
+        this.#strays = new StraySectors(this.#unexpected, this.#segments);
+        this.#mendTornBlock();
       }),
     );
+  }
+
+  #mendTornBlock(): void {
+    const last = this.#findLastUnit();
+    const isMisdirected = this.#strays.hasAnyAtOrAfter(last ?? { segment: 0, offset: 0 });
+    if (this.#mended !== null || this.#unexpected.size === 0 || isMisdirected) return this.#plan(last);
+    const end = this.#segments.flatMap((segment) => {
+      const sectors = this.#sectors.get(segment.number);
+      return sectors === undefined ? [] : { segment, sectors };
+    });
+    findMendedBlock(last, end, (error, mended) => {
+      if (error !== null) return this.#fail(error);
+      if (mended === null) return this.#plan(last);
+      const { file } = mended.segment;
+      const sync = this.#onSuccess(() => file.sync(this.#onSuccess(() => this.#restart(true, mended))));
+      file.write(mended.position, [mended.bytes], sync);
+    });
+  }
+
+  #findLastUnit(): FoundUnit | null {
+    let last: FoundUnit | null = null;
+    for (const unit of [...this.#units.values()].flat()) {
+      if (last === null || unit.header.unit > last.header.unit) last = unit;
+    }
+    return last;
+  }
+
+  #restart(replaysEarly: boolean, mended: MendedBlock | null): void {
+    const recoverer = new Recoverer(this.#options, this.#done, replaysEarly, mended);
+    this.#closeFiles(() => recoverer.run(this.#firstSegmentNumber - 1));
   }
 
   /** Starts again, because the states of all sectors depend on the lowest segment number. */
@@ -217,13 +261,9 @@ class Recoverer {
   }
 
   /** Finds gaps in the unit numbers, and plans the second pass, which reads the records. */
-  #plan(): void {
+  #plan(last: FoundUnit | null): void {
     let previousUnit: FoundUnit | null = null;
     let oldestNeededSegment = 0;
-    let last: FoundUnit | null = null;
-    for (const unit of [...this.#units.values()].flat()) {
-      if (last === null || unit.header.unit > last.header.unit) last = unit;
-    }
     for (const segment of this.#segments) this.#steps.set(segment.number, []);
     for (const segment of this.#segments) {
       let cursor = FIRST_UNIT_OFFSET;
@@ -243,10 +283,7 @@ class Recoverer {
     const first = this.#segments[0];
     if (first !== undefined && oldestNeededSegment !== 0 && oldestNeededSegment < first.number) {
       // This loss must be noted before any record is replayed.
-      if (this.#replayedCount > 0)
-        return this.#closeFiles(() =>
-          new Recoverer(this.#options, this.#done, false).run(this.#firstSegmentNumber - 1),
-        );
+      if (this.#replayedCount > 0) return this.#restart(false, this.#mended);
       const why = "the segment is missing, and it was still needed";
       this.#groups.noteUnreadableBytes(
         { file: segmentPath(oldestNeededSegment), offset: 0, why },
@@ -272,13 +309,13 @@ class Recoverer {
   /** Finds out what is behind the last unit with an intact header. */
   #planEnd(last: FoundUnit | null): void {
     if (this.#segments.length === 0) return;
-    this.#strays = new StraySectors(this.#unexpected, this.#segments);
+    this.#takesWholeBlocks = last?.header.takesWholeBlocks ?? false;
     this.#tails = this.#segments.slice(this.#currentIndex).map(({ number }) => ({
       segment: number,
       from: number === last?.segment ? last.end : FIRST_UNIT_OFFSET,
       sectors: this.#sectors.get(number)!,
     }));
-    this.#end = classifyEnd(this.#tails, this.#strays);
+    this.#end = classifyEnd(this.#tails, this.#strays, this.#takesWholeBlocks);
     for (const tail of this.#tails) this.#steps.get(tail.segment)!.push({ kind: "tail", tail });
   }
 
@@ -332,7 +369,8 @@ class Recoverer {
         return next(null, undefined);
       }
       const isHeaderDamaged = this.#segmentsWithDamagedHeader.has(segment.number);
-      repairSegment(segment, content, { cutOff, unitToRewrite, isHeaderDamaged }, next);
+      const takesWholeBlocks = this.#takesWholeBlocks;
+      repairSegment(segment, content, { cutOff, unitToRewrite, isHeaderDamaged, takesWholeBlocks }, next);
     });
   }
 
@@ -398,7 +436,10 @@ class Recoverer {
   ): void {
     const end = findWrittenEnd(sectors, from);
     if (this.#isTornUnitCut || this.#end.state !== "corrupt") {
-      if (end > from) cutOff.push({ from, end });
+      // The parity of a torn unit goes too, or it could pass for that of a later unit.
+      const parityEnd = (sectors.parity.at(-1) ?? -Infinity) + CONTENT_BYTES;
+      const keptParityEnd = this.#isTornUnitCut || from === FIRST_UNIT_OFFSET ? from : from + BLOCK_CONTENT_BYTES;
+      if (end > from || parityEnd > keptParityEnd) cutOff.push({ from, end: Math.max(end, parityEnd) });
       return;
     }
     const { resumesAt, unitsMax, isInFirstTail } = this.#end;

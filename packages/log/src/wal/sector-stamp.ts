@@ -20,9 +20,15 @@ const UNUSED_SEGMENT = 0;
 const MATCHING_BYTES_MIN = 5;
 
 /**
+ * The stamp of a parity sector (parity.ts) is that of an unused one, with a mark of its segment in these three bytes. The
+ * other five are enough for releases without parity to take the sector for unused.
+ */
+const PARITY_MARK_MASK = 0xffffff;
+
+/**
  * The state of a sector, as its stamp shows it:
  *
- * - `old`: the sector is unused, or left from an earlier use of the file
+ * - `old`: the sector is unused, holds parity, or is left from an earlier use of the file
  * - `written`: the sector was written for this segment
  * - `unexpected`: the sector is damaged, or the disk wrote data to it that belongs to another place
  */
@@ -40,10 +46,13 @@ export interface UnexpectedStamp {
 export class SectorStates {
   /** Content offset of the first sector. */
   readonly from: number;
+  /** Content offsets of the old sectors that were written as parity for this segment, in ascending order. */
+  readonly parity: readonly number[];
   readonly #states: readonly SectorState[];
 
-  constructor(from: number, states: readonly SectorState[]) {
+  constructor(from: number, states: readonly SectorState[], parity: readonly number[] = []) {
     this.from = from;
+    this.parity = parity;
     this.#states = states;
   }
 
@@ -137,10 +146,18 @@ export class SegmentContent {
     const view = new DataView(rawSectors.buffer, rawSectors.byteOffset, rawSectors.byteLength);
     const states: SectorState[] = [];
     const damaged: number[] = [];
+    const parity: number[] = [];
     for (let sector = 0; sector < sectorCount; sector++) {
-      const number = readStampedSegment(view, stampOffsetOf(sector), key, sectorFirst + sector);
-      if (number === null) damaged.push(sector);
-      states.push(number === null ? "unexpected" : stateOf(number, key, lowestSegment));
+      const at = stampOffsetOf(sector);
+      const number = readStampedSegment(view, at, key, sectorFirst + sector);
+      if (number !== null) {
+        states.push(stateOf(number, key, lowestSegment));
+        continue;
+      }
+      const mark = readParityMark(view, at, key, sectorFirst + sector);
+      if (mark === parityMarkOf(key.segment)) parity.push((sectorFirst + sector) * CONTENT_BYTES);
+      if (mark === null) damaged.push(sector);
+      states.push(mark === null ? "unexpected" : "old");
     }
     for (const [sector, number] of recognizeDamagedStamps(damaged, sectorCount, view, key, sectorFirst)) {
       states[sector] = stateOf(number, key, lowestSegment);
@@ -148,7 +165,7 @@ export class SegmentContent {
     this.key = key;
     this.from = sectorFirst * CONTENT_BYTES;
     this.sectorsWithDamagedStamp = damaged.map((sector) => sectorFirst + sector);
-    this.sectors = new SectorStates(this.from, states);
+    this.sectors = new SectorStates(this.from, states, parity);
     this.unexpected = findUnexpectedStamps(view, this.sectors);
     this.bytes = removeStamps(rawSectors, states);
   }
@@ -270,6 +287,36 @@ export function putStamp(view: DataView, at: number, key: SegmentKey, segment: n
   const placeHash = placeHashOf(key, sector);
   view.setUint32(at, (placeHash ^ segment) >>> 0, true);
   view.setUint32(at + 4, checksumOf(placeHash, segment), true);
+}
+
+/** Stamps the sectors of `bytes` as written. `sectorFirst` is the number of the first one in its segment. */
+export function putWrittenStamps(bytes: Uint8Array, key: SegmentKey, sectorFirst: number): void {
+  putStamps(bytes, key, key.segment, sectorFirst);
+}
+
+/** Stamps the sectors of `bytes` as parity. `sectorFirst` is the number of the first one in its segment. */
+export function putParityStamps(bytes: Uint8Array, key: SegmentKey, sectorFirst: number): void {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const mark = parityMarkOf(key.segment);
+  for (let sector = 0; sector < bytes.length / SECTOR_BYTES; sector++) {
+    const placeHash = placeHashOf(key, sectorFirst + sector);
+    const at = sector * SECTOR_BYTES + CONTENT_BYTES;
+    view.setUint32(at, (placeHash ^ mark) >>> 0, true);
+    view.setUint32(at + 4, checksumOf(placeHash, UNUSED_SEGMENT), true);
+  }
+}
+
+/** The mark is never 0, and is inverted so that the stamp is not similar to that of a written sector. */
+function parityMarkOf(segment: number): number {
+  return (~segment & PARITY_MARK_MASK) | 0x800000;
+}
+
+/** Returns the mark in the stamp of a parity sector of any segment; `null` for another stamp. */
+function readParityMark(view: DataView, at: number, key: SegmentKey, sector: number): number | null {
+  const placeHash = placeHashOf(key, sector);
+  const mark = (view.getUint32(at, true) ^ placeHash) >>> 0;
+  const isMark = mark === (mark & PARITY_MARK_MASK) && mark >= 0x800000;
+  return isMark && view.getUint32(at + 4, true) === checksumOf(placeHash, UNUSED_SEGMENT) ? mark : null;
 }
 
 /**

@@ -4,6 +4,7 @@ import { diskFailed } from "../disk/disk-errors.ts";
 import { WAL_FOLDER } from "./format.ts";
 import { SegmentContent } from "./sector-stamp.ts";
 import { readContent, type Segment } from "./segment.ts";
+import type { MendedBlock } from "./torn-block.ts";
 
 const UNCONFIRMED_OPERATION = "repeated read";
 
@@ -22,6 +23,12 @@ export class SegmentReader {
   /** The positions of the unreadable blocks at the first read, by segment number. */
   readonly #badBlocks = new Map<number, string>();
   #hasReadAnyBlock = false;
+  readonly #mended: MendedBlock | null;
+
+  /** @param mended - replaces what the disk has. An inspection needs that, because it does not write. */
+  constructor(mended: MendedBlock | null) {
+    this.#mended = mended;
+  }
 
   get hasReadAnyBlock(): boolean {
     return this.#hasReadAnyBlock;
@@ -58,6 +65,10 @@ export class SegmentReader {
         error === null ? content : new SegmentContent(new Uint8Array(segment.bytes), segment.key, 0, lowestSegment),
       );
     };
-    readContent(segment, 0, segment.contentBytes, onRead, lowestSegment, (position) => positions.push(position));
+    const mended = this.#mended;
+    const amend = (rawSectors: Uint8Array): void => {
+      if (mended?.segment.number === segment.number) rawSectors.set(mended.bytes, mended.position);
+    };
+    readContent(segment, 0, segment.contentBytes, onRead, lowestSegment, (position) => positions.push(position), amend);
   }
 }

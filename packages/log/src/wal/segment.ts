@@ -32,6 +32,7 @@ export function segmentOf(cluster: string, number: number, file: DiskFile): Segm
  * lower segment number, the sector is left from an earlier use of the file. Only recovery passes
  * this argument, to recognize sectors that the disk wrote to the wrong place.
  * @param onBadBlock - called with the file position of each block that the disk cannot read.
+ * @param amend - may change the sectors before they are decoded.
  */
 export function readContent(
   { file, key }: Segment,
@@ -40,12 +41,14 @@ export function readContent(
   done: Done<SegmentContent>,
   lowestSegment: number = key.segment,
   onBadBlock?: (position: number) => void,
+  amend?: (rawSectors: Uint8Array) => void,
 ): void {
   const sectorFirst = Math.floor(from / CONTENT_BYTES);
   const sectors = Math.ceil(end / CONTENT_BYTES) - sectorFirst;
   const onRead: Done<Uint8Array> = (error, rawSectors) => {
-    if (error === null) done(null, new SegmentContent(rawSectors, key, sectorFirst, lowestSegment));
-    else done(error, undefined as unknown as SegmentContent);
+    if (error !== null) return done(error, undefined as unknown as SegmentContent);
+    amend?.(rawSectors);
+    done(null, new SegmentContent(rawSectors, key, sectorFirst, lowestSegment));
   };
   readSkippingBadBlocks(file, sectorFirst * SECTOR_BYTES, sectors * SECTOR_BYTES, onRead, onBadBlock);
 }

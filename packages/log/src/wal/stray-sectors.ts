@@ -49,6 +49,13 @@ export class StraySectors {
     return this.#strays.filter(({ intendedPlace }) => !isBefore(intendedPlace, place));
   }
 
+  /** Whether a stray lies at this place or a later one, or was meant for such a place. */
+  hasAnyAtOrAfter(place: LogPlace): boolean {
+    return this.#strays.some(
+      ({ foundAt, intendedPlace }) => !isBefore(foundAt, place) || !isBefore(intendedPlace, place),
+    );
+  }
+
   /**
    * Whether the sector at `foundAt` was written for a segment that no longer exists. If so, the log
    * has not written to this place after that, because a later write would have replaced the stamp.

@@ -6,7 +6,8 @@
  * The decision relies on these facts:
  *
  * 1. After a power loss, each sector of an unsynced write is unchanged, completely written, or
- *    torn. At least the last 16 bytes of a torn sector are unchanged.
+ *    torn. At least the last 16 bytes of a torn sector are unchanged. If the power loss has destroyed
+ *    a whole block, that is mended first (torn-block.ts).
  * 2. Each sector ends with a stamp, which names the segment and the place that the sector was
  *    written for (sector-stamp.ts). When the log starts to use a file as a new segment, all its
  *    sectors still have older stamps.
@@ -29,6 +30,7 @@
  * reports a lower unit number than before (rule 14).
  */
 import { CONTENT_BYTES } from "./format.ts";
+import { lastParityOffsetOf } from "./parity.ts";
 import { type SectorStates, findWrittenEnd } from "./sector-stamp.ts";
 import { isFoundAt, isBefore, type LogPlace, type StraySectors } from "./stray-sectors.ts";
 import type { FoundUnit } from "./unit-reader.ts";
@@ -75,9 +77,15 @@ export interface LogEnd {
  * @param tails - the tail of the last segment with an intact unit header, and those of all later
  * segments. If no segment has such a header, the tails of all segments. There must be at least one
  * tail.
+ * @param takesWholeBlocks - whether the log leaves the last block of the first tail for parity.
  */
-export function classifyEnd(tails: readonly LogTail[], strays: StraySectors): LogEnd {
+export function classifyEnd(
+  tails: readonly LogTail[],
+  strays: StraySectors,
+  takesWholeBlocks: boolean = false,
+): LogEnd {
   const [first] = tails as readonly [LogTail];
+  const bytesLeft = (takesWholeBlocks ? lastParityOffsetOf(first.sectors.end) : first.sectors.end) - first.from;
   const tailStart: LogPlace = { segment: first.segment, offset: first.from };
   const straysMeantForEnd = strays.intendedAtOrAfter(tailStart);
   let state: EndState = straysMeantForEnd.length > 0 ? "corrupt" : "clean";
@@ -92,7 +100,8 @@ export function classifyEnd(tails: readonly LogTail[], strays: StraySectors): Lo
     const { segment, from, sectors } = tail;
     const end = findWrittenEnd(sectors, from);
     if (end === from) continue;
-    if (state !== "corrupt") state = mayHoldWrittenUnit(tail, end, first, strays) ? "corrupt" : "torn";
+    const isPlaceOfNext = tail === first || end - from > bytesLeft;
+    if (state !== "corrupt") state = mayHoldWrittenUnit(tail, end, isPlaceOfNext, strays) ? "corrupt" : "torn";
     resumesAt = laterPlace(resumesAt, segment, end);
     unitsMax += listPlaces(segment, from, end).filter(
       (place) => sectors.stateAt(place.offset) !== "old" && !straysMeantForEnd.some((stray) => isFoundAt(stray, place)),
@@ -133,13 +142,13 @@ export function isTorn(unit: FoundUnit, tails: readonly LogTail[], strays: Stray
  * this tail was synced.
  *
  * The log writes a unit to a later segment only if the unit does not fit in the first tail. So no
- * unit was lost in a later segment if the sectors up to `end` would fit in the first tail, and none
- * of them has the state `written`.
+ * unit was lost in a later segment if the sectors up to `end` would fit in the first tail
+ * (`isPlaceOfNext` is false), and none of them has the state `written`.
  */
-function mayHoldWrittenUnit(tail: LogTail, end: number, first: LogTail, strays: StraySectors): boolean {
+function mayHoldWrittenUnit(tail: LogTail, end: number, isPlaceOfNext: boolean, strays: StraySectors): boolean {
   const { segment, from, sectors } = tail;
   if (sectors.stateAt(from) === "old" || strays.isFromRemovedSegment({ segment, offset: from })) return false;
-  if (tail === first || end - from > first.sectors.end - first.from) return true;
+  if (isPlaceOfNext) return true;
   return listPlaces(segment, from, end).some(({ offset }) => sectors.stateAt(offset) === "written");
 }
 

@@ -1,5 +1,5 @@
 import { crc32c } from "@quorate/base";
-import { SECTOR_BYTES } from "../disk/sector.ts";
+import { BLOCK_BYTES, SECTOR_BYTES } from "../disk/sector.ts";
 import {
   alignUp,
   CHAIN_END_BYTES,
@@ -17,6 +17,7 @@ import {
   CONTENT_BYTES,
   STAMP_BYTES,
 } from "./format.ts";
+import { lastParityOffsetOf, paddedEndOf, putParity } from "./parity.ts";
 import { putRecordHeader, type RecordToWrite, recordBytesOf } from "./record-codec.ts";
 import { putStamp } from "./sector-stamp.ts";
 
@@ -35,6 +36,7 @@ const UNIT_OVERHEAD_BYTES = UNIT_HEADER_BYTES + CHAIN_END_BYTES + DIRECTORY_END_
  */
 export class UnitBuffer {
   readonly #allocate: (bytes: number) => Uint8Array;
+  readonly #takesWholeBlocks: boolean;
   #buffer: Uint8Array = new Uint8Array(0);
   #view: DataView = dataViewOf(this.#buffer);
   readonly #recordHeader: Uint8Array = new Uint8Array(RECORD_HEADER_BYTES);
@@ -43,6 +45,8 @@ export class UnitBuffer {
   #key: SegmentKey = segmentKey("", 0);
   /** Content offset of the unit, which is the start of a sector. */
   #from = 0;
+  /** Content size of the segment. */
+  #segmentEnd = 0;
   /** Greatest content size of the unit, in bytes. */
   #bytesMax = 0;
   /** Content size so far, in bytes, including the header. */
@@ -54,22 +58,30 @@ export class UnitBuffer {
   /**
    * @param allocate - returns memory that the disk can write from, of at least the given size in
    * bytes.
+   * @param takesWholeBlocks - whether units have the layout of parity.ts.
    */
-  constructor(allocate: (bytes: number) => Uint8Array) {
+  constructor(allocate: (bytes: number) => Uint8Array, takesWholeBlocks: boolean = false) {
+    this.#takesWholeBlocks = takesWholeBlocks;
     this.#allocate = allocate;
   }
 
   /**
    * Begins a new unit. `from` is where the unit starts in the segment, and `bytesMax` is its
-   * maximum size. Both are in bytes, and do not count the stamps at the ends of the sectors.
+   * maximum size before padding. All are in bytes, and do not count the stamps at the ends of the sectors.
    */
-  begin(key: SegmentKey, from: number, bytesMax: number): void {
+  begin(key: SegmentKey, from: number, bytesMax: number, segmentEnd: number = from + bytesMax): void {
+    this.#segmentEnd = segmentEnd;
     this.#key = key;
     this.#from = from;
     this.#bytesMax = bytesMax;
     this.#recordCount = 0;
     this.#length = 0;
     this.#putZeros(UNIT_HEADER_BYTES);
+  }
+
+  /** Where a finished unit ends in the segment. */
+  get end(): number {
+    return this.#from + this.#length;
   }
 
   /** The greatest payload that another record can have; negative if none fits. */
@@ -93,7 +105,7 @@ export class UnitBuffer {
     return offset;
   }
 
-  /** Completes the unit, and returns its bytes. They are valid until the next unit is begun. */
+  /** Completes the unit, and returns the bytes to write. They are valid until the next unit is begun. */
   finish(unit: number, oldestSegment: number): Uint8Array {
     const directoryBytes = this.#recordCount * DIRECTORY_LINE_BYTES;
     const directory = this.#directory;
@@ -105,26 +117,60 @@ export class UnitBuffer {
       true,
     );
     this.#putZeros(CHAIN_END_BYTES);
-    this.#appendBytes(directory.subarray(0, directoryBytes + DIRECTORY_END_BYTES));
-    const header = { unit, bytes: this.#length, recordCount: this.#recordCount, isSeal: false, oldestSegment };
+    const takesWholeBlocks = this.#takesWholeBlocks;
+    const lastBytes = directoryBytes + DIRECTORY_END_BYTES;
+    // The padding lies inside the unit, because readers expect the next unit in the sector behind the directory.
+    if (takesWholeBlocks) this.#padTo(paddedEndOf(this.end + lastBytes, this.#segmentEnd) - lastBytes);
+    this.#appendBytes(directory.subarray(0, lastBytes));
+    const recordCount = this.#recordCount;
+    const header = { unit, bytes: this.#length, recordCount, isSeal: false, takesWholeBlocks, oldestSegment };
     putUnitHeader(this.#buffer, 0, this.#key, this.#from, header);
-    return this.#padLastSector();
+    this.#padTo(alignUp(this.end, CONTENT_BYTES));
+    return this.#withParity();
   }
 
-  /** Returns the bytes of a seal, which is a unit without records. See {@link putSeal}. */
-  seal(key: SegmentKey, from: number, unit: number, oldestSegment: number, unitBytes?: number): Uint8Array {
-    this.begin(key, from, CONTENT_BYTES);
-    putSeal(this.#buffer, 0, key, from, unit, oldestSegment, unitBytes);
+  /**
+   * Makes the unit a seal, which has no records, and returns the bytes to write. See {@link putSeal}.
+   *
+   * @param claimedBytes - the length in its header, if that is to be more than what is written.
+   */
+  seal(unit: number, oldestSegment: number, claimedBytes?: number): Uint8Array {
+    const from = this.#from;
+    const takesWholeBlocks = this.#takesWholeBlocks;
+    const end = takesWholeBlocks ? paddedEndOf(from + CONTENT_BYTES, this.#segmentEnd) : from + CONTENT_BYTES;
+    const unitBytes = claimedBytes ?? (takesWholeBlocks ? end - from : UNIT_HEADER_BYTES);
+    putSeal(this.#buffer, 0, this.#key, from, unit, oldestSegment, unitBytes, takesWholeBlocks);
     this.#length = CONTENT_BYTES;
     this.#stamp(0);
-    return this.#padLastSector();
+    this.#padTo(end);
+    return this.#withParity();
   }
 
-  /** Pads the last sector of the unit with zeros, and returns the bytes of the unit. */
-  #padLastSector(): Uint8Array {
-    const contentBytes = alignUp(this.#length, CONTENT_BYTES);
-    this.#putZeros(contentBytes - this.#length);
-    return this.#buffer.subarray(0, (contentBytes / CONTENT_BYTES) * SECTOR_BYTES);
+  /** Returns the sectors of the finished unit, and a parity block if it needs one and has room for it. */
+  #withParity(): Uint8Array {
+    const { end } = this;
+    const unitBytes = (this.#length / CONTENT_BYTES) * SECTOR_BYTES;
+    if (!this.#takesWholeBlocks || end > lastParityOffsetOf(this.#segmentEnd))
+      return this.#buffer.subarray(0, unitBytes);
+    this.#grow(unitBytes + BLOCK_BYTES);
+    const bytes = this.#buffer.subarray(0, unitBytes + BLOCK_BYTES);
+    putParity(bytes, this.#key, end);
+    return bytes;
+  }
+
+  /** Appends zeros up to this offset of the segment. */
+  #padTo(offset: number): void {
+    const length = offset - this.#from;
+    const sectorFirst = Math.floor(this.#length / CONTENT_BYTES);
+    const sectorLast = Math.floor(length / CONTENT_BYTES);
+    this.#grow((sectorLast + 1) * SECTOR_BYTES);
+    this.#buffer.fill(0, this.#length + sectorFirst * STAMP_BYTES, length + sectorLast * STAMP_BYTES);
+    for (let sector = sectorFirst; sector < sectorLast; sector++) this.#stamp(sector);
+    this.#length = length;
+  }
+
+  #putZeros(count: number): void {
+    if (count > 0) this.#padTo(this.#from + this.#length + count);
   }
 
   #addLine({ group, type, subject }: RecordToWrite, offset: number): void {
@@ -169,21 +215,6 @@ export class UnitBuffer {
       sector += 1;
       at = sector * SECTOR_BYTES;
     }
-  }
-
-  /** Appends `count` zeros. `count` must not be above the content size of one sector. */
-  #putZeros(count: number): void {
-    if (count === 0) return;
-    const sector = Math.floor(this.#length / CONTENT_BYTES);
-    const at = sector * SECTOR_BYTES + (this.#length - sector * CONTENT_BYTES);
-    const bytesLeftInSector = sector * SECTOR_BYTES + CONTENT_BYTES - at;
-    this.#length += count;
-    this.#grow((sector + 2) * SECTOR_BYTES);
-    const buffer = this.#buffer;
-    if (count < bytesLeftInSector) return void buffer.fill(0, at, at + count);
-    buffer.fill(0, at, at + bytesLeftInSector);
-    this.#stamp(sector);
-    buffer.fill(0, at + bytesLeftInSector + STAMP_BYTES, at + count + STAMP_BYTES);
   }
 
   #stamp(sector: number): void {

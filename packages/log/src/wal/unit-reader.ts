@@ -14,6 +14,7 @@ import {
   viewOf,
   CONTENT_BYTES,
 } from "./format.ts";
+import { paddedEndOf } from "./parity.ts";
 import { type FoundRecord, getRecord, type LostRecord, type RecordReadResult } from "./record-codec.ts";
 import { type SegmentContent, findWrittenEnd } from "./sector-stamp.ts";
 import { FIRST_UNIT_OFFSET } from "./segment.ts";
@@ -91,8 +92,11 @@ export function readWithoutHeader(segment: SegmentContent, offset: number, end: 
   const chain = readChain(segment, offset + UNIT_HEADER_BYTES, end);
   const recordCount = chain.found.length;
   if (recordCount === 0 || chain.damage.length > 0 || !chain.isComplete) return null;
-  const unitEnd = chain.end + CHAIN_END_BYTES + recordCount * DIRECTORY_LINE_BYTES + DIRECTORY_END_BYTES;
-  if (unitEnd > end || findDirectory(segment, offset, unitEnd, recordCount) === 0) return null;
+  const unpaddedEnd = chain.end + CHAIN_END_BYTES + recordCount * DIRECTORY_LINE_BYTES + DIRECTORY_END_BYTES;
+  const unitEnd = [unpaddedEnd, paddedEndOf(unpaddedEnd, segment.end)].find(
+    (candidate) => candidate <= end && findDirectory(segment, offset, candidate, recordCount) !== 0,
+  );
+  if (unitEnd === undefined) return null;
   const next = offset + alignUp(unitEnd - offset, CONTENT_BYTES);
   if (findWrittenEnd(segment.sectors, next, end) !== next) return null;
   return { found: chain.found, lost: [], mayMissMore: false, damage: [offset] };

@@ -96,10 +96,12 @@ export class ObservedDisk implements Disk {
 }
 
 class ObservedFile implements DiskFile {
+  readonly readThrough: DiskFile["readThrough"];
   readonly #file: DiskFile;
   readonly #measure: (run: (ended: () => void) => void) => void;
 
   constructor(file: DiskFile, measure: (run: (ended: () => void) => void) => void) {
+    this.readThrough = file.readThrough?.bind(file);
     this.#file = file;
     this.#measure = measure;
   }
