@@ -101,6 +101,8 @@ export interface RunConfig {
    * node that needs these entries then gets a snapshot instead.
    */
   readonly segmentBytes: number;
+  /** What a power cut can destroy around a write: 512 bytes, or 4096. The nodes know it. The default is 512. */
+  readonly physicalSectorBytes?: number;
   /** Number of keys in use. Few keys cause much contention. */
   readonly keys: number;
   /**

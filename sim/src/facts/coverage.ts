@@ -14,6 +14,7 @@ export const COVERAGE_EVENTS = [
   "snapshot installed into an open leader",
   "snapshot overtaken by the log in transit",
   "torn end of a log discarded",
+  "block of a log destroyed by a power cut",
   "unsynced end of a log discarded",
   "power lost while a file was created",
   "sync of a snapshot failed",

@@ -40,6 +40,7 @@ export const Purpose = {
   runner: 38,
   diskTail: 39,
   balancer: 40,
+  blockTorn: 41,
 } as const;
 
 /** One of the values of {@link Purpose}. */

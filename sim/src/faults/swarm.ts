@@ -342,6 +342,15 @@ function lowLimitsOf(seed: number, { pick }: Draws, { snapshotBytesPerSecond }: 
   return Object.fromEntries(lowered.map(([name, values]) => [name, pick(hashText(name), values)]));
 }
 
+function logLayoutOf(
+  { pick }: Draws,
+  segmentKib: readonly number[],
+): Pick<RunConfig, "segmentBytes" | "physicalSectorBytes"> {
+  const physicalSectorBytes = pick(43, [512, 4096]);
+  // A node would raise smaller segments, without the checks knowing it.
+  return { segmentBytes: Math.max(pick(14, segmentKib) * 1024, 16 * physicalSectorBytes), physicalSectorBytes };
+}
+
 function plainConfigOf(seed: number, draws: Draws, options: ConfigOptions): RunConfig {
   const { pick } = draws;
   const theme = themeOf(draws);
@@ -389,7 +398,7 @@ function plainConfigOf(seed: number, draws: Draws, options: ConfigOptions): RunC
     gapMs: Math.min(pick(4, theme.gapsMs), scale.gapMsMax),
     ...(formingMs > 0 ? { faultsFromMs: formingMs } : {}),
     checkpointEntries,
-    segmentBytes: pick(14, sizes.segmentKib) * 1024,
+    ...logLayoutOf(draws, sizes.segmentKib),
     keys: pick(6, [1, 3, 8]),
     valueBytes,
     thinkMs,

@@ -49,12 +49,13 @@ const BATCH_BYTES_MAX = 16 * 1024;
  * Returns limits for small segments and write units, so that even a short run fills and trims many
  * segments.
  */
-function walLimitsOf({ segmentBytes, sealMs }: RunConfig): WalLimits {
+function walLimitsOf({ segmentBytes, physicalSectorBytes = 512, sealMs }: RunConfig): WalLimits {
   // Simulated read errors last until the block is written again, so long retries would only add delay.
   return {
     ...WAL_DEFAULTS,
     readRetryMs: 50,
     segmentBytes,
+    physicalSectorBytes,
     sealMs,
     unitBytesMax: segmentBytes / 2,
     cacheBytesMax: segmentBytes / 4,

@@ -27,6 +27,8 @@ interface BadWrite {
    * the next write to the log.
    */
   captured: (Place & { readonly before: Uint8Array }) | null;
+  /** What the write has put there. The next write may begin on its last block, so this is read before that. */
+  written: Uint8Array | null;
   /** The first log write after the one that goes wrong; null until there is one. */
   nextWrite: WrittenRange | null;
 }
@@ -107,15 +109,19 @@ export class DiskDamage {
     if (this.#places.push({ path, position, bytes }) > PLACES_KEPT) this.#places.shift();
     const bad = this.#badWrite;
     if (bad === null || bad.nextWrite !== null) return;
-    if (bad.captured !== null) bad.nextWrite = { path, position, end: position + bytes };
-    else
-      bad.captured = {
-        path,
-        position,
-        before: this.#disk()
-          .bytes(path)
-          .slice(position, position + bytes),
-      };
+    const { captured } = bad;
+    if (captured === null) {
+      bad.captured = { path, position, before: this.#read(path, position, bytes) };
+      return;
+    }
+    bad.written = this.#read(captured.path, captured.position, captured.before.length);
+    bad.nextWrite = { path, position, end: position + bytes };
+  }
+
+  /** The log may have deleted the segment in the meantime. */
+  #read(path: string, position: number, bytes: number): Uint8Array {
+    const disk = this.#disk();
+    return disk.paths().includes(path) ? disk.bytes(path).slice(position, position + bytes) : new Uint8Array(0);
   }
 
   #isLog(path: string): boolean {
@@ -149,7 +155,7 @@ export class DiskDamage {
    * a node cannot distinguish this from a power loss during the write.
    */
   spoilNextWrite(kind: BadWrite["kind"], randomBits: number): void {
-    this.#badWrite ??= { kind, randomBits, captured: null, nextWrite: null };
+    this.#badWrite ??= { kind, randomBits, captured: null, written: null, nextWrite: null };
   }
 
   /** Makes a synced block unreadable. Returns false if there is no block that may be damaged. */
@@ -207,16 +213,17 @@ export class DiskDamage {
     return pick(logs);
   }
 
-  #applyBadWrite({ kind, randomBits, captured, nextWrite }: BadWrite): void {
+  #applyBadWrite({ kind, randomBits, captured, written, nextWrite }: BadWrite): void {
     const { path, position, before } = captured!;
     const disk = this.#disk();
     // The log may have deleted the segment in the meantime.
     if (!disk.paths().includes(path)) return;
-    const intendedBytes = disk.bytes(path).slice(position, position + before.length);
+    const intendedBytes = written!;
     const wrong = kind === "lost" ? null : this.#pickWrongPlace(randomBits, captured!, before.length);
     // An arbitrary position may happen to be the right one.
     if (wrong?.path === path && wrong.at === position) return;
-    this.#put(path, position, before);
+    const isOverlapped = nextWrite!.path === path && nextWrite!.position > position;
+    this.#put(path, position, isOverlapped ? before.subarray(0, nextWrite!.position - position) : before);
     // Recovery writes the last unit again, and a write that has failed is repeated. Neither leaves a gap.
     const isRepeated = nextWrite!.path === path && nextWrite!.position === position;
     if (!isRepeated && isOtherUnit(intendedBytes, before)) this.#newGaps.push({ path, position });

@@ -1,9 +1,9 @@
-import { type DiskOperation, MemoryDisk, SECTOR_BYTES } from "@quorate/log";
+import { BLOCK_BYTES, type DiskOperation, MemoryDisk, SECTOR_BYTES } from "@quorate/log";
 import { keyedBits, keyedFraction, Purpose, hashText } from "../facts/keyed-random.ts";
 import type { Observer } from "../facts/observer.ts";
 import type { Coverage } from "../facts/coverage.ts";
 import { isCheckerReading } from "../ghost/live-image.ts";
-import { DiskDamage } from "./disk-damage.ts";
+import { DiskDamage, type Place } from "./disk-damage.ts";
 import type { Process } from "./process.ts";
 import type { RollingHash } from "./rolling-hash.ts";
 import type { VirtualTime } from "./virtual-time.ts";
@@ -63,6 +63,8 @@ function slowMsOf(fraction: number): number {
 /** The disk of one machine. It decides how long operations take and which of them fail. */
 export class FaultyDisk {
   readonly damage: DiskDamage;
+  /** Above 512 bytes, a power cut may destroy a whole block that the disk is writing. */
+  physicalSectorBytes: number = BLOCK_BYTES;
   readonly #world: DiskWorld;
   readonly #owner: Owner;
   readonly #onOperation: (operation: DiskOperation) => void;
@@ -148,20 +150,40 @@ export class FaultyDisk {
   }
 
   /**
-   * Loses power: each unsynced sector is kept, lost or torn, depending on `randomBits` and its
-   * position. Returns whether the last log write was torn.
+   * Loses power: each unsynced sector is kept, lost or torn, depending on `randomBits` and its position. With large
+   * physical sectors, most power cuts keep or lose whole blocks instead, and destroy one. Returns whether the last log
+   * write was torn.
    */
   losePower(randomBits: number): boolean {
+    const blockBits = keyedBits(randomBits, Purpose.blockTorn, this.#owner.id);
+    const hitsBlocks = this.physicalSectorBytes > SECTOR_BYTES && blockBits % 4 > 0;
+    const unsynced: Place[] = [];
     let isTorn = false;
     this.#memory.crash(({ kind, path, sector }) => {
-      const bits = keyedBits(randomBits, Purpose.sectorKept, this.#owner.id, hashText(path), sector);
+      const part = hitsBlocks ? Math.floor((sector * SECTOR_BYTES) / BLOCK_BYTES) : sector;
+      const bits = keyedBits(randomBits, Purpose.sectorKept, this.#owner.id, hashText(path), part);
       if (kind === "name") return bits & 1;
+      unsynced.push({ path, position: sector * SECTOR_BYTES });
       if (bits % 8 < sectorsKeptOf8(randomBits)) return SECTOR_BYTES;
-      if ((bits >>> 3) % 3 > 0) return 0;
+      if (hitsBlocks || (bits >>> 3) % 3 > 0) return 0;
       isTorn ||= this.#isInLogWrite(path, sector * SECTOR_BYTES);
       return (bits >>> 8) % SECTOR_BYTES;
     });
-    return isTorn;
+    if (!hitsBlocks || unsynced.length === 0) return isTorn;
+    const place = unsynced[(blockBits >>> 4) % unsynced.length]!;
+    this.#destroyBlock(place, blockBits);
+    return this.#isInLogWrite(place.path, place.position);
+  }
+
+  /** Leaves the whole block as garbage or unreadable, including its synced sectors. */
+  #destroyBlock({ path, position }: Place, randomBits: number): void {
+    const from = position - (position % BLOCK_BYTES);
+    const length = Math.min(BLOCK_BYTES, this.#memory.bytes(path).length - from);
+    if (length <= 0) return;
+    const garbage = Uint8Array.from({ length }, (_, at) => keyedBits(randomBits, Purpose.blockTorn, at));
+    this.#memory.overwrite(path, from, garbage);
+    if (randomBits % 4 === 1) this.#memory.makeBlockUnreadable(path, from);
+    if (path.startsWith("wal/")) this.#world.coverage.hit("block of a log destroyed by a power cut");
   }
 
   /** Leaves little or no free space until the returned function is called. */

@@ -36,6 +36,8 @@ export class NodeProcess {
   hasStarted = false;
   readonly #machine: NodeView;
   readonly options: NodeOptions;
+  /** The size that the node is configured for. */
+  readonly physicalSectorBytes: number | undefined;
 
   constructor(machine: NodeView, process: Process, sources: readonly NodeOptionsSource[]) {
     const { cluster, id, address, startCount, sockets } = machine;
@@ -50,6 +52,7 @@ export class NodeProcess {
     const { limits, engineLimits, electionTimeoutMs, peerLimits = {}, guard: _guard, ...options } = this.options;
     const { cluster: name = cluster.name, initialNodes = [id], isMemoryFull = (): boolean => false } = options;
     const { hostLimits = { ...hostLimitsOf(limits, electionTimeoutMs, engineLimits), isMemoryFull } } = options;
+    this.physicalSectorBytes = hostLimits.walLimits.physicalSectorBytes;
     const endpointsOf = (ids: readonly number[]): Map<number, string> =>
       new Map(ids.map((peer) => [peer, cluster.endpointOf(peer)]));
     process.onReached = (moment) => {

@@ -1,7 +1,7 @@
 import type { QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
 import type { AssembledNode, MoveRequest, MoveResult } from "@quorate/cluster";
-import { LOSE_ALL, type NodeAddress, type PowerLoss, type Replica } from "@quorate/log";
+import { BLOCK_BYTES, LOSE_ALL, type NodeAddress, type PowerLoss, type Replica } from "@quorate/log";
 import type { Socket } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { FaultyDisk } from "./faulty-disk.ts";
@@ -142,6 +142,7 @@ export class VirtualNode implements End {
     this.supervisor.processStarts();
     this.process = new Process(time, this.clocks);
     this.running = new NodeProcess(this, this.process, this.#sources);
+    this.disk.physicalSectorBytes = this.running.physicalSectorBytes ?? BLOCK_BYTES;
     observer.processStarted(this.id, this.startCount);
     return this.running;
   }

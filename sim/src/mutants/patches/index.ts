@@ -73,6 +73,7 @@ import { statesNotCompared } from "./71-states-not-compared.ts";
 import { readForgotten } from "./72-read-forgotten.ts";
 import { largeClusterBugs } from "./73-large-cluster.ts";
 import { rosterWrong } from "./74-roster-wrong.ts";
+import { blockDestroyed } from "./75-block-destroyed.ts";
 import { registerBugs } from "./100-registers.ts";
 import { actorBugs } from "./110-actors.ts";
 import { rangeBugs } from "./160-ranges.ts";
@@ -167,6 +168,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...readForgotten,
   ...largeClusterBugs,
   ...rosterWrong,
+  ...blockDestroyed,
   ...siteBugs,
   ...standbyBugs,
   ...registerBugs,
