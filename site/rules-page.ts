@@ -13,6 +13,7 @@ const PROTOCOLS = [
   { prefix: "table rule", topic: "tables", page: "protocol-tables.md", anchor: "table-rules" },
   { prefix: "log rule", topic: "logs and stores", page: "protocol-logs.md", anchor: "log-rules" },
   { prefix: "actor rule", topic: "actors", page: "protocol-actors.md", anchor: "actor-rules" },
+  { prefix: "lock rule", topic: "locks", page: "protocol-locks.md", anchor: "lock-rules" },
 ] as const;
 
 export interface Rule {

@@ -19,13 +19,13 @@ test("a renewal that counts from an earlier moment never shortens the local leas
   const one = session(10, -5000);
   let renewals = 0;
   const stop = one.onRenewed(() => (renewals += 1));
-  one.handleRenewal(at(-1000), 9000);
+  one.handleRenewal(at(-1000), 9000, 7);
   assert.equal(one.remainingMs(), localLeaseMs(9000) - 1000);
-  one.handleRenewal(at(-3000), 9000);
+  one.handleRenewal(at(-3000), 9000, 7);
   assert.equal(one.remainingMs(), localLeaseMs(9000) - 1000);
   assert.equal(renewals, 1);
   stop();
-  one.handleRenewal(at(0), 9000);
+  one.handleRenewal(at(0), 9000, 7);
   assert.equal(renewals, 1);
 });
 
@@ -37,6 +37,6 @@ test("the end of a session ends the local lease and fires its signal, once", () 
   one.end();
   assert.equal(fired, 1);
   assert.deepEqual([one.remainingMs(), one.endsInMs()], [0, 0]);
-  one.handleRenewal(at(0), 9000);
+  one.handleRenewal(at(0), 9000, 7);
   assert.deepEqual([one.remainingMs(), one.endsInMs()], [0, 0]);
 });

@@ -168,6 +168,7 @@ export class TestCaller implements Caller {
   /** Confirms a renewal that the client sent at `sent`. */
   renew(ttlMs: number = this.lease.ttlMs, sent: LeaseTime = this.lease.clock.read()): void {
     this.localLease = new LocalLease(this.lease.clock, sent, ttlMs);
+    Object.assign(this.lease, { lastRenewal: { sent, revision: ++this.log.revision } });
     for (const told of this.renewedListeners) told();
   }
 

@@ -122,6 +122,7 @@ const COMMANDS = {
     fc.constantFrom("before", "before", "late", "revoked"),
     ...cutting,
   ],
+  waitAndCutOff: [2, fc.record(waiting), fc.constantFrom(60, 480, 900), flag, ...cutting],
   jumpClock: [2, fc.constantFrom(-5_000, 700, 5_000, 5_000)],
   acquireAndFreeze: [1, fc.tuple(fc.constantFrom("l/0", "l/c")), fc.record(waiting), fc.constantFrom(900, 2_200), flag],
   close: [1],
@@ -248,21 +249,20 @@ class LocksModel {
   #apply(command: LockCommand, step, foreign: Foreign): void {
     if (command.kind === "confirm") {
       for (const each of command.claims.map((claim) => this.#find(step.session, claim)))
-        if (each?.claim?.state === "held") this.#noteConfirmation(each);
+        if (each?.claim?.state === "held") this.noteConfirmation(each);
       return;
     }
     if (command.kind === "force") return this.#force(command.reason, step);
     const own = this.#find(step.session, command.claim);
     if (command.kind === "acquire") {
       // A client repeats the command if its session has changed meanwhile.
-      if (own?.claim?.state === "held") this.#noteConfirmation(own);
+      if (own?.claim?.state === "held") this.noteConfirmation(own);
       if (!command.wants[0]!.lock.startsWith("l/") || own?.claim !== undefined) return;
       const owner = /^client \d+/u.exec(textOf(command.value))?.[0];
       const asked = this.#all.find(({ caller }) => caller.client.owner === owner)?.caller;
       const made = this.#acquisitions.get(asked!)?.[command.claim - 1] ?? assert.fail("a claim has a foreign value");
       made.session = step.session;
       made.outcome = this.#locks.acquire(made.wish, step.session, command.claim, made.mayWait, step, foreign);
-      this.#noteConfirmation(made);
     } else if (own?.claim === undefined) return;
     else if (command.kind === "proclaim") {
       if (!holds(own.claim)) return;
@@ -275,7 +275,7 @@ class LocksModel {
     }
   }
 
-  #noteConfirmation({ caller, confirmations }: Acquisition): void {
+  noteConfirmation({ caller, confirmations }: Acquisition): void {
     const atMs = this.run.world.nowMs;
     const { latencyMs = 0, untilMs = 0 } = this.#slowAnswers.get(caller) ?? {};
     confirmations.push({ atMs, arrivalMs: Math.min(atMs + latencyMs, untilMs) });
@@ -562,6 +562,16 @@ class LocksModel {
     if (grant !== "late") await caller.sleep(10);
     const revoke = () => this.forceRelease(this.#witness, name, {});
     const revoking = grant === "revoked" ? this.#witness.sleep(0.6 * SESSION_TTL_MS).then(revoke) : null;
+    await Promise.all([this.cutOff(caller, lost, latencyMs, ms), revoking]);
+  }
+
+  /** The event of a grant is slow or lost, perhaps after a long wait. A revocation may follow the grant closely. */
+  async waitAndCutOff(caller: Caller, options, waitMs: number, revokes: boolean, lost, latencyMs, ms): Promise<void> {
+    const wish = { ...options, timeoutMs: 0, abortsAt: undefined };
+    await this.#start(caller, "acquire", ["l/0"], { ...wish, holdMs: waitMs }, true);
+    await this.#start(caller, "acquire", ["l/0"], { ...wish, holdMs: SLOW_MS + ms }, true);
+    await caller.sleep(waitMs - 30);
+    const revoking = revokes ? this.#witness.sleep(60).then(() => this.forceRelease(this.#witness, "l/0", {})) : null;
     await Promise.all([this.cutOff(caller, lost, latencyMs, ms), revoking]);
   }
 

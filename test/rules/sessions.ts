@@ -3,6 +3,7 @@ import type { Removal } from "./removal.ts";
 const REQUESTS = "test/machine/compose/compose.slow.test.ts";
 const CLIENT = "test/client/client.test.ts";
 const HELD_LOCK = "test/lock/client/held-lock.test.ts";
+const HAND_OVER = "test/lock/client/hand-over.test.ts";
 const LOG_CLOCK = "packages/log/src/replica/context/log-clock.ts";
 const LOG_CLOCK_TEST = "test/log/replica/context/log-clock.test.ts";
 const LEASE_CLOCK = "test/base/lease-clock.test.ts";
@@ -240,6 +241,42 @@ export const SESSIONS: readonly Removal[] = [
       },
     ],
     test: HELD_LOCK,
+  },
+  {
+    rule: 25,
+    without: "the lease of a lock counts from the event of its grant",
+    patches: [
+      {
+        file: "packages/lock/src/client/acquire.ts",
+        anchor: "return createGrant(confirmer.lease, token, sentAt);",
+        replacement: "return { token, sentAt: confirmer.lease.clock.read() };",
+      },
+    ],
+    test: HAND_OVER,
+  },
+  {
+    rule: 25,
+    without: "the lease of a lock counts from a renewal after its grant",
+    patches: [
+      {
+        file: "packages/lock/src/client/acquire.ts",
+        anchor: "lastRenewal.revision < token",
+        replacement: "lastRenewal.revision > 0",
+      },
+    ],
+    test: HAND_OVER,
+  },
+  {
+    rule: 25,
+    without: "an event of another cluster grants a lock",
+    patches: [
+      {
+        file: "packages/lock/src/client/acquire.ts",
+        anchor: "startCount === 1 &&",
+        replacement: "startCount >= 1 &&",
+      },
+    ],
+    test: HAND_OVER,
   },
   {
     rule: 26,

@@ -36,7 +36,7 @@ export class LockChecker extends Checker {
    * token.
    */
   #grants = new Map<string, Grant>();
-  /** By session: the true time at which its last lock command was applied. */
+  /** By session: the true time at which its last lock command was applied, or it was last granted a lock. */
   readonly #answeredAtMs = new Map<number, number>();
   /** The highest tokens so far of each lock: in any mode, and in exclusive mode. */
   readonly #highestTokens = new Map<string, { any: number; exclusive: number }>();
@@ -67,7 +67,9 @@ export class LockChecker extends Checker {
       for (const holder of lock.occupants) {
         const grantKey = `${lock.name} ${nameOf(holder)} ${holder.token}`;
         grants.set(grantKey, { lock: lock.name, token: holder.token, session: holder.session });
-        if (!this.#grants.has(grantKey)) this.#checkGrant(where, lock, holder);
+        if (this.#grants.has(grantKey)) continue;
+        this.#checkGrant(where, lock, holder);
+        this.#answeredAtMs.set(holder.session, this.ghost.trueMs);
       }
       this.#checkWaitersLive(where, lock);
     }
@@ -99,7 +101,7 @@ export class LockChecker extends Checker {
 
   /**
    * Checks I1 before any harm is done: a holder relies on its lock for at most one lifetime after the log last renewed
-   * its session, and after the log last answered it about locks.
+   * its session, and after the log last answered it about locks or granted it one.
    */
   checkReliance(who: string, held: HeldLock): void {
     const untilMs = this.ghost.trueMs + held.remainingMs();

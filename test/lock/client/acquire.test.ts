@@ -30,17 +30,6 @@ test("a refusal by the log names its reason, and leaves no claim to cancel", asy
   assert.deepEqual(caller.commands, ["acquire"]);
 });
 
-test("a late grant is confirmed again, even if the session was renewed meanwhile", async () => {
-  const { clock, caller, locks } = setUp();
-  caller.heldBack.add("acquire");
-  const acquired = locks.acquire("a");
-  await clock.pass(900);
-  caller.renew();
-  caller.letGo();
-  (await acquired).assertHeld();
-  assert.deepEqual(caller.commands, ["acquire", "confirm"]);
-});
-
 test("a fresh grant waits until the client may rely on its session again", async () => {
   const { clock, caller, locks } = setUp();
   await clock.pass(900);

@@ -25,6 +25,8 @@ export interface Context {
   /** Whether the caller's machine has slept, or its wall clock was set, lately. Its timers may then be late. */
   hasOddClock(caller: Caller): boolean;
   electionOf(caller: Caller, name: string): Election;
+  /** The log has granted the claim, or has told its owner that it is not revoked. */
+  noteConfirmation(acquisition: Acquisition): void;
   /** Whether the caller has closed its client, or a fault may have cost it its session or a confirmation. */
   isExcused(caller: Caller): boolean;
 }
@@ -41,7 +43,7 @@ export class Acquisition {
   session = 0;
   /** Its present state in the model. */
   claim: Claim | undefined;
-  /** When the log has said that it holds, which is after the request, and when that answer could arrive at the earliest. */
+  /** When the log has granted or confirmed it, which is after the start of that lease, and when that answer could arrive at the earliest. */
   readonly confirmations: { readonly atMs: number; readonly arrivalMs: number }[] = [];
   wasForcedNow = false;
   wasWithdrawn = false;
@@ -161,6 +163,7 @@ export class Acquisition {
     this.#wasDelayed ||= isDelayedNow;
     if (holds(claim) && !holds(before)) {
       this.#tokens.push(claim!.token);
+      this.#context.noteConfirmation(this);
       const { hit } = this.#context.run;
       if (this.#wasDelayed) hit("a waiter is granted after a lock delay");
       if (before !== undefined && this.wish.names.length > 1) hit("a waiter is granted several locks at once");

@@ -18,6 +18,7 @@ export class Session implements SessionLease {
   readonly clock: LeaseClock;
   /** Whether full disks have refused one of its session commands since the last renewal. */
   lacksSpace = false;
+  lastRenewal: SessionLease["lastRenewal"];
   readonly #windowMax: number;
   readonly #drift: number;
   readonly #renewalMayBeDue: () => void;
@@ -136,16 +137,17 @@ export class Session implements SessionLease {
   }
 
   /**
-   * Handles a renewal that the log has confirmed. The client sent the first copy of this renewal at
-   * `sent`.
+   * Handles a renewal that the log has applied at `revision`. The client sent the first copy of this
+   * renewal at `sent`.
    */
-  handleRenewal(sent: LeaseTime, ttlMs: number): void {
+  handleRenewal(sent: LeaseTime, ttlMs: number, revision: number): void {
     if (this.isOver) return;
     this.lacksSpace = false;
     const localLease = new LocalLease(this.clock, sent, ttlMs, this.#drift);
     this.#ttlMs = ttlMs;
     if (!localLease.isLongerThan(this.#localLease)) return;
     this.#localLease = localLease;
+    this.lastRenewal = { sent, revision };
     for (const renewed of [...this.#renewalListeners]) renewed();
   }
 

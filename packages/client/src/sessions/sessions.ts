@@ -379,7 +379,7 @@ export class Sessions {
       const renewed = tryDecode(sessionResults.decodeRenewed, reply.bytes);
       // The result of another request shows that another client uses this session.
       if (renewed === null) return this.handleSessionEnd(session);
-      session.handleRenewal(request.firstSent!, renewed.ttlMs);
+      session.handleRenewal(request.firstSent!, renewed.ttlMs, reply.revision);
       this.#handleConfirmation(session);
     });
   }

@@ -1,5 +1,16 @@
+/**
+ * Acquires locks, by the lock rules of docs/internals/protocol-locks.md.
+ *
+ * 1. The command `acquire` creates a claim, which the log grants or queues.
+ * 2. A queued claim is watched until an event reports its grant.
+ * 3. The grant is confirmed through the log only if too little of its lease is left.
+ *
+ * Invariants:
+ * - A lease counts from the sending of a request that precedes any revocation in the log, never from an event.
+ * - If the caller gets no lock, its claim leaves the log.
+ */
 import { forwardAbort, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
-import { type Caller, LocalLease, type SessionLease } from "@quorate/machine";
+import { type Caller, lineageOf, LocalLease, localLeaseMs, type SessionLease } from "@quorate/machine";
 
 import { encodeCommand, type LockResult, decodeResult } from "../machine/command.ts";
 import { SESSION_TTL_MS_MAX } from "../machine/limits.ts";
@@ -16,6 +27,9 @@ import { type DiagnosedClaim, WaitDiagnosis } from "./wait-diagnosis.ts";
  * the session ended before the log applied the command.
  */
 const ACQUIRE_TRIES_MAX = 3;
+/** Work begins with more than this share of a lease, unless `REFRESHES_MAX` attempts do not achieve that (lock rule 3). */
+const USEFUL_SHARE = 1 / 2;
+const REFRESHES_MAX = 2;
 
 /** Parameters of `acquireClaim`. A claim is one request for one or several locks. */
 export interface Acquisition extends DiagnosedClaim {
@@ -37,6 +51,8 @@ interface CreatedClaim {
   /** The time at which the client sent the request that returned `status`. */
   readonly sentAt: LeaseTime;
   readonly logTimeMs: number;
+  /** How often the client had changed clusters when it sent that request. */
+  readonly replacements: number;
 }
 
 /**
@@ -53,10 +69,11 @@ export async function acquireClaim(acquisition: Acquisition): Promise<HeldLock |
       return null;
     }
     const { confirmer, status, sentAt } = created;
-    if (status.state === "held" && confirmer.lease.remainingMs() > 0 && isRecent(acquisition, confirmer, sentAt))
-      return holdClaim(acquisition, confirmer, { token: status.token, sentAt });
-    if (status.state !== "held") diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
-    return await waitUntilHeld(acquisition, created, cancellation.signal);
+    const grant = status.state === "held" ? createGrant(confirmer.lease, status.token, sentAt) : null;
+    if (grant === null) diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
+    else if (findShortLease(acquisition, confirmer, grant, USEFUL_SHARE) === null)
+      return holdClaim(acquisition, confirmer, grant);
+    return await waitUntilHeld(acquisition, created, grant, cancellation.signal);
   } catch (error) {
     throw await cancellation.errorToThrow(error, diagnosis);
   } finally {
@@ -84,6 +101,7 @@ async function createClaim(
     for (let tries = 0; tries < ACQUIRE_TRIES_MAX; tries++) {
       const lease = await caller.session({ timeoutMs: 0, signal });
       const sentAt = lease.clock.read();
+      const { replacements } = lineageOf(caller);
       const { result, logTimeMs } = await sendAcquire(acquisition, lease, signal);
       if (result.kind === "busy") {
         if (acquisition.ifBusy === "throw") diagnosis.noteBusy(lease.id, logTimeMs);
@@ -93,7 +111,7 @@ async function createClaim(
       if (result.kind !== "claim") throw unexpectedAnswerError("acquire", result.kind);
       wasCreated = true;
       if (result.session === lease.id)
-        return { confirmer: getConfirmer(lease), status: result.status, sentAt, logTimeMs };
+        return { confirmer: getConfirmer(lease), status: result.status, sentAt, logTimeMs, replacements };
     }
     throw sessionEndedError(joinNames(acquisition));
   } catch (error) {
@@ -143,41 +161,48 @@ async function cancelInPresentSession(acquisition: Acquisition, acquireError: un
   }
 }
 
-/**
- * The log's confirmation that a claim holds its locks. `sentAt` is the time at which the client
- * sent the request for this confirmation.
- */
+/** A claim holds its locks under `token`. Its lease counts from `sentAt`. */
 interface Grant {
   readonly token: number;
   readonly sentAt: LeaseTime;
 }
 
 /**
- * Waits until the log has confirmed that the claim holds its locks, and this confirmation is recent
- * enough to rely on. Cancels the claim on an error.
+ * Chooses the start of the lease (lock rule 1).
+ *
+ * @param askedAt - when the client sent a request whose reply said that the claim was waiting or held.
  */
+function createGrant({ lastRenewal }: SessionLease, token: number, askedAt: LeaseTime): Grant {
+  const precedesGrant = lastRenewal !== undefined && lastRenewal.revision < token;
+  const isLater = precedesGrant && lastRenewal.sent.elapsedMsMax > askedAt.elapsedMsMax;
+  return { token, sentAt: isLater ? lastRenewal.sent : askedAt };
+}
+
+/** Waits until the claim holds its locks, with a useful lease. Cancels the claim on an error. */
 async function waitUntilHeld(
   acquisition: Acquisition,
-  { confirmer, status, sentAt }: CreatedClaim,
+  created: CreatedClaim,
+  firstGrant: Grant | null,
   signal: AbortSignal,
 ): Promise<HeldLock> {
+  const { confirmer } = created;
   const { lease } = confirmer;
   const stopController = new AbortController();
   const stopForwarding = forwardAbort([signal, lease.ended], stopController);
   const stopSignal = stopController.signal;
   try {
-    let grant: Grant =
-      status.state === "held"
-        ? { token: status.token, sentAt }
-        : await waitForGrant(acquisition, confirmer, stopSignal);
-    // If the answer came late, or this process was paused, the confirmation may have expired. The
-    // log may then have granted the lock to another session, so ask again.
-    for (;;) {
-      await confirmer.waitUntilAlive(stopSignal);
-      if (isRecent(acquisition, confirmer, grant.sentAt)) return holdClaim(acquisition, confirmer, grant);
-      grant =
-        (await askForGrant(acquisition, confirmer, stopSignal)) ??
-        (await waitForGrant(acquisition, confirmer, stopSignal));
+    let grant = firstGrant ?? (await waitForGrant(acquisition, created, stopSignal));
+    // If the answer came late, or this process was paused, the lease may even have ended. The log may
+    // then have granted the lock to another session.
+    for (let refreshes = 0; ; refreshes++) {
+      stopSignal.throwIfAborted();
+      const short = findShortLease(acquisition, confirmer, grant, refreshes < REFRESHES_MAX ? USEFUL_SHARE : 0);
+      if (short === null) return holdClaim(acquisition, confirmer, grant);
+      if (short === "session") await confirmer.waitForRenewal(stopSignal);
+      else
+        grant =
+          (await askForGrant(acquisition, confirmer, stopSignal)) ??
+          (await waitForGrant(acquisition, created, stopSignal));
     }
   } catch (error) {
     confirmer.withdraw(acquisition.claim);
@@ -187,30 +212,51 @@ async function waitUntilHeld(
   }
 }
 
-/** Whether the client may still rely on a confirmation that it asked for at `sentAt`. */
-function isRecent({ drift }: Acquisition, { lease }: ClaimConfirmer, sentAt: LeaseTime): boolean {
-  return new LocalLease(lease.clock, sentAt, lease.ttlMs, drift).remainingMs() > 0;
+/** Returns the lease of which at most `share` is left; null if both have more. */
+function findShortLease(
+  { drift }: Acquisition,
+  { lease }: ClaimConfirmer,
+  { sentAt }: Grant,
+  share: number,
+): "session" | "claim" | null {
+  const neededMs = Math.max(0, share * localLeaseMs(lease.ttlMs, drift));
+  if (!(lease.remainingMs() > neededMs)) return "session";
+  return new LocalLease(lease.clock, sentAt, lease.ttlMs, drift).remainingMs() > neededMs ? null : "claim";
 }
 
 function holdClaim(acquisition: Acquisition, confirmer: ClaimConfirmer, { token, sentAt }: Grant): HeldLock {
   const { claim, wants, delayMs, drift } = acquisition;
-  return new HeldLock(confirmer, { names: wants.map(({ lock }) => lock), claim, token, sentAt, delayMs, drift });
+  const { lastRenewal, ttlMs } = confirmer.lease;
+  const held = new HeldLock(confirmer, { names: wants.map(({ lock }) => lock), claim, token, sentAt, delayMs, drift });
+  // The claim has missed the confirmation after that renewal, and could be in jeopardy before the next one.
+  if (lastRenewal !== undefined && lastRenewal.sent.elapsedMsMax - sentAt.elapsedMsMax > ttlMs / 10)
+    confirmer.confirm();
+  return held;
 }
 
-/**
- * Watches the claim until the log confirms that it holds its locks. A watch event may arrive late,
- * so the client does not rely on it. When an event says that the claim no longer waits, the client
- * asks the log for its present status.
- */
-async function waitForGrant(acquisition: Acquisition, confirmer: ClaimConfirmer, signal: AbortSignal): Promise<Grant> {
+/** Watches the claim until it holds its locks. Unless an event proves that, the log is asked when the claim no longer waits. */
+async function waitForGrant(
+  acquisition: Acquisition,
+  { confirmer, sentAt, replacements }: CreatedClaim,
+  signal: AbortSignal,
+): Promise<Grant> {
   const { caller, claim } = acquisition;
   const request = encodeWatch({ kind: "claim", session: confirmer.lease.id, claim });
+  let startCount = 0;
+  const start = (): Uint8Array => {
+    startCount += 1;
+    return request;
+  };
   for (;;) {
-    for await (const reply of caller.watch(LOCK_MACHINE, () => request, { timeoutMs: 0, signal })) {
+    for await (const reply of caller.watch(LOCK_MACHINE, start, { timeoutMs: 0, signal })) {
       const event = decodeEvent(reply.bytes);
       if (event.kind !== "claim") throw unexpectedAnswerError("watch", event.kind);
-      if (event.status.state === "delayed") await reportDelay(acquisition, confirmer, signal);
-      if (event.status.state === "queued" || event.status.state === "delayed") continue;
+      const { state, token } = event.status;
+      if (state === "delayed") await reportDelay(acquisition, confirmer, signal);
+      if (state === "queued" || state === "delayed") continue;
+      // Lock rule 2.
+      const isOwnCluster = startCount === 1 && lineageOf(caller).replacements === replacements;
+      if (state === "held" && isOwnCluster) return createGrant(confirmer.lease, token, sentAt);
       const grant = await askForGrant(acquisition, confirmer, signal);
       if (grant !== null) return grant;
     }

@@ -63,24 +63,19 @@ export class ClaimConfirmer {
     });
   }
 
-  /**
-   * Waits until the client may assume that its session is alive. Resolves immediately if this is
-   * already the case. Rejects when `signal` aborts.
-   */
-  async waitUntilAlive(signal: AbortSignal): Promise<void> {
-    while (!(this.lease.remainingMs() > 0)) {
-      await new Promise<void>((resolve) => {
-        const done = (): void => {
-          ignoreRenewal();
-          ignoreAbort();
-          resolve();
-        };
-        const ignoreRenewal = this.lease.onRenewed(done);
-        let ignoreAbort = (): void => undefined;
-        ignoreAbort = onAbort(signal, done);
-      });
-      signal.throwIfAborted();
-    }
+  /** Waits for the next renewal of the session. Rejects when `signal` aborts. */
+  async waitForRenewal(signal: AbortSignal): Promise<void> {
+    await new Promise<void>((resolve) => {
+      const done = (): void => {
+        ignoreRenewal();
+        ignoreAbort();
+        resolve();
+      };
+      const ignoreRenewal = this.lease.onRenewed(done);
+      let ignoreAbort = (): void => undefined;
+      ignoreAbort = onAbort(signal, done);
+    });
+    signal.throwIfAborted();
   }
 
   add(held: ConfirmedClaim): void {

@@ -36,7 +36,7 @@ export interface GrantedClaim {
   readonly names: readonly string[];
   readonly claim: number;
   readonly token: number;
-  /** The time at which the client sent the request whose reply reported the grant. */
+  /** The start of the first lease (lock rule 1). */
   readonly sentAt: LeaseTime;
   /** The lock delay in milliseconds (`AcquireOptions.delayMs`). */
   readonly delayMs: number;

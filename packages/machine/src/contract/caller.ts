@@ -1,4 +1,4 @@
-import type { LeaseClock, RequestId } from "@quorate/base";
+import type { LeaseClock, LeaseTime, RequestId } from "@quorate/base";
 
 /** The reply to a call or a read, or one event of a watch. */
 export interface Reply {
@@ -92,6 +92,11 @@ export interface SessionLease {
    * unregisters `renewed`.
    */
   onRenewed(renewed: () => void): () => void;
+  /**
+   * The renewal from which the lease counts: when its first copy was sent, and the revision at which
+   * the log applied it. Without it, a client that has waited long for a lock must confirm the grant.
+   */
+  readonly lastRenewal?: { readonly sent: LeaseTime; readonly revision: number } | undefined;
   /** Aborts when the log reports that the session has ended, or when the client closes it. */
   readonly ended: AbortSignal;
 }
