@@ -135,6 +135,7 @@ for (const { groups, diskBytes } of [
       [count, refusals] = (await put(count)) ? [count + 1, 0] : [count, refusals + 1];
       if (refusals > 0) await world.sleep(5_000);
     }
-    for (let index = 0; index < count / 2; index++) await tenant(index).delete("key");
+    // What is left of the log has only a few dozen blocks, so the deletes must share them.
+    await Promise.all(Array.from({ length: Math.ceil(count / 2) }, (_, index) => tenant(index).delete("key")));
     for (let index = 0; index < count / 4; index++) await world.until(() => put(index), 35_000);
   });

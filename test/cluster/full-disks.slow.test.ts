@@ -5,7 +5,8 @@ import { inboxes, sales } from "./rooms/shop.ts";
 import { blobs, keysIn } from "./transactions/accounts.ts";
 import { startCluster, type VirtualCluster } from "./virtual-cluster.ts";
 
-const SEGMENT_BYTES = 256 * 1024;
+/** A full disk leaves half a segment to deletes, and each write takes 4 KiB of it. */
+const SEGMENT_BYTES = 768 * 1024;
 const TEXT = "x".repeat(20_000);
 
 const codeOf = (call: Promise<unknown>): Promise<string> =>
@@ -15,7 +16,12 @@ const codeOf = (call: Promise<unknown>): Promise<string> =>
   );
 
 async function start(t: TestContext) {
-  const cluster = await startCluster(t, { machines: [blobs, sales, inboxes], groups: 3, limitMs: 600_000 });
+  const cluster = await startCluster(t, {
+    machines: [blobs, sales, inboxes],
+    groups: 3,
+    limits: { segmentBytes: SEGMENT_BYTES },
+    limitMs: 600_000,
+  });
   const q = cluster.connect();
   await q.kv.put("key", "1");
   const rooms = [2, 3, 4].map((group) => q.keyed(blobs).at(keysIn(group)[0]!));

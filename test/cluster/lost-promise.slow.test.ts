@@ -18,13 +18,14 @@ async function start(t: TestContext) {
   /** Kills the node, and overwrites the end of its log, which no witness follows. */
   const loseBlock = async (node: VirtualNode): Promise<void> => {
     const marker = `block of node ${node.id}`;
-    for (let count = 0; count < 40; count++) await q.kv.put("filler", count === 36 ? marker : "x".repeat(200));
+    for (let count = 0; count < 40; count++) await q.kv.put("filler", count === 39 ? marker : "x".repeat(200));
     node.kill();
     cluster.observer.diskDamaged(node.id);
     const { memory } = node.disk;
     const path = memory.paths().find((each) => Buffer.from(memory.bytes(each)).includes(marker))!;
     const position = Buffer.from(memory.bytes(path)).indexOf(marker);
-    memory.overwrite(path, position - (position % 4_096), new Uint8Array(4 * 4_096).fill(0xa5));
+    const from = position - (position % 4_096);
+    memory.overwrite(path, from, new Uint8Array(memory.bytes(path).length - from).fill(0xa5));
   };
   return { cluster, world: cluster.world, writeAll, loseBlock };
 }

@@ -6,15 +6,15 @@ import { test } from "node:test";
 import { createNode, freePorts, type QuorateNode } from "quorate";
 import { quorate } from "./command.ts";
 
-const SECTOR_BYTES = 512;
+const BLOCK_BYTES = 4096;
 
-/** Overwrites the last write unit in the log of a node, as a failing disk could. */
+/** Overwrites the last write unit in the log of a node and its parity, as a failing disk could. */
 function damageEnd(data: string): void {
   const [path] = readdirSync(join(data, "wal")).sort();
   const segment = readFileSync(join(data, "wal", path!));
-  let sector = segment.length - SECTOR_BYTES;
-  while (segment.toString("latin1", sector, sector + 4) !== "UNIT") sector -= SECTOR_BYTES;
-  writeFileSync(join(data, "wal", path!), segment.fill(0xaa, sector, sector + SECTOR_BYTES));
+  let block = segment.length - BLOCK_BYTES;
+  while (segment.toString("latin1", block, block + 4) !== "UNIT") block -= BLOCK_BYTES;
+  writeFileSync(join(data, "wal", path!), segment.fill(0xaa, block - BLOCK_BYTES, block + BLOCK_BYTES));
 }
 
 async function read({ endpoint }: QuorateNode, page: string): Promise<string> {

@@ -41,7 +41,7 @@ test("first groups that an older release has given to two disks without a roster
   const candidates = cluster.nodes.map(({ id, incarnation }) => ({ node: id, incarnation }));
   await quorate.machine(catalogMachine).call({ kind: "create-groups", count: 2, candidates, inMainGroup: [] }, LIMIT);
   await world.until(() => cluster.nodes.every(({ replicas }) => replicas.length === 3));
-  await assert.rejects(operator.recreateGroups(true), /would have no quorum, because nodes 1, 2 cannot vote/);
+  await assert.rejects(operator.recreateGroups(true), /would have no quorum, because nodes (1, 2|2, 1) cannot vote/);
   await replace(cluster, cluster.node(2));
   await world.sleep(2_000);
   assert.deepEqual(await operator.recreateGroups(true), [2, 3]);

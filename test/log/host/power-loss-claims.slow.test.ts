@@ -169,7 +169,8 @@ function watch(syncs: boolean): Watch {
     leaseMs: 50,
     syncs,
     limits: { checkpointEntries: 12, batchBytesMax: 1_024, commandBytesMax: 1_024, batchCommandsMax: 4 },
-    walLimits: { segmentBytes: 8 * 1024, unitBytesMax: 8 * 1024, sealMs: 20 },
+    // With small sectors, a write has few enough outcomes to try them all.
+    walLimits: { physicalSectorBytes: 512, segmentBytes: 8 * 1024, unitBytesMax: 8 * 1024, sealMs: 20 },
   });
   const claims = new Claims();
   const node = cluster.node(WATCHED);
