@@ -58,3 +58,15 @@ test("leaving drops all earlier votes, also after a restart, but a copy of that 
   assert.deepEqual(slotsOf(log.read(1, 2, 3)), [2]);
   assert.deepEqual(slotsOf(log.crash(KEEP_ALL).opened.groups.get(1).durable.accepted), [2]);
 });
+
+test("a checkpoint that is tried again and again vouches once, so it does not fill the log", () => {
+  const log = new Process();
+  log.write(1, accepted(1, 7), accepted(2, 7));
+  const vouch = (to: number): number => {
+    log.opened.wal.group(1).vouchFor(1, to);
+    log.turns.run();
+    return log.opened.wal.unit;
+  };
+  const unit = vouch(1);
+  assert.deepEqual([vouch(1), vouch(2)], [unit, unit + 1]);
+});

@@ -116,6 +116,9 @@ export class GroupPart implements GroupLog, CommitListener {
   }
 
   vouchFor(from: number, to: number): void {
+    // A checkpoint that finds no space is tried again and again, which must not use up the rest of the log.
+    const { vouched } = this.facts;
+    if (vouched?.from === from && vouched.to === to) return;
     if (from <= to) this.appendInternal([{ kind: "chosen", slot: to, vouchedFrom: from }]);
   }
 
