@@ -117,7 +117,7 @@ test("a delete with a limit takes more large values than one command may read", 
 
 for (const { groups, diskBytes } of [
   { groups: 4, diskBytes: 2_048 * KIB },
-  { groups: 1, diskBytes: 1_800 * KIB },
+  { groups: 1, diskBytes: 1_900 * KIB },
 ])
   test(`a disk that ${groups} groups have filled takes writes again once half of the data is deleted`, async (t) => {
     const { world, node, q } = await start(t, 256 * KIB, { groups });
