@@ -1,6 +1,6 @@
 // npm run bench -- peers [--rounds N] [--seconds N] [--only LOAD,...] [--against CHECKOUT] [--plot FILE.svg] [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- counts [--only CALL,...] [--against CHECKOUT] [--callers N] [--rounds N] [--folder PATH] [--json]
-// npm run bench -- overload [--only put,method,face,etcd] [--loads MULTIPLE,...] [--seconds N] [--connections N] [--plot FILE.svg] [--folder PATH] [--json]
+// npm run bench -- overload [--only put,method,face,etcd,hot-lock,locks,ranges,small-put] [--loads MULTIPLE,...] [--cpu-percent N] [--seconds N] [--connections N] [--plot FILE.svg] [--folder PATH] [--json]
 // npm run bench -- bystanders [--only KIND,...] [--keys N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- large-group [--mebibytes N] [--folder PATH] [--json]
 // npm run bench -- grow [--mebibytes N] [--value-bytes N] [--folder PATH] [--json]
@@ -137,6 +137,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       loads: (values.loads ?? "0.5,1,3,10").split(",").map(Number),
       seconds: numberOr("seconds", 18),
       connections: numberOr("connections", 4),
+      cpuPercent: numberOr("cpu-percent", 10),
       plot: values.plot,
     }),
   bystanders: () =>

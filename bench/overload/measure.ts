@@ -5,9 +5,11 @@
  *    the backlog is older than the timeout of a call.
  * 3. The load falls to the light one, until latencies are normal again. Then the next multiple follows.
  *
- * During steps 2 and 3, a polite client holds a lock and makes a few calls.
+ * During steps 2 and 3, a polite client holds a lock and makes a few calls. If the calls are cheap, the nodes get only a
+ * share of a core after the warm-up. Otherwise, the generator would reach its limit before they do.
  */
 import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pause } from "../../packages/cli/src/load.ts";
@@ -34,6 +36,8 @@ export interface OverloadOptions {
   readonly seconds: number;
   /** The number of greedy clients. */
   readonly connections: number;
+  /** The share of a core that each node gets, in the workloads that bound it. */
+  readonly cpuPercent: number;
   /** The SVG file that gets successes against the offered load. */
   readonly plot: string | undefined;
 }
@@ -48,6 +52,8 @@ export interface Row {
   /** Successes a second, as a percentage of the capacity. */
   readonly successPercent: number;
   readonly failures: Readonly<Record<string, number>>;
+  /** How many locks the greedy clients were granted, and lost before they had finished their work. */
+  readonly locksLost: number;
   readonly polite: PoliteReport;
   /** Null if latencies were not normal by the end of the fall. The next load then meets the rest of the backlog. */
   readonly recoverySeconds: number | null;
@@ -76,8 +82,10 @@ export async function measureOverload(options: OverloadOptions): Promise<{ reado
   const names = Object.keys(WORKLOADS);
   const unknown = only.find((name) => !names.includes(name));
   if (unknown !== undefined) throw new Error(`--only ${unknown}: the workloads are ${names.join(", ")}`);
-  if (![...loads, seconds, options.connections].every((value) => Number.isFinite(value) && value > 0))
-    throw new Error("--loads, --seconds and --connections take positive numbers");
+  if (
+    ![...loads, seconds, options.connections, options.cpuPercent].every((value) => Number.isFinite(value) && value > 0)
+  )
+    throw new Error("--loads, --seconds, --connections and --cpu-percent take positive numbers");
   const rows: Row[] = [];
   for (const name of only.length === 0 ? names : only) {
     const obstacle = WORKLOADS[name]!.findObstacle?.() ?? null;
@@ -104,6 +112,13 @@ async function measureWorkload(name: string, options: OverloadOptions): Promise<
     );
     cleanUps.push(() => Promise.all(clients.map((client) => client.close())));
     const call: Call = (index) => clients[index % clients.length]!.call(index);
+    await measureClosedLoop(call, PHASES.warmUp * phaseMs);
+    if (nodes.boundedPids !== undefined) {
+      const limits = [options.cpuPercent / 100, ...nodes.boundedPids].map(String);
+      const limiter = fork(new URL("limiter/main.ts", import.meta.url), limits, { execArgv });
+      cleanUps.push(() => limiter.kill() && once(limiter, "exit"));
+      await ask(limiter);
+    }
     const baseline = await measureBaseline(call, phaseMs);
     const rows: Row[] = [];
     for (const load of options.loads) {
@@ -118,14 +133,14 @@ async function measureWorkload(name: string, options: OverloadOptions): Promise<
   }
 }
 
-function ask(polite: ChildProcess): Promise<unknown> {
+function ask(child: ChildProcess): Promise<unknown> {
   return new Promise((answered, failed) => {
-    const ended = (): void => failed(new Error("the process of the polite client has ended"));
-    polite.once("exit", ended).once("message", (answer) => {
-      polite.off("exit", ended);
+    const ended = (): void => failed(new Error(`the process ${child.spawnargs.join(" ")} has ended`));
+    child.once("exit", ended).once("message", (answer) => {
+      child.off("exit", ended);
       answered(answer);
     });
-    polite.send("next", (error) => error !== null && ended());
+    child.send("next", (error) => error !== null && ended());
   });
 }
 
@@ -144,7 +159,6 @@ async function measureClosedLoop(call: Call, ms: number): Promise<number> {
 }
 
 async function measureBaseline(call: Call, phaseMs: number): Promise<Baseline> {
-  await measureClosedLoop(call, PHASES.warmUp * phaseMs);
   const capacity = await measureClosedLoop(call, PHASES.capacity * phaseMs);
   const light = new OpenLoop(call, LIGHT_LOAD * capacity);
   await pause(PHASES.baseline * phaseMs);
@@ -179,6 +193,7 @@ async function offer(
     offered: Number(((1_000 * heavy.samples.length) / lengthMs / capacity).toFixed(2)),
     successPercent: Math.round((100 * successesPerSecond(heavy.samples, fellMs - lengthMs / 3, fellMs)) / capacity),
     failures: countFailures(heavy.samples),
+    locksLost: [...heavy.samples, ...light.samples].filter(({ result }) => result.startsWith("LOCK_LOST")).length,
     recoverySeconds: recoveryMs === null ? null : recoveryMs / 1_000,
     generatorCpuPercent: Math.round((user + system) / (10 * lengthMs)),
   };

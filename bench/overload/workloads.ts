@@ -1,10 +1,11 @@
 /**
  * The clusters of `bench overload`, and the calls of their greedy and polite clients.
  *
- * Each greedy call costs the nodes some milliseconds, and the generator almost nothing, because its bytes are encoded
- * once. So one process can offer ten times the capacity beside the nodes.
+ * One process must offer ten times the capacity beside the nodes. So a greedy call costs the nodes some milliseconds, or
+ * their CPU time is bounded. Where it can, the generator encodes the bytes of a call once, and decodes no answer.
  */
 import { spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { KV_NAME, kvCodecs } from "@quorate/kv";
 import { connect, type Quorate, QuorateError, startTestCluster } from "quorate";
 import { pause } from "../../packages/cli/src/load.ts";
@@ -24,6 +25,8 @@ const TTL_SECONDS = 10;
 /** The greedy calls take turns with so many keys or rooms. */
 const KEYS = 64;
 const PUT_BYTES = 128 * 1_024;
+const SMALL_PUT_BYTES = 100;
+const RANGE = { prefix: "services/", keys: 1_000 };
 const METHOD_MS = 10;
 /**
  * The most puts that etcd allows in a transaction. A large value would do as well, but etcd reads all requests into
@@ -41,12 +44,17 @@ export interface PoliteClient extends Client {
   hasKeptLock(): Promise<boolean>;
 }
 
+interface Cluster extends Pick<Nodes, "endpoints" | "stop"> {
+  /** The processes whose CPU time must be bounded. */
+  readonly boundedPids?: readonly number[];
+}
+
 export interface Workload {
   /** Names its line in the plot. */
   readonly label: string;
   /** Returns why it cannot run on this machine, or null. */
   findObstacle?(): string | null;
-  start(folder: string): Promise<Pick<Nodes, "endpoints" | "stop">>;
+  start(folder: string): Promise<Cluster>;
   connectGreedy(endpoints: readonly string[]): Promise<Client>;
   /** Resolves when the client holds the lock `name`. */
   connectPolite(endpoints: readonly string[], name: string): Promise<PoliteClient>;
@@ -56,13 +64,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   put: {
     label: `puts of ${PUT_BYTES / 1_024} KiB`,
     start: (folder) => startTestCluster({ folder }),
-    async connectGreedy(endpoints) {
-      const value = new Uint8Array(PUT_BYTES).fill(120);
-      const commands = Array.from({ length: KEYS }, (_, index) =>
-        kvCodecs.command.encode({ kind: "put", key: `key-${index}`, value, flags: 0, ttlMs: 0 }),
-      );
-      return clientOf(connect(endpoints), (q, index) => q.client.call(KV_NAME, commands[index % KEYS]!));
-    },
+    connectGreedy: async (endpoints) => connectWriter(endpoints, PUT_BYTES),
     connectPolite: (endpoints, name) => holdLock(endpoints, name, (q) => q.kv.put("polite", "value")),
   },
   method: {
@@ -91,7 +93,65 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     connectGreedy: connectToEtcd,
     connectPolite: holdLease,
   },
+  "hot-lock": {
+    label: "one lock for all requests",
+    start: startBounded,
+    connectGreedy: async (endpoints) => connectLocker(endpoints, () => "hot"),
+    connectPolite: holdLockAndUseKeys,
+  },
+  locks: {
+    label: "a lock for each request",
+    start: startBounded,
+    connectGreedy: async (endpoints) => connectLocker(endpoints, () => randomUUID()),
+    connectPolite: holdLockAndUseKeys,
+  },
+  ranges: {
+    label: `reads of ${RANGE.keys} keys`,
+    start: startBounded,
+    connectGreedy: connectReader,
+    connectPolite: holdLockAndUseKeys,
+  },
+  "small-put": {
+    label: `puts of ${SMALL_PUT_BYTES} bytes`,
+    start: startBounded,
+    connectGreedy: async (endpoints) => connectWriter(endpoints, SMALL_PUT_BYTES),
+    connectPolite: holdLockAndUseKeys,
+  },
 };
+
+async function startBounded(folder: string): Promise<Cluster> {
+  const cluster = await startTestCluster({ folder });
+  const boundedPids = cluster.nodes.map((node) => cluster.pid(node));
+  return { endpoints: cluster.endpoints, stop: () => cluster.stop(), boundedPids };
+}
+
+function connectWriter(endpoints: readonly string[], valueBytes: number): Client {
+  const value = new Uint8Array(valueBytes).fill(120);
+  const commands = Array.from({ length: KEYS }, (_, index) =>
+    kvCodecs.command.encode({ kind: "put", key: `key-${index}`, value, flags: 0, ttlMs: 0 }),
+  );
+  return clientOf(connect(endpoints), (q, index) => q.client.call(KV_NAME, commands[index % KEYS]!));
+}
+
+/** Each call takes a lock, and writes one key under it. */
+function connectLocker(endpoints: readonly string[], chooseName: () => string): Client {
+  return clientOf(connect(endpoints), (q, index) =>
+    q.lock.withLock(chooseName(), () => q.kv.put(`key-${index % KEYS}`, "value")),
+  );
+}
+
+async function connectReader(endpoints: readonly string[]): Promise<Client> {
+  const q = connect(endpoints);
+  await Promise.all(Array.from({ length: RANGE.keys }, (_, index) => q.kv.put(RANGE.prefix + index, "10.0.0.7:8080")));
+  const range = { kind: "prefix", from: RANGE.prefix, end: "" } as const;
+  const query = kvCodecs.query.encode({ kind: "range", range, after: "", limit: 0, flags: 0, atRevision: 0 });
+  return clientOf(q, () => q.client.read(KV_NAME, query));
+}
+
+/** Its calls are puts and gets in turn. */
+function holdLockAndUseKeys(endpoints: readonly string[], name: string): Promise<PoliteClient> {
+  return holdLock(endpoints, name, (q, index) => (index % 2 === 0 ? q.kv.put("polite", "value") : q.kv.get("polite")));
+}
 
 async function resultOf(call: Promise<unknown>): Promise<string> {
   try {
@@ -111,7 +171,7 @@ function clientOf(q: Quorate, call: (q: Quorate, index: number) => Promise<unkno
 async function holdLock(
   endpoints: readonly string[],
   name: string,
-  call: (q: Quorate) => Promise<unknown>,
+  call: (q: Quorate, index: number) => Promise<unknown>,
 ): Promise<PoliteClient> {
   const q = connect(endpoints);
   const held = await q.lock.acquire(name, { timeoutMs: 12 * TIMEOUT_MS });
