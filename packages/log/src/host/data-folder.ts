@@ -136,9 +136,9 @@ export class DataFolder {
 
   /** Opens the snapshots before the log, since recovery must know which slots they cover. */
   #openSnapshots(identity: Identity, onOpened: Done<OpenedFolder>): void {
-    const { disk, cluster, snapshotLimits } = this.#options;
+    const { disk, cluster, snapshotLimits, clock } = this.#options;
     const logBytes = (): number => this.#log?.wal.bytesWritten ?? 0;
-    openSnapshots({ disk, cluster, limits: snapshotLimits, logBytes }, (error, snapshots) => {
+    openSnapshots({ disk, cluster, limits: snapshotLimits, logBytes, clock }, (error, snapshots) => {
       this.#continueOpening(error, onOpened, () => {
         this.#snapshots = snapshots;
         checkCompleteness(disk, identity, snapshots, (missing) => {

@@ -80,7 +80,7 @@ export function writeSnapshotFile<T>(
     const next = (position: number): void => {
       const count = pace.beginWrite();
       driver.run(
-        () => chunks.length >= count,
+        () => chunks.length >= count || (chunks.length > 0 && pace.isOverdue),
         (contentError, last) => {
           if (contentError !== null) return abort(contentError);
           const buffers = chunks.flat();

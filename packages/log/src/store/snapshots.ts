@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { type Clock, QuorateError } from "@quorate/base";
 import type { FrozenTable, Image } from "@quorate/machine";
 import { must } from "@quorate/paxos";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
@@ -32,6 +32,8 @@ export interface SnapshotsOptions {
    * file contains more chunks.
    */
   readonly logBytes?: () => number;
+  /** Bounds the time for which such a write is encoded. */
+  readonly clock?: Pick<Clock, "nowMs">;
 }
 
 /** A part of a snapshot file, to be sent to a peer or client. */
@@ -327,7 +329,7 @@ export class Snapshots {
   }
 
   #writeFile(head: SnapshotHead, image: CheckpointImage, done: Done<Snapshot>): void {
-    const { disk, cluster, limits, logBytes } = this.#options;
+    const { disk, cluster, limits, logBytes, clock } = this.#options;
     const [{ group, slot }, { rows, check }] = [head, image];
     const path = snapshotPath(group, slot);
     const shortages = rows === undefined ? 0 : (this.#shortages.get(group) ?? 0) + Number(rows.isDiskFull);
@@ -341,7 +343,7 @@ export class Snapshots {
       disk,
       path,
       content,
-      new WritePace(limits.chunkBytes, logBytes),
+      new WritePace(limits.chunkBytes, logBytes, clock),
       loan.reserve,
       (error, written) => {
         pin?.release();

@@ -1,3 +1,5 @@
+import type { Clock } from "@quorate/base";
+
 /**
  * A snapshot grows this many times as fast as the log, up to `CHUNKS_PER_WRITE_MAX`. So during the
  * checkpoints of all groups, the log grows only by a small part of their total size.
@@ -6,6 +8,8 @@ const LOG_GROWTH_FACTOR = 4;
 
 /** Limits how long the encoding of one write blocks the event loop. */
 const CHUNKS_PER_WRITE_MAX = 16;
+/** Chunks of tiny records are slow to encode. With little CPU time, 16 of them would outlast an election timeout. */
+const WRITE_MS_MAX = 50;
 
 /**
  * Determines how much of a snapshot is written at a time.
@@ -17,6 +21,8 @@ export class WritePace {
   /** Bytes of the image in one chunk. */
   readonly chunkBytes: number;
   readonly #logBytes: () => number;
+  readonly #clock: Pick<Clock, "nowMs"> | undefined;
+  #beganMs = 0;
   #lastLogBytes: number;
   #growthBytes = 0;
 
@@ -24,14 +30,21 @@ export class WritePace {
    * @param logBytes - returns the size of the write-ahead log in bytes. If it is omitted, each write
    * to the snapshot file contains one chunk.
    */
-  constructor(chunkBytes: number, logBytes: () => number = () => 0) {
+  constructor(chunkBytes: number, logBytes: () => number = () => 0, clock?: Pick<Clock, "nowMs">) {
+    this.#clock = clock;
     this.chunkBytes = chunkBytes;
     this.#logBytes = logBytes;
     this.#lastLogBytes = logBytes();
   }
 
+  /** Whether the present write has taken so long that it must get no further chunk. */
+  get isOverdue(): boolean {
+    return this.#clock !== undefined && this.#clock.nowMs() - this.#beganMs >= WRITE_MS_MAX;
+  }
+
   /** Begins a write, and returns how many chunks it may have: at least one. */
   beginWrite(): number {
+    this.#beganMs = this.#clock?.nowMs() ?? 0;
     const logBytes = this.#logBytes();
     // If a segment was deleted, the growth is unknown. It is probably the same as before.
     if (logBytes >= this.#lastLogBytes) this.#growthBytes = logBytes - this.#lastLogBytes;
