@@ -39,14 +39,19 @@ export function listLocks(
   limit: number,
 ): { readonly locks: readonly DescribedLock[]; readonly more: boolean } {
   const names: string[] = [];
+  /** No name above this one can be on the page, or be the first after it. */
+  let lastName: string | undefined;
+  const keepLowest = (): void => {
+    names.sort().splice(limit + 1);
+    lastName = names[limit];
+  };
   for (const name of table.locks.keys()) {
     if (name <= after || !name.startsWith(prefix)) continue;
-    if (names.length > limit && name >= names[limit]!) continue;
-    let index = names.length;
-    while (index > 0 && names[index - 1]! > name) index--;
-    names.splice(index, 0, name);
-    if (names.length > limit + 1) names.pop();
+    if (lastName !== undefined && name > lastName) continue;
+    // Sorting in bulk keeps the cost low for any order of the names.
+    if (names.push(name) > 4 * limit) keepLowest();
   }
+  keepLowest();
   return { locks: names.slice(0, limit).map((name) => describeLock(table, name)), more: names.length > limit };
 }
 
