@@ -32,3 +32,13 @@ test("the status names the group with the longest wait, and who uses its time", 
 test("the short waits of a burst are no overload", () => {
   assert.deepEqual(overloadFields([replicaOf(1, 30)], clients, { runnerQueueMs: 60 }), { queueMs: 30 });
 });
+
+test("the status names the client that reads most, by its reads or by its watches", () => {
+  const host = { readQueueMs: 400, busiestReaders: [{ key: "connection 4 at 10.0.0.5", share: 0.9 }] };
+  const statusAt = (delayMs) => {
+    const findWatchBacklog = () => ({ delayMs, busiest: [{ key: "connection 6", share: 1 }] });
+    return overloadFields([], { findWatchBacklog }, {}, host).overload;
+  };
+  assert.match(statusAt(0), /^reads wait 400 ms for their turn\. Busiest clients: connection 4 at 10\.0\.0\.5 90 %/);
+  assert.match(statusAt(500), /^watches wait 500 ms for their turn\. Busiest clients: connection 6 100 %/);
+});

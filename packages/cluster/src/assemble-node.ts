@@ -222,7 +222,7 @@ export class AssembledNode {
       ...this.#options.hooks.moreStatus?.(),
       ...this.keyedGroups.status(),
       ...ofParts,
-      ...overloadFields(replicas, this.clients, ofParts),
+      ...overloadFields(replicas, this.clients, ofParts, this.#host?.status()),
       clusterId: this.#host?.status().state === "formed" ? this.#host.timelines!.clusterId.toString(16) : "",
       ...(this.bugs.count === 0 ? {} : { bugs: this.bugs.count, bug: this.bugs.last }),
     };

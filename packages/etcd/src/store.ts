@@ -16,7 +16,7 @@ import {
   type WatchRequest,
 } from "@quorate/kv";
 import type { Replica } from "@quorate/log";
-import type { CallOptions, Reply, Watcher } from "@quorate/machine";
+import { type CallOptions, Reader, type Reply, type Watcher } from "@quorate/machine";
 import { etcdError, fromRefusal } from "./errors.ts";
 import type { Sent } from "./messages.ts";
 
@@ -151,14 +151,21 @@ export class Store {
     return unlessRefused<Kind>(await this.tryCommand(command));
   }
 
-  query<Kind extends EtcdDone["kind"]>(query: EtcdQuery, level: Level): Promise<DoneOf<Kind>> {
-    return this.#isOpen ? this.#query<Kind>(query, level) : this.open().then(() => this.#query<Kind>(query, level));
+  /** @param connection - that of the client, if the query may be costly or frequent. Connections take turns. */
+  query<Kind extends EtcdDone["kind"]>(query: EtcdQuery, level: Level, connection?: string): Promise<DoneOf<Kind>> {
+    if (this.#isOpen) return this.#query<Kind>(query, level, connection);
+    return this.open().then(() => this.#query<Kind>(query, level, connection));
   }
 
   /** Waits through an election. */
-  async #query<Kind extends EtcdDone["kind"]>(query: EtcdQuery, level: Level): Promise<DoneOf<Kind>> {
+  async #query<Kind extends EtcdDone["kind"]>(
+    query: EtcdQuery,
+    level: Level,
+    connection?: string,
+  ): Promise<DoneOf<Kind>> {
     const { clock, replica } = this.node;
     const bytes = etcdCodecs.query.encode(query);
+    if (connection !== undefined) new Reader(`etcd's client at ${connection}`).waitFor(bytes);
     for (let endMs: number | undefined; ; await pause(clock, RETRY_MS)) {
       const reply = await new Promise<Reply | QuorateError>((resolve) =>
         replica.read(level, this.#seenRevision, KV_NAME, bytes, (error, answer) => resolve(error ?? answer)),

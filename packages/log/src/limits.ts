@@ -55,7 +55,7 @@ export interface LogLimits {
   readonly readsMax: number;
   /**
    * Once the replies to reads in one turn have this many bytes in total, the remaining reads wait
-   * for the next turn. The default is 16 MiB.
+   * for the next turn. The default is 16 MiB. The budget of work for reads usually ends a turn before that.
    */
   readonly answerBytesPerTurn: number;
   /**

@@ -422,6 +422,7 @@ export class NodeParts {
       effects: this.#node.effects.backlog,
       app: this.#node.runs.health.counts,
       runnerQueueMs: Number(this.#node.runs.status()["runnerQueueMs"] ?? 0),
+      watchQueueMs: this.#node.clients.findWatchBacklog?.().delayMs ?? 0,
       etcdQueueMs: Number(this.#node.etcd.status()["etcdQueueMs"] ?? 0),
       health: this.#node.health.report,
       isMember: (node) => this.#node.mustReach(node),

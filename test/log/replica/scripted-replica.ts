@@ -5,6 +5,7 @@ import { compose, encodeBatch } from "@quorate/machine";
 import { emptyDurableState, FIRST_ORDER_STATE } from "@quorate/paxos";
 import { CallbackQueue } from "../../../packages/log/src/replica/context/callback-queue.ts";
 import { CheckpointQueue } from "../../../packages/log/src/replica/context/checkpoint-queue.ts";
+import { ReadScheduler } from "../../../packages/log/src/host/read-scheduler.ts";
 import { AuditBudget } from "../../../packages/log/src/replica/context/audit-budget.ts";
 import { GroupReplica } from "../../../packages/log/src/replica/group-replica.ts";
 import { PeerDirectory } from "../../../packages/log/src/replica/context/peer-directory.ts";
@@ -79,6 +80,8 @@ export function startReplica({
       return output;
     },
   };
+  const bytesPerTurn = { ...LOG_LIMITS, ...limits }.answerBytesPerTurn;
+  const readTurns = new ReadScheduler({ nowMs: () => world.nowMs }, bytesPerTurn, calls.of("wake"));
   const context = {
     ...Object.fromEntries(
       ["wake", "wakeForSlot", "joinWave", "onRemoved", "onMarkRequested", "report"].map((name) => [
@@ -116,6 +119,7 @@ export function startReplica({
     memoryShortage: () => "none",
     checkpointQueue: new CheckpointQueue(nothing),
     auditBudget: new AuditBudget(),
+    readTurns,
     rulings: { latest: () => NO_RULINGS, durable: () => NO_RULINGS, set: nothing, error: null },
     skippedSteps: [],
     messageEntriesMax: 10,
@@ -144,6 +148,7 @@ export function startReplica({
   const run = (isForSlot: boolean, next: object[]): void => {
     outputs.push(...next);
     replica.turn(world.nowMs, isForSlot);
+    readTurns.endTurn();
     context.callbacks.flush();
   };
   const turn = (...next: object[]): void => run(false, next);

@@ -4,6 +4,7 @@ import type { Done, Host, HostOptions, HostStatus, Relay, Replica, ReplicaOption
 import type { Sender } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { FIRST_TIMELINE, type Timelines } from "../../../packages/log/src/host/timeline.ts";
+import { ReadScheduler } from "../../../packages/log/src/host/read-scheduler.ts";
 import { CallbackQueue } from "../../../packages/log/src/replica/context/callback-queue.ts";
 import { MemoryReplica } from "./memory-replica.ts";
 import { MemoryStore, type Saved } from "./memory-store.ts";
@@ -36,6 +37,7 @@ export interface MemoryHostContext {
 export class MemoryHost implements Host {
   readonly timelines = NO_FAILOVER;
   readonly replicas = new Map<number, MemoryReplica>();
+  readonly #readTurns: ReadScheduler;
   readonly #options: HostOptions;
   readonly #context: MemoryHostContext;
   readonly #sender: Sender;
@@ -51,6 +53,7 @@ export class MemoryHost implements Host {
 
   constructor(options: HostOptions, context: MemoryHostContext) {
     this.#options = options;
+    this.#readTurns = new ReadScheduler(options.clock, options.limits.answerBytesPerTurn, () => this.#wake());
     this.#context = context;
     this.#sender = { node: options.id, incarnation: INCARNATION, life: context.life, unit: 0, unitAtStart: 0 };
     options.transport.open(
@@ -74,6 +77,7 @@ export class MemoryHost implements Host {
       clock,
       limits,
       callbacks: this.#callbacks,
+      readTurns: this.#readTurns,
       log: openLog(group, voters.length),
       store: new MemoryStore(machine, saved.get(group)!, clock, () => dataBytesMax!(0)),
       membership: { members: { ...members, voters }, slot: 0, floor: 0 },
@@ -167,6 +171,7 @@ export class MemoryHost implements Host {
     const groups = [...this.#wokenGroups];
     this.#wokenGroups.clear();
     for (const group of groups) this.replicas.get(group)!.turn();
+    this.#readTurns.endTurn();
     if (!this.#isClosed) this.#options.transport.endTurn();
     this.#callbacks.flush();
   };

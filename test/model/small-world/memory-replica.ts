@@ -17,6 +17,7 @@ import type { CallbackQueue } from "../../../packages/log/src/replica/context/ca
 import { Inspector } from "../../../packages/log/src/replica/inspector.ts";
 import { Batcher } from "../../../packages/log/src/replica/requests/batcher.ts";
 import { PendingRequests } from "../../../packages/log/src/replica/requests/pending-requests.ts";
+import type { ReadTurns } from "../../../packages/log/src/replica/context/read-turns.ts";
 import { Reads } from "../../../packages/log/src/replica/requests/reads.ts";
 import { Watches } from "../../../packages/log/src/replica/requests/watches.ts";
 import type { MemoryStore } from "./memory-store.ts";
@@ -33,6 +34,7 @@ export interface MemoryReplicaContext {
   readonly clock: Clock;
   readonly limits: LogLimits;
   readonly callbacks: CallbackQueue;
+  readonly readTurns: ReadTurns;
   readonly log: SharedLog;
   readonly store: MemoryStore;
   readonly membership: MembershipEpoch;
@@ -79,6 +81,8 @@ export class MemoryReplica implements Replica, Listener {
       limits,
       wake,
       store: store as never,
+      turns: context.readTurns,
+      isReadable: () => true,
       appliedTo: () => store.appliedTo,
       isLeaseValid: () => assert.fail("the small world has no leases"),
       nextToken: () => ++this.#readCount,
@@ -221,7 +225,7 @@ export class MemoryReplica implements Replica, Listener {
 
   turn(): void {
     if (this.#failure !== null) return;
-    const { clock, log, store, wake } = this.#context;
+    const { clock, log, store } = this.#context;
     const nowMs = clock.nowMs();
     for (const view of this.#news.splice(0)) this.#follow(view, nowMs);
     const clockStepMs = this.#batcher.openBallot === 0 ? Infinity : store.composite.dueMs();
@@ -231,7 +235,6 @@ export class MemoryReplica implements Replica, Listener {
     this.#batcher.propose(propose, nowMs, clockStepMs, this.#batcher.undecidedCount > 0);
     this.#reads.requestReadIndexes(this.#readIndexes as never, nowMs);
     this.#reads.answerReady(nowMs);
-    if (this.#reads.hasPostponedReads) wake();
     this.#watches.endTurn(store.composite, store.appliedTo, nowMs);
     store.keepUp();
     // The next chosen entry causes a turn anyway.

@@ -17,6 +17,8 @@ class LargeKey extends FakeReplica {
   /** Size of the events that were pulled, but not passed to a socket yet. */
   unsentBytes = 0;
   unsentBytesMax = 0;
+  /** The time that a pull takes. */
+  pullMs = 0;
   readonly #changes: (() => void)[] = [];
 
   constructor(limits: Partial<NetLimits>) {
@@ -34,6 +36,7 @@ class LargeKey extends FakeReplica {
     const pull = (): Uint8Array[] => {
       if (events === 0) return [];
       events -= 1;
+      this.clock.freeze(this.pullMs);
       this.unsentBytes += EVENT_BYTES;
       this.unsentBytesMax = Math.max(this.unsentBytesMax, this.unsentBytes);
       return [new Uint8Array(EVENT_BYTES)];
@@ -134,4 +137,17 @@ test("the watches of all clients together pull a limited number of bytes in one 
   await key.clock.settle();
   assert.ok(clients.every(({ received }) => received.length === 1));
   assert.equal(key.unsentBytesMax, 3 * EVENT_BYTES);
+});
+
+test("slow pulls end a turn, also within one client, and the port names that client", async () => {
+  const key = new LargeKey({});
+  key.pullMs = 2;
+  const [greedy, polite] = [new Client(key, 100), new Client(key, 1)];
+  await key.clock.settle();
+  key.change();
+  await key.clock.until(() => polite.received.length > 0);
+  assert.ok(greedy.received.length < 10, `${greedy.received.length} pulls came first`);
+  await key.clock.until(() => greedy.received.length === 100);
+  assert.equal(key.unsentBytesMax, 3 * EVENT_BYTES);
+  assert.ok(key.port.findWatchBacklog!().busiest[0]!.share > 0.9);
 });

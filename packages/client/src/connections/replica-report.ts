@@ -58,6 +58,9 @@ export interface ReplicaReport {
   /** The same two figures for the requests and connections at etcd's port of this node. */
   readonly etcdQueueMs?: number;
   readonly busiestEtcdClients?: string;
+  /** The same two figures for reads or watches, whichever wait longer. Missing without a backlog. */
+  readonly readQueueMs?: number;
+  readonly busiestReaders?: string;
   /** One line for each queue in which requests wait long. Missing if there is none. */
   readonly overload?: string;
   /** The nodes that this node waits for while the cluster is being formed, separated by spaces. */

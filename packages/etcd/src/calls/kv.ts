@@ -89,7 +89,7 @@ function run<O extends EtcdOperation>(call: Call, operation: O, level: Level = "
   if (!allows(rights, operation)) throw etcdError("permission denied");
   let done: Promise<unknown>;
   if (operation.kind === "range" && isPlainGet(operation))
-    done = store.query({ kind: "get", key: operation.range.from }, level);
+    done = store.query({ kind: "get", key: operation.range.from }, level, call.sender.connection);
   else if (onlyReads(operation)) done = read(call, operation, level);
   else done = store.command({ kind: "write", operation, scope: rights.write });
   return done as Promise<DoneOf<O>>;
@@ -103,7 +103,11 @@ function isPlainGet({ range, revision, returns, filter }: EtcdRange): boolean {
 async function read(call: Call, operation: EtcdOperation, level: Level): Promise<EtcdOperationDone> {
   const { store } = call;
   for (let attempt = 1; ; attempt++) {
-    const first = await store.query<"range" | "transaction">({ kind: "read", operation }, level);
+    const first = await store.query<"range" | "transaction">(
+      { kind: "read", operation },
+      level,
+      call.sender.connection,
+    );
     if (first.kind === "range" && first.next === null) return first;
     const collected = { bytes: 0 };
     try {
@@ -138,7 +142,7 @@ async function addLaterPages(
     if (call.isEnded) throw ownError("unavailable", "the call has ended");
     const returns = sortBy === "key" && limit > 0 && entries.length > limit ? "count" : operation.returns;
     const rest = { ...operation, revision: operation.revision || first.revision, after: next, returns };
-    const page = await store.query<"range">({ kind: "read", operation: rest }, "session");
+    const page = await store.query<"range">({ kind: "read", operation: rest }, "session", call.sender.connection);
     const bytes = page.entries.reduce((sum, entry) => sum + countEntryBytes(entry), 0);
     collected.bytes += bytes;
     store.collectedBytes += bytes;

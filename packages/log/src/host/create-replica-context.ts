@@ -37,6 +37,7 @@ export function createReplicaContext(
     clock,
     limits,
     callbacks,
+    readTurns: context.readTurns,
     log,
     retention: createRetention(context, log, groupFields.store, otherMembers),
     snapshotSender: context.snapshotSender,

@@ -4,6 +4,7 @@ import type { CallbackQueue } from "../replica/context/callback-queue.ts";
 import type { HeardNodes } from "../replica/context/heard-nodes.ts";
 import type { KnownIdleTimes } from "../replica/context/log-clock.ts";
 import type { PeerDirectory } from "../replica/context/peer-directory.ts";
+import type { ReadTurns } from "../replica/context/read-turns.ts";
 import type { Pressure } from "../replica/context/replica-context.ts";
 import type { NodeStore } from "../store/group-store.ts";
 import type { LeaderClaim } from "../transport/transport.ts";
@@ -31,6 +32,7 @@ export interface GroupsContext extends SnapshotTransfers {
   /** See `TurnSchedule.wakeForSlot`. */
   wakeForSlot(group: number): void;
   readonly waves: Waves;
+  readonly readTurns: ReadTurns;
   readonly space: DiskSpace;
   readonly nodeStore: NodeStore;
   pressure(): Pressure;

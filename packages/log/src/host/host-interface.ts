@@ -51,6 +51,12 @@ export interface HostStatus {
   readonly waitsForDisk?: boolean;
   /** The sum of the notable delays of the host's ticks, during which the event loop was busy or did not run. */
   readonly pausedMs?: number;
+  /** The longest of these delays in the last seconds. */
+  readonly longestPauseMs?: number;
+  /** The longest that a read has waited for its turn in the last seconds. */
+  readonly readQueueMs?: number;
+  /** The connections whose waiting reads have recently done most of the work, with their shares from 0 to 1. */
+  readonly busiestReaders?: readonly { readonly key: string; readonly share: number }[];
   /** See `HostOptions.isMemoryFull`. */
   readonly memoryFull: boolean;
   /** The number of groups whose replicas take no entries. See `HostOptions.memoryShortage`. */

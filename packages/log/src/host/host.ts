@@ -5,7 +5,7 @@
  * 2. `running`: messages, finished writes, callers and a periodic tick schedule turns. Each turn:
  *    - reads the clock, goes on forming or joining the cluster, and announces changes of this node to its peers;
  *    - opens the requested groups;
- *    - runs a turn of each replica that was woken or is due;
+ *    - runs a turn of each replica that was woken or is due, and then the reads that wait for their turn;
  *    - sends the node's heartbeats, flushes the transport, and finally runs the queued callbacks.
  * 3. `failed` or `closed`: all replicas end, and waiting callers are refused. A normal close saves final checkpoints.
  *
@@ -17,7 +17,7 @@
  *   stop only its replica (`stopsOnlyGroup`).
  * - A host that fails with an open WAL keeps its claim on the folder until it is closed: writes may be in flight.
  */
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, QuorateError, RecentMax } from "@quorate/base";
 import type { Composite } from "@quorate/machine";
 import { InvariantError, must, type Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
@@ -37,6 +37,7 @@ import type { Host, HostStatus, StoredGroup } from "./host-interface.ts";
 import { writeIdentityInOrder } from "./identity.ts";
 import { random48Bits } from "./keyed-random.ts";
 import { PendingGroups } from "./pending-groups.ts";
+import { ReadScheduler } from "./read-scheduler.ts";
 import { SleepGuard } from "./sleep-guard.ts";
 import { TurnSchedule } from "./turn-schedule.ts";
 import { PeerDirectory } from "../replica/context/peer-directory.ts";
@@ -78,6 +79,7 @@ class RunningHost implements Host {
   readonly #schedule: TurnSchedule;
   readonly #sleepGuard: SleepGuard;
   readonly #callbacks: CallbackQueue;
+  readonly #readTurns: ReadScheduler;
   readonly #counters = new Counters();
   readonly #directory: PeerDirectory;
   readonly #pendingGroups = new PendingGroups();
@@ -92,6 +94,7 @@ class RunningHost implements Host {
   #isMemoryFull = false;
   #tickDueMs = 0;
   #pausedMs = 0;
+  readonly #pauses = new RecentMax();
   #cancelTick: () => void = () => undefined;
 
   constructor(given: HostOptions) {
@@ -105,6 +108,7 @@ class RunningHost implements Host {
       for (const replica of this.#replicas()) replica.handleSleep();
     });
     this.#callbacks = new CallbackQueue(() => this.#schedule.wake());
+    this.#readTurns = new ReadScheduler(options.clock, options.limits.answerBytesPerTurn, () => this.#schedule.wake());
     this.#directory = new PeerDirectory(options.id);
     this.#folder = new DataFolder(options, (error) => this.#fail(error));
   }
@@ -133,6 +137,7 @@ class RunningHost implements Host {
     const formation = parts?.formation;
     const runningState = formation?.isSettled === true ? "formed" : "forming";
     const wal = this.#folder.log?.wal;
+    const nowMs = this.#clock.nowMs();
     return {
       cluster: this.#options.cluster,
       node: this.#options.id,
@@ -147,6 +152,9 @@ class RunningHost implements Host {
       diskFull: wal?.isDiskFull ?? false,
       waitsForDisk: !this.#isDiskFull() && [...this.#replicas()].some((one) => one.waitsForDisk),
       pausedMs: this.#pausedMs,
+      longestPauseMs: Math.max(this.#pauses.read(nowMs), this.#state === "running" ? nowMs - this.#tickDueMs : 0),
+      readQueueMs: this.#readTurns.delayMs,
+      busiestReaders: this.#readTurns.findBusiest(),
       memoryFull: this.#isMemoryFull,
       ...(this.#isMemoryFull
         ? { groupsPausedForMemory: [...this.#replicas()].filter((one) => one.isPaused).length }
@@ -248,6 +256,7 @@ class RunningHost implements Host {
       schedule: this.#schedule,
       pendingGroups: this.#pendingGroups,
       callbacks: this.#callbacks,
+      readTurns: this.#readTurns,
       counters: this.#counters,
       directory: this.#directory,
       sender: () => this.#sender(),
@@ -272,7 +281,10 @@ class RunningHost implements Host {
 
   readonly #onTick = (): void => {
     const lateMs = this.#clock.nowMs() - this.#tickDueMs;
-    if (lateMs >= PAUSE_MS_MIN) this.#pausedMs += lateMs;
+    if (lateMs >= PAUSE_MS_MIN) {
+      this.#pausedMs += lateMs;
+      this.#pauses.add(lateMs, this.#tickDueMs + lateMs);
+    }
     this.#scheduleTick();
     this.#checkSpace();
     this.#parts?.upkeep.tick();
@@ -327,6 +339,7 @@ class RunningHost implements Host {
       if (!this.#isEnded()) idleTimes.turn(nowMs);
       if (nodeWatch.begin(nowMs)) this.#schedule.visitAll();
       this.#takeTurns(nowMs);
+      if (this.#readTurns.isActive) this.#readTurns.endTurn();
       if (!this.#isEnded()) {
         nodeWatch.send(nowMs);
         this.#options.transport.endTurn();
@@ -493,6 +506,7 @@ interface HostPartsContext {
   readonly schedule: TurnSchedule;
   readonly pendingGroups: PendingGroups;
   readonly callbacks: CallbackQueue;
+  readonly readTurns: ReadScheduler;
   readonly counters: Counters;
   readonly directory: PeerDirectory;
   sender(): Sender;

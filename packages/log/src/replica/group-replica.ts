@@ -480,7 +480,7 @@ export class GroupReplica implements Replica {
     const { applier, snapshotRequests, reads, watches } = this.#parts;
     snapshotRequests.answer(applier.composite.revision, nowMs);
     reads.answerReady(nowMs);
-    if (reads.hasUnrequestedReads || reads.hasPostponedReads) this.#context.wake();
+    if (reads.hasUnrequestedReads) this.#context.wake();
     watches.endTurn(applier.composite, applier.appliedTo, nowMs);
   }
 

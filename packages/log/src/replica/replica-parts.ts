@@ -103,7 +103,7 @@ export function createReplicaParts(
   const watches = new Watches(group, limits, callbacks, store);
   const audits = createAudits(context, view, applier, () => repair);
   const batcher = new Batcher(limits, context.clock, audits.plan);
-  const reads = createReads(context, view, applier);
+  const reads = createReads(context, view, applier, () => parts);
   const upgrades = createUpgrades(context, view, applier, () => repair);
   const snapshotRequests = new SnapshotRequests(context);
   const fullDisk = new FullDiskPolicy({ group, node, engine, directory, isDiskFull: context.isDiskFull });
@@ -217,7 +217,7 @@ function createIntake(context: ReplicaContext, engine: Engine, parts: () => Repl
 // The functions below copy single fields of the context. With thousands of groups, complete copies
 // would take several MiB.
 
-function createReads(context: ReplicaContext, view: EngineView, applier: Applier): Reads {
+function createReads(context: ReplicaContext, view: EngineView, applier: Applier, parts: () => ReplicaParts): Reads {
   const { group, limits, callbacks, isLeaseValid, nextReadToken, observer, wake, store } = context;
   return new Reads({
     store,
@@ -226,6 +226,8 @@ function createReads(context: ReplicaContext, view: EngineView, applier: Applier
     limits,
     callbacks,
     isLeaseValid,
+    turns: context.readTurns,
+    isReadable: () => parts().health.isIntact && parts().repair.halt === null,
     nextToken: nextReadToken,
     observer,
     composite: () => applier.composite,

@@ -14,9 +14,6 @@ import { RefusalFences } from "./refusal-fences.ts";
 type NodeRequestFrame = Extract<ClientFrame, { kind: "node-request" }>;
 type ReadFrame = Extract<RequestFrame, { kind: "read" }>;
 
-/** Only the reads of deployed rooms wait in a queue for long, so no other read pays for a `Reader`. */
-const APP_MACHINE = "quorate.app";
-
 /** While a message of a client is arriving, the client gets a sign of life at this interval. */
 const RECEIPT_MS = 250;
 
@@ -35,7 +32,7 @@ const EMPTY_REPLY: Reply = { bytes: new Uint8Array(0), revision: 0, logTimeMs: 0
 export class ClientConnection {
   /** The session of the client's last call, by group. */
   readonly sessions: Map<number, number> = new Map();
-  readonly #name = `connection ${++lastConnectionId}`;
+  readonly #name: string;
   readonly #port: PortContext;
   readonly #socket: Socket;
   readonly #writer: TurnWriter<ServerFrame>;
@@ -81,7 +78,9 @@ export class ClientConnection {
     make: (events: SocketEvents) => Socket,
     mayBeTooOld: boolean = false,
     onClosedByClient?: (end: SocketEnd) => void,
+    address: string = "",
   ) {
+    this.#name = `connection ${++lastConnectionId}${address === "" ? "" : ` at ${address}`}`;
     this.#mayBeTooOld = mayBeTooOld;
     this.#port = port;
     this.#lastHeardMs = port.clock.nowMs();
@@ -122,7 +121,7 @@ export class ClientConnection {
         this.close(code, reason);
       },
     });
-    this.#watches = new ClientWatches(port, this.#writer, (frame, error) => this.#refuse(frame, error));
+    this.#watches = new ClientWatches(port, this.#name, this.#writer, (frame, error) => this.#refuse(frame, error));
   }
 
   get openRequests(): number {
@@ -341,11 +340,9 @@ export class ClientConnection {
   }
 
   #read(frame: ReadFrame, replica: ServedReplica): void {
-    if (frame.machine === APP_MACHINE) {
-      const reader = new Reader(this.#name);
-      reader.waitFor(frame.query);
-      this.#readers.set(frame.id, reader);
-    }
+    const reader = new Reader(this.#name);
+    reader.waitFor(frame.query);
+    this.#readers.set(frame.id, reader);
     replica.read(frame.level, frame.minRevision, frame.machine, frame.query, (error, reply) => {
       const isQueueFull = this.#writer.queuedBytes > this.#port.limits.readHighWaterBytes;
       if (error === null && isQueueFull && frame.id !== this.#overdueRead) {

@@ -14,7 +14,7 @@ import { LeaderCheck } from "./leader-check.ts";
 import type { AnswerNodeRequest, PortContext, ServedReplica } from "./port-context.ts";
 import type { RelaySocketsOptions } from "./relay-sockets.ts";
 import { RequestRouter } from "./request-router.ts";
-import { WatchPuller } from "./watch-puller.ts";
+import { type WatchBacklog, WatchPuller } from "./watch-puller.ts";
 
 /** Creates the socket of an accepted connection. */
 type MakeSocket = (events: SocketEvents) => Socket;
@@ -108,6 +108,11 @@ export interface ClientPort {
   askNode(node: number, topic: string, content: Uint8Array, done: Done<Uint8Array>): void;
   /** Returns the address of the client that calls in a session; empty if it is unknown, or calls through a node. */
   findAddress?(group: number, session: number): string;
+  /** Returns how long watches have recently waited for their turn, and whose watches have taken most of the time. */
+  findWatchBacklog?(): {
+    readonly delayMs: number;
+    readonly busiest: readonly { readonly key: string; readonly share: number }[];
+  };
   /** Returns the number of open connections. */
   connections(): number;
   /** Returns the number of requests on all connections that have no answer yet. Watches do not count. */
@@ -179,6 +184,7 @@ class WebSocketClientPort implements ClientPort {
       make,
       this.#oldClients.isSuspected(address, clock.nowMs()),
       (end) => this.#oldClients.connectionEnded(address, end, clock.nowMs()),
+      address,
     );
     if (this.#isClosed) return connection.close(CloseCode.goingAway, "the node stops");
     const countFromAddress = address === "" ? 0 : this.#addresses.getCount(address);
@@ -219,6 +225,10 @@ class WebSocketClientPort implements ClientPort {
     for (const [connection, address] of this.#connections)
       if (address !== "" && connection.sessions.get(group) === session) return address;
     return "";
+  }
+
+  findWatchBacklog(): WatchBacklog {
+    return this.#context.watchPuller.findBacklog();
   }
 
   connections(): number {

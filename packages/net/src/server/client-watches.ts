@@ -13,6 +13,7 @@ export type WatchFrame = Extract<RequestFrame, { kind: "watch" }>;
  * no watch pulls events. Then the watches continue in turn.
  */
 export class ClientWatches implements PullableWatches {
+  readonly caller: string;
   readonly #port: PortContext;
   readonly #writer: TurnWriter<ServerFrame>;
   readonly #refuse: (frame: WatchFrame, error: QuorateError) => void;
@@ -23,9 +24,11 @@ export class ClientWatches implements PullableWatches {
   /** @param refuse - sends an error as the reply to a request. */
   constructor(
     port: PortContext,
+    caller: string,
     writer: TurnWriter<ServerFrame>,
     refuse: (frame: WatchFrame, error: QuorateError) => void,
   ) {
+    this.caller = caller;
     this.#port = port;
     this.#writer = writer;
     this.#refuse = refuse;
@@ -111,7 +114,7 @@ export class ClientWatches implements PullableWatches {
     if (this.#ready.size > 0) this.#port.watchPuller.add(this);
   }
 
-  pull(): number {
+  pull(untilMs: number): number {
     let bytes = 0;
     // A watch that still has events after its pull waits for the next turn.
     let remaining = this.#ready.size;
@@ -120,6 +123,10 @@ export class ClientWatches implements PullableWatches {
       remaining -= 1;
       this.#ready.delete(watch);
       bytes += watch.pull();
+      if (remaining > 0 && this.#port.clock.nowMs() >= untilMs) {
+        this.resume();
+        break;
+      }
     }
     return bytes;
   }

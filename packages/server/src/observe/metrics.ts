@@ -33,6 +33,7 @@ export interface MetricSources {
   readonly app: { readonly failingTimers: number; readonly slowMethods: number; readonly lostRunners: number };
   readonly runnerQueueMs: number;
   readonly etcdQueueMs: number;
+  readonly watchQueueMs: number;
   readonly health: HealthReport;
   /** See `PeerTransportOptions.isMember`. */
   readonly isMember: (node: number) => boolean;
@@ -359,14 +360,16 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_queue_delay_seconds",
     type: "gauge",
-    help: "The longest that a request has waited for its turn in the last seconds, by queue: log, runner or etcd.",
-    read: ({ replica, keyedReplicas, runnerQueueMs, etcdQueueMs }) => {
+    help: "The longest that a request has waited for its turn in the last seconds, by queue: log, reads, watches, runner or etcd.",
+    read: ({ host, replica, keyedReplicas, watchQueueMs, runnerQueueMs, etcdQueueMs }) => {
       const logMs = keyedReplicas.reduce(
         (most, { queueMs = 0 }) => Math.max(most, queueMs),
         replica?.state().queueMs ?? 0,
       );
       return samplesBy("queue", [
         ["log", logMs / 1_000],
+        ["reads", (host.status().readQueueMs ?? 0) / 1_000],
+        ["watches", watchQueueMs / 1_000],
         ["runner", runnerQueueMs / 1_000],
         ["etcd", etcdQueueMs / 1_000],
       ]);

@@ -116,7 +116,7 @@ export class Observation implements ReplicaObserver, TransportObserver {
   }
 
   #check({ host, replica, transport, counters, certificateEndsMs }: PolledNode): void {
-    const { diskFull, state, differences, faults } = host.status();
+    const { diskFull, state, differences, faults, longestPauseMs = 0 } = host.status();
     this.#reportNewFaults(faults);
     if (diskFull !== this.#isDiskFull) this.emit({ kind: diskFull ? "disk-full" : "disk-has-space" });
     this.#isDiskFull = diskFull;
@@ -125,7 +125,9 @@ export class Observation implements ReplicaObserver, TransportObserver {
     if (state === "formed") this.leaders.reportIfMissing();
     const nowMs = performance.now();
     const slowestMs = this.disk.takeSlowestMs();
-    if (slowestMs >= SLOW_WRITE_MS && nowMs - this.#slowDiskReportedMs >= REPORT_INTERVAL_MS) {
+    // A busy event loop sees the end of a write late, and that of its sync too.
+    const diskMs = slowestMs - 2 * longestPauseMs;
+    if (diskMs >= SLOW_WRITE_MS && nowMs - this.#slowDiskReportedMs >= REPORT_INTERVAL_MS) {
       this.#slowDiskReportedMs = nowMs;
       this.emit({ kind: "disk-slow", ms: Math.round(slowestMs) });
     }

@@ -2,13 +2,16 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { LOG_LIMITS } from "@quorate/log";
-import { compose, KEY_RESERVED, type ReadLevel } from "@quorate/machine";
+import { compose, KEY_RESERVED, Reader, type ReadLevel } from "@quorate/machine";
 import type { Engine } from "@quorate/paxos";
+import { ReadScheduler } from "../../../../packages/log/src/host/read-scheduler.ts";
 import { CallbackQueue } from "../../../../packages/log/src/replica/context/callback-queue.ts";
 import { Reads } from "../../../../packages/log/src/replica/requests/reads.ts";
 import { begun } from "../../../machine/begun.ts";
 import { words } from "../../memory-cluster.ts";
 import { callbacks, errorOf } from "../fakes.ts";
+
+const UNLIMITED = { runNow: (run: () => number) => run() >= 0, isCrowdedByOthers: () => false };
 
 /** The reads of a replica, with an engine, clock and state that the test controls. */
 class Bench {
@@ -18,6 +21,8 @@ class Bench {
   appliedTo = 10;
   leaseEndsMs = 1_000;
   nowMs = 0;
+  isReadable = true;
+  readonly turns: ReadScheduler;
   readonly reads: Reads;
   readonly #engine: Engine;
 
@@ -25,7 +30,10 @@ class Bench {
     const composite = begun(compose([words]));
     let lastToken = 0;
     this.#engine = { read: (token: number, lease: boolean) => this.asked.push([token, lease]) } as unknown as Engine;
+    this.turns = new ReadScheduler({ nowMs: () => this.nowMs }, answerBytesPerTurn, () => undefined);
     this.reads = new Reads({
+      turns: this.turns,
+      isReadable: () => this.isReadable,
       group: 1,
       limits: { ...LOG_LIMITS, readsMax: 5, readWaitMs: 100, answerBytesPerTurn },
       callbacks: this.answers,
@@ -38,8 +46,10 @@ class Bench {
     });
   }
 
-  add(name: string, level: ReadLevel, minRevision: number = 0): void {
-    this.reads.add(level, minRevision, "words", encodeCbor(null), this.nowMs, (error) => {
+  add(name: string, level: ReadLevel, minRevision: number = 0, reader?: Reader): void {
+    const query = encodeCbor(null);
+    reader?.waitFor(query);
+    this.reads.add(level, minRevision, "words", query, this.nowMs, (error) => {
       this.told.push(error === null ? name : `${name} ${error.code}`);
     });
   }
@@ -49,6 +59,7 @@ class Bench {
     this.told.length = 0;
     this.reads.requestReadIndexes(this.#engine, this.nowMs);
     this.reads.answerReady(this.nowMs);
+    this.turns.endTurn();
     this.answers.flush();
     return [...this.told];
   }
@@ -62,7 +73,7 @@ describe("reads", () => {
     bench.reads.handleReadIndex({ token: 1, bound: 10, validUntilMs: Infinity });
     for (const name of ["a", "b", "c"]) {
       assert.deepEqual(bench.turn(), [name]);
-      assert.equal(bench.reads.hasPostponedReads, name !== "c");
+      assert.equal(bench.turns.isActive, name !== "c");
     }
     assert.equal(bench.reads.count, 0);
   });
@@ -151,6 +162,7 @@ it("a read of a reserved key waits only for the transactions that it first met, 
   const reads = new Reads({
     limits: { ...LOG_LIMITS, readWaitMs: 100 },
     callbacks,
+    turns: UNLIMITED,
     composite: () => composite,
   } as never);
   for (const level of ["stale", "session"] as const)
@@ -172,6 +184,7 @@ it("reads that wait for a reserved key leave room for the read that frees it, an
   const reads = new Reads({
     limits: { ...LOG_LIMITS, readsMax: 1 },
     callbacks,
+    turns: UNLIMITED,
     composite: () => ({ revision: 5, query }),
   } as never);
   for (const machine of ["reserved", "reserved", "free"]) {
@@ -180,4 +193,97 @@ it("reads that wait for a reserved key leave room for the read that frees it, an
   }
   assert.deepEqual(told, ["reserved OVERLOADED", "free read"]);
   assert.equal(reads.count, 1);
+});
+
+describe("a read that waits for its turn", () => {
+  /** Each turn answers one read. Returns after the first turn. */
+  function startBacklog(names: readonly string[], reader?: Reader): Bench {
+    const bench = new Bench(1);
+    for (const name of ["first", ...names]) bench.add(name, "stale", 0, reader);
+    assert.deepEqual(bench.turn(), ["first"]);
+    return bench;
+  }
+
+  it("is answered however long it has waited", () => {
+    const bench = startBacklog(["late"]);
+    bench.nowMs = 60_000;
+    assert.deepEqual(bench.turn(), ["late"]);
+  });
+
+  it("is dropped if its client has given up", () => {
+    const reader = new Reader("a");
+    const bench = startBacklog(["b", "c"], reader);
+    reader.giveUp();
+    assert.deepEqual([bench.turn(), bench.reads.count], [["b DEADLINE", "c DEADLINE"], 0]);
+  });
+
+  it("does not see a torn state", () => {
+    const bench = startBacklog(["b"]);
+    bench.isReadable = false;
+    assert.deepEqual(bench.turn(), []);
+    bench.isReadable = true;
+    assert.deepEqual(bench.turn(), ["b"]);
+  });
+
+  it("is refused once if the replica stops", () => {
+    const bench = startBacklog(["b"]);
+    bench.reads.refuseAll(errorOf("CLOSED"));
+    assert.deepEqual([bench.turn(), bench.reads.count], [["b CLOSED"], 0]);
+  });
+
+  it("does not keep out the reads of other clients", () => {
+    const greedy = new Reader("greedy");
+    const bench = startBacklog(["b", "c", "d", "e"], greedy);
+    for (const name of ["f", "g"]) bench.add(name, "stale", 0, greedy);
+    bench.add("polite", "stale", 0, new Reader("polite"));
+    const told = Array.from({ length: 6 }, () => bench.turn()).flat();
+    assert.deepEqual(told, ["g OVERLOADED", "b", "polite", "c", "d", "e", "f"]);
+  });
+});
+
+it("the wait for its turn does not count towards the time that a read may wait for blocks or reserved keys", () => {
+  const told: string[] = [];
+  const waiting: ((waitedMs: number) => number)[] = [];
+  const composite = {
+    revision: 5,
+    query: () => {
+      throw KEY_RESERVED;
+    },
+  };
+  const reads = new Reads({
+    limits: { ...LOG_LIMITS, readWaitMs: 100 },
+    callbacks,
+    turns: { runNow: () => false, add: (_caller: string, run: () => number) => waiting.push(run) },
+    isReadable: () => true,
+    composite: () => composite,
+  } as never);
+  reads.add("session", 0, "words", new Uint8Array(0), 0, (error) => told.push(error?.code ?? "read"));
+  reads.answerReady(0);
+  waiting.pop()!(5_000);
+  reads.answerReady(5_099);
+  assert.deepEqual(told, []);
+  waiting.pop()!(0);
+  reads.answerReady(5_100);
+  assert.deepEqual(told, [KEY_RESERVED.code]);
+});
+
+it("a read that has waited for its turn does not see an older state than before", () => {
+  const revisions: number[] = [];
+  const waiting: ((waitedMs: number) => number)[] = [];
+  const composite = { revision: 5, query: () => new Uint8Array(0) };
+  const reads = new Reads({
+    limits: LOG_LIMITS,
+    callbacks,
+    turns: { runNow: () => false, add: (_caller: string, run: () => number) => waiting.push(run) },
+    isReadable: () => true,
+    composite: () => composite,
+  } as never);
+  reads.add("stale", 0, "words", new Uint8Array(0), 0, (_error, reply) => revisions.push(reply.revision));
+  for (const revision of [3, 5]) {
+    composite.revision = 5;
+    reads.answerReady(0);
+    composite.revision = revision;
+    waiting.pop()!(0);
+  }
+  assert.deepEqual(revisions, [5]);
 });

@@ -11,6 +11,7 @@ import type { CallbackQueue } from "./callback-queue.ts";
 import type { CheckpointQueue } from "./checkpoint-queue.ts";
 import type { AppliedFile } from "./applied-file.ts";
 import type { AuditBudget } from "./audit-budget.ts";
+import type { ReadTurns } from "./read-turns.ts";
 import type { RulingFile } from "./ruling-file.ts";
 import type { HeardNodes } from "./heard-nodes.ts";
 import type { KnownIdleTimes } from "./log-clock.ts";
@@ -54,6 +55,7 @@ export interface ReplicaContext {
   memoryShortage(): MemoryShortage;
   readonly checkpointQueue: CheckpointQueue;
   readonly auditBudget: AuditBudget;
+  readonly readTurns: ReadTurns;
   readonly rulings: RulingFile;
   /** Absent without `HostOptions.nodeJs`. */
   readonly applied?: AppliedFile | undefined;

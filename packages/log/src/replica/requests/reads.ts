@@ -14,15 +14,20 @@ import { noLeader, overloaded, tooStale } from "../../errors.ts";
 import type { LogLimits } from "../../limits.ts";
 import type { Reading } from "../../store/reading.ts";
 import type { CallbackQueue } from "../context/callback-queue.ts";
+import type { ReadTurns } from "../context/read-turns.ts";
 import type { ReplicaObserver } from "../context/replica-observer.ts";
 import type { GroupStore } from "../../store/group-store.ts";
 
+/** Nobody receives it. */
+const GIVEN_UP = new QuorateError("DEADLINE", "not-applied", "the client has given up this read");
+
 interface PendingRead {
-  readonly minRevision: number;
+  minRevision: number;
   readonly machine: string;
   readonly query: Uint8Array;
   readonly done: Done<Reply>;
-  readonly arrivedMs: number;
+  /** Moves forward by the time that the read has waited for its turn, which counts towards no limit. */
+  arrivedMs: number;
   /** See `Composite.query`. */
   waitsUpTo: number;
   /** Holds the blocks that the read has got, if the replica is cold. */
@@ -51,9 +56,12 @@ export interface ReadContext {
   readonly limits: LogLimits;
   readonly callbacks: CallbackQueue;
   readonly store: GroupStore;
+  readonly turns: ReadTurns;
   /** Makes sure that the replica soon has a turn. */
   readonly wake: () => void;
   composite(): Composite;
+  /** Whether the state may be read now. */
+  isReadable(): boolean;
   appliedTo(): number;
   leader(): number;
   /**
@@ -76,6 +84,9 @@ export interface ReadContext {
  *
  * Reads are answered at the end of a turn. If their read index relies on a lease, the lease is
  * checked again at that time. If the lease has expired, the reads need another read index.
+ *
+ * A read that may be answered can still wait for its turn (`ReadTurns`). It needs no lease for that: any later state also
+ * has all writes that were acknowledged before the read arrived.
  */
 export class Reads {
   readonly #context: ReadContext;
@@ -90,11 +101,11 @@ export class Reads {
   #coldReads: PendingRead[] = [];
   /** Reads that have taken their state, and wait for its answer. */
   readonly #laterReads = new Set<PendingRead>();
+  /** Reads that wait for their turn. */
+  readonly #queuedReads = new Set<PendingRead>();
   readonly #requestedRounds = new IdMap<ReadRound>();
   #confirmedRounds: ConfirmedRound[] = [];
   #count = 0;
-  /** Size of the replies in this turn so far, in bytes. */
-  #answeredBytes = 0;
   /** How often a lease expired before the reads that relied on it were answered. */
   leasesLost = 0;
 
@@ -115,9 +126,11 @@ export class Reads {
     nowMs: number,
     done: Done<Reply>,
   ): void {
-    const { group, limits, callbacks } = this.#context;
+    const { group, limits, callbacks, turns } = this.#context;
     // Reads that wait for reserved keys count apart, or they could keep out the reads that free these keys.
-    if (this.#count - this.#blockedReads.length >= limits.readsMax)
+    const count = this.#count - this.#blockedReads.length;
+    // The backlog of other clients must not keep out a polite one.
+    if (count >= limits.readsMax && (count >= 2 * limits.readsMax || !turns.isCrowdedByOthers(callerOf(query))))
       return callbacks.refuse(done, overloaded(group, "readsMax", limits.readsMax, null));
     this.#count += 1;
     const read: PendingRead = {
@@ -170,7 +183,6 @@ export class Reads {
   /** Answers all reads that can be answered now. Call after the turn has applied its entries. */
   answerReady(nowMs: number): void {
     if (this.#count === 0) return;
-    this.#answeredBytes = 0;
     if (this.#blockedReads.length > 0) this.#retryBlockedReads(nowMs);
     if (this.#coldReads.length > 0) this.#retryColdReads(nowMs);
     const staleReads = this.#staleReads;
@@ -195,6 +207,7 @@ export class Reads {
       ...this.#blockedReads.splice(0),
       ...this.#coldReads.splice(0),
       ...this.#laterReads,
+      ...this.#queuedReads,
       ...this.#requestedRounds.values().flatMap((round) => round.reads),
       ...this.#confirmedRounds.flatMap((round) => round.reads),
     ];
@@ -203,6 +216,7 @@ export class Reads {
     this.#staleReads = [];
     this.#sessionReads = [];
     this.#laterReads.clear();
+    this.#queuedReads.clear();
     this.#requestedRounds.clear();
     this.#confirmedRounds = [];
     for (const read of waitingReads) this.#refuse(read, error);
@@ -235,11 +249,7 @@ export class Reads {
         else this.#refuseRound(round);
       } else if (round.validUntilMs === Infinity || this.#context.isLeaseValid(round.validUntilMs)) {
         this.#context.observer?.readsAnswered(round.bound, round.validUntilMs);
-        // If the replies of this turn are too large already, `#reply` postpones the read to the
-        // next turn. If the read relies on a lease, it then needs another read index, because the
-        // lease may have expired by then.
-        const postponed = round.validUntilMs === Infinity ? this.#staleReads : this.#newLinearizableReads;
-        for (const read of round.reads) this.#reply(read, postponed);
+        for (const read of round.reads) this.#reply(read);
       } else {
         this.leasesLost += 1;
         this.#newLinearizableReads.push(...round.reads);
@@ -260,14 +270,6 @@ export class Reads {
   /** Whether there are reads for which no read index was requested yet. */
   get hasUnrequestedReads(): boolean {
     return this.#newLinearizableReads.length > 0 || this.#newLeaseReads.length > 0;
-  }
-
-  /**
-   * Whether some reads could be answered now, but wait for the next turn. This happens if the
-   * replies of this turn have reached `answerBytesPerTurn`.
-   */
-  get hasPostponedReads(): boolean {
-    return this.#staleReads.length > 0;
   }
 
   #retryBlockedReads(nowMs: number): void {
@@ -309,31 +311,53 @@ export class Reads {
     this.#sessionReads = postponed;
   }
 
-  /**
-   * Answers a read. If the replies of this turn already have `answerBytesPerTurn` bytes, adds the
-   * read to `postponed` instead, since all replies of a turn are in memory at the same time.
-   */
-  #reply(read: PendingRead, postponed: PendingRead[] = this.#staleReads): void {
-    if (this.#answeredBytes >= this.#context.limits.answerBytesPerTurn) return void postponed.push(read);
+  /** Answers a read that may be answered from the present state, or lets it wait for its turn. */
+  #reply(read: PendingRead): void {
+    const { turns } = this.#context;
+    if (turns.runNow(() => this.#attempt(read))) return;
+    read.minRevision = this.#context.composite().revision;
+    this.#queuedReads.add(read);
+    turns.add(callerOf(read.query), (waitedMs) => this.#resume(read, waitedMs));
+  }
+
+  /** Runs outside of the replica's turn. Returns the bytes of the answer. */
+  #resume(read: PendingRead, waitedMs: number): number {
+    if (!this.#queuedReads.delete(read)) return 0;
+    read.arrivedMs += waitedMs;
+    if (Reader.of(read.query)?.hasGivenUp === true) this.#refuse(read, GIVEN_UP);
+    // Meanwhile, the state may have been torn, or rebuilt from a snapshot.
+    else if (!this.#context.isReadable() || this.#context.composite().revision < read.minRevision)
+      this.#sessionReads.push(read);
+    else return this.#attempt(read);
+    return 0;
+  }
+
+  /** Runs the query. Returns the bytes of the answer; 0 if there is none yet. */
+  #attempt(read: PendingRead): number {
     const composite = this.#context.composite();
     let bytes: Uint8Array;
     try {
       if (composite.rows?.isWhole === false) bytes = this.#queryCold(composite, read);
       else bytes = composite.query(read.machine, read.query, read.waitsUpTo);
     } catch (thrown) {
-      if (thrown === ROWS_MISSING) return void this.#coldReads.push(read);
-      if (thrown instanceof Later) return this.#replyLater(read, thrown as Later<Uint8Array>, composite);
-      if (thrown !== KEY_RESERVED) return this.#refuse(read, queryError(read.machine, thrown));
-      const { group, limits } = this.#context;
-      if (this.#blockedReads.length >= limits.readsMax)
-        return this.#refuse(read, overloaded(group, "readsMax", limits.readsMax, null));
-      read.waitsUpTo = Math.min(read.waitsUpTo, composite.revision);
-      return void this.#blockedReads.push(read);
+      this.#handleThrown(read, thrown, composite);
+      return 0;
     }
     this.#count -= 1;
-    this.#answeredBytes += bytes.length;
     const { revision, logTimeMs } = composite;
     this.#context.callbacks.add(read.done, null, { bytes, revision, logTimeMs });
+    return bytes.length;
+  }
+
+  #handleThrown(read: PendingRead, thrown: unknown, composite: Composite): void {
+    if (thrown === ROWS_MISSING) return void this.#coldReads.push(read);
+    if (thrown instanceof Later) return this.#replyLater(read, thrown as Later<Uint8Array>, composite);
+    if (thrown !== KEY_RESERVED) return this.#refuse(read, queryError(read.machine, thrown));
+    const { group, limits } = this.#context;
+    if (this.#blockedReads.length >= limits.readsMax)
+      return this.#refuse(read, overloaded(group, "readsMax", limits.readsMax, null));
+    read.waitsUpTo = Math.min(read.waitsUpTo, composite.revision);
+    this.#blockedReads.push(read);
   }
 
   /** The reply has the revision of the state. With a later one, a transaction would miss a change (rule 37). */
@@ -356,6 +380,10 @@ export class Reads {
     this.#count -= 1;
     this.#context.callbacks.refuse(read.done, error);
   }
+}
+
+function callerOf(query: Uint8Array): string {
+  return Reader.of(query)?.caller ?? "this node";
 }
 
 /**
