@@ -27,4 +27,14 @@ export const overloadBugs: readonly Mutant[] = [
     "if (!this.#window.hasRoom(this.#readyCount, this.#readyBytes)) return false;",
     "",
   ]),
+  bug("297", "overload", ["K12", "K13", "K14"], "The budget of reads counts only the bytes of their answers.", [
+    "log/src/host/read-scheduler.ts",
+    "this.#budgetMs -= tookMs + estimateAnswerMs(bytes);",
+    "this.#budgetMs -= estimateAnswerMs(bytes);",
+  ]),
+  bug("298", "overload", ["K13"], "The reads of all clients share one queue.", [
+    "log/src/replica/requests/reads.ts",
+    "turns.add(callerOf(read.query),",
+    'turns.add("",',
+  ]),
 ];

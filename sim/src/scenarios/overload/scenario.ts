@@ -1,7 +1,7 @@
 /**
  * Greedy callers offer several times what a cluster with default limits can take.
  *
- * 1. Disks or links get slow, and a closed loop measures the capacity.
+ * 1. Greedy readers flood the leader. Then disks or links get slow, and a closed loop measures the capacity.
  * 2. The greedy callers offer a multiple of it in an open loop, for longer than the timeout of a call. A polite caller
  *    makes a few small calls. All hold a lock and a session. In some runs, the leader changes meanwhile.
  * 3. The load falls to a part of the capacity.
@@ -14,6 +14,7 @@ import { runDensePhase } from "../dense.ts";
 import { awaitRecovery } from "../recovery.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { type Call, Caller, ledger } from "./caller.ts";
+import { GreedyReaders } from "./greedy-readers.ts";
 
 /** The speed of the bottleneck. Every byte costs CPU time, so it is as low as a real link may be. */
 const BYTES_PER_MS = 1_000;
@@ -60,13 +61,15 @@ export const overload: Scenario = {
   events: [
     ...Object.keys(BOTTLENECKS).map((name) => `overload of ${name}`),
     ...TWISTS.slice(1).map((name) => `overload with ${name}`),
+    "overload of reads",
     "greedy call not applied",
     "greedy call of unknown outcome",
   ],
   async run(run) {
-    const cluster = await run.startCluster({ machines: [ledger] });
+    const readers = new GreedyReaders(run);
+    const cluster = await run.startCluster({ machines: [ledger, readers.machine] });
     await runDensePhase(run, cluster);
-    await new Story(run, cluster).tell();
+    await new Story(run, cluster).tell(readers);
   },
 };
 
@@ -102,9 +105,10 @@ class Story {
     this.#all = [this.#polite, ...this.#greedy];
   }
 
-  async tell(): Promise<void> {
+  async tell(readers: GreedyReaders): Promise<void> {
     const [run, cluster] = [this.#run, this.#cluster];
     await Promise.all(this.#all.map((caller) => caller.hold()));
+    await readers.flood(cluster, this.#all);
     const speedUps = BOTTLENECKS[this.#bottleneck]!(cluster, this.#greedy);
     await this.#measureCapacity();
     await this.#overloadAndFall();

@@ -1,0 +1,86 @@
+/**
+ * Greedy readers keep far more costly queries open than the leader can answer. The answers are tiny, as those of a count
+ * are, so only a bound on the work protects the others. A polite caller writes and reads in turn.
+ */
+import { fromReducer } from "@quorate/machine";
+import { describeBreach, type PromisedTime } from "../../facts/patience.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { ScenarioRun } from "../scenario.ts";
+import { attempt } from "../workloads/workload.ts";
+import type { Caller } from "./caller.ts";
+
+const QUERY_MS = 20;
+/** All open reads together take 8 s. */
+const OPEN_READS = 400;
+const FLOOD = { ms: 12_000, successShareMin: 0.7 };
+const POLITE_GAP_MS = 250;
+/** A new connection may first wait for one read of each other new one. */
+const POLITE: PromisedTime = { ms: 1_500, promise: "a polite caller waits for less than a second" };
+
+export class GreedyReaders {
+  /** A query names the CPU time that it takes. */
+  readonly machine: ReturnType<typeof fromReducer<null, null, null, number, null>>;
+  readonly #run: ScenarioRun;
+  #spend: (ms: number) => void = () => undefined;
+
+  constructor(run: ScenarioRun) {
+    this.#run = run;
+    this.machine = fromReducer<null, null, null, number, null>({
+      name: "scans",
+      version: 1,
+      initial: null,
+      apply: () => [null, null],
+      query: (_state, ms) => {
+        this.#spend(ms);
+        return null;
+      },
+    });
+  }
+
+  /** @param holders - they hold locks and sessions, and the first is polite. */
+  async flood(cluster: VirtualCluster, holders: readonly Caller[]): Promise<void> {
+    const run = this.#run;
+    const { world } = run;
+    const readers = Array.from({ length: run.random("readers").pick([1, 4, 40]) }, () => cluster.connect());
+    const fail = (invariant: "K12" | "K13" | "K14", what: string): void =>
+      run.fail(invariant, `${what} (${readers.length} greedy readers)`);
+    const leader = await cluster.leader();
+    this.#spend = (ms) => leader.clocks.spend(ms);
+    const endMs = world.nowMs + FLOOD.ms;
+    let successes = 0;
+
+    const read = async (_: unknown, index: number): Promise<void> => {
+      const scans = readers[index % readers.length]!.machine(this.machine);
+      while (world.nowMs < endMs) {
+        const { outcome } = await attempt(() => scans.read(QUERY_MS));
+        if (outcome !== "ok") await world.sleep(POLITE_GAP_MS);
+        else if (world.nowMs < endMs) successes += 1;
+      }
+    };
+    const bePolite = async (polite: Caller): Promise<void> => {
+      const steps = {
+        write: () => polite.client.kv.put("polite", ""),
+        read: () => polite.client.machine(this.machine).read(0),
+      };
+      while (world.nowMs < endMs) {
+        for (const [name, step] of Object.entries<() => Promise<unknown>>(steps)) {
+          const beganMs = world.nowMs;
+          const { outcome } = await attempt(step);
+          if (outcome !== "ok") fail("K13", `a polite ${name} failed as ${outcome}`);
+          else if (world.nowMs - beganMs > POLITE.ms) fail("K13", `a polite ${name} is ${describeBreach(POLITE)}`);
+        }
+        await world.sleep(POLITE_GAP_MS);
+      }
+      // The reads that are still open end at once.
+      this.#spend = () => undefined;
+    };
+    await Promise.all([bePolite(holders[0]!), ...Array.from({ length: OPEN_READS }, read)]);
+
+    for (const { name, loss } of holders) if (loss !== "") fail("K12", `${name} has lost ${loss}`);
+    const possible = FLOOD.ms / QUERY_MS;
+    if (successes < FLOOD.successShareMin * possible)
+      fail("K14", `${successes} reads succeeded, but ${possible} could have`);
+    await Promise.all(readers.map((reader) => reader.close()));
+    run.hit("overload of reads");
+  }
+}
