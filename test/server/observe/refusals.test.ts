@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QuorateError } from "@quorate/base";
-import { KEY_RESERVED } from "@quorate/machine";
+import { KEY_RESERVED, Reader } from "@quorate/machine";
 import type { NodeEvent } from "../../../packages/server/src/observe/node-event.ts";
 import { Observation } from "../../../packages/server/src/observe/observation.ts";
 import { aborting, failure, NO_BYTES, nothing } from "../../cluster/fakes.ts";
 
-test("a reached limit is a warning, but conflicts and moved keys are not", (t) => {
+test("a reached limit is a warning, but conflicts, moved keys and cancelled reads are not", (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const events: NodeEvent[] = [];
   const observation = new Observation(1, {} as never, (event) => events.push(event));
@@ -15,6 +15,11 @@ test("a reached limit is a warning, but conflicts and moved keys are not", (t) =
     const replica = { read: (_level, _revision, _machine, _query, done) => done(error) };
     observation.requests.observe(replica as never, null).read("stale", 0, "kv", NO_BYTES, nothing);
   }
+  const [cancelled, reader] = [new Uint8Array(0), new Reader("gone")];
+  reader.waitFor(cancelled);
+  reader.giveUp();
+  const dropping = { read: (_level, _revision, _machine, _query, done) => done(failure("DEADLINE")) };
+  observation.requests.observe(dropping as never, null).read("stale", 0, "kv", cancelled, nothing);
   observation.start({
     host: { status: () => ({ diskFull: false, differences: [], faults: [] }) },
     transport: { status: () => [] },

@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
-import type { Reply } from "@quorate/machine";
+import { Reader } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { Histogram } from "./histogram.ts";
 import type { WriteStages } from "./write-stages.ts";
@@ -30,7 +30,11 @@ export class RequestMetrics {
       },
       read: (level, minRevision, machine, query, done) => {
         this.reads += 1;
-        replica.read(level, minRevision, machine, query, this.#countRefusals<Reply>(done));
+        replica.read(level, minRevision, machine, query, (error, reply) => {
+          // A read that its client has cancelled is dropped, not refused.
+          if (error !== null && Reader.of(query)?.hasGivenUp !== true) this.#recordRefusal(error);
+          done(error, reply);
+        });
       },
       watch: (minRevision, machine, request, wake, done) =>
         replica.watch(minRevision, machine, request, wake, this.#countRefusals(done)),
