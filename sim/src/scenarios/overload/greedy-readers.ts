@@ -12,7 +12,7 @@ import type { Caller } from "./caller.ts";
 const QUERY_MS = 20;
 /** All open reads together take 8 s. */
 const OPEN_READS = 400;
-const FLOOD = { ms: 12_000, successShareMin: 0.7 };
+const FLOOD = { ms: 5_000, successShareMin: 0.7 };
 const POLITE_GAP_MS = 250;
 /** A new connection may first wait for one read of each other new one. */
 const POLITE: PromisedTime = { ms: 1_500, promise: "a polite caller waits for less than a second" };
