@@ -27,7 +27,7 @@ export class Process {
   readonly clock: Clock;
   /** Called when production code reaches a named moment. */
   onReached: (moment: string) => void = doNothing;
-  /** Runs each step of a user's client, so that its callbacks get the client's clocks and timers. */
+  /** Wraps each step, for example so that the callbacks of a user's client get the client's clocks and timers. */
   within: ((step: () => void) => void) | null = null;
   readonly #time: VirtualTime;
   /**

@@ -3,8 +3,9 @@
  * are, so only a bound on the work protects the others. A polite caller writes and reads in turn.
  */
 import { fromReducer } from "@quorate/machine";
-import { describeBreach, type PromisedTime } from "../../facts/patience.ts";
+import { describeBreach, PATIENT, type PromisedTime } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { attempt } from "../workloads/workload.ts";
 import type { Caller } from "./caller.ts";
@@ -21,7 +22,8 @@ export class GreedyReaders {
   /** A query names the CPU time that it takes. */
   readonly machine: ReturnType<typeof fromReducer<null, null, null, number, null>>;
   readonly #run: ScenarioRun;
-  #spend: (ms: number) => void = () => undefined;
+  /** The node that is running a step, while queries take time. */
+  #runningNode: VirtualNode | null = null;
 
   constructor(run: ScenarioRun) {
     this.#run = run;
@@ -31,7 +33,7 @@ export class GreedyReaders {
       initial: null,
       apply: () => [null, null],
       query: (_state, ms) => {
-        this.#spend(ms);
+        this.#runningNode?.clocks.spend(ms);
         return null;
       },
     });
@@ -44,8 +46,9 @@ export class GreedyReaders {
     const readers = Array.from({ length: run.random("readers").pick([1, 4, 40]) }, () => cluster.connect());
     const fail = (invariant: "K12" | "K13" | "K14", what: string): void =>
       run.fail(invariant, `${what} (${readers.length} greedy readers)`);
-    const leader = await cluster.leader();
-    this.#spend = (ms) => leader.clocks.spend(ms);
+    // A client that has written reads at the leader, as the polite one does.
+    await Promise.all(readers.map((reader) => reader.kv.put("reader", "", PATIENT)));
+    const stopCharging = this.#chargeQueries(cluster);
     const endMs = world.nowMs + FLOOD.ms;
     let successes = 0;
 
@@ -72,9 +75,15 @@ export class GreedyReaders {
         await world.sleep(POLITE_GAP_MS);
       }
       // The reads that are still open end at once.
-      this.#spend = () => undefined;
+      stopCharging();
     };
-    await Promise.all([bePolite(holders[0]!), ...Array.from({ length: OPEN_READS }, read)]);
+    const checkStatus = async (): Promise<void> => {
+      await world.sleep(FLOOD.ms / 2);
+      const lines = cluster.nodes.map(({ running }) => running?.node.status().overload ?? "");
+      if (!lines.some((line) => /^reads wait \d+ ms .* Busiest clients: connection/mu.test(line)))
+        fail("K13", "no status names a greedy reader");
+    };
+    await Promise.all([bePolite(holders[0]!), checkStatus(), ...Array.from({ length: OPEN_READS }, read)]);
 
     for (const { name, loss } of holders) if (loss !== "") fail("K12", `${name} has lost ${loss}`);
     const possible = FLOOD.ms / QUERY_MS;
@@ -82,5 +91,20 @@ export class GreedyReaders {
       fail("K14", `${successes} reads succeeded, but ${possible} could have`);
     await Promise.all(readers.map((reader) => reader.close()));
     run.hit("overload of reads");
+  }
+
+  /** Lets each query take the time of the node that runs it, until the returned function is called. */
+  #chargeQueries({ nodes }: VirtualCluster): () => void {
+    for (const node of nodes) {
+      if (node.process === null) continue;
+      node.process.within = (step) => {
+        this.#runningNode = node;
+        step();
+        this.#runningNode = null;
+      };
+    }
+    return () => {
+      for (const { process } of nodes) if (process !== null) process.within = null;
+    };
   }
 }
