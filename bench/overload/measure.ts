@@ -112,14 +112,15 @@ async function measureWorkload(name: string, options: OverloadOptions): Promise<
     );
     cleanUps.push(() => Promise.all(clients.map((client) => client.close())));
     const call: Call = (index) => clients[index % clients.length]!.call(index);
-    await measureClosedLoop(call, PHASES.warmUp * phaseMs);
+    const { callers = CAPACITY_CALLERS } = workload;
+    await measureClosedLoop(call, callers, PHASES.warmUp * phaseMs);
     if (nodes.boundedPids !== undefined) {
       const limits = [options.cpuPercent / 100, ...nodes.boundedPids].map(String);
       const limiter = fork(new URL("limiter/main.ts", import.meta.url), limits, { execArgv });
       cleanUps.push(() => limiter.kill() && once(limiter, "exit"));
       await ask(limiter);
     }
-    const baseline = await measureBaseline(call, phaseMs);
+    const baseline = await measureBaseline(call, callers, phaseMs);
     const rows: Row[] = [];
     for (const load of options.loads) {
       await ask(polite);
@@ -145,7 +146,7 @@ function ask(child: ChildProcess): Promise<unknown> {
 }
 
 /** Returns the calls a second. The time includes the last calls, because a whole batch of them ends at once. */
-async function measureClosedLoop(call: Call, ms: number): Promise<number> {
+async function measureClosedLoop(call: Call, callers: number, ms: number): Promise<number> {
   const beganMs = performance.now();
   let calls = 0;
   const repeat = async (): Promise<void> => {
@@ -154,12 +155,12 @@ async function measureClosedLoop(call: Call, ms: number): Promise<number> {
       if (result !== SUCCESS) throw new Error(`a call has failed with ${result} while the capacity was measured`);
     }
   };
-  await Promise.all(Array.from({ length: CAPACITY_CALLERS }, repeat));
+  await Promise.all(Array.from({ length: callers }, repeat));
   return (1_000 * calls) / (performance.now() - beganMs);
 }
 
-async function measureBaseline(call: Call, phaseMs: number): Promise<Baseline> {
-  const capacity = await measureClosedLoop(call, PHASES.capacity * phaseMs);
+async function measureBaseline(call: Call, callers: number, phaseMs: number): Promise<Baseline> {
+  const capacity = await measureClosedLoop(call, callers, PHASES.capacity * phaseMs);
   const light = new OpenLoop(call, LIGHT_LOAD * capacity);
   await pause(PHASES.baseline * phaseMs);
   await light.stop();

@@ -52,6 +52,8 @@ interface Cluster extends Pick<Nodes, "endpoints" | "stop"> {
 export interface Workload {
   /** Names its line in the plot. */
   readonly label: string;
+  /** How many callers measure the capacity. They must keep the nodes busy, but not wait for a timeout. The default is 64. */
+  readonly callers?: number;
   /** Returns why it cannot run on this machine, or null. */
   findObstacle?(): string | null;
   start(folder: string): Promise<Cluster>;
@@ -95,12 +97,14 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   },
   "hot-lock": {
     label: "one lock for all requests",
+    callers: 8,
     start: startBounded,
     connectGreedy: async (endpoints) => connectLocker(endpoints, () => "hot"),
     connectPolite: holdLockAndUseKeys,
   },
   locks: {
     label: "a lock for each request",
+    callers: 128,
     start: startBounded,
     connectGreedy: async (endpoints) => connectLocker(endpoints, () => randomUUID()),
     connectPolite: holdLockAndUseKeys,
@@ -113,6 +117,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   },
   "small-put": {
     label: `puts of ${SMALL_PUT_BYTES} bytes`,
+    callers: 512,
     start: startBounded,
     connectGreedy: async (endpoints) => connectWriter(endpoints, SMALL_PUT_BYTES),
     connectPolite: holdLockAndUseKeys,
