@@ -2,40 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kv } from "@quorate/kv";
 import { lock } from "@quorate/lock";
-import { ServedCluster } from "./served-cluster.ts";
+import { countDone, slowestOf, startSlowCluster, statesOf } from "./slow-cluster.ts";
 
 const VALUE = new Uint8Array(4_000);
-
-/** A cluster that applies about 100 commands a second. */
-function startSlowCluster() {
-  const world = new ServedCluster({ syncMs: 38, limits: { batchCommandsMax: 4, batchesUndecidedMax: 1 } });
-  world.startAll();
-  world.cluster.awaitLeader();
-  const { time } = world.cluster;
-  /** Returns an object that gets the end and the result of the call. */
-  const track = (call) => {
-    const result = { startMs: time.nowMs, endMs: Infinity, state: "pending" };
-    const end = (state) => Object.assign(result, { endMs: time.nowMs, state });
-    call.then(
-      () => end("done"),
-      ({ code, outcome }) => end(`${code} ${outcome}`),
-    );
-    return result;
-  };
-  /** Makes calls in an open loop. */
-  const offer = async (perSecond, ms, call) => {
-    const results = [];
-    for (const startMs = time.nowMs; time.nowMs < startMs + ms; await world.run(20))
-      while (results.length < ((time.nowMs - startMs) * perSecond) / 1_000) results.push(track(call()));
-    return results;
-  };
-  const awaitAll = (results) => world.run(70_000, () => results.every(({ state }) => state !== "pending"));
-  return { world, time, track, offer, awaitAll };
-}
-
-const statesOf = (results) => [...new Set(results.map(({ state }) => state))].sort((a, b) => a.localeCompare(b));
-const slowestOf = (results) => Math.max(...results.map(({ startMs, endMs }) => endMs - startMs));
-const countDone = (results) => results.filter(({ state }) => state === "done").length;
 
 test("at three times the capacity, work gets done, the surplus fails early, and the backlog ends with the load", async () => {
   for (const timeoutMs of [400, 4_000]) {

@@ -71,7 +71,7 @@ export class Intake {
   /** Must be called once, when the request has ended or its client has gone. */
   leave(entry: IntakeEntry, hasSucceeded: boolean): void {
     const place = entry.place!;
-    if (place.isWaiting) this.#queue.noteGone(entry, this.#clock.nowMs());
+    if (place.waits !== null) this.#queue.noteGone(entry, this.#clock.nowMs());
     // An error may come at once, or after an election.
     place.isRepeated = !hasSucceeded;
     this.#queue.leave(entry, true);

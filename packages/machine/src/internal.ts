@@ -191,7 +191,7 @@ export type { AppliedRoom, LeaderView } from "./rooms/keyed/leader-view.ts";
 export type { Preparing } from "./contract/shardable.ts";
 export type { Wake } from "./contract/wake.ts";
 export { findSettledNumber } from "./session/command.ts";
-export { isUrgent } from "./compose/urgent.ts";
+export { findWorkPhase, isUrgent } from "./compose/urgent.ts";
 export { rulesOf } from "./contract/log-rules.ts";
 export { KEY_RESERVED, RESERVED_WORDS } from "./contract/refuse.ts";
 export { type ExtendedDefinition, hasImmutableStates, type LogServices } from "./contract/extensions.ts";

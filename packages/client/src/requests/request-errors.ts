@@ -60,5 +60,5 @@ export function refusalError(request: Request, frame: ErrorFrame): QuorateError 
 export function overloadError(request: Request, group: number): QuorateError {
   const why = `was not sent: group ${group} gets more requests than it can answer in time`;
   const advice = "Try again later, and send fewer. See: quorate status";
-  return requestError(request, "OVERLOADED", "not-applied", why, advice);
+  return requestError(request, "OVERLOADED", "not-applied", why, advice, { shedBy: "client" });
 }

@@ -8,11 +8,14 @@
  *    exponential backoff. If it overtakes them, they no longer count.
  * 4. A request that has too little time left is not sent. If that keeps happening, or if new requests keep finding a
  *    backlog that is far too long for them, `Shedding` fails requests early.
+ * 5. Under overload, calls that begin work give way to the others (`NewWork`). Calls that end work are never shed.
  *
- * Invariant: the requests of one origin leave in the order of their arrival. So do all without an origin.
+ * Invariant: the requests of one origin leave in the order of their arrival, and so do all without an origin. Only a call
+ * that gives way can be overtaken.
  */
 import { type Clock, FairQueue, type Ticket, type TicketEnd, TimedWindow, type WindowSettings } from "@quorate/base";
 import { Backlog } from "./backlog.ts";
+import { NewWork } from "./new-work.ts";
 import type { Origin } from "./origin.ts";
 import { Shedding } from "./shedding.ts";
 
@@ -22,6 +25,8 @@ const ALLOWANCE_MS_MIN = 50;
 const TURN = { requests: 16, bytes: 32_768 };
 const LATENCY_MARGIN = 1.25;
 const WAIT_MARGIN = 1.5;
+/** New work gives way earlier, so that the backlog shrinks before the calls of begun work are late. */
+const NEW_WORK_MARGIN = 1.1;
 /** An origin is not shed while it has fewer open requests than this share of the average backlog. */
 const POLITE_SHARE = 1 / 4;
 const PROBE_DOUBLINGS_MAX = 5;
@@ -42,6 +47,8 @@ export interface Queued<R extends Queued<R>> {
   readonly timeoutMs: number;
   readonly deadlineMs: number;
   readonly origin: Origin | undefined;
+  /** See `findWorkPhase`. */
+  readonly work?: "begins" | "ends" | undefined;
   place: Place<R> | null;
 }
 
@@ -49,7 +56,8 @@ export interface Queued<R extends Queued<R>> {
 export interface Place<R extends Queued<R>> {
   readonly queue: RequestQueue<R>;
   readonly flow: Flow;
-  isWaiting: boolean;
+  /** Where it waits: in its flow, at the front of that after a refusal, or in `NewWork`. */
+  waits: "in-turn" | "again" | "deferred" | null;
   /** Whether a copy was refused or lost, or had to wait for a connection. */
   isRepeated: boolean;
   ticket: Ticket | null;
@@ -66,14 +74,26 @@ export class RequestQueue<R extends Queued<R>> {
   readonly #plainFlow: Flow = { key: null, window: null, openCount: 0, backlog: null };
   readonly #flows = new Map<unknown, Flow>();
   readonly #shedding = new Shedding();
+  readonly #newWork: NewWork<R>;
+  /** The calls in `#waiting` that begin work, and those that wait again. */
+  #beginningCount = 0;
+  #againCount = 0;
   #sentMs = 0;
   #answeredMs = -Infinity;
   #probeCount = 0;
 
-  constructor(clock: Pick<Clock, "nowMs">, { firstCount, countMin = 2 }: { firstCount: number; countMin?: number }) {
+  constructor(
+    clock: Pick<Clock, "nowMs">,
+    {
+      firstCount,
+      countMin = 2,
+      defaultTimeoutMs = 0,
+    }: { firstCount: number; countMin?: number; defaultTimeoutMs?: number },
+  ) {
     this.#clock = clock;
     this.#settings = { allowanceMs: ALLOWANCE_MS, countMin, firstCount };
     this.#window = new TimedWindow(this.#settings);
+    this.#newWork = new NewWork(() => clock.nowMs(), defaultTimeoutMs);
     this.#waiting = new FairQueue(
       ({ content }) => 1 / TURN.requests + content.bytes.length / TURN.bytes,
       () => clock.nowMs(),
@@ -82,7 +102,7 @@ export class RequestQueue<R extends Queued<R>> {
 
   /** The request that is likely to be sent next. */
   get first(): R | undefined {
-    return this.#waiting.first;
+    return this.#waiting.first ?? this.#newWork.first;
   }
 
   /** How long requests have recently waited here. */
@@ -102,9 +122,13 @@ export class RequestQueue<R extends Queued<R>> {
   join(request: R): boolean {
     const flow = request.origin === undefined ? this.#plainFlow : this.#findFlow(request.origin.key);
     flow.openCount += 1;
-    request.place = { queue: this, flow, isWaiting: false, isRepeated: false, ticket: null, flowTicket: null };
+    request.place = { queue: this, flow, waits: null, isRepeated: false, ticket: null, flowTicket: null };
     const mayPass = this.size === 0 && this.#window.hasRoom() && (flow.window === null || flow.window.hasRoom());
-    if (mayPass) this.#shedding.stop();
+    if (request.work === "begins") this.#newWork.timeoutMs = request.timeoutMs;
+    if (mayPass) {
+      this.#shedding.stop();
+      this.#newWork.shedding.stop();
+    }
     return mayPass;
   }
 
@@ -113,55 +137,96 @@ export class RequestQueue<R extends Queued<R>> {
     const { timeoutMs, place } = request;
     const nowMs = this.#clock.nowMs();
     const isMoving = nowMs - this.#answeredMs < timeoutMs / 2;
-    const expectedWaitMs = place!.flow.backlog?.expectedWaitMs ?? 0;
-    if (isMoving && expectedWaitMs > WAIT_MARGIN * timeoutMs) this.#shedding.noteMiss(timeoutMs, nowMs);
-    this.#countAsWaiting(place!, nowMs);
+    if (isMoving) this.#predictWait(request, nowMs);
+    this.#countAsWaiting(request, "in-turn", nowMs);
     this.#waiting.add(place!.flow, request);
+  }
+
+  #predictWait(request: R, nowMs: number): void {
+    const { timeoutMs, work, place } = request;
+    const flowWaitMs = place!.flow.backlog?.expectedWaitMs ?? 0;
+    if (flowWaitMs > NEW_WORK_MARGIN * timeoutMs && work !== "ends") this.#newWork.noteOverload(timeoutMs, nowMs);
+    // The new work ahead of any other call will give way.
+    const expectedWaitMs =
+      work === "begins"
+        ? flowWaitMs + this.#newWork.expectedWaitMs
+        : flowWaitMs * (1 - this.#beginningCount / Math.max(1, this.#waiting.size));
+    if (expectedWaitMs > WAIT_MARGIN * timeoutMs) this.#noteMiss(request, nowMs);
   }
 
   /** Lets a request that was sent wait again, before the others of its origin. */
   addFirst(request: R): void {
-    this.#countAsWaiting(request.place!, this.#clock.nowMs());
+    this.#countAsWaiting(request, "again", this.#clock.nowMs());
     this.#waiting.addFirst(request.place!.flow, request);
   }
 
-  #countAsWaiting(place: Place<R>, nowMs: number): void {
+  #countAsWaiting(request: R, waits: "in-turn" | "again", nowMs: number): void {
+    const place = request.place!;
     (place.flow.backlog ??= new Backlog()).add(nowMs);
-    place.isWaiting = true;
+    place.waits = waits;
+    this.#countInFlow(request, 1);
     this.size += 1;
+  }
+
+  #countInFlow({ work, place }: R, change: 1 | -1): void {
+    if (work === "begins") this.#beginningCount += change;
+    if (place!.waits === "again") this.#againCount += change;
   }
 
   /** Removes the next request, if there is capacity for it. */
   take(nowMs: number): R | undefined {
     const isProbe = !this.#window.hasRoom();
     if (isProbe && nowMs < this.probeAtMs) return undefined;
-    const request = this.#waiting.takeIf(({ window }) => window === null || window.hasRoom());
+    // Otherwise a flood of other calls would starve even a leader election.
+    const isNewWorkDue = nowMs - this.#newWork.sentMs > this.#window.targetMs && this.#againCount === 0;
+    const due = isNewWorkDue ? this.#newWork.take(nowMs) : undefined;
+    const request = due ?? this.#takeInTurn(nowMs) ?? this.#newWork.take(nowMs);
     if (request === undefined) return undefined;
     if (isProbe) this.#probeCount = Math.min(this.#probeCount + 1, PROBE_DOUBLINGS_MAX);
-    request.place!.isWaiting = false;
-    request.place!.flow.backlog!.take(nowMs);
+    request.place!.waits = null;
     this.size -= 1;
     return request;
   }
 
+  #takeInTurn(nowMs: number): R | undefined {
+    for (;;) {
+      const request = this.#waiting.takeIf(({ window }) => window === null || window.hasRoom());
+      if (request === undefined) return undefined;
+      const place = request.place!;
+      place.flow.backlog!.take(nowMs);
+      this.#countInFlow(request, -1);
+      if (request.work !== "begins" || place.waits === "again" || !this.#newWork.defer(request, nowMs)) return request;
+      place.waits = "deferred";
+    }
+  }
+
   /** Whether a request that `take` has returned must fail instead of being sent. */
-  mustShed({ startedMs, timeoutMs, deadlineMs, place }: R, nowMs: number): boolean {
-    if (timeoutMs === 0) return false;
+  mustShed(request: R, nowMs: number): boolean {
+    const { startedMs, timeoutMs, deadlineMs, work, place } = request;
+    if (timeoutMs === 0 || work === "ends") return false;
     const waitedMs = nowMs - startedMs;
     // After a stall, the last latency says nothing about the next one.
     const { latestMs, targetMs } = place!.flow.window ?? this.#window;
     const isLate = deadlineMs - nowMs < Math.min(waitedMs, LATENCY_MARGIN * Math.min(latestMs, targetMs));
-    if (isLate) this.#shedding.noteMiss(timeoutMs, nowMs);
+    if (isLate) this.#noteMiss(request, nowMs);
+    if (work === "begins") return isLate || this.#newWork.shedding.sheds(timeoutMs, waitedMs, nowMs);
     // After a stall, the requests of a polite origin have waited too.
     const isPolite = POLITE_SHARE * this.size > place!.flow.openCount * this.#waiting.flowCount;
     return isLate || (!isPolite && this.#shedding.sheds(timeoutMs, waitedMs, nowMs));
   }
 
   /** Must be called at the deadline of a request. Returns whether it has only waited because others came first. */
-  noteExpiry({ startedMs, timeoutMs, place }: R, nowMs: number): boolean {
-    if (!place!.isWaiting || this.#answeredMs < startedMs + timeoutMs / 2) return false;
-    this.#shedding.noteMiss(timeoutMs, nowMs);
+  noteExpiry(request: R, nowMs: number): boolean {
+    const { deadlineMs, timeoutMs, place } = request;
+    if (place!.waits === null || this.#answeredMs < deadlineMs - timeoutMs / 2) return false;
+    this.#noteMiss(request, nowMs);
     return true;
+  }
+
+  #noteMiss({ timeoutMs, work }: R, nowMs: number): void {
+    if (work === "ends") return;
+    this.#newWork.noteOverload(timeoutMs, nowMs);
+    (work === "begins" ? this.#newWork.shedding : this.#shedding).noteMiss(timeoutMs, nowMs);
   }
 
   /** For a waiting request whose caller has given up at a deadline of its own. */
@@ -169,13 +234,14 @@ export class RequestQueue<R extends Queued<R>> {
     if (nowMs - startedMs > 2 * ALLOWANCE_MS && this.#answeredMs > startedMs) this.#shedding.noteMiss(timeoutMs, nowMs);
   }
 
-  noteSent({ timeoutMs, content, place }: R, nowMs: number): void {
+  noteSent({ timeoutMs, content, work, place }: R, nowMs: number): void {
     const allowanceMs =
       timeoutMs === 0 ? ALLOWANCE_MS : Math.min(ALLOWANCE_MS, Math.max(ALLOWANCE_MS_MIN, timeoutMs / 3));
     place!.ticket = this.#window.send(1, content.bytes.length, nowMs, allowanceMs);
     place!.flowTicket = place!.flow.window?.send(1, content.bytes.length, nowMs, allowanceMs) ?? null;
     place!.isRepeated = false;
     this.#sentMs = nowMs;
+    if (work === "begins") this.#newWork.sentMs = nowMs;
   }
 
   /** Frees capacity, because the request has ended, or will wait again. */
@@ -200,14 +266,16 @@ export class RequestQueue<R extends Queued<R>> {
 
   leave(request: R, isAnswered: boolean): void {
     const place = request.place!;
-    const { flow, isWaiting, isRepeated } = place;
+    const { flow, waits, isRepeated } = place;
     const answer = isRepeated ? "repeated" : "answered";
     this.returnTickets(place, isAnswered ? answer : "abandoned");
-    if (isWaiting) {
+    if (waits === "deferred") this.#newWork.remove(request);
+    else if (waits !== null) {
       this.#waiting.remove(flow, (other) => other === request);
       flow.backlog!.remove();
-      this.size -= 1;
+      this.#countInFlow(request, -1);
     }
+    if (waits !== null) this.size -= 1;
     if (--flow.openCount === 0 && flow !== this.#plainFlow) this.#flows.delete(flow.key);
     request.place = null;
   }

@@ -17,7 +17,7 @@
  * - The lifetime of a session counts from the first copy of its command, never from a retry (rule 25).
  */
 import { describeRequest, type LeaseTime, type QuorateError, type RequestId } from "@quorate/base";
-import { isUrgent, type ReadLevel, type Reply } from "@quorate/machine";
+import { findWorkPhase, isUrgent, type ReadLevel, type Reply } from "@quorate/machine";
 import type { ClientFrame, ErrorFrame, ServerFrame } from "../connections/dial.ts";
 import type { OrderedCall } from "./call-order.ts";
 import { choosePauseMs } from "../keyed-random.ts";
@@ -91,7 +91,9 @@ export function createRequestId(group: number, session: number, number: number):
 
 export class Request implements ResponseHandler {
   readonly content: RequestContent;
-  readonly deadlineMs: number;
+  readonly work: "begins" | "ends" | undefined;
+  /** It moves only for a call that ends work, while that waits behind others. */
+  deadlineMs: number;
   readonly startedMs: number;
   readonly timeoutMs: number;
   readonly onEnd: OnEnd;
@@ -147,6 +149,7 @@ export class Request implements ResponseHandler {
   ) {
     this.#owner = owner;
     this.content = content;
+    this.work = lane === "call" ? findWorkPhase(content.machine, content.bytes) : undefined;
     this.startedMs = nowMs;
     this.timeoutMs = timeoutMs;
     this.deadlineMs = timeoutMs === 0 ? Infinity : nowMs + timeoutMs;

@@ -121,7 +121,8 @@ export class Requests implements RequestOwner {
   constructor(options: RequestsOptions) {
     this.#options = options;
     this.group = options.group;
-    this.#callQueue = new RequestQueue(options.clock, { firstCount: options.limits.windowMax });
+    const { windowMax, timeoutMs } = options.limits;
+    this.#callQueue = new RequestQueue(options.clock, { firstCount: windowMax, defaultTimeoutMs: timeoutMs });
     if (this.group === 1) options.links.endpoints.onClosed((link) => this.#order.noteClosed(link));
   }
 
@@ -325,7 +326,8 @@ export class Requests implements RequestOwner {
       const why = "was not sent: its signal had fired before";
       return onEnd(requestError(request, "ABORTED", "not-applied", why), null);
     }
-    if (this.#pending.size + this.#callQueue.size + this.#queuedReads >= (mayOvertake ? 2 : 1) * limits.waitingMax) {
+    const waitingCount = this.#pending.size + this.#callQueue.size + this.#queuedReads;
+    if (waitingCount >= (mayOvertake ? 2 : 1) * limits.waitingMax && request.work !== "ends") {
       const why = `was not sent: ${limits.waitingMax} others wait in this client`;
       return onEnd(requestError(request, "OVERLOADED", "not-applied", why), null);
     }
@@ -613,10 +615,13 @@ export class Requests implements RequestOwner {
   #expire(nowMs: number): void {
     let nextMs = Infinity;
     for (const request of this.#unfinished.values()) {
+      if (request.deadlineMs <= nowMs) {
+        const isCrowdedOut = request.place?.queue.noteExpiry(request, nowMs) === true;
+        if (!isCrowdedOut) this.#abandon(request, "DEADLINE", `had no answer within ${request.timeoutMs} ms`);
+        else if (request.work === "ends") request.deadlineMs = nowMs + request.timeoutMs;
+        else this.#finish(request, overloadError(request, this.group), null);
+      }
       if (request.deadlineMs > nowMs) nextMs = Math.min(nextMs, request.deadlineMs);
-      else if (request.place?.queue.noteExpiry(request, nowMs) === true)
-        this.#finish(request, overloadError(request, this.group), null);
-      else this.#abandon(request, "DEADLINE", `had no answer within ${request.timeoutMs} ms`);
     }
     this.#nextDeadlineMs = nextMs;
   }

@@ -1,0 +1,69 @@
+import { FairQueue } from "@quorate/base";
+import { Backlog } from "./backlog.ts";
+import { Shedding } from "./shedding.ts";
+
+/** New work gives way for this long after a sign of overload, and then until none of it waits. */
+const OVERLOAD_MS = 1_000;
+/** A lookup may have taken a part of a timeout. */
+const SIMILAR = 1.25;
+
+/**
+ * Holds the calls that begin new work, which are the acquisitions of locks, while they give way to the other calls of an
+ * overloaded client. Each acquisition brings further calls, so the backlog belongs in front of it.
+ *
+ * Without an overload, nothing gives way: the last acquisitions of a burst would also wait for the work of all earlier ones.
+ * A call comes here only when its turn has come, so it overtakes no earlier one.
+ */
+export class NewWork<R> {
+  /** The misses of new work shed only new work. */
+  readonly shedding: Shedding = new Shedding();
+  /** The timeout of the latest call that begins new work. */
+  timeoutMs = 0;
+  /** When such a call was last sent. */
+  sentMs = 0;
+  readonly #deferred: FairQueue<null, R>;
+  readonly #backlog = new Backlog();
+  readonly #defaultTimeoutMs: number;
+  #overloadEndMs = -Infinity;
+
+  constructor(nowMs: () => number, defaultTimeoutMs: number) {
+    this.#defaultTimeoutMs = defaultTimeoutMs || Infinity;
+    this.#deferred = new FairQueue(() => 1, nowMs);
+  }
+
+  get first(): R | undefined {
+    return this.#deferred.first;
+  }
+
+  get expectedWaitMs(): number {
+    return this.#backlog.expectedWaitMs;
+  }
+
+  /**
+   * Notes that a call with this timeout is late, or will be. It is ignored if that timeout is shorter than both the default
+   * and that of the new work: an impatient call must not make a burst miss deadlines that it would meet.
+   */
+  noteOverload(timeoutMs: number, nowMs: number): void {
+    if (SIMILAR * timeoutMs < Math.min(this.timeoutMs, this.#defaultTimeoutMs)) return;
+    this.#overloadEndMs = nowMs + OVERLOAD_MS;
+  }
+
+  /** Returns whether `request` must give way, and then keeps it. */
+  defer(request: R, nowMs: number): boolean {
+    if (this.#deferred.size === 0 && nowMs >= this.#overloadEndMs) return false;
+    this.#backlog.add(nowMs);
+    this.#deferred.add(null, request);
+    return true;
+  }
+
+  take(nowMs: number): R | undefined {
+    if (this.#deferred.size === 0) return undefined;
+    this.#backlog.take(nowMs);
+    return this.#deferred.take();
+  }
+
+  remove(request: R): void {
+    this.#deferred.remove(null, (other) => other === request);
+    this.#backlog.remove();
+  }
+}
