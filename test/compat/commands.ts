@@ -144,6 +144,7 @@ const lock = ofKinds({
   cancel: { claim: 1 },
   release: { claim: 1, token: 1 },
   confirm: { claims: [1] },
+  dequeue: { claims: [1] },
   force: { lock: "a", token: 1, now: false, reason: "" },
   proclaim: { claim: 1, token: 1, value: bytes },
 });

@@ -18,6 +18,7 @@ test("what keeps things alive is urgent, and so are the commands of operators", 
     "settling a request": ["session", sessionCommands.encodeSettle(3)],
     "confirming locks": lock({ kind: "confirm", claims: MOST_CLAIMS }),
     "forcing a lock": lock({ kind: "force", lock: "a", token: 1, now: false, reason: "" }),
+    "dequeuing claims": ["lock@3", lock({ kind: "dequeue", claims: MOST_CLAIMS })[1]],
     "renewing a lease": etcd(RENEWAL),
     "changing the catalog": [`${catalogMachine.name}@2`, new Uint8Array(9)],
   }))

@@ -247,9 +247,15 @@ class LocksModel {
   }
 
   #apply(command: LockCommand, step, foreign: Foreign): void {
-    if (command.kind === "confirm") {
-      for (const each of command.claims.map((claim) => this.#find(step.session, claim)))
-        if (each?.claim?.state === "held") this.noteConfirmation(each);
+    if (command.kind === "confirm" || command.kind === "dequeue") {
+      for (const each of command.claims.map((claim) => this.#find(step.session, claim))) {
+        if (command.kind === "confirm" && each?.claim?.state === "held") this.noteConfirmation(each);
+        if (command.kind !== "dequeue" || each?.claim?.state !== "queued") continue;
+        assert.ok(each.isPastHalfTime, "a claim leaves its queue early");
+        this.run.hit("a waiter leaves its queue before its deadline");
+        each.wasWithdrawn = true;
+        this.#locks.withdraw(each.claim, step);
+      }
       return;
     }
     if (command.kind === "force") return this.#force(command.reason, step);
@@ -668,6 +674,7 @@ testModel("locks and elections agree with a list of claims", {
     "a claim is refused at a limit",
     "a late acquisition names the holder",
     "a lock is in doubt",
+    "a waiter leaves its queue before its deadline",
   ],
   limits: LIMITS,
   prepare: (run) => new Tap(run),

@@ -4,8 +4,8 @@ import { gzipSync } from "node:zlib";
 import { bundleForBrowser } from "./browser-bundle.ts";
 
 const BUNDLES = [
-  { program: 'export * from "quorate/lite"', bytesMax: 56_000 },
-  { program: 'export { connect } from "quorate"', bytesMax: 170_000 },
+  { program: 'export * from "quorate/lite"', bytesMax: 58_000 },
+  { program: 'export { connect } from "quorate"', bytesMax: 173_000 },
   { program: 'export { createEngine } from "quorate/paxos"', bytesMax: 50_000 },
 ];
 

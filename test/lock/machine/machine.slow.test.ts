@@ -164,11 +164,27 @@ test("an image that is cut is refused", () => {
     restore.push(bytes.subarray(0, length));
     assert.throws(() => restore.end(), { code: "LOG_CORRUPT" });
   }
-  assert.throws(() => lockMachine.restore(log.context(), 3), { code: "LOG_NEWER" });
+  assert.throws(() => lockMachine.restore(log.context(), lockMachine.version + 1), { code: "LOG_NEWER" });
 });
 
 const force = (log, options = {}) =>
   log.apply(4, { kind: "force", lock: "a", token: 0, now: false, reason: "", ...options }).claims;
+
+test("dequeue removes only the waiting claims of its session, and lets those behind them pass", () => {
+  const log = new LogOfOne();
+  for (const [session, claim, mode] of [
+    [1, 1, "shared"],
+    [1, 2, "exclusive"],
+    [2, 2, "shared"],
+  ] as const)
+    log.acquire(session, claim, [want("a", mode)]);
+  const { statuses } = log.apply(1, { kind: "dequeue", claims: [1, 2, 2, 3] });
+  assert.deepEqual(
+    statuses.map(({ state }) => state),
+    ["held", "none", "none", "none"],
+  );
+  assert.match(log.status(2, 2), /^held/);
+});
 
 test("a cancellation says what the claim was, and a finished claim leaves nothing in the image", () => {
   const log = new LogOfOne();

@@ -112,6 +112,11 @@ export class Acquisition {
     return this.held === null && this.#context.run.world.nowMs >= this.#deadlineMs - 0.001;
   }
 
+  /** Less the slack of a timer. Before that, no claim may leave its queue (lock rule 4). */
+  get isPastHalfTime(): boolean {
+    return this.#context.run.world.nowMs >= (this.#beganMs + this.#deadlineMs) / 2 - 2.001;
+  }
+
   /** Stops waiting, or releases. */
   giveUp(): void {
     this.#abort.abort();
@@ -340,6 +345,8 @@ export class Acquisition {
       if (!this.mayWait) return this.outcome === "busy";
     }
     if (code === "ABORTED") return this.#abort.signal.aborted;
+    // The client sheds a command that has waited for most of its time, as for a new leader.
+    if (code === "DEADLINE" && error.cause?.code === "OVERLOADED") return this.isPastHalfTime;
     if (code === "DEADLINE") return this.#context.run.world.nowMs >= this.#deadlineMs - 0.001;
     if (code === "LOCK_LOST" && this.held === null) return this.wasForcedNow || this.#wasRevoked || this.#isExcused();
     return (code === "SESSION_ENDED" || code === "CLOSED") && this.#isExcused();

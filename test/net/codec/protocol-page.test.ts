@@ -101,7 +101,7 @@ function* arraysIn(heading: string): Generator<{ column: string; kind: string; n
 
 for (const [heading, machine, count] of [
   ["## 4. Keys", kvMachine(), 27],
-  ["## 5. Locks", lockMachine, 26],
+  ["## 5. Locks", lockMachine, 28],
 ] as const) {
   test(`the messages of the machine "${machine.name}" have the fields that the protocol page shows`, () => {
     const codecs: Readonly<Record<string, Codec<object> | undefined>> = machine.codecs;

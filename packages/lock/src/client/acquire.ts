@@ -2,7 +2,7 @@
  * Acquires locks, by the lock rules of docs/internals/protocol-locks.md.
  *
  * 1. The command `acquire` creates a claim, which the log grants or queues.
- * 2. A queued claim is watched until an event reports its grant.
+ * 2. A queued claim is watched until an event reports its grant. Just before its deadline, it leaves the queue.
  * 3. The grant is confirmed through the log only if too little of its lease is left.
  *
  * Invariants:
@@ -20,6 +20,7 @@ import type { ClaimStatus } from "../machine/status.ts";
 import { lostError, refusedError, unexpectedAnswerError } from "./errors.ts";
 import { HeldLock } from "./held-lock.ts";
 import { type ClaimConfirmer, RETRY_MS } from "./claim-confirmer.ts";
+import type { Waiter } from "./dequeuer.ts";
 import { type DiagnosedClaim, WaitDiagnosis } from "./wait-diagnosis.ts";
 
 /**
@@ -63,17 +64,18 @@ export async function acquireClaim(acquisition: Acquisition): Promise<HeldLock |
   const cancellation = new Cancellation(acquisition);
   const diagnosis = new WaitDiagnosis(acquisition);
   try {
-    const created = await createClaim(acquisition, diagnosis, cancellation.signal);
+    const created = await createClaim(acquisition, diagnosis, cancellation);
     if (created === null) {
       if (acquisition.ifBusy === "throw") throw await diagnosis.createError("at once (ifAvailable)");
       return null;
     }
     const { confirmer, status, sentAt } = created;
+    confirmer.dequeuer.noteReply(sentAt.nowMs);
     const grant = status.state === "held" ? createGrant(confirmer.lease, status.token, sentAt) : null;
     if (grant === null) diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
     else if (findShortLease(acquisition, confirmer, grant, USEFUL_SHARE) === null)
       return holdClaim(acquisition, confirmer, grant);
-    return await waitUntilHeld(acquisition, created, grant, cancellation.signal);
+    return await waitUntilHeld(acquisition, created, grant, cancellation);
   } catch (error) {
     throw await cancellation.errorToThrow(error, diagnosis);
   } finally {
@@ -89,8 +91,9 @@ export async function acquireClaim(acquisition: Acquisition): Promise<HeldLock |
 async function createClaim(
   acquisition: Acquisition,
   diagnosis: WaitDiagnosis,
-  signal: AbortSignal,
+  cancellation: Cancellation,
 ): Promise<CreatedClaim | null> {
+  const { signal } = cancellation;
   const { caller, getConfirmer } = acquisition;
   let wasCreated = false;
   try {
@@ -102,7 +105,7 @@ async function createClaim(
       const lease = await caller.session({ timeoutMs: 0, signal });
       const sentAt = lease.clock.read();
       const { replacements } = lineageOf(caller);
-      const { result, logTimeMs } = await sendAcquire(acquisition, lease, signal);
+      const { result, logTimeMs } = await sendAcquire(acquisition, lease, cancellation);
       if (result.kind === "busy") {
         if (acquisition.ifBusy === "throw") diagnosis.noteBusy(lease.id, logTimeMs);
         return null;
@@ -122,9 +125,9 @@ async function createClaim(
 }
 
 async function sendAcquire(
-  { caller, claim, wants, ifBusy, delayMs, value }: Acquisition,
+  { caller, clock, claim, wants, ifBusy, delayMs, value }: Acquisition,
   { ttlMs: sessionTtlMs }: SessionLease,
-  signal: AbortSignal,
+  { signal, deadlineMs }: Cancellation,
 ): Promise<{ readonly result: LockResult; readonly logTimeMs: number }> {
   if (sessionTtlMs > SESSION_TTL_MS_MAX) {
     const message = `a lock needs a session that lives at most ${SESSION_TTL_MS_MAX} ms, but this one lives ${sessionTtlMs} ms. Connect with a lower sessionTtlMs (--ttl)`;
@@ -132,7 +135,9 @@ async function sendAcquire(
   }
   const wait = ifBusy === "wait";
   const command = encodeCommand({ kind: "acquire", claim, wants, wait, delayMs, sessionTtlMs, value });
-  const reply = await caller.call(LOCK_MACHINE, command, { timeoutMs: 0, signal });
+  // The client sheds only calls whose deadline it knows.
+  const timeoutMs = deadlineMs === Infinity ? 0 : Math.max(1, Math.ceil(deadlineMs - clock.nowMs()));
+  const reply = await caller.call(LOCK_MACHINE, command, { timeoutMs, signal });
   return { result: decodeResult(reply.bytes), logTimeMs: reply.logTimeMs };
 }
 
@@ -183,15 +188,17 @@ async function waitUntilHeld(
   acquisition: Acquisition,
   created: CreatedClaim,
   firstGrant: Grant | null,
-  signal: AbortSignal,
+  { signal, deadlineMs }: Cancellation,
 ): Promise<HeldLock> {
   const { confirmer } = created;
   const { lease } = confirmer;
   const stopController = new AbortController();
   const stopForwarding = forwardAbort([signal, lease.ended], stopController);
   const stopSignal = stopController.signal;
+  const { claim, timeoutMs } = acquisition;
+  const waiter = firstGrant === null && timeoutMs > 0 ? confirmer.dequeuer.add(claim, deadlineMs, timeoutMs) : null;
   try {
-    let grant = firstGrant ?? (await waitForGrant(acquisition, created, stopSignal));
+    let grant = firstGrant ?? (await waitForGrant(acquisition, created, waiter, stopSignal));
     // If the answer came late, or this process was paused, the lease may even have ended. The log may
     // then have granted the lock to another session.
     for (let refreshes = 0; ; refreshes++) {
@@ -202,12 +209,13 @@ async function waitUntilHeld(
       else
         grant =
           (await askForGrant(acquisition, confirmer, stopSignal)) ??
-          (await waitForGrant(acquisition, created, stopSignal));
+          (await waitForGrant(acquisition, created, waiter, stopSignal));
     }
   } catch (error) {
-    confirmer.withdraw(acquisition.claim);
+    if (waiter?.state !== "left") confirmer.withdraw(claim);
     throw lease.ended.aborted ? sessionEndedError(joinNames(acquisition), error) : error;
   } finally {
+    if (waiter !== null) confirmer.dequeuer.remove(waiter);
     stopForwarding();
   }
 }
@@ -238,6 +246,7 @@ function holdClaim(acquisition: Acquisition, confirmer: ClaimConfirmer, { token,
 async function waitForGrant(
   acquisition: Acquisition,
   { confirmer, sentAt, replacements }: CreatedClaim,
+  waiter: Waiter | null,
   signal: AbortSignal,
 ): Promise<Grant> {
   const { caller, claim } = acquisition;
@@ -254,6 +263,8 @@ async function waitForGrant(
       const { state, token } = event.status;
       if (state === "delayed") await reportDelay(acquisition, confirmer, signal);
       if (state === "queued" || state === "delayed") continue;
+      // A claim that has left its queue ends with the error of its deadline.
+      if (state === "none" && waiter !== null && waiter.state !== "waiting") continue;
       // Lock rule 2.
       const isOwnCluster = startCount === 1 && lineageOf(caller).replacements === replacements;
       if (state === "held" && isOwnCluster) return createGrant(confirmer.lease, token, sentAt);
@@ -332,6 +343,7 @@ function createController(): AbortController {
 /** Combines the timeout and the caller's signal into one signal. */
 class Cancellation {
   readonly signal: AbortSignal;
+  readonly deadlineMs: number;
   readonly #acquisition: Acquisition;
   readonly #controller: AbortController;
   readonly #stopTimer: () => void;
@@ -344,6 +356,7 @@ class Cancellation {
     this.#acquisition = acquisition;
     this.#controller = controller;
     this.signal = controller.signal;
+    this.deadlineMs = timeoutMs === 0 ? Infinity : clock.nowMs() + timeoutMs;
     this.#stopForwarding = forwardAbort(signal === undefined ? [] : [signal], controller);
     this.#stopTimer =
       timeoutMs === 0
@@ -363,13 +376,19 @@ class Cancellation {
 
   /**
    * Returns the error to throw: `DEADLINE` or `ABORTED` if the timeout or the caller's signal
-   * caused `error`, else `error` itself.
+   * caused `error`, or if the client has shed the command; else `error` itself.
    */
   async errorToThrow(error: unknown, diagnosis: WaitDiagnosis): Promise<unknown> {
     const isCancellation = !(error instanceof QuorateError) || error.code === "ABORTED" || error.code === "DEADLINE";
-    if (!this.signal.aborted || !isCancellation) return error;
-    const { timeoutMs, signal } = this.#acquisition;
-    if (this.#isTimedOut && signal?.aborted !== true) return diagnosis.createError(`within ${timeoutMs} ms`, error);
+    const { clock, timeoutMs, signal } = this.#acquisition;
+    // Programs expect `DEADLINE` if they get no lock in time, and a shed command only foresees that.
+    if (error instanceof QuorateError && error.detail["shedBy"] === "client")
+      return diagnosis.createError("in time (this client is overloaded)", error);
+    // The acquire command has the same deadline, and its timer may fire first.
+    const hasCommandExpired = !this.signal.aborted && clock.nowMs() >= this.deadlineMs;
+    if (!hasCommandExpired && !(this.signal.aborted && isCancellation)) return error;
+    if ((this.#isTimedOut || hasCommandExpired) && signal?.aborted !== true)
+      return diagnosis.createError(`within ${timeoutMs} ms`, error);
     const names = joinNames(this.#acquisition);
     const message = `Acquiring ${names}: the signal fired. The request is withdrawn in the background.`;
     return new QuorateError("ABORTED", "not-applied", message, { lock: names }, null, error);

@@ -5,6 +5,7 @@ import { encodeCommand, decodeResult } from "../machine/command.ts";
 import { CONFIRMED_LIMIT } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import type { ClaimStatus } from "../machine/status.ts";
+import { Dequeuer } from "./dequeuer.ts";
 import { unexpectedAnswerError } from "./errors.ts";
 
 /**
@@ -39,6 +40,7 @@ export class ClaimConfirmer {
   readonly lease: SessionLease;
   readonly caller: Caller;
   readonly clock: Clock;
+  readonly dequeuer: Dequeuer;
   /**
    * The error of the last failed request to confirm or cancel claims; null after a successful
    * confirmation.
@@ -53,6 +55,7 @@ export class ClaimConfirmer {
     this.caller = caller;
     this.clock = clock;
     this.lease = lease;
+    this.dequeuer = new Dequeuer(caller, clock, lease.ended);
     const stop = lease.onRenewed(() => {
       this.confirm();
       this.#checkAllClocks();

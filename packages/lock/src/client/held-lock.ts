@@ -168,7 +168,8 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
    * to call in any state, and more than once.
    *
    * Resolves once the log has applied the release. If the request fails, the promise rejects, and
-   * the release is retried in the background while the session lives.
+   * the release is retried in the background while the session lives. An overloaded client never
+   * sheds a release, which waits behind the earlier calls for as long as these get answers.
    */
   release(): Promise<void> {
     this.checkClocks();
@@ -280,7 +281,9 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     const confirmer = this.#confirmer;
     try {
       const command = encodeCommand({ kind: "release", claim, token });
+      const sentMs = confirmer.clock.nowMs();
       const reply = await confirmer.caller.call(LOCK_MACHINE, command, { signal: confirmer.lease.ended });
+      confirmer.dequeuer.noteReply(sentMs);
       const result = decodeResult(reply.bytes);
       if (result.kind !== "released") throw unexpectedAnswerError("release", result.kind);
       this.#lossReason = result.released ? WAS_RELEASED : "the log had ended the claim before its release";

@@ -114,8 +114,7 @@ class CallerLocks implements LockClient {
   }
 
   async #workAndRelease<T>(held: HeldLock, work: Work<T>, options: AcquireOptions): Promise<T> {
-    const release = (): Promise<void> =>
-      waitBriefly(this.#clock, options.signal, held.release(), () => undefined).catch(() => undefined);
+    const release = (): Promise<void> => waitBriefly(this.#clock, options.signal, this.#release(held), () => undefined);
     let result: T;
     try {
       result = await work(held);
@@ -130,6 +129,18 @@ class CallerLocks implements LockClient {
     await release();
     held.assertHeldUntilRelease();
     return result;
+  }
+
+  /** Never rejects. Waits for at most the default timeout, although a release behind a backlog takes longer. */
+  #release(held: HeldLock): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        stopTimer?.();
+        resolve();
+      };
+      const stopTimer = this.#defaultTimeoutMs === 0 ? null : this.#clock.after(this.#defaultTimeoutMs, resolve);
+      held.release().then(end, end);
+    });
   }
 
   async describe(name: string, options: ReadOptions = {}): Promise<LockListing> {

@@ -59,6 +59,8 @@ export type LockCommand =
     }
   /** Cancels a waiting claim. Releases it if it was granted in the meantime. */
   | { readonly kind: "cancel"; readonly claim: number }
+  /** Cancels those of the claims that still wait, and then returns the status of all, as `confirm` does. */
+  | { readonly kind: "dequeue"; readonly claims: readonly number[] }
   /** Releases a held claim. Does nothing unless this session holds the claim under this token. */
   | { readonly kind: "release"; readonly claim: number; readonly token: number }
   /**
@@ -184,6 +186,7 @@ const commandTuples = tupleCodec(
     4: checkTuple(checkOneOf(4), checkList(checkId, CONFIRMED_CLAIMS_MAX)),
     5: checkTuple(checkOneOf(5), checkLockName, checkCount, checkBoolean, checkText(REASON_LENGTH_MAX)),
     6: checkTuple(checkOneOf(6), checkId, checkId, checkBytes(VALUE_BYTES_MAX)),
+    7: checkTuple(checkOneOf(7), checkList(checkId, CONFIRMED_CLAIMS_MAX)),
   }),
 );
 
@@ -202,6 +205,9 @@ export function decodeWants(value: unknown): readonly Want[] {
   }));
 }
 
+/** The first version of the machine that has the command `dequeue`. */
+export const DEQUEUES_SINCE = 3;
+
 export const lockCommandVersions: Versions<LockCommand, "lock"> = /* @__PURE__ */ commandVersions<
   LockCommand,
   "lock",
@@ -213,6 +219,7 @@ export const lockCommandVersions: Versions<LockCommand, "lock"> = /* @__PURE__ *
   confirm: { since: { lock: 1 } },
   force: { since: { lock: 1 } },
   proclaim: { since: { lock: 1 } },
+  dequeue: { since: { lock: DEQUEUES_SINCE } },
 });
 
 /** Encodes and decodes commands. Decoding throws `TypeError` if a limit is exceeded. Clients import only their half of each codec. */
@@ -234,6 +241,8 @@ export function encodeCommand(command: LockCommand): Uint8Array {
       return commandTuples.encode([5, command.lock, command.token, command.now, command.reason]);
     case "proclaim":
       return commandTuples.encode([6, command.claim, command.token, command.value]);
+    case "dequeue":
+      return commandTuples.encode([7, command.claims]);
   }
 }
 
@@ -254,6 +263,8 @@ function decodeCommand(bytes: Uint8Array): LockCommand {
       return { kind: "force", lock: tuple[1], token: tuple[2], now: tuple[3], reason: tuple[4] };
     case 6:
       return { kind: "proclaim", claim: tuple[1], token: tuple[2], value: tuple[3] };
+    case 7:
+      return { kind: "dequeue", claims: tuple[1] };
   }
 }
 

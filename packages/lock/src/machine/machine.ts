@@ -59,8 +59,9 @@ export const LOCK_MACHINE = "lock";
  *
  * - 1: The first version.
  * - 2: `CLAIMS_MAX` limits the claims of all sessions.
+ * - 3: The command `dequeue`.
  */
-const LOCK_VERSION = 2;
+const LOCK_VERSION = 3;
 /** The first version in which `CLAIMS_MAX` applies. */
 const LIMITS_CLAIMS_SINCE = 2;
 
@@ -150,18 +151,11 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
         if (claim !== null) this.#releaseClaim(claim, at);
         return { kind: "released", released: claim !== null };
       }
-      case "confirm": {
-        // A client may name one claim many times, and a lock may have many holders. So find each status
-        // only once.
-        const statuses = new Map(
-          [...new Set(command.claims)].map((claim) => [claim, getClaimStatus(this.#table, at.session, claim)]),
-        );
-        return {
-          kind: "confirmed",
-          session: at.session,
-          statuses: command.claims.map((claim) => statuses.get(claim)!),
-        };
-      }
+      case "confirm":
+        return this.#confirm(command.claims, at);
+      case "dequeue":
+        this.#dequeue(command.claims, at);
+        return this.#confirm(command.claims, at);
       case "force":
         return this.#forceRelease(command, at);
       case "proclaim": {
@@ -271,6 +265,24 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       endsAtMs: 0,
     });
     return this.#claimResult(at.session, id);
+  }
+
+  #confirm(ids: readonly number[], { session }: At): LockResult {
+    // A client may name one claim many times, and a lock may have many holders. So find each status
+    // only once.
+    const statuses = new Map([...new Set(ids)].map((id) => [id, getClaimStatus(this.#table, session, id)]));
+    return { kind: "confirmed", session, statuses: ids.map((id) => statuses.get(id)!) };
+  }
+
+  #dequeue(ids: readonly number[], at: At): void {
+    const changedLocks: string[] = [];
+    for (const id of ids) {
+      const claim = this.#table.find(at.session, id);
+      if (claim?.state !== "queued") continue;
+      this.#table.counter?.countWait(claim, "abandoned", at);
+      this.#removeClaim(claim, changedLocks);
+    }
+    grantWaiting(this.#table, changedLocks, this.#context, at);
   }
 
   #findRefusal(wants: readonly Want[], at: At): LockRefusal | null {

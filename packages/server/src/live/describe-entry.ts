@@ -134,7 +134,8 @@ function describeLock(command: LockCommand): string {
     case "force":
       return `force the release of ${shorten(command.lock)}`;
     case "confirm":
-      return `confirm ${command.claims.length === 1 ? "a claim" : `${command.claims.length} claims`}`;
+    case "dequeue":
+      return `${command.kind} ${command.claims.length === 1 ? "a claim" : `${command.claims.length} claims`}`;
     default:
       return `${command.kind} claim ${command.claim}`;
   }

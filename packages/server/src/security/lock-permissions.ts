@@ -9,6 +9,7 @@ export function lockCommandPermissions(command: LockCommand): readonly Permissio
     // These commands concern the client's own claims, that is, its requests for locks. The client
     // needed the permission for the lock when it made the claim.
     case "cancel":
+    case "dequeue":
     case "release":
     case "confirm":
     case "proclaim":
