@@ -27,6 +27,11 @@ export const overloadBugs: readonly Mutant[] = [
     "if (!this.#window.hasRoom(this.#readyCount, this.#readyBytes)) return false;",
     "",
   ]),
+  bug("295", "overload", ["K14"], "A waiter stays in the queue of a lock until its deadline.", [
+    "lock/src/client/acquire.ts",
+    "firstGrant === null && timeoutMs > 0 ?",
+    "firstGrant === null && timeoutMs < 0 ?",
+  ]),
   bug("297", "overload", ["K12", "K13", "K14"], "The budget of reads counts only the bytes of their answers.", [
     "log/src/host/read-scheduler.ts",
     "this.#budgetMs -= tookMs + estimateAnswerMs(bytes);",

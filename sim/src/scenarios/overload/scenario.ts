@@ -1,7 +1,7 @@
 /**
  * Greedy callers offer several times what a cluster with default limits can take.
  *
- * 1. Greedy readers flood the leader. Then disks or links get slow, and a closed loop measures the capacity.
+ * 1. Clients flood one lock, and readers the leader. Then disks or links get slow, and a closed loop measures the capacity.
  * 2. The greedy callers offer a multiple of it in an open loop, for longer than the timeout of a call. A polite caller
  *    makes a few small calls. All hold a lock and a session. In some runs, the leader changes meanwhile.
  * 3. The load falls to a part of the capacity.
@@ -15,6 +15,7 @@ import { awaitRecovery } from "../recovery.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { type Call, Caller, ledger } from "./caller.ts";
 import { GreedyReaders } from "./greedy-readers.ts";
+import { floodHotLock } from "./hot-lock.ts";
 
 /** The speed of the bottleneck. Every byte costs CPU time, so it is as low as a real link may be. */
 const BYTES_PER_MS = 1_000;
@@ -62,6 +63,7 @@ export const overload: Scenario = {
     ...Object.keys(BOTTLENECKS).map((name) => `overload of ${name}`),
     ...TWISTS.slice(1).map((name) => `overload with ${name}`),
     "overload of reads",
+    "overload of one lock",
     "greedy call not applied",
     "greedy call of unknown outcome",
   ],
@@ -69,6 +71,7 @@ export const overload: Scenario = {
     const readers = new GreedyReaders(run);
     const cluster = await run.startCluster({ machines: [ledger, readers.machine] });
     await runDensePhase(run, cluster);
+    await floodHotLock(run, cluster);
     await new Story(run, cluster).tell(readers);
   },
 };
