@@ -136,3 +136,17 @@ test("a release waits behind a backlog that outlasts its timeout, but withLock d
   assert.deepEqual(statesOf([work, release, ...backlog]), ["done"]);
   assert.ok(work.endMs < backlog.at(-1).endMs);
 });
+
+test("eight clients pass a lock on with one batch each time", async () => {
+  const { world, connect } = setUp({ syncMs: 2 });
+  const clients = Array.from({ length: 8 }, connect);
+  await world.done(Promise.all(clients.map(({ store }) => store.put("a", "b"))));
+  const countBatches = () => world.cluster.node(world.cluster.leader()).replica.status().counters.batches;
+  const before = countBatches();
+  let grants = 0;
+  const repeat = async ({ locks }) => {
+    while (grants < 40) await locks.withLock("hot", () => (grants += 1));
+  };
+  await world.done(Promise.all(clients.map(repeat)));
+  assert.ok(countBatches() - before < 1.1 * grants);
+});
