@@ -158,6 +158,17 @@ test("a synced unit is reported as lost although a torn unit behind it was cut o
   assert.equal(start(next.disk).opened.hasLostPromises, true);
 });
 
+test("a bad sector in a torn unit does not erase the earlier units of its block", () => {
+  const before = start(null, { ...BLOCKS, physicalSectorBytes: 512 });
+  before.write(1, accepted(1, 7));
+  const log = start(before.disk);
+  log.opened.wal.group(1).append([accepted(2, 7, "x".repeat(5000))], () => assert.fail("the unit is torn"));
+  log.turns.step();
+  log.disk.crash(({ sector }) => (sector < BLOCK / 512 ? 512 : 0));
+  log.disk.overwrite(FIRST, BLOCK - 512, new Uint8Array(512).fill(0xa5));
+  assert.deepEqual(slotsOf(start(log.disk)), [1]);
+});
+
 test("a lost first unit of a segment is reported, although the segment before has a block left", () => {
   const log = createLog(...Array.from({ length: 10 }, () => 10));
   destroyBlock(log.disk, segmentPath(2), 0);

@@ -63,6 +63,8 @@ export function findMendedBlock(
 ): void {
   const bad = findOnlyBadBlock(last, end);
   if (bad === null) return done(null, null);
+  // The unit shares this block with synced units. These must not be erased, and its parity does not cover them.
+  if (bad.unitOffset > bad.offset && bad.unitOffset !== FIRST_UNIT_OFFSET) return done(null, null);
   const { segment, sectors } = bad;
   // Otherwise the block may have earlier units, and the write had no parity.
   const mayBeTorn = last?.header.takesWholeBlocks === true;
@@ -119,8 +121,6 @@ function rebuild(bad: BadBlock, parityOffset: number, done: Done<MendedBlock | n
   const { segment, offset, unitOffset } = bad;
   const { file, key } = segment;
   const from = blockStartOf(unitOffset);
-  // Any other unit that begins inside a block shares it with units that the parity does not cover.
-  if (unitOffset !== from && unitOffset !== FIRST_UNIT_OFFSET && offset === from) return done(null, null);
   const start = fileOffset(from);
   // The header of a seal may claim the whole rest of the segment.
   readSkippingBadBlocks(file, start, segment.bytes - start, (error, raw) => {
