@@ -10,6 +10,8 @@ export interface Direction {
    * @param advance - called from time to time while the bytes arrive, if that takes long.
    */
   carry(bytes: number, arrive: () => void, advance?: () => void): void;
+  /** Whether lost bytes wait for their retransmission, which may come long after the link has healed. */
+  readonly isBlocked?: boolean;
 }
 
 /** The process at one end of a connection. */
@@ -102,6 +104,11 @@ export function isHalfOpen(socket: Socket): boolean {
   return socket instanceof SimulatedSocket && socket.isHalfOpen;
 }
 
+/** Whether either direction of an open socket waits for a retransmission. */
+export function isBlocked(socket: Socket): boolean {
+  return socket instanceof SimulatedSocket && socket.isBlocked;
+}
+
 /** A message or a close frame that waits for buffer space. */
 interface Outgoing {
   readonly bytes: number;
@@ -135,6 +142,10 @@ class SimulatedSocket implements Socket {
 
   get isHalfOpen(): boolean {
     return this.#state === "open" && this.#otherEnd!.#state === "closed";
+  }
+
+  get isBlocked(): boolean {
+    return this.#state === "open" && [this, this.#otherEnd!].some((end) => end.#direction.isBlocked);
   }
 
   /** Connects the accepted end with the dialling one. */

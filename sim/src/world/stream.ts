@@ -50,6 +50,10 @@ export class Stream implements Direction {
     this.#conditions = conditions;
   }
 
+  get isBlocked(): boolean {
+    return this.#isBlocked;
+  }
+
   carry(bytes: number, arrive: () => void, advance?: () => void): void {
     if (!this.#conditions.isPowered()) return;
     const firstByteSentMs = Math.max(this.#lastByteSentMs, this.#time.nowMs);

@@ -1,6 +1,6 @@
 /** Judges what must happen soon. Only calm time counts: neither a fault, nor the recovery from it. */
 import assert from "node:assert/strict";
-import { isHalfOpen } from "../../../sim/src/world/socket-pair.ts";
+import { isBlocked, isHalfOpen } from "../../../sim/src/world/socket-pair.ts";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "./run.ts";
 
@@ -44,7 +44,10 @@ export class Patience {
 
   /** A model makes a fault of its own, which hits `client` for `ms`. */
   excuse(client: VirtualClient, ms: number): void {
-    const untilMs = this.#run.world.nowMs + ms + RECOVERY_MS.max;
+    this.#excuseUntil(client, this.#run.world.nowMs + ms + RECOVERY_MS.max);
+  }
+
+  #excuseUntil(client: VirtualClient, untilMs: number): void {
     this.#excusedUntilMs.set(client, Math.max(untilMs, this.#excusedUntilMs.get(client) ?? 0));
   }
 
@@ -80,6 +83,8 @@ export class Patience {
         // An idle watch learns of its node's power loss only by the next ping.
         const isAway = client.sockets.size === 0 || [...client.sockets].some(isHalfOpen);
         if (client.process.isStopped || (mayBackOff && isAway)) this.#noteFault(client);
+        // TCP backs off, so a connection may stay blocked for as long again as its link was cut.
+        if ([...client.sockets].some(isBlocked)) this.#excuseUntil(client, world.nowMs);
       }
       for (const each of this.#expectations) {
         const { client, what, isMet, isLasting, limitMs } = each;
