@@ -148,6 +148,14 @@ test("a synced unit that cannot be rebuilt is reported as lost", () => {
   assert.equal(start(disk).opened.hasLostPromises, true);
 });
 
+test("a node that has changed to small sectors reports the loss of its first block of them", () => {
+  const small = { ...BLOCKS, physicalSectorBytes: 512 };
+  const log = start(createLog(10).disk, small);
+  log.write(1, accepted(2, 7));
+  destroyBlock(log.disk, FIRST, 1);
+  assert.equal(start(log.disk, small).opened.hasLostPromises, true);
+});
+
 test("a synced unit is reported as lost although a torn unit behind it was cut off", () => {
   const log = createLog(10, 10);
   log.opened.wal.group(1).append([accepted(3, 7, "x".repeat(5000))], () => undefined);

@@ -6,6 +6,8 @@ import type { SlotIndex } from "./slot-index.ts";
 
 /** What recovery needs to know before it reads the log. */
 export interface RecoveryOptions {
+  /** Whether the node is set to write the layout of parity.ts, as it is by default. */
+  readonly writesWholeBlocks?: boolean;
   readonly disk: Disk;
   /** Name of the cluster. It is part of every checksum. */
   readonly cluster: string;

@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
-import type { WalLimits } from "./limits.ts";
+import { takesWholeBlocks, type WalLimits } from "./limits.ts";
 import type { Recovery, RecoveryOptions } from "./recovered.ts";
 import { recover } from "./recovery.ts";
 import { isUnconfirmed } from "./segment-reader.ts";
@@ -32,7 +32,7 @@ export function recoverWithRetries(options: RetryOptions, done: Done<Recovery>):
     return places === "" || clock.nowMs() - unchangedSinceMs >= limits.readRetryMs;
   };
   const attempt = (count: number): void => {
-    recover({ ...options, confirmDamage }, (error, recovery) => {
+    recover({ ...options, confirmDamage, writesWholeBlocks: takesWholeBlocks(limits) }, (error, recovery) => {
       if (!isUnconfirmed(error) || count === ATTEMPTS_MAX) return done(error, recovery);
       clock.after(limits.readRetryMs / PAUSES_PER_PERIOD, () => {
         if (mayRetry?.() === false) done(error, recovery);

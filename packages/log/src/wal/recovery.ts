@@ -189,7 +189,7 @@ class Recoverer {
       const sectors = this.#sectors.get(segment.number);
       return sectors === undefined ? [] : { segment, sectors };
     });
-    findMendedBlock(last, end, (error, mended) => {
+    findMendedBlock(last, end, this.#options.writesWholeBlocks ?? true, (error, mended) => {
       if (error !== null) return this.#fail(error);
       if (mended === null) return this.#plan(last);
       const { file } = mended.segment;

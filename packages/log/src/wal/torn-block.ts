@@ -55,10 +55,12 @@ interface BadBlock extends EndSegment {
  *
  * @param last - the last unit with an intact header.
  * @param end - the segment of that unit and all later ones; all segments if there is no such unit.
+ * @param writesWholeBlocks - whether this node is set to write the layout of parity.ts.
  */
 export function findMendedBlock(
   last: FoundUnit | null,
   end: readonly EndSegment[],
+  writesWholeBlocks: boolean,
   done: Done<MendedBlock | null>,
 ): void {
   const bad = findOnlyBadBlock(last, end);
@@ -67,7 +69,7 @@ export function findMendedBlock(
   if (bad.unitOffset > bad.offset && bad.unitOffset !== FIRST_UNIT_OFFSET) return done(null, null);
   const { segment, sectors } = bad;
   // Otherwise the block may have earlier units, and the write had no parity.
-  const mayBeTorn = last?.header.takesWholeBlocks === true;
+  const mayBeTorn = writesWholeBlocks && last?.header.takesWholeBlocks === true;
   const lastParityOffset = lastParityOffsetOf(segment.contentBytes);
   // No unit begins in the last block, so only the parity of the last unit was there.
   if (mayBeTorn && bad.offset === bad.unitOffset && bad.offset === lastParityOffset)
