@@ -17,7 +17,7 @@ const DRIFT = 0.01;
 const ELECTIONS_MS_MAX = 5_000;
 /** How long a new process needs to start and to receive the claims of the others. */
 const HEARD_MS = 300;
-/** How long a paused leader is stopped. The others elect a new one in less time. */
+/** The least time for which a paused leader is stopped. An election timeout that has grown after a fault may be longer. */
 const PAUSE_MS = 4_000;
 
 /** The processes of the nodes. Each machine has clocks with a start and a rate of their own. */
@@ -41,11 +41,11 @@ class Machines {
     };
   };
 
-  /** Stops the process of a node for `ms`, while its clocks go on. */
-  pause(time: TestTime, node: number, ms: number): void {
+  /** Stops the process of a node until the returned function is called, while its clocks go on. */
+  pause(node: number): () => void {
     const process = this.#processes.get(node)!;
     process.stop();
-    time.after(ms, () => process.resume());
+    return () => process.resume();
   }
 }
 
@@ -102,9 +102,10 @@ const CHANGES: Readonly<Record<string, Change>> = {
   },
   "is paused and resumes": (cluster, leader, machines) => {
     const resumesMs = cluster.time.nowMs + PAUSE_MS;
-    machines.pause(cluster.time, leader, PAUSE_MS);
+    const resume = machines.pause(leader);
     cluster.awaitLeader(leader);
-    cluster.time.run(resumesMs - cluster.time.nowMs);
+    cluster.time.run(Math.max(0, resumesMs - cluster.time.nowMs));
+    resume();
   },
   "hands over": (cluster, leader) => {
     const next = (leader % 3) + 1;
