@@ -25,7 +25,7 @@ function tune(changes = {}) {
     setFlag: (flag) => void flags.push(flag),
     ...changes,
   });
-  return (usedMs: number, heapMiB = 24, waitMs = 0, restMs = 0) => {
+  return (usedMs: number, heapMiB = 24, waitMs = 0, restMs = waitMs > 0 ? 0 : 500 - usedMs) => {
     idleMs += restMs;
     waitedMs += waitMs;
     cpuMs += usedMs;
@@ -53,6 +53,14 @@ describe("the V8 flags of a node", () => {
     assert.deepEqual(pass(100, 65), ["--heap-growing-percent=0"]);
     assert.deepEqual(pass(100), ["--heap-growing-percent=400"]);
     assert.deepEqual(pass(10), ["--heap-growing-percent=0"]);
+  });
+
+  it("Let the heap grow if a CPU quota keeps the event loop busy, but do not make V8 compile early.", () => {
+    const pass = tune();
+    assert.deepEqual(
+      [100, 100, 100, 475].map((restMs) => pass(50, 24, 0, restMs)),
+      [[], ["--heap-growing-percent=400"], [], ["--heap-growing-percent=0"]],
+    );
   });
 
   it("Make V8 compile early only while cores are spare.", () => {

@@ -9,6 +9,8 @@ const PERIOD_MS = 500;
 /** A process is under load once it has used this share of a core in each of `LOADED_PERIODS` periods in a row. */
 const LOADED_SHARE = 0.15;
 const LOADED_PERIODS = 2;
+/** A CPU quota may allow less than `LOADED_SHARE`. So the heap also grows if the event loop is idle for less than this share. */
+const BUSY_IDLE_SHARE = 0.5;
 /** The bytes of bytecode that a function runs between two checks whether to optimize it. */
 const INTERRUPT_BUDGET = 8_000;
 const INTERRUPT_BUDGET_DEFAULT = 66 << 10;
@@ -68,14 +70,17 @@ export function tuneV8UnderLoad(runtime: Runtime = describeThisProcess()): void 
   const waitedShare = meterShare(() => runtime.waitedMs());
   const idleShare = meterShare(() => runtime.idleMs());
   let loadedPeriods = 0;
+  let busyPeriods = 0;
   runtime.every(PERIOD_MS, () => {
     loadedPeriods = usedShare() >= LOADED_SHARE ? loadedPeriods + 1 : 0;
     const isLoaded = loadedPeriods >= LOADED_PERIODS;
     const waited = waitedShare();
-    const waitShare = idleShare() >= SPARE_IDLE_SHARE ? 0 : waited;
+    const idle = idleShare();
+    busyPeriods = loadedPeriods > 0 || idle < BUSY_IDLE_SHARE ? busyPeriods + 1 : 0;
+    const waitShare = idle >= SPARE_IDLE_SHARE ? 0 : waited;
     if (waitShare > SCARCE_WAIT_SHARE) set("--interrupt-budget", INTERRUPT_BUDGET_DEFAULT);
     else if (isLoaded && waitShare < SPARE_WAIT_SHARE) set("--interrupt-budget", INTERRUPT_BUDGET);
-    set("--heap-growing-percent", isLoaded ? chooseGrowingPercent(runtime) : 0);
+    set("--heap-growing-percent", busyPeriods >= LOADED_PERIODS ? chooseGrowingPercent(runtime) : 0);
   });
 }
 
