@@ -86,3 +86,33 @@ test("the leader drops the commands of a caller that has given up", async () => 
   const { counters } = world.cluster.node(world.cluster.leader()).replica.status();
   assert.ok(counters["commands-dropped"] > 100, `${counters["commands-dropped"]} were dropped`);
 });
+
+test("if granted locks bring more work than fits its deadlines, only the late calls fail", async () => {
+  const { world, time, track, awaitAll } = startSlowCluster();
+  const client = world.client({ limits: { timeoutMs: 2_000, windowMax: 20 } });
+  const [locks, store] = [lock(client, time.clock()), kv(client)];
+  const puts = [];
+  const begin = async (name: string) => {
+    await locks.acquire(name);
+    for (let count = 0; count < 3; count++) puts.push(track(store.put("a", "b")));
+  };
+  await awaitAll(Array.from({ length: 160 }, (_, index) => track(begin(`${index}`))));
+  await awaitAll(puts);
+  assert.deepEqual(statesOf(puts), ["done", "OVERLOADED not-applied"]);
+  // The last put is made with the last grant, and the log applies 200 commands within its timeout.
+  assert.ok(countDone(puts) > 0.8 * 200, `${countDone(puts)} puts`);
+});
+
+test("a flood of impatient calls is shed early, although acquisitions do not give way to it", async () => {
+  const { world, time, offer, awaitAll } = startSlowCluster();
+  const client = world.client();
+  let count = 0;
+  const call = () =>
+    count++ % 30 === 0
+      ? lock(client, time.clock()).acquire(`${count}`)
+      : kv(client).put("a", "b", { timeoutMs: 2_000 });
+  const first = await offer(300, 4_000, call);
+  const late = await offer(300, 1_000, call);
+  await awaitAll([...first, ...late]);
+  assert.ok(slowestOf(late) < 1_000, `${slowestOf(late)} ms`);
+});

@@ -21,6 +21,8 @@ export class NewWork<R> {
   timeoutMs = 0;
   /** When such a call was last sent. */
   sentMs = 0;
+  /** When such a call last left without giving way, or with no other call waiting. */
+  flowedMs: number = -Infinity;
   readonly #deferred: FairQueue<null, R>;
   readonly #backlog = new Backlog();
   readonly #defaultTimeoutMs: number;
@@ -41,11 +43,12 @@ export class NewWork<R> {
 
   /**
    * Notes that a call with this timeout is late, or will be. It is ignored if that timeout is shorter than both the default
-   * and that of the new work: an impatient call must not make a burst miss deadlines that it would meet.
+   * and that of the new work: an impatient call must not make a burst miss deadlines that it would meet. Returns false if it is ignored.
    */
-  noteOverload(timeoutMs: number, nowMs: number): void {
-    if (SIMILAR * timeoutMs < Math.min(this.timeoutMs, this.#defaultTimeoutMs)) return;
+  noteOverload(timeoutMs: number, nowMs: number): boolean {
+    if (SIMILAR * timeoutMs < Math.min(this.timeoutMs, this.#defaultTimeoutMs)) return false;
     this.#overloadEndMs = nowMs + OVERLOAD_MS;
+    return true;
   }
 
   /** Returns whether `request` must give way, and then keeps it. */

@@ -27,6 +27,8 @@ const LATENCY_MARGIN = 1.25;
 const WAIT_MARGIN = 1.5;
 /** New work gives way earlier, so that the backlog shrinks before the calls of begun work are late. */
 const NEW_WORK_MARGIN = 1.1;
+/** A call that is made this soon after an acquisition was sent may belong to its work. */
+const FOLLOW_UP_MS = 1_000;
 /** An origin is not shed while it has fewer open requests than this share of the average backlog. */
 const POLITE_SHARE = 1 / 4;
 const PROBE_DOUBLINGS_MAX = 5;
@@ -126,6 +128,7 @@ export class RequestQueue<R extends Queued<R>> {
     const mayPass = this.size === 0 && this.#window.hasRoom() && (flow.window === null || flow.window.hasRoom());
     if (request.work === "begins") this.#newWork.timeoutMs = request.timeoutMs;
     if (mayPass) {
+      if (request.work === "begins") this.#newWork.flowedMs = request.startedMs;
       this.#shedding.stop();
       this.#newWork.shedding.stop();
     }
@@ -182,6 +185,8 @@ export class RequestQueue<R extends Queued<R>> {
     const due = isNewWorkDue ? this.#newWork.take(nowMs) : undefined;
     const request = due ?? this.#takeInTurn(nowMs) ?? this.#newWork.take(nowMs);
     if (request === undefined) return undefined;
+    const mayBeHeldBack = request.place!.waits === "deferred" && this.#waiting.size > 0;
+    if (request.work === "begins" && !mayBeHeldBack) this.#newWork.flowedMs = nowMs;
     if (isProbe) this.#probeCount = Math.min(this.#probeCount + 1, PROBE_DOUBLINGS_MAX);
     request.place!.waits = null;
     this.size -= 1;
@@ -223,10 +228,13 @@ export class RequestQueue<R extends Queued<R>> {
     return true;
   }
 
-  #noteMiss({ timeoutMs, work }: R, nowMs: number): void {
+  #noteMiss({ startedMs, timeoutMs, work }: R, nowMs: number): void {
     if (work === "ends") return;
-    this.#newWork.noteOverload(timeoutMs, nowMs);
-    (work === "begins" ? this.#newWork.shedding : this.#shedding).noteMiss(timeoutMs, nowMs);
+    const givesWay = this.#newWork.noteOverload(timeoutMs, nowMs);
+    if (work === "begins") return this.#newWork.shedding.noteMiss(timeoutMs, nowMs);
+    // The backlog that new work has brought drains by itself, once that gives way. Shedding would fail all of it.
+    if (givesWay && startedMs <= this.#newWork.flowedMs + FOLLOW_UP_MS) return;
+    this.#shedding.noteMiss(timeoutMs, nowMs);
   }
 
   /** For a waiting request whose caller has given up at a deadline of its own. */
