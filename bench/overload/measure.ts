@@ -5,7 +5,7 @@
  *    the backlog is older than the timeout of a call.
  * 3. The load falls to the light one, until latencies are normal again. Then the next multiple follows.
  *
- * During steps 2 and 3, a polite client holds a lock and makes a few calls. If the calls are cheap, the nodes get only a
+ * During all steps, a polite client holds a lock and makes a few calls. If the calls are cheap, the nodes get only a
  * share of a core after the warm-up. Otherwise, the generator would reach its limit before they do.
  */
 import { type ChildProcess, fork } from "node:child_process";
@@ -67,8 +67,11 @@ interface Baseline {
   readonly normalMs: number;
 }
 
-/** The lengths of the steps, in phases. A load below the capacity builds no backlog, so it needs less time. */
-const PHASES = { warmUp: 0.4, capacity: 0.3, baseline: 0.1, belowCapacity: 0.5, fallMax: 0.55 };
+/**
+ * The lengths of the steps, in phases. A load below the capacity builds no backlog, so it needs less time. The rate
+ * of nodes with a share of a core varies widely between seconds, so their capacity needs more.
+ */
+const PHASES = { warmUp: 0.4, capacity: 0.3, boundedCapacity: 1, baseline: 0.1, belowCapacity: 0.5, fallMax: 0.55 };
 /** A fall must have time for the quiet period that ends it. */
 const FALL_MS_MIN = 3_000;
 const CAPACITY_CALLERS = 64;
@@ -113,6 +116,8 @@ async function measureWorkload(name: string, options: OverloadOptions): Promise<
     cleanUps.push(() => Promise.all(clients.map((client) => client.close())));
     const call: Call = (index) => clients[index % clients.length]!.call(index);
     const { callers = CAPACITY_CALLERS } = workload;
+    // The start of the polite client's process must not take the CPU from the warm-up.
+    await ask(polite);
     await measureClosedLoop(call, callers, PHASES.warmUp * phaseMs);
     if (nodes.boundedPids !== undefined) {
       const limits = [options.cpuPercent / 100, ...nodes.boundedPids].map(String);
@@ -120,7 +125,9 @@ async function measureWorkload(name: string, options: OverloadOptions): Promise<
       cleanUps.push(() => limiter.kill() && once(limiter, "exit"));
       await ask(limiter);
     }
-    const baseline = await measureBaseline(call, callers, phaseMs);
+    const capacityPhases = nodes.boundedPids === undefined ? PHASES.capacity : PHASES.boundedCapacity;
+    const baseline = await measureBaseline(call, callers, capacityPhases * phaseMs, PHASES.baseline * phaseMs);
+    await ask(polite);
     const rows: Row[] = [];
     for (const load of options.loads) {
       await ask(polite);
@@ -159,10 +166,10 @@ async function measureClosedLoop(call: Call, callers: number, ms: number): Promi
   return (1_000 * calls) / (performance.now() - beganMs);
 }
 
-async function measureBaseline(call: Call, callers: number, phaseMs: number): Promise<Baseline> {
-  const capacity = await measureClosedLoop(call, callers, PHASES.capacity * phaseMs);
+async function measureBaseline(call: Call, callers: number, capacityMs: number, lightMs: number): Promise<Baseline> {
+  const capacity = await measureClosedLoop(call, callers, capacityMs);
   const light = new OpenLoop(call, LIGHT_LOAD * capacity);
-  await pause(PHASES.baseline * phaseMs);
+  await pause(lightMs);
   await light.stop();
   return { capacity, normalMs: Math.max(NORMAL_MS_MIN, 3 * percentileMs(light.samples, 0.9)) };
 }
