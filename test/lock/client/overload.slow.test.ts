@@ -150,3 +150,58 @@ test("eight clients pass a lock on with one batch each time", async () => {
   await world.done(Promise.all(clients.map(repeat)));
   assert.ok(countBatches() - before < 1.1 * grants);
 });
+
+/** The nodes apply 100 commands a second, so each request of a waiter delays the holders. */
+function setUpHotLock() {
+  const scene = setUp();
+  const client = scene.world.client();
+  const locks = lock(client, scene.time.clock());
+  const ask = (options = {}, holdMs = 100) =>
+    locks.withLock("hot", () => scene.sleep(holdMs), { timeoutMs: TIMEOUT_MS, ...options });
+  return { ...scene, client, locks, ask };
+}
+
+const countEarly = (calls) =>
+  calls.filter(({ state, startMs, endMs }) => state !== "done" && endMs - startMs < TIMEOUT_MS / 2).length;
+
+test("the surplus of a hot lock costs slow nodes nothing, and a burst after it succeeds", async (t) => {
+  const { world, time, client, track, offer, awaitAll, ask } = setUpHotLock();
+  const reads = t.mock.method(client, "read");
+  const first = await offer(60, 3 * TIMEOUT_MS, ask);
+  assert.equal(countEarly(first.filter(({ startMs }) => startMs < first[0].startMs + TIMEOUT_MS)), 0);
+  assert.ok(reads.mock.callCount() < 20, `${reads.mock.callCount()} reads explain the timeouts`);
+
+  const commands = t.mock.method(client, "call");
+  const lateFromMs = time.nowMs;
+  const late = await offer(60, TIMEOUT_MS, ask);
+  const grants = countDone([...first, ...late].filter(({ endMs }) => endMs >= lateFromMs));
+  // A release may wait for the sync before its own.
+  const possible = TIMEOUT_MS / (100 + 2 * 38);
+  assert.ok(grants > 0.9 * possible, `${grants} grants of ${possible}`);
+  assert.ok(commands.mock.callCount() < 4 * grants, `${commands.mock.callCount()} commands for ${grants} grants`);
+
+  const spared = [0, 10 * TIMEOUT_MS].flatMap((timeoutMs) => [1, 2, 3].map(() => track(ask({ timeoutMs }))));
+  const aborted = new AbortController();
+  const surplus = Array.from({ length: 30 }, () => ask().catch((error) => error));
+  const abortedCall = track(ask({ signal: aborted.signal }));
+  aborted.abort();
+  const { code, outcome, reason, message } = await world.done(surplus.at(-1)!);
+  assert.deepEqual([code, outcome, reason], ["DEADLINE", "not-applied", "lock-busy"]);
+  assert.match(message, /more waiters than the lock can serve/u);
+  await awaitAll([...late, ...spared]);
+  assert.deepEqual([statesOf(spared), abortedCall.state], [["done"], "ABORTED not-applied"]);
+
+  const burst = Array.from({ length: 40 }, () => track(ask({}, 0)));
+  await awaitAll(burst);
+  assert.deepEqual(statesOf(burst), ["done"]);
+});
+
+test("waiters that time out behind one long hold make nobody fail early", async () => {
+  const { world, locks, sleep, offer, awaitAll, ask } = setUpHotLock();
+  const held = await world.done(locks.acquire("hot"));
+  void sleep(2 * TIMEOUT_MS).then(() => held.release());
+  const calls = await offer(10, 4 * TIMEOUT_MS, () => ask({}, 0));
+  await awaitAll(calls);
+  assert.equal(countEarly(calls), 0);
+  assert.deepEqual(statesOf(calls.filter(({ startMs }) => startMs > calls[0].startMs + 1.5 * TIMEOUT_MS)), ["done"]);
+});

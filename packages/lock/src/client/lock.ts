@@ -22,12 +22,14 @@ import { encodeCommand, type ForcedClaim, decodeResult } from "../machine/comman
 import { LISTED_LOCKS_MAX, LOCK_NAME_LENGTH_MAX, PERMITS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { decodeAnswer, type AuditEntry, type LockAnswer, type LockQuery, encodeQuery } from "../machine/query.ts";
+import { Admission } from "./admission.ts";
 import { ClaimConfirmer } from "./claim-confirmer.ts";
 import { acquireClaim, type Acquisition } from "./acquire.ts";
 import { LOCK_ARGUMENTS, LOCK_CLIENT_ARGUMENTS } from "./arguments.ts";
 import { unexpectedAnswerError } from "./errors.ts";
 import type { HeldLock } from "./held-lock.ts";
 import type { AcquireOptions, ForceOptions, IfAvailableOptions, LockClient, LockListing } from "./lock-client.ts";
+import { SharedListings } from "./shared-listings.ts";
 
 /**
  * Default lock delay, in milliseconds of log time: how long a lock stays closed after its holder
@@ -78,11 +80,15 @@ class CallerLocks implements LockClient {
   readonly #defaultTimeoutMs: number;
   readonly #owner: Uint8Array;
   readonly #confirmers = new WeakMap<SessionLease, ClaimConfirmer>();
+  readonly #admission: Admission;
+  readonly #listings: SharedListings;
 
   constructor(caller: Caller, clock: Clock, { drift = DRIFT_DEFAULT, owner = "" }: LockClientOptions) {
     this.#caller = caller;
     this.#clock = clock;
     this.#drift = drift;
+    this.#admission = new Admission(clock);
+    this.#listings = new SharedListings(clock, (name, limits) => this.describe(name, limits));
     this.#defaultTimeoutMs = defaultTimeoutOf(caller);
     this.#owner = new TextEncoder().encode(owner);
   }
@@ -194,7 +200,8 @@ class CallerLocks implements LockClient {
       claim,
       wants,
       ifBusy,
-      describe: (name, limits) => this.describe(name, limits),
+      admission: this.#admission,
+      listings: this.#listings,
       delayMs,
       value,
       timeoutMs,

@@ -3,17 +3,16 @@
  *
  * 1. The log answers that the lock is busy. Without that answer, the cluster is at fault.
  * 2. Shortly before the deadline, the client describes the locks. That needs the same right as acquiring them, and
- *    nodes of all releases answer it. A claim that is granted earlier costs no read.
+ *    nodes of all releases answer it. A claim that is granted earlier costs no read, and waiters share their reads.
  * 3. At the deadline, the error waits briefly for that read. If it stays unanswered, the cluster has failed meanwhile.
  */
 import { type Clock, type Detail, QuorateError, type Reason, REASONS } from "@quorate/base";
-import type { CallOptions } from "@quorate/machine";
 
 import type { Want } from "../machine/claim.ts";
 import { type Blocker, findBlocker } from "./blocker.ts";
-import type { LockListing } from "./lock-client.ts";
+import type { SharedListings } from "./shared-listings.ts";
 
-/** The read begins at most this long before the deadline. */
+/** The read begins at most this long before the deadline. Another waiter's read will do if it is at most this much older. */
 const LEAD_MS = 500;
 /** The error comes at most this long after the deadline. */
 const GRACE_MS = 200;
@@ -24,13 +23,15 @@ export interface DiagnosedClaim {
   /** The locks to acquire, sorted by name. */
   readonly wants: readonly Want[];
   readonly timeoutMs: number;
-  readonly describe: (name: string, options: CallOptions) => Promise<LockListing>;
+  readonly listings: SharedListings;
 }
 
 /** `busy` means that the holder is not known. */
 type Finding = Blocker | "busy" | "unanswered";
 
 export class WaitDiagnosis {
+  /** The fencing token of the holder that the error names, if any. */
+  blamedToken: number | undefined;
   readonly #claim: DiagnosedClaim;
   readonly #deadlineMs: number;
   #busy: { readonly session: number; readonly atMs: number; readonly logTimeMs: number } | null = null;
@@ -58,8 +59,19 @@ export class WaitDiagnosis {
 
   /** @param limit - follows the words "not granted". */
   async createError(limit: string, cause?: unknown): Promise<QuorateError> {
+    const finding = await this.#find();
+    if (typeof finding === "object") this.blamedToken = finding.holder?.token;
+    return this.#errorOf(finding, limit, cause);
+  }
+
+  /** For an acquisition that was shed without a request (lock rule 5). */
+  createShedError(): QuorateError {
+    return this.#errorOf("busy", "in time (this client has more waiters than the lock can serve)");
+  }
+
+  #errorOf(finding: Finding, limit: string, cause?: unknown): QuorateError {
     const lock = this.#claim.wants.map((want) => want.lock).join(", ");
-    const { reason, text, detail } = explain(await this.#find(), this.#estimateLogTimeMs());
+    const { reason, text, detail } = explain(finding, this.#estimateLogTimeMs());
     const message = `Acquiring ${lock}: not granted ${limit}, because ${REASONS[reason].words}. ${text}`;
     const error = new QuorateError("DEADLINE", "not-applied", message, { lock, ...detail }, null, cause);
     // The name of a lock or an owner may contain the words of another reason.
@@ -85,14 +97,17 @@ export class WaitDiagnosis {
 
   /** Never rejects: the failure of this read must not replace the error that it explains. */
   async #read(session: number): Promise<Finding> {
-    const { wants, claim, describe } = this.#claim;
+    const { clock, wants, claim, listings } = this.#claim;
     const controller = new AbortController();
     this.#cancel?.();
     this.#cancel = () => controller.abort();
-    const options = { timeoutMs: 0, signal: controller.signal };
+    // A read from before the claim could blame a holder that it never waited for.
+    const afterMs = Math.max(this.#busy!.atMs, clock.nowMs() - LEAD_MS);
     try {
       const found = await Promise.all(
-        wants.map(async (want) => findBlocker(want, await describe(want.lock, options), session, claim)),
+        wants.map(async (want) =>
+          findBlocker(want, await listings.get(want.lock, afterMs, controller.signal), session, claim),
+        ),
       );
       const blockers = found.filter((each) => each !== null);
       const held = blockers.filter(({ holder }) => holder !== undefined);
