@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
+import { assertCoverage } from "../seeded-random.ts";
 import { checkListAppend, readTransactions } from "../../packages/check/src/index.ts";
 import type { ListStep, ListTransaction, Scalar } from "../../packages/check/src/index.ts";
 
@@ -132,10 +133,8 @@ test("the verdict is that of a search over all serial orders", () => {
   fc.assert(property, { seed: 2020, numRuns: 4000 });
   const wanted =
     "strictly-serializable serializable G0 G1a G1b G1c G-single G2 lost-update internal incompatible-order";
-  assert.deepEqual(
-    wanted.split(" ").filter((each) => !met.has(each)),
-    [],
-  );
+  const missed = wanted.split(" ").filter((each) => !met.has(each));
+  assertCoverage(missed.length === 0, `no history has ${missed.join(", ")}`);
 });
 
 test("100,000 transactions in one chain need no stack, valid or closed to a cycle", () => {

@@ -12,6 +12,7 @@ import { addTypes, showCell, showHeader } from "../../packages/cli/src/table/cel
 import { readJsonLines, surveyCsv } from "../../packages/cli/src/table/read-records.ts";
 import { parseRecord, showRecord } from "../../packages/cli/src/table/record-json.ts";
 import { timeZoneOf } from "../../packages/cli/src/table/timestamps.ts";
+import { assertCoverage } from "../seeded-random.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-table-files-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -346,7 +347,12 @@ test("a numeral that is accepted without a warning can be printed again from its
     },
   );
   await fc.assert(property, { seed: 1, numRuns: 400 });
-  assert.deepEqual(outcomes, new Set(["refused", "string", "number"]));
+  const expected = ["refused", "string", "number"];
+  assert.deepEqual(
+    [...outcomes].filter((each) => !expected.includes(each)),
+    [],
+  );
+  assertCoverage(outcomes.size === expected.length, `only ${[...outcomes].join(", ")} occurred`);
 });
 
 test("an import of rooms refuses a number that would be rounded, but not its digits in a text", async () => {

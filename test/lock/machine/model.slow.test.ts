@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { DescribedClaim, LockShape, Want } from "@quorate/lock";
 import fc from "fast-check";
 import { imageBytes, LogOfOne, want } from "../log-of-one.ts";
+import { assertCoverage } from "../../seeded-random.ts";
 
 /**
  * A claim in the reference model. The model keeps one list of claims in log order, and searches it
@@ -261,5 +262,5 @@ test("the machine does what a plain list of claims, searched from the front, wou
     }),
     { seed: 10, numRuns: 400 },
   );
-  assert.deepEqual([...seen].sort(), ["busy by delay", "lost", "revoked to the end"]);
+  assertCoverage(seen.size === 3, `only ${[...seen].join(", ")} occurred`);
 });

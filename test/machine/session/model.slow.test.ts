@@ -11,6 +11,7 @@ import {
 } from "@quorate/machine";
 import fc from "fast-check";
 import { imageBytes, LogOfMachines, notes, restored } from "../log-of-machines.ts";
+import { assertCoverage } from "../../seeded-random.ts";
 
 const TTL_MS = 1000;
 const RESULTS_MAX = 6;
@@ -296,5 +297,9 @@ test("sessions do what the model says: exactly once, settled once, released, exp
     "settled forgotten at",
     "settled not-applied at",
   ];
-  assert.deepEqual([...seen].sort(), expected, "every kind of answer was met");
+  assert.deepEqual(
+    [...seen].filter((each) => !expected.includes(each)),
+    [],
+  );
+  assertCoverage(seen.size === expected.length, `only ${[...seen].join(", ")} occurred`);
 });

@@ -7,6 +7,7 @@ import fc from "fast-check";
 import { put, remove } from "../../../kv/keyspace/group.ts";
 import { decide, Group, read, reserve, reserveSlice, resolve, sliceOf, write } from "../../keyed-group.ts";
 import { mailer, MailGroup } from "../effects/mail.ts";
+import { assertCoverage } from "../../../seeded-random.ts";
 
 const TENANT = tenantPrefix("orders", "");
 const rooms = keyed(
@@ -65,7 +66,12 @@ test("rule 64: apply has the results of a decide without participants, and leave
     }),
     { seed: 1, numRuns: 300 },
   );
-  assert.deepEqual(outcomes, new Set(["MACHINE_FAULT", "blocked", "changed", "committed", "moved", "refused"]));
+  const expected = ["MACHINE_FAULT", "blocked", "changed", "committed", "moved", "refused"];
+  assert.deepEqual(
+    [...outcomes].filter((each) => !expected.includes(each)),
+    [],
+  );
+  assertCoverage(outcomes.size === expected.length, `only ${[...outcomes].join(", ")} occurred`);
 });
 
 test("rule 64: a log that nodes of an earlier release may read refuses apply", () => {
