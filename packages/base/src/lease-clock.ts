@@ -36,7 +36,8 @@ export interface LeaseTime {
   readonly nowMs: number;
   /**
    * Time that has certainly passed, according to the monotonic clock and the uptime. It includes
-   * the time that the machine slept.
+   * the time that the machine slept. The uptime is coarse, so this value may gain up to 10 ms in
+   * total without any sleep.
    */
   readonly elapsedMsMin: number;
   /**

@@ -20,9 +20,8 @@ interface Scene {
   readonly told: string[];
 }
 
-async function hold(): Promise<Scene> {
+async function hold(clock = new TestClock()): Promise<Scene> {
   const log = new LogOfOne();
-  const clock = new TestClock();
   const caller = new TestCaller(log, clock, 1, TTL_MS);
   const held = await lock(caller, clock).acquire("a", { delayMs: DELAY_MS });
   const told: string[] = [];
@@ -46,6 +45,22 @@ test("without renewals a lock is held, then in jeopardy, then lost, and the sign
   assert.ok(SPAN_MS < TTL_MS);
   await clock.pass(DELAY_MS);
   assert.equal(clock.timers, 0);
+});
+
+test("with a coarse uptime, the state may be ahead of the timers, but the signal fires within the lease", async () => {
+  const clock = new TestClock();
+  clock.uptimeMs = () => Math.floor(clock.nowMs() / 10) * 10;
+  // The next step of the uptime looks like a sleep of 9 ms.
+  await clock.pass(9);
+  const { held, told } = await hold(clock);
+  const endMs = clock.nowMs() + SPAN_MS;
+  const lastStepBeforeJeopardyMs = Math.floor((endMs - SPAN_MS / 3) / 10) * 10;
+  await clock.pass(lastStepBeforeJeopardyMs - clock.nowMs());
+  assert.deepEqual(told, []);
+  assert.equal(held.state, "jeopardy");
+  await clock.until(() => held.signal.aborted);
+  assert.deepEqual(told, ["jeopardy", "signal", "lost"]);
+  assert.ok(clock.nowMs() <= endMs && clock.nowMs() > endMs - 10);
 });
 
 test("a renewed session alone does not prolong the local lease of the lock", async () => {

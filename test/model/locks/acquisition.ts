@@ -1,6 +1,7 @@
 /** One call of `acquire`, `tryAcquire`, `withLock` or `campaign`, and all that its caller may see until the release. */
 import assert from "node:assert/strict";
 import { type Election, type HeldLock, type Leadership, type LockClient } from "@quorate/lock";
+import { localLeaseMs } from "@quorate/machine";
 import type { Patience } from "../harness/patience.ts";
 import type { Caller, Run } from "../harness/run.ts";
 import { findBlamed } from "./blame.ts";
@@ -9,6 +10,8 @@ import { type Claim, type Claims, holds, isDelayed, type Limits, type Outcome, t
 export const SESSION_TTL_MS = 1_500;
 /** A holder relies on a confirmation for at most this long, because its clock may be 2 % slow and the log's 2 % fast. */
 const LEASE_MS = (SESSION_TTL_MS * 0.98) / 1.02;
+/** A lock with less time left is in jeopardy. */
+const JEOPARDY_MS = localLeaseMs(SESSION_TTL_MS) / 3;
 /** A client whose deadline is at least this far off has the time to find out whom it waits for. */
 const DIAGNOSIS_MS = 200;
 /** How far the age of a grant may be off without faults. */
@@ -268,6 +271,8 @@ export class Acquisition {
       run.spawn(Promise.resolve().then(() => this.#judgeState(states, held)));
     });
     held.onState(() => states.push("a listener that has unsubscribed"))();
+    const { clock } = await this.caller.client.client.session({ timeoutMs: 0 });
+    const began = clock.read();
     const dueMs = run.world.nowMs + holdMs;
     if (!this.#abort.signal.aborted)
       await new Promise<void>((resolve) => void this.caller.sleep(holdMs).then((this.#leave = resolve)));
@@ -277,7 +282,13 @@ export class Acquisition {
     const { state } = held;
     // If this timer was on time, all earlier ones have fired.
     const isOnTime = Math.abs(run.world.nowMs - dueMs) < 0.001 && !this.#context.hasOddClock(this.caller);
-    if (isOnTime) assert.equal(heard, state, `${this.#what}: a timer is late`);
+    // The uptime is coarse, so even without a sleep the lease clock gains up to 10 ms on the clock of the timers.
+    const ended = clock.read();
+    const gainMs = ended.elapsedMsMax - began.elapsedMsMax - (ended.nowMs - began.nowMs);
+    const isEarlyJeopardy =
+      heard === "held" && state === "jeopardy" && held.remainingMs() + gainMs > JEOPARDY_MS - 0.002;
+    const isEarlyLoss = heard === "jeopardy" && state === "lost" && gainMs > 0.001;
+    if (isOnTime && !isEarlyJeopardy && !isEarlyLoss) assert.equal(heard, state, `${this.#what}: a timer is late`);
     this.judgeLease();
     assert.equal(state, states.at(-1), "onState misses a change");
     assert.equal(held.signal.aborted, state === "lost");
