@@ -8,6 +8,7 @@ import { Patience } from "./harness/patience.ts";
 import { Caller, type Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { Acquisition, SESSION_TTL_MS } from "./locks/acquisition.ts";
+import { Line } from "./locks/line.ts";
 import {
   type Claims,
   describe,
@@ -19,6 +20,7 @@ import {
   limitsOf,
   list,
   PlainLocks,
+  type Wish,
 } from "./locks/plain-locks.ts";
 import { Tap } from "./locks/tap.ts";
 
@@ -158,6 +160,7 @@ class LocksModel {
   /** By caller: how long the answers of the nodes take, and until when. */
   readonly #slowAnswers = new Map<Caller, { readonly latencyMs: number; readonly untilMs: number }>();
   readonly #secondClients = new Map<Caller, LockClient>();
+  readonly #lines = new Map<string, Line>();
   /** By caller: until when its timers may be late, or its locks in doubt. */
   readonly #oddUntilMs = new Map<Caller, number>();
   /** By caller, in the order of their numbers. */
@@ -202,6 +205,12 @@ class LocksModel {
     if (isSecond && !this.#secondClients.has(caller))
       this.#secondClients.set(caller, lock(client, process.clock, { owner }));
     return this.run.cover("LockClient", isSecond ? this.#secondClients.get(caller)! : caller.client.lock);
+  }
+
+  lineOf({ client }: Caller, isSecond: boolean, { names, permits }: Wish, timeoutMs: number): Line {
+    const key = JSON.stringify([client.owner, isSecond, names, permits, timeoutMs]);
+    if (!this.#lines.has(key)) this.#lines.set(key, new Line(timeoutMs));
+    return this.#lines.get(key)!;
   }
 
   hasOddClock(caller: Caller): boolean {

@@ -5,6 +5,7 @@ import { localLeaseMs } from "@quorate/machine";
 import type { Patience } from "../harness/patience.ts";
 import type { Caller, Run } from "../harness/run.ts";
 import { findBlamed } from "./blame.ts";
+import type { Line } from "./line.ts";
 import { type Claim, type Claims, holds, isDelayed, type Limits, type Outcome, type Wish } from "./plain-locks.ts";
 
 export const SESSION_TTL_MS = 1_500;
@@ -25,6 +26,7 @@ export interface Context {
   readonly states: readonly { readonly claims: Claims; readonly atMs: number }[];
   /** @param isSecond - whether to take another lock client of the same session. */
   lockOf(caller: Caller, isSecond?: boolean): LockClient;
+  lineOf(caller: Caller, isSecond: boolean, wish: Wish, timeoutMs: number): Line;
   /** Whether the caller's machine has slept, or its wall clock was set, lately. Its timers may then be late. */
   hasOddClock(caller: Caller): boolean;
   electionOf(caller: Caller, name: string): Election;
@@ -56,6 +58,8 @@ export class Acquisition {
   withdrawsAtMs = Infinity;
   isOver = false;
   #deadlineMs = Infinity;
+  #line: Line | null = null;
+  #mayBeShed = false;
   readonly #context: Context;
   readonly #what: string;
   readonly #beganMs: number;
@@ -208,6 +212,10 @@ export class Acquisition {
     const given = [names.length === 1 ? names[0]! : names, { ...options, ...(value && { value: bytesOf(value) }) }];
     this.#deadlineMs = run.world.nowMs + (drawn.timeoutMs || Infinity);
     if (drawn.timeoutMs > 0) this.#expect("its deadline", () => this.#isAnswered, drawn.timeoutMs);
+    if (drawn.timeoutMs > 0 && this.mayWait && this.wish.mode !== "shared") {
+      this.#line = this.#context.lineOf(this.caller, isSecond === true, this.wish, drawn.timeoutMs);
+      this.#mayBeShed = this.#line.enter(this, this.caller.client.process.clock.nowMs());
+    }
     if (!this.mayWait) this.#expect("an answer", () => this.#isAnswered);
     try {
       if (method === "withLock") return await this.#withLock(lock, given, holdMs, exit === "dispose");
@@ -332,6 +340,8 @@ export class Acquisition {
     const blamed = found.filter((each) => each !== null);
     assert.ok(blamed.length > 0, `${this.#what} blames ${JSON.stringify(error.detail)} as ${error.reason}`);
     run.hit("a late acquisition names the holder");
+    const tokens = blamed.filter((each) => each !== "waiter").map(({ token }) => token);
+    if (tokens.length > 0) this.#line?.noteMiss(tokens, this.caller.client.process.clock.nowMs());
     const { heldForMs } = error.detail;
     if (heldForMs === undefined || !isCalm || run.wasUpset) return;
     const ageOf = ({ token }) =>
@@ -340,8 +350,21 @@ export class Acquisition {
     assert.ok(isRight, `${this.#what} says that the lock was held for ${heldForMs} ms`);
   }
 
+  /** Lock rule 5. */
+  #judgeShedding({ outcome, reason }): void {
+    const { run } = this.#context;
+    assert.ok(this.#mayBeShed, `${this.#what} is shed, but its line is not overloaded`);
+    assert.deepEqual([outcome, reason, this.outcome], ["not-applied", "lock-busy", null], `${this.#what} is shed`);
+    const pauseMs = (this.#deadlineMs - this.#beganMs) / 10;
+    assert.ok(run.world.nowMs >= this.#beganMs + pauseMs - 0.001, `${this.#what} is shed without a pause`);
+  }
+
   #explains(error): boolean {
     const { code, reason, outcome, detail } = error;
+    if (code === "DEADLINE" && error.message.includes("more waiters than the lock can serve")) {
+      this.#judgeShedding(error);
+      return true;
+    }
     if (["ABORTED", "DEADLINE", "OVERLOADED"].includes(code) && this.held === null) {
       assert.equal(outcome, "not-applied");
       if (code === "DEADLINE") this.#judgeBlame(error);
