@@ -80,7 +80,7 @@ test("power cuts that destroy the block being written cost no acknowledged vote,
       log.opened.wal.group(group).append([vote], () => acknowledged.push([group, vote.entry.slot]));
     };
     for (const { writes, last, steps, cutsInRecovery, seed } of lives) {
-      for (const each of [{ group: 1, length: 1 }, ...writes]) {
+      for (const each of writes) {
         append(each);
         log.turns.run();
       }
@@ -98,6 +98,12 @@ test("power cuts that destroy the block being written cost no acknowledged vote,
     }
   });
   fc.assert(property, { numRuns: 60 });
+});
+
+test("the first write of a log may be torn too", () => {
+  const { disk } = start(null);
+  destroyBlock(disk, FIRST, 0);
+  assert.deepEqual(start(disk).opened.faults, []);
 });
 
 test("with sectors of 512 bytes, the same power cut destroys acknowledged votes", () => {

@@ -68,8 +68,9 @@ export function findMendedBlock(
   // The unit shares this block with synced units. These must not be erased, and its parity does not cover them.
   if (bad.unitOffset > bad.offset && bad.unitOffset !== FIRST_UNIT_OFFSET) return done(null, null);
   const { segment, sectors } = bad;
+  const isFirstWrite = last === null && segment.number === 1;
   // Otherwise the block may have earlier units, and the write had no parity.
-  const mayBeTorn = writesWholeBlocks && last?.header.takesWholeBlocks === true;
+  const mayBeTorn = writesWholeBlocks && (isFirstWrite || last?.header.takesWholeBlocks === true);
   const lastParityOffset = lastParityOffsetOf(segment.contentBytes);
   // No unit begins in the last block, so only the parity of the last unit was there.
   if (mayBeTorn && bad.offset === bad.unitOffset && bad.offset === lastParityOffset)
