@@ -12,7 +12,8 @@ const LEASE_MS = localLeaseMs(TTL_MS);
 async function startWaiting(prepare = (_caller) => {}) {
   const [log, clock] = [new LogOfOne(), new TestClock()];
   const caller = new TestCaller(log, clock, 1, TTL_MS);
-  const { promise: delivered, resolve: deliver } = Promise.withResolvers<void>();
+  let deliver!: () => void;
+  const delivered = new Promise<void>((resolve) => (deliver = resolve));
   const watch = caller.watch.bind(caller);
   caller.watch = async function* (...values) {
     for await (const reply of watch(...values)) {
