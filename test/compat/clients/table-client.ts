@@ -47,7 +47,8 @@ export class TableClient {
     const run = async (tx) => {
       this.#stamp = stamp;
       const answers = [];
-      for (const [place, operation] of parts)
+      // A function that throws may do so in the trial run, whose numbers skip the keys of records.
+      for (const [place, operation] of parts.filter(([, [method]]) => !throws || method !== "nextNumber"))
         answers.push(await this.#perform(tx, release, place, this.adapt(operation, true)));
       if (throws) throw Object.assign(new Error("on purpose"), { answers });
       return answers;
