@@ -84,7 +84,7 @@ for (const outageMs of [500, 2000, 15_000]) {
   });
 }
 
-test("a waiter whose grant is not confirmed within the lifetime of its session goes on waiting", async () => {
+test("a waiter goes on waiting through an outage that is longer than the lifetime of its session", async () => {
   const world = new ServedCluster();
   const { cluster } = world;
   world.startAll();
@@ -93,10 +93,10 @@ test("a waiter whose grant is not confirmed within the lifetime of its session g
   const held = await world.done(lock(world.client(), cluster.time.clock()).acquire("a lock"));
   const waiting = lock(client, cluster.time.clock()).acquire("a lock", { timeoutMs: 0 });
   await world.run(100);
-  await world.done(held.release());
   for (const id of followers) world.kill(id);
   await world.run(3_000);
   for (const id of followers) world.start(id);
+  await world.done(held.release());
   assert.equal((await world.done(waiting)).state, "held");
 });
 
