@@ -20,7 +20,9 @@ export function readLiveImage(composite: Composite): Uint8Array | QuorateError {
   try {
     return readWholeImage({ next: (bytesMax) => image.next(bytesMax), release: () => undefined });
   } catch (thrown) {
-    if (isCold(composite) && thrown instanceof QuorateError && "file" in thrown.detail) return thrown;
+    if (!isCold(composite) || !(thrown instanceof QuorateError)) throw thrown;
+    // A fault may have damaged a file, or deleted it.
+    if ("file" in thrown.detail || thrown.detail["operation"] === "open") return thrown;
     throw thrown;
   } finally {
     image.release();
