@@ -122,6 +122,13 @@ test("standby rule 18: a kept end lies below the ballots of the new timeline", (
   assert.deepEqual(verdict!.end, { slot: 20, ballot: OLD });
 });
 
+test("a revision that an earlier failover has raised beyond its loss is not reported as surviving", () => {
+  const decision = { ...DECISION, number: 2, base: ONE, earlier: [opened({ end: { slot: 21, ballot: OLD } })] };
+  const raised = (node: number) => holdingsOf(node, USUAL, { ...tail(22, [23, NEW]), revision: 1e15 });
+  assert.equal(judge(decision, [raised(4), holdingsOf(5, USUAL, { revision: 157 })])[0]!.revision, 157);
+  assert.equal(judge(decision, [raised(4), raised(5)])[0]!.revision, 0);
+});
+
 test("standby rule 16: one node has opened a failover, while another has left it for the next", () => {
   const second = { ...DECISION, number: 2, earlier: [abandoned()] };
   const [four, five] = [

@@ -114,6 +114,17 @@ export function weighEarlier(decision: Decision, remains: Remains): Loss {
   return { why, end: keptEnd, needsConsent: false, lacksStandby };
 }
 
+/**
+ * Returns the revision up to which `replicas` have all writes of their group. The first batch of an earlier failover has
+ * raised the revision beyond the writes that it lost, so a replica counts only if it has not passed the end of the old log.
+ */
+export function findSurvivingRevision({ earlier = [] }: Decision, replicas: readonly GroupHoldings[]): number {
+  const plans = earlier.flatMap(({ outcome }) => outcome?.groups ?? []);
+  const hasNoGap = ({ group, tail }: GroupHoldings): boolean =>
+    plans.every((plan) => plan.group !== group || plan.end === null || tail.chosenTo <= plan.end.slot);
+  return Math.max(0, ...replicas.filter(hasNoGap).map(({ revision }) => revision));
+}
+
 /** Returns the outcomes of `timeline` and its bases above `since`, newest first; null if one is not known. */
 function findOutcomes(earlier: readonly EarlierFailover[], timeline: TimelineId, since: number): Outcome[] | null {
   if (timeline.number <= since) return [];

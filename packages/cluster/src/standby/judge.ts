@@ -1,7 +1,7 @@
 import { addressesOfArbiter, isSameDisk, type NodeDisk, PARTICIPANTS_MAX } from "@quorate/catalog";
 import { findLogEnd, isSynchronous, type LogEnd, type Members, quorumOf, standbyReplicasOf } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { decisionsOver, weighEarlier } from "./earlier-failovers.ts";
+import { decisionsOver, findSurvivingRevision, weighEarlier } from "./earlier-failovers.ts";
 import { type Decision, type GroupHoldings, type GroupLoss, type NodeHoldings } from "./messages.ts";
 
 /** How one group continues after a failover. `why` is empty if it is complete. */
@@ -68,7 +68,7 @@ function judgeGroup(decision: Decision, nodes: readonly NodeHoldings[], group: n
   return {
     group,
     ...loss,
-    revision: Math.max(...replicas.map(({ revision }) => revision)),
+    revision: findSurvivingRevision(decision, replicas),
     silentMs: silences.length === 0 ? null : Math.min(...silences),
     voters,
     members: newest.chosen.members,
