@@ -97,7 +97,11 @@ test("when data fills all disks, the leader stays, says so, and takes deletes un
   const ballots = (): number[] => cluster.nodes.map((node) => node.replica()!.state().ballot);
   const before = ballots();
   await cluster.world.sleep(10_000);
+  const chosenTo = (): number => cluster.nodes[0]!.replica()!.state().chosenTo;
+  const chosenAtRest = chosenTo();
+  await cluster.world.sleep(20_000);
   assert.deepEqual(ballots(), before, "the leadership stays");
+  assert.equal(chosenTo(), chosenAtRest, "idle nodes leave the rest of the log to deletes");
 
   const operator = cluster.connect();
   assert.equal(await codeOf(operator.kv.put("small", "1")), "DISK_FULL");

@@ -77,6 +77,7 @@ export class NodePlacement implements NodePart {
         const quorate = connect();
         return { catalog: quorate.machine(catalogMachine), lock: quorate.lock, close: () => quorate.close() };
       },
+      lacksSpace: () => context.mainReplica()?.lacksSpace?.() === true,
       ask,
       explain: (error) => bugs.triage(DUTY, error).message,
       ...(repairAfterMs === undefined ? {} : { repairAfterMs }),

@@ -261,6 +261,10 @@ export class GroupReplica implements Replica {
     return replicaState(this.#context, this.#engine, this.#parts, this.#failure);
   }
 
+  lacksSpace(): boolean {
+    return this.#parts.fullDisk.lacksQuorum(this.members);
+  }
+
   status(): ReplicaStatus {
     const busiestSessions = this.#parts.batcher.gate.findBusiest();
     return { ...this.state(), counters: replicaCounters(this.#context, this.#parts), busiestSessions };

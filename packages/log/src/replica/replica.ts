@@ -168,6 +168,8 @@ export interface Replica {
    * hour, until its last part was read. Errors: `TOO_STALE` if no state can be frozen now.
    */
   freeze?(done: Done<number>): void;
+  /** Whether too few voters have disk space, so that the group takes only commands that free some. */
+  lacksSpace?(): boolean;
   /**
    * Starts a change of the group's members.
    *

@@ -53,6 +53,8 @@ export interface ControllerOptions {
    * control.
    */
   readonly connect: () => ControllerClient;
+  /** Whether the disks of the main group are full. */
+  readonly lacksSpace?: () => boolean;
   readonly ask: AskNode;
   /** Returns the text of an error for the status, and reports the error if it is a bug. */
   readonly explain: (error: unknown) => string;
@@ -154,6 +156,8 @@ export class PlacementController {
    * group.
    */
   async #acquireControl(): Promise<Control | null> {
+    // Full disks refuse the lock, but each attempt's session would use up the space that the log keeps for deletes.
+    if (this.#options.lacksSpace?.() === true) return null;
     const client = this.#options.connect();
     let held: HeldLock | null = null;
     try {
