@@ -83,7 +83,10 @@ class Run {
   }
 }
 
-for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+/** Several steps of one slot fail, while a replica has diverged in the slot before. */
+const DIVERGED_BEFORE_SKIPS = 1_747_557_363;
+
+for (const seed of [DIVERGED_BEFORE_SKIPS, ...Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index)]) {
   test(`seed ${seed}: no step is both applied and skipped, and the replicas end alike`, () => {
     const run = new Run(seed);
     const { cluster } = run;

@@ -108,13 +108,16 @@ export class SkipAgreement {
   /**
    * Takes over the rulings of a peer for calls that this replica has not got past. Call it only if
    * this replica cannot go on: otherwise it should try these calls itself.
+   *
+   * @param needsSnapshot - whether it can run no call before a peer has given it another state.
    */
-  hear({ rulings }: Progress, appliedTo: number, isTracked: boolean): void {
+  hear({ rulings }: Progress, appliedTo: number, isTracked: boolean, needsSnapshot: boolean = false): void {
     const ahead = rulings.filter((ruling) => ruling.slot > appliedTo && !isBefore(ruling, this.#failed));
     const skipped = ahead.filter(({ state }) => state === "skipped");
     this.#rule(skipped);
     // After a skip, this replica may be able to go on, and to try the later calls.
-    if (!isTracked || (skipped.some(({ slot }) => slot === appliedTo + 1) && this.isSkipping(appliedTo + 1))) return;
+    const mayGoOn = skipped.some(({ slot }) => slot === appliedTo + 1) && this.isSkipping(appliedTo + 1);
+    if (!isTracked || (mayGoOn && !needsSnapshot)) return;
     this.#rule(ahead.filter((ruling) => ruling.state === "renounced" && !this.#mayHaveRunEarlier(ruling)));
   }
 

@@ -375,7 +375,7 @@ export class Repair {
   #handleDivergence(wait: Wait, search: Search, nowMs: number): void {
     const { context, agreement, applier, queue, replayCheck } = this.#parts;
     // The peers may be stuck at a later step, and can give no snapshot before this replica renounces it.
-    for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
+    for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked, true);
     search.turn(nowMs);
     if (!wait.isReported)
       this.halt = diverged(context, search.difference, replayCheck?.describeOtherNodeJs(search.difference.slotFrom));
@@ -387,7 +387,7 @@ export class Repair {
   /** Unlike a divergence, damage needs no majority to say which state is right. */
   #handleDamage(wait: Wait, damage: QuorateError, nowMs: number): void {
     const { context, view, agreement, applier, queue } = this.#parts;
-    for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
+    for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked, true);
     const hasSource = this.#wantSnapshot(wait, nowMs, ({ appliedTo }) => appliedTo > wait.appliedTo);
     const mayFindSource = view.otherMembers.length > 0 && nowMs - wait.sinceMs < PATIENCE_MS;
     const mayMend = wait.peers.size > 0 && wait.failedRebuilds < MENDS_AWAITED;
