@@ -34,6 +34,14 @@ test("new callers with cheap items go first, but leave half of the server to the
   assert.ok(served.filter((key) => typeof key === "number").length >= 95);
 });
 
+test("a few cheap items that join a new caller's first one do not wait for a round either", () => {
+  const { add, take } = createQueue();
+  for (let caller = 0; caller < 30; caller++) add(caller, 100, 0.5);
+  take(5);
+  add("polite", 6, 1 / 16);
+  assert.equal(take(20).filter((key) => key === "polite").length, 4);
+});
+
 test("callers with a backlog get equal shares of the cost", () => {
   const { add, take } = createQueue();
   add("small", 1_000, 0.25);

@@ -3,7 +3,7 @@
  * turns. A turn adds 1 to the credit of a flow, which then sends items as long as its credit covers their cost.
  *
  * A new flow with a cheap item goes first, as in FQ-CoDel, so that a polite caller does not wait for a round of many
- * greedy ones. Such items get at most half of the server.
+ * greedy ones. So do the next few cheap items that join it meanwhile. Such items get at most half of the server.
  *
  * With more flows than can get a turn in time, the first one would always be about to give up, and no work would
  * succeed. So once a caller has given up after a long wait for its turn, new flows go first for a while (adaptive LIFO).
@@ -17,6 +17,7 @@ import { RecentMax } from "./recent-max.ts";
 /** The queue is crowded if a flow loses an item after this long without a turn. It then stays so for as long. */
 const CROWDED_MS = 1_000;
 const SPARSE_COST_MAX = 1 / 8;
+const SPARSE_ITEMS_MAX = 4;
 
 interface Entry<T> {
   readonly item: T;
@@ -31,6 +32,8 @@ class Flow<K, T> {
   first: Entry<T>;
   last: Entry<T>;
   credit = 1;
+  /** How many more of its items may go out of turn. */
+  sparseCount = SPARSE_ITEMS_MAX;
   /** When it began, or last sent an item. */
   servedMs: number;
   next: Flow<K, T> = this;
@@ -122,7 +125,7 @@ export class FairQueue<K, T> {
       skipped = 0;
       const cost = this.#costOf(flow.first.item);
       if (!(cost > 0 && cost < Infinity)) throw new RangeError(`an item of a fair queue has the cost ${cost}`);
-      if (cost <= flow.credit) {
+      if (cost <= flow.credit || this.#grantHeadStart(flow)) {
         flow.credit -= cost;
         this.#headStart = Math.min(1, this.#headStart + cost);
         flow.servedMs = this.#nowMs();
@@ -164,7 +167,9 @@ export class FairQueue<K, T> {
 
   #grantHeadStart(flow: Flow<K, T>): boolean {
     const cost = this.#costOf(flow.first.item);
-    if (cost > Math.min(SPARSE_COST_MAX, this.#headStart)) return false;
+    const isSparse = flow.sparseCount > 0 && cost <= Math.min(SPARSE_COST_MAX, this.#headStart);
+    flow.sparseCount = isSparse ? flow.sparseCount - 1 : 0;
+    if (!isSparse) return false;
     // Taking the item adds its cost again.
     this.#headStart -= 2 * cost;
     flow.credit = cost;
