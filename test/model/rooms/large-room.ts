@@ -97,7 +97,9 @@ export class LargeRoom {
     if (records.length === 0) return;
     const edit = { replaceRoom: `shelves/${target.#id}`, record: records[0], overwrites };
     const isDone = overwrites || target.#present.state.version === 0;
-    assert.equal(await amid(this.#run, client, races, () => rooms.edit(edit, {})), isDone ? "done" : "exists");
+    // An import may be repeated, so an equal room counts as imported.
+    const answer = isDone || target.#present.fingerprint === fingerprint ? "done" : "exists";
+    assert.equal(await amid(this.#run, client, races, () => rooms.edit(edit, {})), answer);
     if (isDone) target.#add(state);
     if (fingerprint.length > 64 << 10) this.#run.hit("import in pieces");
     await target.read(client, "read", []);
