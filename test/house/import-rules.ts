@@ -142,7 +142,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/ranges",
     ],
     ...pure,
-    libraries: { "@noble/hashes": "app/idempotency-key.ts", croner: "recipes/" },
+    libraries: { "@noble/hashes": "hash-text.ts", croner: "recipes/" },
   },
   cluster: {
     folder: "packages/cluster",

@@ -60,6 +60,7 @@ export function connectFrom(platform: Platform, options: ConnectArgument, surplu
       transact: (run, callOptions) => transact(transactions, run, callOptions),
       settle: (request, callOptions) => client.settle(request, callOptions),
       newId: () => partsOf({ client }).newId(),
+      owner,
       onWarning,
     }),
     kv: store,

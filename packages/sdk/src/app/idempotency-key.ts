@@ -6,10 +6,9 @@
  * - A text that the nodes accept stands for itself, and a number for its digits. Any other key is hashed.
  * - A text that looks like a hash is hashed too, so it cannot collide with the key behind that hash.
  */
-import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex } from "@noble/hashes/utils.js";
 import { IDEMPOTENCY_KEY_LENGTH_MAX } from "@quorate/app";
 import { argument } from "@quorate/base";
+import { hashText } from "../hash-text.ts";
 
 const HASH_PREFIX = "\0quorate.sha256:";
 const HASH_LENGTH = HASH_PREFIX.length + 64;
@@ -26,8 +25,7 @@ export function storedKeyOf(given: unknown): string | null {
   if (key === null || typeof key === "boolean") return null;
   const text = spell(key, 0);
   if (text === null || ['""', "[]", "{}", "bytes()"].includes(text)) return null;
-  // `crypto.subtle` is asynchronous, which would reorder calls, and pages without TLS lack it.
-  return HASH_PREFIX + bytesToHex(sha256(new TextEncoder().encode(text)));
+  return HASH_PREFIX + hashText(text);
 }
 
 function looksHashed(key: string): boolean {

@@ -11,6 +11,16 @@ export interface Place {
   readonly revision: number | null;
 }
 
+/** What a position says beyond its place (log rule 14). */
+export interface Lineage {
+  /** The id of the log. */
+  readonly origin: string;
+  /** The name of the store; empty for the default one, and for other readers. */
+  readonly store: string;
+  /** The index of the last skip or seed that the store has obeyed; 0 if there is none. */
+  readonly decision: number;
+}
+
 export interface StoredEntry extends Place {
   readonly revision: number;
   /** The revision of the previous entry; 0 if one command or transaction wrote both. */
@@ -23,15 +33,24 @@ export interface StoredEntry extends Place {
 export const LOG_START: Place = { index: 0, revision: null };
 export const ALL_ENTRIES: Span = { from: entryKey(1), end: ENTRIES_END };
 
-const POSITION = /^(?:0?|[1-9]\d{0,14}@\d{1,16})$/u;
+const POSITION = /^(?:0?|[1-9]\d{0,14}@\d{1,16}(?:@([\da-f]{12})(?:\.([\w-]{1,40}))?(?:\+(\d{1,15}))?)?)$/u;
 /** With its head, an entry must fit into the value of a key. */
 const VALUE_BYTES_MAX = 1_000_000;
 
 export const POSITION_RULE: ArgumentRule = (value) =>
   typeof value === "string" && POSITION.test(value) ? "" : "the position of an entry";
 
-export function positionOfPlace({ index, revision }: Place): string {
-  return revision === null ? String(index) : `${index}@${revision}`;
+export function positionOfPlace({ index, revision }: Place, lineage: Lineage | null = null): string {
+  if (revision === null) return String(index);
+  if (lineage === null) return `${index}@${revision}`;
+  const { origin, store, decision } = lineage;
+  return `${index}@${revision}@${origin}${store === "" ? "" : `.${store}`}${decision === 0 ? "" : `+${decision}`}`;
+}
+
+/** Returns null for an index, and for a position from a log that had no id. */
+export function parseLineage(given: number | string): Lineage | null {
+  const [, origin, store = "", decision = 0] = POSITION.exec(String(given)) ?? [];
+  return origin === undefined ? null : { origin, store, decision: Number(decision) };
 }
 
 export function parsePlace(given: number | string): Place {
@@ -67,6 +86,11 @@ export function toLogEntry<Value>(entry: StoredEntry): LogEntry<Value> {
   } catch (cause) {
     throw foreignKey(entryKey(entry.index), cause);
   }
+}
+
+/** Also the keys of snapshots and votes sort by such numbers. */
+export function padded(number: number): string {
+  return String(number).padStart(16, "0");
 }
 
 export function encodeLogValue(value: unknown, tag: string = ""): Uint8Array {

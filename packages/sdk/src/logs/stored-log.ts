@@ -31,6 +31,8 @@ export interface LogConnection {
   readonly transact: Transact;
   readonly settle: Caller["settle"];
   readonly newId: () => string;
+  /** Names this process to operators. */
+  readonly owner: string;
   readonly onWarning: (message: string) => void;
 }
 
@@ -53,6 +55,10 @@ export class StoredLog {
     this.connection = connection;
     this.name = name;
     this.keys = keyspaceClient(connection.router, LOG_KEYSPACES + name);
+  }
+
+  first(options: CallOptions): Promise<Place> {
+    return this.#findOutermost(false, options);
   }
 
   async end(options: CallOptions): Promise<Place> {

@@ -1,0 +1,82 @@
+/** The key that lists the snapshots of a store, and the decisions of its operators (log rules 11 and 18). */
+import { QuorateError } from "@quorate/base";
+import { padded, parsePlace } from "./entries.ts";
+import type { StoreKeys } from "./store-keys.ts";
+
+export interface Snapshot {
+  readonly number: number;
+  readonly writer: string;
+  readonly position: string;
+  readonly chunks: number;
+  readonly bytes: number;
+  /** CRC-32C of all bytes. */
+  readonly checksum: number;
+  /** The writer's; see `fingerprintOf`. */
+  readonly digest?: string;
+  /** Where the other replicas vote on that digest. */
+  readonly ballot?: Ballot;
+}
+
+/** One comparison of the replicas. */
+export interface Ballot {
+  readonly index: number;
+  readonly id: string;
+}
+
+/** Changes what the entry at `position` means: a command is skipped, or a marker stands for a whole state. */
+export interface Decision {
+  readonly kind: "skip" | "seed";
+  readonly position: string;
+  /** The position that the seeding store had before. */
+  readonly from?: string;
+}
+
+export interface Manifest {
+  readonly version: number;
+  /** These two name the last upload that has begun. */
+  readonly number: number;
+  readonly writer: string;
+  /** The newest comes first. */
+  readonly snapshots: readonly Snapshot[];
+  /** In the order of the log. Only the first one can be a seed. */
+  readonly decisions?: readonly Decision[];
+  /** The id of the last order to save that was carried out. */
+  readonly order?: string;
+}
+
+export const NO_MANIFEST: Manifest = { version: 1, number: 0, writer: "", snapshots: [] };
+/** A manifest has this version once it has decisions, which a replica of 0.5.0 would ignore. */
+const WITH_DECISIONS = 2;
+
+export async function readManifest(keys: StoreKeys): Promise<Manifest> {
+  const manifest = (await keys.read<Manifest>("manifest")) ?? NO_MANIFEST;
+  if (manifest.version <= WITH_DECISIONS) return manifest;
+  const message = `The snapshots of ${keys.title} have format ${manifest.version}. Upgrade Quorate in this program.`;
+  throw new QuorateError("LOG_NEWER", "not-applied", message);
+}
+
+export function replaceManifest(keys: StoreKeys, old: Manifest, next: Manifest): Promise<boolean> {
+  return keys.swap("manifest", old === NO_MANIFEST ? null : JSON.stringify(old), JSON.stringify(next));
+}
+
+export function withDecision(manifest: Manifest, decision: Decision): Manifest {
+  const earlier = decision.kind === "seed" ? [] : (manifest.decisions ?? []);
+  return { ...manifest, version: WITH_DECISIONS, decisions: [...earlier, decision] };
+}
+
+/** Returns the index of the last decision up to the entry `index`; 0 if there is none. */
+export function findDecisionUpTo({ decisions = [] }: Manifest, index: number): number {
+  return indexOf(decisions.findLast((decision) => indexOf(decision) <= index));
+}
+
+export function findSeed({ decisions = [] }: Manifest): Decision | undefined {
+  return decisions.find(({ kind }) => kind === "seed");
+}
+
+export function indexOf(named: { readonly position: string } | undefined): number {
+  return parsePlace(named?.position ?? 0).index;
+}
+
+export function chunksOf({ number, writer }: Pick<Snapshot, "number" | "writer">): string {
+  return `chunk/${padded(number)}/${writer}/`;
+}

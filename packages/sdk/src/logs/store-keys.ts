@@ -1,0 +1,103 @@
+import { type ArgumentRule, Knob } from "@quorate/base";
+import { pause } from "@quorate/client";
+import { type Keyspace, tenantsClient } from "@quorate/kv";
+import type { Span } from "@quorate/ranges";
+import { type Persist, persistUntil } from "./failures.ts";
+import type { StoredLog } from "./stored-log.ts";
+
+/** The lifetime of the key `saving`. The other waits of a store are multiples of it. */
+export const SAVING_MS: Knob = new Knob("logs.savingMs", 30_000);
+/** A stream that stands still for this long no longer holds up the other replicas. */
+export const STALL_MS = 600_000;
+export const DAY_MS = 86_400_000;
+const DELETED_KEYS_MAX = 16;
+
+export const STORE_NAME_RULE: ArgumentRule = (value) =>
+  typeof value === "string" && /^[\w-]{1,40}$/u.test(value) ? "" : 'a name of 1 to 40 letters, digits, "_" or "-"';
+
+/** The keys that the replicas of one store share (docs/internals/protocol-logs.md). Each request may be repeated. */
+export class StoreKeys {
+  readonly log: StoredLog;
+  /** Empty for the default store. */
+  readonly name: string;
+  readonly signal: AbortSignal;
+  readonly persist: Persist;
+  readonly keyspace: Keyspace;
+  readonly prefix: string;
+
+  constructor(log: StoredLog, name: string, signal: AbortSignal, persist?: Persist) {
+    this.log = log;
+    this.name = name;
+    this.signal = signal;
+    this.persist = persist ?? persistUntil(log.connection.clock, signal);
+    this.keyspace = tenantsClient(log.connection.router, log.keys.name).at("snapshots");
+    this.prefix = name === "" ? "" : `store/${name}/`;
+  }
+
+  /** The keys of the whole log have no prefix, like those of its default store. */
+  get ofLog(): StoreKeys {
+    return this.of("");
+  }
+
+  /** As in "a replica of …". */
+  get title(): string {
+    const log = JSON.stringify(this.log.name);
+    return this.name === "" ? log : `the store "${this.name}" of ${log}`;
+  }
+
+  /** Returns a command of `quorate store` for this store, for messages. */
+  command(action: string, rest: string = ""): string {
+    const log = /^\w[\w.-]*$/u.test(this.log.name) ? this.log.name : "LOG";
+    return [`quorate store ${action} ${log}`, rest, this.name && `--name=${this.name}`].filter(Boolean).join(" ");
+  }
+
+  of(name: string): StoreKeys {
+    return name === this.name ? this : new StoreKeys(this.log, name, this.signal, this.persist);
+  }
+
+  pause(ms: number): Promise<void> {
+    return pause(this.log.connection.clock, ms, this.signal);
+  }
+
+  async readText(key: string): Promise<string | null> {
+    return (await this.persist((options) => this.keyspace.get(this.prefix + key, options)))?.text ?? null;
+  }
+
+  async read<T>(key: string): Promise<T | null> {
+    return JSON.parse((await this.readText(key)) ?? "null") as T | null;
+  }
+
+  /** Returns the values by the rest of their keys. */
+  list<T>(start: string): Promise<Map<string, T>> {
+    const prefix = this.prefix + start;
+    return this.persist(async (options) => {
+      const values = new Map<string, T>();
+      for await (const { key, text } of this.keyspace.scan({ prefix }, options))
+        values.set(key.slice(prefix.length), JSON.parse(text) as T);
+      return values;
+    });
+  }
+
+  async write(key: string, value: object, ttlMs: number = 0): Promise<void> {
+    await this.persist((options) => this.keyspace.put(this.prefix + key, JSON.stringify(value), { ...options, ttlMs }));
+  }
+
+  /** A compare-and-set that also succeeds if an earlier attempt has. A value of null deletes the key. */
+  async swap(key: string, expected: string | null, value: string | null, ttlMs: number = 0): Promise<boolean> {
+    const { swapped, found } = await this.persist((options) =>
+      this.keyspace.compareAndSet(this.prefix + key, expected, value, ttlMs === 0 ? options : { ...options, ttlMs }),
+    );
+    return swapped || (found?.text ?? null) === value;
+  }
+
+  async remove(key: string): Promise<void> {
+    await this.persist((options) => this.keyspace.delete(this.prefix + key, options));
+  }
+
+  /** Deletes in steps (log rule 13). `isJustified` is asked before each. */
+  async removeSpan({ from, end }: Span, isJustified: () => Promise<boolean>): Promise<void> {
+    const span = { from: this.prefix + from, end: this.prefix + end };
+    const deletion = { span, stepKeysMax: DELETED_KEYS_MAX, isJustified };
+    await this.persist((options) => this.log.connection.sender.deleteUnwatched(this.keyspace, deletion, options));
+  }
+}
