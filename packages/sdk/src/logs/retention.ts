@@ -1,0 +1,56 @@
+/** Which stores follow a log, and which of its entries they need (log rule 19). */
+import { parsePlace, type Place } from "./entries.ts";
+import { NO_MANIFEST, readManifest } from "./manifest.ts";
+import { listReports } from "./roster.ts";
+import type { StoreKeys } from "./store-keys.ts";
+
+export interface Registration {
+  readonly trims: boolean;
+}
+
+export interface Retention {
+  /** The first entry that must stay; null if all must. */
+  readonly kept: Place | null;
+  /** Whether a replica that joins needs more than the stores do. That passes. */
+  readonly isHeld: boolean;
+  /** Another store that needs more than this one, although no replica of it runs. */
+  readonly absent: string | null;
+}
+
+const REGISTRY = "stores/";
+
+/** @param trims - undefined leaves the choice of an earlier replica. */
+export async function register({ ofLog, name }: StoreKeys, trims: boolean | undefined): Promise<void> {
+  const known = await ofLog.read<Registration>(REGISTRY + name);
+  if (known === null && trims === undefined) await ofLog.swap(REGISTRY + name, null, JSON.stringify({ trims: true }));
+  else if (trims !== undefined && trims !== known?.trims) await ofLog.write(REGISTRY + name, { trims });
+}
+
+export function unregister({ ofLog, name }: StoreKeys): Promise<void> {
+  return ofLog.remove(REGISTRY + name);
+}
+
+/** By the name of each store. Replicas of 0.5.0 do not register, but leave a manifest. */
+export async function listStores({ ofLog }: StoreKeys): Promise<Map<string, Registration>> {
+  const stores = await ofLog.list<Registration>(REGISTRY);
+  if (!stores.has("") && (await readManifest(ofLog)) !== NO_MANIFEST) stores.set("", { trims: true });
+  return stores;
+}
+
+/** @param own - the first entry that the store of `keys` needs. */
+export async function findRetention(keys: StoreKeys, own: Place): Promise<Retention> {
+  const stores = await listStores(keys);
+  if ([...stores.values()].some(({ trims }) => !trims)) return { kept: null, isHeld: false, absent: null };
+  const [needs, holds] = [[own], [] as Place[]];
+  let absent: string | null = null;
+  for (const name of new Set([keys.name, ...stores.keys()])) {
+    const reports = [...(await listReports(keys.of(name))).values()];
+    holds.push(...reports.flatMap((report) => (report.holds === null ? [] : parsePlace(report.holds.position))));
+    if (name === keys.name) continue;
+    const need = parsePlace((await readManifest(keys.of(name))).snapshots[1]?.position ?? 0);
+    if (need.index < own.index && reports.length === 0) absent = name;
+    needs.push(need);
+  }
+  const [kept] = [...needs, ...holds].sort((one, other) => one.index - other.index);
+  return { kept: kept!.index === 0 ? null : kept!, isHeld: holds.includes(kept!), absent };
+}

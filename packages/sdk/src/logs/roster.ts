@@ -1,0 +1,114 @@
+/** The reports by which the replicas of a store know of each other. Each is a key that expires. */
+import { forwardAbort, QuorateError } from "@quorate/base";
+import { pause } from "@quorate/client";
+import { DAY_MS, SAVING_MS, StoreKeys } from "./store-keys.ts";
+
+export interface ReplicaReport {
+  readonly owner: string;
+  readonly state: "following" | "loading" | "outvoted" | "halted";
+  /** The last entry that it has passed. */
+  readonly index: number;
+  readonly position: string;
+  readonly hasSnapshots: boolean;
+  /** Null if the store has no digest. */
+  readonly digestVersion: number | null;
+  /** The snapshot that it loads, or after which it catches up (log rule 12). `number` is 0 once the chunks may go. */
+  readonly holds: { readonly number: number; readonly position: string } | null;
+}
+
+/** The last failure of a store. */
+export interface Halt {
+  readonly owner: string;
+  readonly method: string;
+  /** The entries of the batch that `apply` has failed at, or that of a snapshot. */
+  readonly first: number;
+  readonly last: number;
+  readonly message: string;
+}
+
+/** A replica that ends does not wait longer for the cluster. Its report then expires. */
+const LAST_WORDS_MS = 1_000;
+const MESSAGE_LENGTH_MAX = 1_000;
+
+/** By the id of each replica. */
+export function listReports(keys: StoreKeys): Promise<Map<string, ReplicaReport>> {
+  return keys.list<ReplicaReport>("replica/");
+}
+
+export function readHalt(keys: StoreKeys): Promise<Halt | null> {
+  return keys.read<Halt>("halt");
+}
+
+/** Keeps the report of one replica up to date. Nothing that it fails to write is needed for safety. */
+export class Reporter {
+  readonly id: string;
+  /** Why the last report was refused, such as a missing right; null if it was stored. */
+  refusal: QuorateError | null = null;
+  readonly #keys: StoreKeys;
+  readonly #describe: () => ReplicaReport;
+  #changed = new AbortController();
+  #lastWrite: Promise<void> | null = null;
+
+  constructor(keys: StoreKeys, describe: () => ReplicaReport) {
+    this.id = keys.log.connection.newId();
+    this.#keys = keys;
+    this.#describe = describe;
+  }
+
+  noteChange(): void {
+    if (!this.#changed.signal.aborted) this.#changed.abort(null);
+  }
+
+  /** Reports now, after any report that is under way. */
+  flush(): Promise<void> {
+    this.#lastWrite = (this.#lastWrite ?? Promise.resolve()).then(async () => {
+      this.refusal = await findRefusal(this.#write(this.#keys, this.#describe()));
+    });
+    return this.#lastWrite;
+  }
+
+  /** Reports changes, by default once a second at most, until the replica ends. */
+  async run(): Promise<void> {
+    const { signal, log } = this.#keys;
+    while (!signal.aborted) {
+      await this.#keys.pause(this.refusal === null ? SAVING_MS.value / 30 : SAVING_MS.value);
+      const disconnect = forwardAbort([signal], this.#changed);
+      await pause(log.connection.clock, SAVING_MS.value, this.#changed.signal);
+      disconnect();
+      this.#changed = new AbortController();
+      if (!signal.aborted) await this.flush();
+    }
+  }
+
+  /** Tells the next start of any replica where a store has failed. */
+  async noteHalt(halt: Omit<Halt, "owner">): Promise<void> {
+    const { owner } = this.#keys.log.connection;
+    const message = halt.message.slice(0, MESSAGE_LENGTH_MAX);
+    await findRefusal(this.#lastKeys.write("halt", { ...halt, owner, message }, DAY_MS));
+  }
+
+  /** Must be called when the replica has ended. A halted one stays visible until its report expires. */
+  async leave(hasHalted: boolean): Promise<void> {
+    if (this.#lastWrite === null || this.refusal?.code === "DENIED") return;
+    await this.#lastWrite;
+    const report = { ...this.#describe(), state: "halted", holds: null } as const;
+    await findRefusal(hasHalted ? this.#write(this.#lastKeys, report) : this.#lastKeys.remove(`replica/${this.id}`));
+  }
+
+  get #lastKeys(): StoreKeys {
+    const { log, name, signal } = this.#keys;
+    return new StoreKeys(log, name, signal, (request) => request({ timeoutMs: LAST_WORDS_MS }));
+  }
+
+  #write(keys: StoreKeys, report: ReplicaReport): Promise<void> {
+    return keys.write(`replica/${this.id}`, report, 3 * SAVING_MS.value);
+  }
+}
+
+/** For a write without which a replica can go on. */
+export function findRefusal(write: Promise<unknown>): Promise<QuorateError | null> {
+  return write.then(
+    () => null,
+    (error: unknown) => (error instanceof QuorateError ? error : Promise.reject(error as Error)),
+  );
+}
