@@ -302,8 +302,8 @@ const MEANINGS: { readonly [C in Code]: Explanation } = {
   ],
   TRIMMED: ["The log no longer has the entries that were asked for.", "Read from detail.first on, or trim later."],
   LOG_CHANGED: [
-    "The log has lost an entry that the reader has seen, through a restore, a failover or a write to its keyspace.",
-    "Rescue what you need from the data that was built from the log. Then delete that data, and read the log anew.",
+    "The log has lost an entry that the reader has seen, through a restore, a failover or a write to its keyspace. Or the position belongs to another log.",
+    "Check the name and the endpoints. Then move aside the data that was built from the log, and read the log anew, or seed from that data.",
   ],
   HALTED: [
     "A function of your store has thrown an error, so this replica has stopped. The other replicas go on.",
