@@ -15,9 +15,9 @@ import { StoredSnapshots } from "./stores/stored-snapshots.ts";
 import { Story, WITHOUT_SNAPSHOTS } from "./stores/stories.ts";
 
 /** On both sides of one and two chunks, and of the size of one to three commands. */
-const SNAPSHOT_LENGTHS = [40, 40, 41, 63, 64, 65, 128];
+const SNAPSHOT_LENGTHS = [63, 63, 64, 64, 65, 128, 129];
 const SNAPSHOT_BYTES = [1, 1, 1, 150, 250];
-const LIMITS = { "logs.chunkBytes": [32, 64], "logs.savingMs": [600, 600, 600, 600] };
+const LIMITS = { "logs.chunkBytes": [32, 64, 64], "logs.savingMs": [600, 600, 600, 600] };
 
 const flag = fc.boolean();
 const habits = fc.record({ form: fc.constantFrom("buffer", ...FORMS), delayMs: fc.constantFrom(0, 1, 5, 30) });

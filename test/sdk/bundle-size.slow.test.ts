@@ -5,7 +5,7 @@ import { bundleForBrowser } from "./browser-bundle.ts";
 
 const BUNDLES = [
   { program: 'export * from "quorate/lite"', bytesMax: 58_000 },
-  { program: 'export { connect } from "quorate"', bytesMax: 173_000 },
+  { program: 'export { connect } from "quorate"', bytesMax: 185_000 },
   { program: 'export { createEngine } from "quorate/paxos"', bytesMax: 50_000 },
 ];
 

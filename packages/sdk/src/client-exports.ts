@@ -214,13 +214,12 @@ export {
   type RegistersOptions,
 } from "./registers/registers.ts";
 export type { RepairOptions, RepairResult } from "./registers/repair.ts";
+export type { LogEntry, LogInTransaction, LogReadOptions, ReplicatedLog } from "./logs/types.ts";
 export type {
-  LogEntry,
-  LogInTransaction,
-  LogReadOptions,
-  ReplicatedLog,
   ReplicatedStore,
   ReplicateOptions,
+  SeedOptions,
+  StoreComparison,
   StoreReplica,
   StoreSnapshot,
-} from "./logs/types.ts";
+} from "./logs/store-types.ts";

@@ -11,7 +11,8 @@ import type { Rooms } from "./app/rooms.ts";
 import type { Table } from "./app/tables/types.ts";
 import type { Transaction, TransactOptions } from "./app/transaction.ts";
 import type { KeyedClientOf } from "./keyed-client.ts";
-import type { ReplicatedLog, ReplicatedStore, ReplicateOptions, StoreReplica } from "./logs/types.ts";
+import type { ReplicatedStore, ReplicateOptions, SeedOptions, StoreReplica } from "./logs/store-types.ts";
+import type { ReplicatedLog } from "./logs/types.ts";
 import type { MachineClientOf } from "./machine-client.ts";
 import type { ScheduleOptions } from "./recipes/calendar-types.ts";
 import type { Atomic } from "./transactions/atomic.ts";
@@ -85,13 +86,21 @@ export interface Quorate extends AsyncClosable {
    *
    * @example
    * const replica = await q.replicate("shop", sqliteStore("shop.db"));
-   * await replica.call(["INSERT INTO seats VALUES (?)", "A1"]);
+   * await replica.call([["INSERT INTO seats VALUES (?)", "A1"]]);
    */
   replicate<Command, Result>(
     name: string,
     store: ReplicatedStore<Command, Result>,
     options?: ReplicateOptions,
   ): Promise<StoreReplica<Command, Result>>;
+  /**
+   * Makes the data of `store` the state of all replicas that follow the log `name`, and closes the store. Without
+   * `replace`, the log must be unused, and a repetition changes nothing.
+   *
+   * @example
+   * await q.seed("shop", sqliteStore("existing.db"));
+   */
+  seed<Command, Result>(name: string, store: ReplicatedStore<Command, Result>, options?: SeedOptions): Promise<void>;
   /** Returns the typed client of one of the application's own state machines. */
   machine<S extends Shape>(definition: MachineDefinition<S>): MachineClientOf<S>;
   /** Returns the typed client of many small state machines, one for each key. */

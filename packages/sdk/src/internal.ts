@@ -77,4 +77,5 @@ export { hasMissedTime } from "./recipes/calendar.ts";
 export { dueDateOf, dueMark } from "./recipes/job-index.ts";
 export { JobKeys, jobName, QUEUES_PREFIX } from "./recipes/job-keys.ts";
 export { type Job, jobQueue } from "./recipes/index.ts";
-export type { LogEntry, ReplicatedLog, ReplicatedStore, StoreReplica } from "./logs/types.ts";
+export type { LogEntry, ReplicatedLog } from "./logs/types.ts";
+export type { ReplicatedStore, StoreReplica } from "./logs/store-types.ts";

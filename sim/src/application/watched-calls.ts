@@ -122,7 +122,7 @@ export class WatchedCalls {
       };
       return { text: join(text, own), shape: join(shape, own), roomMethods: Object.keys(methods) };
     }
-    const shown = (name === "replicate" ? values.slice(0, 1) : values)
+    const shown = (name === "replicate" || name === "seed" ? values.slice(0, 1) : values)
       .map((value) => this.#show(value))
       .filter((each) => each !== "");
     return { text: join(text, `${name}(${shown.join(", ")})`), shape: join(shape, name), roomMethods };

@@ -119,7 +119,7 @@ export class CarelessStore implements ReplicatedStore<number, { index: number; v
         throw new Error("the download has failed", { cause });
       }
       const text = Buffer.concat(chunks).toString();
-      const state = JSON.parse(/^\["\d+@\d+",\d+,-?\d+\]/u.exec(text)?.[0] ?? "null") as State | null;
+      const state = JSON.parse(/^\["\d+@[^"]+",\d+,-?\d+\]/u.exec(text)?.[0] ?? "null") as State | null;
       if (state === null || text !== textOf(state, this.#buffer.length))
         return this.#witness.fail(`a store gets the damaged snapshot ${text.slice(0, 200)}`);
       this.#witness.loaded(this.state, state);

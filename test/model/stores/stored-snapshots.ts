@@ -86,7 +86,11 @@ export class StoredSnapshots {
       const listed = await this.list();
       assert.ok((log.last - listed[0]!.index) * ENTRY_BYTES.min <= this.#dueBytes, "a snapshot is due");
       for await (const { key } of this.keys.scan({ prefix: "" }, { keysOnly: true }))
-        assert.ok(/^(?:manifest|digest)/u.test(key) || listed.some(({ prefix }) => key.startsWith(prefix)), key);
+        assert.ok(
+          /^(?:manifest|digest|origin|history|stores|order|replica|vote|halt)/u.test(key) ||
+            listed.some(({ prefix }) => key.startsWith(prefix)),
+          key,
+        );
       assert.equal(await this.#readFirst(), listed[1]?.index ?? 1, "the log is not trimmed to the older snapshot");
     });
     await this.audit();

@@ -185,12 +185,12 @@ export class Story {
     const expected = textOf(store.state, snapshotLength);
     const capturing = guarded.capture();
     const applyNext = () =>
-      guarded.apply([{ index: store.index + 1, revision: 1, link: 0, tag: "", bytes: encodeCbor(0) }]);
+      guarded.apply([{ index: store.index + 1, revision: 1, link: 0, tag: "", bytes: encodeCbor(0) }], null);
     await applyNext();
-    const { place, chunks } = await capturing;
+    const { position, chunks } = await capturing;
     const read = [];
     for await (const chunk of chunks) await applyNext().then(() => read.push(chunk));
-    assert.deepEqual([place.index, Buffer.concat(read).toString()], [1, expected]);
+    assert.deepEqual([position, Buffer.concat(read).toString()], ["1@1", expected]);
     assert.equal(read.length, Math.ceil(snapshotLength / chunkBytes));
   }
 

@@ -100,7 +100,7 @@ test("a group without space for a third snapshot gives up the oldest, and a full
   t.after(lowerKnobs({ "keyspace.storeBytesMax": 47_000, "logs.savingMs": 1_000 }));
   const { world, q, log } = await start(t);
   const warnings = [];
-  const store = { ...listStore(), save: () => "s".repeat(10_000) };
+  const store = { ...listStore(), save: () => store.disk.position.padEnd(10_000) };
   const replica = await q.replicate("db", store, { snapshotBytes: 1, onWarning: (text) => warnings.push(text) });
   let last = 0;
   while (warnings.length === 0) {

@@ -80,9 +80,9 @@ export function isNext(entry: StoredEntry, { index, revision }: Place): boolean 
   return entry.index === index + 1 && (revision === null || (entry.link || entry.revision) === revision);
 }
 
-export function toLogEntry<Value>(entry: StoredEntry): LogEntry<Value> {
+export function toLogEntry<Value>(entry: StoredEntry, lineage: Lineage | null): LogEntry<Value> {
   try {
-    return { index: entry.index, position: positionOfPlace(entry), value: decodeCbor(entry.bytes) as Value };
+    return { index: entry.index, position: positionOfPlace(entry, lineage), value: decodeCbor(entry.bytes) as Value };
   } catch (cause) {
     throw foreignKey(entryKey(entry.index), cause);
   }

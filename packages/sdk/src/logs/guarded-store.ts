@@ -1,17 +1,37 @@
 import { Knob, QuorateError, reasonOf } from "@quorate/base";
-import { LOG_START, parsePlace, type Place, POSITION_RULE, type StoredEntry, toLogEntry } from "./entries.ts";
-import type { Capture } from "./snapshots.ts";
-import type { ReplicatedStore, StoreSnapshot } from "./types.ts";
+import {
+  type Lineage,
+  parsePlace,
+  type Place,
+  POSITION_RULE,
+  positionOfPlace,
+  type StoredEntry,
+  toLogEntry,
+} from "./entries.ts";
+import type { ReplicatedStore, StoreSnapshot } from "./store-types.ts";
 
 const CHUNK_BYTES = new Knob("logs.chunkBytes", 256 << 10);
 const utf8Encoder = new TextEncoder();
 
+/** The state of a store at one position. Its chunks must be read, or discarded. */
+export interface Capture {
+  readonly position: string;
+  readonly chunks: AsyncGenerator<Uint8Array, void, undefined>;
+  /** Null if the store has none. */
+  readonly digest: Promise<string> | null;
+  discard(): Promise<unknown>;
+}
+
 /** Calls the user's store, one method at a time, and checks what it returns. After a failure, it only closes the store. */
 export class GuardedStore<Command, Result> {
-  /** The last entry that the store has. */
-  place: Place = LOG_START;
+  /** That of the last entry that the store has. */
+  position = "";
+  /** These two tell what `open` has found. */
+  hasUnreplicatedData = false;
+  hasOmittedPosition = false;
   readonly hasSnapshots: boolean;
   readonly hasDigest: boolean;
+  readonly digestVersion: number;
   readonly #name: string;
   readonly #store: ReplicatedStore<Command, Result>;
   #lastTurn: Promise<unknown> = Promise.resolve();
@@ -21,35 +41,50 @@ export class GuardedStore<Command, Result> {
     this.#name = name;
     this.#store = store;
     this.hasSnapshots = store.save !== undefined;
-    this.hasDigest = store.digest !== undefined;
+    this.hasDigest = store.digest !== undefined || store.beginDigest !== undefined;
+    this.digestVersion = store.digestVersion ?? 0;
+  }
+
+  get place(): Place {
+    return parsePlace(this.position);
   }
 
   async open(): Promise<void> {
-    const position = (await this.#orHalt("open", async () => this.#store.open())) ?? "";
-    if (POSITION_RULE(position) !== "") {
+    const position: unknown = await this.#orHalt("open", async () => this.#store.open());
+    this.hasOmittedPosition = position === undefined;
+    try {
+      if (POSITION_RULE(position ?? "") !== "") {
+        const message = `replicate: "open" must return the position of the last applied entry, or "", not ${JSON.stringify(String(position))}.`;
+        throw new QuorateError("BAD_OPTION", "not-applied", message);
+      }
+      this.position = (position ?? "") as string;
+      const ask = async (): Promise<boolean> => Boolean(await this.#store.hasUnreplicatedData?.());
+      this.hasUnreplicatedData = this.place.index === 0 && (await this.#orHalt("hasUnreplicatedData", ask));
+    } catch (error) {
       await this.close();
-      const message = `replicate: "open" must return the position of the last applied entry, or "", not ${JSON.stringify(String(position))}.`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message);
+      throw error;
     }
-    this.place = parsePlace(position);
   }
 
-  apply(stored: readonly StoredEntry[]): Promise<readonly Result[]> {
-    const entries = stored.map(toLogEntry<Command>);
-    return this.#orHalt("apply", async () => {
+  apply(stored: readonly StoredEntry[], lineage: Lineage | null): Promise<readonly Result[]> {
+    const entries = stored.map((entry) => toLogEntry<Command>(entry, lineage));
+    const { index: last, position } = entries.at(-1)!;
+    const apply = async (): Promise<readonly Result[]> => {
       const results = await this.#store.apply(entries);
       if (results !== undefined && !(Array.isArray(results) && results.length === stored.length))
         throw new TypeError(
           `it must return nothing, or an array with one result for each of its ${stored.length} entries`,
         );
-      this.place = stored.at(-1)!;
+      this.position = position;
       return (results ?? []) as readonly Result[];
-    });
+    };
+    return this.#orHalt("apply", apply, { first: stored[0]!.index, last });
   }
 
   /** If the stream throws, this throws the same error, and the store is as it was. */
-  async load(place: Place, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  async load(position: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     let interruption = null as { readonly error: unknown } | null;
+    let unreadBytes = bytes;
     async function* observed(): AsyncGenerator<Uint8Array, void, undefined> {
       const source = chunks[Symbol.asyncIterator]();
       const note = (error: unknown): never => {
@@ -57,7 +92,10 @@ export class GuardedStore<Command, Result> {
         throw error;
       };
       // A stream of Node throws the errors of its destination into its source. Those are failures of the store.
-      for (let next; (next = await source.next().catch(note)).done !== true;) yield next.value;
+      for (let next; (next = await source.next().catch(note)).done !== true;) {
+        unreadBytes -= next.value.length;
+        yield next.value;
+      }
     }
     await this.#orHalt("load", async () => {
       try {
@@ -66,28 +104,37 @@ export class GuardedStore<Command, Result> {
         if (interruption === null) throw error;
         return;
       }
-      if (interruption !== null) throw new Error("it has ignored an error of its stream. Delete the store");
-      this.place = place;
+      if (interruption !== null) throw new Error("it has ignored an error of its stream. Move the store aside");
+      if (unreadBytes > 0)
+        throw new Error("it has returned before it had read its stream. Await the end of the stream");
+      this.position = position;
     });
     if (interruption !== null) throw interruption.error;
+  }
+
+  setPosition(place: Place, lineage: Lineage): Promise<void> {
+    return this.#orHalt("setPosition", async () => {
+      const position = positionOfPlace(place, lineage);
+      await this.#store.setPosition!(position);
+      this.position = position;
+    });
   }
 
   /** A generator runs only when it is asked for a chunk. So the first one is taken before `apply` may go on. */
   capture(): Promise<Capture> {
     return this.#inTurn(async () => {
+      const { digest = null } = this.hasDigest ? await this.#beginDigest() : {};
+      // If `save` fails too, its error is the one to report.
+      digest?.catch(() => undefined);
       const chunks = cutIntoChunks(await this.#store.save!());
       const first = await chunks.next();
       if (first.done === true) throw new TypeError('"save" has returned no bytes, not even the position');
-      return { place: this.place, chunks: prepend(first.value, chunks) };
+      return { position: this.position, chunks: prepend(first.value, chunks), digest, discard: () => chunks.return() };
     });
   }
 
-  digest(): Promise<string> {
-    return this.#inTurn(async () => {
-      const digest = await this.#store.digest!();
-      if (typeof digest !== "string") throw new TypeError('"digest" must return a string');
-      return digest;
-    });
+  async digest(): Promise<string> {
+    return (await this.#inTurn(() => this.#beginDigest())).digest;
   }
 
   async close(): Promise<void> {
@@ -95,12 +142,26 @@ export class GuardedStore<Command, Result> {
     await this.#store.close?.();
   }
 
-  #orHalt<T>(method: string, run: () => Promise<T>): Promise<T> {
+  /** Resolves when `apply` may go on. */
+  async #beginDigest(): Promise<{ readonly digest: Promise<string> }> {
+    const store = this.#store;
+    const taken = store.beginDigest === undefined ? await store.digest!() : (await store.beginDigest())();
+    const digest = Promise.resolve(taken).then((text: unknown) => {
+      if (typeof text !== "string") throw new TypeError('"digest" must return a string');
+      return text;
+    });
+    return { digest };
+  }
+
+  #orHalt<T>(method: string, run: () => Promise<T>, batch?: { first: number; last: number }): Promise<T> {
     return this.#inTurn(() =>
       run().catch((cause: unknown) => {
         const { index } = this.place;
-        const message = `This replica of ${JSON.stringify(this.#name)} has halted after entry ${index}, because "${method}" of its store failed: ${reasonOf(cause)}`;
-        this.#failure = new QuorateError("HALTED", "not-applied", message, { index }, null, cause);
+        const { first = 0, last = 0 } = batch ?? {};
+        const where =
+          first === 0 ? "" : first === last ? ` at entry ${first}` : ` within the entries ${first} to ${last}`;
+        const message = `This replica of ${JSON.stringify(this.#name)} has halted after entry ${index}, because "${method}" of its store failed${where}: ${reasonOf(cause)}`;
+        this.#failure = new QuorateError("HALTED", "not-applied", message, { index, method, ...batch }, null, cause);
         throw this.#failure;
       }),
     );

@@ -1,20 +1,29 @@
-/** `q.log` and `q.replicate`: the public objects, which check their arguments. */
+/** `q.log`: the public object, which checks its arguments. */
 import { argument, asWrite, Knob, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
 import { CALL_OPTIONS, callOptionsOf, PARTICIPANT, type TransactionScope } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { Appender, TransactionAppends } from "./appender.ts";
-import { encodeLogValue, parsePlace, type Place, POSITION_RULE, positionOfPlace, toLogEntry } from "./entries.ts";
+import {
+  encodeLogValue,
+  type Lineage,
+  parseLineage,
+  parsePlace,
+  type Place,
+  POSITION_RULE,
+  positionOfPlace,
+  toLogEntry,
+} from "./entries.ts";
 import { followLog } from "./follow.ts";
-import { GuardedStore } from "./guarded-store.ts";
-import { type AppendEntry, RunningReplica } from "./store-replica.ts";
+import { ReaderLineage } from "./origin.ts";
+import { storeMethods } from "./store-methods.ts";
+import type { AppendEntry } from "./store-replica.ts";
 import { type LogConnection, PAGE_ENTRIES, StoredLog } from "./stored-log.ts";
 import type { LogInTransaction, LogReadOptions, ReplicatedLog } from "./types.ts";
 
 const NAME = argument.pathPart(KEYSPACE_NAME_LENGTH_MAX - LOG_KEYSPACES.length);
 const PLACE = argument.anyOf(argument.wholeNumber(0), POSITION_RULE);
 const OPTIONS = argument.options(CALL_OPTIONS);
-const OPTIONAL_METHOD = argument.optional(argument.callback);
 const LOG_ARGUMENTS = {
   append: asWrite({ value: argument.anything, options: OPTIONS }),
   read: { options: argument.exactOptions({ ...CALL_OPTIONS, after: PLACE, limit: argument.wholeNumber(1) }) },
@@ -22,30 +31,19 @@ const LOG_ARGUMENTS = {
   end: { options: OPTIONS },
   trim: asWrite({ before: PLACE, options: OPTIONS }),
 };
-const REPLICATE_ARGUMENTS = {
-  name: NAME,
-  store: argument.fields({
-    open: argument.callback,
-    apply: argument.callback,
-    close: OPTIONAL_METHOD,
-    save: OPTIONAL_METHOD,
-    load: OPTIONAL_METHOD,
-    digest: OPTIONAL_METHOD,
-  }),
-  options: argument.exactOptions({ snapshotBytes: argument.wholeNumber(1), onWarning: argument.callback }),
-};
-const REPLICA_ARGUMENTS = {
-  call: asWrite({ command: argument.anything, options: OPTIONS }),
-  barrier: { options: OPTIONS },
-  compare: { options: OPTIONS },
-  close: null,
-};
 const IDLE_APPENDERS_MAX = new Knob("logs.idleAppendersMax", 256);
 
 /** By the name of the log. A transaction may reach one log through several objects. */
 const appendsOfRuns = new WeakMap<TransactionScope, Map<string, TransactionAppends>>();
 
-export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "replicate"> {
+const storedLogs = new WeakMap<object, StoredLog>();
+
+/** @param log - what `q.log` has returned. */
+export function storedLogOf(log: ReplicatedLog): StoredLog {
+  return storedLogs.get(log)!;
+}
+
+export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "replicate" | "seed"> {
   const appenders = new Map<string, Appender>();
   let sweepAt = IDLE_APPENDERS_MAX.value;
   const appendTo =
@@ -59,48 +57,47 @@ export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "re
       return appenders.get(log.name)!.append(entry, options);
     };
   return {
-    log(name) {
+    log<Value>(name: string) {
       argument.checkArguments("log", { name: NAME }, [name]);
       const log = new StoredLog(connection, name);
-      return createLog(log, appendTo(log));
+      const created = createLog<Value>(log, appendTo(log));
+      storedLogs.set(created, log);
+      return created;
     },
-    async replicate(name, store, options = {}) {
-      argument.checkArguments("replicate", REPLICATE_ARGUMENTS, [name, store, options]);
-      if ((store.save === undefined) !== (store.load === undefined))
-        throw new QuorateError(
-          "BAD_OPTION",
-          "not-applied",
-          'replicate: a store needs both "save" and "load", or neither.',
-        );
-      const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
-      await guarded.open();
-      const replica = new RunningReplica(log, appendTo(log), guarded, options);
-      return {
-        ...argument.withCheckedArguments<Omit<typeof replica, "ended">>("replica", replica, REPLICA_ARGUMENTS),
-        ended: replica.ended,
-        [Symbol.asyncDispose]: () => replica.close(),
-      };
-    },
+    ...storeMethods(connection, NAME, appendTo),
   };
 }
 
 function createLog<Value>(log: StoredLog, append: AppendEntry): ReplicatedLog<Value> {
+  const lineages = new ReaderLineage(log);
   const startOf = ({ after }: LogReadOptions): Place | null => (after === undefined ? null : parsePlace(after));
   const methods: Pick<ReplicatedLog<Value>, keyof typeof LOG_ARGUMENTS> = {
     append: async (value, options = {}) => append(encodeLogValue(value), options),
     async read(options = {}) {
-      const { entries } = await log.read(startOf(options), options.limit ?? PAGE_ENTRIES.value, callOptionsOf(options));
-      return entries.map(toLogEntry<Value>);
+      const [lineage, { entries }] = await Promise.all([
+        lineages.find(options.after, callOptionsOf(options)),
+        log.read(startOf(options), options.limit ?? PAGE_ENTRIES.value, callOptionsOf(options)),
+      ]);
+      return entries.map((entry) => toLogEntry<Value>(entry, lineage));
     },
     async *follow(options = {}) {
-      for await (const entries of followLog(log, startOf(options), options.signal))
-        yield entries.map(toLogEntry<Value>);
+      const { after, signal } = options;
+      let lineage: Lineage | null | undefined;
+      for await (const entries of followLog(log, startOf(options), signal)) {
+        if (lineage === undefined) lineage = await lineages.findPatiently(after, signal);
+        if (signal?.aborted === true) return;
+        yield entries.map((entry) => toLogEntry<Value>(entry, lineage!));
+      }
     },
     async end(options = {}) {
-      const place = await log.end(callOptionsOf(options));
-      return { index: place.index, position: positionOfPlace(place) };
+      const limits = callOptionsOf(options);
+      const [lineage, place] = await Promise.all([lineages.find(undefined, limits), log.end(limits)]);
+      return { index: place.index, position: positionOfPlace(place, lineage) };
     },
-    trim: (before, options = {}) => log.trim(parsePlace(before), callOptionsOf(options)),
+    async trim(before, options = {}) {
+      if (parseLineage(before) !== null) await lineages.find(before, callOptionsOf(options));
+      await log.trim(parsePlace(before), callOptionsOf(options));
+    },
   };
   return {
     ...argument.withCheckedArguments("log", methods, LOG_ARGUMENTS, ["follow"]),

@@ -1,127 +1,129 @@
-import { backoffMs, QuorateError, reasonOf } from "@quorate/base";
-import { pause } from "@quorate/client";
-import { parsePlace, type Place, type StoredEntry } from "./entries.ts";
-import { isOutOfSpace, persistUntil } from "./failures.ts";
+import { backoffMs, reasonOf } from "@quorate/base";
+import type { Comparer, ComparerParts } from "./comparer.ts";
+import type { StoredEntry } from "./entries.ts";
+import { isOutOfSpace } from "./failures.ts";
 import { ENTRY_OVERHEAD_BYTES } from "./follow.ts";
-import type { GuardedStore } from "./guarded-store.ts";
-import { BrokenSnapshot, SAVING_MS, type Snapshot, Snapshots } from "./snapshots.ts";
-import type { StoredLog } from "./stored-log.ts";
+import { indexOf, type Snapshot } from "./manifest.ts";
+import { Snapshots, type SnapshotWriter } from "./snapshots.ts";
+import { SAVING_MS } from "./store-keys.ts";
+
+export const SAVE_ORDER_KEY = "order/save";
+
+/** An operator asks for a snapshot that has the entry `index`. */
+export interface SaveOrder {
+  readonly id: string;
+  readonly index: number;
+}
 
 const SNAPSHOT_BYTES = 64 << 20;
 const RETRY_MS_MAX = 600_000;
 
-/** Decides when one replica saves a snapshot, and which one it loads. */
-export class SnapshotKeeper<Command, Result> {
-  readonly snapshots: Snapshots;
+/** Decides when one replica saves a snapshot. */
+export class SnapshotKeeper {
   /** Never rejects. */
   saving: Promise<void> | null = null;
-  readonly #log: StoredLog;
-  readonly #store: GuardedStore<Command, Result>;
-  readonly #signal: AbortSignal;
+  readonly #parts: ComparerParts;
+  readonly #comparer: Comparer;
+  readonly #snapshots: Snapshots;
   readonly #bytesMin: number;
-  readonly #warn: (what: string) => void;
   /** The newest snapshot, as far as this replica knows. */
   #newest = { index: 0, bytes: 0 };
   /** The entries after it that this process has applied. */
   #seen = { count: 0, bytes: 0 };
+  #order: SaveOrder | null = null;
+  #doneOrderId: string | undefined;
   #failures = 0;
-  #wasDenied = false;
+  #reportedAbsent: string | null = null;
 
-  constructor(
-    log: StoredLog,
-    store: GuardedStore<Command, Result>,
-    signal: AbortSignal,
-    warn: (what: string) => void,
-    bytesMin: number = SNAPSHOT_BYTES,
-  ) {
-    this.snapshots = new Snapshots(log, signal);
-    this.#log = log;
-    this.#store = store;
-    this.#signal = signal;
-    this.#warn = warn;
+  constructor(parts: ComparerParts, comparer: Comparer, bytesMin: number = SNAPSHOT_BYTES) {
+    this.#parts = parts;
+    this.#comparer = comparer;
+    this.#snapshots = new Snapshots(parts.keys);
     this.#bytesMin = bytesMin;
   }
 
   noteApplied(entries: readonly StoredEntry[]): void {
-    if (!this.#store.hasSnapshots) return;
     this.#seen.count += entries.length;
     for (const { bytes } of entries) this.#seen.bytes += ENTRY_OVERHEAD_BYTES + bytes.length;
+  }
+
+  hear(order: SaveOrder | null): void {
+    this.#order = order;
+    this.saveIfDue();
+  }
+
+  saveIfDue(): void {
     if (this.saving === null && this.#isDue) this.saving = this.#saveWhileDue().finally(() => (this.saving = null));
   }
 
-  /** Loads the newest snapshot that is whole and ahead of `place`. Returns false if there is none. */
-  async load(place: Place): Promise<boolean> {
-    if (!this.#store.hasSnapshots) return false;
-    const persist = persistUntil(this.#log.connection.clock, this.#signal);
-    const tried = new Set<string>();
-    for (;;) {
-      const snapshot = (await this.snapshots.list()).find(({ writer }) => !tried.has(writer));
-      if (snapshot === undefined) return false;
-      const target = parsePlace(snapshot.position);
-      if (target.index <= place.index) return false;
-      tried.add(snapshot.writer);
-      try {
-        if ((await persist((options) => this.#log.find(target, options))) === null)
-          throw new BrokenSnapshot(`the log does not have the entry ${snapshot.position}`);
-        await this.#store.load(target, this.snapshots.read(snapshot));
-        // The load may have outlasted a restore, and barriers are about to rely on it.
-        const change = await persist((options) => this.#log.explain(target, options));
-        if (change?.code === "LOG_CHANGED") throw change;
-        return true;
-      } catch (error) {
-        if (!(error instanceof BrokenSnapshot)) throw error;
-        const isListed = (await this.snapshots.list()).some(({ writer }) => writer === snapshot.writer);
-        if (isListed) this.#warn(`cannot load a snapshot: ${error.message}`);
-      }
-    }
-  }
-
-  /** A replica may be meant only to read, so a missing right is reported once. */
-  warnOfWrite(what: string, error: unknown): void {
-    if (!(error instanceof QuorateError) || error.code !== "DENIED") return this.#warn(`${what}: ${reasonOf(error)}`);
-    if (this.#wasDenied) return;
-    this.#wasDenied = true;
-    this.#warn(`may not write, so it leaves snapshots and comparisons to the others: ${error.message}`);
-  }
-
-  /** A process that restarts often sees only some of the entries, so their mean size stands for the others. */
   get #isDue(): boolean {
-    const bytes = ((this.#store.place.index - this.#newest.index) * this.#seen.bytes) / this.#seen.count;
-    return bytes > Math.max(this.#bytesMin, this.#newest.bytes);
+    const { store } = this.#parts;
+    if (!store.hasSnapshots || this.#comparer.isOutvoted) return false;
+    // A process that restarts often sees only some of the entries, so their mean size stands for the others.
+    const bytes = ((store.place.index - this.#newest.index) * this.#seen.bytes) / this.#seen.count;
+    return bytes > Math.max(this.#bytesMin, this.#newest.bytes) || this.#isOrdered;
   }
+
+  get #isOrdered(): boolean {
+    const { store, stops } = this.#parts;
+    if (this.#order === null || this.#order.id === this.#doneOrderId || stops.passed === null) return false;
+    return stops.passed >= this.#order.index && store.place.index >= Math.max(1, this.#newest.index);
+  }
+
+  readonly #writer: SnapshotWriter = {
+    isDue: (newest, order) => {
+      this.#doneOrderId = order;
+      this.#noteNewest(newest);
+      return this.#isDue;
+    },
+    capture: async () => {
+      const order = this.#isOrdered ? { order: this.#order!.id } : {};
+      return { ...(await this.#comparer.capture()), ...order };
+    },
+  };
 
   async #saveWhileDue(): Promise<void> {
-    const { clock } = this.#log.connection;
-    while (this.#isDue && !this.#signal.aborted) {
+    const { keys, warnOfWrite } = this.#parts;
+    while ((this.#isDue || this.#snapshots.isHeldBack) && !keys.signal.aborted) {
       try {
-        const isDone = await this.snapshots.save(
-          (newest) => this.#isDueAfter(newest),
-          () => this.#store.capture(),
-        );
+        const isDone = await this.#snapshots.save(this.#writer);
         this.#failures = 0;
-        if (!isDone) await pause(clock, SAVING_MS.value / 10, this.#signal);
+        this.#reportAbsentStore();
+        if (!isDone || this.#snapshots.isHeldBack) await keys.pause(SAVING_MS.value / 10);
       } catch (error) {
-        if (this.#signal.aborted) return;
-        this.warnOfWrite("could not save a snapshot, and tries again later", error);
+        if (keys.signal.aborted) return;
+        warnOfWrite("could not save a snapshot, and tries again later", error);
         if (isOutOfSpace(error)) await this.#makeSpace();
-        await pause(clock, backoffMs(SAVING_MS.value, this.#failures++, RETRY_MS_MAX), this.#signal);
+        await keys.pause(backoffMs(SAVING_MS.value, this.#failures++, RETRY_MS_MAX));
       }
     }
   }
 
   async #makeSpace(): Promise<void> {
+    const { keys, warn } = this.#parts;
     try {
-      await this.snapshots.makeSpace();
+      await this.#snapshots.makeSpace();
     } catch (error) {
-      if (!this.#signal.aborted) this.#warn(`could not trim its log: ${reasonOf(error)}`);
+      if (!keys.signal.aborted) warn(`could not trim its log: ${reasonOf(error)}`);
     }
   }
 
-  #isDueAfter(newest: Snapshot | undefined): boolean {
-    this.#newest = { index: parsePlace(newest?.position ?? 0).index, bytes: newest?.bytes ?? 0 };
+  #reportAbsentStore(): void {
+    const { absentStore } = this.#snapshots;
+    if (absentStore === null || absentStore === this.#reportedAbsent) return;
+    this.#reportedAbsent = absentStore;
+    const absent = this.#parts.keys.of(absentStore);
+    this.#parts.warn(
+      `keeps old entries for ${absent.name === "" ? "the store without a name" : `the store "${absent.name}"`}, of which no replica runs. ` +
+        `If that store is gone for good, run: ${absent.command("forget")}`,
+    );
+  }
+
+  #noteNewest(newest: Snapshot | undefined): void {
+    this.#newest = { index: indexOf(newest), bytes: newest?.bytes ?? 0 };
+    if (this.#seen.count === 0) return;
     // Older entries leave the mean, so that it follows a change of the load.
-    const count = Math.max(1, Math.min(this.#seen.count, this.#store.place.index - this.#newest.index));
+    const count = Math.max(1, Math.min(this.#seen.count, this.#parts.store.place.index - this.#newest.index));
     this.#seen = { count, bytes: (this.#seen.bytes * count) / this.#seen.count };
-    return this.#isDue;
   }
 }

@@ -1,29 +1,22 @@
 /**
- * Keeps the user's store up to date with a log, and answers calls and barriers (log rules 8 to 10).
- *
- * 1. An empty store loads the newest snapshot.
- * 2. The replica follows the log from the position of the store, and gives it each batch.
- * 3. After a batch, the calls of this replica get their results, and the waits that it has passed end.
- * 4. If the next entry was trimmed, the store loads a snapshot, and the replica follows from there.
+ * Answers the calls, barriers and comparisons of one replica (log rules 8 to 10), while its feeder applies the log.
  *
  * Invariants:
- * - The store gets each command once and in order, be it by `apply` or within a snapshot.
- * - A call returns only what `apply` has returned for its own entry. No error calls an appended command not applied.
- * - An outage never ends the replica. Once it has ended, no further batch begins, and the store is closed.
+ * - Nothing is appended before the position of the store is checked.
+ * - A call returns only what `apply` has returned for its own entry. No error calls an appended command not applied,
+ *   unless an operator has skipped it.
  */
-import { type Code, QuorateError, reasonOf, warn } from "@quorate/base";
+import { type Code, hasCode, QuorateError, reasonOf, warn } from "@quorate/base";
 import { limitWait, shareTimeLimit } from "@quorate/client";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
-import { encodeLogValue, type Place, type StoredEntry } from "./entries.ts";
+import { encodeLogValue, type Place } from "./entries.ts";
 import { withOutcome } from "./failures.ts";
-import { followLog } from "./follow.ts";
 import type { GuardedStore } from "./guarded-store.ts";
-import { SnapshotKeeper } from "./snapshot-keeper.ts";
+import { encodeMarker } from "./markers.ts";
+import { type FeederListener, StoreFeeder } from "./store-feeder.ts";
+import { StoreKeys } from "./store-keys.ts";
+import type { ReplicateOptions, StoreComparison } from "./store-types.ts";
 import type { StoredLog } from "./stored-log.ts";
-import type { ReplicateOptions } from "./types.ts";
-
-/** The tag of the entry that `compare` appends. Its value is null, and stores do not get it. */
-const MARKER = "compare";
 
 export type AppendEntry = (entry: Uint8Array, options: CallOptions) => Promise<number>;
 
@@ -36,30 +29,34 @@ export class RunningReplica<Command, Result> {
   readonly ended: AbortSignal;
   readonly #stop = new AbortController();
   readonly #log: StoredLog;
+  readonly #title: string;
   readonly #append: AppendEntry;
-  readonly #store: GuardedStore<Command, Result>;
-  readonly #keeper: SnapshotKeeper<Command, Result>;
+  readonly #hasDigest: boolean;
+  readonly #feeder: StoreFeeder<Command, Result>;
   readonly #warn: (what: string) => void;
   readonly #running: Promise<void>;
   /** The open calls, by their tags. */
-  readonly #calls = new Map<string, (result: Result) => void>();
+  readonly #calls = new Map<string, { resolve(result: Result): void; reject(error: QuorateError): void }>();
   readonly #waits = new Set<Wait>();
   /** The open barriers. Each learns of every batch. */
   readonly #barriers = new Set<(entries: readonly Place[]) => void>();
-  /** Unlike the place of the store, this passes markers too. */
-  #place: Place;
-  /** The index of the last snapshot that was loaded. */
-  #loadedTo = 0;
-  #comparing: Promise<void> = Promise.resolve();
+  /** Resolves when the position is checked, or the replica has ended. */
+  readonly #checked: Promise<void>;
+  #endCheck!: () => void;
+  #isChecked: boolean;
+  #checkWaits = 0;
 
   /** @param store - must be open. */
   constructor(log: StoredLog, append: AppendEntry, store: GuardedStore<Command, Result>, options: ReplicateOptions) {
-    const { onWarning = log.connection.onWarning, snapshotBytes } = options;
+    const { onWarning = log.connection.onWarning, name = "" } = options;
+    const keys = new StoreKeys(log, name, this.#stop.signal);
     this.ended = this.#stop.signal;
     this.#log = log;
+    this.#title = keys.title;
     this.#append = append;
-    this.#store = store;
-    this.#place = store.place;
+    this.#hasDigest = store.hasDigest;
+    this.#checked = new Promise((resolve) => (this.#endCheck = resolve));
+    this.#isChecked = store.place.index === 0;
     this.#warn = (what) => {
       try {
         onWarning(`${this.#subject} ${what}`);
@@ -67,14 +64,16 @@ export class RunningReplica<Command, Result> {
         warn(error as Error);
       }
     };
-    this.#keeper = new SnapshotKeeper(log, store, this.ended, this.#warn, snapshotBytes);
-    this.#running = this.#run();
+    if (store.hasOmittedPosition)
+      this.#warn('takes its store for empty, because "open" has returned nothing. Return the saved position, or "".');
+    this.#feeder = new StoreFeeder(keys, store, this.#listen(), options);
+    this.#running = this.#feeder.run();
     this.#running.catch((error: unknown) => this.#warn(`could not close its store: ${reasonOf(error)}`));
   }
 
   async call(command: Command, options: CallOptions = {}): Promise<Result> {
     const tag = this.#log.connection.newId();
-    const applied = new Promise<Result>((resolve) => this.#calls.set(tag, resolve));
+    const applied = new Promise<Result>((resolve, reject) => this.#calls.set(tag, { resolve, reject }));
     try {
       const passed = this.#appendAndWait(encodeLogValue(command, tag), options);
       return await Promise.race([
@@ -89,6 +88,7 @@ export class RunningReplica<Command, Result> {
   async barrier(options: CallOptions = {}): Promise<void> {
     this.ended.throwIfAborted();
     const remaining = this.#limitTime(options);
+    if (this.#mustAwaitCheck) await this.#awaitCheck(remaining());
     const before = this.#place;
     let end: Place | null = null;
     // After a restore, the store may pass the index of the end with entries that the log has lost.
@@ -109,14 +109,26 @@ export class RunningReplica<Command, Result> {
       throw this.#haltForChange();
   }
 
-  async compare(options: CallOptions = {}): Promise<void> {
-    if (!this.#store.hasDigest)
-      throw new QuorateError("BAD_OPTION", "not-applied", 'compare: the store has no "digest".');
+  async compare(options: CallOptions = {}): Promise<StoreComparison & void> {
+    if (!this.#hasDigest) throw new QuorateError("BAD_OPTION", "not-applied", 'compare: the store has no "digest".');
     const remaining = this.#limitTime(options);
-    await this.#appendAndWait(encodeLogValue(null, MARKER), options);
+    let index = await this.#appendAndWait(encodeMarker(null), options);
+    // The store may have passed the marker within a snapshot.
+    while ((this.#feeder.lastComparison?.index ?? 0) < index)
+      index = await this.#appendAndWait(encodeMarker(null), remaining());
+    const { found, done } = this.#feeder.lastComparison!;
     const { timeoutMs = 0, signal } = remaining();
     const late = (code: Code, why: string): Error => new QuorateError(code, "applied", `compare has ended: ${why}.`);
-    await limitWait(this.#log.connection.clock, timeoutMs, signal, this.#comparing, late);
+    try {
+      await limitWait(this.#log.connection.clock, timeoutMs, signal, done, late);
+    } catch (error) {
+      const cause: unknown = this.ended.aborted ? this.ended.reason : error;
+      if (!(cause instanceof QuorateError))
+        throw new QuorateError("MACHINE_FAULT", "applied", `compare has failed: ${reasonOf(cause)}`, {}, null, cause);
+      // At the deadline, the replicas that have not voted count as silent.
+      if (found.latest === null || !hasCode(cause, "DEADLINE")) throw withOutcome(cause, "applied");
+    }
+    return found.latest as StoreComparison & void;
   }
 
   close(): Promise<void> {
@@ -125,7 +137,29 @@ export class RunningReplica<Command, Result> {
   }
 
   get #subject(): string {
-    return `This replica of ${JSON.stringify(this.#log.name)}`;
+    return `This replica of ${this.#title}`;
+  }
+
+  get #place(): Place {
+    return this.#feeder.place;
+  }
+
+  /** Later calls must not overtake those that still wait. */
+  get #mustAwaitCheck(): boolean {
+    return this.#checkWaits > 0 || !this.#isChecked;
+  }
+
+  /** The store may belong to another cluster, which is then the one that its callers mean. */
+  async #awaitCheck({ timeoutMs = 0, signal }: CallOptions): Promise<void> {
+    const late = (code: Code, why: string): Error =>
+      new QuorateError(code, "not-applied", `${this.#subject} could not yet check its position in the log: ${why}.`);
+    this.#checkWaits += 1;
+    try {
+      await limitWait(this.#log.connection.clock, timeoutMs, signal, this.#checked, late);
+    } finally {
+      this.#checkWaits -= 1;
+    }
+    this.ended.throwIfAborted();
   }
 
   #limitTime(options: CallOptions): () => CallOptions {
@@ -135,8 +169,10 @@ export class RunningReplica<Command, Result> {
   async #appendAndWait(entry: Uint8Array, options: CallOptions): Promise<number> {
     this.ended.throwIfAborted();
     const remaining = this.#limitTime(options);
+    const isDelayed = this.#mustAwaitCheck;
+    if (isDelayed) await this.#awaitCheck(remaining());
     const before = this.#place;
-    const index = await this.#append(entry, options);
+    const index = await this.#append(entry, isDelayed ? { ...options, ...remaining() } : options);
     if (index <= before.index) throw withOutcome(this.#haltForChange(), "unknown");
     await this.#reach(index, remaining()).catch((error: QuorateError) => {
       throw withOutcome(error, error.code === "LOG_CHANGED" ? "unknown" : "applied");
@@ -146,7 +182,7 @@ export class RunningReplica<Command, Result> {
 
   /** The store is past the entry of a call, but `apply` has not seen it. */
   #failPassed(index: number): never {
-    if (index > this.#loadedTo) throw withOutcome(this.#haltForChange(), "unknown");
+    if (index > this.#feeder.loadedTo) throw withOutcome(this.#haltForChange(), "unknown");
     const message = `The call was applied as entry ${index}. ${this.#subject} was behind, and has got it within a snapshot, without its result.`;
     throw new QuorateError("RESULT_LOST", "applied", message, { index });
   }
@@ -165,74 +201,41 @@ export class RunningReplica<Command, Result> {
     }).finally(() => this.#waits.delete(wait));
   }
 
-  async #run(): Promise<void> {
-    try {
-      if (this.#place.index === 0) await this.#load();
-      while (!this.ended.aborted) await this.#follow();
-    } catch (error) {
-      const message = `${this.#subject} has halted: ${reasonOf(error)}`;
-      this.#end(
-        error instanceof QuorateError
-          ? withOutcome(error, "not-applied")
-          : new QuorateError("HALTED", "not-applied", message, {}, null, error),
-      );
-    }
-    await this.#keeper.saving;
-    await this.#store.close();
-  }
-
-  async #follow(): Promise<void> {
-    try {
-      for await (const entries of followLog(this.#log, this.#place, this.ended)) {
-        for (let rest = entries; rest.length > 0 && !this.ended.aborted;) {
-          const marker = rest.findIndex(({ tag }) => tag === MARKER);
-          const batch = marker < 0 ? rest : rest.slice(0, Math.max(1, marker));
-          if (marker !== 0) await this.#apply(batch);
-          else if (this.#store.hasDigest) this.#comparing = this.#compareAt(batch[0]!);
-          this.#advance(batch);
-          rest = rest.slice(batch.length);
+  #listen(): FeederListener<Result> {
+    return {
+      checked: () => {
+        this.#isChecked = true;
+        this.#endCheck();
+      },
+      applied: (entries, results) => {
+        for (const [offset, { tag }] of entries.entries()) {
+          this.#calls.get(tag)?.resolve(results[offset] as Result);
+          this.#calls.delete(tag);
         }
-      }
-    } catch (error) {
-      const isTrimmed = error instanceof QuorateError && error.code === "TRIMMED";
-      if (!isTrimmed || !(await this.#load())) throw error;
-    }
-  }
-
-  async #apply(entries: readonly StoredEntry[]): Promise<void> {
-    const results = await this.#store.apply(entries);
-    for (const [offset, { tag }] of entries.entries()) {
-      this.#calls.get(tag)?.(results[offset] as Result);
-      this.#calls.delete(tag);
-    }
-    this.#keeper.noteApplied(entries);
-  }
-
-  /** The digest takes its turn at once, so it precedes the next batch. That batch does not wait for the cluster. */
-  async #compareAt(marker: Place): Promise<void> {
-    try {
-      if (await this.#keeper.snapshots.offerDigest(marker, await this.#store.digest())) return;
-      this.#warn(`differs from another one at entry ${marker.index}. Check that "apply" is deterministic.`);
-    } catch (error) {
-      if (!this.ended.aborted) this.#keeper.warnOfWrite("could not compare itself with the others", error);
-    }
-  }
-
-  async #load(): Promise<boolean> {
-    if (!(await this.#keeper.load(this.#place))) return false;
-    this.#loadedTo = this.#store.place.index;
-    this.#advance([this.#store.place]);
-    return true;
-  }
-
-  #advance(entries: readonly Place[]): void {
-    this.#place = entries.at(-1)!;
-    for (const note of this.#barriers) note(entries);
-    for (const wait of this.#waits) if (wait.index <= this.#place.index) wait.end(null);
+      },
+      skipped: ({ index, tag }) => {
+        const message = `An operator has skipped the call, which is entry ${index} of the log.`;
+        this.#calls.get(tag)?.reject(new QuorateError("REFUSED", "not-applied", message, { index }));
+        this.#calls.delete(tag);
+      },
+      advanced: (places) => {
+        for (const note of this.#barriers) note(places);
+        for (const wait of this.#waits) if (wait.index <= this.#place.index) wait.end(null);
+      },
+      failed: (error) => {
+        const message = `${this.#subject} has halted: ${reasonOf(error)}`;
+        this.#end(
+          error instanceof QuorateError
+            ? withOutcome(error, "not-applied")
+            : new QuorateError("HALTED", "not-applied", message, {}, null, error),
+        );
+      },
+      warn: this.#warn,
+    };
   }
 
   #haltForChange(): QuorateError {
-    const message = `${this.#subject} has entries that the log has lost, for example through a restore. Rescue what you need from its store, and delete it.`;
+    const message = `${this.#subject} has entries that the log has lost, for example through a restore. Move its store aside to begin anew, or make it the state of all replicas with seed.`;
     const error = new QuorateError("LOG_CHANGED", "not-applied", message, { index: this.#place.index });
     this.#end(error);
     return error;
@@ -241,6 +244,7 @@ export class RunningReplica<Command, Result> {
   #end(reason: QuorateError): void {
     if (this.ended.aborted) return;
     this.#stop.abort(reason);
+    this.#endCheck();
     for (const wait of this.#waits) wait.end(reason);
     if (reason.code !== "CLOSED") this.#warn(`has stopped with ${reason.code}. ${reason.message}`);
   }

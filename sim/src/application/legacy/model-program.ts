@@ -21,7 +21,7 @@ import type { SimulateOptions } from "./machine-options.ts";
 /** What the clients of an application have besides a `Caller`. The type demands each member of `Quorate`. */
 const APPLICATION_MEMBERS = Object.keys({
   ...{ kv: 0, lock: 0, client: 0, owner: 0, room: 0, table: 0, queue: 0, schedule: 0, keyspace: 0, tenants: 0 },
-  ...{ keyspaces: 0, log: 0, replicate: 0, machine: 0, keyed: 0, actor: 0, atomic: 0, transact: 0, close: 0 },
+  ...{ keyspaces: 0, log: 0, replicate: 0, seed: 0, machine: 0, keyed: 0, actor: 0, atomic: 0, transact: 0, close: 0 },
   groups: 0,
 } satisfies Record<Exclude<keyof Quorate, symbol> | "groups", 0>);
 

@@ -12,7 +12,6 @@ import { isClientDenied } from "./workload.ts";
 export const STORE_EVENTS: readonly string[] = [
   "empty store loads a snapshot",
   "store that is behind loads a snapshot",
-  "snapshot is replaced while it is loaded",
   "store applies entries while it is saved",
   "call is applied although its store has failed",
   "call is applied within a snapshot",
@@ -73,13 +72,8 @@ export class HashStore implements ReplicatedStore<number, number> {
 
   async load(stream: AsyncIterable<Uint8Array>): Promise<void> {
     let text = "";
-    try {
-      await this.#useDisk(this.loadMs);
-      for await (const chunk of stream) text += String.fromCharCode(...chunk);
-    } catch (error) {
-      if (String(error).includes("lacks chunk")) this.#judge.hit("snapshot is replaced while it is loaded");
-      throw error;
-    }
+    await this.#useDisk(this.loadMs);
+    for await (const chunk of stream) text += String.fromCharCode(...chunk);
     this.#judge.hit(this.state.index === 0 ? "empty store loads a snapshot" : "store that is behind loads a snapshot");
     this.state = JSON.parse(text) as StoreState;
   }
@@ -134,7 +128,7 @@ export class CheckedStores {
       this.#check(store.state);
     };
     const onWarning = (message: string): void => {
-      if (/differs from|cannot load/u.test(message)) judge.fail("Q15", message);
+      if (/differs from|cannot load|outvoted|have differed|same bytes/u.test(message)) judge.fail("Q15", message);
     };
     const replica = await client.replicate(this.log.name, store, { snapshotBytes: SNAPSHOT_BYTES, onWarning });
     replica.ended.addEventListener("abort", () => {

@@ -1,0 +1,258 @@
+/**
+ * Compares one replica with the others (log rules 16 and 17). For a snapshot, its writer takes these steps:
+ *
+ * 1. It announces a ballot at an entry that no replica has passed yet. If the log stops short of it, it announces another.
+ * 2. Each replica ends a batch at that entry, and votes with its digest. The writer also captures its snapshot there.
+ * 3. Each voter waits a few seconds for the other running replicas, and counts the votes.
+ *
+ * `compare` appends a marker in place of step 1. A snapshot does not, because other readers of the log would see it.
+ *
+ * Invariants:
+ * - A snapshot is approved only if its digest has a majority, and during a dispute only if a second replica shares it.
+ * - No replica pauses `apply` to wait for another one.
+ */
+import { nextBackoffMs } from "@quorate/base";
+import { pause } from "@quorate/client";
+import { type Place, positionOfPlace } from "./entries.ts";
+import type { Capture, GuardedStore } from "./guarded-store.ts";
+import type { Ballot, Snapshot } from "./manifest.ts";
+import { listReports, type ReplicaReport } from "./roster.ts";
+import type { Stops } from "./stops.ts";
+import { DAY_MS, SAVING_MS, STALL_MS, type StoreKeys } from "./store-keys.ts";
+import type { StoreComparison } from "./store-types.ts";
+import {
+  countVotes,
+  fingerprintOf,
+  openDispute,
+  readDispute,
+  settleDispute,
+  type Tally,
+  versionOf,
+  type Vote,
+  votesOf,
+} from "./votes.ts";
+
+export const BALLOT_KEY = "order/compare";
+
+/** The growth of the log is measured for this long, and a ballot lies ten times as far ahead. */
+const SAMPLE_MS = 50;
+const LEAD_FACTOR = 10;
+const POLL_MS = { first: 10, max: 500 };
+/** Then the writer warns. */
+const MISSED_BALLOTS_MAX = 5;
+
+/** A capture, and the verdict on it. That is null if the other replicas have missed the ballot. */
+export interface Candidate extends Capture {
+  readonly verdict: Promise<Pick<Snapshot, "digest" | "ballot"> | null>;
+}
+
+/** The comparison at a marker. */
+export interface MarkerComparison {
+  readonly index: number;
+  /** What is known so far; null before this replica has voted. */
+  readonly found: { latest: StoreComparison | null };
+  readonly done: Promise<unknown>;
+}
+
+export interface ComparerParts {
+  readonly keys: StoreKeys;
+  readonly store: GuardedStore<never, unknown>;
+  readonly stops: Stops;
+  /** That of this replica's report. */
+  readonly id: string;
+  readonly warn: (what: string) => void;
+  readonly warnOfWrite: (what: string, error: unknown) => void;
+}
+
+export class Comparer {
+  /** Until a later comparison says otherwise, or the store is replaced. */
+  isOutvoted = false;
+  readonly #parts: ComparerParts;
+  /** The ids and indexes of the replicas that gave no vote last time. They may be dead, so only progress earns them a wait. */
+  #silent = new Set<string>();
+  #heardId = "";
+  #cancelStop: () => void = () => undefined;
+  #missedBallots = 0;
+
+  constructor(parts: ComparerParts) {
+    this.#parts = parts;
+  }
+
+  /** @param isOld - whether the ballot may be older than this replica, whose store may then have voted already. */
+  hear(ballot: Ballot, isOld: boolean): void {
+    const { store, stops, id } = this.#parts;
+    if (!store.hasDigest || ballot.id === this.#heardId || ballot.id.startsWith(id)) return;
+    this.#heardId = ballot.id;
+    this.#cancelStop();
+    if (isOld && ballot.index <= (stops.passed ?? 0)) return;
+    this.#cancelStop = stops.add(ballot.index, (end) => {
+      if (end === "met") this.#inBackground(this.#vote(ballot, store.digest()));
+      if (end === "passed") this.#inBackground(this.#cast(ballot, null));
+    });
+  }
+
+  /** The digest takes its turn at once, so it precedes the next batch. */
+  compareAt(marker: Place): MarkerComparison {
+    const { keys, store, warn } = this.#parts;
+    const found: MarkerComparison["found"] = { latest: null };
+    const digest = store.digest().then(async (own) => {
+      // Replicas of 0.5.0 compare only through this key.
+      if (!(await keys.swap(`digest/${positionOfPlace(marker)}`, null, own, DAY_MS)))
+        warn(`differs from another one at entry ${marker.index}. Check that "apply" is deterministic.`);
+      return own;
+    });
+    const done = this.#vote({ index: marker.index, id: String(marker.revision) }, digest, found);
+    this.#inBackground(done);
+    return { index: marker.index, found, done };
+  }
+
+  /** Captures a snapshot at an entry at which the other replicas take their digests. */
+  async capture(): Promise<Candidate> {
+    const { keys, store, id } = this.#parts;
+    if (!store.hasDigest) return { ...(await store.capture()), verdict: Promise.resolve({}) };
+    for (let extraLead = 0; (await this.#listVoters()).size > 0;) {
+      const ballot = { index: (await this.#predictEnd()) + extraLead, id: id + keys.log.connection.newId() };
+      await keys.write(BALLOT_KEY, ballot, STALL_MS);
+      const capture = await this.#captureAt(ballot.index);
+      if (typeof capture === "object") return { ...capture, verdict: this.#judge(ballot, capture.digest!) };
+      extraLead = capture === "passed" ? 2 * extraLead + 1 : 0;
+    }
+    const capture = await store.capture();
+    return { ...capture, verdict: this.#judge(null, capture.digest!) };
+  }
+
+  /** Returns whether the store, which has just loaded `snapshot`, has the digest of its writer. */
+  async agreesWith({ digest }: Snapshot): Promise<boolean> {
+    const { store } = this.#parts;
+    if (digest === undefined || !store.hasDigest || versionOf(digest) !== store.digestVersion) return true;
+    return fingerprintOf(await store.digest(), store.digestVersion) === digest;
+  }
+
+  async #predictEnd(): Promise<number> {
+    const { keys } = this.#parts;
+    const before = await keys.persist((options) => keys.log.end(options));
+    await keys.pause(SAMPLE_MS);
+    const { index } = await keys.persist((options) => keys.log.end(options));
+    return index + LEAD_FACTOR * Math.max(0, index - before.index);
+  }
+
+  /** `short`: the log has not grown that far. */
+  async #captureAt(index: number): Promise<Capture | "passed" | "short"> {
+    const { keys, store, stops } = this.#parts;
+    const reached = new AbortController();
+    let capturing = null as Promise<Capture> | null;
+    const cancel = stops.add(index, (end) => {
+      if (end === "met") capturing = store.capture();
+      // The failure is thrown below.
+      capturing?.catch(() => undefined);
+      reached.abort();
+    });
+    try {
+      for (;;) {
+        await pause(keys.log.connection.clock, 2 * LEAD_FACTOR * SAMPLE_MS, reached.signal);
+        const end = reached.signal.aborted ? null : await keys.persist((options) => keys.log.end(options));
+        if (reached.signal.aborted) return (await capturing) ?? "passed";
+        if (end!.index < index) return "short";
+      }
+    } catch (error) {
+      await (await capturing)?.discard();
+      throw error;
+    } finally {
+      cancel();
+    }
+  }
+
+  /** @param ballot - null if no other replica runs. */
+  async #judge(ballot: Ballot | null, taking: Promise<string>): Promise<Awaited<Candidate["verdict"]>> {
+    const { keys, store } = this.#parts;
+    const tally = ballot === null ? null : await this.#vote(ballot, taking);
+    const digest = fingerprintOf(await taking, store.digestVersion);
+    const waysOut =
+      "Move the wrong store aside, and start it again. Or make the right one the state of all replicas with seed";
+    if (tally?.isUpheld === false) {
+      const others = tally.differing.map(({ owner }) => owner).join(", ");
+      throw new Error(
+        `its digest at entry ${ballot!.index} differs from that of ${others}, so the log is not trimmed. ${waysOut}`,
+      );
+    }
+    if (tally === null || tally.agreeing.length < 2) {
+      if (tally?.wasMissed === true) {
+        if (++this.#missedBallots < MISSED_BALLOTS_MAX) return null;
+        throw new Error("the other replicas keep learning too late at which entry to compare");
+      }
+      const dispute = await readDispute(keys);
+      if (dispute?.digestVersion === store.digestVersion)
+        throw new Error(
+          `digests have differed at entry ${dispute.index}, and no second replica confirms this one. ${waysOut}`,
+        );
+    }
+    this.#missedBallots = 0;
+    return ballot === null ? { digest } : { digest, ballot };
+  }
+
+  async #vote(
+    ballot: Ballot,
+    taking: Promise<string>,
+    found: MarkerComparison["found"] = { latest: null },
+  ): Promise<Tally & { readonly wasMissed: boolean }> {
+    const { keys, store, id } = this.#parts;
+    const { clock } = keys.log.connection;
+    const beganMs = clock.nowMs();
+    const digest = fingerprintOf(await taking, store.digestVersion);
+    // The others need about as long for their digests.
+    const endMs = clock.nowMs() + 2 * (clock.nowMs() - beganMs) + SAVING_MS.value / 6;
+    await this.#cast(ballot, digest);
+    const voters = await this.#listVoters();
+    for (let pauseMs = POLL_MS.first; ; pauseMs = nextBackoffMs(pauseMs, POLL_MS.max)) {
+      const votes = await keys.list<Vote>(votesOf(ballot));
+      const tally = countVotes(votes.values(), digest);
+      const silent = [...voters].filter(([other]) => !votes.has(other));
+      found.latest = {
+        index: ballot.index,
+        agreeing: tally.agreeing.filter((vote) => vote !== votes.get(id)).map(({ owner }) => owner),
+        differing: tally.differing.map(({ owner }) => owner),
+        silent: silent.map(([, { owner }]) => owner),
+        isOutvoted: tally.isOutvoted,
+      };
+      const isAwaited = ([other, { index }]: [string, ReplicaReport]): boolean =>
+        !this.#silent.has(`${other} ${index}`);
+      if (clock.nowMs() >= endMs || !silent.some(isAwaited)) {
+        this.#silent = new Set(silent.map(([other, { index }]) => `${other} ${index}`));
+        await this.#conclude(ballot, tally);
+        return { ...tally, wasMissed: [...votes.values()].some((vote) => vote.digest === null) };
+      }
+      await keys.pause(pauseMs);
+    }
+  }
+
+  async #conclude({ index }: Ballot, { agreeing, differing, isUpheld, isOutvoted }: Tally): Promise<void> {
+    const { keys, store, warn } = this.#parts;
+    if (isOutvoted && !this.isOutvoted)
+      warn(
+        `is outvoted at entry ${index}: most replicas have other data. It saves no snapshots. Move its store aside, and start it again.`,
+      );
+    if (isOutvoted || (isUpheld && agreeing.length > 1)) this.isOutvoted = isOutvoted;
+    if (differing.length > 0) await openDispute(keys, { index, digestVersion: store.digestVersion });
+    else if (agreeing.length > 1) await settleDispute(keys, index);
+  }
+
+  #cast(ballot: Ballot, digest: string | null): Promise<void> {
+    const { keys, id } = this.#parts;
+    return keys.write(votesOf(ballot) + id, { owner: keys.log.connection.owner, digest } satisfies Vote, DAY_MS);
+  }
+
+  /** Returns the other replicas that can vote, by their ids. */
+  async #listVoters(): Promise<Map<string, ReplicaReport>> {
+    const { keys, store, id } = this.#parts;
+    const mayVote = ([other, { state, digestVersion }]: [string, ReplicaReport]): boolean =>
+      other !== id && digestVersion === store.digestVersion && state !== "halted" && state !== "loading";
+    return new Map([...(await listReports(keys))].filter(mayVote));
+  }
+
+  #inBackground(work: Promise<unknown>): void {
+    const { keys, warnOfWrite } = this.#parts;
+    work.catch((error: unknown) => {
+      if (!keys.signal.aborted) warnOfWrite("could not compare itself with the others", error);
+    });
+  }
+}

@@ -1,0 +1,134 @@
+/**
+ * Makes the data of one store the state of all its replicas (log rule 18).
+ *
+ * 1. It becomes the writer of the next snapshot, and appends a marker. The replicas wait there.
+ * 2. If the log continues the state of the store, the store applies the commands before the marker.
+ * 3. The store takes the position of the marker, and is uploaded.
+ * 4. One change of the manifest publishes the snapshot and the decision. The replicas then load it.
+ *
+ * Invariants:
+ * - Either all replicas take the seed at its marker, or none does. If the writer dies, they fence it, and go on.
+ * - Without `replace`, no command precedes the marker, so none is dropped.
+ */
+import { hasCode, QuorateError, reasonOf } from "@quorate/base";
+import type { Candidate } from "./comparer.ts";
+import { LOG_START, type Place, type StoredEntry } from "./entries.ts";
+import { withOutcome } from "./failures.ts";
+import type { GuardedStore } from "./guarded-store.ts";
+import { findSeed } from "./manifest.ts";
+import { encodeMarker, isMarker, readMarker } from "./markers.ts";
+import { register } from "./retention.ts";
+import { findRefusal } from "./roster.ts";
+import { Snapshots } from "./snapshots.ts";
+import { SAVING_MS, StoreKeys } from "./store-keys.ts";
+import { StoreLineage } from "./store-lineage.ts";
+import type { AppendEntry } from "./store-replica.ts";
+import type { SeedOptions } from "./store-types.ts";
+import { PAGE_ENTRIES, type StoredLog } from "./stored-log.ts";
+import { fingerprintOf, settleDispute } from "./votes.ts";
+
+export async function seedStore<Command, Result>(
+  log: StoredLog,
+  append: AppendEntry,
+  store: GuardedStore<Command, Result>,
+  { name = "", replace = false, signal = new AbortController().signal }: SeedOptions,
+): Promise<void> {
+  const seed = new Seed(new StoreKeys(log, name, signal), append, store, replace);
+  try {
+    await seed.run();
+  } catch (error) {
+    const outcome = seed.mayBePublished ? "unknown" : "not-applied";
+    if (error instanceof QuorateError) throw withOutcome(error, outcome);
+    throw new QuorateError("MACHINE_FAULT", outcome, `seed has failed: ${reasonOf(error)}`, {}, null, error);
+  }
+}
+
+class Seed<Command, Result> {
+  mayBePublished = false;
+  readonly #keys: StoreKeys;
+  readonly #append: AppendEntry;
+  readonly #store: GuardedStore<Command, Result>;
+  readonly #replaces: boolean;
+  readonly #lineage: StoreLineage;
+
+  constructor(keys: StoreKeys, append: AppendEntry, store: GuardedStore<Command, Result>, replaces: boolean) {
+    this.#keys = keys;
+    this.#append = append;
+    this.#store = store;
+    this.#replaces = replaces;
+    this.#lineage = new StoreLineage(keys);
+  }
+
+  async run(): Promise<void> {
+    const [keys, store, lineage] = [this.#keys, this.#store, this.#lineage];
+    const refusal = await findRefusal(lineage.check(store.position));
+    if (refusal !== null && !hasCode(refusal, "LOG_CHANGED", "BAD_OPTION")) throw refusal;
+    if (refusal === null && store.place.index > 0 && !this.#replaces) return;
+    await this.#requireUnused((await keys.persist((options) => keys.log.end(options))).index);
+    await lineage.ensureOrigin();
+    const [snapshots, from] = [new Snapshots(keys), store.position];
+    while (!(await snapshots.seed(from, (writer) => this.#capture(writer)))) await keys.pause(SAVING_MS.value / 30);
+    await register(keys, undefined);
+    await settleDispute(keys, Infinity);
+  }
+
+  async #capture(writer: string): Promise<Candidate> {
+    const [keys, store, lineage] = [this.#keys, this.#store, this.#lineage];
+    const marker = await this.#appendMarker(writer);
+    await this.#requireUnused(marker.index);
+    if (await lineage.isContinued(store.position)) {
+      for await (const entries of this.#read(store.place, marker.index - 1)) {
+        const commands = entries.filter((entry) => !isMarker(entry) && !lineage.isSkipped(entry));
+        if (commands.length > 0) await store.apply(commands, lineage.at(commands.at(-1)!.index));
+      }
+    }
+    await store.setPosition(marker, { origin: lineage.origin!, store: keys.name, decision: marker.index });
+    const capture = await store.capture();
+    const verdict = Promise.resolve(capture.digest).then((digest) =>
+      digest === null ? {} : { digest: fingerprintOf(digest, store.digestVersion) },
+    );
+    this.mayBePublished = true;
+    return { ...capture, verdict };
+  }
+
+  /** A repeated append may leave several markers. The first one counts, because the replicas wait there. */
+  async #appendMarker(writer: string): Promise<Place> {
+    const { log, persist, name } = this.#keys;
+    const before = await persist((options) => log.end(options));
+    const last = await persist((options) => this.#append(encodeMarker({ seed: writer, store: name }), options));
+    for await (const entries of this.#read(before, last)) {
+      const marker = entries.find((entry) => isMarker(entry) && readMarker(entry)?.seed === writer);
+      if (marker !== undefined) return marker;
+    }
+    throw new QuorateError(
+      "LOG_CHANGED",
+      "not-applied",
+      `The log of ${this.#keys.title} has lost the marker of this seed.`,
+    );
+  }
+
+  /** Without `replace`, throws if the replicas have a state at the entry `index`. */
+  async #requireUnused(index: number): Promise<void> {
+    const { log, persist, title } = this.#keys;
+    await this.#lineage.refresh();
+    if (this.#replaces) return;
+    let isUsed =
+      findSeed(this.#lineage.manifest) !== undefined || (await persist((options) => log.first(options))).index > 1;
+    for await (const entries of this.#read(LOG_START, isUsed ? 0 : index))
+      if ((isUsed = !entries.every(isMarker))) break;
+    if (!isUsed) return;
+    const message = `seed: the replicas of ${title} already have a state, which is not that of this store. To join them, replicate an empty store. To discard their state, pass replace: true.`;
+    throw new QuorateError("REFUSED", "not-applied", message);
+  }
+
+  async *#read(after: Place, last: number): AsyncGenerator<readonly StoredEntry[], void, undefined> {
+    const { log, persist } = this.#keys;
+    for (let place = after; place.index < last;) {
+      const limit = Math.min(PAGE_ENTRIES.value, last - place.index);
+      const { entries } = await persist(log.read.bind(log, place, limit));
+      if (entries.length === 0) return;
+      yield entries;
+      place = entries.at(-1)!;
+    }
+  }
+}

@@ -1,0 +1,254 @@
+/**
+ * Keeps the user's store up to date with a log.
+ *
+ * 1. It checks the position of the store, and writes nothing before that.
+ * 2. It registers the store, and begins to report, and to watch for orders.
+ * 3. A store that is empty, or that a seed has superseded, loads the newest snapshot.
+ * 4. It follows the log from the position of the store, and gives it each batch. A batch ends where a digest is due.
+ * 5. If the next entry was trimmed, or announces a seed, the store loads a snapshot, and it follows from there.
+ *
+ * Invariants:
+ * - The store gets each command once and in order, be it by `apply` or within a snapshot, unless an operator has skipped it.
+ * - An outage never ends it. Once the replica has ended, no further batch begins.
+ */
+import { hasCode, QuorateError, reasonOf } from "@quorate/base";
+import { BALLOT_KEY, Comparer, type ComparerParts, type MarkerComparison } from "./comparer.ts";
+import { LOG_START, type Place, type StoredEntry } from "./entries.ts";
+import { followLog } from "./follow.ts";
+import type { GuardedStore } from "./guarded-store.ts";
+import { type Ballot, findSeed, indexOf } from "./manifest.ts";
+import { isMarker, readMarker } from "./markers.ts";
+import { watchOrders } from "./orders.ts";
+import { register } from "./retention.ts";
+import { findRefusal, type Halt, readHalt, type ReplicaReport, Reporter } from "./roster.ts";
+import { SAVE_ORDER_KEY, type SaveOrder, SnapshotKeeper } from "./snapshot-keeper.ts";
+import { DIGEST_OF_LOAD, SnapshotLoader } from "./snapshot-loader.ts";
+import { Stops } from "./stops.ts";
+import type { StoreKeys } from "./store-keys.ts";
+import { StoreLineage } from "./store-lineage.ts";
+import type { ReplicateOptions } from "./store-types.ts";
+
+/** What a feeder tells its replica. */
+export interface FeederListener<Result> {
+  checked(): void;
+  applied(entries: readonly StoredEntry[], results: readonly Result[]): void;
+  skipped(entry: StoredEntry): void;
+  /** `place` has moved over these entries, or to a snapshot. */
+  advanced(places: readonly Place[]): void;
+  failed(error: unknown): void;
+  warn(what: string): void;
+}
+
+export class StoreFeeder<Command, Result> {
+  /** Unlike the place of the store, this passes markers too. */
+  place: Place;
+  /** The index of the last snapshot that was loaded. */
+  loadedTo = 0;
+  lastComparison: MarkerComparison | null = null;
+  readonly #keys: StoreKeys;
+  readonly #store: GuardedStore<Command, Result>;
+  readonly #listener: FeederListener<Result>;
+  readonly #trims: boolean | undefined;
+  readonly #stops = new Stops();
+  readonly #lineage: StoreLineage;
+  readonly #reporter: Reporter;
+  readonly #comparer: Comparer;
+  readonly #keeper: SnapshotKeeper;
+  readonly #loader: SnapshotLoader;
+  /** Where a store had failed before this replica started. */
+  #halt: Halt | null = null;
+  #hasHeardOrders = false;
+  #wasDenied = false;
+
+  constructor(
+    keys: StoreKeys,
+    store: GuardedStore<Command, Result>,
+    listener: FeederListener<Result>,
+    { snapshotBytes, trim }: ReplicateOptions,
+  ) {
+    this.place = store.place;
+    this.#keys = keys;
+    this.#store = store;
+    this.#listener = listener;
+    this.#trims = trim;
+    this.#lineage = new StoreLineage(keys);
+    this.#reporter = new Reporter(keys, () => this.#describe());
+    const parts: ComparerParts = {
+      keys,
+      store,
+      stops: this.#stops,
+      id: this.#reporter.id,
+      warn: (what) => listener.warn(what),
+      warnOfWrite: (what, error) => this.#warnOfWrite(what, error),
+    };
+    this.#comparer = new Comparer(parts);
+    this.#keeper = new SnapshotKeeper(parts, this.#comparer, snapshotBytes);
+    this.#loader = new SnapshotLoader(parts, this.#lineage, this.#comparer, this.#reporter);
+  }
+
+  /** Resolves when the replica has ended, and its store is closed. Only closing the store can make it reject. */
+  async run(): Promise<void> {
+    const { signal } = this.#keys;
+    const background: Promise<void>[] = [];
+    const spawn = (work: Promise<void>): void =>
+      void background.push(work.catch((error) => this.#listener.failed(error)));
+    try {
+      await this.#start();
+      spawn(this.#reporter.run());
+      if (this.place.index === 0) await this.#load();
+      spawn(watchOrders(this.#keys, () => this.#readOrders()));
+      while (!signal.aborted) await this.#follow();
+    } catch (error) {
+      this.#listener.failed(signal.aborted ? error : await this.#noteHalt(error));
+    }
+    await Promise.all([...background, this.#keeper.saving]);
+    await Promise.all([this.#store.close(), this.#reporter.leave(!hasCode(signal.reason, "CLOSED"))]);
+  }
+
+  async #start(): Promise<void> {
+    const [store, lineage] = [this.#store, this.#lineage];
+    await lineage.check(store.position);
+    if (lineage.isSuperseded(store.position)) this.place = LOG_START;
+    this.#halt = await readHalt(this.#keys);
+    const rejected = this.#halt?.method === DIGEST_OF_LOAD && this.#halt.last === this.place.index;
+    const snapshot = lineage.manifest.snapshots.find((each) => indexOf(each) === this.place.index);
+    if (rejected && snapshot !== undefined) await this.#loader.requireDigestOf(snapshot);
+    this.#listener.checked();
+    this.#stops.pass(this.place.index);
+    const refusal = await findRefusal(this.#register());
+    this.#keys.signal.throwIfAborted();
+    if (refusal !== null && (this.#keys.name !== "" || this.#trims === false))
+      this.#listener.warn(
+        `could not register its store, so others may trim the entries that it needs: ${refusal.message}`,
+      );
+    await this.#reporter.flush();
+  }
+
+  /** A store that cannot even begin must not keep the others from trimming. */
+  async #register(): Promise<void> {
+    const { log, persist } = this.#keys;
+    await this.#lineage.ensureOrigin();
+    const hasSnapshot = this.#lineage.manifest.snapshots.length > 0;
+    if (hasSnapshot || (await persist((options) => log.explain(this.place, options))) === null)
+      await register(this.#keys, this.#trims);
+  }
+
+  async #readOrders(): Promise<void> {
+    const [ballot, order] = await Promise.all([
+      this.#keys.read<Ballot>(BALLOT_KEY),
+      this.#keys.read<SaveOrder>(SAVE_ORDER_KEY),
+    ]);
+    if (this.#reporter.refusal?.code !== "DENIED") {
+      if (ballot !== null) this.#comparer.hear(ballot, !this.#hasHeardOrders);
+      this.#keeper.hear(order);
+    }
+    this.#hasHeardOrders = true;
+    await this.#lineage.refresh();
+    this.#lineage.requireCurrent(this.#store.position);
+  }
+
+  async #follow(): Promise<void> {
+    const { log, signal } = this.#keys;
+    try {
+      for await (const entries of followLog(log, this.place, signal)) {
+        for (let rest = entries; rest.length > 0 && !signal.aborted;) {
+          const batch = rest.slice(0, this.#countBatch(rest));
+          if (isMarker(batch[0]!) && (await this.#isSeededAt(batch[0]!))) return void (await this.#load());
+          await this.#take(batch);
+          rest = rest.slice(batch.length);
+        }
+      }
+    } catch (error) {
+      if (!hasCode(error, "TRIMMED") || !(await this.#load())) throw error;
+    }
+  }
+
+  /** The entries of a batch that has failed before go one by one, so that the next failure names its entry. */
+  #countBatch(entries: readonly StoredEntry[]): number {
+    const { first = 0, last = 0 } = this.#halt ?? {};
+    const goesAlone = (entry: StoredEntry): boolean =>
+      isMarker(entry) || this.#lineage.isSkipped(entry) || (entry.index >= first && entry.index <= last);
+    const stop = this.#stops.next;
+    const count = entries.findIndex((entry) => goesAlone(entry) || entry.index > stop);
+    return count < 0 ? entries.length : Math.max(1, count);
+  }
+
+  async #isSeededAt(entry: StoredEntry): Promise<boolean> {
+    const marker = readMarker(entry);
+    return marker?.store === this.#keys.name && this.#lineage.awaitSeed(entry.index, marker.seed);
+  }
+
+  async #take(batch: readonly StoredEntry[]): Promise<void> {
+    const [first, last] = [batch[0]!, batch.at(-1)!];
+    const isSkipped = this.#lineage.isSkipped(first);
+    const applying = isMarker(first) || isSkipped ? null : this.#store.apply(batch, this.#lineage.at(last.index));
+    if (isMarker(first) && readMarker(first) === null && this.#store.hasDigest)
+      this.lastComparison = this.#comparer.compareAt(first);
+    this.#stops.pass(last.index);
+    if (isSkipped) this.#listener.skipped(first);
+    if (applying !== null) {
+      const results = await applying;
+      this.#lineage.requireCurrent(this.#store.position);
+      this.#listener.applied(batch, results);
+      this.#keeper.noteApplied(batch);
+    }
+    this.#advance(batch);
+  }
+
+  /** Returns false if no snapshot is ahead. It throws instead if only a snapshot can give the store its state. */
+  async #load(): Promise<boolean> {
+    this.#stops.pass(null);
+    const isLoaded = await this.#loader.load(this.place);
+    if (!isLoaded && this.#lineage.isSuperseded(this.#store.position)) {
+      const why = this.#store.hasSnapshots ? "no snapshot of it is whole. Repeat the seed" : 'this store has no "load"';
+      const message = `The replicas of ${this.#keys.title} were seeded at entry ${indexOf(findSeed(this.#lineage.manifest))}, but ${why}.`;
+      throw new QuorateError("HALTED", "not-applied", message, { index: this.place.index });
+    }
+    if (isLoaded) this.loadedTo = this.#store.place.index;
+    this.#stops.pass(isLoaded ? this.loadedTo : this.place.index);
+    if (isLoaded) this.#advance([this.#store.place]);
+    return isLoaded;
+  }
+
+  #advance(places: readonly Place[]): void {
+    this.place = places.at(-1)!;
+    this.#listener.advanced(places);
+    this.#reporter.noteChange();
+    this.#keeper.saveIfDue();
+  }
+
+  /** Returns the error with advice. The replica ends only afterwards, so that its next start finds the note. */
+  async #noteHalt(error: unknown): Promise<unknown> {
+    if (!(error instanceof QuorateError) || error.code !== "HALTED") return error;
+    const { method, first, last } = error.detail;
+    if (typeof method !== "string" || typeof first !== "number" || typeof last !== "number") return error;
+    await this.#reporter.noteHalt({ method, first, last, message: error.message });
+    if (method !== "apply") return error;
+    const advice =
+      first === last
+        ? `If that command halts every replica, correct the store, or run: ${this.#keys.command("skip", String(first))}`
+        : "At its next start, it applies these entries one by one.";
+    return new QuorateError("HALTED", "not-applied", `${error.message}. ${advice}`, error.detail, null, error.cause);
+  }
+
+  /** A replica may be meant only to read, so a missing right is reported once. */
+  #warnOfWrite(what: string, error: unknown): void {
+    if (!hasCode(error, "DENIED")) return this.#listener.warn(`${what}: ${reasonOf(error)}`);
+    if (this.#wasDenied) return;
+    this.#wasDenied = true;
+    this.#listener.warn(`may not write, so it leaves snapshots and comparisons to the others: ${reasonOf(error)}`);
+  }
+
+  #describe(): ReplicaReport {
+    const { position, hasSnapshots, hasDigest, digestVersion } = this.#store;
+    return {
+      owner: this.#keys.log.connection.owner,
+      state: this.#stops.passed === null ? "loading" : this.#comparer.isOutvoted ? "outvoted" : "following",
+      index: this.place.index,
+      position,
+      hasSnapshots,
+      digestVersion: hasDigest ? digestVersion : null,
+      holds: this.#loader.holds,
+    };
+  }
+}

@@ -1,0 +1,90 @@
+/** `q.replicate` and `q.seed`, which check their arguments. */
+import { argument, asWrite, QuorateError } from "@quorate/base";
+import { CALL_OPTIONS } from "@quorate/machine";
+import type { Quorate } from "../connection.ts";
+import { GuardedStore } from "./guarded-store.ts";
+import { seedStore } from "./seed.ts";
+import { STORE_NAME_RULE } from "./store-keys.ts";
+import { type AppendEntry, RunningReplica } from "./store-replica.ts";
+import { type LogConnection, StoredLog } from "./stored-log.ts";
+
+const OPTIONS = argument.options(CALL_OPTIONS);
+const OPTIONAL_METHOD = argument.optional(argument.callback);
+const STORE_FIELDS = {
+  open: argument.callback,
+  apply: argument.callback,
+  close: OPTIONAL_METHOD,
+  save: OPTIONAL_METHOD,
+  load: OPTIONAL_METHOD,
+  digest: OPTIONAL_METHOD,
+  beginDigest: OPTIONAL_METHOD,
+  digestVersion: argument.optional(argument.wholeNumber(0)),
+  hasUnreplicatedData: OPTIONAL_METHOD,
+};
+const REPLICATE_ARGUMENTS = {
+  store: argument.fields(STORE_FIELDS),
+  options: argument.exactOptions({
+    name: STORE_NAME_RULE,
+    snapshotBytes: argument.wholeNumber(1),
+    trim: argument.flag,
+    onWarning: argument.callback,
+  }),
+};
+const SEED_ARGUMENTS = {
+  store: argument.fields({
+    ...STORE_FIELDS,
+    save: argument.callback,
+    load: argument.callback,
+    setPosition: argument.callback,
+  }),
+  options: argument.exactOptions({ name: STORE_NAME_RULE, replace: argument.flag, signal: argument.abortSignal }),
+};
+const REPLICA_ARGUMENTS = {
+  call: asWrite({ command: argument.anything, options: OPTIONS }),
+  barrier: { options: OPTIONS },
+  compare: { options: OPTIONS },
+  close: null,
+};
+
+export function storeMethods(
+  connection: LogConnection,
+  logName: argument.ArgumentRule,
+  appendTo: (log: StoredLog) => AppendEntry,
+): Pick<Quorate, "replicate" | "seed"> {
+  return {
+    async replicate(name, store, options = {}) {
+      argument.checkArguments("replicate", { name: logName, ...REPLICATE_ARGUMENTS }, [name, store, options]);
+      if ((store.save === undefined) !== (store.load === undefined))
+        throw badStore('a store needs both "save" and "load", or neither.');
+      const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
+      await guarded.open();
+      if (guarded.hasUnreplicatedData) {
+        await guarded.close();
+        throw badStore(
+          "the store has data that no log has given it, so other replicas would lack them. " +
+            `To make them the state of all replicas, call seed(${JSON.stringify(name)}, store) first. Otherwise, begin with an empty store.`,
+        );
+      }
+      const replica = new RunningReplica(log, appendTo(log), guarded, options);
+      return {
+        ...argument.withCheckedArguments<Omit<typeof replica, "ended">>("replica", replica, REPLICA_ARGUMENTS),
+        ended: replica.ended,
+        [Symbol.asyncDispose]: () => replica.close(),
+      };
+    },
+    async seed(name, store, options = {}) {
+      argument.checkArguments("seed", { name: logName, ...SEED_ARGUMENTS }, [name, store, options]);
+      const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
+      await guarded.open();
+      try {
+        await seedStore(log, appendTo(log), guarded, options);
+      } finally {
+        await guarded.close();
+      }
+    },
+  };
+}
+
+function badStore(why: string): QuorateError {
+  return new QuorateError("BAD_OPTION", "not-applied", `replicate: ${why}`);
+}

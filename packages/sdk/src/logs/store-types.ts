@@ -1,0 +1,83 @@
+import type { AsyncClosable } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
+import type { LogEntry } from "./types.ts";
+
+/** The bytes of a snapshot, for instance a readable stream. Text is encoded as UTF-8. */
+export type StoreSnapshot = Uint8Array | string | Iterable<Uint8Array | string> | AsyncIterable<Uint8Array | string>;
+
+/** Your data, as `replicate` needs it. One method is called at a time. */
+export interface ReplicatedStore<Command = unknown, Result = unknown> {
+  /** Returns the position that `apply` has saved last; an empty text for a new store. */
+  open(): string | Promise<string>;
+  /**
+   * Applies commands deterministically, and returns one result for each. It must save the last position atomically with
+   * the changes. If it throws, this replica halts.
+   */
+  apply(entries: readonly LogEntry<Command>[]): readonly Result[] | void | Promise<readonly Result[] | void>;
+  /** Called once when the replica ends, also after a failure. */
+  close?(): unknown;
+  /** Returns the data and the position as they are now. `apply` resumes once the first 256 KiB are read. */
+  save?(): StoreSnapshot | Promise<StoreSnapshot>;
+  /** Replaces the data and the position by what `save` has returned. If the stream throws, the store must stay as it was. */
+  load?(stream: AsyncIterable<Uint8Array>): unknown;
+  /** Returns a hash of the data. The replicas compare it at each snapshot, after a load, and in `compare`. */
+  digest?(): string | Promise<string>;
+  /**
+   * Takes the place of a `digest` that would pause `apply` for too long. It keeps a view of the data as they are now,
+   * and returns a function that computes their digest while the other methods go on. That function is called once.
+   */
+  beginDigest?(): (() => Promise<string>) | Promise<() => Promise<string>>;
+  /** Raise it when equal data get another digest. Only digests of the same version are compared. */
+  readonly digestVersion?: number;
+  /** Is asked if `open` has returned no position. If so, `replicate` refuses the store, and only `seed` takes it. */
+  hasUnreplicatedData?(): boolean | Promise<boolean>;
+  /** Saves a position without changing the data. Only `seed` calls it. */
+  setPosition?(position: string): unknown;
+}
+
+export interface ReplicateOptions {
+  /** Sets apart different stores that follow one log: 1 to 40 letters, digits, `_` or `-`. One store may have no name. */
+  readonly name?: string;
+  /** A snapshot is due when the entries since the last one exceed both this and that snapshot. The default is 64 MiB. */
+  readonly snapshotBytes?: number;
+  /** With false, no store trims the log, until a replica of this store starts with true. */
+  readonly trim?: boolean;
+  /** Learns of snapshots that have failed, and of replicas that differ. The default is that of the connection. */
+  readonly onWarning?: (message: string) => void;
+}
+
+export interface SeedOptions {
+  /** The name of the store, as in `replicate`. */
+  readonly name?: string;
+  /** Allows it to replace the state that the replicas have. */
+  readonly replace?: boolean;
+  /** It waits out outages until this aborts. */
+  readonly signal?: AbortSignal;
+}
+
+/** What `compare` has found. The lists have the `owner` of the connection of each other replica. */
+export interface StoreComparison {
+  /** The entry at which the replicas have taken their digests. */
+  readonly index: number;
+  readonly agreeing: readonly string[];
+  readonly differing: readonly string[];
+  /** These run, but have given no digest in time. */
+  readonly silent: readonly string[];
+  /** Whether most digests agree with each other, and differ from that of this replica. */
+  readonly isOutvoted: boolean;
+}
+
+/** Keeps one copy of a store up to date. */
+export interface StoreReplica<Command = unknown, Result = unknown> extends AsyncClosable {
+  /** Aborts when the replica stops. The reason is a QuorateError, with the code `CLOSED` after `close()`. */
+  readonly ended: AbortSignal;
+  /** Appends a command to the log, and returns the result that this store gives. */
+  call(command: Command, options?: CallOptions): Promise<Result>;
+  /** Waits until the store has all commands that were appended before. A read after it is linearizable. */
+  barrier(options?: CallOptions): Promise<void>;
+  /** Lets all replicas take their `digest` at the same entry, and returns which of them agree with this one. */
+  // With `void`, programs may still use the result as a `Promise<void>`.
+  compare(options?: CallOptions): Promise<StoreComparison & void>;
+  /** Waits for the running method of the store, and closes the store. */
+  close(): Promise<void>;
+}
