@@ -4,8 +4,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { readInput } from "@quorate/io";
-import { LOG_KEYSPACES } from "@quorate/kv";
-import type { LogEntry, ReplicatedLog } from "@quorate/sdk";
+import { type LogEntry, POSITION_RULE, type ReplicatedLog, StoreOperator } from "@quorate/sdk";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printMessage, printRow } from "./output.ts";
 import { asJson, parseArgument, show } from "./room-json.ts";
@@ -43,7 +42,7 @@ export function addLogEntries(group: Command, withCommon: (command: Command) => 
 
 function parsePlace(text: string): Place {
   if (/^\d{1,15}$/u.test(text)) return Number(text);
-  if (/^\d+@\d+$/u.test(text)) return text;
+  if (/^\d+@\d+$/u.test(text) || (text !== "" && POSITION_RULE(text) === "")) return text;
   throw new InvalidArgumentError("not an index such as 7, or a position such as 7@1234");
 }
 
@@ -112,8 +111,7 @@ function trim(
 ): Promise<void> {
   return withCluster(options, async (quorate) => {
     const log = quorate.log(name);
-    const snapshots = quorate.tenants(LOG_KEYSPACES + name).at("snapshots");
-    if (!options.force && (await snapshots.get("manifest", timeoutOf(options))) !== null) {
+    if (!options.force && (await new StoreOperator(log, undefined, timeoutOf(options)).hasSnapshots())) {
       const message = `the log ${JSON.stringify(name)} belongs to a store, which trims it itself. New replicas need the entries after its snapshot. To trim it anyway, add --force`;
       throw new QuorateError("REFUSED", "not-applied", message);
     }

@@ -152,6 +152,11 @@ const COMMANDS: readonly CommandEntry[] = [
     load: async () => (await import("./log.ts")).addLog,
   },
   {
+    name: "store",
+    summary: "show the replicas of a store, save a snapshot, and skip a command that halts them",
+    load: async () => (await import("./store.ts")).addStore,
+  },
+  {
     name: "check",
     summary: "check whether recorded histories are consistent",
     load: async () => (await import("./check.ts")).addCheckCommand,

@@ -1,0 +1,167 @@
+/** What `quorate store` shows and does. */
+import { argument, QuorateError } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
+import { spanOfPrefix } from "@quorate/ranges";
+import { type Place, positionOfPlace } from "./entries.ts";
+import { storedLogOf } from "./log-methods.ts";
+import { findDecisionUpTo, findSeed, indexOf, readManifest, replaceManifest, withDecision } from "./manifest.ts";
+import { isMarker } from "./markers.ts";
+import { readOrigin } from "./origin.ts";
+import { listStores, unregister } from "./retention.ts";
+import { type Halt, listReports, readHalt, type ReplicaReport } from "./roster.ts";
+import { SAVE_ORDER_KEY, type SaveOrder } from "./snapshot-keeper.ts";
+import { STALL_MS, STORE_NAME_RULE, StoreKeys } from "./store-keys.ts";
+import type { ReplicatedLog } from "./types.ts";
+import { readDispute } from "./votes.ts";
+
+export interface StoreStatus {
+  /** Empty for the default store. */
+  readonly name: string;
+  readonly trims: boolean;
+  /** The newest comes first. */
+  readonly snapshots: readonly { readonly index: number; readonly bytes: number }[];
+  /** `lag` counts the entries that a replica lacked at its last report, at most a second ago. */
+  readonly replicas: readonly (Pick<ReplicaReport, "owner" | "state" | "index" | "position"> & {
+    readonly lag: number;
+  })[];
+  readonly seededAt: number | null;
+  readonly skipped: readonly number[];
+  /** The entry at which digests have differed; null once replicas agree again. */
+  readonly disputedAt: number | null;
+  /** The last failure of a store, unless a replica has got past it. */
+  readonly halt: Halt | null;
+}
+
+const POLL_MS = 100;
+
+export class StoreOperator {
+  readonly #keys: StoreKeys;
+
+  /** @param options - the limits of each request. */
+  constructor(log: ReplicatedLog, name: string | undefined, options: CallOptions) {
+    argument.checkArguments("store", { name: argument.optional(STORE_NAME_RULE) }, [name]);
+    const { signal = new AbortController().signal } = options;
+    this.#keys = new StoreKeys(storedLogOf(log), name ?? "", signal, (request) => request(options));
+  }
+
+  /** Describes all stores of the log. */
+  async status(): Promise<{ readonly first: number; readonly last: number; readonly stores: readonly StoreStatus[] }> {
+    const { log, persist } = this.#keys;
+    const [first, last] = [(await persist((options) => log.first(options))).index, (await this.#findEnd()).index];
+    const stores = [...(await listStores(this.#keys))].sort(([one], [other]) => (one < other ? -1 : 1));
+    const described = stores.map(async ([name, { trims }]) => ({
+      name,
+      trims,
+      ...(await describe(this.#keys.of(name), last)),
+    }));
+    return { first, last, stores: await Promise.all(described) };
+  }
+
+  /** Whether any store of the log has begun a snapshot. */
+  async hasSnapshots(): Promise<boolean> {
+    const names = [...(await listStores(this.#keys)).keys()];
+    const manifests = await Promise.all(names.map((name) => this.#keys.of(name).readText("manifest")));
+    return manifests.some((manifest) => manifest !== null);
+  }
+
+  /** Lets a replica save a snapshot with all present entries, and returns it. It waits while such a replica runs. */
+  async saveSnapshot(timeoutMs: number): Promise<{ readonly index: number; readonly bytes: number }> {
+    const keys = this.#keys;
+    const { clock, newId } = keys.log.connection;
+    const endMs = clock.nowMs() + (timeoutMs || Infinity);
+    const order: SaveOrder = { id: newId(), index: (await this.#findEnd()).index };
+    if (order.index === 0) throw refusal(`the log of ${keys.title} is empty, so there is nothing to save`);
+    await this.#requireWriter();
+    await keys.write(SAVE_ORDER_KEY, order, STALL_MS);
+    for (; clock.nowMs() < endMs; await keys.pause(POLL_MS)) {
+      // The snapshot of a later order will do as well.
+      const { id } = (await keys.read<SaveOrder>(SAVE_ORDER_KEY)) ?? order;
+      const { order: done, snapshots } = await readManifest(keys);
+      if (done === order.id || done === id) return { index: indexOf(snapshots[0]), bytes: snapshots[0]!.bytes };
+      await this.#requireWriter("unknown");
+    }
+    const message = `no replica of ${keys.title} has saved a snapshot yet. They go on trying for ten minutes. See their warnings, and: ${keys.ofLog.command("status")}`;
+    throw new QuorateError("DEADLINE", "unknown", message);
+  }
+
+  /** Lets all replicas pass over the command at `index` (log rule 18). It may be repeated. */
+  async skip(index: number): Promise<void> {
+    const keys = this.#keys;
+    const entry = await keys.persist((options) => keys.log.get(index, options));
+    if (entry === null || isMarker(entry)) throw refusal(`the log of ${keys.title} has no command at entry ${index}`);
+    await this.#requireKnown();
+    if ((await readOrigin(keys)) === null) throw refusal("replicas of 0.5.0 cannot skip a command. Upgrade them first");
+    const position = positionOfPlace(entry);
+    for (;;) {
+      const manifest = await readManifest(keys);
+      if (manifest.decisions?.some((each) => each.position === position) === true) return;
+      const reports = [...(await listReports(keys)).values()];
+      const passed = [
+        ...manifest.snapshots.map(indexOf),
+        ...reports.map(indexOf),
+        findDecisionUpTo(manifest, Infinity),
+      ];
+      if (passed.some((other) => other >= index))
+        throw refusal(
+          `a replica of ${keys.title} has got past entry ${index}, so skipping it would make the replicas differ`,
+        );
+      if (await replaceManifest(keys, manifest, withDecision(manifest, { kind: "skip", position }))) return;
+    }
+  }
+
+  /** Deletes the snapshots and decisions of a store, so that it no longer keeps the log from being trimmed. */
+  async forget(): Promise<void> {
+    const keys = this.#keys;
+    await this.#requireKnown();
+    const running = [...(await listReports(keys)).values()].find(({ state }) => state !== "halted");
+    if (running !== undefined)
+      throw refusal(`a replica of ${keys.title} runs in ${running.owner}. Stop it first. A dead one counts for 90 s`);
+    for (const key of ["manifest", "dispute", "halt"]) await keys.remove(key);
+    const isForgotten = async (): Promise<boolean> => (await keys.readText("manifest")) === null;
+    for (const prefix of ["chunk/", "vote/"]) await keys.removeSpan(spanOfPrefix(prefix), isForgotten);
+    await unregister(keys);
+  }
+
+  async #requireKnown(): Promise<void> {
+    if ((await listStores(this.#keys)).has(this.#keys.name)) return;
+    const { name, log, ofLog } = this.#keys;
+    const which = name === "" ? "without a name" : `"${name}"`;
+    throw refusal(`the log ${JSON.stringify(log.name)} has no store ${which}. See: ${ofLog.command("status")}`);
+  }
+
+  async #requireWriter(outcome: "not-applied" | "unknown" = "not-applied"): Promise<void> {
+    const reports = [...(await listReports(this.#keys)).values()];
+    if (reports.some(({ hasSnapshots, state }) => hasSnapshots && (state === "following" || state === "loading")))
+      return;
+    throw new QuorateError("REFUSED", outcome, `no replica of ${this.#keys.title} runs that can save a snapshot`);
+  }
+
+  #findEnd(): Promise<Place> {
+    return this.#keys.persist((options) => this.#keys.log.end(options));
+  }
+}
+
+async function describe(keys: StoreKeys, last: number): Promise<Omit<StoreStatus, "name" | "trims">> {
+  const [manifest, reports, dispute, halt] = await Promise.all([
+    readManifest(keys),
+    listReports(keys),
+    readDispute(keys),
+    readHalt(keys),
+  ]);
+  const replicas = [...reports.values()].map(({ owner, state, index, position }) => {
+    return { owner, state, index, position, lag: Math.max(0, last - index) };
+  });
+  const passedTo = Math.max(findDecisionUpTo(manifest, Infinity), ...replicas.map(({ index }) => index));
+  return {
+    snapshots: manifest.snapshots.map((snapshot) => ({ index: indexOf(snapshot), bytes: snapshot.bytes })),
+    replicas,
+    seededAt: indexOf(findSeed(manifest)) || null,
+    skipped: (manifest.decisions ?? []).filter(({ kind }) => kind === "skip").map(indexOf),
+    disputedAt: dispute?.index ?? null,
+    halt: halt !== null && (halt.last > passedTo || replicas.some(({ state }) => state === "halted")) ? halt : null,
+  };
+}
+
+function refusal(message: string): QuorateError {
+  return new QuorateError("REFUSED", "not-applied", message);
+}
