@@ -2,7 +2,7 @@ import type { Command } from "commander";
 
 import { StoreOperator, type StoreStatus } from "@quorate/sdk";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
-import { print, printJson, printTable } from "./output.ts";
+import { print, printJson, printRow, printTable } from "./output.ts";
 import { showBytes } from "./units.ts";
 
 interface StoreOptions extends CommonOptions {
@@ -52,7 +52,7 @@ function printStore({ name, trims, snapshots, replicas, seededAt, skipped, dispu
   if (skipped.length > 0) print(`skipped entries: ${skipped.join(", ")}`);
   if (disputedAt !== null)
     print(`digests have differed at entry ${disputedAt}, so a snapshot needs two replicas that agree`);
-  if (halt !== null) print(`${halt.owner}: ${halt.message}`);
+  if (halt !== null) printRow(`${halt.owner}: ${halt.message}`);
   if (replicas.length === 0) return print("no replica runs that may write");
   printTable(
     ["replica", "state", "position", "lag"],

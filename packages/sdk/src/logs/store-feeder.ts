@@ -30,7 +30,8 @@ import type { ReplicateOptions } from "./store-types.ts";
 
 /** What a feeder tells its replica. */
 export interface FeederListener<Result> {
-  checked(): void;
+  /** The position is checked, and the store is registered. */
+  started(): void;
   applied(entries: readonly StoredEntry[], results: readonly Result[]): void;
   skipped(entry: StoredEntry): void;
   /** `place` has moved over these entries, or to a snapshot. */
@@ -113,7 +114,6 @@ export class StoreFeeder<Command, Result> {
     const rejected = this.#halt?.method === DIGEST_OF_LOAD && this.#halt.last === this.place.index;
     const snapshot = lineage.manifest.snapshots.find((each) => indexOf(each) === this.place.index);
     if (rejected && snapshot !== undefined) await this.#loader.requireDigestOf(snapshot);
-    this.#listener.checked();
     this.#stops.pass(this.place.index);
     const refusal = await findRefusal(this.#register());
     this.#keys.signal.throwIfAborted();
@@ -122,6 +122,7 @@ export class StoreFeeder<Command, Result> {
         `could not register its store, so others may trim the entries that it needs: ${refusal.message}`,
       );
     await this.#reporter.flush();
+    this.#listener.started();
   }
 
   /** A store that cannot even begin must not keep the others from trimming. */

@@ -40,11 +40,11 @@ export class RunningReplica<Command, Result> {
   readonly #waits = new Set<Wait>();
   /** The open barriers. Each learns of every batch. */
   readonly #barriers = new Set<(entries: readonly Place[]) => void>();
-  /** Resolves when the position is checked, or the replica has ended. */
-  readonly #checked: Promise<void>;
-  #endCheck!: () => void;
-  #isChecked: boolean;
-  #checkWaits = 0;
+  /** Resolves when the feeder has started, or the replica has ended. */
+  readonly #started: Promise<void>;
+  #endStart!: () => void;
+  #hasStarted = false;
+  #startWaits = 0;
 
   /** @param store - must be open. */
   constructor(log: StoredLog, append: AppendEntry, store: GuardedStore<Command, Result>, options: ReplicateOptions) {
@@ -55,8 +55,7 @@ export class RunningReplica<Command, Result> {
     this.#title = keys.title;
     this.#append = append;
     this.#hasDigest = store.hasDigest;
-    this.#checked = new Promise((resolve) => (this.#endCheck = resolve));
-    this.#isChecked = store.place.index === 0;
+    this.#started = new Promise((resolve) => (this.#endStart = resolve));
     this.#warn = (what) => {
       try {
         onWarning(`${this.#subject} ${what}`);
@@ -88,7 +87,7 @@ export class RunningReplica<Command, Result> {
   async barrier(options: CallOptions = {}): Promise<void> {
     this.ended.throwIfAborted();
     const remaining = this.#limitTime(options);
-    if (this.#mustAwaitCheck) await this.#awaitCheck(remaining());
+    if (!this.#hasStarted) await this.#awaitStart(remaining());
     const before = this.#place;
     let end: Place | null = null;
     // After a restore, the store may pass the index of the end with entries that the log has lost.
@@ -144,20 +143,20 @@ export class RunningReplica<Command, Result> {
     return this.#feeder.place;
   }
 
-  /** Later calls must not overtake those that still wait. */
-  get #mustAwaitCheck(): boolean {
-    return this.#checkWaits > 0 || !this.#isChecked;
+  /** An empty store has no position to check. Later calls must not overtake those that still wait. */
+  get #mustAwaitStart(): boolean {
+    return this.#startWaits > 0 || (!this.#hasStarted && this.#place.index > 0);
   }
 
   /** The store may belong to another cluster, which is then the one that its callers mean. */
-  async #awaitCheck({ timeoutMs = 0, signal }: CallOptions): Promise<void> {
+  async #awaitStart({ timeoutMs = 0, signal }: CallOptions): Promise<void> {
     const late = (code: Code, why: string): Error =>
       new QuorateError(code, "not-applied", `${this.#subject} could not yet check its position in the log: ${why}.`);
-    this.#checkWaits += 1;
+    this.#startWaits += 1;
     try {
-      await limitWait(this.#log.connection.clock, timeoutMs, signal, this.#checked, late);
+      await limitWait(this.#log.connection.clock, timeoutMs, signal, this.#started, late);
     } finally {
-      this.#checkWaits -= 1;
+      this.#startWaits -= 1;
     }
     this.ended.throwIfAborted();
   }
@@ -169,8 +168,8 @@ export class RunningReplica<Command, Result> {
   async #appendAndWait(entry: Uint8Array, options: CallOptions): Promise<number> {
     this.ended.throwIfAborted();
     const remaining = this.#limitTime(options);
-    const isDelayed = this.#mustAwaitCheck;
-    if (isDelayed) await this.#awaitCheck(remaining());
+    const isDelayed = this.#mustAwaitStart;
+    if (isDelayed) await this.#awaitStart(remaining());
     const before = this.#place;
     const index = await this.#append(entry, isDelayed ? { ...options, ...remaining() } : options);
     if (index <= before.index) throw withOutcome(this.#haltForChange(), "unknown");
@@ -203,9 +202,9 @@ export class RunningReplica<Command, Result> {
 
   #listen(): FeederListener<Result> {
     return {
-      checked: () => {
-        this.#isChecked = true;
-        this.#endCheck();
+      started: () => {
+        this.#hasStarted = true;
+        this.#endStart();
       },
       applied: (entries, results) => {
         for (const [offset, { tag }] of entries.entries()) {
@@ -244,7 +243,7 @@ export class RunningReplica<Command, Result> {
   #end(reason: QuorateError): void {
     if (this.ended.aborted) return;
     this.#stop.abort(reason);
-    this.#endCheck();
+    this.#endStart();
     for (const wait of this.#waits) wait.end(reason);
     if (reason.code !== "CLOSED") this.#warn(`has stopped with ${reason.code}. ${reason.message}`);
   }
