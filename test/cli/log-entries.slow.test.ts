@@ -16,7 +16,7 @@ const addToken = async (...args: string[]) =>
 const writerToken = await addToken(
   "writer",
   "--metrics",
-  ...["sales", "odd", "db"].flatMap((log) => ["--write-log", log]),
+  ...["sales", "odd", "db", "sum"].flatMap((log) => ["--write-log", log]),
 );
 const readerToken = await addToken("reader", "--read-log", "db");
 const endpoint = `127.0.0.1:${(await freePorts(1))[0]}`;
@@ -135,4 +135,45 @@ test("a reader follows a store and loads its snapshots, cannot change it, and is
 test("the right to a log needs its whole name", async () => {
   const { stderr } = await quorate(["token", "add", "other", "--read-log", "db/", "--tokens", tokens]);
   assert.match(stderr, /not the name of a log/u);
+});
+
+test("the commands in the guide to stores show replicas, save a snapshot, skip a command and forget a store", async () => {
+  const store = (...args: string[]) => quorate(["store", ...args], env);
+  const [log, sum] = [writer.log("sum"), listStore()];
+  sum.beforeApply = (entries) => assert.ok(entries.every(({ value }) => value !== "bad"));
+  const options = { onWarning: () => undefined };
+  await using visits = await writer.replicate("sum", listStore(), { name: "visits" });
+  await visits.barrier();
+  assert.match((await store("forget", "sum", "--name", "visits")).stderr, /Stop it first/u);
+  await visits.close();
+  await using first = await writer.replicate("sum", sum, options);
+  await Promise.all(Array.from({ length: 616 }, () => first.call(1)));
+  await assert.rejects(first.call("bad"), { message: /quorate store skip sum 617$/u });
+  await first.close();
+  assert.match((await store("status", "sum")).stdout, /failed at entry 617.*\n.*\n.* halted +616@\S+ +1\n/u);
+  assert.match((await store("snapshot", "sum")).stderr, /no replica .* can save a snapshot/u);
+  assert.match((await store("skip", "sum", "616")).stderr, /has got past entry 616/u);
+  assert.match((await store("skip", "sum", "617", "--name", "typo")).stderr, /has no store "typo"/u);
+  assert.equal((await store("skip", "sum", "617")).code, 0);
+
+  await using second = await writer.replicate("sum", sum, options);
+  assert.equal(await second.call(1), 617);
+  const [, script] = /```sh\n(.*?)```/su.exec(
+    readFileSync(new URL("../../docs/guide/stores.md", import.meta.url), "utf8"),
+  );
+  const { stdout, stderr } = await finished(
+    spawn("sh", ["-ec", script.replaceAll("npx quorate", '"$NODE" "$BIN"')], { env }),
+  );
+  assert.match(
+    stdout,
+    /skipped entries: 617.*store visits.*saved a snapshot at entry 618.*skip entry 617.*forgotten/su,
+    stderr,
+  );
+  const { stores } = JSON.parse((await store("status", "sum", "--json")).stdout);
+  assert.deepEqual(
+    stores.map(({ name, snapshots }) => [name, snapshots.length]),
+    [["", 1]],
+  );
+  assert.equal((await run("tail", "sum", "--after", sum.disk.position)).code, 0);
+  assert.equal((await log.end()).index, 618);
 });

@@ -22,6 +22,7 @@ export function listStore(disk = { position: "", list: [] }) {
       Object.assign(disk, JSON.parse(Buffer.concat(chunks).toString()));
       store.counts.loads++;
     },
+    setPosition: (position) => void (disk.position = position),
     digest: () => disk.list.join(),
     close: () => void store.counts.closes++,
   };

@@ -4,16 +4,18 @@ import { MemoryDisk } from "@quorate/log";
 import { restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup } from "../../../sim/src/clients/backup-file.ts";
 import { startCluster } from "../../cluster/virtual-cluster.ts";
+import { listStore } from "./list-store.ts";
 
 const valuesOf = (entries) => entries.map(({ value }) => value);
 
 /** The log has "a" and "b" in a backup. `restore` puts that in the place of the cluster, at the same address. */
-async function start(t) {
+async function start(t, beforeBackup = async (_q) => undefined) {
   const cluster = await startCluster(t, { nodes: 1, groups: 1 });
   const [{ world }, node] = [cluster, cluster.node(1)];
   const q = cluster.connect({ onWarning: (message) => assert.match(message, /cluster/u) });
   const log = q.log("events");
   for (const value of ["a", "b"]) await log.append(value);
+  await beforeBackup(q);
   const { clock } = q.process;
   const read = await openBackup(await saveBackup(q, clock, cluster.endpoints, 10_000, false), clock);
   async function restore() {
@@ -26,7 +28,7 @@ async function start(t) {
     await node.start();
     return cluster.connect().log("events");
   }
-  return { cluster, world, log, restore };
+  return { cluster, world, q, log, restore };
 }
 
 test("a follower goes on across a restore that has kept its entries", async (t) => {
@@ -62,4 +64,24 @@ test("a trim that was justified before a restore deletes nothing after it", asyn
   const restored = await restore();
   await trimming;
   assert.deepEqual(valuesOf(await restored.read()), ["a", "b"]);
+});
+
+test("after a restore and a trim, a store that was behind the backup loads a snapshot, and one that was ahead is left alone", async (t) => {
+  const [behind, ahead] = [listStore(), listStore()];
+  const catchUp = async (q, store) => {
+    await using replica = await q.replicate("events", store, { onWarning: () => undefined });
+    await replica.barrier();
+  };
+  const { cluster, world, q, log, restore } = await start(t, (first) => catchUp(first, behind));
+  await log.append("lost");
+  await catchUp(q, ahead);
+  const restored = await restore();
+  const [later, writing] = [cluster.connect(), listStore()];
+  await using writer = await later.replicate("events", writing, { snapshotBytes: 1 });
+  await world.until(async () => (await writer.call("new")) && (await restored.read())[0].index > 6);
+
+  await catchUp(later, behind);
+  assert.deepEqual([behind.counts.loads, behind.disk], [1, writing.disk]);
+  await assert.rejects(catchUp(later, ahead), { code: "LOG_CHANGED", message: /may have lost that entry/u });
+  assert.deepEqual(ahead.disk.list, ["a", "b", "lost"]);
 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
+import { lowerKnobs } from "@quorate/base";
 import { entryKey } from "@quorate/kv";
 import { startCluster } from "../../cluster/virtual-cluster.ts";
 import { listStore } from "./list-store.ts";
@@ -72,6 +73,8 @@ test("a slow store fails neither a call nor a barrier with a false answer", asyn
 });
 
 test("a new replica and one that is far behind load a snapshot, and a call within it has no result", async (t) => {
+  // The writer waits a sixth of this for the vote of the stalled replica.
+  t.after(lowerKnobs({ "logs.savingMs": 600 }));
   const { world, q, open, outrun, snapshotKeys, warnings } = await start(t);
   await Promise.all(Array.from({ length: 1_001 }, () => q.log("db").append(0)));
   const behind = await open();
@@ -183,4 +186,100 @@ test("a replica closes although the stream of its snapshot stands still", async 
   await world.sleep(1_000);
   await close();
   assert.equal(store.counts.closes, 1);
+});
+
+test("a snapshot stays while a slow replica loads it, and goes afterwards", async (t) => {
+  const { world, q, open, outrun, snapshotKeys, warnings } = await start(t);
+  const writer = await outrun();
+  const [store, gate] = [listStore(), new AbortController()];
+  const { load } = store;
+  let loadCount = 0;
+  store.load = (stream) => (loadCount++, once(gate.signal, "abort").then(() => load(stream)));
+  const slow = await open(store);
+  await world.until(() => loadCount === 1);
+  const { saves } = writer.store.counts;
+  await world.until(async () => {
+    await writer.call("x".repeat(writer.store.disk.list.join().length));
+    await world.sleep(4_000);
+    return writer.store.counts.saves > saves + 2;
+  });
+  assert.deepEqual(await snapshotKeys.count({ prefix: "chunk/" }), { count: 3 });
+  const [{ index: first }] = await q.log("db").read({ limit: 1 });
+  gate.abort();
+  await slow.barrier();
+  assert.deepEqual([loadCount, store.disk, warnings], [1, writer.store.disk, []]);
+  await world.until(async () => (await q.log("db").read({ limit: 1 }))[0].index > first);
+  assert.deepEqual(await snapshotKeys.count({ prefix: "chunk/" }), { count: 2 });
+});
+
+test("a load that leaves other data halts its replica, also after a restart, unless the digest has a new version", async (t) => {
+  const { open, outrun } = await start(t);
+  await (await outrun()).close();
+  const store = listStore();
+  const { load } = store;
+  store.load = (stream) => load(stream).then(() => store.disk.list.pop());
+  for (const each of [store, listStore(store.disk)])
+    await assert.rejects((await open(each)).barrier(), { code: "HALTED", message: /another digest/u });
+  await (await open({ ...listStore(), digest: () => "another kind", digestVersion: 1 })).barrier();
+});
+
+test("mistakes of a store that show without further calls are reported", async (t) => {
+  const { world, q, open, warnings } = await start(t);
+  const constant = await open({ ...listStore(), save: () => "[object Object]" }, { snapshotBytes: 1 });
+  await world.until(async () => (await constant.call("a")) && warnings.length > 0);
+  assert.match(warnings.pop(), /same bytes/u);
+  await constant.close();
+  const corrected = await open(listStore(), { snapshotBytes: 1 });
+  await world.until(async () => (await corrected.call("a")) && (await q.log("db").read())[0].index > 1);
+  await corrected.close();
+
+  const hasty = await open({ ...listStore(), load: () => undefined });
+  await assert.rejects(hasty.barrier(), { code: "HALTED", message: /before it had read its stream/u });
+  await open({ ...listStore(), open: () => undefined });
+  assert.match(warnings.at(-1), /"open" has returned nothing/u);
+});
+
+test("a store with data of its own is refused until it is seeded, and a seed may be repeated", async (t) => {
+  const { q, open } = await start(t);
+  const existing = (list) => ({ ...listStore({ position: "", list }), hasUnreplicatedData: () => true });
+  const [store, early] = [existing(["old"]), await open()];
+  await assert.rejects(open(store), { code: "BAD_OPTION", message: /call seed\("db", store\)/u });
+  for (const _ of [1, 2]) await q.seed("db", store);
+  assert.equal(store.counts.saves, 1);
+  assert.deepEqual([await early.call("a"), await (await open(store)).call("b")], [2, 3]);
+  await assert.rejects(q.seed("db", existing(["other"])), { code: "REFUSED", outcome: "not-applied" });
+  const unable = await open({ ...listStore(), save: undefined, load: undefined });
+  await assert.rejects(unable.barrier(), { code: "HALTED", message: /were seeded.*no "load"/u });
+});
+
+test("a digest that is begun does not pause the calls", async (t) => {
+  const { world, open } = await start(t);
+  const gate = new AbortController();
+  const store = listStore();
+  let hasBegun = false;
+  function beginDigest() {
+    const digest = store.digest();
+    hasBegun = true;
+    return () => once(gate.signal, "abort").then(() => digest);
+  }
+  const [slow, other] = [await open({ ...store, beginDigest }), await open()];
+  await other.barrier();
+  const comparing = slow.compare();
+  await world.until(() => hasBegun);
+  assert.equal(await slow.call("a"), 1);
+  gate.abort();
+  const expected = { index: 1, agreeing: [other.client.owner], differing: [], silent: [], isOutvoted: false };
+  assert.deepEqual(await comparing, expected);
+});
+
+test("readers get the positions of the default store, and are refused those of another log", async (t) => {
+  const { q, open } = await start(t);
+  const { call, store } = await open();
+  await call("a");
+  await q.log("other").append("a");
+  const { position } = store.disk;
+  assert.deepEqual([(await q.log("db").end()).position, (await q.log("db").read())[0].position], [position, position]);
+  const foreign = position.replace(/^\d+@\d+/u, (await q.log("other").end()).position);
+  for (const use of [(log) => log.read({ after: foreign }), (log) => log.trim(foreign)])
+    await assert.rejects(use(q.log("other")), { code: "LOG_CHANGED", message: /another log/u });
 });

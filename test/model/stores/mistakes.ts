@@ -1,0 +1,257 @@
+/** Each story makes one human mistake with a new store, whose data is the list of its commands. */
+import assert from "node:assert/strict";
+import { StoreOperator } from "@quorate/sdk";
+import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
+import { listStore } from "../../sdk/logs/list-store.ts";
+import type { Caller, Run } from "../harness/run.ts";
+import { loseEntries } from "../logs/known-log.ts";
+import { amid, bindActs } from "../races/amid.ts";
+import { eventually } from "../races/eventually.ts";
+
+const PATIENT = { timeoutMs: 0 };
+const POISON = "poison";
+/** What a restore adds to the revision, at least. */
+const JUMP = 1_000_000_000;
+
+const emptyDisk = () => ({ position: "", list: [] });
+
+export class Mistakes {
+  readonly #run: Run;
+  readonly #log: string;
+  readonly #client: VirtualClient;
+  /** What each correct replica has. */
+  #truth: unknown[] = [];
+  #count = 0;
+  readonly #open = new Set<{ close(): Promise<void> }>();
+
+  constructor(run: Run, log: string) {
+    this.#run = run;
+    this.#log = log;
+    this.#client = run.rival.client;
+  }
+
+  async end(): Promise<void> {
+    for (const replica of this.#open) await replica.close();
+  }
+
+  /** A store that does not belong here is neither changed nor served, and appends nothing. One that does catches up. */
+  async misplace({ client }: Caller, { how, trims }): Promise<void> {
+    const own = await this.#start({ snapshotBytes: 1e9 });
+    await this.#write(2);
+    await this.#requireTruth(own);
+    await own.close();
+    const [index, revision, origin] = own.store.disk.position.split("@");
+    const position = {
+      own: own.store.disk.position,
+      "of 0.5.0": `${index}@${revision}`,
+      "other log": `${index}@${revision}@${"0".repeat(12)}`,
+      "other store": `${own.store.disk.position}.visits`,
+      "other history": `${index}@${Number(revision) + JUMP}@${origin}`,
+      "other history, of 0.5.0": `${index}@${Number(revision) + JUMP}`,
+    }[how];
+    await (trims ? this.#outrun(await this.#start()) : this.#write(1));
+    const disk = { ...own.store.disk, position };
+    const [before, end] = [structuredClone(disk), await this.#client.log(this.#log).end(PATIENT)];
+    const replica = await this.#start({ client, disk });
+    if (how === "own" || how === "of 0.5.0") return this.#requireTruth(replica);
+    const code = how === "other store" ? "BAD_OPTION" : "LOG_CHANGED";
+    await assert.rejects(replica.call("stray", PATIENT), { code, outcome: "not-applied" });
+    assert.deepEqual([disk, await this.#client.log(this.#log).end(PATIENT)], [before, end]);
+    if (trims) this.#run.hit("store is refused behind a trim");
+  }
+
+  /** Two stores keep their own snapshots, and neither trims what the other needs while that is away. */
+  async share({ client }: Caller, { hasSnapshots, trim, isWiped }): Promise<void> {
+    const prepare = (store) => {
+      const { apply } = store;
+      store.apply = (entries) => apply(entries.map((entry) => ({ ...entry, value: `visit ${entry.value}` })));
+      if (!hasSnapshots) Object.assign(store, { save: undefined, load: undefined });
+    };
+    const requireVisits = async (replica) => {
+      await replica.barrier(PATIENT);
+      const visits = this.#truth.map((value) => `visit ${value}`);
+      assert.deepEqual(replica.store.disk.list, visits);
+    };
+    const second = await this.#start({ client, name: "visits", trim, prepare });
+    await requireVisits(second);
+    const first = await this.#start();
+    if (hasSnapshots && trim) await this.#outrun(first);
+    await second.close();
+    const kept = await this.#readFirst();
+    for (let left = 3; left > 0; left--) await this.#saveAnother();
+    if (!hasSnapshots || !trim) assert.equal(await this.#readFirst(), 1);
+    if (kept > 1) this.#run.hit("two stores trim one log");
+    const disk = isWiped ? emptyDisk() : second.store.disk;
+    await requireVisits(await this.#start({ client, disk, name: "visits", prepare }));
+    await this.#requireTruth(await this.#start());
+  }
+
+  /** One replica has wrong data, and only it wants to save snapshots. A new replica must still get the right data. */
+  async rot({ client }: Caller, { goodCount, isCompared, isLeftAlone }): Promise<void> {
+    // Under faults, the others may vote too late. A dispute that is known beforehand must still hold.
+    const mustCompare = isCompared || this.#run.hasFaults;
+    const good = [];
+    for (let left = goodCount; left > 0; left--) good.push(await this.#start({ snapshotBytes: 1e9 }));
+    let bad = await this.#start({ client, snapshotBytes: mustCompare ? 1e9 : 500 });
+    await this.#write(1);
+    for (const replica of [...good, bad]) await this.#requireTruth(replica);
+    bad.store.disk.list[0] = "rotten";
+    if (mustCompare) {
+      await eventually(this.#run, async () => assert.equal((await bad.compare(PATIENT)).differing.length, goodCount));
+      await bad.close();
+      if (isLeftAlone) for (const replica of good) await replica.close();
+      bad = await this.#start({ client, disk: bad.store.disk });
+    }
+    await this.#write(6);
+    await eventually(this.#run, () => assert.match(bad.warnings.join(), /could not save.*(?:differs|have differed)/u));
+    assert.deepEqual((await this.#describe()).snapshots, []);
+    this.#run.hit(bad.warnings.join().includes("is outvoted") ? "replica is outvoted" : "snapshot is disputed");
+    await bad.close();
+    const rebuilt = [await this.#start(), await this.#start({ client })];
+    for (const replica of rebuilt) await this.#requireTruth(replica);
+    await this.#outrun(rebuilt[0]);
+    await this.#requireTruth(await this.#start());
+  }
+
+  /** One command halts each replica, until an operator skips it. A store that has applied it does not go on. */
+  async poison({ client }: Caller, { before, after, trims, hasTolerant }): Promise<void> {
+    const prepare = (store) => {
+      store.beforeApply = (entries) => assert.ok(entries.every(({ value }) => value !== POISON));
+    };
+    const writer = await this.#start();
+    await (trims ? this.#outrun(writer) : this.#requireTruth(writer));
+    await writer.close();
+    await this.#write(before);
+    const index = await this.#client.log(this.#log).append(POISON, PATIENT);
+    await this.#write(after);
+    const tolerant = hasTolerant ? await this.#start({ snapshotBytes: 1e9 }) : null;
+    await tolerant?.barrier(PATIENT);
+    await tolerant?.close();
+    const { disk } = writer.store;
+    await eventually(this.#run, async () => {
+      const halting = await this.#start({ client, disk, prepare });
+      const error = await halting.barrier(PATIENT).catch((failure) => failure);
+      await halting.close();
+      assert.deepEqual([error.code, error.detail.first, error.detail.last], ["HALTED", index, index]);
+    });
+    // The report of a replica outlasts it if a fault delays its farewell.
+    await eventually(this.#run, () => assert.doesNotReject(this.#operator.skip(index)), 120_000);
+    await this.#write(1);
+    const replicas = [await this.#start({ client, disk, prepare }), await this.#start({ prepare })];
+    for (const replica of replicas) await this.#requireTruth(replica);
+    if (tolerant !== null) await this.#requireRefusal(tolerant.store.disk);
+    await this.#outrun(replicas[0]);
+    await this.#requireTruth(await this.#start({ prepare }));
+  }
+
+  /** The replicas all take a seed, or none does, wherever its writer dies. */
+  async seedAmid({ client }: Caller, { isUsed, hasPosition, races }): Promise<void> {
+    const running = await this.#start({ client });
+    const own = await this.#start();
+    if (isUsed) await this.#write(2);
+    await this.#requireTruth(own);
+    await own.close();
+    const isContinued = isUsed && hasPosition;
+    const disk = { position: isContinued ? own.store.disk.position : "", list: ["seeded"] };
+    const later = isUsed ? await this.#write(1) : [];
+    const seeder = this.#run.connect();
+    let die!: () => void;
+    const dead = new Promise<void>((resolve) => (die = resolve));
+    const acts = { dies: () => void (seeder.process.isAlive && (seeder.process.end(), die())), waits: () => undefined };
+    const seed = () => Promise.race([seeder.seed(this.#log, listStore(disk), { replace: isUsed }), dead]);
+    const bound = bindActs(races, (act: keyof typeof acts) => acts[act]());
+    await amid(this.#run, seeder, bound, seed);
+    await running.barrier(PATIENT);
+    const { seededAt = null } = (await this.#describe()) ?? {};
+    if (seededAt !== null) this.#truth = ["seeded", ...(isContinued ? later : [])];
+    else assert.ok(!seeder.process.isAlive, "a seed has returned without an effect");
+    this.#run.hit(seededAt === null ? "seed is abandoned" : "seed takes effect");
+    await this.#write(1);
+    const disks = [own.store.disk, emptyDisk(), ...(seededAt === null ? [] : [disk])];
+    for (const each of disks) await this.#requireTruth(await this.#start({ disk: each }));
+    await this.#requireTruth(running);
+    if (seeder.process.isAlive) await seeder.close();
+  }
+
+  /** The log loses entries that two stores have. A seed from one replaces the other only if no write is lost by that. */
+  async restore({ client }: Caller, { seedsFromLater, newCount }): Promise<void> {
+    const replica = await this.#start({ snapshotBytes: 1e9 });
+    const disks = [];
+    for (let left = 3; left > 0; left--) {
+      await this.#write(1);
+      await this.#requireTruth(replica);
+      disks.push(structuredClone(replica.store.disk));
+    }
+    await replica.close();
+    const [kept, earlier, later] = disks;
+    await loseEntries(this.#client, this.#log, 1);
+    await this.#write(newCount);
+    for (const disk of [earlier, later]) await this.#requireRefusal(disk);
+    const [source, other] = seedsFromLater ? [later, earlier] : [earlier, later];
+    await assert.rejects(client.seed(this.#log, listStore(source)), { code: "REFUSED", outcome: "not-applied" });
+    await client.seed(this.#log, listStore(source), { replace: true });
+    this.#truth = [...source.list];
+    await this.#write(1);
+    for (const disk of [kept, source]) await this.#requireTruth(await this.#start({ client, disk }));
+    await (seedsFromLater ? this.#requireTruth(await this.#start({ disk: other })) : this.#requireRefusal(other));
+  }
+
+  get #operator(): StoreOperator {
+    return new StoreOperator(this.#client.log(this.#log), undefined, PATIENT);
+  }
+
+  async #describe() {
+    return (await this.#operator.status()).stores.find(({ name }) => name === "");
+  }
+
+  async #start({ client = this.#client, disk = emptyDisk(), prepare = (_store) => undefined, ...options } = {}) {
+    const [store, warnings] = [listStore(disk), []];
+    prepare(store);
+    const onWarning = (text: string) => warnings.push(text);
+    const replica = await client.replicate(this.#log, store, { snapshotBytes: 1, onWarning, ...options });
+    this.#open.add(replica);
+    return { ...replica, store, warnings };
+  }
+
+  async #write(count: number): Promise<number[]> {
+    const values = Array.from({ length: count }, () => ++this.#count);
+    await Promise.all(values.map((value) => this.#client.log(this.#log).append(value, PATIENT)));
+    this.#truth.push(...values);
+    return values;
+  }
+
+  async #requireTruth({ barrier, store }): Promise<void> {
+    await barrier(PATIENT);
+    assert.deepEqual(store.disk.list, this.#truth);
+  }
+
+  async #requireRefusal(disk): Promise<void> {
+    const before = structuredClone(disk);
+    await assert.rejects((await this.#start({ disk })).barrier(PATIENT), { code: "LOG_CHANGED" });
+    assert.deepEqual(disk, before);
+  }
+
+  async #saveAnother(): Promise<void> {
+    await this.#write(1);
+    await eventually(this.#run, () => assert.doesNotReject(this.#operator.saveSnapshot(0)));
+  }
+
+  /** Lets a running replica trim the log beyond its present end. */
+  async #outrun(replica): Promise<void> {
+    await this.#requireTruth(replica);
+    const { index } = await this.#client.log(this.#log).end(PATIENT);
+    await eventually(
+      this.#run,
+      async () => {
+        await this.#write(3);
+        await this.#saveAnother();
+        assert.ok((await this.#readFirst()) > index + 1, `the log is not trimmed: ${replica.warnings.join()}`);
+      },
+      120_000,
+    );
+  }
+
+  async #readFirst(): Promise<number> {
+    return (await this.#operator.status()).first;
+  }
+}
