@@ -150,7 +150,7 @@ test("the commands in the guide to stores show replicas, save a snapshot, skip a
   await Promise.all(Array.from({ length: 616 }, () => first.call(1)));
   await assert.rejects(first.call("bad"), { message: /quorate store skip sum 617$/u });
   await first.close();
-  assert.match((await store("status", "sum")).stdout, /failed at entry 617.*\n.*\n.* halted +616@\S+ +1\n/u);
+  assert.match((await store("status", "sum")).stdout, /failed at entry 617.* halted +616@\S+ +1\n/su);
   assert.match((await store("snapshot", "sum")).stderr, /no replica .* can save a snapshot/u);
   assert.match((await store("skip", "sum", "616")).stderr, /has got past entry 616/u);
   assert.match((await store("skip", "sum", "617", "--name", "typo")).stderr, /has no store "typo"/u);
@@ -174,6 +174,8 @@ test("the commands in the guide to stores show replicas, save a snapshot, skip a
     stores.map(({ name, snapshots }) => [name, snapshots.length]),
     [["", 1]],
   );
+  await second.close();
+  assert.match((await store("forget", "sum")).stderr, /last copy.*--force/u);
   assert.equal((await run("tail", "sum", "--after", sum.disk.position)).code, 0);
   assert.equal((await log.end()).index, 618);
 });

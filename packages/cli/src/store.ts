@@ -7,6 +7,7 @@ import { showBytes } from "./units.ts";
 
 interface StoreOptions extends CommonOptions {
   readonly name?: string;
+  readonly force: boolean;
 }
 
 /** An upload may take minutes. */
@@ -23,13 +24,18 @@ export function addStore(program: Command, withCommon: (command: Command) => Com
   add("snapshot <log>", "let a replica save a snapshot now, and wait for it").action(saveSnapshot);
   add("skip <log>", "let all replicas pass over a command that halts them")
     .argument("<index>", "its entry in the log", wholeNumber(1, Number.MAX_SAFE_INTEGER))
+    .option("--force", "skip it although no replica has named that entry", false)
     .action(skip);
-  add("forget <log>", "delete the snapshots of a store that is gone for good, and keep no entries for it").action(
-    forget,
-  );
+  add("forget <log>", "delete the snapshots of a store that is gone for good, and keep no entries for it")
+    .option("--force", "forget it although it has snapshots", false)
+    .action(forget);
 }
 
-function operate<T>(log: string, options: StoreOptions, run: (operator: StoreOperator) => Promise<T>): Promise<T> {
+function operate<T>(
+  log: string,
+  options: Omit<StoreOptions, "force">,
+  run: (operator: StoreOperator) => Promise<T>,
+): Promise<T> {
   return withCluster(options, (quorate) => run(new StoreOperator(quorate.log(log), options.name, timeoutOf(options))));
 }
 
@@ -69,13 +75,13 @@ async function saveSnapshot(log: string, options: StoreOptions): Promise<void> {
 }
 
 async function skip(log: string, index: number, options: StoreOptions): Promise<void> {
-  await operate(log, options, (operator) => operator.skip(index));
+  await operate(log, options, (operator) => operator.skip(index, options.force));
   if (options.json) printJson({ skipped: index });
   else print(`the replicas skip entry ${index}. Start those that have halted`);
 }
 
 async function forget(log: string, options: StoreOptions): Promise<void> {
-  await operate(log, options, (operator) => operator.forget());
+  await operate(log, options, (operator) => operator.forget(options.force));
   if (options.json) printJson({ forgotten: options.name ?? "" });
   else print("the store is forgotten");
 }

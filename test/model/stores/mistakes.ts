@@ -135,7 +135,7 @@ export class Mistakes {
       assert.deepEqual([error.code, error.detail.first, error.detail.last], ["HALTED", index, index]);
     });
     // The report of a replica outlasts it if a fault delays its farewell.
-    await eventually(this.#run, () => assert.doesNotReject(this.#operator.skip(index)), 120_000);
+    await eventually(this.#run, () => assert.doesNotReject(this.#operator.skip(index, false)), 120_000);
     await this.#write(1);
     const replicas = [await this.#start({ client, disk, prepare }), await this.#start({ prepare })];
     for (const replica of replicas) await this.#requireTruth(replica);

@@ -17,8 +17,9 @@ async function start(t, beforeBackup = async (_q) => undefined) {
   for (const value of ["a", "b"]) await log.append(value);
   await beforeBackup(q);
   const { clock } = q.process;
-  const read = await openBackup(await saveBackup(q, clock, cluster.endpoints, 10_000, false), clock);
+  const backup = await saveBackup(q, clock, cluster.endpoints, 10_000, false);
   async function restore() {
+    const read = await openBackup(backup, clock);
     node.kill();
     const disk = new MemoryDisk({ runLater: (run) => world.time.after(0, run) });
     const nowMs = Math.floor(node.clocks.wallMs());
@@ -84,4 +85,24 @@ test("after a restore and a trim, a store that was behind the backup loads a sna
   assert.deepEqual([behind.counts.loads, behind.disk], [1, writing.disk]);
   await assert.rejects(catchUp(later, ahead), { code: "LOG_CHANGED", message: /may have lost that entry/u });
   assert.deepEqual(ahead.disk.list, ["a", "b", "lost"]);
+});
+
+test("a seed does not replace a store whose writes were lost between two restores", async (t) => {
+  const { cluster, world, restore } = await start(t, async (q) => {
+    await using first = await q.replicate("events", listStore());
+    await first.barrier();
+  });
+  const [lost, present] = [listStore(), listStore()];
+  const call = async (store, ...values) => {
+    await using replica = await cluster.connect().replicate("events", store, { onWarning: () => undefined });
+    for (const value of values) await replica.call(value);
+  };
+  await restore();
+  await call(lost, "lost");
+  await world.sleep(10_000);
+  await restore();
+  await call(present, "x", "y");
+  await cluster.connect().seed("events", present, { replace: true });
+  await assert.rejects(call(lost, "more"), { code: "LOG_CHANGED" });
+  assert.deepEqual(lost.disk.list, ["a", "b", "lost"]);
 });

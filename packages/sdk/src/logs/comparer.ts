@@ -34,6 +34,7 @@ import {
 
 export const BALLOT_KEY = "order/compare";
 
+const MARKER_BALLOT = "marker-";
 /** The growth of the log is measured for this long, and a ballot lies ten times as far ahead. */
 const SAMPLE_MS = 50;
 const LEAD_FACTOR = 10;
@@ -71,7 +72,7 @@ export class Comparer {
   /** The ids and indexes of the replicas that gave no vote last time. They may be dead, so only progress earns them a wait. */
   #silent = new Set<string>();
   #heardId = "";
-  #cancelStop: () => void = () => undefined;
+  #lastStop = { index: 0, cancel: (): void => undefined };
   #missedBallots = 0;
 
   constructor(parts: ComparerParts) {
@@ -83,16 +84,22 @@ export class Comparer {
     const { store, stops, id } = this.#parts;
     if (!store.hasDigest || ballot.id === this.#heardId || ballot.id.startsWith(id)) return;
     this.#heardId = ballot.id;
-    this.#cancelStop();
+    // The log has stopped short of a higher ballot. A lower one still needs the late vote of a replica that lags.
+    if (this.#lastStop.index >= ballot.index) this.#lastStop.cancel();
     if (isOld && ballot.index <= (stops.passed ?? 0)) return;
-    this.#cancelStop = stops.add(ballot.index, (end) => {
+    const cancel = stops.add(ballot.index, (end) => {
       if (end === "met") this.#inBackground(this.#vote(ballot, store.digest()));
       if (end === "passed") this.#inBackground(this.#cast(ballot, null));
     });
+    this.#lastStop = { index: ballot.index, cancel };
   }
 
-  /** The digest takes its turn at once, so it precedes the next batch. */
-  compareAt(marker: Place): MarkerComparison {
+  /**
+   * The digest takes its turn at once, so it precedes the next batch.
+   *
+   * @param isOld - as for `hear`.
+   */
+  compareAt(marker: Place, isOld: boolean): MarkerComparison {
     const { keys, store, warn } = this.#parts;
     const found: MarkerComparison["found"] = { latest: null };
     const digest = store.digest().then(async (own) => {
@@ -101,19 +108,22 @@ export class Comparer {
         warn(`differs from another one at entry ${marker.index}. Check that "apply" is deterministic.`);
       return own;
     });
-    const done = this.#vote({ index: marker.index, id: String(marker.revision) }, digest, found);
+    const done = isOld
+      ? digest
+      : this.#vote({ index: marker.index, id: MARKER_BALLOT + marker.revision! }, digest, found);
     this.#inBackground(done);
     return { index: marker.index, found, done };
   }
 
-  /** Captures a snapshot at an entry at which the other replicas take their digests. */
-  async capture(): Promise<Candidate> {
+  /** Captures a snapshot at an entry at which the other replicas take their digests. Returns null if this one lags. */
+  async capture(): Promise<Candidate | null> {
     const { keys, store, id } = this.#parts;
     if (!store.hasDigest) return { ...(await store.capture()), verdict: Promise.resolve({}) };
     for (let extraLead = 0; (await this.#listVoters()).size > 0;) {
       const ballot = { index: (await this.#predictEnd()) + extraLead, id: id + keys.log.connection.newId() };
       await keys.write(BALLOT_KEY, ballot, STALL_MS);
       const capture = await this.#captureAt(ballot.index);
+      if (capture === "lags") return null;
       if (typeof capture === "object") return { ...capture, verdict: this.#judge(ballot, capture.digest!) };
       extraLead = capture === "passed" ? 2 * extraLead + 1 : 0;
     }
@@ -136,28 +146,36 @@ export class Comparer {
     return index + LEAD_FACTOR * Math.max(0, index - before.index);
   }
 
-  /** `short`: the log has not grown that far. */
-  async #captureAt(index: number): Promise<Capture | "passed" | "short"> {
+  /** `short`: the log has not grown that far. `lags`: this replica must leave the snapshot to a quicker one. */
+  async #captureAt(index: number): Promise<Capture | "passed" | "short" | "lags"> {
     const { keys, store, stops } = this.#parts;
+    const { clock } = keys.log.connection;
+    const endMs = clock.nowMs() + SAVING_MS.value / 3;
     const reached = new AbortController();
-    let capturing = null as Promise<Capture> | null;
-    const cancel = stops.add(index, (end) => {
-      if (end === "met") capturing = store.capture();
-      // The failure is thrown below.
-      capturing?.catch(() => undefined);
+    let capturing = null as Promise<Capture | null> | null;
+    let isWanted = true;
+    const begin = (): boolean => {
       reached.abort();
+      return isWanted;
+    };
+    const cancel = stops.add(index, (end) => {
+      // The store may still be applying its last batch, or fail at it.
+      if (end === "met") (capturing = store.captureIf(begin)).catch(() => reached.abort());
+      else reached.abort();
     });
     try {
       for (;;) {
-        await pause(keys.log.connection.clock, 2 * LEAD_FACTOR * SAMPLE_MS, reached.signal);
+        await pause(clock, 2 * LEAD_FACTOR * SAMPLE_MS, reached.signal);
         const end = reached.signal.aborted ? null : await keys.persist((options) => keys.log.end(options));
         if (reached.signal.aborted) return (await capturing) ?? "passed";
         if (end!.index < index) return "short";
+        if (clock.nowMs() >= endMs) return "lags";
       }
     } catch (error) {
-      await (await capturing)?.discard();
+      if (reached.signal.aborted) await (await capturing)?.discard();
       throw error;
     } finally {
+      isWanted = false;
       cancel();
     }
   }
@@ -167,8 +185,7 @@ export class Comparer {
     const { keys, store } = this.#parts;
     const tally = ballot === null ? null : await this.#vote(ballot, taking);
     const digest = fingerprintOf(await taking, store.digestVersion);
-    const waysOut =
-      "Move the wrong store aside, and start it again. Or make the right one the state of all replicas with seed";
+    const waysOut = "Move the wrong store aside, and start with an empty one. Or seed from the right one";
     if (tally?.isUpheld === false) {
       const others = tally.differing.map(({ owner }) => owner).join(", ");
       throw new Error(
@@ -229,16 +246,19 @@ export class Comparer {
     const { keys, store, warn } = this.#parts;
     if (isOutvoted && !this.isOutvoted)
       warn(
-        `is outvoted at entry ${index}: most replicas have other data. It saves no snapshots. Move its store aside, and start it again.`,
+        `is outvoted at entry ${index}: most replicas have other data. It saves no snapshots. Move its store aside, and start with an empty one.`,
       );
     if (isOutvoted || (isUpheld && agreeing.length > 1)) this.isOutvoted = isOutvoted;
-    if (differing.length > 0) await openDispute(keys, { index, digestVersion: store.digestVersion });
-    else if (agreeing.length > 1) await settleDispute(keys, index);
+    const voters = agreeing.length + differing.length;
+    if (differing.length > 0) await openDispute(keys, { index, digestVersion: store.digestVersion, voters });
+    else if (voters > 1) await settleDispute(keys, index, voters);
   }
 
   #cast(ballot: Ballot, digest: string | null): Promise<void> {
     const { keys, id } = this.#parts;
-    return keys.write(votesOf(ballot) + id, { owner: keys.log.connection.owner, digest } satisfies Vote, DAY_MS);
+    // The votes on a snapshot must last as long as it does. A later trim deletes them.
+    const ttlMs = ballot.id.startsWith(MARKER_BALLOT) ? DAY_MS : 0;
+    return keys.write(votesOf(ballot) + id, { owner: keys.log.connection.owner, digest } satisfies Vote, ttlMs);
   }
 
   /** Returns the other replicas that can vote, by their ids. */

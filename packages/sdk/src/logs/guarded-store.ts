@@ -85,14 +85,20 @@ export class GuardedStore<Command, Result> {
   async load(position: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     let interruption = null as { readonly error: unknown } | null;
     let unreadBytes = bytes;
+    let hasReturned = false;
     async function* observed(): AsyncGenerator<Uint8Array, void, undefined> {
       const source = chunks[Symbol.asyncIterator]();
-      const note = (error: unknown): never => {
+      // Nobody handles the error of an abandoned stream, and its end would pass for that of a whole snapshot.
+      const unlessAbandoned = (): Promise<void> =>
+        new Promise((resolve) => (hasReturned && unreadBytes > 0 ? undefined : resolve()));
+      const note = async (error: unknown): Promise<never> => {
+        await unlessAbandoned();
         interruption = { error };
         throw error;
       };
       // A stream of Node throws the errors of its destination into its source. Those are failures of the store.
       for (let next; (next = await source.next().catch(note)).done !== true;) {
+        await unlessAbandoned();
         unreadBytes -= next.value.length;
         yield next.value;
       }
@@ -103,6 +109,8 @@ export class GuardedStore<Command, Result> {
       } catch (error) {
         if (interruption === null) throw error;
         return;
+      } finally {
+        hasReturned = true;
       }
       if (interruption !== null) throw new Error("it has ignored an error of its stream. Move the store aside");
       if (unreadBytes > 0)
@@ -120,17 +128,13 @@ export class GuardedStore<Command, Result> {
     });
   }
 
-  /** A generator runs only when it is asked for a chunk. So the first one is taken before `apply` may go on. */
   capture(): Promise<Capture> {
-    return this.#inTurn(async () => {
-      const { digest = null } = this.hasDigest ? await this.#beginDigest() : {};
-      // If `save` fails too, its error is the one to report.
-      digest?.catch(() => undefined);
-      const chunks = cutIntoChunks(await this.#store.save!());
-      const first = await chunks.next();
-      if (first.done === true) throw new TypeError('"save" has returned no bytes, not even the position');
-      return { position: this.position, chunks: prepend(first.value, chunks), digest, discard: () => chunks.return() };
-    });
+    return this.#inTurn(() => this.#capture());
+  }
+
+  /** `isWanted` is asked when it is the turn of the capture. */
+  captureIf(isWanted: () => boolean): Promise<Capture | null> {
+    return this.#inTurn(async () => (isWanted() ? this.#capture() : null));
   }
 
   async digest(): Promise<string> {
@@ -140,6 +144,17 @@ export class GuardedStore<Command, Result> {
   async close(): Promise<void> {
     await this.#lastTurn;
     await this.#store.close?.();
+  }
+
+  /** A generator runs only when it is asked for a chunk. So the first one is taken before `apply` may go on. */
+  async #capture(): Promise<Capture> {
+    const { digest = null } = this.hasDigest ? await this.#beginDigest() : {};
+    // If `save` fails too, its error is the one to report.
+    digest?.catch(() => undefined);
+    const chunks = cutIntoChunks(await this.#store.save!());
+    const first = await chunks.next();
+    if (first.done === true) throw new TypeError('"save" has returned no bytes, not even the position');
+    return { position: this.position, chunks: prepend(first.value, chunks), digest, discard: () => chunks.return() };
   }
 
   /** Resolves when `apply` may go on. */
@@ -161,7 +176,7 @@ export class GuardedStore<Command, Result> {
         const where =
           first === 0 ? "" : first === last ? ` at entry ${first}` : ` within the entries ${first} to ${last}`;
         const message = `This replica of ${JSON.stringify(this.#name)} has halted after entry ${index}, because "${method}" of its store failed${where}: ${reasonOf(cause)}`;
-        this.#failure = new QuorateError("HALTED", "not-applied", message, { index, method, ...batch }, null, cause);
+        this.#failure = new QuorateError("HALTED", "not-applied", message, { index, ...batch }, null, cause);
         throw this.#failure;
       }),
     );

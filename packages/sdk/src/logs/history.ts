@@ -16,9 +16,9 @@ const ERAS_MAX = 200;
 type Point = readonly [index: number, revision: number];
 type Era = readonly [first: Point, last: Point];
 
-/** Whether no restore or failover can lie between two revisions of one log. */
-export function areOfOneHistory(one: Place, other: Place): boolean {
-  return Math.abs(one.revision! - other.revision!) < REVISION_JUMP / 2;
+/** Whether two entries were written so close together that no restore or failover lies between them. */
+export function areOfOneEra(one: Place, other: Place): boolean {
+  return Math.abs(one.revision! - other.revision!) < ERA_GAP;
 }
 
 /** Must be called before the entries below `kept` are trimmed. */
@@ -46,7 +46,7 @@ export async function wasInLog({ log, ofLog, persist }: StoreKeys, place: Place)
   const eras = (await ofLog.read<Era[]>("history")) ?? [];
   const [[index, low], [, high]] = eras.find(([, [last]]) => last >= place.index) ?? eraOf(pointOf(first));
   // Nobody has recorded this entry, so only the next known one can vouch for it.
-  if (index > place.index) return areOfOneHistory(place, { index, revision: low });
+  if (index > place.index) return Math.abs(place.revision! - low) < REVISION_JUMP / 2;
   // The entries of a split log have the revisions of several groups, which need not rise.
   return place.revision! > Math.min(low, high) - ERA_GAP && place.revision! < Math.max(low, high) + ERA_GAP;
 }

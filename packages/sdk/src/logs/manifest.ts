@@ -38,7 +38,7 @@ export interface Manifest {
   readonly writer: string;
   /** The newest comes first. */
   readonly snapshots: readonly Snapshot[];
-  /** In the order of the log. Only the first one can be a seed. */
+  /** In the order of the log. */
   readonly decisions?: readonly Decision[];
   /** The id of the last order to save that was carried out. */
   readonly order?: string;
@@ -59,8 +59,9 @@ export function replaceManifest(keys: StoreKeys, old: Manifest, next: Manifest):
   return keys.swap("manifest", old === NO_MANIFEST ? null : JSON.stringify(old), JSON.stringify(next));
 }
 
+/** It takes the place of any later decisions, which no store may have reached. */
 export function withDecision(manifest: Manifest, decision: Decision): Manifest {
-  const earlier = decision.kind === "seed" ? [] : (manifest.decisions ?? []);
+  const earlier = (manifest.decisions ?? []).filter((each) => indexOf(each) < indexOf(decision));
   return { ...manifest, version: WITH_DECISIONS, decisions: [...earlier, decision] };
 }
 
@@ -69,8 +70,9 @@ export function findDecisionUpTo({ decisions = [] }: Manifest, index: number): n
   return indexOf(decisions.findLast((decision) => indexOf(decision) <= index));
 }
 
+/** Returns the last one. */
 export function findSeed({ decisions = [] }: Manifest): Decision | undefined {
-  return decisions.find(({ kind }) => kind === "seed");
+  return decisions.findLast(({ kind }) => kind === "seed");
 }
 
 export function indexOf(named: { readonly position: string } | undefined): number {

@@ -1,6 +1,6 @@
 /** Which stores follow a log, and which of its entries they need (log rule 19). */
 import { parsePlace, type Place } from "./entries.ts";
-import { NO_MANIFEST, readManifest } from "./manifest.ts";
+import { readManifest } from "./manifest.ts";
 import { listReports } from "./roster.ts";
 import type { StoreKeys } from "./store-keys.ts";
 
@@ -33,7 +33,7 @@ export function unregister({ ofLog, name }: StoreKeys): Promise<void> {
 /** By the name of each store. Replicas of 0.5.0 do not register, but leave a manifest. */
 export async function listStores({ ofLog }: StoreKeys): Promise<Map<string, Registration>> {
   const stores = await ofLog.list<Registration>(REGISTRY);
-  if (!stores.has("") && (await readManifest(ofLog)) !== NO_MANIFEST) stores.set("", { trims: true });
+  if (!stores.has("") && (await readManifest(ofLog)).writer !== "") stores.set("", { trims: true });
   return stores;
 }
 

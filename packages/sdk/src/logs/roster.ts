@@ -16,11 +16,10 @@ export interface ReplicaReport {
   readonly holds: { readonly number: number; readonly position: string } | null;
 }
 
-/** The last failure of a store. */
+/** The last failure of `apply`. */
 export interface Halt {
   readonly owner: string;
-  readonly method: string;
-  /** The entries of the batch that `apply` has failed at, or that of a snapshot. */
+  /** The entries of its batch. */
   readonly first: number;
   readonly last: number;
   readonly message: string;

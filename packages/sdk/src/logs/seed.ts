@@ -10,9 +10,9 @@
  * - Either all replicas take the seed at its marker, or none does. If the writer dies, they fence it, and go on.
  * - Without `replace`, no command precedes the marker, so none is dropped.
  */
-import { hasCode, QuorateError, reasonOf } from "@quorate/base";
+import { QuorateError, reasonOf } from "@quorate/base";
 import type { Candidate } from "./comparer.ts";
-import { LOG_START, type Place, type StoredEntry } from "./entries.ts";
+import { LOG_START, parseLineage, type Place, type StoredEntry } from "./entries.ts";
 import { withOutcome } from "./failures.ts";
 import type { GuardedStore } from "./guarded-store.ts";
 import { findSeed } from "./manifest.ts";
@@ -62,14 +62,16 @@ class Seed<Command, Result> {
   async run(): Promise<void> {
     const [keys, store, lineage] = [this.#keys, this.#store, this.#lineage];
     const refusal = await findRefusal(lineage.check(store.position));
-    if (refusal !== null && !hasCode(refusal, "LOG_CHANGED", "BAD_OPTION")) throw refusal;
+    // A store of another log or name would become useless there.
+    const isForeign = refusal?.detail["cause"] !== undefined;
+    if (refusal !== null && (isForeign ? !this.#replaces : refusal.code !== "LOG_CHANGED")) throw refusal;
     if (refusal === null && store.place.index > 0 && !this.#replaces) return;
     await this.#requireUnused((await keys.persist((options) => keys.log.end(options))).index);
     await lineage.ensureOrigin();
+    await register(keys, undefined);
     const [snapshots, from] = [new Snapshots(keys), store.position];
     while (!(await snapshots.seed(from, (writer) => this.#capture(writer)))) await keys.pause(SAVING_MS.value / 30);
-    await register(keys, undefined);
-    await settleDispute(keys, Infinity);
+    await settleDispute(keys, Infinity, Infinity);
   }
 
   async #capture(writer: string): Promise<Candidate> {
@@ -77,9 +79,12 @@ class Seed<Command, Result> {
     const marker = await this.#appendMarker(writer);
     await this.#requireUnused(marker.index);
     if (await lineage.isContinued(store.position)) {
+      // A store that is not yet a replica must not pass for one, if this seed is never finished either.
+      const own = parseLineage(store.position);
+      const isReplica = own === null || own.decision === lineage.at(store.place.index)!.decision;
       for await (const entries of this.#read(store.place, marker.index - 1)) {
         const commands = entries.filter((entry) => !isMarker(entry) && !lineage.isSkipped(entry));
-        if (commands.length > 0) await store.apply(commands, lineage.at(commands.at(-1)!.index));
+        if (commands.length > 0) await store.apply(commands, isReplica ? lineage.at(commands.at(-1)!.index) : own);
       }
     }
     await store.setPosition(marker, { origin: lineage.origin!, store: keys.name, decision: marker.index });
@@ -117,7 +122,7 @@ class Seed<Command, Result> {
     for await (const entries of this.#read(LOG_START, isUsed ? 0 : index))
       if ((isUsed = !entries.every(isMarker))) break;
     if (!isUsed) return;
-    const message = `seed: the replicas of ${title} already have a state, which is not that of this store. To join them, replicate an empty store. To discard their state, pass replace: true.`;
+    const message = `seed: the log already has commands or a seed for ${title}, and this store is not their result. To join the replicas, replicate an empty store. To let this store take the place of all that, pass replace: true.`;
     throw new QuorateError("REFUSED", "not-applied", message);
   }
 

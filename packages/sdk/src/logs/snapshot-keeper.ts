@@ -78,7 +78,8 @@ export class SnapshotKeeper {
     },
     capture: async () => {
       const order = this.#isOrdered ? { order: this.#order!.id } : {};
-      return { ...(await this.#comparer.capture()), ...order };
+      const candidate = await this.#comparer.capture();
+      return candidate && { ...candidate, ...order };
     },
   };
 

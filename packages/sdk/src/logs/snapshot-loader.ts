@@ -16,8 +16,6 @@ import { STALL_MS } from "./store-keys.ts";
 import type { StoreLineage } from "./store-lineage.ts";
 import { isDisputed, openDispute } from "./votes.ts";
 
-/** The method that the error names if a loaded store has the wrong digest. */
-export const DIGEST_OF_LOAD = "digest after load";
 /** A hold may come too late for one snapshot. */
 const REPLACED_MAX = 2;
 
@@ -82,22 +80,24 @@ export class SnapshotLoader {
     }
   }
 
-  /** Throws unless the store has the digest of `snapshot`. Then no single replica may trim the log any further. */
-  async requireDigestOf(snapshot: Snapshot): Promise<void> {
+  /** A store at the entry of a snapshot may have loaded it, and have stopped before the check, or failed it. */
+  async checkLastLoad(): Promise<void> {
+    const { keys, store } = this.#parts;
+    const snapshot = this.#lineage.manifest.snapshots.find(({ position }) => position === positionOfPlace(store.place));
+    if (snapshot !== undefined && !(await isDisputed(keys, snapshot))) await this.#requireDigestOf(snapshot);
+  }
+
+  /** After a difference, no single replica may trim the log any further. */
+  async #requireDigestOf(snapshot: Snapshot): Promise<void> {
     if (await this.#comparer.agreesWith(snapshot)) return;
     const { keys, store } = this.#parts;
     const index = indexOf(snapshot);
-    await findRefusal(openDispute(keys, { index, digestVersion: store.digestVersion }));
+    await findRefusal(openDispute(keys, { index, digestVersion: store.digestVersion, voters: 2 }));
     const message =
-      `This replica of ${keys.title} has halted, because its store has another digest than the snapshot at entry ${index} that it has loaded. ` +
+      `This replica of ${keys.title} has halted, because its store has another digest than the snapshot at the same entry ${index}. ` +
       'Move the store aside. Check that "save" streams a copy which "apply" cannot change, and that "load" restores all of it. ' +
       'If "digest" has changed, raise "digestVersion".';
-    throw new QuorateError("HALTED", "not-applied", message, {
-      index,
-      method: DIGEST_OF_LOAD,
-      first: index,
-      last: index,
-    });
+    throw new QuorateError("HALTED", "not-applied", message, { index });
   }
 
   async #load(snapshot: Snapshot): Promise<void> {
@@ -112,7 +112,7 @@ export class SnapshotLoader {
       throw new BrokenSnapshot(`the log does not have the entry ${snapshot.position}`);
     await store.load(position, snapshot.bytes, this.#read(hold));
     this.#comparer.isOutvoted = false;
-    await this.requireDigestOf(snapshot);
+    await this.#requireDigestOf(snapshot);
     // The load may have outlasted a restore, and barriers are about to rely on it.
     const change = await persist((options) => log.explain(target, options));
     if (change?.code === "LOG_CHANGED") throw change;

@@ -40,8 +40,8 @@ import { isDisputed } from "./votes.ts";
 export interface SnapshotWriter {
   /** @param order - the id of the last order to save that was carried out. */
   isDue(newest: Snapshot | undefined, order: string | undefined): boolean;
-  /** `order` is the id of the order that the capture fulfils. */
-  capture(): Promise<Candidate & { readonly order?: string }>;
+  /** `order` is the id of the order that the capture fulfils. Null means that it cannot be taken now. */
+  capture(): Promise<(Candidate & { readonly order?: string }) | null>;
 }
 
 /** A chunk is missing or wrong. The snapshot may have been replaced while it was read. */
@@ -140,6 +140,7 @@ export class Snapshots {
     let { order } = before;
     const snapshot = await this.#begin(before, begun, async () => {
       const candidate = await source.capture();
+      if (candidate === null) return null;
       order = candidate.order ?? order;
       const uploaded = await this.#upload(begun, candidate);
       if (uploaded === null || !hasObeyed(begun, candidate.position)) return null;

@@ -22,9 +22,9 @@ import { watchOrders } from "./orders.ts";
 import { register } from "./retention.ts";
 import { findRefusal, type Halt, readHalt, type ReplicaReport, Reporter } from "./roster.ts";
 import { SAVE_ORDER_KEY, type SaveOrder, SnapshotKeeper } from "./snapshot-keeper.ts";
-import { DIGEST_OF_LOAD, SnapshotLoader } from "./snapshot-loader.ts";
+import { SnapshotLoader } from "./snapshot-loader.ts";
 import { Stops } from "./stops.ts";
-import type { StoreKeys } from "./store-keys.ts";
+import { SAVING_MS, type StoreKeys } from "./store-keys.ts";
 import { StoreLineage } from "./store-lineage.ts";
 import type { ReplicateOptions } from "./store-types.ts";
 
@@ -58,6 +58,8 @@ export class StoreFeeder<Command, Result> {
   readonly #loader: SnapshotLoader;
   /** Where a store had failed before this replica started. */
   #halt: Halt | null = null;
+  /** The store may have voted at the markers up to this entry before. */
+  #endAtStart = 0;
   #hasHeardOrders = false;
   #wasDenied = false;
 
@@ -94,7 +96,8 @@ export class StoreFeeder<Command, Result> {
     const spawn = (work: Promise<void>): void =>
       void background.push(work.catch((error) => this.#listener.failed(error)));
     try {
-      await this.#start();
+      const refusal = await this.#start();
+      if (refusal !== null && refusal.code !== "DENIED") spawn(this.#registerLater());
       spawn(this.#reporter.run());
       if (this.place.index === 0) await this.#load();
       spawn(watchOrders(this.#keys, () => this.#readOrders()));
@@ -106,14 +109,14 @@ export class StoreFeeder<Command, Result> {
     await Promise.all([this.#store.close(), this.#reporter.leave(!hasCode(signal.reason, "CLOSED"))]);
   }
 
-  async #start(): Promise<void> {
-    const [store, lineage] = [this.#store, this.#lineage];
+  /** Returns why the store is not registered, such as a full disk. */
+  async #start(): Promise<QuorateError | null> {
+    const [store, lineage, { log, persist }] = [this.#store, this.#lineage, this.#keys];
     await lineage.check(store.position);
     if (lineage.isSuperseded(store.position)) this.place = LOG_START;
     this.#halt = await readHalt(this.#keys);
-    const rejected = this.#halt?.method === DIGEST_OF_LOAD && this.#halt.last === this.place.index;
-    const snapshot = lineage.manifest.snapshots.find((each) => indexOf(each) === this.place.index);
-    if (rejected && snapshot !== undefined) await this.#loader.requireDigestOf(snapshot);
+    await this.#loader.checkLastLoad();
+    if (this.place.index > 0) this.#endAtStart = (await persist((options) => log.end(options))).index;
     this.#stops.pass(this.place.index);
     const refusal = await findRefusal(this.#register());
     this.#keys.signal.throwIfAborted();
@@ -123,6 +126,12 @@ export class StoreFeeder<Command, Result> {
       );
     await this.#reporter.flush();
     this.#listener.started();
+    return refusal;
+  }
+
+  async #registerLater(): Promise<void> {
+    do await this.#keys.pause(SAVING_MS.value / 3);
+    while (!this.#keys.signal.aborted && (await findRefusal(this.#register())) !== null);
   }
 
   /** A store that cannot even begin must not keep the others from trimming. */
@@ -181,10 +190,12 @@ export class StoreFeeder<Command, Result> {
 
   async #take(batch: readonly StoredEntry[]): Promise<void> {
     const [first, last] = [batch[0]!, batch.at(-1)!];
+    // Otherwise the next position would claim a decision that the store has passed without obeying it.
+    this.#lineage.requireCurrent(this.#store.position);
     const isSkipped = this.#lineage.isSkipped(first);
     const applying = isMarker(first) || isSkipped ? null : this.#store.apply(batch, this.#lineage.at(last.index));
     if (isMarker(first) && readMarker(first) === null && this.#store.hasDigest)
-      this.lastComparison = this.#comparer.compareAt(first);
+      this.lastComparison = this.#comparer.compareAt(first, first.index <= this.#endAtStart);
     this.#stops.pass(last.index);
     if (isSkipped) this.#listener.skipped(first);
     if (applying !== null) {
@@ -221,14 +232,13 @@ export class StoreFeeder<Command, Result> {
   /** Returns the error with advice. The replica ends only afterwards, so that its next start finds the note. */
   async #noteHalt(error: unknown): Promise<unknown> {
     if (!(error instanceof QuorateError) || error.code !== "HALTED") return error;
-    const { method, first, last } = error.detail;
-    if (typeof method !== "string" || typeof first !== "number" || typeof last !== "number") return error;
-    await this.#reporter.noteHalt({ method, first, last, message: error.message });
-    if (method !== "apply") return error;
+    const { first, last } = error.detail;
+    if (typeof first !== "number" || typeof last !== "number") return error;
+    await this.#reporter.noteHalt({ first, last, message: error.message });
     const advice =
       first === last
         ? `If that command halts every replica, correct the store, or run: ${this.#keys.command("skip", String(first))}`
-        : "At its next start, it applies these entries one by one.";
+        : "At its next start, a replica that may write applies these entries one by one.";
     return new QuorateError("HALTED", "not-applied", `${error.message}. ${advice}`, error.detail, null, error.cause);
   }
 

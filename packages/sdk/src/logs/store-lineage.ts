@@ -7,7 +7,7 @@
  */
 import { hasCode, QuorateError } from "@quorate/base";
 import { type Lineage, parseLineage, parsePlace, type Place, positionOfPlace } from "./entries.ts";
-import { areOfOneHistory, wasInLog } from "./history.ts";
+import { areOfOneEra, wasInLog } from "./history.ts";
 import {
   findDecisionUpTo,
   findSeed,
@@ -20,7 +20,8 @@ import {
 import { offerOrigin, otherLogError, readOrigin } from "./origin.ts";
 import { SAVING_MS, type StoreKeys } from "./store-keys.ts";
 
-const WAYS_OUT = "The store is unchanged. Move it aside to begin anew, or make it the state of all replicas with seed.";
+const WAYS_OUT =
+  "The store is unchanged. Move it aside, and start with an empty one. Or make it the state of all replicas, with seed and replace: true.";
 
 export class StoreLineage {
   manifest: Manifest = NO_MANIFEST;
@@ -36,8 +37,7 @@ export class StoreLineage {
   /** One read follows the other, so that an older answer never replaces a newer one. */
   refresh(): Promise<void> {
     const read = this.#lastRead.then(async () => {
-      this.manifest = await readManifest(this.#keys);
-      this.origin = await readOrigin(this.#keys);
+      [this.manifest, this.origin] = [await readManifest(this.#keys), await readOrigin(this.#keys)];
     });
     // The caller gets the error.
     this.#lastRead = read.catch(() => undefined);
@@ -91,7 +91,7 @@ export class StoreLineage {
     if (index === 0 || this.#isWithinSeed(position)) return;
     this.#requireOwn(position);
     const [obeyed, decided] = [parseLineage(position)?.decision ?? 0, findDecisionUpTo(this.manifest, index)];
-    if (obeyed === decided || this.isSuperseded(position)) return;
+    if (obeyed === decided) return;
     const why =
       obeyed < decided
         ? `The store has applied entry ${decided} as it stands, but an operator has skipped it, or seeded the replicas there.`
@@ -144,15 +144,10 @@ export class StoreLineage {
     const from = findSeed(this.manifest)?.from ?? "";
     const [own, seed] = [parsePlace(position), parsePlace(from)];
     const [ownLineage, seedLineage] = [parseLineage(position), parseLineage(from)];
-    return (
-      ownLineage?.origin === seedLineage?.origin &&
-      ownLineage?.store === seedLineage?.store &&
-      own.index > 0 &&
-      own.index <= seed.index &&
-      own.revision! <= seed.revision! &&
-      areOfOneHistory(own, seed) &&
-      ownLineage?.decision !== indexOf(findSeed(this.manifest))
-    );
+    // A position of 0.5.0 may be that of any log.
+    if (ownLineage === null || ownLineage.origin !== seedLineage?.origin) return false;
+    const isAlike = ownLineage.store === seedLineage.store && ownLineage.decision === seedLineage.decision;
+    return isAlike && own.index <= seed.index && own.revision! <= seed.revision! && areOfOneEra(own, seed);
   }
 
   #lost(why: string, detail: QuorateError["detail"]): QuorateError {

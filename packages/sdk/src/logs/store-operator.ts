@@ -60,8 +60,8 @@ export class StoreOperator {
   /** Whether any store of the log has begun a snapshot. */
   async hasSnapshots(): Promise<boolean> {
     const names = [...(await listStores(this.#keys)).keys()];
-    const manifests = await Promise.all(names.map((name) => this.#keys.of(name).readText("manifest")));
-    return manifests.some((manifest) => manifest !== null);
+    const manifests = await Promise.all(names.map((name) => readManifest(this.#keys.of(name))));
+    return manifests.some(({ writer, snapshots }) => writer !== "" || snapshots.length > 0);
   }
 
   /** Lets a replica save a snapshot with all present entries, and returns it. It waits while such a replica runs. */
@@ -84,8 +84,12 @@ export class StoreOperator {
     throw new QuorateError("DEADLINE", "unknown", message);
   }
 
-  /** Lets all replicas pass over the command at `index` (log rule 18). It may be repeated. */
-  async skip(index: number): Promise<void> {
+  /**
+   * Lets all replicas pass over the command at `index` (log rule 18). It may be repeated.
+   *
+   * @param isForced - whether to do so although no replica has named that entry.
+   */
+  async skip(index: number, isForced: boolean): Promise<void> {
     const keys = this.#keys;
     const entry = await keys.persist((options) => keys.log.get(index, options));
     if (entry === null || isMarker(entry)) throw refusal(`the log of ${keys.title} has no command at entry ${index}`);
@@ -96,28 +100,41 @@ export class StoreOperator {
       const manifest = await readManifest(keys);
       if (manifest.decisions?.some((each) => each.position === position) === true) return;
       const reports = [...(await listReports(keys)).values()];
-      const passed = [
-        ...manifest.snapshots.map(indexOf),
-        ...reports.map(indexOf),
-        findDecisionUpTo(manifest, Infinity),
-      ];
+      const passed = [...manifest.snapshots.map(indexOf), ...reports.map(indexOf), indexOf(findSeed(manifest))];
       if (passed.some((other) => other >= index))
         throw refusal(
           `a replica of ${keys.title} has got past entry ${index}, so skipping it would make the replicas differ`,
+        );
+      const halt = await readHalt(keys);
+      if (!isForced && (halt?.first !== index || halt.last !== index))
+        throw refusal(
+          `no replica of ${keys.title} has failed at exactly entry ${index}. Start one again, so that it names the entry. If the command ends or blocks its process instead, add --force`,
         );
       if (await replaceManifest(keys, manifest, withDecision(manifest, { kind: "skip", position }))) return;
     }
   }
 
-  /** Deletes the snapshots and decisions of a store, so that it no longer keeps the log from being trimmed. */
-  async forget(): Promise<void> {
+  /**
+   * Deletes the snapshots of a store, and lets the others trim the log without it. Its decisions stay.
+   *
+   * @param isForced - whether to do so although it has a snapshot, which may be the last copy.
+   */
+  async forget(isForced: boolean): Promise<void> {
     const keys = this.#keys;
     await this.#requireKnown();
     const running = [...(await listReports(keys)).values()].find(({ state }) => state !== "halted");
     if (running !== undefined)
       throw refusal(`a replica of ${keys.title} runs in ${running.owner}. Stop it first. A dead one counts for 90 s`);
-    for (const key of ["manifest", "dispute", "halt"]) await keys.remove(key);
-    const isForgotten = async (): Promise<boolean> => (await keys.readText("manifest")) === null;
+    const manifest = await readManifest(keys);
+    if (manifest.snapshots.length > 0 && !isForced)
+      throw refusal(
+        `the snapshots of ${keys.title} may be the last copy of its data. To delete them for good, add --force`,
+      );
+    const emptied = { ...manifest, number: manifest.number + 1, writer: "", snapshots: [] };
+    if (!(await replaceManifest(keys, manifest, emptied)))
+      throw refusal(`a replica of ${keys.title} is saving. Stop it first`);
+    for (const key of ["dispute", "halt"]) await keys.remove(key);
+    const isForgotten = async (): Promise<boolean> => (await readManifest(keys)).number === emptied.number;
     for (const prefix of ["chunk/", "vote/"]) await keys.removeSpan(spanOfPrefix(prefix), isForgotten);
     await unregister(keys);
   }

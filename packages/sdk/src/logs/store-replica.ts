@@ -111,7 +111,8 @@ export class RunningReplica<Command, Result> {
   async compare(options: CallOptions = {}): Promise<StoreComparison & void> {
     if (!this.#hasDigest) throw new QuorateError("BAD_OPTION", "not-applied", 'compare: the store has no "digest".');
     const remaining = this.#limitTime(options);
-    let index = await this.#appendAndWait(encodeMarker(null), options);
+    if (!this.#hasStarted) await this.#awaitStart(remaining());
+    let index = await this.#appendAndWait(encodeMarker(null), { ...options, ...remaining() });
     // The store may have passed the marker within a snapshot.
     while ((this.#feeder.lastComparison?.index ?? 0) < index)
       index = await this.#appendAndWait(encodeMarker(null), remaining());
@@ -234,7 +235,7 @@ export class RunningReplica<Command, Result> {
   }
 
   #haltForChange(): QuorateError {
-    const message = `${this.#subject} has entries that the log has lost, for example through a restore. Move its store aside to begin anew, or make it the state of all replicas with seed.`;
+    const message = `${this.#subject} has entries that the log has lost, for example through a restore. Move its store aside, and start with an empty one. Or make it the state of all replicas, with seed and replace: true.`;
     const error = new QuorateError("LOG_CHANGED", "not-applied", message, { index: this.#place.index });
     this.#end(error);
     return error;

@@ -14,6 +14,8 @@ export interface Vote {
 export interface Dispute {
   readonly index: number;
   readonly digestVersion: number;
+  /** So many replicas must agree to end it. With fewer, the wrong one may only be stopped. */
+  readonly voters: number;
 }
 
 export interface Tally {
@@ -62,12 +64,14 @@ export function readDispute(keys: StoreKeys): Promise<Dispute | null> {
   return keys.read<Dispute>("dispute");
 }
 
-export function openDispute(keys: StoreKeys, dispute: Dispute): Promise<void> {
-  return keys.write("dispute", dispute);
+export async function openDispute(keys: StoreKeys, dispute: Dispute): Promise<void> {
+  const { voters = 0 } = (await readDispute(keys)) ?? {};
+  await keys.write("dispute", { ...dispute, voters: Math.max(voters, dispute.voters) });
 }
 
-/** Ends a dispute that began at the entry `index` or before. */
-export async function settleDispute(keys: StoreKeys, index: number): Promise<void> {
+/** Must be called when `voters` replicas agree at the entry `index`, and none differs. */
+export async function settleDispute(keys: StoreKeys, index: number, voters: number): Promise<void> {
   const dispute = await readDispute(keys);
-  if (dispute !== null && dispute.index <= index) await keys.swap("dispute", JSON.stringify(dispute), null);
+  if (dispute !== null && dispute.index <= index && dispute.voters <= voters)
+    await keys.swap("dispute", JSON.stringify(dispute), null);
 }

@@ -1,0 +1,188 @@
+/** Skips, seeds and disputes, in orders of events that the models do not draw. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { StoreOperator } from "@quorate/sdk";
+import { startCluster } from "../../cluster/virtual-cluster.ts";
+import { listStore } from "./list-store.ts";
+
+const diskOf = (list = [], position = "") => ({ position, list });
+const failing = (disk, method: string) => ({ ...listStore(disk), [method]: () => assert.fail("ENOSPC") });
+
+function picky(disk = diskOf()) {
+  const store = listStore(disk);
+  store.beforeApply = (entries) => assert.ok(entries.every(({ value }) => value !== "poison"));
+  return store;
+}
+
+/** Lets a store stand still before its next batch, until the returned function is called. */
+function stall(store) {
+  let resume;
+  const gate = new Promise((resolve) => (resume = resolve));
+  store.beforeApply = () => gate;
+  return resume;
+}
+
+async function start(t) {
+  const cluster = await startCluster(t, { nodes: 1, groups: 1 });
+  const [{ world }, q, warnings] = [cluster, cluster.connect(), []];
+  async function open(store = listStore(), options = {}) {
+    const onWarning = (text: string) => warnings.push(text);
+    return { ...(await cluster.connect().replicate("db", store, { onWarning, ...options })), store };
+  }
+  /** Three replicas have applied "a", and the first one has then changed it. */
+  async function openWithRot() {
+    const replicas = [await open(), await open(), await open()];
+    await replicas[0].call("a");
+    for (const { barrier } of replicas) await barrier();
+    replicas[0].store.disk.list[0] = "rotten";
+    return replicas;
+  }
+  async function readAnew() {
+    const fresh = await open();
+    await fresh.barrier();
+    await fresh.close();
+    return fresh.store.disk.list;
+  }
+  const log = q.log("db");
+  return { world, q, log, warnings, open, openWithRot, readAnew, operator: new StoreOperator(log, undefined, {}) };
+}
+
+test("a skip of the wrong entry needs force, and the right one can still follow", async (t) => {
+  const { world, log, open, operator } = await start(t);
+  const halted = await open(picky());
+  await halted.call("a");
+  await assert.rejects(halted.call("poison"), { code: "HALTED" });
+  await log.append("b");
+  await world.until(async () => (await operator.status()).stores[0].replicas[0]?.state === "halted");
+  await assert.rejects(operator.skip(1, true), { code: "REFUSED", message: /got past/u });
+  await assert.rejects(operator.skip(3, false), { code: "REFUSED", message: /--force/u });
+  await operator.skip(3, true);
+  await operator.skip(2, false);
+  await (await open(picky(halted.store.disk))).barrier();
+  assert.deepEqual(halted.store.disk.list, ["a", "b"]);
+});
+
+test("a busy replica that has applied an entry halts when that is skipped", async (t) => {
+  for (const gapMs of [0, 1, 2, 3, 5, 8, 13, 20]) {
+    const { world, log, open, operator } = await start(t);
+    const { call, ended } = await open();
+    // Its next report comes a second later, so the operator does not know of this entry.
+    await call("skipped");
+    const appending = (async () => {
+      for (let left = 30; left > 0 && !ended.aborted; left--) await log.append("x").then(() => world.sleep(gapMs));
+    })();
+    await Promise.all([operator.skip(1, true), appending]);
+    assert.equal(await world.until(() => ended.reason?.code), "LOG_CHANGED");
+    world.close();
+  }
+});
+
+test("late votes keep new replicas from the snapshots of a bad one, also from the earlier", async (t) => {
+  const { world, open, openWithRot, operator, warnings } = await start(t);
+  const [bad, ...good] = await openWithRot();
+  const resumes = good.map(({ store }) => stall(store));
+  await bad.call("b");
+  await world.sleep(100);
+  for (const value of ["c", "d"]) await bad.call(value).then(() => operator.saveSnapshot(60_000));
+  for (const resume of resumes) resume();
+  await world.sleep(2_000);
+  await bad.close();
+  await assert.rejects((await open()).barrier(), { code: "TRIMMED" });
+  assert.equal(new Set(warnings.filter((text) => text.includes("dispute the snapshot"))).size, 2);
+  await operator.saveSnapshot(60_000);
+  const fresh = await open();
+  await fresh.barrier();
+  assert.deepEqual(fresh.store.disk.list, ["a", "b", "c", "d"]);
+});
+
+test("an outvoted replica saves nothing alone after a restart, although the others have agreed since", async (t) => {
+  const { open, openWithRot, operator, readAnew } = await start(t);
+  const [bad, ...good] = await openWithRot();
+  assert.equal((await bad.compare()).isOutvoted, true);
+  await bad.close();
+  await good[0].call("b");
+  assert.equal((await good[0].compare()).agreeing.length, 1);
+  for (const { close } of good) await close();
+  await (await open(listStore(bad.store.disk))).call("c");
+  await assert.rejects(operator.saveSnapshot(3_000), { code: "DEADLINE" });
+  assert.deepEqual(await readAnew(), ["a", "b", "c"]);
+});
+
+test("a store does not vote again at a marker after each restart", async (t) => {
+  const { world, open, openWithRot, warnings } = await start(t);
+  const [bad, good] = await openWithRot();
+  await good.compare();
+  for (const { close } of [bad, good]) await close();
+  warnings.length = 0;
+  for (const { store } of [bad, bad, bad, good]) {
+    const { close } = await open(listStore(store.disk));
+    await world.sleep(1_000);
+    await close();
+  }
+  assert.doesNotMatch(warnings.join(), /outvoted/u);
+});
+
+test("a replica that stands still does not keep the others from saving", async (t) => {
+  const { world, log, open, operator } = await start(t);
+  await open();
+  const slow = await open(listStore(), { snapshotBytes: 200 });
+  for (const value of ["a", "b"]) await slow.call(value);
+  stall(slow.store);
+  await log.append("c");
+  await world.sleep(5_000);
+  assert.equal((await operator.saveSnapshot(60_000)).index, 3);
+});
+
+test("another seed does not overwrite the store of an unfinished one", async (t) => {
+  const { q, open } = await start(t);
+  const disk = diskOf(["only copy"]);
+  await assert.rejects(q.seed("db", failing(disk, "save")), { outcome: "not-applied", message: /ENOSPC/u });
+  await q.seed("db", listStore());
+  await assert.rejects(q.seed("db", listStore(disk)), { code: "REFUSED" });
+  await assert.rejects((await open(listStore(disk))).barrier(), { code: "LOG_CHANGED" });
+  assert.deepEqual(disk.list, ["only copy"]);
+});
+
+test("two unfinished seeds do not turn a store into a replica", async (t) => {
+  const { q, open } = await start(t);
+  const [{ call }, disk] = [await open(), diskOf(["foreign"])];
+  for (const method of ["save", "setPosition"]) {
+    await call(method);
+    await assert.rejects(q.seed("db", failing(disk, method), { replace: true }), /ENOSPC/u);
+  }
+  await assert.rejects((await open(listStore(disk))).barrier(), { code: "LOG_CHANGED" });
+});
+
+test("a seed takes no replica of another log unasked, and replaces none of 0.5.0", async (t) => {
+  const { q, log, open } = await start(t);
+  await q.log("other").append("other");
+  const foreign = diskOf(["other"], (await q.log("other").end()).position);
+  for (const value of ["a", "b"]) await log.append(value);
+  const own = diskOf(["a", "b"], (await log.end()).position);
+  await q.seed("db", listStore(own), { replace: true });
+  await assert.rejects((await open(listStore(foreign))).barrier(), { code: "LOG_CHANGED" });
+  await assert.rejects(q.seed("typo", listStore(own)), { code: "LOG_CHANGED", message: /another log/u });
+});
+
+test("the slow seed of a new store survives the trims of another", async (t) => {
+  const { world, q, open } = await start(t);
+  const { call } = await open(listStore(), { snapshotBytes: 300 });
+  await call("a");
+  const store = listStore(diskOf(["existing"]));
+  const save = () => world.sleep(3_000).then(() => JSON.stringify(store.disk));
+  const seeding = q.seed("db", { ...store, save }, { name: "visits", replace: true });
+  for (let left = 30; left > 0; left--) await call("x").then(() => world.sleep(100));
+  await seeding;
+  const fresh = await open(listStore(), { name: "visits" });
+  await fresh.barrier();
+  assert.equal(fresh.store.disk.list[0], "existing");
+});
+
+test("after a store is forgotten, its files go on, and a new replica does not serve without the seed", async (t) => {
+  const { q, open, operator } = await start(t);
+  const disk = diskOf(["existing"]);
+  await q.seed("db", listStore(disk));
+  await operator.forget(true);
+  await assert.rejects((await open()).barrier(), { code: "HALTED", message: /Repeat the seed/u });
+  assert.equal(await (await open(listStore(disk))).call("a"), 2);
+});
