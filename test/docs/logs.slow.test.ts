@@ -3,6 +3,14 @@ import { test } from "node:test";
 import { startTestCluster } from "quorate";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
+test("the store on the page on stores passes its suite", async () => {
+  await using folder = exampleFolder();
+  const example = examplesOf("guide/stores.md").find((text) => text.includes("storeSuite"))!;
+  const { code, stdout, stderr } = await runExample(folder.path, example, []);
+  assert.equal(code, 0, stdout + stderr);
+  assert.match(stdout, /store: different data have different digests/u);
+});
+
 test("the programs on the pages on logs and stores print what they say, and the store goes on after a restart", async () => {
   await using cluster = await startTestCluster();
   await using folder = exampleFolder();

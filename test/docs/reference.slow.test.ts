@@ -68,7 +68,7 @@ test("each main function has an example, which compiles", async () => {
   const main = Object.keys(quorate).filter((name) => typeof quorate[name] === "function" && !others.test(name));
   const page = read("docs/reference/api.md");
   assert.deepEqual(
-    [...main, "simulate", "machineSuite"].filter((name) => !page.includes(`\n## ${name}\n`)),
+    [...main, "simulate", "machineSuite", "storeSuite"].filter((name) => !page.includes(`\n## ${name}\n`)),
     [],
   );
   await using folder = exampleFolder();

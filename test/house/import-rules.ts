@@ -233,6 +233,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/cli/serve",
       "@quorate/log",
       "@quorate/machine",
+      "@quorate/machine/suite",
       "@quorate/net",
       "@quorate/ranges",
       "@quorate/sdk",
