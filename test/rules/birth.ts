@@ -23,7 +23,7 @@ export const BIRTH: readonly Removal[] = [
   removal(61, "a silent disk counts as retired", "test/cluster/ranges/stillborn-groups.test.ts", [
     "cluster/src/groups/disk-survey.ts",
     "return !isMember && ",
-    "return (!isMember || voters.length > 0) && ",
+    "return (!isMember || this.main.members.voters.length > 0) && ",
   ]),
   removal(61, "a leader of the old log is followed", "test/log/host/groups.slow.test.ts", [
     "log/src/replica/group-replica.ts",

@@ -38,7 +38,8 @@ export interface Client extends Caller, AsyncClosable {
   /**
    * Changes the members of the cluster. `endpoint` must be the leader's address. Resolves once the
    * change has begun; `status` shows which members are in force. A node must be running before it
-   * is added. Usually, it gets its vote when it has caught up with the log.
+   * is added. Usually, it gets its vote when it has caught up with the log. A node is removed once
+   * each keyed group has a majority without it, and its replicas are then replaced.
    *
    * @throws QuorateError `NO_LEADER`: ask another endpoint; `BAD_OPTION`: the change is refused,
    *   and the message says why; `NO_REPLICA`.

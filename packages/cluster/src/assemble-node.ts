@@ -18,13 +18,13 @@ import { groupTopics } from "./groups/group-topics.ts";
 import { KeyedGroups } from "./groups/keyed-groups.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import { NodeEtcd } from "./node-etcd.ts";
+import { NodeMembers } from "./node-members.ts";
 import { NodePlacement } from "./node-placement.ts";
 import { handOverAll } from "./hand-over.ts";
 import { addEntry } from "./add-entry.ts";
 import { StoppedTimers } from "./groups/stopped-timers.ts";
 import { HistoryTrimmer } from "./history-trimmer.ts";
 import { MachineErrors } from "./machine-errors.ts";
-import { changeMembers } from "./member-change.ts";
 import { memberIncarnation, mustReach } from "./must-reach.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
 import { Bugs } from "./runtime/bugs.ts";
@@ -70,6 +70,7 @@ export class AssembledNode {
   readonly clients: ClientPort;
   readonly #options: AssembleNodeOptions;
   readonly #machineErrors: MachineErrors;
+  readonly #members: NodeMembers;
   readonly #parts: readonly NodePart[];
   readonly #closing = new AbortController();
   #isStopping = false;
@@ -126,6 +127,7 @@ export class AssembledNode {
     this.machines = this.#createMachines(deploys, onFault);
     this.#historyTrimmer = new HistoryTrimmer(context);
     this.keyedGroups = this.#createKeyedGroups();
+    this.#members = this.#createMembers();
     this.placement = this.#createPlacement();
     this.ranges = this.#createRanges();
     this.standby = this.#createStandby();
@@ -140,6 +142,7 @@ export class AssembledNode {
       this.dates,
       runs,
       this.transactions.heldResolves,
+      this.#members,
       this.placement,
       this.health,
       this.standby,
@@ -292,9 +295,15 @@ export class AssembledNode {
     const { relayObserver: observer } = hooks;
     const operations: Pick<OperatedNode, "status" | "changeMembers"> = {
       status: () => this.status(),
-      changeMembers: (change, done) => changeMembers(id, this.#replica, peers.status(), change, done),
+      changeMembers: (change, done) => this.#members.change(change, done),
     };
-    const ofOperators = operatorTopics({ ...operations, replica: () => this.#findReplica(MAIN_GROUP) });
+    const ofOperators = operatorTopics({
+      ...operations,
+      // `quorate member remove` leaves the keyed groups to `quorate node remove`, and says so.
+      changeMembers: (change, done) =>
+        change.action === "remove" ? this.#members.changeMainGroup(change, done) : this.#members.change(change, done),
+      replica: () => this.#findReplica(MAIN_GROUP),
+    });
     const topics = merge([groupTopics(this.keyedGroups), ofOperators, ...this.#parts.map((part) => part.topics)]);
     return createClientPort({
       cluster,
@@ -397,6 +406,12 @@ export class AssembledNode {
       transactions: this.transactions,
       busyMs,
     });
+  }
+
+  #createMembers(): NodeMembers {
+    const { peers } = this.#options;
+    const hasKeyedGroups = (): boolean => this.keyedGroups.known !== null;
+    return new NodeMembers({ ...this.#context, peers: () => peers.status(), hasKeyedGroups });
   }
 
   #createPlacement(): NodePlacement {

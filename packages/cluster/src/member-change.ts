@@ -2,7 +2,7 @@ import { nameNodes, QuorateError } from "@quorate/base";
 import type { MemberChange } from "@quorate/client";
 import type { Done, Replica } from "@quorate/log";
 import type { PeerStatus } from "@quorate/net";
-import type { Member } from "@quorate/paxos";
+import type { Member, Members } from "@quorate/paxos";
 
 /**
  * Begins a change of members, or a transfer of leadership, that an operator requested. Calls `done`
@@ -29,11 +29,8 @@ export function changeMembers(
   const otherVoters = members.voters.filter((voter) => voter.node !== node);
   const nonVoters = members.nonVoters.filter((member) => member.node !== node);
   if (action === "remove") {
-    if (otherVoters.length + nonVoters.length === members.voters.length + members.nonVoters.length) {
-      return done(refusal("BAD_OPTION", `node ${node} is not a member`), undefined);
-    }
-    const noQuorumReason = whyNoQuorum(self, otherVoters, peers);
-    if (!force && noQuorumReason !== "") return done(refusal("BAD_OPTION", noQuorumReason), undefined);
+    const error = findRemovalRefusal(self, members, peers, { node, force });
+    if (error !== null) return done(error, undefined);
     return replica.changeMembers({ ...members, voters: otherVoters, nonVoters }, done, { force, plannedAtSlot });
   }
   // The leader votes already, and is not among its own peers.
@@ -54,6 +51,20 @@ export function changeMembers(
   const noQuorumReason = whyNoQuorum(self, newVoters, peers);
   if (!force && noQuorumReason !== "") return done(refusal("BAD_OPTION", noQuorumReason), undefined);
   replica.changeMembers({ ...members, voters: newVoters, nonVoters }, done, { force, plannedAtSlot });
+}
+
+/** Returns why the main group cannot do without a node; null if it can. */
+export function findRemovalRefusal(
+  self: number,
+  { voters, nonVoters }: Members,
+  peers: readonly PeerStatus[],
+  { node, force }: Pick<MemberChange, "node" | "force">,
+): QuorateError | null {
+  if ([...voters, ...nonVoters].every((member) => member.node !== node))
+    return refusal("BAD_OPTION", `node ${node} is not a member`);
+  const otherVoters = voters.filter((voter) => voter.node !== node);
+  const noQuorumReason = force ? "" : whyNoQuorum(self, otherVoters, peers);
+  return noQuorumReason === "" ? null : refusal("BAD_OPTION", noQuorumReason);
 }
 
 /**

@@ -12,6 +12,7 @@ export { type AskNode, type CatalogClient, readView, TOPICS } from "./controller
 export { addHealth, askHealth } from "./controller/read-health.ts";
 export { readSiteStatus, readStandbyReports, readStandbyStatus } from "./controller/read-sites.ts";
 export { RoundTripMeter } from "./controller/round-trip-meter.ts";
+export { planDeparture } from "./departed.ts";
 export { type GroupState, groupsOf, lacksVoters, type MemberState } from "./groups.ts";
 export { LAG_SLOTS_MAX, REPLICAS } from "./limits.ts";
 export { forwardedRequestCodec } from "./messages/forwarded-request.ts";

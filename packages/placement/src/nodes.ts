@@ -86,6 +86,11 @@ export class Nodes {
     return Math.max(this.silenceMs(node), this.find(node)?.unstableMs ?? 0) >= this.repairAfterMs;
   }
 
+  /** See `ViewedNode.hasDeparted`. */
+  hasDeparted(node: number): boolean {
+    return this.find(node)?.hasDeparted === true;
+  }
+
   /** Returns whether a node reports that its disk is full. */
   isDiskFull(node: number): boolean {
     return this.find(node)?.report?.diskFull === true;

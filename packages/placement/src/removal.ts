@@ -40,7 +40,7 @@ export function findRemovalObstacle(view: View, node: number): string | null {
  */
 export function findEmptiedNodes(view: View, groups: number): readonly ViewedNode[] {
   const nodes = new Nodes(view);
-  const leaving = nodes.present.filter(({ state }) => state === "leaving");
+  const leaving = nodes.present.filter(({ state, hasDeparted }) => state === "leaving" && hasDeparted !== true);
   if (leaving.length === 0) return [];
   const led = readGroups(nodes).filter(({ leader }) => leader !== 0);
   if (led.length < groups) return [];

@@ -38,14 +38,17 @@ function replaceVoter(draft: PlanDraft, group: GroupState, voter: MemberState, w
  * Returns whether a voter may lose its vote without a replacement. The main group must then still
  * have as many voters as the other groups. And an operator must be removing the node of the voter, or
  * the voter is lost and the number of voters is even: a majority is then smaller without it.
+ *
+ * A keyed group shrinks only with the cluster, after the node has left the main group.
  */
 function canShrink(
-  { replicas }: PlanDraft,
-  { group, voters }: GroupState,
-  { health, isLeaving }: MemberState,
+  { replicas, nodes }: PlanDraft,
+  { group, voters, wantedVoters }: GroupState,
+  { member, health, isLeaving }: MemberState,
 ): boolean {
+  if (group !== MAIN_GROUP) return nodes.hasDeparted(member.node) && voters.length > wantedVoters;
   const isUseless = health === "lost" && voters.length % 2 === 0;
-  return group === MAIN_GROUP && voters.length > replicas && (isLeaving || isUseless);
+  return voters.length > replicas && (isLeaving || isUseless);
 }
 
 /**

@@ -1,5 +1,6 @@
 import { crowdingAt } from "./crowding.ts";
 import { type GroupState, lacksVoters, type MemberState } from "./groups.ts";
+import type { Nodes } from "./nodes.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import type { NodeReport, ViewedNode } from "./view.ts";
 
@@ -20,9 +21,14 @@ export function supports({ machines }: NodeReport, [name, version]: readonly [st
   );
 }
 
+/** Returns whether a group has too few voters, or one whose node may stop for good at any time. */
+export function lacksCopies(nodes: Nodes, group: GroupState): boolean {
+  return lacksVoters(group) || group.voters.some(({ member }) => nodes.hasDeparted(member.node));
+}
+
 /** Returns the nodes that can get a new replica of the group, including busy ones. */
 export function possibleTargets(draft: PlanDraft, group: GroupState): readonly ViewedNode[] {
-  const available = lacksVoters(group) ? draft.availableAtOnce : draft.available;
+  const available = lacksCopies(draft.nodes, group) ? draft.availableAtOnce : draft.available;
   const members = [...group.voters, ...group.nonVoters].map(({ member }) => member.node);
   return available.filter((node) => !members.includes(node.node) && canRun(node, group));
 }

@@ -82,6 +82,8 @@ export interface HealthReport {
 /** A node in the catalog, with its report; null if it did not answer. */
 export interface ViewedNode extends CatalogNode {
   readonly report: NodeReport | null;
+  /** If so, `state` is `leaving`, although the catalog says `drained` (see `markDeparted`). */
+  readonly hasDeparted?: true;
   /** Absent if the node was not asked, or has not answered. It then counts as healthy. */
   readonly health?: HealthReport;
   /**

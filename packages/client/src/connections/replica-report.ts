@@ -157,6 +157,8 @@ export interface ReplicaReport {
   readonly unresolvedPeers?: string;
   /** Why keyed state machines do not work on this node; empty if there is no problem. */
   readonly groupProblem?: string;
+  /** Why the removal of a member waits. Only the leader of the main group has it, and only meanwhile. */
+  readonly removalProblem?: string;
   /** The number of the last failover. This field and the next four exist only if there is or was a standby site. */
   readonly timeline?: number;
   /** How far the standby lags in the groups that this node leads, and how many of them are out of sync. */

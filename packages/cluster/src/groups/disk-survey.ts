@@ -127,9 +127,13 @@ export class DiskSurvey {
 
   /** Whether a disk is silent, and has been replaced or removed: it is no member of the main group. */
   isRetired(disk: NodeDisk): boolean {
-    const { voters, nonVoters } = this.main.members;
-    const isMember = voters.length === 0 || [...voters, ...nonVoters].some((member) => isSameDisk(member, disk));
+    const isMember = this.#isMember(disk);
     return !isMember && this.reportOf(disk) === undefined && !this.#olderNodes.includes(disk.node);
+  }
+
+  #isMember(disk: NodeDisk): boolean {
+    const { voters, nonVoters } = this.main.members;
+    return voters.length === 0 || [...voters, ...nonVoters].some((member) => isSameDisk(member, disk));
   }
 
   /**
@@ -139,7 +143,9 @@ export class DiskSurvey {
    * @throws QuorateError `NO_REPLICA` if the group would have no quorum.
    */
   chooseNodes({ standby }: CatalogState, among: readonly CatalogNode[], group: number = 0): readonly CatalogNode[] {
-    const staying = among.filter((node) => (node.state === "up" || node.state === "drained") && !this.isRetired(node));
+    const staying = among.filter((node) =>
+      node.state === "drained" ? this.#isMember(node) : node.state === "up" && !this.isRetired(node),
+    );
     // With a standby, only the nodes of the primary become voters.
     const inPrimary = staying.filter(({ site }) => standby !== undefined && site === standby.primary);
     const possible = inPrimary.length > 0 ? inPrimary : staying;

@@ -8,7 +8,7 @@
  *
  * Invariant: only the probes are repeated. The request itself is sent once, because it may change something.
  */
-import { QuorateError } from "@quorate/base";
+import { hasCode, QuorateError } from "@quorate/base";
 import { type Client, type EndpointStatus, LEFT_BEHIND, type MemberChange, type ReplicaReport } from "@quorate/client";
 import type { CallOptions } from "@quorate/machine";
 import { decodeStatus } from "@quorate/net";
@@ -64,10 +64,19 @@ export class NodeAccess {
     return report;
   }
 
+  /** Unlike that of the client, this removal changes only the main group. */
   async changeMembers(endpoint: string, change: MemberChange, options: CallOptions = {}): Promise<void> {
     const detour = await this.#findDetour(endpoint, options);
-    if (detour === null) return this.#client.changeMembers(endpoint, change, options);
-    await this.#operate(detour, OPERATOR_TOPICS.members, memberChangeCodec.encode(change), options);
+    const content = memberChangeCodec.encode(change);
+    if (detour !== null) return void (await this.#operate(detour, OPERATOR_TOPICS.members, content, options));
+    if (change.action !== "remove") return this.#client.changeMembers(endpoint, change, options);
+    try {
+      await this.#client.askNode(endpoint, OPERATOR_TOPICS.members, content, options);
+    } catch (error) {
+      // A release that lacks the topic changes only the main group anyway.
+      if (!hasCode(error, "BAD_COMMAND")) throw error;
+      await this.#client.changeMembers(endpoint, change, options);
+    }
   }
 
   async activateVersions(endpoint: string, force: boolean, options: CallOptions): Promise<void> {

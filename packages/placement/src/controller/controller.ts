@@ -2,12 +2,14 @@ import type { Clock } from "@quorate/base";
 import type { CatalogState } from "@quorate/catalog";
 import type { HeldLock, LockClient } from "@quorate/lock";
 import type { ReadLevel } from "@quorate/machine";
-import { groupsOf, lacksVoters } from "../groups.ts";
+import { groupsOf } from "../groups.ts";
 import { REPAIR_AFTER_MS } from "../limits.ts";
 import type { StepStatus, PlacementStatus } from "../messages/status.ts";
 import { stepCodec } from "../messages/step.ts";
+import { Nodes } from "../nodes.ts";
 import { plan } from "../plan.ts";
 import { findEmptiedNodes } from "../removal.ts";
+import { lacksCopies } from "../targets.ts";
 import type { Plan, Step, View } from "../view.ts";
 import { NodeRequests } from "./node-requests.ts";
 import { PlanPause } from "./plan-pause.ts";
@@ -194,7 +196,8 @@ export class PlacementController {
     const changesStandby = ({ step, refusal }: SentStep): boolean =>
       refusal === "" && step.kind === "change" && step.target.standby !== undefined;
     if (steps.some(changesStandby)) this.#urgentUntilMs = clock.nowMs() + this.roundMs;
-    if (begun.size > 0 && groupsOf(view).some((group) => begun.has(group.group) && lacksVoters(group)))
+    const nodes = new Nodes(view);
+    if (begun.size > 0 && groupsOf(view).some((group) => begun.has(group.group) && lacksCopies(nodes, group)))
       this.#urgentUntilMs = clock.nowMs() + this.roundMs;
     // The catalog lists only the keyed groups, so add the main group.
     for (const { node, incarnation, life } of findEmptiedNodes(view, catalog.groups.length + 1)) {

@@ -1,5 +1,6 @@
 import type { CatalogCommand, CatalogNode, CatalogQuery, CatalogResult, CatalogState } from "@quorate/catalog";
 import type { CallOptions, ReadOptions } from "@quorate/machine";
+import { markDeparted } from "../departed.ts";
 import { REPLICAS } from "../limits.ts";
 import { nodeReportCodec } from "../messages/node-report.ts";
 import type { NodeReport, View, ViewedNode } from "../view.ts";
@@ -55,14 +56,14 @@ export async function readView(
     ...node,
     report: node.state === "removed" ? null : await askReport(ask, node.node),
   });
-  return {
+  return markDeparted({
     replicas: sites?.replicas ?? REPLICAS,
     nodes: await Promise.all(nodes.map(readNode)),
     ...(sites === undefined ? {} : { sites }),
     ...(standby === undefined ? {} : { standby }),
     ...(timeline === undefined ? {} : { timeline }),
     ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
-  };
+  });
 }
 
 async function askReport(ask: AskNode, node: number): Promise<NodeReport | null> {
