@@ -44,13 +44,17 @@ export { describeDuplicate, namePlace, showKey } from "./keyspace/tables/words.t
 export {
   decodeEntry,
   encodeEntry,
+  encodeReceipt,
   ENTRIES_END,
   entryKey,
   indexOfEntryKey,
   LOG_KEYSPACES,
+  readReceipt,
+  RECEIPT_TTL_MS,
+  receiptKey,
   withLink,
 } from "./keyspace/logs/entry-format.ts";
-export { APPENDED_ENTRIES_MAX, spanOfAppend } from "./keyspace/logs/log-commands.ts";
+export { APPENDED_ENTRIES_MAX, listReceiptKeys, spanOfAppend } from "./keyspace/logs/log-commands.ts";
 export { EntryCounts } from "./keyspace/logs/entry-counts.ts";
-export { LogSender } from "./keyspace/logs/log-sender.ts";
+export { type AppendConditions, LogSender } from "./keyspace/logs/log-sender.ts";
 export { KEYSPACE_NAME_LENGTH_MAX } from "./keyspace/routing.ts";

@@ -208,7 +208,7 @@ export class NodeTransactions implements NodePart {
       ...(membership.members.standby !== undefined || this.#context.isStandbySet() ? { hasStandby: true } : {}),
     };
     // The others would hold their keys while the driver waits for a group that does not exist.
-    const hasGroups = request.groups.at(-1)!.group < FIRST_KEYED_GROUP + this.#context.countGroups();
+    const hasGroups = Math.max(group, request.groups.at(-1)!.group) < FIRST_KEYED_GROUP + this.#context.countGroups();
     const mayReserve = hasGroups && openBallot !== 0 && (versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
     const context = { bugs: this.#context.bugs, calls: this.calls, cleanUp, submit, count: this.#count };
     new Driver(context, attempt, request).run(mayReserve, done);
@@ -234,10 +234,14 @@ function decodeRequest(bytes: Uint8Array, coordinator: number): CommitRequest {
   if (groups[0]?.group !== coordinator) throw new TypeError(`its first group must be ${coordinator}`);
   if (
     groups.some(
-      ({ group }, index) => group <= (groups[index - 1]?.group ?? 0) || group >= FIRST_KEYED_GROUP + GROUPS_MAX,
+      ({ group }, index) =>
+        index > 0 &&
+        (group === coordinator ||
+          group <= (index > 1 ? groups[index - 1]!.group : MAIN_GROUP) ||
+          group >= FIRST_KEYED_GROUP + GROUPS_MAX),
     )
   )
-    throw new TypeError("it must name keyed groups in ascending order");
+    throw new TypeError("it must name the other keyed groups in ascending order");
   if (
     groups.some(({ parts }) => parts.length === 0) ||
     groups.reduce((sum, { parts }) => sum + parts.length, 0) > PARTS_MAX

@@ -6,6 +6,8 @@ import type { At, Shape } from "./shape.ts";
 export interface Access {
   readonly span: Span;
   readonly writes: boolean;
+  /** Only for keyspaces: many transactions write these keys without a conflict, so one that aborts does not claim them. */
+  readonly isShared?: boolean;
 }
 
 /** Where a span went: the group, and the revision of the step that imported it there. */

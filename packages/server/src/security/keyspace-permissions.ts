@@ -3,6 +3,7 @@ import {
   asKvCommand,
   FLAG_COUNT_ONLY,
   type KeyspaceShape,
+  listReceiptKeys,
   NAMES_TOPIC,
   namesCodecs,
   parseRoutingKey,
@@ -12,6 +13,7 @@ import {
   TABLE_KEYSPACES,
   tenantSpanOf,
 } from "@quorate/kv";
+import { spanOfKey } from "@quorate/ranges";
 import { kvCommandPermissions, kvQueryPermissions, kvWatchPermissions } from "./kv-permissions.ts";
 import { ADMIN, type NameSet, type Permission } from "./permission.ts";
 import type { Grants } from "./tokens.ts";
@@ -22,6 +24,10 @@ const POSITION_LENGTH = 5;
 /** Returns the permissions that a command to the keyspaces requires, alone or as a part of a transaction. */
 export function keyspaceCommandPermissions(command: KeyspaceShape["command"]): readonly Permission[] {
   if (command.kind === "appendEntries") return keyspaceSpanPermissions("write", spanOfAppend(command));
+  if (command.kind === "appendIf")
+    return [spanOfAppend(command), ...listReceiptKeys(command).map(spanOfKey)].flatMap((span) =>
+      keyspaceSpanPermissions("write", span),
+    );
   return inKeyspaces(kvCommandPermissions(asKvCommand(command)));
 }
 

@@ -1,9 +1,13 @@
 /** The keys and bytes of the entries of a log (docs/internals/protocol-logs.md). */
+import { crc32c } from "@quorate/base";
 
 /** The keyspace of a log has this before the name of the log. */
 export const LOG_KEYSPACES = "log.";
 /** The lowest key above those of all entries. */
 export const ENTRIES_END = "entry0";
+
+/** How long a log remembers an idempotency key. */
+export const RECEIPT_TTL_MS = 86_400_000;
 
 const ENTRY_KEY = /^entry\/\d{16}$/u;
 const INDEX_DIGITS = 16;
@@ -11,6 +15,8 @@ const FORMAT_VERSION = 1;
 const LINK_OFFSET = 1;
 const TAG_LENGTH_OFFSET = 9;
 const TAG_OFFSET = 10;
+const CHECKSUM_OFFSET = 8;
+const RECEIPT_BYTES = 12;
 
 export interface EntryContent {
   /** The revision of the previous entry; 0 if one command or transaction wrote both, or if there is none. */
@@ -58,4 +64,23 @@ export function decodeEntry(bytes: Uint8Array): EntryContent {
     tag: String.fromCharCode(...bytes.subarray(TAG_OFFSET, valueOffset)),
     value: bytes.subarray(valueOffset),
   };
+}
+
+/** It lies above all entries, so it usually belongs to the group that has the end of the log. */
+export function receiptKey(idempotencyKey: string): string {
+  return `once/${idempotencyKey}`;
+}
+
+/** Log rule 20. The link of `entry` must still be 0. */
+export function encodeReceipt(index: number, entry: Uint8Array): Uint8Array {
+  const view = new DataView(new ArrayBuffer(RECEIPT_BYTES));
+  view.setFloat64(0, index);
+  view.setUint32(CHECKSUM_OFFSET, crc32c(entry));
+  return new Uint8Array(view.buffer);
+}
+
+/** Returns the index in a receipt, and whether that append had the value of `entry`. */
+export function readReceipt(receipt: Uint8Array, entry: Uint8Array): { index: number; isSame: boolean } {
+  const view = new DataView(receipt.buffer, receipt.byteOffset, receipt.length);
+  return { index: view.getFloat64(0), isSame: view.getUint32(CHECKSUM_OFFSET) === crc32c(entry) >>> 0 };
 }

@@ -11,7 +11,17 @@ import {
 } from "../../machine/command.ts";
 import type { Store } from "../../machine/store.ts";
 import { KEYSPACE_NAME_LENGTH_MAX, parseRoutingKey, spanOfRange, tenantSpanOf } from "../routing.ts";
-import { ENTRIES_END, entryKey, indexOfEntryKey, isEntry, LOG_KEYSPACES, withLink } from "./entry-format.ts";
+import {
+  encodeReceipt,
+  ENTRIES_END,
+  entryKey,
+  indexOfEntryKey,
+  isEntry,
+  LOG_KEYSPACES,
+  RECEIPT_TTL_MS,
+  receiptKey,
+  withLink,
+} from "./entry-format.ts";
 
 /** Log rule 2. Its result is that of an increment: the new end. */
 export interface AppendEntries {
@@ -23,6 +33,18 @@ export interface AppendEntries {
   readonly entries: readonly Uint8Array[];
 }
 
+/** An append that may have conditions (log rule 20), and may be part of a transaction (log rule 21). */
+export interface AppendIf extends Omit<AppendEntries, "kind"> {
+  readonly kind: "appendIf";
+  /** Those of the first entries, in their order. An empty text stands for none. */
+  readonly idempotencyKeys: readonly string[];
+  /** What the last entry must have; null for any. */
+  readonly expectedIndex: number | null;
+  readonly expectedRevision: number | null;
+}
+
+export type Append = AppendEntries | AppendIf;
+
 /** Log rule 7: a write that no watch reports. */
 export interface Unwatched {
   readonly kind: "unwatched";
@@ -32,18 +54,42 @@ export interface Unwatched {
 }
 
 export const APPENDED_ENTRIES_MAX = 500;
+/** Begins the reason of a refusal, by which a client learns that `known` is outdated. */
+export const ENDS_EARLIER = "the log ends before entry";
 
-export function spanOfAppend({ prefix, known }: AppendEntries): Span {
+export function isAppend(command: { readonly kind: string }): command is Append {
+  return command.kind === "appendEntries" || command.kind === "appendIf";
+}
+
+/** Returns the routing keys of the receipts that an append reads and writes. */
+export function listReceiptKeys({ prefix, idempotencyKeys }: AppendIf): string[] {
+  return idempotencyKeys.filter((key) => key !== "").map((key) => prefix + receiptKey(key));
+}
+
+export function spanOfAppend({ prefix, known }: Pick<Append, "prefix" | "known">): Span {
   return { from: prefix + entryKey(known), end: prefix + ENTRIES_END };
 }
 
-/** Returns the read with which an append begins. */
-export function readOfAppend(command: AppendEntries): RangeRead {
+/** Returns the reads with which an append begins. */
+export function readOfAppend(command: Append): RangeRead | Transaction {
   const flags = FLAG_DESCENDING | FLAG_KEYS_ONLY;
-  return { kind: "range", range: { kind: "span", ...spanOfAppend(command) }, after: "", limit: 1, flags };
+  const last: RangeRead = {
+    kind: "range",
+    range: { kind: "span", ...spanOfAppend(command) },
+    after: "",
+    limit: 1,
+    flags,
+  };
+  if (command.kind === "appendEntries") return last;
+  const receipts = listReceiptKeys(command).map((from): RangeRead => ({
+    ...last,
+    range: { kind: "key", from, end: "" },
+  }));
+  return { kind: "transaction", when: [], operations: [last, ...receipts], otherwise: [] };
 }
 
-export function checkAppend({ prefix, entries }: AppendEntries): void {
+export function checkAppend(command: Append): void {
+  const { prefix, entries } = command;
   const parsed = parseRoutingKey(prefix);
   if (
     parsed?.name.startsWith(LOG_KEYSPACES) !== true ||
@@ -52,6 +98,10 @@ export function checkAppend({ prefix, entries }: AppendEntries): void {
   )
     throw new TypeError("expected the prefix of a log");
   if (entries.length === 0 || !entries.every(isEntry)) throw new TypeError("expected entries of a log");
+  if (command.kind === "appendEntries") return;
+  const receipts = listReceiptKeys(command);
+  if (command.idempotencyKeys.length > entries.length || new Set(receipts).size < receipts.length)
+    throw new TypeError("expected different idempotency keys, and at most one for each entry");
 }
 
 /** The users of all other keyspaces may rely on their watches. */
@@ -63,16 +113,37 @@ export function checkUnwatched({ operation }: Unwatched): void {
     throw new TypeError("only the keys of a log may change unwatched");
 }
 
-/** Returns the puts of an append, and the index of its last entry. */
-export function planAppend(store: Store, command: AppendEntries): { puts: Transaction; end: number } {
+/**
+ * Returns the puts of an append, and the index of its last entry.
+ *
+ * @param revision - that of the step, in which a transaction may have written the last entry.
+ */
+export function planAppend(store: Store, command: Append, revision: number): { puts: Transaction; end: number } {
   const { prefix, known, entries } = command;
   const [last] = store.statesIn(spanOfAppend(command), "", true);
-  if (last === undefined && known > 0) refuse(`the log ends before entry ${known}`);
+  if (last === undefined && known > 0) refuse(`${ENDS_EARLIER} ${known}`);
   const lastIndex = last === undefined ? 0 : indexOfEntryKey(last.key.slice(prefix.length));
   if (lastIndex === null) refuse("the keyspace of the log has a key that is not an entry");
+  const lastRevision = last?.modRevision ?? 0;
   const operations = entries.map((entry, offset): Put => {
-    const value = offset === 0 ? withLink(entry, last?.modRevision ?? 0) : entry;
+    const value = offset === 0 ? withLink(entry, lastRevision === revision ? 0 : lastRevision) : entry;
     return { kind: "put", key: prefix + entryKey(lastIndex + 1 + offset), value, flags: 0, ttlMs: 0 };
   });
+  if (command.kind === "appendIf") {
+    const { expectedIndex, expectedRevision } = command;
+    if ((expectedIndex ?? lastIndex) !== lastIndex || (expectedRevision ?? lastRevision) !== lastRevision)
+      refuse("the log has another end than expected");
+    operations.push(...planReceipts(store, command, lastIndex));
+  }
   return { puts: { kind: "transaction", when: [], operations, otherwise: [] }, end: lastIndex + entries.length };
+}
+
+function planReceipts(store: Store, { prefix, entries, idempotencyKeys }: AppendIf, lastIndex: number): Put[] {
+  return idempotencyKeys.flatMap((idempotencyKey, offset): Put[] => {
+    if (idempotencyKey === "") return [];
+    const key = prefix + receiptKey(idempotencyKey);
+    if (store.get(key) !== null) refuse("an idempotency key was used before");
+    const value = encodeReceipt(lastIndex + 1 + offset, entries[offset]!);
+    return [{ kind: "put", key, value, flags: 0, ttlMs: RECEIPT_TTL_MS }];
+  });
 }

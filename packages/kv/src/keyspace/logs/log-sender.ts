@@ -1,5 +1,5 @@
-import type { Caller, CallOptions } from "@quorate/machine";
-import { covers, KEYSPACE_MACHINE, type Span } from "@quorate/ranges";
+import type { Caller, CallOptions, PlannedCommand, Reply } from "@quorate/machine";
+import { covers, hasKey, KEYSPACE_MACHINE, type Span } from "@quorate/ranges";
 import { type Delete, FLAG_KEYS_ONLY, type Put, type Result } from "../../machine/command.ts";
 import { findSmallerLimit } from "../client/keyspace-client.ts";
 import type { Keyspace } from "../client/keyspace.ts";
@@ -8,9 +8,22 @@ import { readPage } from "../client/reads.ts";
 import type { KeyspaceRouter } from "../client/router.ts";
 import { Scope } from "../client/scope.ts";
 import { keyspaceCodecs, type KeyspaceShape } from "../machine/messages.ts";
-import { type AppendEntries, spanOfAppend, type Unwatched } from "./log-commands.ts";
+import {
+  type Append,
+  type AppendIf,
+  ENDS_EARLIER,
+  listReceiptKeys,
+  spanOfAppend,
+  type Unwatched,
+} from "./log-commands.ts";
 
 type Place = Pick<Keyspace, "name" | "tenant">;
+
+type LogCommand = Append | Unwatched;
+
+export type AppendConditions = Pick<AppendIf, "idempotencyKeys" | "expectedIndex" | "expectedRevision">;
+
+const UNCONDITIONAL: AppendConditions = { idempotencyKeys: [], expectedIndex: null, expectedRevision: null };
 
 export interface Deletion {
   readonly span: Span;
@@ -23,31 +36,83 @@ export interface Deletion {
 /** Sends the commands of logs, for one connection. */
 export class LogSender {
   readonly #router: KeyspaceRouter;
-  #pausedUntilMs = -Infinity;
+  /** The kinds of commands that a group has not understood. */
+  readonly #pausedUntilMs = new Map<LogCommand["kind"], number>();
 
   constructor(router: KeyspaceRouter) {
     this.#router = router;
   }
 
-  /** Returns the index of the last new entry; null if nothing was changed, and the append needs a newer `known` or a transaction. */
+  /**
+   * Returns the index of the last new entry. Returns null if nothing was changed: the append needs a newer `known` or a
+   * transaction, or a condition is false.
+   */
   async append(
     { name }: Place,
     known: number,
     entries: readonly Uint8Array[],
+    conditions: AppendConditions | null,
     options: CallOptions,
   ): Promise<number | null> {
     const scope = new Scope(name, "");
-    const command: AppendEntries = { kind: "appendEntries", prefix: scope.prefix, known, entries };
+    const plain: Append = { kind: "appendEntries", prefix: scope.prefix, known, entries };
+    const command: Append = conditions === null ? plain : { ...plain, ...conditions, kind: "appendIf" };
     const span = spanOfAppend(command);
+    const receipts = command.kind === "appendIf" ? listReceiptKeys(command) : [];
     try {
       const result = await this.#router.ask(span.from, options, async (caller, range, remaining) =>
-        covers(range, span) ? this.#sendIfKnown(caller, command, remaining) : null,
+        covers(range, span) && receipts.every((key) => hasKey(range, key))
+          ? this.#sendIfKnown(caller, command, remaining)
+          : null,
       );
       return result === null ? null : scope.expect("increment", result).value;
     } catch (error) {
       if (hasCode(error, "REFUSED")) return null;
       throw error;
     }
+  }
+
+  /** Returns what `append` would have returned for a request that was settled as applied. */
+  readAppended({ name }: Place, { bytes }: Reply): number {
+    return new Scope(name, "").expect("increment", keyspaceCodecs.result.decode(bytes)).value;
+  }
+
+  /** Whether the nodes are thought to know `appendIf`. */
+  get mayPlanAppends(): boolean {
+    return !this.#isPaused("appendIf");
+  }
+
+  /** Whether one group has the log from the entry `known` on. */
+  hasOneOwner({ name }: Place, known: number, options: CallOptions): Promise<boolean> {
+    const span = spanOfAppend({ prefix: new Scope(name, "").prefix, known });
+    return this.#router.ask(span.from, options, async (_, range) => covers(range, span));
+  }
+
+  /**
+   * Returns the part of a transaction that appends `entries` (log rule 21).
+   *
+   * @param forgetKnown - is called if the log has lost the entry `known`.
+   */
+  planAppend(
+    { name }: Place,
+    known: number,
+    entries: readonly Uint8Array[],
+    forgetKnown: () => void,
+  ): PlannedCommand<unknown> {
+    const command: Append = { kind: "appendIf", prefix: new Scope(name, "").prefix, known, entries, ...UNCONDITIONAL };
+    const needsFallback = (error: unknown): boolean => {
+      if (isUnknownCommand(error)) this.#pause("appendIf");
+      else if (hasCode(error, "REFUSED") && (error as Error).message.includes(ENDS_EARLIER)) forgetKnown();
+      else return false;
+      return true;
+    };
+    return {
+      address: KEYSPACE_MACHINE,
+      span: spanOfAppend(command),
+      encode: () => keyspaceCodecs.command.encode(command),
+      decode: () => undefined,
+      shared: { needsFallback },
+    };
   }
 
   async putUnwatched({ name, tenant }: Place, key: string, value: Uint8Array, options: CallOptions): Promise<void> {
@@ -92,15 +157,23 @@ export class LogSender {
   }
 
   /** Returns null if the group has nodes of an earlier release. */
-  async #sendIfKnown(caller: Caller, command: AppendEntries | Unwatched, options: CallOptions): Promise<Result | null> {
-    if (this.#router.nowMs() < this.#pausedUntilMs) return null;
+  async #sendIfKnown(caller: Caller, command: LogCommand, options: CallOptions): Promise<Result | null> {
+    if (this.#isPaused(command.kind)) return null;
     try {
       return await send(caller, command, options);
     } catch (error) {
       if (!isUnknownCommand(error)) throw error;
-      this.#pausedUntilMs = this.#router.nowMs() + UPGRADE_PAUSE_MS;
+      this.#pause(command.kind);
       return null;
     }
+  }
+
+  #isPaused(kind: LogCommand["kind"]): boolean {
+    return this.#router.nowMs() < (this.#pausedUntilMs.get(kind) ?? -Infinity);
+  }
+
+  #pause(kind: LogCommand["kind"]): void {
+    this.#pausedUntilMs.set(kind, this.#router.nowMs() + UPGRADE_PAUSE_MS);
   }
 }
 

@@ -31,7 +31,7 @@ import { Store } from "../../machine/store.ts";
 import { applyOperation } from "../../machine/transaction.ts";
 import { Watches } from "../../machine/watch.ts";
 import type { EntryCounts } from "../logs/entry-counts.ts";
-import { type AppendEntries, planAppend, type Unwatched } from "../logs/log-commands.ts";
+import { type Append, isAppend, planAppend, type Unwatched } from "../logs/log-commands.ts";
 import { KEYSPACE_MACHINE, tenantSpanOf } from "../routing.ts";
 import { TableKeeper } from "../tables/table-keeper.ts";
 import { TableReader } from "../tables/table-reader.ts";
@@ -139,7 +139,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   }
 
   apply(command: KeyspaceShape["command"], at: At): Result {
-    if (command.kind === "appendEntries") return this.#append(command, at);
+    if (isAppend(command)) return this.#append(command, at);
     if (command.kind === "unwatched") return this.#applyUnwatched(command, at);
     const result = this.#kv.apply(
       command.kind === "record" ? this.#tables.plan(command) : command,
@@ -152,8 +152,8 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     return result;
   }
 
-  #append(command: AppendEntries, at: At): Result {
-    const { puts, end } = planAppend(this.#store, command);
+  #append(command: Append, at: At): Result {
+    const { puts, end } = planAppend(this.#store, command, at.revision);
     const result = this.#kv.apply(puts, at);
     if (result.kind === "refused") refuse(toReason(result));
     this.#watches.keepCursorsFresh();
@@ -187,12 +187,12 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   };
 
   needsMemory(command: KeyspaceShape["command"]): boolean {
-    if (command.kind === "appendEntries") return true;
+    if (isAppend(command)) return true;
     return (command.kind === "record" && command.action === "update") || this.#kv.needsMemory(asKvCommand(command));
   }
 
   freesSpace(command: KeyspaceShape["command"]): boolean {
-    return command.kind !== "appendEntries" && this.#kv.freesSpace(asKvCommand(command));
+    return !isAppend(command) && this.#kv.freesSpace(asKvCommand(command));
   }
 
   history(): StateHistory<Command> {
@@ -266,6 +266,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
           if (command.kind === "record") return refuse("a transaction writes a record by its key");
           if (command.kind === "appendEntries" || command.kind === "unwatched")
             return refuse("a transaction writes an entry by its key");
+          if (command.kind === "appendIf") return this.#draftAppend(command, at);
           const result = applyOperation(step, command, 0);
           return result.kind === "refused" ? refuse(toReason(result)) : result;
         },
@@ -276,6 +277,12 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     } finally {
       step.rollBack();
     }
+  }
+
+  #draftAppend(command: Append, at: At): Result {
+    const { puts, end } = planAppend(this.#store, command, at.revision);
+    const result = applyOperation(this.#step, puts, 0);
+    return result.kind === "refused" ? refuse(toReason(result)) : { kind: "increment", value: end };
   }
 
   commit(changes: Uint8Array, { revision, logTimeMs }: At): void {

@@ -31,9 +31,10 @@ import {
 } from "../../machine/command.ts";
 import {
   APPENDED_ENTRIES_MAX,
-  type AppendEntries,
+  type Append,
   checkAppend,
   checkUnwatched,
+  isAppend,
   readOfAppend,
   type Unwatched,
 } from "../logs/log-commands.ts";
@@ -86,7 +87,7 @@ export interface MovedEvent {
   readonly importRevision: number;
 }
 
-type OwnCommand = RecordCommand | AppendEntries | Unwatched;
+type OwnCommand = RecordCommand | Append | Unwatched;
 
 export interface KeyspaceShape {
   command: Command | OwnCommand;
@@ -99,6 +100,7 @@ export interface KeyspaceShape {
 
 /** In UTF-16 code units. A row of the meta table has a routing key in its key, and may be longer. */
 const WRITTEN_KEY_LENGTH_MAX = 1400;
+const IDEMPOTENCY_KEY_LENGTH_MAX = 200;
 /** The number of the first additional kind of each message. */
 const OWN_KIND = 16;
 
@@ -124,6 +126,12 @@ function checkedCodec<All, Supported extends All>(
   return messageCodec<Supported>({ encode, decode: (item) => check(decode(item)) });
 }
 
+const appendFields = {
+  prefix: text,
+  known: count,
+  entries: checkList(checkBytes(Number.MAX_SAFE_INTEGER), APPENDED_ENTRIES_MAX),
+};
+
 export const keyspaceCommands: VersionedField<OwnCommand, "log"> = commandUnion<OwnCommand, "log">({
   record: {
     number: OWN_KIND,
@@ -137,13 +145,15 @@ export const keyspaceCommands: VersionedField<OwnCommand, "log"> = commandUnion<
       unique: checkList(checkList(text, 4), 1_000),
     },
   },
-  appendEntries: {
-    number: OWN_KIND + 1,
-    since: { log: 7 },
+  appendEntries: { number: OWN_KIND + 1, since: { log: 7 }, fields: appendFields },
+  appendIf: {
+    number: OWN_KIND + 3,
+    since: { log: 8 },
     fields: {
-      prefix: text,
-      known: count,
-      entries: checkList(checkBytes(Number.MAX_SAFE_INTEGER), APPENDED_ENTRIES_MAX),
+      ...appendFields,
+      idempotencyKeys: checkList(checkText(IDEMPOTENCY_KEY_LENGTH_MAX), APPENDED_ENTRIES_MAX),
+      expectedIndex: checkNullable(count),
+      expectedRevision: checkNullable(count),
     },
   },
   unwatched: {
@@ -198,7 +208,7 @@ const moved = unionField<MovedEvent>({
 /** Decoding also refuses what needs a single log, or a session. */
 export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<KeyspaceShape[K]> } = {
   command: checkedCodec(
-    extended(kvFields.command, ["record", "appendEntries", "unwatched"], keyspaceCommands),
+    extended(kvFields.command, ["record", "appendEntries", "appendIf", "unwatched"], keyspaceCommands),
     checkCommand,
   ),
   result: kvCodecs.result,
@@ -210,14 +220,14 @@ export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<Keyspa
 
 /** Returns the first version of the log in which keyspaces take `command`. */
 export function logVersionFor(command: KeyspaceShape["command"]): number {
-  return command.kind === "record" || command.kind === "appendEntries" || command.kind === "unwatched"
+  return command.kind === "record" || isAppend(command) || command.kind === "unwatched"
     ? keyspaceCommands.versionOf(command, "log")
     : kvCommands.versionOf(command, "keyspaceLog");
 }
 
 function checkCommand(command: KeyspaceShape["command"]): KeyspaceShape["command"] {
   if (command.kind === "compact") return command;
-  if (command.kind === "appendEntries") checkAppend(command);
+  if (isAppend(command)) checkAppend(command);
   else if (command.kind === "unwatched") {
     checkUnwatched(command);
     checkOperation(command.operation);
@@ -230,9 +240,9 @@ function checkCommand(command: KeyspaceShape["command"]): KeyspaceShape["command
   return command;
 }
 
-/** Returns a command of the key-value store that names the same keys. For an append, it is only a read. */
+/** Returns a command of the key-value store that names the same keys. For an append, it only reads. */
 export function asKvCommand(command: KeyspaceShape["command"]): Command {
-  if (command.kind === "appendEntries") return readOfAppend(command);
+  if (isAppend(command)) return readOfAppend(command);
   if (command.kind === "unwatched") return command.operation;
   return command.kind === "record" ? toOperation(command) : command;
 }

@@ -1,7 +1,7 @@
 import type { Access } from "@quorate/machine";
 import { type Span, spanOfKey } from "@quorate/ranges";
 import type { KeyRange } from "../../machine/command.ts";
-import { spanOfAppend } from "../logs/log-commands.ts";
+import { listReceiptKeys, spanOfAppend } from "../logs/log-commands.ts";
 import { spanOfRange } from "../routing.ts";
 import type { KeyspaceShape } from "./messages.ts";
 
@@ -17,6 +17,11 @@ export function spansOfCommand(command: KeyspaceShape["command"]): readonly Acce
       return [];
     case "appendEntries":
       return [{ span: spanOfAppend(command), writes: true }];
+    case "appendIf":
+      return [
+        { span: spanOfAppend(command), writes: true, isShared: true },
+        ...listReceiptKeys(command).map((key) => ({ span: spanOfKey(key), writes: true })),
+      ];
     case "unwatched":
       return spansOfCommand(command.operation);
     case "delete":

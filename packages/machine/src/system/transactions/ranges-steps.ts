@@ -419,8 +419,9 @@ export class RangesStep {
 
   #updateClaim(claimant: Claimant | null, accesses: readonly MachineAccess[], isNeeded: boolean): void {
     if (claimant === null) return;
-    if (isNeeded) this.#state.claims.add(claimant, accesses, this.#step.position.logTimeMs);
-    else this.#state.claims.delete(claimant.id);
+    if (!isNeeded) return this.#state.claims.delete(claimant.id);
+    const claimed = accesses.filter(({ span }) => !this.#staging.isShared(span));
+    this.#state.claims.add(claimant, claimed, this.#step.position.logTimeMs);
   }
 
   /** Begins the call in which the state changes. If it is skipped, the command is refused as a whole. */

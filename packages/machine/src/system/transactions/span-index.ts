@@ -3,7 +3,7 @@ import { isOneKey, overlaps, type Span } from "@quorate/ranges";
 import type { MachineSpan } from "./commands.ts";
 import type { Access } from "../../contract/shardable.ts";
 
-export interface MachineAccess extends Access, MachineSpan {}
+export interface MachineAccess extends Omit<Access, "isShared">, MachineSpan {}
 
 export interface Holder {
   readonly accesses: readonly MachineAccess[];

@@ -1,4 +1,5 @@
 import { reasonOf, type RequestId, sameBytes } from "@quorate/base";
+import type { Span } from "@quorate/ranges";
 import type { ActiveMachine, ActiveMachines } from "../../step/active-machines.ts";
 import { beginCommand, callMachine, judgePart, type Verdict } from "../../step/call.ts";
 import { advanceFor } from "../../step/clock-step.ts";
@@ -6,7 +7,7 @@ import { CallFailure, type MachineCall, skippedCall } from "../../contract/machi
 import type { Shape } from "../../contract/state-machine.ts";
 import { machineNameOf, machineVersionOf } from "../../contract/versions.ts";
 import type { Step } from "../../step/step.ts";
-import { earlierAbort, type LocalAbort } from "./aborts.ts";
+import { earlierAbort, type LocalAbort, RESERVED_AT } from "./aborts.ts";
 import {
   type AbortCause,
   type Claimant,
@@ -53,6 +54,7 @@ export class Staging {
   readonly #request: RequestId;
   #decoded: readonly DecodedPart[] = [];
   #claimant: Claimant | null = null;
+  #sharedSpans: Set<Span> | null = null;
   #resultBytesLeft: number;
   #isAlone = false;
   /** Whether nothing can be in the way of a key that lies at a position of this group. */
@@ -98,6 +100,11 @@ export class Staging {
     if (abort !== null) throw new Aborted(abort);
   }
 
+  /** See `Access.isShared`. `span` must be the very object that one of `accesses` has. */
+  isShared(span: Span): boolean {
+    return this.#sharedSpans?.has(span) === true;
+  }
+
   /** Reports the skipped call of the present part, and returns the abort that follows. */
   skip(call: MachineCall): LocalAbort {
     return this.#fault(call, skippedCall());
@@ -117,8 +124,11 @@ export class Staging {
     if (decoded === null) throw new SkippedPart();
     if ("reason" in decoded)
       throw new Aborted({ cause: "BAD_COMMAND", part: part.index, reason: "", thrown: decoded.reason });
-    if (!this.#positionsDecide || decoded.position === null || !machines.owns(decoded.position))
-      for (const access of accessesOf(name, sharding!.spansOfCommand(decoded.command))) this.accesses.push(access);
+    if (!this.#positionsDecide || decoded.position === null || !machines.owns(decoded.position)) {
+      const spans = sharding!.spansOfCommand(decoded.command);
+      for (const access of accessesOf(name, spans)) this.accesses.push(access);
+      for (const { span, isShared } of spans) if (isShared === true) (this.#sharedSpans ??= new Set()).add(span);
+    }
     return { part, active, command: decoded.command };
   }
 
@@ -246,7 +256,7 @@ function nameBlocker({ intents, claims }: RangesState, accesses: readonly Machin
   const revision = accesses
     .flatMap(({ machine, span, writes }) => intents.conflicts(machine, span, writes))
     .reduce((oldest, { holder }) => Math.min(oldest, holder.revision), Infinity);
-  if (revision < Infinity) return `reserved at revision ${revision}`;
+  if (revision < Infinity) return `${RESERVED_AT} ${revision}`;
   const sinceMs = claims.oldestMs(accesses);
   return sinceMs < Infinity ? `claimed by a request of time ${sinceMs}` : "";
 }
