@@ -14,12 +14,13 @@ test("the store on the page on stores passes its suite", async () => {
 test("the programs on the pages on logs and stores print what they say, and the store goes on after a restart", async () => {
   await using cluster = await startTestCluster();
   await using folder = exampleFolder();
-  for (const [page, expected] of [
+  for (const [page, expected, example = 0] of [
     ["guide/logs.md", "1\n1 A1\n2 A2\n1\n"],
+    ["guide/logs.md", "1\n1\n2\n", 1],
     ["guide/stores.md", "5\n5\n"],
     ["guide/stores.md", "10\n10\n"],
   ]) {
-    const { code, stdout, stderr } = await runExample(folder.path, examplesOf(page)[0], cluster.endpoints);
+    const { code, stdout, stderr } = await runExample(folder.path, examplesOf(page)[example], cluster.endpoints);
     assert.deepEqual({ code, stdout, stderr }, { code: 0, stdout: expected, stderr: "" });
   }
 });

@@ -214,7 +214,7 @@ export {
   type RegistersOptions,
 } from "./registers/registers.ts";
 export type { RepairOptions, RepairResult } from "./registers/repair.ts";
-export type { LogEntry, LogInTransaction, LogReadOptions, ReplicatedLog } from "./logs/types.ts";
+export type { LogAppendOptions, LogEntry, LogInTransaction, LogReadOptions, ReplicatedLog } from "./logs/types.ts";
 export type {
   ReplicatedStore,
   ReplicateOptions,

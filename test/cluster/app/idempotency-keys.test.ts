@@ -104,7 +104,6 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
     () => q.log("events").trim(1, KEY),
     () => q.client.call("kv", new Uint8Array(1), KEY),
     () => q.atomic().do(keys, operation.put("a", "1")).commit(KEY),
-    () => q.log("events").append(1, KEY),
     () => replica.call(1, KEY),
     () => q.queue(mails).add("hello", KEY),
     () => q.queue(mails).cancel("hello", KEY),
@@ -120,6 +119,7 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
     () => q.transact((tx) => tx.queue(mails).add("hello", KEY)),
     () => q.transact((tx) => tx.in(keys).increment("a", 1, KEY)),
     () => q.transact((tx) => void tx.in(q.log("events")).append(1, KEY)),
+    () => q.transact((tx) => tx.in(q.log("events")).appendAtCommit(1, KEY)),
   ];
   for (const write of writes) await assert.rejects(write, BAD_OPTION, String(write));
   for (const method of ["forward", "mail"])

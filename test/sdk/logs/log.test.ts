@@ -51,6 +51,110 @@ test("an append whose outcome is unknown cannot land behind the next one", async
   assert.deepEqual(valuesOf(await log.read()).slice(-2), ["next", "last"]);
 });
 
+for (const { late, outcome, values } of [
+  { late: "request", outcome: "not-applied", values: [1, "a", "b"] },
+  { late: "reply", outcome: "applied", values: [1, "a", "hasty", "b"] },
+])
+  test(`an append that gives up on a late ${late} can be settled, and the rest of its batch succeeds`, async (t) => {
+    const { world, q, log } = await start(t, 1);
+    const hold = world.hold(
+      ({ kind, frame }) => kind === late && (late === "reply" || Buffer.from(frame.command ?? []).includes("hasty")),
+    );
+    const [a, hasty, b] = [log.append("a"), log.append("hasty", { timeoutMs: 50 }), log.append("b")];
+    const error = await hasty.catch((thrown) => thrown);
+    assert.deepEqual([error.code, error.outcome], ["DEADLINE", "unknown"]);
+    const settled = q.client.settle(error.request);
+    await world.sleep(5);
+    hold.end();
+    assert.deepEqual(await Promise.all([a, b]), [2, values.length]);
+    assert.deepEqual(valuesOf(await log.read()), values);
+    assert.equal((await settled).outcome, outcome);
+  });
+
+for (const isSplit of [false, true])
+  test(`an idempotency key returns the first index for a day, with receipts in ${isSplit ? "another" : "the same"} group`, async (t) => {
+    const { quorate, admin, operator } = await startRanges(t, { nodes: 1 });
+    const [log, other] = [quorate.log("events"), admin.log("events")];
+    await log.append("first");
+    if (isSplit) await operator.split(EVENTS, `${PREFIX}once/`);
+    const once = { idempotencyKey: "order 7", expectedEnd: 1 };
+    assert.deepEqual(await Promise.all([log.append("pay", once), other.append("pay", once)]), [2, 2]);
+    await log.trim(await log.append("later"));
+    const batch = [
+      other.append("a", { idempotencyKey: 1 }),
+      other.append("pay", { idempotencyKey: "order 7" }),
+      other.append("b"),
+    ];
+    assert.deepEqual(await Promise.all(batch), [4, 2, 5]);
+    await assert.rejects(log.append("other", once), { code: "REFUSED", outcome: "not-applied", detail: { index: 2 } });
+    const receipt = await quorate.keyspace("log.events").get("once/order 7");
+    assert.ok(receipt.expiresAtMs >= 86_400_000);
+  });
+
+test("an append checks its expected end, and refuses the conditions that it cannot check", async (t) => {
+  const { q, log } = await start(t);
+  assert.equal(await log.append("a", { expectedEnd: 0, idempotencyKey: null }), 1);
+  const { position } = await log.end();
+  for (const expectedEnd of [0, 2, "1@1"])
+    await assert.rejects(log.append("b", { expectedEnd }), {
+      code: "REFUSED",
+      outcome: "not-applied",
+      detail: { last: 1 },
+    });
+  await assert.rejects(log.append("b", { expectedEnd: `${position}@0123456789ab` }), { code: "LOG_CHANGED" });
+  for (const options of [{ expectedIndex: 1 }, { ifRevision: 1 }, { expectedEnd: "" }, { idempotencyKey: "" }])
+    await assert.rejects(log.append("b", options), { code: "BAD_OPTION" });
+  for (const method of ["append", "appendAtCommit"])
+    await assert.rejects(
+      q.transact((tx) => tx.in(log)[method]("b", { expectedEnd: 1 })),
+      { code: "BAD_OPTION" },
+    );
+  assert.deepEqual(
+    await Promise.all([log.append("b", { expectedEnd: position }), log.append("c", { expectedEnd: 2 })]),
+    [2, 3],
+  );
+});
+
+test("transactions that append at their commits do not conflict, whichever groups their keys are in", async (t) => {
+  const { quorate: q, operator, rangesIn } = await startRanges(t, { nodes: 1, groups: 3 });
+  const log = q.log("events");
+  for (const round of upTo(2)) {
+    // An outdated route would cost each caller a run.
+    await log.append(0);
+    const runs = upTo(12).map(() => 0);
+    const appendFrom = (caller: number) =>
+      q.transact(async (tx) => {
+        runs[caller] += 1;
+        // The first two conflict on their key, which must not hold up the others.
+        const keys = tx.in(q.tenants("versions").at(`${Math.max(1, caller)}`));
+        await keys.get("version");
+        keys.put("version", `${caller}`);
+        tx.in(log).appendAtCommit(caller);
+      });
+    await Promise.all(
+      runs.map(async (_, caller) => {
+        for (const _turn of upTo(3)) await appendFrom(caller);
+      }),
+    );
+    assert.deepEqual(
+      runs.slice(2),
+      upTo(10).map(() => 3),
+    );
+    assert.equal((await log.end()).index, 37 * round);
+    if (round === 1) await operator.split(EVENTS, PREFIX + entryKey(30));
+  }
+  assert.equal(new Set((await rangesIn(EVENTS)).map(({ group }) => group)).size, 2);
+  assert.equal((await followUntil(log, 74)).length, 74);
+});
+
+test("a transaction appends at its commit although the log has lost the last entry that the client knows", async (t) => {
+  const { q, log } = await start(t, 3);
+  await q.keyspace("log.events").deleteRange({ from: entryKey(2) });
+  await q.transact((tx) => tx.in(log).appendAtCommit("a"));
+  await q.transact((tx) => upTo(501).forEach((value) => tx.in(log).appendAtCommit(value)));
+  assert.deepEqual(valuesOf(await followUntil(log, 503)), [1, "a", ...upTo(501)]);
+});
+
 test("appends, reads and trims work with splits behind and ahead of the end", async (t) => {
   const { quorate, admin, operator } = await startRanges(t, { nodes: 1 });
   const [log, idle] = [quorate.log("events"), admin.log("events")];

@@ -1,45 +1,78 @@
 /**
- * Sends the appends of one connection to one log, in batches (log rules 2 to 4).
+ * Sends the appends of one connection to one log, in batches (log rules 2 to 4, and 20).
  *
  * 1. An append waits while a batch is under way. If its time runs out here, it was not applied.
  * 2. If the last batch has an unknown outcome, the appender settles it.
- * 3. It sends the waiting appends as one command. If no single group has the span from the last known entry on, it
- *    reads the end and tries again. After that, it uses a transaction.
+ * 3. It sends the waiting appends as one command. If the group refuses, or no single group has the span from the last
+ *    known entry on, it reads the end and tries again. After that, it uses a transaction.
+ * 4. If an append gives up while it is under way, the appender gives up the request. The other appends of the batch
+ *    wait for step 2, and are sent again if it was not applied.
  *
- * Invariant: when a batch is sent, each earlier one is in the log, or can never get there.
+ * Invariants:
+ * - When a batch is sent, each earlier one is in the log, or can never get there.
+ * - An unknown outcome names the only request that may still append the entry. A request appends all its entries or none.
  */
-import { Knob, QuorateError, type RequestId } from "@quorate/base";
+import { hasCode, Knob, QuorateError, type RequestId } from "@quorate/base";
 import { limitCall, pause } from "@quorate/client";
-import { APPENDED_ENTRIES_MAX, entryKey, type KeyspaceInTransaction, type KeyspacePage, withLink } from "@quorate/kv";
-import type { CallOptions } from "@quorate/machine";
-import type { TransactionRun } from "../transactions/transact.ts";
-import { ALL_ENTRIES, placeOfKey } from "./entries.ts";
+import { APPENDED_ENTRIES_MAX } from "@quorate/kv";
+import type { CallOptions, Reply, Settled } from "@quorate/machine";
+import {
+  type Answers,
+  appendInTransaction,
+  checkEnd,
+  type Conditions,
+  conditionsOf,
+  type NewEntry,
+} from "./append-conditions.ts";
 import { isTooLarge, logWaitsOut, withOutcome } from "./failures.ts";
 import type { StoredLog } from "./stored-log.ts";
+import type { KnownEnd } from "./transaction-appends.ts";
 
 const BATCH_BYTES_MAX = new Knob("logs.batchBytesMax", 256 << 10);
+/** In a transaction, an append with an idempotency key takes three of the 1,000 parts. */
+const KEYED_BATCH_MAX = 300;
 /** An append may overrun its time limit by this much, to get the error of its request, which tells the cause. */
 const OVERRUN_MS = 100;
 const SETTLE_MS = 1_000;
+const NO_CONDITIONS: Conditions = {};
 
-interface Append {
-  readonly entry: Uint8Array;
+interface Append extends NewEntry {
   readonly endMs: number;
-  /** Set once its time is over, while it still waits for the error of its request. */
+  readonly hasSignal: boolean;
+  /** Set once it has given up, while it still waits for the end of its request. */
   giveUp?: () => void;
   resolve(index: number): void;
   reject(error: unknown): void;
 }
 
-export class Appender {
+interface Batch {
+  readonly appends: readonly Append[];
+  readonly endMs: number;
+  /** Null if no append can give up before the batch does. */
+  readonly interruption: AbortController | null;
+  /** The index of the last entry in the latest run of its transaction; null if it has needed none. */
+  plannedEnd: number | null;
+}
+
+/** A batch with an unknown outcome. */
+interface Doubt {
+  readonly batch: Batch;
+  readonly request: RequestId;
+  /** Those that still wait for the outcome. */
+  readonly open: Set<Append>;
+}
+
+export class Appender implements KnownEnd {
+  known = 0;
   readonly #log: StoredLog;
   /** In the order of their calls. */
   #waiting = new Set<Append>();
   #isSending = false;
-  #batchEndMs = 0;
+  #batch: Batch | null = null;
   #batchBytesMax = BATCH_BYTES_MAX.value;
-  #known = 0;
-  #unsettled: RequestId | null = null;
+  /** Appends that are sent again take no new ones along, which could hold them up once more. */
+  #nextCountMax = APPENDED_ENTRIES_MAX;
+  #doubt: Doubt | null = null;
 
   constructor(log: StoredLog) {
     this.#log = log;
@@ -47,17 +80,19 @@ export class Appender {
 
   /** Whether a new appender could take its place. */
   get isIdle(): boolean {
-    return !this.#isSending && this.#unsettled === null;
+    return !this.#isSending && this.#doubt === null;
   }
 
   append(
     entry: Uint8Array,
     { timeoutMs = this.#log.connection.defaultTimeoutMs, signal }: CallOptions,
+    conditions: Conditions = NO_CONDITIONS,
   ): Promise<number> {
     const { clock } = this.#log.connection;
     let stopLimit: () => void;
     const appended = new Promise<number>((resolve, reject) => {
-      const append: Append = { entry, endMs: clock.nowMs() + (timeoutMs || Infinity), resolve, reject };
+      const endMs = clock.nowMs() + (timeoutMs || Infinity);
+      const append: Append = { entry, conditions, endMs, hasSignal: signal !== undefined, resolve, reject };
       this.#waiting.add(append);
       stopLimit = limitCall(clock, timeoutMs, signal, (code, why) => this.#giveUp(append, code, why));
     });
@@ -66,107 +101,174 @@ export class Appender {
   }
 
   #giveUp(append: Append, code: "DEADLINE" | "ABORTED", why: string): void {
-    const isSent = !this.#waiting.delete(append);
-    if (isSent && code === "DEADLINE" && this.#batchEndMs <= append.endMs + OVERRUN_MS) {
+    const request = this.#doubt?.open.delete(append) === true ? this.#doubt.request : null;
+    const isSent = request !== null;
+    if (!isSent && !this.#waiting.delete(append)) {
+      // Its limit may fire just after its result.
+      if (this.#batch?.appends.includes(append) !== true) return;
       append.giveUp = () => this.#giveUp(append, code, why);
+      if (code === "ABORTED" || endsEarly(append, this.#batch.endMs)) this.#batch.interruption!.abort();
       return;
     }
     const stage = isSent ? "had no answer yet" : "waited for its turn";
     const message = `An append to the log ${JSON.stringify(this.#log.name)} ended while it ${stage}: ${why}.`;
-    append.reject(new QuorateError(code, isSent ? "unknown" : "not-applied", message));
+    append.reject(new QuorateError(code, isSent ? "unknown" : "not-applied", message, {}, request));
   }
 
   async #sendAll(): Promise<void> {
     this.#isSending = true;
     // The caller may append more before it waits.
     await Promise.resolve();
-    while (this.#waiting.size > 0) {
-      if (this.#unsettled === null) await this.#sendBatch(this.#takeBatch());
-      else await this.#settle(this.#unsettled);
+    while (this.#waiting.size + (this.#doubt?.open.size ?? 0) > 0) {
+      if (this.#doubt === null) await this.#sendBatch(this.#takeBatch());
+      else await this.#settle(this.#doubt);
     }
     this.#isSending = false;
   }
 
-  async #settle(request: RequestId): Promise<void> {
+  async #settle(doubt: Doubt): Promise<void> {
     const { clock, settle } = this.#log.connection;
     try {
-      await settle(request, { timeoutMs: SETTLE_MS });
-      this.#unsettled = null;
+      this.#endDoubt(doubt, await settle(doubt.request, { timeoutMs: SETTLE_MS }));
     } catch (error) {
       if (logWaitsOut(error)) return pause(clock, OVERRUN_MS);
-      if (error instanceof QuorateError && error.outcome === "applied") this.#unsettled = null;
-      else
-        for (const append of this.#takeBatch())
-          append.reject(error instanceof QuorateError ? withOutcome(error, "not-applied") : error);
+      if (!(error instanceof QuorateError)) return this.#rejectAll(doubt, error, error);
+      if (error.outcome === "applied") {
+        this.#doubt = null;
+        for (const append of doubt.open) append.reject(error);
+        return;
+      }
+      const unknown = new QuorateError(error.code, "unknown", error.message, error.detail, doubt.request, error);
+      this.#rejectAll(doubt, unknown, withOutcome(error, "not-applied"));
     }
+  }
+
+  #rejectAll({ open }: Doubt, ofSent: unknown, ofWaiting: unknown): void {
+    for (const append of open) append.reject(ofSent);
+    open.clear();
+    for (const append of this.#takeBatch()) append.reject(ofWaiting);
+  }
+
+  #endDoubt({ batch, request, open }: Doubt, settled: Settled): void {
+    if (settled.outcome === "applied") this.#resolve(batch, this.#readEnd(batch, settled.reply));
+    this.#doubt = null;
+    if (settled.outcome === "not-applied") this.#putBack([...open]);
+    if (settled.outcome !== "forgotten") return;
+    const message = `An append to the log ${JSON.stringify(this.#log.name)} had no answer, and its session has ended. Repeat it only if it has an idempotencyKey.`;
+    for (const append of open) append.reject(new QuorateError("SESSION_ENDED", "unknown", message, {}, request));
+  }
+
+  #readEnd({ plannedEnd }: Batch, reply: Reply): number {
+    return plannedEnd ?? this.#log.connection.sender.readAppended(this.#log.keys, reply);
   }
 
   #takeBatch(): readonly Append[] {
     const batch: Append[] = [];
-    let bytes = 0;
+    const keys = new Set<string>();
+    let [bytes, countMax] = [0, this.#nextCountMax];
+    this.#nextCountMax = APPENDED_ENTRIES_MAX;
     for (const append of this.#waiting) {
-      bytes += append.entry.length;
-      if (batch.length === APPENDED_ENTRIES_MAX || (batch.length > 0 && bytes > this.#batchBytesMax)) break;
+      const { idempotencyKey, expectedEnd } = append.conditions;
+      bytes += append.entry.length + (idempotencyKey?.length ?? 0);
+      if (expectedEnd !== undefined) countMax = 1;
+      if (idempotencyKey !== undefined) {
+        if (keys.has(idempotencyKey)) break;
+        keys.add(idempotencyKey);
+        countMax = Math.min(countMax, KEYED_BATCH_MAX);
+      }
+      if (batch.length >= countMax || (batch.length > 0 && bytes > this.#batchBytesMax)) break;
       this.#waiting.delete(append);
       batch.push(append);
     }
     return batch;
   }
 
-  async #sendBatch(batch: readonly Append[]): Promise<void> {
-    this.#batchEndMs = Math.max(...batch.map(({ endMs }) => endMs));
+  async #sendBatch(appends: readonly Append[]): Promise<void> {
+    const endMs = Math.max(...appends.map((append) => append.endMs));
+    const mayInterrupt = appends.some((append) => append.hasSignal || endsEarly(append, endMs));
+    const batch: Batch = {
+      appends,
+      endMs,
+      interruption: mayInterrupt ? new AbortController() : null,
+      plannedEnd: null,
+    };
+    this.#batch = batch;
     try {
-      this.#known = await this.#write(batch.map(({ entry }) => entry));
-      const first = this.#known - batch.length + 1;
-      for (const [offset, append] of batch.entries()) append.resolve(first + offset);
+      const written = await this.#write(batch);
+      if (typeof written === "number") this.#resolve(batch, written);
+      else this.#answer(batch, written);
     } catch (error) {
-      if (isTooLarge(error) && batch.length > 1) return this.#putBack(batch);
-      if (error instanceof QuorateError && error.outcome === "unknown") this.#unsettled = error.request;
-      for (const append of batch) append.reject(error);
+      this.#fail(batch, error);
     }
   }
 
-  #putBack(batch: readonly Append[]): void {
-    this.#batchBytesMax = batch.reduce((sum, { entry }) => sum + entry.length, 0) / 2;
-    this.#waiting = new Set([...batch, ...this.#waiting]);
-    for (const append of batch) append.giveUp?.();
+  #resolve({ appends }: Batch, end: number): void {
+    this.known = end;
+    for (const [offset, append] of appends.entries()) append.resolve(end - appends.length + 1 + offset);
   }
 
-  /** Returns the index of the last entry. */
-  async #write(entries: readonly Uint8Array[]): Promise<number> {
+  #answer({ appends }: Batch, answers: Answers): void {
+    for (const [offset, answer] of answers) {
+      if (typeof answer === "number") appends[offset]!.resolve(answer);
+      else appends[offset]!.reject(answer);
+    }
+    this.#putBack(appends.filter((_, offset) => !answers.has(offset)));
+  }
+
+  #fail(batch: Batch, error: unknown): void {
+    const { appends } = batch;
+    if (isTooLarge(error) && appends.length > 1) {
+      this.#batchBytesMax = appends.reduce((sum, { entry }) => sum + entry.length, 0) / 2;
+      return this.#putBack(appends);
+    }
+    const isInterrupted = batch.interruption?.signal.aborted === true && hasCode(error, "ABORTED");
+    if (error instanceof QuorateError && error.outcome === "unknown" && error.request !== null) {
+      this.#doubt = { batch, request: error.request, open: new Set(isInterrupted ? appends : []) };
+      if (isInterrupted) for (const append of appends) append.giveUp?.();
+      else for (const append of appends) append.reject(error);
+    } else if (isInterrupted && (error as QuorateError).outcome === "not-applied") this.#putBack(appends);
+    else for (const append of appends) append.reject(error);
+  }
+
+  #putBack(appends: readonly Append[]): void {
+    this.#waiting = new Set([...appends, ...this.#waiting]);
+    for (const append of appends) append.giveUp?.();
+    this.#nextCountMax = appends.filter((append) => this.#waiting.has(append)).length || APPENDED_ENTRIES_MAX;
+  }
+
+  /** Returns the index of the last entry, or why nothing was written. */
+  async #write(batch: Batch): Promise<number | Answers> {
     const { keys, connection } = this.#log;
-    const send = (): Promise<number | null> => connection.sender.append(keys, this.#known, entries, this.#remaining());
-    const end = await send();
-    if (end !== null) return end;
-    this.#known = (await this.#log.end(this.#remaining())).index;
-    const inTransaction = (tx: TransactionRun): Promise<number> => new TransactionAppends(tx.in(keys)).add(entries);
-    return (await send()) ?? connection.transact(inTransaction, this.#remaining());
+    const { appends } = batch;
+    const [entries, conditions] = [appends.map(({ entry }) => entry), conditionsOf(appends)];
+    const { expectedEnd, idempotencyKey } = appends[0]!.conditions;
+    if (expectedEnd !== undefined) await expectedEnd.checkLineage(this.#remaining(batch));
+    const send = (): Promise<number | null> =>
+      connection.sender.append(keys, this.known, entries, conditions, this.#remaining(batch));
+    const written = await send();
+    if (written !== null) return written;
+    const end = await this.#log.end(this.#remaining(batch));
+    this.known = end.index;
+    // A repeated append succeeds, although it has moved the end itself.
+    const refusal = idempotencyKey === undefined ? checkEnd(this.#log, expectedEnd ?? end, end) : null;
+    return refusal ?? (await send()) ?? this.#writeInTransaction(batch);
   }
 
-  #remaining(): CallOptions {
-    const leftMs = this.#batchEndMs - this.#log.connection.clock.nowMs();
-    return { timeoutMs: leftMs === Infinity ? 0 : Math.max(1, Math.ceil(leftMs)) };
+  #writeInTransaction(batch: Batch): Promise<number | Answers> {
+    return this.#log.connection.transact(async (tx) => {
+      const written = await appendInTransaction(this.#log, tx.in(this.#log.keys), batch.appends);
+      if (typeof written === "number") batch.plannedEnd = written;
+      return written;
+    }, this.#remaining(batch));
+  }
+
+  #remaining({ endMs, interruption }: Batch): CallOptions {
+    const leftMs = endMs - this.#log.connection.clock.nowMs();
+    const timeoutMs = leftMs === Infinity ? 0 : Math.max(1, Math.ceil(leftMs));
+    return interruption === null ? { timeoutMs } : { timeoutMs, signal: interruption.signal };
   }
 }
 
-/** The appends of one run of a transaction to one log. The commit checks that the end has not moved (log rule 3). */
-export class TransactionAppends {
-  readonly #keys: KeyspaceInTransaction;
-  #last: Promise<KeyspacePage> | null = null;
-  #count = 0;
-
-  constructor(keys: KeyspaceInTransaction) {
-    this.#keys = keys;
-  }
-
-  /** Returns the index of the last entry. */
-  async add(entries: readonly Uint8Array[]): Promise<number> {
-    this.#last ??= this.#keys.range(ALL_ENTRIES, { descending: true, limit: 1, keysOnly: true });
-    const { index, revision } = placeOfKey((await this.#last).entries[0]);
-    for (const entry of entries) {
-      this.#count += 1;
-      this.#keys.put(entryKey(index + this.#count), this.#count === 1 ? withLink(entry, revision ?? 0) : entry);
-    }
-    return index + this.#count;
-  }
+function endsEarly(append: Append, batchEndMs: number): boolean {
+  return append.endMs + OVERRUN_MS < batchEndMs;
 }

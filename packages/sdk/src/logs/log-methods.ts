@@ -1,9 +1,12 @@
 /** `q.log`: the public object, which checks its arguments. */
 import { argument, asWrite, Knob, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
-import { CALL_OPTIONS, callOptionsOf, PARTICIPANT, type TransactionScope } from "@quorate/machine";
+import { CALL_OPTIONS, callOptionsOf, PARTICIPANT } from "@quorate/machine";
+import { storedKeyOf, USABLE_KEY } from "../app/idempotency-key.ts";
 import type { Quorate } from "../connection.ts";
-import { Appender, TransactionAppends } from "./appender.ts";
+import type { RunScope } from "../transactions/transact.ts";
+import type { ExpectedEnd } from "./append-conditions.ts";
+import { Appender } from "./appender.ts";
 import {
   encodeLogValue,
   type Lineage,
@@ -19,22 +22,36 @@ import { ReaderLineage } from "./origin.ts";
 import { storeMethods } from "./store-methods.ts";
 import type { AppendEntry } from "./store-replica.ts";
 import { type LogConnection, PAGE_ENTRIES, StoredLog } from "./stored-log.ts";
+import { TransactionAppends } from "./transaction-appends.ts";
 import type { LogInTransaction, LogReadOptions, ReplicatedLog } from "./types.ts";
 
 const NAME = argument.pathPart(KEYSPACE_NAME_LENGTH_MAX - LOG_KEYSPACES.length);
 const PLACE = argument.anyOf(argument.wholeNumber(0), POSITION_RULE);
 const OPTIONS = argument.options(CALL_OPTIONS);
+const APPEND_OPTIONS = argument.options({
+  ...CALL_OPTIONS,
+  idempotencyKey: (key) => (key !== null && storedKeyOf(key) === null ? USABLE_KEY : ""),
+  // An empty position is more likely a missing one than that of an empty log.
+  expectedEnd: (end) => (end === "" ? "an index or a position" : PLACE(end)),
+});
 const LOG_ARGUMENTS = {
-  append: asWrite({ value: argument.anything, options: OPTIONS }),
+  append: {
+    ...asWrite({ value: argument.anything, options: OPTIONS }),
+    options(options: unknown) {
+      const condition = findCondition(options, "expectedEnd");
+      return condition === undefined
+        ? APPEND_OPTIONS(options)
+        : `an object without "${condition}", which append cannot check. Use "expectedEnd"`;
+    },
+  },
   read: { options: argument.exactOptions({ ...CALL_OPTIONS, after: PLACE, limit: argument.wholeNumber(1) }) },
-  follow: { options: argument.exactOptions({ after: PLACE, signal: argument.abortSignal }) },
+  follow: {
+    options: argument.exactOptions({ after: PLACE, limit: argument.wholeNumber(1), signal: argument.abortSignal }),
+  },
   end: { options: OPTIONS },
   trim: asWrite({ before: PLACE, options: OPTIONS }),
 };
 const IDLE_APPENDERS_MAX = new Knob("logs.idleAppendersMax", 256);
-
-/** By the name of the log. A transaction may reach one log through several objects. */
-const appendsOfRuns = new WeakMap<TransactionScope, Map<string, TransactionAppends>>();
 
 const storedLogs = new WeakMap<object, StoredLog>();
 
@@ -46,21 +63,23 @@ export function storedLogOf(log: ReplicatedLog): StoredLog {
 export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "replicate" | "seed"> {
   const appenders = new Map<string, Appender>();
   let sweepAt = IDLE_APPENDERS_MAX.value;
+  const appenderOf = (log: StoredLog): Appender => {
+    if (appenders.size > sweepAt) {
+      for (const [name, { isIdle }] of appenders) if (isIdle) appenders.delete(name);
+      sweepAt = 2 * appenders.size + IDLE_APPENDERS_MAX.value;
+    }
+    if (!appenders.has(log.name)) appenders.set(log.name, new Appender(log));
+    return appenders.get(log.name)!;
+  };
   const appendTo =
     (log: StoredLog): AppendEntry =>
-    (entry, options) => {
-      if (appenders.size > sweepAt) {
-        for (const [name, { isIdle }] of appenders) if (isIdle) appenders.delete(name);
-        sweepAt = 2 * appenders.size + IDLE_APPENDERS_MAX.value;
-      }
-      if (!appenders.has(log.name)) appenders.set(log.name, new Appender(log));
-      return appenders.get(log.name)!.append(entry, options);
-    };
+    (entry, options) =>
+      appenderOf(log).append(entry, options);
   return {
     log<Value>(name: string) {
       argument.checkArguments("log", { name: NAME }, [name]);
       const log = new StoredLog(connection, name);
-      const created = createLog<Value>(log, appendTo(log));
+      const created = createLog<Value>(log, () => appenderOf(log));
       storedLogs.set(created, log);
       return created;
     },
@@ -68,11 +87,21 @@ export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "re
   };
 }
 
-function createLog<Value>(log: StoredLog, append: AppendEntry): ReplicatedLog<Value> {
+function createLog<Value>(log: StoredLog, appender: () => Appender): ReplicatedLog<Value> {
   const lineages = new ReaderLineage(log);
   const startOf = ({ after }: LogReadOptions): Place | null => (after === undefined ? null : parsePlace(after));
+  const expect = (end: number | string): ExpectedEnd => ({
+    ...parsePlace(end),
+    checkLineage: async (options) => parseLineage(end) !== null && lineages.find(end, options),
+  });
   const methods: Pick<ReplicatedLog<Value>, keyof typeof LOG_ARGUMENTS> = {
-    append: async (value, options = {}) => append(encodeLogValue(value), options),
+    async append(value, options = {}) {
+      const { idempotencyKey, expectedEnd } = options;
+      return appender().append(encodeLogValue(value), options, {
+        idempotencyKey: storedKeyOf(idempotencyKey) ?? undefined,
+        expectedEnd: expectedEnd === undefined ? undefined : expect(expectedEnd),
+      });
+    },
     async read(options = {}) {
       const [lineage, { entries }] = await Promise.all([
         lineages.find(options.after, callOptionsOf(options)),
@@ -81,12 +110,14 @@ function createLog<Value>(log: StoredLog, append: AppendEntry): ReplicatedLog<Va
       return entries.map((entry) => toLogEntry<Value>(entry, lineage));
     },
     async *follow(options = {}) {
-      const { after, signal } = options;
+      const { after, limit = Infinity, signal } = options;
       let lineage: Lineage | null | undefined;
       for await (const entries of followLog(log, startOf(options), signal)) {
         if (lineage === undefined) lineage = await lineages.findPatiently(after, signal);
-        if (signal?.aborted === true) return;
-        yield entries.map((entry) => toLogEntry<Value>(entry, lineage!));
+        for (let from = 0; from < entries.length; from += limit) {
+          if (signal?.aborted === true) return;
+          yield entries.slice(from, from + limit).map((entry) => toLogEntry<Value>(entry, lineage!));
+        }
       }
     },
     async end(options = {}) {
@@ -107,21 +138,51 @@ function createLog<Value>(log: StoredLog, append: AppendEntry): ReplicatedLog<Va
       plan() {
         throw new QuorateError("BAD_OPTION", "not-applied", "atomic cannot append to a log. Use transact.");
       },
-      view: (scope) => viewLog(log, scope),
+      // The participant belongs to this connection, so the scope is from its `transact`.
+      view: (scope) => viewLog(log, appender, scope as RunScope),
     },
   };
 }
 
-function viewLog<Value>({ name, keys }: StoredLog, scope: TransactionScope): LogInTransaction<Value> {
-  const byName = appendsOfRuns.get(scope) ?? new Map<string, TransactionAppends>();
-  const appends = byName.get(name) ?? new TransactionAppends(keys[PARTICIPANT]!.view(scope));
-  appendsOfRuns.set(scope, byName.set(name, appends));
-  const add = async (value: Value): ReturnType<typeof appends.add> => appends.add([encodeLogValue(value)]);
+function viewLog<Value>(log: StoredLog, appender: () => Appender, scope: RunScope): LogInTransaction<Value> {
+  const { run } = scope;
+  /** A transaction may reach one log through several objects. */
+  const appends = (): TransactionAppends =>
+    run.buffer(
+      `log ${log.name}`,
+      () => new TransactionAppends(),
+      (buffered, _, last) => buffered.flush(log, appender(), last),
+    );
+  const add = async (value: Value): Promise<number> => {
+    run.noteUse();
+    return appends().add(log.keys[PARTICIPANT]!.view(scope), [encodeLogValue(value)]);
+  };
   return {
     append(value, surplus?: unknown) {
       // It throws at once, so that the transaction fails even if nobody awaits the append.
-      refuseIdempotencyKey("log.append", surplus);
+      refuseConditions("log.append", surplus);
       return add(value);
     },
+    appendAtCommit(value, surplus?: unknown) {
+      refuseConditions("log.appendAtCommit", surplus);
+      run.noteUse();
+      appends().defer(encodeLogValue(value));
+    },
   };
+}
+
+function refuseConditions(method: string, options: unknown): void {
+  refuseIdempotencyKey(method, options);
+  const condition = findCondition(options, "");
+  if (condition === undefined) return;
+  const expected = `an object without "${condition}". Within a transaction, check the index that append returns`;
+  argument.checkArguments(method, { options: () => expected }, [options]);
+}
+
+/** A caller who passes an option such as `expectedIndex` or `ifRevision` relies on a check, so a warning is not enough. */
+function findCondition(options: unknown, known: string): string | undefined {
+  if (typeof options !== "object" || options === null) return undefined;
+  return Object.entries(options).find(
+    ([name, value]) => value !== undefined && name !== known && /^(?:expect|if[A-Z])/u.test(name),
+  )?.[0];
 }

@@ -16,9 +16,24 @@ export interface LogReadOptions extends CallOptions {
   readonly limit?: number;
 }
 
+export interface LogAppendOptions extends CallOptions {
+  /**
+   * Not empty, of any length. For 24 hours, an append to this log with the same key and value returns the first index, and
+   * adds nothing. With another value, it is `REFUSED`. A key from a user's request must include that user.
+   */
+  readonly idempotencyKey?: string | undefined;
+  /** The index or position that the last entry must have; 0 for an empty log. Otherwise the append is `REFUSED`. */
+  readonly expectedEnd?: number | string | undefined;
+}
+
 /** A log within `transact`. */
 export interface LogInTransaction<Value> {
-  /** Returns the index that the entry has if the transaction commits. You must await it. */
+  /** Appends the value if the transaction commits. The commit chooses its index, so appends do not conflict. */
+  appendAtCommit(value: Value): void;
+  /**
+   * Returns the index that the entry has if the transaction commits. You must await it. It conflicts with every other
+   * append to the log, so prefer `appendAtCommit` unless you need the index.
+   */
   append(value: Value): Promise<number>;
 }
 
@@ -26,15 +41,18 @@ export interface LogInTransaction<Value> {
 export interface ReplicatedLog<Value = unknown> extends Transactional<never, never, LogInTransaction<Value>> {
   readonly name: string;
   /** Returns the index of the new entry. The appends of one connection keep their order, also if you do not wait. */
-  append(value: Value, options?: CallOptions): Promise<number>;
+  append(value: Value, options?: LogAppendOptions): Promise<number>;
   /**
    * Returns the next entries; none at the end of the log.
    *
    * @throws QuorateError `TRIMMED`, `LOG_CHANGED`, or `BAD_OPTION` for an index beyond the end.
    */
   read(options?: LogReadOptions): Promise<readonly LogEntry<Value>[]>;
-  /** Yields all further entries in batches, until the signal aborts. It waits out outages, and throws like `read`. */
-  follow(options?: Pick<LogReadOptions, "after" | "signal">): AsyncIterable<readonly LogEntry<Value>[]>;
+  /**
+   * Yields all further entries in batches of at most `limit`, until the signal aborts. It waits out outages, and throws
+   * like `read`.
+   */
+  follow(options?: Pick<LogReadOptions, "after" | "limit" | "signal">): AsyncIterable<readonly LogEntry<Value>[]>;
   /** Names the last entry. An empty log has the index 0. */
   end(options?: CallOptions): Promise<{ readonly index: number; readonly position: string }>;
   /** Deletes the entries before an index or a position, in steps. The time limit applies to each. A trim may be repeated. */

@@ -11,6 +11,7 @@ import {
   PATIENCE_MS_MIN,
   type RangesResult,
   rangesResults,
+  RESERVED_AT,
 } from "@quorate/machine";
 import { Claim } from "./claim.ts";
 import { describeTries, isConflict, notActive, type TryAbort } from "./errors.ts";
@@ -40,10 +41,14 @@ export class Contest {
   /** Returns the options of the transaction, with the time that is left. */
   readonly remaining: () => CallOptions;
   patienceMs: number = PATIENCE_MS_MIN;
+  /** False once a group has declined a shared command of this transaction. */
+  mayShare = true;
   readonly #timeoutMs: number;
   readonly #seed: number;
   #tries = 0;
   #conflicts = 0;
+  /** The tries that an intent has blocked in a group with shared keys. */
+  #sharedReserved = 0;
   #lastAbort: TryAbort | null = null;
   /** Why the last try has aborted, and since when all tries have for this reason. */
   #obstacle = { name: "", sinceMs: 0 };
@@ -124,8 +129,14 @@ export class Contest {
    * @param accesses - the keys that the next try will probably use.
    * @param isCheap - whether a try is only one commit. Then the first conflict leads to no claim, which would make
    *   the tries of all others fail once.
+   * @param shared - the keys of shared commands, which are not among `accesses`.
    */
-  async awaitRetry(abort: TryAbort, accesses: readonly MachineAccess[], isCheap: boolean): Promise<void> {
+  async awaitRetry(
+    abort: TryAbort,
+    accesses: readonly MachineAccess[],
+    isCheap: boolean,
+    shared: readonly MachineAccess[] = [],
+  ): Promise<void> {
     this.#tries += 1;
     this.#conflicts += Number(isConflict(abort));
     this.#lastAbort = abort;
@@ -140,7 +151,25 @@ export class Contest {
     // A try without time to finish would end with an unknown outcome.
     if (timeoutMs > 0 && timeoutMs <= pauseMs + PAUSE_MS_MAX) throw this.#timeError("Nothing was applied.");
     if (pauseMs > 0) await pause(this.clock, pauseMs, signal);
-    if (this.#conflicts > 0) await this.claim.takeTurn(accesses, isCheap && this.#conflicts === 1);
+    const claimed = shared.length === 0 ? accesses : [...accesses, ...(await this.#awaitShared(abort, shared))];
+    if (this.#conflicts > 0) await this.claim.takeTurn(claimed, isCheap && this.#conflicts === 1);
+  }
+
+  /**
+   * Waits for the shared keys that may have blocked a try, or returns them if they need a claim. A claim would block all
+   * who share them. If those then claimed too, the queue would never end. So only repeated intents lead to a claim:
+   * age alone gets a transaction past the claims of others.
+   */
+  async #awaitShared(
+    { cause, reason, suspects }: TryAbort,
+    shared: readonly MachineAccess[],
+  ): Promise<MachineAccess[]> {
+    const blocked = shared.filter((access) => suspects.some(({ span }) => span.end === access.span.end));
+    if (cause !== "blocked" || blocked.length === 0) return [];
+    if (reason.startsWith(RESERVED_AT)) this.#sharedReserved += 1;
+    if (this.#sharedReserved > 1) return blocked;
+    await this.claim.takeTurn(blocked, true);
+    return [];
   }
 
   /** Returns for how long the same obstacle has blocked all tries, each of which is an entry in the logs. */

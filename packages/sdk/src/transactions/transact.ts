@@ -22,29 +22,40 @@ const MISSING_AWAIT =
   "transact: its function returned while a read was still open, so its writes may be incomplete. Await every read. " +
   "forEach does not wait for an async callback: use for…of or Promise.all.";
 
+/** Lets the function run again, without counting a conflict. */
+const FALLBACK: TryAbort = { cause: "moved", part: 0, reason: "a group has declined an append", suspects: [] };
+
 interface Targets {
   /** Returns a room or a keyspace whose reads are checked at the commit, and whose writes wait for it. */
   readonly in: <View>(target: Transactional<never, unknown, View>) => View;
+}
+
+/** What the views of a run get as their `TransactionScope`. */
+export interface RunScope extends TransactionScope {
+  readonly run: TransactionRun;
+  readonly contest: Pick<Contest, "mayShare" | "remaining">;
 }
 
 /** One run of the function of a transaction. */
 export interface TransactionRun extends Targets {
   /**
    * Returns what this run keeps under `name`, and creates it if need be. After the function has returned, `flush` may
-   * still read and write through its own `Targets`.
+   * still read and write through its own `Targets` or scope.
    */
-  buffer<T>(name: string, create: () => T, flush: (buffered: T, last: Targets) => Promise<void>): T;
+  buffer<T>(name: string, create: () => T, flush: Flush<T>): T;
   /** Must be called at each use of a buffer, so that a missing `await` is noticed. */
   noteUse(): void;
   /** Resolves once this run has committed or failed. */
   readonly ended: Promise<void>;
 }
 
+type Flush<T> = (buffered: T, last: Targets, scope: RunScope) => Promise<void>;
+
 export type Transact = <T>(run: (transaction: TransactionRun) => T | Promise<T>, options: CallOptions) => Promise<T>;
 
 interface Buffer {
   readonly content: unknown;
-  flush(last: Targets): Promise<void>;
+  flush(last: Targets, scope: RunScope): Promise<void>;
 }
 
 interface Read {
@@ -66,14 +77,14 @@ export async function transact<T>(
       if (abort === null && ended.status === "fulfilled") return ended.value;
       if (abort === null) throw (ended as PromiseRejectedResult).reason;
       if (!mayPass(abort)) throw abortError(abort);
-      await contest.awaitRetry(abort, scope.accesses, false);
+      await contest.awaitRetry(abort, scope.accesses, false, scope.sharedAccesses);
       if (contest.claim.claimant !== null) claimed = scope.accesses;
     }
   });
 }
 
 class Scope implements TransactionRun {
-  /** The spans that the function has tried to read or write. */
+  /** The spans that the function has tried to read or write, apart from those of shared commands. */
   readonly accesses: MachineAccess[] = [];
   readonly in: Targets["in"];
   readonly #context: TransactionContext;
@@ -95,9 +106,13 @@ class Scope implements TransactionRun {
 
   constructor(context: TransactionContext, contest: Contest, claimed: readonly MachineAccess[] | null) {
     this.#context = context;
-    this.in = this.#createTargets(() => this.noteUse()).in;
     this.#contest = contest;
+    this.in = this.#createTargets(this.#createScope(() => this.noteUse())).in;
     this.#claimed = claimed;
+  }
+
+  get sharedAccesses(): readonly MachineAccess[] {
+    return this.#writes.filter(({ shared }) => shared !== undefined).map(accessOf);
   }
 
   /** Runs the function, and tries to commit. */
@@ -136,10 +151,10 @@ class Scope implements TransactionRun {
     throw misuse(MISSING_AWAIT);
   }
 
-  buffer<T>(name: string, create: () => T, flush: (buffered: T, last: Targets) => Promise<void>): T {
+  buffer<T>(name: string, create: () => T, flush: Flush<T>): T {
     if (!this.#buffers.has(name)) {
       const content = create();
-      this.#buffers.set(name, { content, flush: (last) => flush(content, last) });
+      this.#buffers.set(name, { content, flush: (last, scope) => flush(content, last, scope) });
     }
     return this.#buffers.get(name)!.content as T;
   }
@@ -152,17 +167,23 @@ class Scope implements TransactionRun {
     if (this.#state === "returned") this.#state = "left-behind";
   }
 
-  #createTargets(noteUse: () => void): Targets {
-    const scope: TransactionScope = {
+  #createScope(noteUse: () => void): RunScope {
+    return {
+      run: this,
+      contest: this.#contest,
       read: (machine, span, run) => this.#read(noteUse, machine, span, run),
       write: (command) => (noteUse(), this.#write(command)),
     };
+  }
+
+  #createTargets(scope: RunScope): Targets {
     return { in: (target) => participantOf(this.#context, "tx.in", target).view(scope) };
   }
 
   async #flush(): Promise<void> {
-    const last = this.#createTargets(() => undefined);
-    await Promise.all([...this.#buffers.values()].map((buffer) => buffer.flush(last)));
+    const scope = this.#createScope(() => undefined);
+    const last = this.#createTargets(scope);
+    await Promise.all([...this.#buffers.values()].map((buffer) => buffer.flush(last, scope)));
   }
 
   #read<T>(
@@ -190,7 +211,7 @@ class Scope implements TransactionRun {
   }
 
   #write(command: PlannedCommand<unknown>): void {
-    this.accesses.push(accessOf(command));
+    if (command.shared === undefined) this.accesses.push(accessOf(command));
     this.#writes.push(command);
     requireFewParts(this.#reads.length + this.#writes.length);
   }
@@ -199,9 +220,23 @@ class Scope implements TransactionRun {
   async commit(): Promise<TryAbort | null> {
     if (this.#writes.length === 0) return this.#checkReads();
     const steps = [...this.#reads, ...this.#writes.map((command) => ({ command }))];
-    const { abort } = await tryCommit(this.#contest, steps, false);
-    if (abort === undefined) return null;
-    return { ...abort, part: Math.max(0, abort.part - this.#reads.length) };
+    try {
+      const { abort } = await tryCommit(this.#contest, steps, false);
+      if (abort === undefined) return null;
+      const part = Math.max(0, abort.part - this.#reads.length);
+      if (!mayPass(abort) && this.#fallsBack([this.#writes[part]!], abortError(abort))) return FALLBACK;
+      return { ...abort, part };
+    } catch (error) {
+      // An older leader refuses the whole request.
+      if (this.#fallsBack(this.#writes, error)) return FALLBACK;
+      throw error;
+    }
+  }
+
+  #fallsBack(writes: readonly PlannedCommand<unknown>[], error: unknown): boolean {
+    if (!writes.some(({ shared }) => shared?.needsFallback(error))) return false;
+    this.#contest.mayShare = false;
+    return true;
   }
 
   /** Returns a conflict if the function may have thrown because its reads were inconsistent. */

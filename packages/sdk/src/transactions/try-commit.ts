@@ -47,8 +47,10 @@ export async function tryCommit(contest: Contest, steps: readonly Step[], needsR
   requireFewParts(steps.length);
   const pieces = await cut(contest, steps);
   requireFewParts(pieces.length);
-  // The count of a read cannot be divided between two owners (rule 37).
-  const divided = pieces.find(({ step }, index) => "check" in steps[step]! && pieces[index + 1]?.step === step);
+  // Neither the count of a read (rule 37) nor a shared command can be divided between two owners.
+  const divided = pieces.find(
+    ({ step }, index) => pieces[index + 1]?.step === step && ("check" in steps[step]! || isShared(steps[step]!)),
+  );
   if (divided !== undefined) {
     // After a merge, one group answers the whole read, so none refuses the outdated hint of the other.
     for (const { step, range } of pieces) if (step === divided.step) router.refused(machineOf(steps[step]!), range);
@@ -152,7 +154,20 @@ function createRequest(
     byGroup.get(range.group)!.push(toPart(steps[step]!, index, span));
   }
   const groups = [...byGroup].sort(([one], [other]) => one - other).map(([group, parts]) => ({ group, parts }));
-  return { kind: "commit", groups, claimant, patienceMs, line: chooseLine(steps, pieces, groups[0]?.group) };
+  const shared = pieces.filter(({ step }) => isShared(steps[step]!));
+  if (shared.length === 0)
+    return { kind: "commit", groups, claimant, patienceMs, line: chooseLine(steps, pieces, groups[0]?.group) };
+  // The coordinator stores no intent, so its shared keys stay free for other transactions (log rule 21).
+  const coordinator = Math.min(...shared.map(({ range }) => range.group));
+  groups.sort((one, other) => Number(other.group === coordinator) - Number(one.group === coordinator));
+  // Clients know different entries of a log, so only the ends of their spans are equal.
+  const [reserved] = shared.flatMap(({ range, span }) => (range.group === coordinator ? [] : span.end)).sort();
+  const line = reserved === undefined ? chooseLine(steps, pieces, coordinator) : positionOf(reserved);
+  return { kind: "commit", groups, claimant, patienceMs, line };
+}
+
+function isShared(step: Step): boolean {
+  return "command" in step && step.command.shared !== undefined;
 }
 
 /** Reads and conditions have no line, because they do not block each other. */
