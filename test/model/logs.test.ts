@@ -7,12 +7,13 @@ import { whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { appendBurst, burst, flood, floodCount } from "./logs/appends.ts";
-import { KNOWN_TARGETS, KnownLog } from "./logs/known-log.ts";
+import { KNOWN_TARGETS, KnownLog, TRANSACTION_FORMS } from "./logs/known-log.ts";
 import { place, Readers } from "./logs/readers.ts";
 import { amid, bindActs, DELAYED, racesOf, WITH_OUTAGES } from "./races/amid.ts";
 import { inTurns } from "./races/turns.ts";
 
 const flag = fc.boolean();
+const form = fc.constantFrom("batch", "batch", "batch", ...TRANSACTION_FORMS);
 const back = fc.constantFrom(0, 0, 1, 3, 10);
 const splitOffset = fc.constantFrom(-1, 0, 1, 2, 2, 3);
 
@@ -21,13 +22,13 @@ const splitOffset = fc.constantFrom(-1, 0, 1, 2, 2, 3);
 const few = fc.constantFrom(1, 1, 2, 3);
 const act = (name: string, ...parameters: fc.Arbitrary<unknown>[]) => fc.tuple(fc.constant(name), ...parameters);
 const harmless = [
-  act("grows", few, flag),
-  act("outruns", few, flag, fc.nat(2)),
+  act("grows", few, form),
+  act("outruns", few, form, fc.nat(2)),
   act("trims", fc.nat(2)),
   act("splits", splitOffset, flag),
 ];
 const withoutLoss = fc.oneof(...harmless);
-const anyAct = fc.oneof(...harmless, act("loses", few), act("replaces", few, few, flag));
+const anyAct = fc.oneof(...harmless, act("loses", few), act("replaces", few, few, form));
 const sometimes = (races) => fc.oneof(fc.constant([]), races, races);
 
 async function startRaces(run: Run) {
@@ -35,22 +36,22 @@ async function startRaces(run: Run) {
   const readers = new Readers(run, known);
   const { client } = run.rival;
   const acts = {
-    grows: (count, inTransaction) => known.grow(client, count, inTransaction),
-    outruns: (count, inTransaction, kept) => acts.grows(count + kept, inTransaction).then(() => known.trim(kept)),
+    grows: (count, how) => known.grow(client, count, how),
+    outruns: (count, how, kept) => acts.grows(count + kept, how).then(() => known.trim(kept)),
     trims: (kept) => known.trim(kept),
     splits: (offset, isWide) => known.split(offset, isWide),
     loses: (count) => known.lose(count),
-    replaces: (lost, count, inTransaction) => known.lose(lost).then(() => acts.grows(count, inTransaction)),
+    replaces: (lost, count, how) => known.lose(lost).then(() => acts.grows(count, how)),
     waits: (ms) => run.world.sleep(ms),
   };
   const perform = ([name, ...parameters]) => acts[name](...parameters);
   const bind = (races) => bindActs(races, perform);
   const commands = {
     change: (_caller, drawn) => perform(drawn),
-    grow: (caller, count, inTransaction, races) =>
-      amid(run, caller.client, bind(races), () => known.grow(caller.client, count, inTransaction)),
+    grow: (caller, count, how, races) =>
+      amid(run, caller.client, bind(races), () => known.grow(caller.client, count, how)),
     /** The transaction writes to both sides of a split. */
-    leaveSeam: (caller, count) => known.split(2, true).then(() => known.grow(caller.client, count + 1, true)),
+    leaveSeam: (caller, count, how) => known.split(2, true).then(() => known.grow(caller.client, count + 1, how)),
     append: (caller, plan, races) => appendBurst(run, known, caller, plan, bind(races)),
     /** The first append gives up while its request is late, or while its outcome cannot be settled. */
     appendLate: (caller, [first, ...others], delayed) =>
@@ -74,7 +75,7 @@ async function startRaces(run: Run) {
     follow: (caller, after, workMs, races) => readers.follow(caller, after, workMs, bind(races)),
   };
   // Few programs need an empty log.
-  if (run.world.seed % 5 > 0) await acts.grows(3, false);
+  if (run.world.seed % 5 > 0) await acts.grows(3, "batch");
   return inTurns(commands, { end: () => known.verifyKeys() });
 }
 
@@ -83,8 +84,8 @@ testModel("each call of a log fits its history, whatever happens between two req
   small: { runs: 16, quickRuns: 1, stepsMax: 40 },
   commands: {
     change: [12, anyAct],
-    grow: [8, few, flag, sometimes(racesOf(withoutLoss, 3, 2))],
-    leaveSeam: [4, few],
+    grow: [8, few, form, sometimes(racesOf(withoutLoss, 3, 2))],
+    leaveSeam: [4, few, fc.constantFrom(...TRANSACTION_FORMS)],
     append: [
       16,
       burst,
@@ -99,7 +100,7 @@ testModel("each call of a log fits its history, whatever happens between two req
     appendLate: [8, burst, fc.constantFrom("one request", "one request", "request", "reply", "outage")],
     returnAfterLoss: [
       8,
-      act("replaces", few, fc.nat(4), flag),
+      act("replaces", few, fc.nat(4), form),
       fc.constantFrom("read", "read", "follow", "trim"),
       fc.nat(2),
     ],
@@ -144,6 +145,9 @@ function startCallers(run: Run) {
       await Promise.all(appends);
     },
     appendPair: ({ client }: Caller) => log.appendPair(client),
+    appendPairAtCommit: ({ client }: Caller, tenant) => log.appendPairAtCommit(client, tenant),
+    appendOnce: ({ client }: Caller, repeats) => log.appendOnce(client, repeats),
+    appendIfLast: ({ client }: Caller) => log.appendIfLast(client),
     read: ({ client }: Caller, distance, limit) => log.read(client, distance, limit),
     readEnd: ({ client }: Caller) => log.end(client),
     trim: ({ client }: Caller, distance) => log.trim(client, distance),
@@ -171,6 +175,9 @@ testModel("a log is one list for callers that run at once", {
   commands: {
     append: [8, appends],
     appendPair: [4],
+    appendPairAtCommit: [4, fc.constantFrom("a", "b", "c")],
+    appendOnce: [3, flag],
+    appendIfLast: [2],
     read: [4, fc.option(back), fc.constantFrom(1, 2, 100)],
     readEnd: [2],
     trim: [3, back],

@@ -18,6 +18,8 @@ const append = (...lengths: number[]) =>
     limit: fc.constantFrom(null, null, null, "timeout", "timeout", "signal"),
     limitMs: fc.constantFrom(0, 1, 3, 20, 150),
     pauseMs: fc.constantFrom(0, 0, 0, 2, 30),
+    /** `end` expects the end that the log had at the call. */
+    condition: fc.constantFrom(null, null, null, "key", "key", "end"),
     /** The connection uses another log first, and may forget the appenders that are idle. */
     visitsAnother: fc.constantFrom(false, false, false, true),
   });
@@ -42,34 +44,62 @@ export async function appendBurst(run: Run, known: KnownLog, caller: Caller, pla
   });
   await known.learn();
   let previous = 0;
-  for (const { value, index, error } of outcomes) {
+  for (const { value, index, error, settled } of outcomes) {
     known.pending.delete(value);
     const found = known.plain.entries.findIndex((entry) => entry.value === value);
+    const outcome = (await settled)?.outcome;
+    if (outcome !== undefined && !(outcome === "forgotten" && run.hasFaults))
+      assert.equal(outcome, found < 0 ? "not-applied" : "applied", `${value.slice(0, 8)} is settled wrongly`);
     if (error?.outcome === "unknown") run.hit(found < 0 ? "unknown append is absent" : "unknown append is in the log");
     else assert.equal(found, index ?? -1, `the append of ${value.slice(0, 8)} has ended with ${index ?? error}`);
     assert.ok(found < 0 || found > previous, `entry ${found} has overtaken entry ${previous} of its connection`);
     previous = Math.max(previous, found);
   }
+  await repeatKeyed(
+    run,
+    known,
+    outcomes.filter(({ idempotencyKey, value }) => idempotencyKey && value.length < TOO_LARGE),
+  );
+}
+
+/** Another client repeats the appends at once, each twice. Each value must then be in the log once. */
+async function repeatKeyed(run: Run, known: KnownLog, outcomes): Promise<void> {
+  const indexOf = (wanted: string) => known.plain.entries.findIndex(({ value }) => value === wanted);
+  for (const { value } of outcomes) if (indexOf(value) < 0) known.pending.add(value);
+  const twice = [...outcomes, ...outcomes];
+  const log = known.open(run.rival.client);
+  const indexes = await Promise.all(twice.map(({ value, idempotencyKey }) => log.append(value, { idempotencyKey })));
+  if (twice.length > 0) await known.learn();
+  assert.deepEqual(
+    indexes,
+    twice.map(({ value }) => indexOf(value)),
+  );
 }
 
 async function visitAnother({ client }: Caller, number: number): Promise<void> {
   await client.log(`other-${number % 5}`).append(null);
 }
 
-async function appendOne(run: Run, known: KnownLog, caller: Caller, { length, limit, limitMs = 0 }) {
+async function appendOne(run: Run, known: KnownLog, caller: Caller, { length, limit, limitMs = 0, condition = null }) {
   const [value, stop, beganMs] = [known.newValue(length), new AbortController(), run.world.nowMs];
   if (limit === "signal" && limitMs === 0) stop.abort();
   else if (limit === "signal") caller.client.process.clock.after(limitMs, () => stop.abort());
   const options = { timeout: { timeoutMs: limitMs }, signal: { signal: stop.signal } }[limit];
   const hasLimit = limit === "signal" || (limit === "timeout" && limitMs > 0);
-  const outcome = await known
+  const idempotencyKey = condition === "key" ? value : undefined;
+  const expectedEnd = condition === "end" ? known.plain.last : undefined;
+  const { index, error } = await known
     .open(caller.client)
-    .append(value, options)
+    .append(value, { ...options, idempotencyKey, expectedEnd })
     .then(
-      (index) => ({ value, index, error: undefined }),
-      (error) => ({ value, index: undefined, error }),
+      (index) => ({ index, error: undefined }),
+      (error) => ({ index: undefined, error }),
     );
-  const { error } = outcome;
+  const settled = error?.outcome === "unknown" ? caller.client.client.settle(error.request, { timeoutMs: 0 }) : null;
+  if (settled !== null) run.spawn(settled);
+  const outcome = { value, index, error, settled, idempotencyKey };
+  if (expectedEnd !== undefined && error === undefined) assert.equal(index, expectedEnd + 1);
+  if (error?.code === "REFUSED" && error.detail.last > expectedEnd) return outcome;
   const tookMs = run.world.nowMs - beganMs;
   if (hasLimit && !run.hasFaults) assert.ok(tookMs <= limitMs + OVERRUN_MS, `${tookMs} ms, not ${limitMs}`);
   if (limit === "signal" && limitMs === 0) assert.equal(error?.outcome, "not-applied");

@@ -18,6 +18,10 @@ export function loseEntries(client: VirtualClient, name: string, kept: number): 
   return client.transact(async (tx) => tx.in(client.keyspace(`log.${name}`)).deleteRange(lost));
 }
 
+/** How a transaction appends: by reading the end, at the commit, in both ways, or at the commit beside other logs. */
+export const TRANSACTION_FORMS = ["read", "commit", "mixed", "several"] as const;
+type Form = "batch" | (typeof TRANSACTION_FORMS)[number];
+
 export class KnownLog {
   readonly plain: PlainLog = new PlainLog();
   /** The values that may still reach the log. */
@@ -42,12 +46,23 @@ export class KnownLog {
   }
 
   /** Appends `count` entries as one batch, or in one transaction. */
-  async grow(client: VirtualClient, count: number, inTransaction: boolean): Promise<void> {
+  async grow(client: VirtualClient, count: number, form: Form): Promise<void> {
     const values = Array.from({ length: count }, () => this.newValue());
-    const indexes = await (inTransaction
-      ? client.transact((tx) => Promise.all(values.map((value) => tx.in(client.log(NAME)).append(value))))
-      : Promise.all(values.map((value) => this.open(client).append(value))));
+    const appendAll = (tx) => {
+      if (form === "several") for (const name of ["a", "b"]) tx.in(client.log(`beside-${name}`)).appendAtCommit(null);
+      const asksForIndex = (offset) => form === "read" || (form === "mixed" && offset % 2 === 1);
+      return Promise.all(
+        values.map((value, offset) =>
+          tx.in(client.log(NAME))[asksForIndex(offset) ? "append" : "appendAtCommit"](value),
+        ),
+      );
+    };
+    const returned = await (form === "batch"
+      ? Promise.all(values.map((value) => this.open(client).append(value)))
+      : client.transact(appendAll));
     await this.learn();
+    const first = this.plain.entries.findIndex(({ value }) => value === values[0]);
+    const indexes = returned.map((index, offset) => index ?? first + offset);
     assert.deepEqual(
       indexes.map((index) => this.plain.entries[index]?.value),
       values,
@@ -88,7 +103,7 @@ export class KnownLog {
   /** Nothing may be under way. */
   async verifyKeys(): Promise<void> {
     const real = [];
-    for await (const { key, modRevision } of this.#keys.scan({ prefix: "" }, { keysOnly: true }))
+    for await (const { key, modRevision } of this.#keys.scan({ prefix: "entry/" }, { keysOnly: true }))
       real.push(`${Number(key.slice("entry/".length))}@${modRevision}`);
     const expected = this.plain.entries.slice(this.plain.first).map(({ position }) => position);
     assert.deepEqual(real, expected);

@@ -72,10 +72,12 @@ export class Readers {
     const { plain } = this.#known;
     const [began, start, stop] = [plain.now, drawn && this.#placeOf(drawn), new AbortController()];
     const pages: (readonly LogEntry[])[] = [];
-    const options = { ...(start && { after: nameOf(start) }), signal: stop.signal };
+    const limit = 1 + (plain.last % 4);
+    const options = { ...(start && { after: nameOf(start) }), limit, signal: stop.signal };
     const consume = async () => {
       for await (const page of this.#known.open(caller.client).follow(options)) {
         assert.ok(page.length > 0 && !stop.signal.aborted, "a batch is empty, or comes after the abort");
+        assert.ok(page.length <= limit, "a batch exceeds the limit");
         if (pages.push(page) <= SLOW_BATCHES && workMs > 0) await caller.sleep(workMs);
       }
       assert.ok(stop.signal.aborted, "a follower has ended by itself");
@@ -83,7 +85,7 @@ export class Readers {
     let ending: { error?: { code: string } } | undefined;
     await amidBackground(this.#run, caller.client, races, () => void settle(consume()).then((how) => (ending = how)));
     // A follower that starts beyond the end may have found its place by now, and needs an entry after it.
-    await this.#known.grow(rival.client, Math.max(1, (start?.index ?? 0) + 1 - plain.last), false);
+    await this.#known.grow(rival.client, Math.max(1, (start?.index ?? 0) + 1 - plain.last), "batch");
     const isCalm = !hasFaults && races.every(({ delayed }) => delayed !== "long outage");
     const limitMs = isCalm ? FOLLOW_MS.calm : FOLLOW_MS.troubled;
     await world.until(() => ending ?? pages.at(-1)?.at(-1)!.position === plain.entries.at(-1)!.position, limitMs);

@@ -16,6 +16,8 @@ export const LOG_EVENTS: readonly string[] = [
   "appending transaction runs again",
   "trim overtakes a follower",
   "reader crosses a seam",
+  "repeated append returns its first index",
+  "append misses its expected end",
 ];
 
 /** Its value is its place in the list of all appends. */
@@ -26,6 +28,8 @@ interface Append {
   readonly after: number;
   failedAs?: Outcome;
   index?: number;
+  /** It is known to be in the log, perhaps without its index. */
+  isApplied?: boolean;
 }
 
 interface SeenEntry {
@@ -45,6 +49,7 @@ export class CheckedLog {
   readonly #appends: Append[] = [];
   /** The oldest entry that is left lies between these. */
   readonly #trims = { begun: 1, ended: 1 };
+  #lastKeyed: number | null = null;
   readonly #followers: { readonly client: VirtualClient; index: number }[] = [];
 
   constructor(judge: Judge, name: string) {
@@ -52,12 +57,14 @@ export class CheckedLog {
     this.name = name;
   }
 
-  /** Lets `send` append a new value. It returns the index. */
-  async record(writer: object, send: (value: number) => Promise<number>): Promise<void> {
+  /** Lets `send` append a new value. It returns the index, or null if it does not learn it. */
+  async record(writer: object, send: (value: number) => Promise<number | null>): Promise<void> {
     const append: Append = { writer, after: this.last };
     const value = this.#appends.push(append) - 1;
     try {
-      this.see({ index: await send(value), value });
+      const index = await send(value);
+      append.isApplied = true;
+      if (index !== null) this.see({ index, value });
     } catch (error) {
       if (error instanceof QuorateError) append.failedAs = error.outcome;
       throw error;
@@ -82,7 +89,53 @@ export class CheckedLog {
   async append(client: VirtualClient, options: CallOptions = {}): Promise<void> {
     const previous = this.#appends.findLast(({ writer }) => writer === client)?.index ?? Infinity;
     if (previous < this.#trims.ended) this.#judge.hit("writer returns after its last entry was trimmed");
-    await this.record(client, (value) => this.#open(client).append(value, options));
+    const append = this.#appends.length;
+    try {
+      await this.record(client, (value) => this.#open(client).append(value, options));
+    } catch (error) {
+      if (error instanceof QuorateError && error.outcome === "unknown") void this.#settle(client, append, error);
+      throw error;
+    }
+  }
+
+  /** Appends a value with an idempotency key. If `repeats`, it sends the last such value again, perhaps that of another client. */
+  async appendOnce(client: VirtualClient, repeats: boolean, options: CallOptions = {}): Promise<void> {
+    // The first copy to arrive decides the place, so these have no writer whose order they keep.
+    if (!repeats || this.#lastKeyed === null)
+      this.#lastKeyed = this.#appends.push({ writer: {}, after: this.last }) - 1;
+    const value = this.#lastKeyed;
+    const wasSeen = this.#appends[value]!.index !== undefined;
+    const index = await this.#open(client).append(value, { ...options, idempotencyKey: `key ${value}` });
+    this.see({ index, value });
+    if (wasSeen) this.#judge.hit("repeated append returns its first index");
+  }
+
+  /** Expects the last entry that any client has seen. */
+  async appendIfLast(client: VirtualClient, options: CallOptions = {}): Promise<void> {
+    const { last } = this;
+    try {
+      await this.record(client, async (value) => {
+        const index = await this.#open(client).append(value, { ...options, expectedEnd: this.#nameEntry(last) });
+        if (index !== last + 1) this.#judge.fail("Q13", `an append that expects the end ${last} gets index ${index}`);
+        return index;
+      });
+    } catch (error) {
+      if (!isFailure(error, "REFUSED")) throw error;
+      if (!(Number(error.detail["last"]) > last)) this.#judge.fail("Q13", `the end was ${last}, but: ${error.message}`);
+      this.#judge.hit("append misses its expected end");
+    }
+  }
+
+  /** Appends two values at the commit of a transaction, which also changes a key that others use. */
+  async appendPairAtCommit(client: VirtualClient, tenant: string, options: CallOptions = {}): Promise<void> {
+    const values = [this.#appends.length, this.#appends.length + 1];
+    const committed = client.transact(async (tx) => {
+      const keys = tx.in(client.tenants("appenders").at(tenant));
+      await keys.get("last");
+      keys.put("last", String(values[0]));
+      for (const value of values) tx.in(client.log(this.name)).appendAtCommit(value);
+    }, options);
+    await Promise.all(values.map(() => this.record(committed, () => committed.then(() => null))));
   }
 
   /** Appends two values in a transaction. */
@@ -151,9 +204,16 @@ export class CheckedLog {
     return late === undefined ? "" : `a follower of ${this.name} is at entry ${late.index} of ${this.last}`;
   }
 
-  /** Checks the outcomes and the order of the appends. */
+  /** Checks the outcomes and the order of the appends. Some client must have seen the end of the log. */
   verify(): void {
     const lastOfWriter = new Map<object, number>();
+    // A trim may have removed an entry before anybody has read it.
+    const unseen = this.#appends.filter(({ isApplied, index }) => isApplied === true && index === undefined);
+    if (unseen.length > this.last - this.entries.size)
+      this.#judge.fail(
+        "Q13",
+        `${this.name} lacks the applied value ${this.#appends.indexOf(unseen[0]!)}, or a later one`,
+      );
     for (const [value, { writer, index, failedAs }] of this.#appends.entries()) {
       if (index === undefined) continue;
       const previous = lastOfWriter.get(writer) ?? 0;
@@ -161,10 +221,24 @@ export class CheckedLog {
       if (failedAs === "unknown") this.#judge.hit("append with an unknown outcome is in the log");
       if (failedAs === "not-applied") this.#judge.fail("Q13", `${subject} was reported as not applied`);
       if (index < previous) this.#judge.fail("Q13", `${subject} has overtaken entry ${previous} of its writer`);
+      if (writer instanceof Promise && previous > 0 && index !== previous + 1)
+        this.#judge.fail("Q13", `${subject} does not follow entry ${previous} of its transaction`);
       const revisions = [previous, index].map((each) => this.entries.get(each)?.position?.split("@")[1]);
       if (writer instanceof Promise && !revisions.includes(undefined) && revisions[0] !== revisions[1])
         this.#judge.hit("reader crosses a seam");
       lastOfWriter.set(writer, index);
+    }
+  }
+
+  async #settle(client: VirtualClient, value: number, { request, message }: QuorateError): Promise<void> {
+    if (request === null) return this.#judge.fail("Q13", `the append of ${value} cannot be settled: ${message}`);
+    try {
+      const { outcome } = await client.client.settle(request);
+      if (outcome === "applied") this.#appends[value]!.isApplied = true;
+      if (outcome === "not-applied") this.#appends[value]!.failedAs = outcome;
+    } catch (error) {
+      // The outcome stays unknown.
+      if (!(error instanceof QuorateError)) throw error;
     }
   }
 

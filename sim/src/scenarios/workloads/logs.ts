@@ -74,6 +74,9 @@ class Logs implements Workload {
     return succeeds(
       random.pick([
         () => random.pick([log, log, this.#stores.log]).appendPair(client, options),
+        () => log.appendPairAtCommit(client, random.pick(["a", "b", "c"]), options),
+        () => log.appendOnce(client, random.below(2) === 0, options),
+        () => log.appendIfLast(client, options),
         () => log.read(client, random.pick([null, 0, 2, 8]), random.pick([2, 100]), options),
         () => log.end(client, options),
         () => log.trim(client, random.pick([0, 3, 10]), options),
