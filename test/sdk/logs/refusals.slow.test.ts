@@ -3,13 +3,19 @@ import { test } from "node:test";
 import { lowerKnobs } from "@quorate/base";
 import { routerOf } from "@quorate/client";
 import { encodeEntry, entryKey, keyspaceCodecs } from "@quorate/kv";
-import { FIRST_KEYED_GROUP, KEYSPACE_MACHINE, tenantPrefix } from "@quorate/ranges";
+import { FIRST_KEYED_GROUP, KEYSPACE_MACHINE, spanOfKey, tenantPrefix } from "@quorate/ranges";
+import {
+  keyspaceCommandPermissions,
+  keyspaceSpanPermissions,
+} from "../../../packages/server/src/security/keyspace-permissions.ts";
 import { startCluster } from "../../cluster/virtual-cluster.ts";
 import { listStore } from "./list-store.ts";
 
 const PREFIX = tenantPrefix("log.db", "");
 const ENTRY = encodeEntry("", Uint8Array.of(7));
 const append = (fields = {}) => ({ kind: "appendEntries", prefix: PREFIX, known: 0, entries: [ENTRY], ...fields });
+const appendIf = (fields) =>
+  append({ kind: "appendIf", idempotencyKeys: [], expectedIndex: null, expectedRevision: null, ...fields });
 const unwatched = (operation) => ({ kind: "unwatched", readAt: 0, operation });
 const put = (key: string) => ({ kind: "put", key, value: ENTRY, flags: 0, ttlMs: 0 });
 const remove = (from: string, end: string) => ({
@@ -43,6 +49,9 @@ test("a node refuses malformed commands of logs, and changes nothing", async (t)
     "too many entries": append({ entries: Array.from({ length: 501 }, () => ENTRY) }),
     "an entry without a value": append({ entries: [ENTRY, ENTRY.subarray(0, -1)] }),
     "an entry of another format": append({ entries: [ENTRY.with(0, 2)] }),
+    "a conditional append to another keyspace": appendIf({ prefix: tenantPrefix("orders", "") }),
+    "an idempotency key without an entry": appendIf({ idempotencyKeys: ["a", "b"] }),
+    "one idempotency key twice": appendIf({ entries: [ENTRY, ENTRY], idempotencyKeys: ["a", "a"] }),
     "a put to another keyspace": unwatched(put(`${tenantPrefix("orders", "")}key`)),
     "a delete beyond the log": unwatched(remove(PREFIX, "g")),
     "an increment": unwatched({ kind: "increment", key: `${PREFIX}key`, by: 1 }),
@@ -55,6 +64,14 @@ test("a node refuses malformed commands of logs, and changes nothing", async (t)
   await q.keyspace("log.db").put(`${entryKey(2)}x`, "");
   await assert.rejects(send(append()), { code: "REFUSED", message: /not an entry/u });
   await assert.rejects(log.append(0), { code: "LOG_CHANGED", outcome: "not-applied" });
+});
+
+test("an append needs the right to write the end of the log, and the receipt of its idempotency key", () => {
+  const needed = keyspaceCommandPermissions(appendIf({ idempotencyKeys: ["a"] }));
+  assert.deepEqual(needed, [
+    ...keyspaceCommandPermissions(append()),
+    ...keyspaceSpanPermissions("write", spanOfKey(`${PREFIX}once/a`)),
+  ]);
 });
 
 test("a writer goes on after a refusal that it has learned of too late", async (t) => {
