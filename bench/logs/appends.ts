@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import { connect, type Quorate, startTestCluster, type Transaction } from "quorate";
 import { Load } from "../../packages/cli/src/load.ts";
 import { roundToHundredths } from "../idle-cost.ts";
@@ -36,7 +35,7 @@ async function measurePlainAppends(options: AppendsOptions): Promise<object> {
 
 /** Compares transactions that append at the commit with those that put. Each also changes a key, in any of the groups. */
 async function measureTransactions(options: AppendsOptions): Promise<object> {
-  await using cluster = await startTestCluster({ folder: join(options.folder, "transactions") });
+  await using cluster = await startTestCluster({ folder: options.folder });
   const clients = Array.from({ length: 4 }, () => connect(cluster.endpoints));
   const value = "x".repeat(options.valueBytes);
   let key = 0;
