@@ -110,11 +110,14 @@ export class CheckedStores {
   readonly log: CheckedLog;
   /** By their counts. A store that does not sync its writes may restart with any earlier one. */
   readonly states: StoreState[] = [EMPTY_STATE];
+  /** Without digests, a writer waits for no slow replica, which then falls behind the snapshots. */
+  readonly hasDigests: boolean;
   readonly #judge: Judge;
   /** The values whose calls have failed with the outcome `applied`. */
   readonly #promised: number[] = [];
 
-  constructor(judge: Judge, name: string) {
+  constructor(judge: Judge, name: string, hasDigests: boolean) {
+    this.hasDigests = hasDigests;
     this.#judge = judge;
     this.log = new CheckedLog(judge, name);
   }
@@ -123,6 +126,7 @@ export class CheckedStores {
   async open(client: VirtualClient, count: number = 0): Promise<OpenStore> {
     const judge = this.#judge;
     const store = new HashStore(judge, client, this.states[Math.max(0, count)]!);
+    if (!this.hasDigests) Object.assign(store, { digest: undefined });
     store.onApplied = (entry) => {
       this.log.see(entry);
       this.#check(store.state);

@@ -39,7 +39,7 @@ class Logs implements Workload {
   constructor(run: ScenarioRun, cluster: VirtualCluster, connect: VirtualCluster["connect"]) {
     this.#run = run;
     this.#log = new CheckedLog(run, "events");
-    this.#stores = new CheckedStores(run, "store");
+    this.#stores = new CheckedStores(run, "store", run.random("digests").below(2) === 0);
     this.#hosts = new WorkerPair(run, cluster, connect, (client) => this.#host(client));
     this.targets = [
       ...[this.#log, this.#stores.log].flatMap((log) => [-1, 1, 4].map((offset) => targetNearEnd(log, offset))),
@@ -122,7 +122,8 @@ class Logs implements Workload {
   #useReplica(random: Random): void {
     const open = random.pick(this.#replicas);
     const options = { timeoutMs: random.pick([20, 3_000, 3_000]) };
-    const kind = random.pick(["call", "call", "call", "call", "barrier", "barrier", "compare"] as const);
+    const last = this.#stores.hasDigests ? "compare" : "barrier";
+    const kind = random.pick(["call", "call", "call", "call", "barrier", "barrier", last] as const);
     const use = (): Promise<void> =>
       kind === "compare" ? open.replica.compare(options) : this.#stores[kind](open, options);
     open.client.process.enter(() => this.#run.spawn(succeeds(use)));
