@@ -78,6 +78,6 @@ export { dueDateOf, dueMark } from "./recipes/job-index.ts";
 export { JobKeys, jobName, QUEUES_PREFIX } from "./recipes/job-keys.ts";
 export { type Job, jobQueue } from "./recipes/index.ts";
 export type { LogEntry, ReplicatedLog } from "./logs/types.ts";
-export type { ReplicatedStore, StoreReplica } from "./logs/store-types.ts";
+export type { ReplicatedStore, ReplicateOptions, StoreReplica } from "./logs/store-types.ts";
 export { POSITION_RULE } from "./logs/entries.ts";
 export { StoreOperator, type StoreStatus } from "./logs/store-operator.ts";

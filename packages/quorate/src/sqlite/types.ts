@@ -1,0 +1,94 @@
+import type { AsyncClosable } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
+import type { LogEntry, ReplicatedStore, StoreReplica } from "@quorate/sdk";
+
+/** What SQLite returns. An integer is a bigint only if a number cannot hold it. */
+export type SqlValue = null | number | bigint | string | Uint8Array;
+/** A boolean is stored as 1 or 0, and a date as its ISO text. */
+export type SqlInput = SqlValue | boolean | Date | ArrayBufferView;
+/** An object has the values of named parameters. */
+export type SqlValues = readonly SqlInput[] | Readonly<Record<string, SqlInput>>;
+export type SqlStatement = readonly [sql: string, values?: SqlValues];
+export type SqlRow = Record<string, SqlValue>;
+
+export interface SqlRows<Row = SqlRow> {
+  readonly rows: Row[];
+  /** The same rows. Unlike objects, they keep columns that have the same name. */
+  readonly arrays: SqlValue[][];
+}
+
+export interface SqlRunResult<Row = SqlRow> extends SqlRows<Row> {
+  readonly changes: number;
+  /** 0 if the call has inserted nothing so far. */
+  readonly lastInsertRowid: number | bigint;
+}
+
+export interface SqlCommandOptions {
+  /** For 24 hours, a repetition changes nothing, and returns the first result. */
+  readonly idempotencyKey?: string;
+  /** With false, this call neither checks foreign keys nor runs their actions. */
+  readonly foreignKeys?: boolean;
+}
+
+export interface SqlCallOptions extends SqlCommandOptions, CallOptions {}
+
+/** One transaction, as an entry of the log. `sqlCommand` makes it. */
+export interface SqlCommand extends SqlCommandOptions {
+  /** The version of this format. */
+  readonly sqlite: 1;
+  readonly dateMs: number;
+  readonly seed: Uint8Array;
+  /** A string is a script. */
+  readonly sql: string | readonly SqlStatement[];
+}
+
+/** One transaction without a date and a seed, under stricter rules. */
+export type SqlListCommand = readonly (readonly [sql: string, ...values: unknown[]])[];
+
+/** It has either `rows`, or an `error`. After an error, nothing has changed. */
+export interface SqlCommandResult {
+  /** Those of the last statement. */
+  readonly rows?: SqlRow[];
+  /** One for each statement of a `SqlCommand`; none for a script. */
+  readonly results?: SqlRunResult[];
+  readonly error?: string;
+  /** SQLite's extended result code, if a `SqlCommand` has failed. */
+  readonly sqliteCode?: number;
+}
+
+export interface SqliteStoreOptions {
+  /** Learns that the file has changed while it was closed, or got no checksum. The default is a warning of the process. */
+  readonly onWarning?: (message: string) => void;
+}
+
+/** A SQLite file, for `replicate` and `seed`. It may be opened again after `close`. */
+export interface SqliteStore extends ReplicatedStore<SqlCommand | SqlListCommand, SqlCommandResult> {
+  open(): string;
+  apply(entries: readonly LogEntry<SqlCommand | SqlListCommand>[]): SqlCommandResult[];
+  close(): void;
+  save(): Generator<Uint8Array, void, undefined>;
+  load(stream: AsyncIterable<Uint8Array>): Promise<void>;
+  digest(): Promise<string>;
+  beginDigest(): () => Promise<string>;
+  readonly digestVersion: number;
+  hasUnreplicatedData(): boolean;
+  setPosition(position: string): void;
+  /** Reads the local file. An object as the first value has the named parameters. */
+  query(sql: string, ...values: (SqlInput | Readonly<Record<string, SqlInput>>)[]): SqlRow[];
+}
+
+/** One replica of a SQLite database. Its methods throw `REFUSED` if SQLite rejects a statement. */
+export interface ReplicatedSqlite extends AsyncClosable {
+  readonly replica: StoreReplica<SqlCommand | SqlListCommand, SqlCommandResult>;
+  /** Runs one statement on all replicas. */
+  run<Row = SqlRow>(sql: string, values?: SqlValues, options?: SqlCallOptions): Promise<SqlRunResult<Row>>;
+  /** Runs all statements or none, and returns a result for each. */
+  transaction(statements: readonly SqlStatement[], options?: SqlCallOptions): Promise<SqlRunResult[]>;
+  /** Runs a script as one transaction. */
+  exec(script: string, options?: SqlCallOptions): Promise<void>;
+  /** Sees every call that has returned, in any process. */
+  read<Row = SqlRow>(sql: string, values?: SqlValues, options?: CallOptions): Promise<SqlRows<Row>>;
+  /** Reads the file as it is now, which may lack the latest calls of other replicas. */
+  readLocal<Row = SqlRow>(sql: string, values?: SqlValues): SqlRows<Row>;
+  close(): Promise<void>;
+}
