@@ -11,7 +11,7 @@ interface Figures {
   readonly ms: number;
 }
 
-/** Measures the SQLite example: its restart after a kill, and the saving and loading of its snapshot. */
+/** Measures quorate/sqlite: its restart after a kill, and the saving and loading of its snapshot. */
 export async function measureStore(folder: string, megabytes: number, rounds: number): Promise<object> {
   await using cluster = await startTestCluster({ folder, groups: 1 });
   await using q = connect(cluster.endpoints);

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { copyFileSync, readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { check, HistoryRecorder, kv } from "@quorate/check";
 import { connect, startTestCluster } from "quorate";
-import { exampleFolder, runExample } from "../docs/run-examples.ts";
 import { seededRandom } from "../seeded-random.ts";
-import { NEEDS_SQLITE, startShell, STORE_URL } from "./sqlite-shell.ts";
+import { NEEDS_SQLITE, startShell } from "./sqlite-shell.ts";
 
 const KEYS = ["a", "b", "c", "d", "e"];
 const REPLICAS = [0, 1, 2];
@@ -93,13 +92,4 @@ test("three SQLite replicas stay linearizable through kills, a wiped file and a 
     for (const key of KEYS) assert.equal((await call(shells[replica], replica, "get", key)).rows.length, 1);
   const result = check(recorder.history(), kv());
   assert.equal(result.verdict, "linearizable", JSON.stringify(result));
-});
-
-test("the program in the README of the SQLite example prints what it says", NEEDS_SQLITE, async () => {
-  await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
-  await using folder = exampleFolder();
-  copyFileSync(STORE_URL, join(folder.path, "store.mjs"));
-  const [, program] = /```js\n(.*?)```/su.exec(readFileSync(new URL("README.md", STORE_URL), "utf8"));
-  const { stdout, stderr } = await runExample(folder.path, program, cluster.endpoints);
-  assert.equal(stdout, "UNIQUE constraint failed: seats.seat\n1\n", stderr);
 });

@@ -1,0 +1,217 @@
+/**
+ * One open database file: its lock, the connection that writes, the one for local reads, and the views.
+ *
+ * Invariants:
+ * - Nothing is written before the first command, position, snapshot or digest. So a file that is refused stays as it was.
+ * - The descriptor is closed last, because closing any descriptor of a file drops the POSIX locks of the process.
+ * - A seal is written only for a file that nobody else has changed.
+ */
+import { closeSync, openSync, statSync } from "node:fs";
+import { pathToFileURL } from "node:url";
+import type { LogEntry } from "@quorate/sdk";
+import { SCHEMA_PRAGMAS } from "./authorizer.ts";
+import { digestOf } from "./digest.ts";
+import { ACTION, type Connection, openConnection, primaryCodeOf, RESULT, valueOf, VERDICT } from "./driver.ts";
+import { Executor } from "./executor.ts";
+import { type Checkpoint, readPages } from "./pages.ts";
+import { checksumOf, readSeal, removeSeal, writeSeal } from "./seal.ts";
+import type { SqlCommandResult } from "./types.ts";
+
+const READ_PRAGMAS = [...SCHEMA_PRAGMAS, "table_list", "integrity_check"];
+const REFUSED_IN_READS: readonly number[] = [ACTION.transaction, ACTION.savepoint, ACTION.attach];
+
+export class DatabaseFile {
+  position = "";
+  /** Whether the file differs from its seal. Such a file may only be closed. */
+  readonly hasChanged: boolean;
+  readonly #path: string;
+  readonly #writer: Connection;
+  readonly #descriptor: number;
+  /** All connections but the writer. */
+  readonly #others = new Set<Connection>();
+  readonly #digests = new Set<Promise<unknown>>();
+  #reader: Connection | null = null;
+  #executor: Executor | null = null;
+  #viewCount = 0;
+  /** SQLite changes it when another connection writes. */
+  #dataVersion: unknown;
+  #needsSeal = false;
+
+  /** No other store of this process may have the file open. */
+  constructor(path: string) {
+    this.#path = path;
+    this.#writer = connectTo(path);
+    let descriptor;
+    try {
+      this.#descriptor = descriptor = openSync(path, "r");
+      this.hasChanged = this.#inspect();
+    } catch (error) {
+      this.#writer.close();
+      if (descriptor !== undefined) closeSync(descriptor);
+      if (primaryCodeOf(error) !== RESULT.busy) throw error;
+      throw new Error(`${path} is locked. Stop the other process that uses it`, { cause: error });
+    }
+  }
+
+  get hasTables(): boolean {
+    return valueOf(this.#writer, "SELECT 1 FROM sqlite_schema WHERE name <> 'quorate_position'") !== undefined;
+  }
+
+  /** It has SQLite's own functions, and can neither write nor change its settings. */
+  get reader(): Connection {
+    if (this.#reader !== null) return this.#reader;
+    this.#reader = this.#connectReader();
+    this.#reader.setAuthorizer((action, name, value) => {
+      const isSetting = action === ACTION.pragma && value !== null && !READ_PRAGMAS.includes(name!.toLowerCase());
+      return isSetting || REFUSED_IN_READS.includes(action) ? VERDICT.deny : VERDICT.allow;
+    });
+    return this.#reader;
+  }
+
+  apply(entries: readonly LogEntry[]): SqlCommandResult[] {
+    return this.#write((executor) =>
+      entries.map(({ value, position }) => {
+        const result = executor.apply(value, position);
+        this.position = position;
+        return result;
+      }),
+    );
+  }
+
+  setPosition(position: string): void {
+    this.#write((executor) => executor.setPosition(position));
+    this.position = position;
+  }
+
+  /** Makes the file ready for writes, and lets it be sealed at its close. */
+  adopt(): void {
+    this.#write(() => undefined);
+  }
+
+  *save(): Generator<Uint8Array, void, undefined> {
+    const checkpoint = this.#write(() => this.#writer.prepare("PRAGMA wal_checkpoint(PASSIVE)").get<Checkpoint>()!);
+    const view = this.#openView();
+    try {
+      yield* readPages(view, this.#descriptor, `${this.#path}-wal`, checkpoint);
+    } finally {
+      this.#closeView(view);
+    }
+  }
+
+  /** Hashes the data as they are now. */
+  digest(): Promise<string> {
+    // Only in WAL mode does a view let commands go on.
+    this.adopt();
+    const view = this.#openView();
+    const digest = digestOf(view).finally(() => this.#closeView(view));
+    // The caller gets the error.
+    const ended = digest.catch(() => undefined).finally(() => this.#digests.delete(ended));
+    this.#digests.add(ended);
+    return digest;
+  }
+
+  async awaitDigests(): Promise<void> {
+    await Promise.all(this.#digests);
+  }
+
+  /** Closing deletes the WAL, but would hide a failed checkpoint. */
+  emptyWal(): void {
+    this.#closeOthers();
+    const busy = valueOf(this.#writer, "PRAGMA wal_checkpoint(TRUNCATE)");
+    if (busy !== 0) throw new Error(`another connection of this process reads ${this.#path}. Close it`);
+  }
+
+  /** Only `close` may follow. */
+  seal(): void {
+    if (!this.#needsSeal || this.position === "" || this.#noteForeignWrite()) return;
+    this.emptyWal();
+    writeSeal(this.#path, { position: this.position, checksum: checksumOf(this.#descriptor) });
+  }
+
+  close(): void {
+    this.#closeOthers();
+    this.#writer.close();
+    closeSync(this.#descriptor);
+  }
+
+  /** Takes the lock, and reads the position. Returns whether the file differs from its seal. */
+  #inspect(): boolean {
+    const seal = readSeal(this.#path);
+    try {
+      if (valueOf(this.#writer, "SELECT 1 FROM sqlite_schema WHERE name = 'quorate_position'") !== undefined)
+        this.position = String(valueOf(this.#writer, "SELECT position FROM quorate_position") ?? "");
+    } catch (error) {
+      const code = primaryCodeOf(error);
+      if (seal !== null && (code === RESULT.corrupt || code === RESULT.notADatabase)) return true;
+      throw error;
+    }
+    this.#dataVersion = valueOf(this.#writer, "PRAGMA data_version");
+    this.#needsSeal = seal === null;
+    if (seal?.position !== this.position) return false;
+    const walBytes = statSync(`${this.#path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
+    return walBytes > 0 || seal.checksum !== checksumOf(this.#descriptor);
+  }
+
+  /** After an error, the file gets no seal: its disk may be full. */
+  #write<T>(run: (executor: Executor) => T): T {
+    this.#needsSeal = false;
+    if (this.#noteForeignWrite())
+      throw new Error(`another connection has written to ${this.#path}. Start the replica again to rebuild it`);
+    try {
+      const result = run((this.#executor ??= this.#beginWriting()));
+      this.#needsSeal = true;
+      return result;
+    } finally {
+      this.#dataVersion = valueOf(this.#writer, "PRAGMA data_version");
+    }
+  }
+
+  /** The lock does not keep out the connections of this process. A seal that cannot match makes the next start rebuild. */
+  #noteForeignWrite(): boolean {
+    if (valueOf(this.#writer, "PRAGMA data_version") === this.#dataVersion) return false;
+    writeSeal(this.#path, { position: this.position, checksum: "another connection has written" });
+    return true;
+  }
+
+  #beginWriting(): Executor {
+    removeSeal(this.#path);
+    const mode = valueOf(this.#writer, "PRAGMA journal_mode = WAL");
+    if (mode !== "wal") throw new Error(`SQLite cannot keep a WAL for ${this.#path}. Use a local file system`);
+    this.#writer.exec("PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 8000000");
+    const native = openConnection(":memory:");
+    this.#others.add(native);
+    return new Executor(this.#writer, native);
+  }
+
+  #connectReader(): Connection {
+    // A connection that is opened as read-only would weaken the lock.
+    const reader = connectTo(this.#path);
+    this.#others.add(reader);
+    reader.exec("PRAGMA query_only = ON");
+    return reader;
+  }
+
+  #openView(): Connection {
+    const view = this.#connectReader();
+    view.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
+    // Each commit would sort the whole WAL, only to find that the view prevents its checkpoint.
+    if (this.#viewCount++ === 0) this.#writer.exec("PRAGMA wal_autocheckpoint = 0");
+    return view;
+  }
+
+  #closeView(view: Connection): void {
+    if (!this.#others.delete(view)) return;
+    view.close();
+    if (--this.#viewCount === 0) this.#writer.exec("PRAGMA wal_autocheckpoint = 1000");
+  }
+
+  #closeOthers(): void {
+    for (const connection of this.#others) connection.close();
+    this.#others.clear();
+  }
+}
+
+/** With this VFS, the first read locks the file against other processes, but not against the connections of this one. */
+function connectTo(path: string): Connection {
+  return openConnection(process.platform === "win32" ? path : `${pathToFileURL(path).href}?vfs=unix-excl`);
+}

@@ -1,0 +1,184 @@
+/**
+ * The store: it opens, replaces and closes its database file.
+ *
+ * A file that has changed since its clean close counts as an empty store. It is renamed only when the cluster's data
+ * arrive, so a replica that is refused, or a seed, leaves it where it is.
+ */
+import { existsSync, realpathSync, renameSync, rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { argument, QuorateError, reasonOf, warn } from "@quorate/base";
+import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "./command.ts";
+import { DIGEST_VERSION } from "./digest.ts";
+import { type Connection, requireDriver } from "./driver.ts";
+import { DatabaseFile } from "./file.ts";
+import { removeSeal, sealPathOf, syncFolderOf } from "./seal.ts";
+import { narrow, prepareOne, toArguments } from "./statements.ts";
+import type { SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "./types.ts";
+
+export const FILE_RULE: argument.ArgumentRule = (file) =>
+  typeof file === "string" && file !== "" && file !== ":memory:" ? "" : "the path of a file";
+
+const ARGUMENTS = { file: FILE_RULE, options: argument.exactOptions({ onWarning: argument.callback }) };
+/** The lock of a file does not keep out a second store of the same process. */
+const openPaths = new Set<string>();
+
+/**
+ * Returns a SQLite file as a store for `seed` and `replicate`, which open it.
+ *
+ * @example
+ * import { connect } from "quorate";
+ * import { sqliteStore } from "quorate/sqlite";
+ *
+ * await connect().seed("shop", sqliteStore("existing.db"));
+ */
+export function sqliteStore(file: string, options: SqliteStoreOptions = {}): SqliteStore {
+  argument.checkArguments("sqliteStore", ARGUMENTS, [file, options]);
+  return new FileKeeper(file, options).store;
+}
+
+export class FileKeeper {
+  /** Its methods need no `this`, so that users can copy them into another store. */
+  readonly store: SqliteStore = {
+    open: () => this.#open(),
+    close: () => this.#close(),
+    apply: (entries) => this.#takeOver().apply(entries),
+    save: () => this.#takeOver().save(),
+    load: (stream) => this.#load(stream),
+    digest: async () => this.#takeOver().digest(),
+    beginDigest: () => {
+      const digest = this.#takeOver().digest();
+      return () => digest;
+    },
+    digestVersion: DIGEST_VERSION,
+    hasUnreplicatedData: () => !this.#opened.hasChanged && this.#opened.position === "" && this.#opened.hasTables,
+    setPosition: (position) => this.#setPosition(position),
+    query: (sql, ...values) => this.#query(sql, values),
+  };
+  readonly #name: string;
+  readonly #warn: (message: string) => void;
+  /** Without symbolic links. */
+  #path = "";
+  #file: DatabaseFile | null = null;
+  #hadChanged = false;
+
+  constructor(name: string, { onWarning = (message) => warn(new Error(message)) }: SqliteStoreOptions) {
+    requireDriver();
+    this.#name = name;
+    this.#warn = onWarning;
+  }
+
+  get reader(): Connection {
+    if (!this.#opened.hasChanged) return this.#opened.reader;
+    const message = `${this.#name} has changed while it was closed, and is not rebuilt yet. Await a barrier first.`;
+    throw new QuorateError("TOO_STALE", "not-applied", message);
+  }
+
+  get #opened(): DatabaseFile {
+    if (this.#file !== null) return this.#file;
+    throw new QuorateError(
+      "CLOSED",
+      "not-applied",
+      `${this.#name} is not open. Its replica has ended, or not yet begun.`,
+    );
+  }
+
+  #open(): string {
+    const name = this.#name;
+    const path = existsSync(name) ? realpathSync(name) : join(realpathSync(dirname(name)), basename(name));
+    if (openPaths.has(path)) throw new Error(`${path} is locked. Close the other replica of this process that uses it`);
+    const file = new DatabaseFile(path);
+    [this.#path, this.#file, this.#hadChanged] = [path, file, file.hasChanged];
+    openPaths.add(path);
+    try {
+      rmSync(`${path}.incoming`, { force: true });
+      if (!file.hasChanged) return file.position;
+      this.#warn(
+        `${path} has changed since its replica was closed, through damage or another program. ` +
+          `The replica keeps it as ${basename(path)}.changed-DATE, and rebuilds its data from the cluster.`,
+      );
+      return "";
+    } catch (error) {
+      this.#close();
+      throw error;
+    }
+  }
+
+  #close(): void {
+    const file = this.#file;
+    if (file === null) return;
+    this.#file = null;
+    openPaths.delete(this.#path);
+    try {
+      if (existsSync(this.#path)) file.seal();
+    } catch (error) {
+      this.#warn(`${this.#path} got no checksum, so its next start cannot check it: ${reasonOf(error)}`);
+    } finally {
+      file.close();
+    }
+  }
+
+  /** Returns the file, after it has replaced a changed one by an empty one. */
+  #takeOver(): DatabaseFile {
+    if (!this.#opened.hasChanged) return this.#opened;
+    const path = this.#path;
+    const aside = `${path}.changed-${new Date().toISOString().replaceAll(":", "")}`;
+    return this.#replace(() => {
+      if (existsSync(`${path}-wal`)) renameSync(`${path}-wal`, `${aside}-wal`);
+      renameSync(path, aside);
+      syncFolderOf(path);
+      removeSeal(path);
+    });
+  }
+
+  /** After a crash, the new file must meet neither the WAL nor the seal of the old one. */
+  async #load(stream: AsyncIterable<Uint8Array>): Promise<void> {
+    const file = this.#opened;
+    const incoming = `${this.#path}.incoming`;
+    try {
+      await writeFile(incoming, stream, { flush: true });
+    } catch (error) {
+      rmSync(incoming, { force: true });
+      throw error;
+    }
+    await file.awaitDigests();
+    if (this.#file !== file) throw new Error("the database was closed during its load");
+    const old = this.#takeOver();
+    removeSeal(this.#path);
+    old.emptyWal();
+    this.#replace(() => {
+      syncFolderOf(this.#path);
+      renameSync(incoming, this.#path);
+      syncFolderOf(this.#path);
+    }).adopt();
+  }
+
+  /** If this fails, the store is closed. */
+  #replace(moveFiles: () => void): DatabaseFile {
+    const old = this.#opened;
+    this.#file = null;
+    openPaths.delete(this.#path);
+    old.close();
+    moveFiles();
+    this.#file = new DatabaseFile(this.#path);
+    openPaths.add(this.#path);
+    return this.#file;
+  }
+
+  /** A seed would otherwise publish an empty database in place of the file that its caller means. */
+  #setPosition(position: string): void {
+    if (!this.#hadChanged) return this.#opened.setPosition(position);
+    const advice = this.#opened.hasChanged ? `delete ${sealPathOf(this.#path)}` : "give it back its name";
+    throw new Error(`${this.#path} has changed since its replica was closed. To seed from it as it is, ${advice}`);
+  }
+
+  #query(sql: string, given: readonly unknown[]): SqlRow[] {
+    const [named, listed] = isNamed(given[0]) ? [given[0], given.slice(1)] : [{}, given];
+    argument.checkArguments("query", { sql: SQL_RULE, values: VALUES_RULE, named: VALUES_RULE }, [sql, listed, named]);
+    const statement = prepareOne(this.reader, sql);
+    statement.setReadBigInts(true);
+    const rows = statement.all(toStoredValues(named), ...toArguments(toStoredValues(listed as SqlValues)));
+    for (const row of rows) for (const [name, value] of Object.entries(row)) row[name] = narrow(value);
+    return rows;
+  }
+}

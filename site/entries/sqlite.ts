@@ -1,0 +1,2 @@
+/** @module quorate/sqlite */
+export * from "../../dist/sqlite.js";
