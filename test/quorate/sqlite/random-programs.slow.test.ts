@@ -1,0 +1,134 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sqlCommand } from "quorate/sqlite";
+import { assertCoverage, seededRandom } from "../../seeded-random.ts";
+import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
+
+const VALUES = [
+  null,
+  0,
+  1,
+  2n,
+  3n,
+  -1.5,
+  2n ** 62n,
+  "",
+  "red fox",
+  "Now's é😀",
+  "2024-02-29",
+  new Uint8Array([0, 255]),
+];
+const SCHEMA = [
+  "CREATE TABLE t (id INTEGER PRIMARY KEY, a UNIQUE, b TEXT)",
+  "CREATE TABLE u (id INTEGER PRIMARY KEY AUTOINCREMENT, a REFERENCES t ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED, b)",
+  "CREATE TABLE w (a COLLATE NOCASE, b, c AS (length(b)), PRIMARY KEY (a DESC)) WITHOUT ROWID",
+  "CREATE VIRTUAL TABLE f USING fts5 (a, b)",
+  "CREATE TABLE noise (a DEFAULT (random()), at DEFAULT (unixepoch('subsec')))",
+];
+/** Plain SQLite draws other values for this table, so it is compared only among the replicas. */
+const NOISE = "INSERT INTO noise DEFAULT VALUES";
+
+function drawStatement(random: () => number) {
+  const pick = (list) => list[Math.floor(random() * list.length)];
+  const [table, name] = [pick(["t", "u", "w", "f"]), pick(["x", "y"])];
+  const conflict = pick(["", "", "OR REPLACE", "OR IGNORE", "OR ROLLBACK", "OR FAIL"]);
+  const one = () => [pick(VALUES)];
+  const insert = () => [`INSERT ${conflict} INTO ${table} (a, b) VALUES (?, ?)`, [...one(), ...one()]];
+  return pick([
+    insert,
+    insert,
+    insert,
+    insert,
+    () => [`INSERT INTO ${table} (a, b) VALUES (last_insert_rowid(), changes())`],
+    () => ["INSERT INTO t (a) VALUES (:a) ON CONFLICT DO UPDATE SET b = :a RETURNING *", { a: pick(VALUES) }],
+    () => [
+      `UPDATE ${conflict} ${table} SET b = datetime(a, ?) WHERE a > ?`,
+      [pick(["+1 year", "unixepoch", "x"]), ...one()],
+    ],
+    () => [`DELETE FROM ${table} WHERE a = ?`, one()],
+    () => [`SELECT * FROM ${table} WHERE b IS NOT ?`, one()],
+    () => ["SELECT rowid, highlight(f, 0, '[', ']'), rank FROM f('fox') ORDER BY rank"],
+    () => ["SELECT last_insert_rowid(), changes(), strftime('%j %s', ?), julianday(?)", [...one(), ...one()]],
+    () => [NOISE],
+    () => [`CREATE TRIGGER ${name} AFTER INSERT ON ${table} BEGIN INSERT INTO f VALUES (new.a, new.b); ${NOISE}; END`],
+    () => [
+      `CREATE TRIGGER ${name} BEFORE UPDATE ON ${table} BEGIN SELECT RAISE(${pick(["ROLLBACK", "ABORT"])}, 'no'); END`,
+    ],
+    () => [pick([`DROP TRIGGER ${name}`, `DROP INDEX i${name}`, `CREATE INDEX i${name} ON ${table} (b, date(a))`])],
+    () => [
+      `ALTER TABLE ${table} ${pick([`ADD ${name} NOT NULL DEFAULT 1 CHECK (${name} > 0)`, `DROP ${name}`, "RENAME x TO y"])}`,
+    ],
+    () => [pick(["ANALYZE t", "REINDEX", "INSERT INTO f (f) VALUES ('optimize')", "PRAGMA user_version = 3"])],
+  ])();
+}
+
+const narrow = (value) => (typeof value === "bigint" && Number.isSafeInteger(Number(value)) ? Number(value) : value);
+
+/** A new connection for each transaction, with nothing of Quorate. */
+function runPlain(file: string, statements) {
+  using db = new DatabaseSync(file, { readBigInts: true, returnArrays: true });
+  db.exec("PRAGMA synchronous = OFF; BEGIN");
+  try {
+    const results = statements.map(([sql, values = []]) => {
+      const rows = db.prepare(sql).all(...(Array.isArray(values) ? values : [values]));
+      return [
+        rows.map((row) => row.map(narrow)),
+        ...db.prepare("SELECT changes(), last_insert_rowid()").get().map(narrow),
+      ];
+    });
+    db.exec("COMMIT");
+    return results;
+  } catch (error) {
+    return error.message;
+  }
+}
+
+test(
+  "random programs give the answers of plain SQLite, and equal digests however they are batched",
+  NEEDS_SQLITE,
+  async (t) => {
+    const open = storesOf(t);
+    const answers = new Set<string>();
+    for (let round = 0; round < 6; round++) {
+      const random = seededRandom(round);
+      const drawCall = () => Array.from({ length: 1 + Math.floor(random() * 3) }, () => drawStatement(random));
+      const readAll = ["t", "u", "w", "f"].map((table) => [`SELECT * FROM ${table}`]);
+      const calls = [SCHEMA.map((sql) => [sql]), ...Array.from({ length: 200 }, drawCall), readAll];
+      const commands = calls.map((statements) => sqlCommand(statements));
+      const steady = open(`steady-${round}.db`);
+      const results = steady.batch(...commands);
+      for (const [index, { error, results: each }] of results.entries()) {
+        const answer = error ?? each.map(({ arrays, changes, lastInsertRowid }) => [arrays, changes, lastInsertRowid]);
+        assert.deepEqual(
+          answer,
+          runPlain(`${open.folder}/plain-${round}.db`, calls[index]),
+          `${calls[index].join("; ")}`,
+        );
+        answers.add(error?.split(":")[0] ?? "done");
+      }
+
+      let restless = open(`restless-${round}.db`);
+      for (let done = 0; done < commands.length;) {
+        const batch = commands.slice(done, done + 1 + Math.floor(random() * 8));
+        assert.deepEqual(restless.batch(...batch), results.slice(done, (done += batch.length)));
+        restless.query("SELECT random(), date('now'), count(*) FROM f('fox')");
+        const event = random();
+        if (event < 0.1) {
+          const next = open(`loaded-${round}-${done}.db`);
+          await next.load(restless.save());
+          restless.close();
+          restless = next;
+        } else if (event < 0.3) {
+          restless.close();
+          restless.open();
+        }
+      }
+      assert.equal(await restless.digest(), await steady.digest());
+    }
+    const expected = ["done", "no", "UNIQUE constraint failed", "FOREIGN KEY constraint failed"];
+    assertCoverage(
+      expected.every((answer) => answers.has(answer)),
+      [...answers].join(),
+    );
+  },
+);
