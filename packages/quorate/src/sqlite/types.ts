@@ -25,7 +25,7 @@ export interface SqlRunResult<Row = SqlRow> extends SqlRows<Row> {
 
 export interface SqlCommandOptions {
   /** For 24 hours, a repetition changes nothing, and returns the first result. */
-  readonly idempotencyKey?: string;
+  readonly idempotencyKey?: string | undefined;
   /** With false, this call neither checks foreign keys nor runs their actions. */
   readonly foreignKeys?: boolean;
 }
