@@ -74,7 +74,7 @@ function mustBePure(name: DateFunction, program: readonly Instruction[]): boolea
   return pure.some((call) => pure.length === calls.length || hasImpureConstant(name, call, program));
 }
 
-/** The arguments of a call are in the registers from P2 on, and P1 has a bit for each that is constant. */
+/** The arguments of a call are in the registers from `p2` on, and `p1` has a bit for each that is constant. */
 function hasImpureConstant(name: DateFunction, call: Instruction, program: readonly Instruction[]): boolean {
   const timeAt = DATE_FUNCTIONS[name];
   if (call.p4 === `${name}(${timeAt})`) return true;
