@@ -179,7 +179,8 @@ test("a batch that spans two groups can be read, also from its middle after a tr
   assert.notEqual(before.split("@")[1], after.split("@")[1]);
   await log.trim(5);
   assert.deepEqual(valuesOf(await log.read({ after: before })), [5, 6]);
-  await assert.rejects(log.read({ after: "4@1" }), { code: "LOG_CHANGED" });
+  for (const lost of ["4@1", after.replace("5@", "4@")])
+    await assert.rejects(log.read({ after: lost }), { code: "LOG_CHANGED" });
 });
 
 test("an index that is trimmed or beyond the end gets an error with the range that exists", async (t) => {

@@ -78,6 +78,7 @@ export class StoredLog {
       for (const entry of page.entries.map(readEntry)) {
         const previous = entries.at(-1) ?? start;
         if (!isNext(entry, previous) && !(await this.#isSeam(previous, entry, options))) break;
+        if (previous === start && (await this.#isReplaced(start, entry, options))) break;
         entries.push(entry);
       }
       const hasMore = page.next !== "" || entries.length < page.entries.length;
@@ -119,7 +120,8 @@ export class StoredLog {
     const last = await this.end(options);
     if (last.index === place.index && (place.revision === null || place.revision === last.revision)) return null;
     const next = await this.get(place.index + 1, options);
-    if (next !== null && (isNext(next, place) || (await this.#isSeam(place, next, options)))) return null;
+    const isLinked = next !== null && (isNext(next, place) || (await this.#isSeam(place, next, options)));
+    if (isLinked && !(await this.#isReplaced(place, next, options))) return null;
     const { index: first } = await this.#findOutermost(false, options);
     const range = last.index === 0 ? "It is empty" : `It has the entries ${first} to ${Math.max(first, last.index)}`;
     const fail = (code: Code, what: string): QuorateError =>
@@ -170,6 +172,13 @@ export class StoredLog {
   async #isSeam(previous: Place, entry: StoredEntry, options: CallOptions): Promise<boolean> {
     if (entry.index !== previous.index + 1 || entry.link !== 0) return false;
     return (await this.find(previous, options)) !== null;
+  }
+
+  /** Whether `entry` only seems to be of one batch with `previous`: at a seam, another group may use the same revision. */
+  async #isReplaced(previous: Place, entry: StoredEntry, options: CallOptions): Promise<boolean> {
+    if (entry.link !== 0 || previous.revision !== entry.revision) return false;
+    const found = await this.find({ index: previous.index, revision: null }, options);
+    return found !== null && found.revision !== previous.revision;
   }
 
   /** Returns the first entry that a trim must keep. A reader that stands at a seam needs the entry before it. */
