@@ -168,7 +168,8 @@ test("a store that breaks its contract gets a clear error, and a replica ends wi
   await assert.rejects(open({ ...listStore(), load: undefined }), /both "save" and "load"/u);
   await assert.rejects(open({ ...listStore(), open: () => 7 }), /"open" must return the position/u);
   await assert.rejects((await open({ ...listStore(), apply: () => [] })).call("a"), /one result for each/u);
-  const { client, barrier, ended } = await open();
+  const { client, barrier, call, ended } = await open();
+  await assert.rejects(call("a", { expectedEnd: 0 }), { code: "BAD_OPTION", message: /expectedEnd/u });
   await barrier();
   await Promise.all([once(ended, "abort"), client.close()]);
   assert.equal(ended.reason.code, "CLOSED");

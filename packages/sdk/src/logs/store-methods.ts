@@ -40,7 +40,13 @@ const SEED_ARGUMENTS = {
   options: argument.exactOptions({ name: STORE_NAME_RULE, replace: argument.flag, signal: argument.abortSignal }),
 };
 const REPLICA_ARGUMENTS = {
-  call: asWrite({ command: argument.anything, options: OPTIONS }),
+  call: asWrite({
+    command: argument.anything,
+    options: argument.options({
+      ...CALL_OPTIONS,
+      expectedEnd: () => 'left out, because only "append" of a log checks it',
+    }),
+  }),
   barrier: { options: OPTIONS },
   compare: { options: OPTIONS },
   close: null,
