@@ -69,7 +69,7 @@ export class Mistakes {
     };
     const requireVisits = async (replica) => {
       await replica.barrier(PATIENT);
-      const visits = this.#truth.map((value) => `visit ${value}`);
+      const visits = this.#truth.map((value) => `visit ${String(value)}`);
       assert.deepEqual(replica.store.disk.list, visits);
     };
     const second = await this.#start({ client, name: "visits", trim, prepare });
