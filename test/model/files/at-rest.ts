@@ -83,6 +83,7 @@ export class AtRest {
         assert.deepEqual({ fetching, failedGroups, diskFull }, { fetching: [], failedGroups: [], diskFull: false });
         for (const group of GROUPS) {
           const { halt, checkpointError, appliedTo, leader } = this.#nodes.replica(node, group)?.state() ?? {};
+          assert.equal(this.#nodes.replica(node, group)?.lacksSpace(), false, `space of group ${group}`);
           const chosenTo =
             this.#nodes.all
               .find(({ id }) => id === leader)
