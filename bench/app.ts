@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, startTestCluster, type TestCluster } from "quorate";
-import { Load, pause } from "../packages/cli/src/load.ts";
+import { Load, pause } from "../packages/cli/src/tools/bench/load.ts";
 import { cpuOf } from "./keyed-load.ts";
 import { KEYED_VALUES_FILE, keyedValues } from "./keyed-values.ts";
 import { median } from "./median.ts";

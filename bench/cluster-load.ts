@@ -1,5 +1,5 @@
 import { connect, type Quorate, startTestCluster, type TestCluster } from "quorate";
-import { Load as CallerLoad, pause } from "../packages/cli/src/load.ts";
+import { Load as CallerLoad, pause } from "../packages/cli/src/tools/bench/load.ts";
 import { cpuMicros } from "./cpu-time.ts";
 import { fileSystemOf, syncsPerSecond } from "./sync-rate.ts";
 

@@ -12,7 +12,7 @@ import { RangeOperator } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { bytesOf, REPLICAS } from "@quorate/placement";
 import { connect, type Quorate } from "quorate";
-import { Load, pause } from "../packages/cli/src/load.ts";
+import { Load, pause } from "../packages/cli/src/tools/bench/load.ts";
 import { familyCpuMicros, writtenBytes } from "./cpu-time.ts";
 import { GrowingCluster } from "./growing-cluster.ts";
 import { areWhole, bytesByNode, nodesOf, waitForGroups } from "./keyed-groups.ts";

@@ -1,5 +1,5 @@
 import type { TestCluster } from "quorate";
-import { pause } from "../packages/cli/src/load.ts";
+import { pause } from "../packages/cli/src/tools/bench/load.ts";
 import { cpuMicros } from "./cpu-time.ts";
 import { residentMiB } from "./resident-memory.ts";
 

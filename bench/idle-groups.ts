@@ -1,5 +1,5 @@
 import { startTestCluster, type TestCluster } from "quorate";
-import { pause } from "../packages/cli/src/load.ts";
+import { pause } from "../packages/cli/src/tools/bench/load.ts";
 import { FirstCaller, type FirstCalls } from "./first-calls.ts";
 import { type IdleCost, measureIdleCost, roundToHundredths } from "./idle-cost.ts";
 import { KEYED_VALUES_FILE } from "./keyed-values.ts";

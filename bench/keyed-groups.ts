@@ -3,7 +3,7 @@ import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "quorate";
 import { CatchUp } from "../packages/cluster/src/groups/catch-up.ts";
 import { type ClusterView, readClusterView } from "../packages/cluster/src/groups/cluster-view.ts";
-import { pause } from "../packages/cli/src/load.ts";
+import { pause } from "../packages/cli/src/tools/bench/load.ts";
 
 const POLL_MS = 500;
 const READ_TIMEOUT = { timeoutMs: 10_000 };

@@ -1,5 +1,5 @@
 import { connect, startTestCluster, type TestCluster } from "quorate";
-import { Load, pause } from "../packages/cli/src/load.ts";
+import { Load, pause } from "../packages/cli/src/tools/bench/load.ts";
 import { familyCpuMicros } from "./cpu-time.ts";
 import { KEYED_VALUES_FILE, keyedValues } from "./keyed-values.ts";
 import { fileSystemOf, syncsPerSecond } from "./sync-rate.ts";

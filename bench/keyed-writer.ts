@@ -1,6 +1,6 @@
 import { connect, type KeyedClient, type Quorate } from "quorate";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
-import { Load, pause } from "../packages/cli/src/load.ts";
+import { Load, pause } from "../packages/cli/src/tools/bench/load.ts";
 import { keyedValues } from "./keyed-values.ts";
 
 const CALLERS = 256;

@@ -1,4 +1,4 @@
-import { Load, pause } from "../packages/cli/src/load.ts";
+import { Load, pause } from "../packages/cli/src/tools/bench/load.ts";
 import { loadCheckout } from "./checkout.ts";
 
 const BEFORE_KILL_MS = 700;

@@ -1,5 +1,5 @@
 import { connect, type Quorate, startTestCluster, type TestCluster } from "quorate";
-import { pause } from "../packages/cli/src/load.ts";
+import { pause } from "../packages/cli/src/tools/bench/load.ts";
 import { waitForCatchUp } from "./keyed-groups.ts";
 import { KEYED_VALUES_FILE } from "./keyed-values.ts";
 import { KeyedWriter } from "./keyed-writer.ts";

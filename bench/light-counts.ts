@@ -4,7 +4,7 @@ import { on } from "node:events";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Quorate } from "quorate";
-import { pause } from "../packages/cli/src/load.ts";
+import { pause } from "../packages/cli/src/tools/bench/load.ts";
 import { loadCheckout } from "./checkout.ts";
 import type { Count, CountPlan } from "./counts.ts";
 import { countWakeUps, countWrites } from "./cpu-time.ts";

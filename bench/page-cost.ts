@@ -1,7 +1,7 @@
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { connect, startTestCluster, type TestCluster } from "quorate";
-import { Load, pause } from "../packages/cli/src/load.ts";
+import { Load, pause } from "../packages/cli/src/tools/bench/load.ts";
 import { cpuMicros } from "./cpu-time.ts";
 
 const PAGES = 10;

@@ -2,7 +2,7 @@
 // node, but shows nothing. The parent process sends "on" to start the reading, and "off" to pause
 // it.
 import { ObservedCluster, readNode } from "../packages/server/page/observed.ts";
-import { pause } from "../packages/cli/src/load.ts";
+import { pause } from "../packages/cli/src/tools/bench/load.ts";
 
 const [endpoint = "", pages = "10"] = process.argv.slice(2);
 /** Milliseconds between two updates of a page, as in `packages/server/page/main.ts`. */

@@ -7,7 +7,7 @@ import { RangeOperator, rangesByMachine } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import { connect, type Quorate, saveSnapshot, startTestCluster, type TestCluster } from "quorate";
-import { Load, type Measurement, pause } from "../packages/cli/src/load.ts";
+import { Load, type Measurement, pause } from "../packages/cli/src/tools/bench/load.ts";
 import { KEYED_VALUES_FILE, keyedValues } from "./keyed-values.ts";
 
 /** Options of {@link measureRanges}. */

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { KeyedClient } from "quorate";
-import { Load, pause } from "../packages/cli/src/load.ts";
+import { Load, pause } from "../packages/cli/src/tools/bench/load.ts";
 import { loadCheckout } from "./checkout.ts";
 import { cpuMicros } from "./cpu-time.ts";
 import { roundToHundredths } from "./idle-cost.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { catalogMachine } from "@quorate/catalog";
 import { bytesOf } from "@quorate/placement";
 import { connect, type Quorate, saveSnapshot } from "quorate";
-import { Load, pause } from "../../packages/cli/src/load.ts";
+import { Load, pause } from "../../packages/cli/src/tools/bench/load.ts";
 import { createAskNode } from "../../packages/cluster/src/groups/cluster-view.ts";
 import { readRangeView } from "../../packages/cluster/src/ranges/range-view.ts";
 import { THIS_CHECKOUT } from "../checkout.ts";

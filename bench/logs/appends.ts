@@ -1,5 +1,5 @@
 import { connect, type Quorate, startTestCluster, type Transaction } from "quorate";
-import { Load } from "../../packages/cli/src/load.ts";
+import { Load } from "../../packages/cli/src/tools/bench/load.ts";
 import { roundToHundredths } from "../idle-cost.ts";
 import { median } from "../median.ts";
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { connect, type Quorate, startTestCluster } from "quorate";
-import { Load } from "../../packages/cli/src/load.ts";
+import { Load } from "../../packages/cli/src/tools/bench/load.ts";
 import { roundToHundredths } from "../idle-cost.ts";
 import { median } from "../median.ts";
 

@@ -1,5 +1,5 @@
 /** Makes calls at a fixed rate, whether or not earlier ones have ended, and evaluates them. */
-import { pause } from "../../packages/cli/src/load.ts";
+import { pause } from "../../packages/cli/src/tools/bench/load.ts";
 
 export const SUCCESS = "ok";
 

@@ -8,7 +8,7 @@ import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { KV_NAME, kvCodecs } from "@quorate/kv";
 import { connect, type Quorate, QuorateError, startTestCluster } from "quorate";
-import { pause } from "../../packages/cli/src/load.ts";
+import { pause } from "../../packages/cli/src/tools/bench/load.ts";
 import { EtcdError } from "../../packages/etcd/src/errors.ts";
 import { EtcdClient } from "../../packages/etcd/src/node/client.ts";
 import { grpcPathOf } from "../../packages/etcd/src/node/grpc.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import * as quorate from "quorate";
-import { pause } from "../../packages/cli/src/load.ts";
+import { pause } from "../../packages/cli/src/tools/bench/load.ts";
 import { loadCheckout } from "../checkout.ts";
 import { familyCpuMicros } from "../cpu-time.ts";
 import { residentMiB } from "../resident-memory.ts";

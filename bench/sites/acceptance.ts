@@ -1,4 +1,4 @@
-import { pause } from "../../packages/cli/src/load.ts";
+import { pause } from "../../packages/cli/src/tools/bench/load.ts";
 import { measureActors } from "./actors.ts";
 import type { Figure, FigureOptions } from "./figure.ts";
 import { measureRegisters } from "./registers.ts";

@@ -1,4 +1,4 @@
-import { pause } from "../../packages/cli/src/load.ts";
+import { pause } from "../../packages/cli/src/tools/bench/load.ts";
 import type { LocalSites } from "./local-sites.ts";
 
 /** A kind of fault. */

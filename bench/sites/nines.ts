@@ -1,5 +1,5 @@
-import type { AvailabilityMeter } from "../../packages/cli/src/availability.ts";
-import { pause } from "../../packages/cli/src/load.ts";
+import type { AvailabilityMeter } from "../../packages/cli/src/tools/bench/availability.ts";
+import { pause } from "../../packages/cli/src/tools/bench/load.ts";
 import { median } from "../median.ts";
 import { type Fault, FAULTS, targetsOf } from "./faults.ts";
 import { LocalSites, type LocalSitesOptions } from "./local-sites.ts";

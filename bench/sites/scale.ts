@@ -14,7 +14,7 @@ import { cpus } from "node:os";
 import { fileURLToPath } from "node:url";
 import { RangeOperator } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
-import { Load, pause } from "../../packages/cli/src/load.ts";
+import { Load, pause } from "../../packages/cli/src/tools/bench/load.ts";
 import { CpuLimit, cpuMsOf } from "../cpu-limit.ts";
 import { KEYED_VALUES_FILE } from "../keyed-values.ts";
 import { LIMIT, LocalSites } from "./local-sites.ts";

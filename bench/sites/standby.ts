@@ -1,4 +1,4 @@
-import { Load, pause } from "../../packages/cli/src/load.ts";
+import { Load, pause } from "../../packages/cli/src/tools/bench/load.ts";
 import { cpuMicros } from "../cpu-time.ts";
 import { atLeast, atMost, type Figure, type FigureOptions } from "./figure.ts";
 import { LIMIT, LocalSites, medianMs } from "./local-sites.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeAccess, readClusterView } from "@quorate/cluster";
-import { askAll } from "../../packages/cli/src/status.ts";
+import { askAll } from "../../packages/cli/src/operate/status.ts";
 import { startCluster } from "./virtual-cluster.ts";
 
 const LIMIT = { timeoutMs: 5_000 };

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { Command, type Option } from "commander";
 
-import { allCommands, pathOf } from "../../packages/cli/src/command-tree.ts";
-import { withCommon } from "../../packages/cli/src/options.ts";
+import { allCommands, pathOf } from "../../packages/cli/src/shared/command-tree.ts";
+import { withCommon } from "../../packages/cli/src/shared/options.ts";
 import { createProgram } from "../../packages/cli/src/program.ts";
 
 const PAGE = fileURLToPath(new URL("../../docs/reference/commands.md", import.meta.url));

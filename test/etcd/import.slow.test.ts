@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { EtcdClient } from "@quorate/etcd/node";
 import { freePorts } from "quorate";
-import { Source } from "../../packages/cli/src/etcd-import/source.ts";
+import { Source } from "../../packages/cli/src/coordinate/etcd/import/source.ts";
 import { lacks } from "../deploy/files.ts";
 import { BIN, finished, quorate } from "../quorate/command.ts";
 import { bytes, Testbed, text } from "./servers.ts";

@@ -223,9 +223,13 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/server/package-file",
       "@quorate/server/tokens-file",
     ],
-    libraries: { commander: "", "@peculiar/x509": "make-certificates.ts", "reflect-metadata": "make-certificates.ts" },
+    libraries: {
+      commander: "",
+      "@peculiar/x509": "security/make-certificates.ts",
+      "reflect-metadata": "security/make-certificates.ts",
+    },
     nodePlaces: [""],
-    userFiles: "load-machines.ts",
+    userFiles: "shared/load-machines.ts",
   },
   quorate: {
     folder: "packages/quorate",

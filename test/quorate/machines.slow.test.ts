@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { connect, createNode, fromReducer, freePorts, type NodeEvent, startTestCluster } from "quorate";
 
-import { loadMachines } from "../../packages/cli/src/load-machines.ts";
+import { loadMachines } from "../../packages/cli/src/shared/load-machines.ts";
 import { quorate as command } from "./command.ts";
 import { killLeader } from "./kill-leader.ts";
 import { counter } from "./counter-machine.ts";

@@ -27,7 +27,7 @@ const LONG_FILES = [
   /^placement\/(?:histories|moves)\./u,
   /^cluster\/standby\/(?:interrupted|losses|lost-members|receipts|transactions|two-primaries)\./u,
   /^etcd\/(?:kubernetes|move-in)\./u,
-  /^cli\/(?:cli|lock-run|member|operator-commands)\.slow\./u,
+  /^cli\/(?:\w+\/)*(?:cli|lock-run|member|operator-commands)\.slow\./u,
 ];
 
 function nameOf(file: string): string {

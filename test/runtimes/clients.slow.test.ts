@@ -9,7 +9,7 @@ import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { build, type Format } from "esbuild";
 import { createNode, freePorts, type QuorateNode } from "quorate";
-import { makeAuthority, makeCertificate } from "../../packages/cli/src/make-certificates.ts";
+import { makeAuthority, makeCertificate } from "../../packages/cli/src/security/make-certificates.ts";
 import { formatOwnerUri } from "../../packages/net/src/node/tls.ts";
 import { quorate } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";

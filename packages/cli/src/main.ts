@@ -1,7 +1,7 @@
 import { CommanderError } from "commander";
 
 import { createProgram } from "./program.ts";
-import { separateUserCommand } from "./user-command.ts";
+import { separateUserCommand } from "./coordinate/lock/user-command.ts";
 
 /** Exit code for an invalid command line. */
 const EXIT_USAGE = 2;
@@ -14,7 +14,7 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
 
 async function main(): Promise<void> {
   let args: readonly string[] = process.argv[2] === "--version" ? ["version"] : process.argv.slice(2);
-  if (args[0] === "--guard") return (await import("./guard/guard.ts")).runGuard();
+  if (args[0] === "--guard") return (await import("./coordinate/lock/guard/guard.ts")).runGuard();
   try {
     const program = await createProgram(args[0] ?? "");
     const withUserCommand = separateUserCommand(program, args);
@@ -26,7 +26,7 @@ async function main(): Promise<void> {
   } catch (error) {
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : EXIT_USAGE;
     else {
-      const { printError } = await import("./output.ts");
+      const { printError } = await import("./shared/output.ts");
       printError(error, args.find((word) => word === "--json" || word === "--") === "--json");
       process.exitCode = (error as { readonly code?: unknown }).code === "BAD_OPTION" ? EXIT_USAGE : 1;
     }

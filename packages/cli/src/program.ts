@@ -1,6 +1,6 @@
 import { type Argument, Command, Help, type Option } from "commander";
-import { allCommands, pathOf } from "./command-tree.ts";
-import { explainEtcdFlag } from "./etcd-flags.ts";
+import { allCommands, pathOf } from "./shared/command-tree.ts";
+import { explainEtcdFlag } from "./start/serve/etcd-flags.ts";
 
 /**
  * Adds a command to the program. `withCommon` adds the options that all commands for a cluster
@@ -20,156 +20,168 @@ const COMMANDS: readonly CommandEntry[] = [
   {
     name: "init",
     summary: "write a small application with a test",
-    load: async () => (await import("./init.ts")).addInit,
+    load: async () => (await import("./start/init.ts")).addInit,
   },
   {
     name: "up",
     summary: "start a cluster of three nodes on this machine",
-    load: async () => (await import("./up.ts")).addUp,
+    load: async () => (await import("./start/up/up.ts")).addUp,
   },
-  { name: "serve", summary: "run one node", load: async () => (await import("./serve.ts")).addServe },
+  { name: "serve", summary: "run one node", load: async () => (await import("./start/serve/serve.ts")).addServe },
   {
     name: "status",
     summary: "show role, progress and log size of each node",
-    load: async () => (await import("./status.ts")).addStatus,
+    load: async () => (await import("./operate/status.ts")).addStatus,
   },
   {
     name: "deploy",
     summary: "put an application into the running cluster, and show which one is in force",
-    load: async () => (await import("./deploy.ts")).addDeploy,
+    load: async () => (await import("./applications/deploy.ts")).addDeploy,
   },
   {
     name: "upgrade",
     summary: "show the versions of state machines, and use new ones",
-    load: async () => (await import("./upgrade.ts")).addUpgrade,
+    load: async () => (await import("./operate/upgrade.ts")).addUpgrade,
   },
   {
     name: "member",
     summary: "choose which nodes vote in the main group (key-value store and locks)",
-    load: async () => (await import("./member.ts")).addMember,
+    load: async () => (await import("./topology/member/member.ts")).addMember,
   },
   {
     name: "node",
     summary: "list, add, drain and remove nodes",
-    load: async () => (await import("./node.ts")).addNode,
+    load: async () => (await import("./topology/node/node.ts")).addNode,
   },
   {
     name: "group",
     summary: "show and add the groups that share keyspaces and rooms",
-    load: async () => (await import("./group.ts")).addGroup,
+    load: async () => (await import("./topology/group.ts")).addGroup,
   },
   {
     name: "range",
     summary: "show, split and merge the ranges of keyspaces and rooms",
-    load: async () => (await import("./range.ts")).addRange,
+    load: async () => (await import("./topology/range.ts")).addRange,
   },
   {
     name: "effect",
     summary: "show, retry and drop the effects of rooms that were not delivered",
-    load: async () => (await import("./effect.ts")).addEffect,
+    load: async () => (await import("./applications/effect.ts")).addEffect,
   },
-  { name: "date", summary: "correct the date of rooms", load: async () => (await import("./date.ts")).addDate },
+  {
+    name: "date",
+    summary: "correct the date of rooms",
+    load: async () => (await import("./applications/date.ts")).addDate,
+  },
   {
     name: "placement",
     summary: "explain which nodes have and lead the data of rooms and keyspaces",
-    load: async () => (await import("./placement.ts")).addPlacement,
+    load: async () => (await import("./topology/placement.ts")).addPlacement,
   },
   {
     name: "site",
     summary: "spread a cluster over data centres, and show which failures it survives",
-    load: async () => (await import("./site.ts")).addSite,
+    load: async () => (await import("./topology/site/site.ts")).addSite,
   },
-  { name: "kv", summary: "read, write and watch keys", load: async () => (await import("./kv.ts")).addKv },
-  { name: "etcd", summary: "move in from etcd, or back", load: async () => (await import("./etcd.ts")).addEtcd },
+  {
+    name: "kv",
+    summary: "read, write and watch keys",
+    load: async () => (await import("./coordinate/kv/kv.ts")).addKv,
+  },
+  {
+    name: "etcd",
+    summary: "move in from etcd, or back",
+    load: async () => (await import("./coordinate/etcd/etcd.ts")).addEtcd,
+  },
   {
     name: "keyspace",
     summary: "list keyspaces and their tenants",
-    load: async () => (await import("./keyspace.ts")).addKeyspace,
+    load: async () => (await import("./applications/keyspace.ts")).addKeyspace,
   },
   {
     name: "room",
     summary: "list, read, call, watch, export and import rooms",
-    load: async () => (await import("./room.ts")).addRoom,
+    load: async () => (await import("./applications/room.ts")).addRoom,
   },
   {
     name: "table",
     summary: "list, read, correct, export and import the records of tables",
-    load: async () => (await import("./table/table.ts")).addTable,
+    load: async () => (await import("./applications/table/table.ts")).addTable,
   },
   {
     name: "queue",
     summary: "show queues, and retry or delete their jobs",
-    load: async () => (await import("./queue.ts")).addQueue,
+    load: async () => (await import("./applications/queue.ts")).addQueue,
   },
   {
     name: "register",
     summary: "read, write and repair keys that several clusters store without a leader",
-    load: async () => (await import("./register.ts")).addRegister,
+    load: async () => (await import("./applications/register.ts")).addRegister,
   },
   {
     name: "lock",
     summary: "run commands under a lock, show and release locks",
-    load: async () => (await import("./lock.ts")).addLock,
+    load: async () => (await import("./coordinate/lock/lock.ts")).addLock,
   },
   {
     name: "elect",
     summary: "run a command on one machine at a time",
-    load: async () => (await import("./lock.ts")).addElect,
+    load: async () => (await import("./coordinate/lock/lock.ts")).addElect,
   },
   {
     name: "session",
     summary: "show the sessions of clients",
-    load: async () => (await import("./session.ts")).addSession,
+    load: async () => (await import("./coordinate/session.ts")).addSession,
   },
   {
     name: "bench",
     summary: "measure how fast your cluster is",
-    load: async () => (await import("./bench.ts")).addBench,
+    load: async () => (await import("./tools/bench/bench.ts")).addBench,
   },
   {
     name: "certs",
     summary: "make the certificates of a cluster",
-    load: async () => (await import("./certs.ts")).addCerts,
+    load: async () => (await import("./security/certs.ts")).addCerts,
   },
   {
     name: "token",
     summary: "make, extend, show and remove the tokens of clients",
-    load: async () => (await import("./token.ts")).addToken,
+    load: async () => (await import("./security/token.ts")).addToken,
   },
   {
     name: "snapshot",
     summary: "back up the whole state, and create a cluster from a backup",
-    load: async () => (await import("./snapshot.ts")).addSnapshot,
+    load: async () => (await import("./operate/snapshot.ts")).addSnapshot,
   },
   {
     name: "verify",
     summary: "read all data of a running cluster; fails if a group does not answer, or an index is wrong",
-    load: async () => (await import("./verify.ts")).addVerify,
+    load: async () => (await import("./operate/verify.ts")).addVerify,
   },
   {
     name: "log",
     summary: "append to, print and trim a log; check the data folder of a stopped node",
-    load: async () => (await import("./log.ts")).addLog,
+    load: async () => (await import("./replicate/log.ts")).addLog,
   },
   {
     name: "store",
     summary: "show the replicas of a store, save a snapshot, and skip a command that halts them",
-    load: async () => (await import("./store.ts")).addStore,
+    load: async () => (await import("./replicate/store.ts")).addStore,
   },
   {
     name: "check",
     summary: "check whether recorded histories are consistent",
-    load: async () => (await import("./check.ts")).addCheckCommand,
+    load: async () => (await import("./tools/check.ts")).addCheckCommand,
   },
   {
     name: "completion",
     summary: "print the completion script for a shell",
     load: async () => {
-      const { addCompletion } = await import("./completion.ts");
+      const { addCompletion } = await import("./tools/completion.ts");
       return (program) => addCompletion(program, () => createProgram("all"));
     },
   },
-  { name: "version", summary: "print the version", load: async () => (await import("./version.ts")).addVersion },
+  { name: "version", summary: "print the version", load: async () => (await import("./tools/version.ts")).addVersion },
 ];
 
 const DESCRIPTION = `Quorate keeps data safe on several machines. There are three ways to begin:
@@ -208,7 +220,7 @@ export async function createProgram(loaded: string): Promise<Command> {
     .showHelpAfterError(false);
   for (const { name, summary, load } of COMMANDS) {
     if (loaded === "all" || loaded === name) {
-      const [add, { withCommon }] = await Promise.all([load(), import("./options.ts")]);
+      const [add, { withCommon }] = await Promise.all([load(), import("./shared/options.ts")]);
       add(program, withCommon);
       program.commands.at(-1)!.description(summary);
     } else program.command(name).description(summary);

@@ -4,7 +4,7 @@ import { queryGroup, RangeOperator, readLossReport, untilRepaired } from "@quora
 import { fromReducer, keyed } from "@quorate/machine";
 import { startStep } from "@quorate/placement";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
-import { describeReport } from "../../../packages/cli/src/loss-report.ts";
+import { describeReport } from "../../../packages/cli/src/shared/loss-report.ts";
 import { queryEffects } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { cutFromStandby } from "../../../sim/src/scenarios/losses/cuts.ts";
 import { books } from "../../../sim/src/scenarios/losses/transfers.ts";

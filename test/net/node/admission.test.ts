@@ -7,7 +7,7 @@ import { type NodeTls, formatOwnerUri } from "@quorate/net/node";
 import { createCounters } from "../../../packages/net/src/counters.ts";
 import { Admission } from "../../../packages/net/src/node/admission.ts";
 import { toCountedAddress } from "../../../packages/net/src/node/client-address.ts";
-import { makeAuthority, makeCertificate } from "../../../packages/cli/src/make-certificates.ts";
+import { makeAuthority, makeCertificate } from "../../../packages/cli/src/security/make-certificates.ts";
 import { closing, listening, rawSocket, until } from "../sockets.ts";
 
 const sockets: Socket[] = [];

@@ -16,7 +16,7 @@ import {
   saveFolders,
   saveSnapshot,
 } from "quorate";
-import { waitForChange } from "../../../packages/cli/src/node-state.ts";
+import { waitForChange } from "../../../packages/cli/src/topology/node/node-state.ts";
 import { type ClusterView, readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
 import { quorate } from "../command.ts";
 import { rooms } from "../rooms-machine.ts";

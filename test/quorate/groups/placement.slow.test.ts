@@ -14,8 +14,8 @@ import {
   findNode,
   readClusterView,
 } from "../../../packages/cluster/src/groups/cluster-view.ts";
-import { drainNode, removeNode } from "../../../packages/cli/src/node-leave.ts";
-import { waitForChange } from "../../../packages/cli/src/node-state.ts";
+import { drainNode, removeNode } from "../../../packages/cli/src/topology/node/node-leave.ts";
+import { waitForChange } from "../../../packages/cli/src/topology/node/node-state.ts";
 import { rooms } from "../rooms-machine.ts";
 import { limitMs } from "../../real-time.ts";
 

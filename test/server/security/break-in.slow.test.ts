@@ -8,7 +8,7 @@ import { DIRECT_ROUTE } from "@quorate/client";
 import { formatOwnerUri } from "@quorate/net/node";
 import { sessionCommands } from "@quorate/machine";
 import { compare, connect, type ConnectOptions, operation, type Quorate, QuorateError } from "quorate";
-import { makeAuthority } from "../../../packages/cli/src/make-certificates.ts";
+import { makeAuthority } from "../../../packages/cli/src/security/make-certificates.ts";
 import { readClientTls } from "../../../packages/server/src/security/tls-folder.ts";
 import { newToken } from "../../../packages/server/src/security/tokens.ts";
 import { until } from "../../net/sockets.ts";

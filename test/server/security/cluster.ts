@@ -11,7 +11,7 @@ import {
   type CertificateWithKey,
   makeAuthority,
   makeCertificate,
-} from "../../../packages/cli/src/make-certificates.ts";
+} from "../../../packages/cli/src/security/make-certificates.ts";
 import { describeEvent } from "../../../packages/server/src/observe/event-lines.ts";
 import { hashOf, newToken, type StoredToken } from "../../../packages/server/src/security/tokens.ts";
 import { writeTokens } from "../../quorate/write-tokens.ts";

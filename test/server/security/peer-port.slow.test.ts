@@ -6,7 +6,7 @@ import { CloseCode } from "@quorate/net";
 import { encodePeerHello } from "@quorate/net/codec";
 import { createPeerTransport, listen, type Listener, formatOwnerUri } from "@quorate/net/node";
 import { WebSocket } from "ws";
-import { makeAuthority } from "../../../packages/cli/src/make-certificates.ts";
+import { makeAuthority } from "../../../packages/cli/src/security/make-certificates.ts";
 import { readClientTls } from "../../../packages/server/src/security/tls-folder.ts";
 import { clock, closing, until } from "../../net/sockets.ts";
 import { CLUSTER, type SecuredCluster, startSecured } from "./cluster.ts";

@@ -8,7 +8,7 @@ import {
   type CertificateWithKey,
   makeAuthority,
   makeCertificate,
-} from "../../../packages/cli/src/make-certificates.ts";
+} from "../../../packages/cli/src/security/make-certificates.ts";
 import { readNodeTls } from "../../../packages/server/src/security/tls-folder.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-tls-folder-"));

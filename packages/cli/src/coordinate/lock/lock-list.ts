@@ -1,0 +1,110 @@
+import { QuorateError } from "@quorate/base";
+import type { LockClient, LockListing } from "@quorate/lock";
+
+import { type CommonOptions, timeoutOf, withCluster } from "../../shared/options.ts";
+import { print, printJson, printMessage, printTable } from "../../shared/output.ts";
+
+/** Reads all pages. They are not one snapshot. */
+export async function* listLocks(
+  lock: LockClient,
+  options: { readonly timeoutMs: number; readonly prefix?: string },
+): AsyncGenerator<LockListing> {
+  for (let after = ""; ;) {
+    const { locks, more } = await lock.list({ ...options, after });
+    yield* locks;
+    if (!more) return;
+    after = locks.at(-1)!.name;
+  }
+}
+
+/** Runs `quorate lock list`. */
+export async function showLocks(prefix: string, options: CommonOptions): Promise<void> {
+  const locks: LockListing[] = [];
+  try {
+    await withCluster(options, async ({ lock }) => {
+      for await (const listing of listLocks(lock, { ...timeoutOf(options), prefix })) locks.push(listing);
+    });
+  } catch (error) {
+    if (error instanceof QuorateError && error.code === "DENIED" && prefix === "" && !options.json)
+      printMessage("if your token has rights only to some locks, name their prefix: quorate lock list PREFIX");
+    throw error;
+  }
+  if (options.json) return printJson({ locks: locks.map(toJson), more: false });
+  if (locks.length === 0) return print(`no lock${describePrefix(prefix)} is held`);
+  printTable(["lock", "state", "holder", "for", "left", "token", "session"], locks.flatMap(toRows));
+  for (const { name, occupants, occupantCount, waiters, waiterCount } of locks) {
+    if (occupantCount > occupants.length)
+      printMessage(`${name} has ${occupantCount} holders; the first ${occupants.length} are shown`);
+    if (waiterCount > waiters.length)
+      printMessage(`${name} has ${waiterCount} waiters; the first ${waiters.length} are shown`);
+  }
+}
+
+/** Runs `quorate lock audit`. */
+export async function showForcedReleases(prefix: string, options: CommonOptions): Promise<void> {
+  const limit = timeoutOf(options);
+  const { releases, logTimeMs } = await withCluster(options, async ({ client, lock }) => {
+    const entries = await lock.audit(limit);
+    const matching = entries.filter((entry) => entry.lock.startsWith(prefix));
+    // A read has the log time of the last write, which is long ago in an idle cluster. Opening a session is a write.
+    await client.session(limit).catch((error: unknown) => {
+      if (!(error instanceof QuorateError)) throw error;
+      printMessage(`ages count only up to the last write, because the cluster takes none now (${error.code})`);
+    });
+    // The audit comes without the present log time, but the description of any lock has it.
+    const present = await lock.describe("any", limit);
+    return { releases: matching, logTimeMs: present.logTimeMs };
+  });
+  if (options.json) return printJson({ logTimeMs, releases });
+  if (releases.length === 0) return print(`no forced release of a lock${describePrefix(prefix)} is recorded`);
+  printTable(
+    ["lock", "ago", "how", "tokens", "from sessions", "by session", "reason"],
+    releases.map((release) => [
+      release.lock,
+      formatSeconds(logTimeMs - release.logTimeMs),
+      release.now ? "at once" : "revoked",
+      release.taken.map(([, token]) => token).join(","),
+      release.taken.map(([session]) => session).join(","),
+      release.session || "-",
+      release.reason.replace(/\p{Cc}/gu, " "),
+    ]),
+  );
+}
+
+function describePrefix(prefix: string): string {
+  return prefix === "" ? "" : ` with the prefix ${JSON.stringify(prefix)}`;
+}
+
+function toJson(lock: LockListing): unknown {
+  const withHolder = <C extends { readonly value: Uint8Array }>({ value, ...claim }: C): unknown => ({
+    ...claim,
+    holder: new TextDecoder().decode(value),
+  });
+  return { ...lock, occupants: lock.occupants.map(withHolder), waiters: lock.waiters.map(withHolder) };
+}
+
+/**
+ * Returns one table row per holder and waiter. The column `left` shows how long the client would
+ * keep its claim on the lock if it sent nothing from now on.
+ */
+function toRows({ name, occupants, waiters, logTimeMs }: LockListing): (string | number)[][] {
+  return [...occupants, ...waiters].map((claim) => {
+    const { state, token, session, value, endsAtMs, sessionTtlMs } = claim;
+    const startedAtMs = token > 0 ? claim.grantedAtMs : claim.queuedAtMs;
+    const leftMs = endsAtMs > 0 ? endsAtMs - logTimeMs : sessionTtlMs;
+    const holder = new TextDecoder().decode(value).replace(/\p{Cc}/gu, " ");
+    return [
+      name,
+      state,
+      holder || "-",
+      formatSeconds(logTimeMs - startedAtMs),
+      formatSeconds(leftMs),
+      token || "-",
+      session,
+    ];
+  });
+}
+
+function formatSeconds(ms: number): string {
+  return `${(Math.max(0, ms) / 1_000).toFixed(1)} s`;
+}

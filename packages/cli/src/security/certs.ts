@@ -1,0 +1,126 @@
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { QuorateError } from "@quorate/base";
+import { replaceFile, shellWord } from "@quorate/io";
+import { formatOwnerUri } from "@quorate/net/node";
+import type { Command } from "commander";
+import { parseHostAndPort } from "@quorate/sdk";
+import { TLS_FILES } from "@quorate/server";
+import type { CertificateWithKey } from "./make-certificates.ts";
+import { wholeNumber } from "../shared/options.ts";
+import { print, printJson, printMessage } from "../shared/output.ts";
+import { parsePeers } from "../start/serve/serve.ts";
+
+interface CertsOptions {
+  readonly cluster: string;
+  readonly peers: ReadonlyMap<number, string>;
+  readonly client: string;
+  readonly folder: string;
+  readonly days: number;
+  readonly renew: boolean;
+  readonly json: boolean;
+}
+
+/**
+ * Each node's certificate is also valid for these names, because commands on the same machine use
+ * them.
+ */
+const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
+
+const HELP = `
+Makes one folder for each node and one for a client, each with ca.crt, tls.crt and tls.key, and the
+folder "ca" with the authority that signed them. Copy to each machine only its own folder. Do not
+copy "ca" to the nodes, because everybody who has ca.key can make certificates that allow everything.
+
+Run it again with further nodes in --peers to add theirs. Folders that exist are kept, unless you say
+--renew. A running node uses a renewed certificate within a second after its files have changed.
+No certificate is valid for longer than the authority, which lasts ten years.`;
+
+const REPLACE_AUTHORITY =
+  'Make a new one in another --folder, as "Replace the authority" in docs/operating/security.md explains';
+const PRIVATE = { mode: 0o600 };
+
+/** Adds the command `quorate certs`, which makes the certificates of a cluster. */
+export function addCerts(program: Command): void {
+  program
+    .command("certs")
+    .requiredOption("--cluster <name>", "name of the cluster")
+    .requiredOption("--peers <list>", "the nodes with their addresses: 1=host:port,2=host:port,…", parsePeers)
+    .option("--client <name>", "name of the client; its certificate allows everything", "client")
+    .option("--folder <folder>", "where to make the folders", "certs")
+    .option("--days <number>", "days until the certificates expire", wholeNumber(1, 3_650), 825)
+    .option("--renew", "replace existing certificates, but not the authority", false)
+    .option("--json", "print JSON", false)
+    .addHelpText("after", HELP)
+    .action((options: CertsOptions) => makeCerts(options));
+}
+
+/** Loaded late, because the help and the completion script load this file too. */
+const loadX509 = () => import("./make-certificates.ts");
+
+async function makeCerts({ cluster, peers, client, folder, days, renew, json }: CertsOptions): Promise<void> {
+  const { makeCertificate } = await loadX509();
+  const authority = await readOrCreateAuthority(join(folder, "ca"), cluster, days);
+  const subjects = [...peers].map(([node, peer]) => ({
+    folder: join(folder, `node-${node}`),
+    name: `node ${node} of ${cluster}`,
+    uri: formatOwnerUri(cluster, { node }),
+    hosts: [...new Set([parseHostAndPort(peer).host, ...LOCAL_HOSTS])],
+  }));
+  const operator = { folder: join(folder, client), name: client, uri: formatOwnerUri(cluster, { client }), hosts: [] };
+  const newFolders: string[] = [];
+  for (const subject of [...subjects, operator]) {
+    if (!renew && existsSync(join(subject.folder, TLS_FILES.cert))) continue;
+    const { cert, key } = await makeCertificate(authority, { ...subject, days });
+    mkdirSync(subject.folder, { recursive: true, mode: 0o700 });
+    await replaceFile(join(subject.folder, TLS_FILES.key), key, PRIVATE);
+    await replaceFile(join(subject.folder, TLS_FILES.cert), cert, PRIVATE);
+    await replaceFile(join(subject.folder, TLS_FILES.ca), authority.cert, PRIVATE);
+    newFolders.push(subject.folder);
+  }
+  if (json) return printJson({ made: newFolders });
+  if (newFolders.length === 0) return print(`${folder} has all of these certificates already; --renew replaces them`);
+  for (const each of newFolders) print(`made ${each}`);
+  print(`Copy each folder to its machine, then: quorate serve … --tls ${shellWord(subjects[0]!.folder)}`);
+  print(`Commands reach the cluster with: --tls ${shellWord(operator.folder)}`);
+}
+
+/** Returns the authority in `folder`, or else a new one. Warns if it will not serve for `days`. */
+async function readOrCreateAuthority(folder: string, cluster: string, days: number): Promise<CertificateWithKey> {
+  const { inspectAuthority, makeAuthority } = await loadX509();
+  const [certFile, keyFile] = [join(folder, "ca.crt"), join(folder, "ca.key")];
+  if (!existsSync(certFile)) {
+    const created = await makeAuthority(cluster);
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    await replaceFile(keyFile, created.key, PRIVATE);
+    await replaceFile(certFile, created.cert, PRIVATE);
+    return created;
+  }
+  const refuse = (why: string, cause?: unknown): QuorateError =>
+    new QuorateError(
+      "BAD_OPTION",
+      "not-applied",
+      `no certificate was made: the authority in ${folder} ${why}`,
+      {},
+      null,
+      cause,
+    );
+  let authority: CertificateWithKey & ReturnType<typeof inspectAuthority>;
+  try {
+    const files = { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
+    authority = { ...files, ...inspectAuthority(files) };
+  } catch (cause) {
+    const advice = "Bring ca.crt and ca.key back, or choose another --folder for a new authority";
+    throw refuse(`cannot be used: ${(cause as Error).message}. ${advice}`, cause);
+  }
+  const end = new Date(authority.endsMs).toISOString();
+  if (authority.endsMs <= Date.now()) throw refuse(`expired at ${end}. ${REPLACE_AUTHORITY}`);
+  if (authority.endsMs < Date.now() + days * 86_400_000)
+    printMessage(`the authority expires at ${end}, and all its certificates with it. ${REPLACE_AUTHORITY}`);
+  if (authority.hasMalformedName)
+    printMessage(
+      `Go programs, such as kubelet and Prometheus, refuse the name of this authority. ${REPLACE_AUTHORITY}`,
+    );
+  return authority;
+}

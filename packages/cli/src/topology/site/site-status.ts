@@ -1,0 +1,56 @@
+import type { Command } from "commander";
+
+import { createAskNode } from "@quorate/cluster";
+import { describeFailover, describeLoss, describeSurvival, readSiteStatus, type SiteStatus } from "@quorate/placement";
+import { readAvailableCatalog } from "../available-view.ts";
+import { type CommonOptions, timeoutOf, withCluster } from "../../shared/options.ts";
+import { print, printJson, printTable } from "../../shared/output.ts";
+import { describeSettings } from "./site-set.ts";
+
+const HELP = `
+The answer counts only the voters that run now, and the links that work now. It covers all groups,
+including the main group. "voters" and "leads" count replicas over all groups.`;
+
+/** Makes `command` the command `quorate site status`. */
+export function addSiteStatus(command: Command): void {
+  command
+    .description("show the sites, the round trips between them, and which failures the cluster survives")
+    .addHelpText("after", HELP)
+    .action(async (options: CommonOptions) => {
+      const status = await withCluster(options, async (quorate) =>
+        readSiteStatus(await readAvailableCatalog(quorate, timeoutOf(options)), createAskNode(quorate.client)),
+      );
+      if (options.json) printJson(status);
+      else printStatus(status);
+    });
+}
+
+function printStatus(status: SiteStatus): void {
+  const { sites, links, groups, settings } = status;
+  if (sites.length > 0) {
+    printTable(
+      ["site", "nodes", "silent", "voters", "leads", "if it is lost"],
+      sites.map(({ name, nodes, silent, voters, leads, leadsMainGroup, ifLost }) => [
+        name,
+        nodes.join(" "),
+        silent.join(" ") || "-",
+        voters,
+        leadsMainGroup ? `${leads} (main)` : leads,
+        name === status.standby?.primary
+          ? describeFailover(status.standby)
+          : name === status.standby?.standby && status.standby.mode === "protection"
+            ? "calls wait"
+            : describeLoss(ifLost, groups),
+      ]),
+    );
+    print("");
+  }
+  if (links.length > 0) {
+    printTable(
+      ["link", "round trip"],
+      links.map((link) => [link.sites.join(" - "), link.rttMs === null ? "no answer" : `${link.rttMs} ms`]),
+    );
+    print("");
+  }
+  for (const line of [describeSettings(settings), ...describeSurvival(status)]) print(line);
+}

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { connect, createNode, freePorts, startTestCluster } from "quorate";
+import { BIN, quorate } from "../../../quorate/command.ts";
+import { limitText } from "../../../real-time.ts";
+
+test("a token lists all locks of its prefix, and an admin sees the forced releases", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-lock-list-"));
+  const tokens = join(folder, "tokens.json");
+  const addToken = async (...args: string[]) =>
+    (await quorate(["token", "add", ...args, "--tokens", tokens])).stdout.trim();
+  const admin = await addToken("admin", "--admin");
+  const limited = await addToken("bills", "--lock", "bills/");
+  const endpoint = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const node = await createNode({ cluster: "locks", id: 1, data: join(folder, "1"), peers: { 1: endpoint }, tokens });
+  context.after(async () => {
+    await node.close();
+    rmSync(folder, { recursive: true });
+  });
+  const run = (token: string, ...args: string[]) =>
+    quorate(["lock", ...args], { QUORATE_ENDPOINTS: endpoint, QUORATE_TOKEN: token });
+  await using client = connect({ endpoints: [endpoint], token: admin });
+  const names = Array.from({ length: 120 }, (_, index) => `bills/${100 + index}`);
+  await Promise.all([...names, "other"].map((name) => client.lock.acquire(name)));
+
+  assert.deepEqual((await run(limited, "list", "bills/")).stdout.match(/^\S+/gmu), ["lock", ...names]);
+  assert.match((await run(limited, "list")).stderr, /lock list PREFIX[^]*DENIED/u);
+
+  for (const name of ["bills/100", "other"]) await client.lock.forceRelease(name, { now: true, reason: "it\nhangs" });
+  assert.match((await run(admin, "audit", "bills/")).stdout, /^lock .*\nbills\/100 +[\d.]+ s +at once .* it hangs\n$/u);
+});
+
+test("the metrics count waiters, waits and an expiry, and a replay counts nothing again", async () => {
+  await using cluster = await startTestCluster({ nodes: 1 });
+  await using client = connect(cluster.endpoints);
+  const endpoint = cluster.endpoints[0]!.replace("ws://", "");
+  const read = async (name: string): Promise<number> => {
+    const page = await (await fetch(`http://${endpoint}/metrics`)).text();
+    return Number(
+      page
+        .split("\n")
+        .find((line) => line.startsWith(`${name} `))!
+        .slice(name.length),
+    );
+  };
+  const readTotals = async () => ({
+    expired: await read('quorate_locks_lost_total{cause="expired"}'),
+    granted: await read('quorate_lock_wait_duration_seconds_count{outcome="granted"}'),
+  });
+  {
+    await using closed = connect(cluster.endpoints);
+    await closed.lock.acquire("closed, not expired");
+  }
+  const args = ["lock", "run", "a", "--endpoints", endpoint, "--ttl", limitText(2), "--", "sh", "-c", "echo; cat"];
+  const holder = spawn(process.execPath, [BIN, ...args]);
+  await once(holder.stdout, "data");
+  const waiting = client.lock.acquire("a", { timeoutMs: 0 });
+  try {
+    while ((await read("quorate_lock_longest_wait_seconds")) === 0);
+    assert.equal(await read("quorate_lock_waiters"), 1);
+  } finally {
+    holder.kill("SIGKILL");
+  }
+  await waiting;
+  assert.deepEqual(await readTotals(), { expired: 1, granted: 1 });
+
+  await cluster.kill(1);
+  await cluster.start(1);
+  await client.lock.acquire("c");
+  assert.deepEqual(await readTotals(), { expired: 0, granted: 0 });
+});
