@@ -117,3 +117,12 @@ test("deleting the data of one group makes space for another", async (t) => {
   await world.sleep(12_000);
   await rooms[0]!.call(TEXT);
 });
+
+test("no write fails while a full leader delays its handover because one follower has little space", async (t) => {
+  const { cluster, q } = await start(t);
+  const leader = await cluster.leader();
+  const follower = cluster.nodes.find((node) => node !== leader)!;
+  leader.disk.fill({ freeBytes: 0, copiesOnWrite: false });
+  follower.disk.fill({ freeBytes: 2 * SEGMENT_BYTES, copiesOnWrite: false });
+  for (let key = 0; (await cluster.leader()) === leader; key++) await q.kv.put(`key ${key}`, TEXT);
+});

@@ -203,7 +203,10 @@ test("writes go on as long as a quorum has space, and go to a voter that has", (
   ]);
 });
 
-for (const lowNodes of [[2, 3], [3]]) {
+for (const { lowNodes, code } of [
+  { lowNodes: [2, 3], code: "DISK_FULL" },
+  { lowNodes: [3], code: "NO_LEADER" },
+]) {
   test(`a leader with a full disk at first stays if ${lowNodes.length} of 2 others will soon be full too`, () => {
     const successors: number[] = [];
     const directory = new PeerDirectory(1);
@@ -213,7 +216,7 @@ for (const lowNodes of [[2, 3], [3]]) {
     const members = membersOf([1, 2, 3]);
     for (const nowMs of [0, 1_000, 2_000]) {
       policy.turn(nowMs, true, members);
-      assert.deepEqual([successors, policy.findRefusal(members, { session: 1, number: 1 })?.code], [[], "DISK_FULL"]);
+      assert.deepEqual([successors, policy.findRefusal(members, { session: 1, number: 1 })?.code], [[], code]);
     }
     policy.turn(3_000, true, members);
     assert.deepEqual(successors, [2]);

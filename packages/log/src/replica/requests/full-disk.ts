@@ -86,6 +86,8 @@ export class FullDiskPolicy {
     const { group, isDiskFull } = this.#context;
     if (this.lacksQuorum(members)) return writesPaused(group, request);
     if (!isDiskFull()) return null;
+    // The client repeats the write until the handover, so its caller sees no error.
+    if (this.#delaysHandover(members)) return noLeader(group, 0, "not-applied", request);
     // Another voter has space. Refer the client to it, unless several attempts to hand over have
     // failed.
     if (this.#failedAttempts >= HANDOVER_ATTEMPTS_MAX || this.#findSuccessors(members).length === 0)
@@ -142,13 +144,19 @@ export class FullDiskPolicy {
         .filter(({ node, incarnation }) => !this.#announces("logExhausted", node, incarnation))
         .map(({ node }) => node);
     }
-    const acceptsLow = this.#attempts > HANDOVER_ATTEMPTS_MAX;
-    const isUnfit = ({ node, incarnation }: Member): boolean =>
-      node === this.#context.node ||
-      this.#announces("diskFull", node, incarnation) ||
-      (!acceptsLow && this.#announces("diskLow", node, incarnation));
-    if (!this.#hasQuorumWithout(members, isUnfit)) return [];
-    return members.voters.filter((voter) => !isUnfit(voter)).map(({ node }) => node);
+    if (this.#delaysHandover(members)) return [];
+    return members.voters.filter((voter) => this.#isFit(voter)).map(({ node }) => node);
+  }
+
+  /** Whether a voter could take over, but its quorum is about to be full. Call only while a quorum has space. */
+  #delaysHandover(members: Members): boolean {
+    const hasSuccessor = members.voters.some((voter) => this.#isFit(voter));
+    return hasSuccessor && !this.#hasQuorumWithout(members, (voter) => !this.#isFit(voter));
+  }
+
+  #isFit({ node, incarnation }: Member): boolean {
+    if (node === this.#context.node || this.#announces("diskFull", node, incarnation)) return false;
+    return this.#attempts > HANDOVER_ATTEMPTS_MAX || !this.#announces("diskLow", node, incarnation);
   }
 
   #announces(field: "diskFull" | "diskLow" | "logExhausted", node: number, incarnation: number): boolean {
