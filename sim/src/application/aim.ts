@@ -135,11 +135,11 @@ export class Aim {
     const random = new Random(seed, "lifetimes");
     const limits = { sessionTtlMs: random.pick([600, 800, 1_000]), timeoutMs: random.pick([500, 800, 1_500]) };
     this.#seed = seed;
-    this.#kinds = kinds;
+    this.#kinds = run.keepsHistory === true ? kinds.filter((kind) => kind !== "compaction") : kinds;
     this.#planned = aimed;
     this.hasSchedule = run.hasSchedule ?? hasSchedule;
     this.restartsNodes = this.hasSchedule || kinds.includes("restart");
-    this.hasShortHistory = kinds.includes("compaction");
+    this.hasShortHistory = this.#kinds.includes("compaction");
     this.usesFollowers = kinds.includes("lag") && !this.hasSchedule;
     this.sequels = new Sequels(seed, allows, !this.hasSchedule && !this.usesFollowers);
     this.#maySkip = allows("time-jump");

@@ -163,6 +163,8 @@ export interface ApplicationRun {
   readonly aimed?: readonly AimedFault[] | null;
   /** Whether the run has faults of the cluster at random times. By default, the seed and the option `faults` decide. */
   readonly hasSchedule?: boolean;
+  /** Whether the run omits the fault `compaction`, because an invariant reads the history. */
+  readonly keepsHistory?: boolean;
   /** For how long `isLoaded()` is true, if shrinking has changed that. */
   readonly loadMs?: number;
   /** The number of nodes, if shrinking has changed that. */

@@ -3,7 +3,7 @@
  * logs of stores that have snapshots.
  *
  * An invariant may audit that past, because a test writes too little to lose it. Such an invariant is skipped in a run
- * that has shortened it.
+ * that has shortened it, and the search repeats that seed with its whole history.
  */
 import { QuorateError } from "@quorate/base";
 import type { ReplicatedStore } from "@quorate/sdk";

@@ -10,7 +10,7 @@ import { repeatSavedRun } from "./replay.ts";
 import { addCounts, describeFailure, summarize, type WholeFailure, zeroCounts } from "./report.ts";
 import { runApplication, type RunOutcome } from "./run.ts";
 import { Shrinker } from "./shrink.ts";
-import { showEvent } from "./story.ts";
+import { COUNTED_IF_USED, showEvent } from "./story.ts";
 
 const isMachine = (value: unknown): boolean =>
   typeof (value as { readonly create?: unknown } | null)?.create === "function";
@@ -149,7 +149,8 @@ export async function searchApplication(options: AnyOptions): Promise<WholeResul
     result.simulatedSeconds += outcome.simulatedMs / 1000;
     addCounts(result.counts, outcome.story.counts);
     result.tally.add(outcome.story.tally);
-    if (outcome.violation !== null) return { ...result, failure: await shrinkFailure(options, outcome) };
+    const judged = await judgeSkippedInvariants(options, run, outcome);
+    if (judged.violation !== null) return { ...result, failure: await shrinkFailure(options, judged) };
     const differing =
       result.runs % REPEAT_EVERY === 1 ? compareRuns(outcome, await runApplication(options, run)) : null;
     const failed = differing ?? (result.runs === seeds ? judgeTally(options, result.tally, outcome) : null);
@@ -169,12 +170,24 @@ async function searchUnderClusterFaults(options: AnyOptions, before: WholeResult
   for (let index = 0; index < before.runs; index++) {
     const run = { seed: seed + index, faults: null, calls: null, aimed: [] };
     if (new Aim(run, options.faults).hasSchedule) continue;
-    const outcome = await runApplication(options, { ...run, hasSchedule: true });
+    const scheduled = { ...run, hasSchedule: true };
+    const outcome = await judgeSkippedInvariants(options, scheduled, await runApplication(options, scheduled));
     simulatedSeconds += outcome.simulatedMs / 1000;
     if (outcome.violation !== null)
       return { ...before, simulatedSeconds, failure: await shrinkFailure(options, outcome) };
   }
   return { ...before, simulatedSeconds };
+}
+
+/** Repeats a passed run without compaction, if that fault has kept an invariant from judging it. */
+async function judgeSkippedInvariants(
+  options: AnyOptions,
+  run: ApplicationRun,
+  outcome: RunOutcome,
+): Promise<RunOutcome> {
+  const skipped = outcome.story.counts.get(COUNTED_IF_USED.invariantsSkipped) ?? 0;
+  if (outcome.violation !== null || skipped === 0) return outcome;
+  return runApplication(options, { ...run, keepsHistory: true });
 }
 
 async function shrinkFailure(options: AnyOptions, failed: RunOutcome): Promise<WholeFailure> {

@@ -126,6 +126,24 @@ test("an invariant may read the history, although a fault compacts it", async ()
   assert.ok(counts["compacted watches and reads"] > 0 && counts["invariants skipped for lack of history"] > 0);
 });
 
+test("an invariant that reads the history finds its violation in a seed that compacts it", async () => {
+  let revision;
+  const readFirst = (q) => q.kv.get("a", { atRevision: revision });
+  const options = {
+    faults: ["compaction"],
+    shrinkSeconds: 1,
+    begin: async (q) => void ({ revision } = await q.kv.put("a", "wrong")),
+    clients: [repeating((q) => q.kv.put("a", "later").then(() => readFirst(q)))],
+    invariants: [async (q) => `it began as ${(await readFirst(q)).text}`],
+  };
+  const { failure, counts } = await simulated(options);
+  assert.equal(counts["invariants skipped for lack of history"], 1);
+  assert.equal(failure?.witness, "it began as wrong");
+  const replayed = await simulated({ ...options, replay: failure.replay });
+  assert.equal(replayed.failure?.witness, failure.witness);
+  assert.equal(replayed.printed, "");
+});
+
 test("a transaction runs again without a rival, and commits once", async () => {
   let [runs, commits] = [0, 0];
   const add = (q) => async (tx) => {
