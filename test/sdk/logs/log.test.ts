@@ -113,6 +113,7 @@ test("an append checks its expected end, and refuses the conditions that it cann
     await Promise.all([log.append("b", { expectedEnd: position }), log.append("c", { expectedEnd: 2 })]),
     [2, 3],
   );
+  assert.equal(await log.append("d", { expectedDelivery: "Monday" }), 4, "a field of the caller's own is ignored");
 });
 
 test("transactions that append at their commits do not conflict, whichever groups their keys are in", async (t) => {

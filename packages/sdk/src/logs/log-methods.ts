@@ -179,10 +179,14 @@ function refuseConditions(method: string, options: unknown): void {
   argument.checkArguments(method, { options: () => expected }, [options]);
 }
 
+/** Names a condition on the end of a log. A field of the caller's own, such as `expectedDelivery`, does not match. */
+const CONDITION =
+  /^(?:expect(?:ed)?|if)(?:Last|Next)?(?:End|Index|Length|Match|Offset|Position|Revision|Seq(?:uence)?|Version)?$/u;
+
 /** A caller who passes an option such as `expectedIndex` or `ifRevision` relies on a check, so a warning is not enough. */
 function findCondition(options: unknown, known: string): string | undefined {
   if (typeof options !== "object" || options === null) return undefined;
   return Object.entries(options).find(
-    ([name, value]) => value !== undefined && name !== known && /^(?:expect|if[A-Z])/u.test(name),
+    ([name, value]) => value !== undefined && name !== known && CONDITION.test(name),
   )?.[0];
 }
