@@ -7,8 +7,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "quorate";
 import { PrintedLines } from "../examples/chat-servers.ts";
-import type { Installed } from "./guide-examples.ts";
 import { NPM_FLAGS, ROOT, runIn, succeeds } from "./installed.ts";
+
+const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+const TARBALL = `/tmp/quorate-${version}.tgz`;
 
 /** What the reader does: run a `command`, save a `file` with a `text`, or make a `call` from a client. */
 type Step = { readonly command: string } | { readonly file: string; readonly text: string } | { readonly call: string };
@@ -47,8 +49,9 @@ async function failsAsShown(folder: string, command: string): Promise<void> {
   for (const line of shown!.split("\n")) assert.ok(mask(stdout).includes(mask(line.trim())), `${line}\n${stdout}`);
 }
 
-export function testReadme(installed: () => Installed): void {
-  test("the README works from top to bottom in one folder", async (t) => {
+/** @param source - returns what `npm install` gets in place of the README's tarball. */
+export function testReadme(sourceName: string, source: () => string): void {
+  test(`the README works from top to bottom in one folder, from ${sourceName}`, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-readme-"));
     const [ports, etcdPorts] = await freePorts(6).then((free) => [free.slice(0, 3), free.slice(3)] as const);
     const local = (text: string): string => text.replaceAll(/\b740([123])\b/gu, (_, node) => `${ports[node - 1]}`);
@@ -80,8 +83,7 @@ export function testReadme(installed: () => Installed): void {
       return succeeds(folder, join(ROOT, "node_modules/.bin/tsx"), "call.mts");
     };
     const run = (command: string, cwd = folder): Promise<string> => {
-      const tarball = join(installed().folder, installed().tarball);
-      const [program, ...args] = command.replace(`/tmp/${installed().tarball}`, tarball).split(" ");
+      const [program, ...args] = command.split(" ").map((word) => (word === TARBALL ? source() : word));
       return succeeds(cwd, program!, ...args, ...(command.startsWith("npm install") ? NPM_FLAGS : []));
     };
 

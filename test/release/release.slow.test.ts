@@ -203,7 +203,7 @@ describe("the release, installed alone into an empty folder", () => {
   });
 });
 
-testReadme(() => installed);
+testReadme("the tarball", () => join(installed.folder, installed.tarball));
 testBundler(() => installed);
 testRunbook(() => folder);
 testRooms(() => folder);
