@@ -80,3 +80,8 @@ test("a checked method rejects or throws as it was declared, and runs only with 
   await assert.rejects(checked.write(1), /t\.write: value/);
   assert.throws(() => argument.withCheckedArguments("t", target, signatures, "throws").write(1), /t\.write: value/);
 });
+
+test("an option that is a list is refused with its wrong item", () => {
+  const rule = fields({ faults: listOf(argument.oneOf("kill", "loss")) });
+  assert.match(rule({ faults: ["loss", "crash"] }), /one of "kill", "loss", not "crash"$/u);
+});

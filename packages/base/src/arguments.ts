@@ -106,7 +106,9 @@ export function listOf(rule: ArgumentRule, lengthMin: number = 0, lengthMax: num
     if (!Array.isArray(value) || value.length < lengthMin || value.length > lengthMax) return `a list${lengthWords}`;
     for (const item of value) {
       const expected = rule(item);
-      if (expected !== "") return `a list in which each item is ${expected}`;
+      if (expected === "") continue;
+      const given = typeof item === "object" ? "" : `, not ${show(item)}`;
+      return `a list in which each item is ${expected}${given}`;
     }
     return "";
   };
@@ -128,7 +130,10 @@ export function fields(rules: Signature): ArgumentRule {
     for (const [name, rule] of rulesByName) {
       const fieldValue = (value as Record<string, unknown>)[name];
       const expected = rule(fieldValue);
-      if (expected !== "") return `an object whose ${name} is ${expected}, not ${show(fieldValue)}`;
+      if (expected === "") continue;
+      // `show` calls a list "an object", which would mislead if only an item or the length is wrong.
+      const given = Array.isArray(fieldValue) ? "" : `, not ${show(fieldValue)}`;
+      return `an object whose ${name} is ${expected}${given}`;
     }
     return "";
   };
