@@ -244,13 +244,28 @@ test("a store with data of its own is refused until it is seeded, and a seed may
   const { q, open } = await start(t);
   const existing = (list) => ({ ...listStore({ position: "", list }), hasUnreplicatedData: () => true });
   const [store, early] = [existing(["old"]), await open()];
-  await assert.rejects(open(store), { code: "BAD_OPTION", message: /call seed\("db", store\)/u });
+  await assert.rejects(open(store), { code: "BAD_OPTION", message: /call seed\("db", store\).*not with a copy/u });
   for (const _ of [1, 2]) await q.seed("db", store);
   assert.equal(store.counts.saves, 1);
   assert.deepEqual([await early.call("a"), await (await open(store)).call("b")], [2, 3]);
   await assert.rejects(q.seed("db", existing(["other"])), { code: "REFUSED", outcome: "not-applied" });
   const unable = await open({ ...listStore(), save: undefined, load: undefined });
   await assert.rejects(unable.barrier(), { code: "HALTED", message: /were seeded.*no "load"/u });
+});
+
+test("a seed warns if its store is known to be empty, as after a mistyped path", async (t) => {
+  const cluster = await startCluster(t, { nodes: 1, groups: 1 });
+  const warnings = [];
+  const q = cluster.connect({ onWarning: (text) => warnings.push(text) });
+  const storeOf = (list) => ({ ...listStore({ position: "", list }), hasUnreplicatedData: () => list.length > 0 });
+  await q.seed("db", storeOf([]));
+  assert.match(warnings.pop(), /"db" was empty.*replace: true/u);
+
+  const right = storeOf(["old"]);
+  await q.seed("db", right, { replace: true });
+  await q.seed("db", right);
+  await q.seed("cannot tell", listStore());
+  assert.deepEqual(warnings, []);
 });
 
 test("a digest that is begun does not pause the calls", async (t) => {

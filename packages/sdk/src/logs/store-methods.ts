@@ -67,8 +67,9 @@ export function storeMethods(
       if (guarded.hasUnreplicatedData) {
         await guarded.close();
         throw badStore(
-          "the store has data that no log has given it, so other replicas would lack them. " +
-            `To make them the state of all replicas, call seed(${JSON.stringify(name)}, store) first. Otherwise, begin with an empty store.`,
+          "the store has data that did not come from the log, so other replicas would lack them. " +
+            `If this is the first replica, call seed(${JSON.stringify(name)}, store) first. ` +
+            "Any further replica begins with an empty store, not with a copy of the data.",
         );
       }
       const replica = new RunningReplica(log, appendTo(log), guarded, options);
@@ -83,7 +84,15 @@ export function storeMethods(
       const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
       await guarded.open();
       try {
+        const isEmpty =
+          store.hasUnreplicatedData !== undefined && !guarded.hasUnreplicatedData && guarded.place.index === 0;
         await seedStore(log, appendTo(log), guarded, options);
+        if (isEmpty) {
+          connection.onWarning(
+            `seed: the store for ${JSON.stringify(name)} was empty, so all its replicas now begin without data. ` +
+              "If its path was wrong, seed from the right store with replace: true.",
+          );
+        }
       } finally {
         await guarded.close();
       }
