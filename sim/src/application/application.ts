@@ -87,7 +87,7 @@ export class Application {
       this.lastInvariant += 1;
       const judge = new UserClient(this.#stage, `invariant ${this.lastInvariant + 1}`, 0, null);
       const witness = await this.#stage.history.judge(() => judge.perform(invariant));
-      if (witness !== null && witness !== undefined) this.#run.fail("U1", String(witness));
+      if (witness !== null && witness !== undefined) this.#run.fail("U1", describeWitness(witness));
     }
     // An unhandled rejection of the last invariant comes to light before the next step.
     await this.#run.world.sleep(0);
@@ -118,4 +118,9 @@ export class Application {
     if (this.#stage.isLoaded()) time.at(nextMs, () => this.#announceEnd());
     else for (const life of this.lives.all) life.endLoad();
   }
+}
+
+function describeWitness(witness: unknown): string {
+  if (typeof witness !== "boolean") return String(witness);
+  return `an invariant has returned ${witness}. Return null if it holds, and otherwise a text that describes the violation`;
 }

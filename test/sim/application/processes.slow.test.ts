@@ -205,3 +205,14 @@ test("a failure shrinks to the faults that it needs, and its report, picture and
   assert.equal((await simulate({ ...program(false), replay })).failure?.text, failure!.text);
   assert.equal((await simulate({ ...program(true), replay })).failure, null);
 });
+
+test("an invariant that returns true fails with a text that says what to return", async () => {
+  const { failure } = await simulate({
+    nodes: 0,
+    seeds: 1,
+    faults: [],
+    processes: { a: async () => {} },
+    invariants: [async () => true as never],
+  });
+  assert.match(failure!.text, /^U1 .*has returned true\. Return null if it holds/u);
+});
