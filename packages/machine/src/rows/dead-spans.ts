@@ -2,7 +2,7 @@ import { compareKeys, createSortedMap, Knob, type SortedMap } from "@quorate/bas
 import type { Span } from "@quorate/ranges";
 
 /** Each queue and each index needs about one. A span that is forgotten costs one more walk. */
-const SPANS_MAX = new Knob("rows.deadSpansMax", 2_048);
+const SPANS_MAX = /* @__PURE__ */ new Knob("rows.deadSpansMax", 2_048);
 
 /**
  * The spans of a table in which scans have found only deleted rows. Memory has every row that was written there since,

@@ -2,7 +2,7 @@ import { compareKeys, createSortedMap, type DueKey, Knob, type SortedMap } from 
 import { RowTable } from "./row-table.ts";
 
 /** So many rows stay in memory beyond those that are due, because a step may remove the first ones. */
-const HEAD_ROWS = new Knob("rows.headRows", 32);
+const HEAD_ROWS = /* @__PURE__ */ new Knob("rows.headRows", 32);
 const ROW_BYTES = 120;
 const TIME_LENGTH = 8;
 const NO_VALUE = new Uint8Array(0);

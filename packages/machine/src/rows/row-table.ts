@@ -11,7 +11,7 @@ const MARKED_BYTES = 64 << 10;
 /** A query ends its page after about this many bytes of rows, if it may have to read them. */
 const PAGE_BYTES = 2 << 20;
 /** A shorter run of deleted rows, if they are also small, is cheaper to walk over than to remember. */
-const DEAD_ROWS_MIN = new Knob("rows.deadRowsMin", 16);
+const DEAD_ROWS_MIN = /* @__PURE__ */ new Knob("rows.deadRowsMin", 16);
 const DEAD_BYTES_MIN = 8 << 10;
 
 /** The maps in which a machine keeps the rows of one table. */

@@ -15,7 +15,7 @@ import { countKeysBelow } from "./upgrade-proofs.ts";
 
 /** These keep one query short, and the command that converts its keys. */
 const SCANNED_KEYS_MAX = 20_000;
-const OUTDATED_BYTES_MAX = new Knob("rooms.outdatedBytesMax", 256 << 10);
+const OUTDATED_BYTES_MAX = /* @__PURE__ */ new Knob("rooms.outdatedBytesMax", 256 << 10);
 
 /** Answers the clients of releases that know no moves. For them, an empty page is the last one. */
 export function listKeys<State>(

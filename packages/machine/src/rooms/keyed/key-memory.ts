@@ -1,7 +1,7 @@
 import { Knob } from "@quorate/base";
 
 /** A key stays decoded once it is used twice within this time, and until it is unused for this time. */
-const BUSY_SECONDS = new Knob("rooms.busySeconds", 10);
+const BUSY_SECONDS = /* @__PURE__ */ new Knob("rooms.busySeconds", 10);
 /** A large state costs more to decode and encode than the rest of a call, so it counts as busy for longer. */
 const LARGE_BYTES = 16 << 10;
 const LARGE_BUSY_FACTOR = 6;

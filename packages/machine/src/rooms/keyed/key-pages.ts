@@ -6,8 +6,8 @@ import type { KeyStates } from "./key-states.ts";
 import type { StoredKey } from "./stored-key.ts";
 
 /** These keep one query short. */
-const SCANNED_KEYS_MAX = new Knob("rooms.scannedKeysMax", 20_000);
-const PAGE_BYTES_MAX = new Knob("rooms.pageBytesMax", 512 << 10);
+const SCANNED_KEYS_MAX = /* @__PURE__ */ new Knob("rooms.scannedKeysMax", 20_000);
+const PAGE_BYTES_MAX = /* @__PURE__ */ new Knob("rooms.pageBytesMax", 512 << 10);
 
 export interface RoomPage<State> {
   readonly rooms: readonly StoredKey<State>[];

@@ -14,7 +14,7 @@ import { type KeyFacts, type KeyState, NO_SESSIONS, type StoredKey } from "./sto
  * Maximum number of timers that fire in one clock step. The others fire in later clock steps, or
  * before the next command for their key.
  */
-export const FIRED_MAX: Knob = new Knob("rooms.firedMax", 1_000);
+export const FIRED_MAX: Knob = /* @__PURE__ */ new Knob("rooms.firedMax", 1_000);
 
 /** The states of all keys, with indexes derived from them: by due time, by session and by version. */
 export class KeyStates<State> {

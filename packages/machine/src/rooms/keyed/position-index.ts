@@ -3,9 +3,9 @@ import { positionOf, POSITIONS } from "@quorate/ranges";
 import type { RowTable } from "../../rows/row-table.ts";
 
 /** The index is dropped after this many batches without a use. */
-const IDLE_BATCHES_MAX = new Knob("rooms.idleBatchesMax", 10_000);
+const IDLE_BATCHES_MAX = /* @__PURE__ */ new Knob("rooms.idleBatchesMax", 10_000);
 /** One scan of rooms on disk lists about this many keys. All of them would take the memory that a move needs. */
-const WINDOW_KEYS_MAX = new Knob("rows.windowKeysMax", 60_000);
+const WINDOW_KEYS_MAX = /* @__PURE__ */ new Knob("rows.windowKeysMax", 60_000);
 
 /** An index of rooms on disk takes memory that they need, so it also goes after this many sweeps without a use. */
 const IDLE_SWEEPS_MAX = 20;

@@ -39,9 +39,9 @@ export type FeedEvent =
   | readonly [tag: number, kind: "complete", revision: number];
 
 /** A replica remembers at least half as many deletions and moves. */
-const DEPARTURES_MAX = new Knob("rooms.departuresMax", 4_096);
+const DEPARTURES_MAX = /* @__PURE__ */ new Knob("rooms.departuresMax", 4_096);
 /** A slower reader gets all rooms again. */
-const CHANGED_KEYS_MAX = new Knob("rooms.changedKeysMax", 50_000);
+const CHANGED_KEYS_MAX = /* @__PURE__ */ new Knob("rooms.changedKeysMax", 50_000);
 const EVENT_OVERHEAD_BYTES = 4 * KEY_LENGTH_MAX;
 
 const checkMarks = checkList(

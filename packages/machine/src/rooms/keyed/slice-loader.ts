@@ -6,7 +6,7 @@ import type { PositionIndex } from "./position-index.ts";
 /** The blocks of so many rooms fit into what one piece of work may hold. */
 const PREFETCHED_ROOMS = 256;
 /** More than the largest slice. */
-const HELD_BYTES_MAX = new Knob("rows.sliceBytesMax", 12 << 20);
+const HELD_BYTES_MAX = /* @__PURE__ */ new Knob("rows.sliceBytesMax", 12 << 20);
 /** The rooms may leave the memory after this many sweeps without a use. */
 const IDLE_SWEEPS_MAX = 3;
 

@@ -19,7 +19,7 @@ function copyAt(at: At): At {
 }
 
 /** A timer that is still due after this many firings continues in the next clock step. */
-const FIRINGS_MAX = new Knob("rooms.firingsMax", 100);
+const FIRINGS_MAX = /* @__PURE__ */ new Knob("rooms.firingsMax", 100);
 /**
  * A timer may fire this often without moving its due time, and once more for each value of the state,
  * which could be a deadline.

@@ -33,7 +33,7 @@ import {
 import { decodeSealed, decodeSealedItems, encodeSealed, hasLinks, Linker } from "./state-codec.ts";
 
 /** A smaller state is faster to decode at once. */
-const EAGER_BYTES_MAX = new Knob("rooms.eagerBytesMax", 8 << 10);
+const EAGER_BYTES_MAX = /* @__PURE__ */ new Knob("rooms.eagerBytesMax", 8 << 10);
 
 /** Returns a sealed state that may have chunks below its root. It does not validate: `bytes` must be our own encoding. */
 export function decodeChunked(bytes: Uint8Array): unknown {

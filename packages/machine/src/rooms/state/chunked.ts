@@ -25,7 +25,7 @@ import {
 } from "@quorate/base";
 
 /** A container with more entries is chunked. All chunks but the last are at least half full. */
-export const CHUNK_ENTRIES_MAX: Knob = new Knob("rooms.chunkEntriesMax", 32);
+export const CHUNK_ENTRIES_MAX: Knob = /* @__PURE__ */ new Knob("rooms.chunkEntriesMax", 32);
 /** An index of the keys costs about as much as this many linear searches. */
 const SEARCHES_MAX = 16;
 
