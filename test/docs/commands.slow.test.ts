@@ -53,9 +53,23 @@ function sectionOf(command: Command, sets: readonly OptionSet[], firstUses: Map<
   return `## ${pathOf(command)}\n\n\`\`\`\n${usage.filter(Boolean).join(" ")}\n${help}\n\`\`\`\n`;
 }
 
+/** Returns a table of the groups of `quorate --help`, which links to the first section of each command. */
+function overviewOf(program: Command): string {
+  const links = new Map<string, string[]>();
+  for (const command of program.commands) {
+    const heading = command.helpGroup().replace(":", "");
+    const first = allCommands(command).find(({ commands }) => commands.length === 0)!;
+    const link = `[\`${command.name()}\`](#${pathOf(first).replaceAll(" ", "-")})`;
+    links.set(heading, [...(links.get(heading) ?? []), link]);
+  }
+  const rows = [...links].map(([heading, ofGroup]) => `| ${heading} | ${ofGroup.join(", ")} |\n`);
+  return `| topic | commands |\n| --- | --- |\n${rows.join("")}`;
+}
+
 /** The reference page of all commands, generated from their help texts. */
 async function commandsPage(): Promise<string> {
-  const commands = allCommands(await createProgram("all")).filter((command) => command.commands.length === 0);
+  const program = await createProgram("all");
+  const commands = allCommands(program).filter((command) => command.commands.length === 0);
   const optionsOf = (path: string, names: RegExp): readonly Option[] =>
     commands.find((command) => pathOf(command) === path)!.options.filter((option) => names.test(option.name()));
   const sets: readonly OptionSet[] = [
@@ -77,6 +91,7 @@ async function commandsPage(): Promise<string> {
   return [
     "# Commands\n",
     "This is the `--help` of all commands. To update this page, run `QUORATE_REWRITE=1 npm test -- test/docs/commands.slow.test.ts`.\n",
+    overviewOf(program),
     ...setSections,
     ...commands.map((command) => sectionOf(command, sets, firstUses)),
   ].join("\n");

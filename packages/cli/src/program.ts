@@ -15,174 +15,197 @@ interface CommandEntry {
   readonly load: () => Promise<AddCommand>;
 }
 
-/** All commands. Help, shell completion and `docs/reference/commands.md` are generated from this list. */
-const COMMANDS: readonly CommandEntry[] = [
-  {
-    name: "init",
-    summary: "write a small application with a test",
-    load: async () => (await import("./start/init.ts")).addInit,
-  },
-  {
-    name: "up",
-    summary: "start a cluster of three nodes on this machine",
-    load: async () => (await import("./start/up/up.ts")).addUp,
-  },
-  { name: "serve", summary: "run one node", load: async () => (await import("./start/serve/serve.ts")).addServe },
-  {
-    name: "status",
-    summary: "show role, progress and log size of each node",
-    load: async () => (await import("./operate/status.ts")).addStatus,
-  },
-  {
-    name: "deploy",
-    summary: "put an application into the running cluster, and show which one is in force",
-    load: async () => (await import("./applications/deploy.ts")).addDeploy,
-  },
-  {
-    name: "upgrade",
-    summary: "show the versions of state machines, and use new ones",
-    load: async () => (await import("./operate/upgrade.ts")).addUpgrade,
-  },
-  {
-    name: "member",
-    summary: "choose which nodes vote in the main group (key-value store and locks)",
-    load: async () => (await import("./topology/member/member.ts")).addMember,
-  },
-  {
-    name: "node",
-    summary: "list, add, drain and remove nodes",
-    load: async () => (await import("./topology/node/node.ts")).addNode,
-  },
-  {
-    name: "group",
-    summary: "show and add the groups that share keyspaces and rooms",
-    load: async () => (await import("./topology/group.ts")).addGroup,
-  },
-  {
-    name: "range",
-    summary: "show, split and merge the ranges of keyspaces and rooms",
-    load: async () => (await import("./topology/range.ts")).addRange,
-  },
-  {
-    name: "effect",
-    summary: "show, retry and drop the effects of rooms that were not delivered",
-    load: async () => (await import("./applications/effect.ts")).addEffect,
-  },
-  {
-    name: "date",
-    summary: "correct the date of rooms",
-    load: async () => (await import("./applications/date.ts")).addDate,
-  },
-  {
-    name: "placement",
-    summary: "explain which nodes have and lead the data of rooms and keyspaces",
-    load: async () => (await import("./topology/placement.ts")).addPlacement,
-  },
-  {
-    name: "site",
-    summary: "spread a cluster over data centres, and show which failures it survives",
-    load: async () => (await import("./topology/site/site.ts")).addSite,
-  },
-  {
-    name: "kv",
-    summary: "read, write and watch keys",
-    load: async () => (await import("./coordinate/kv/kv.ts")).addKv,
-  },
-  {
-    name: "etcd",
-    summary: "move in from etcd, or back",
-    load: async () => (await import("./coordinate/etcd/etcd.ts")).addEtcd,
-  },
-  {
-    name: "keyspace",
-    summary: "list keyspaces and their tenants",
-    load: async () => (await import("./applications/keyspace.ts")).addKeyspace,
-  },
-  {
-    name: "room",
-    summary: "list, read, call, watch, export and import rooms",
-    load: async () => (await import("./applications/room.ts")).addRoom,
-  },
-  {
-    name: "table",
-    summary: "list, read, correct, export and import the records of tables",
-    load: async () => (await import("./applications/table/table.ts")).addTable,
-  },
-  {
-    name: "queue",
-    summary: "show queues, and retry or delete their jobs",
-    load: async () => (await import("./applications/queue.ts")).addQueue,
-  },
-  {
-    name: "register",
-    summary: "read, write and repair keys that several clusters store without a leader",
-    load: async () => (await import("./applications/register.ts")).addRegister,
-  },
-  {
-    name: "lock",
-    summary: "run commands under a lock, show and release locks",
-    load: async () => (await import("./coordinate/lock/lock.ts")).addLock,
-  },
-  {
-    name: "elect",
-    summary: "run a command on one machine at a time",
-    load: async () => (await import("./coordinate/lock/lock.ts")).addElect,
-  },
-  {
-    name: "session",
-    summary: "show the sessions of clients",
-    load: async () => (await import("./coordinate/session.ts")).addSession,
-  },
-  {
-    name: "bench",
-    summary: "measure how fast your cluster is",
-    load: async () => (await import("./tools/bench/bench.ts")).addBench,
-  },
-  {
-    name: "certs",
-    summary: "make the certificates of a cluster",
-    load: async () => (await import("./security/certs.ts")).addCerts,
-  },
-  {
-    name: "token",
-    summary: "make, extend, show and remove the tokens of clients",
-    load: async () => (await import("./security/token.ts")).addToken,
-  },
-  {
-    name: "snapshot",
-    summary: "back up the whole state, and create a cluster from a backup",
-    load: async () => (await import("./operate/snapshot.ts")).addSnapshot,
-  },
-  {
-    name: "verify",
-    summary: "read all data of a running cluster; fails if a group does not answer, or an index is wrong",
-    load: async () => (await import("./operate/verify.ts")).addVerify,
-  },
-  {
-    name: "log",
-    summary: "append to, print and trim a log; check the data folder of a stopped node",
-    load: async () => (await import("./replicate/log.ts")).addLog,
-  },
-  {
-    name: "store",
-    summary: "show the replicas of a store, save a snapshot, and skip a command that halts them",
-    load: async () => (await import("./replicate/store.ts")).addStore,
-  },
-  {
-    name: "check",
-    summary: "check whether recorded histories are consistent",
-    load: async () => (await import("./tools/check.ts")).addCheckCommand,
-  },
-  {
-    name: "completion",
-    summary: "print the completion script for a shell",
-    load: async () => {
-      const { addCompletion } = await import("./tools/completion.ts");
-      return (program) => addCompletion(program, () => createProgram("all"));
+/**
+ * All commands, by their heading in the help, which is also the name of their folder. Shell completion and
+ * `docs/reference/commands.md` are generated from this list, too.
+ */
+const COMMANDS: Readonly<Record<string, readonly CommandEntry[]>> = {
+  Start: [
+    {
+      name: "up",
+      summary: "start a cluster of three nodes on this machine",
+      load: async () => (await import("./start/up/up.ts")).addUp,
     },
-  },
-  { name: "version", summary: "print the version", load: async () => (await import("./tools/version.ts")).addVersion },
-];
+    {
+      name: "init",
+      summary: "write a small application with a test",
+      load: async () => (await import("./start/init.ts")).addInit,
+    },
+    { name: "serve", summary: "run one node", load: async () => (await import("./start/serve/serve.ts")).addServe },
+  ],
+  Replicate: [
+    {
+      name: "log",
+      summary: "append to, print and trim a log; check the data folder of a stopped node",
+      load: async () => (await import("./replicate/log.ts")).addLog,
+    },
+    {
+      name: "store",
+      summary: "show the replicas of a store, save a snapshot, and skip a command that halts them",
+      load: async () => (await import("./replicate/store.ts")).addStore,
+    },
+  ],
+  Coordinate: [
+    {
+      name: "kv",
+      summary: "read, write and watch keys",
+      load: async () => (await import("./coordinate/kv/kv.ts")).addKv,
+    },
+    {
+      name: "lock",
+      summary: "run commands under a lock, show and release locks",
+      load: async () => (await import("./coordinate/lock/lock.ts")).addLock,
+    },
+    {
+      name: "elect",
+      summary: "run a command on one machine at a time",
+      load: async () => (await import("./coordinate/lock/lock.ts")).addElect,
+    },
+    {
+      name: "session",
+      summary: "show the sessions of clients",
+      load: async () => (await import("./coordinate/session.ts")).addSession,
+    },
+    {
+      name: "etcd",
+      summary: "move in from etcd, or back",
+      load: async () => (await import("./coordinate/etcd/etcd.ts")).addEtcd,
+    },
+  ],
+  Applications: [
+    {
+      name: "deploy",
+      summary: "put an application into the running cluster, and show which one is in force",
+      load: async () => (await import("./applications/deploy.ts")).addDeploy,
+    },
+    {
+      name: "room",
+      summary: "list, read, call, watch, export and import rooms",
+      load: async () => (await import("./applications/room.ts")).addRoom,
+    },
+    {
+      name: "table",
+      summary: "list, read, correct, export and import the records of tables",
+      load: async () => (await import("./applications/table/table.ts")).addTable,
+    },
+    {
+      name: "queue",
+      summary: "show queues, and retry or delete their jobs",
+      load: async () => (await import("./applications/queue.ts")).addQueue,
+    },
+    {
+      name: "keyspace",
+      summary: "list keyspaces and their tenants",
+      load: async () => (await import("./applications/keyspace.ts")).addKeyspace,
+    },
+    {
+      name: "register",
+      summary: "read, write and repair keys that several clusters store without a leader",
+      load: async () => (await import("./applications/register.ts")).addRegister,
+    },
+    {
+      name: "effect",
+      summary: "show, retry and drop the effects of rooms that were not delivered",
+      load: async () => (await import("./applications/effect.ts")).addEffect,
+    },
+    {
+      name: "date",
+      summary: "correct the date of rooms",
+      load: async () => (await import("./applications/date.ts")).addDate,
+    },
+  ],
+  Operate: [
+    {
+      name: "status",
+      summary: "show role, progress and log size of each node",
+      load: async () => (await import("./operate/status.ts")).addStatus,
+    },
+    {
+      name: "snapshot",
+      summary: "back up the whole state, and create a cluster from a backup",
+      load: async () => (await import("./operate/snapshot.ts")).addSnapshot,
+    },
+    {
+      name: "verify",
+      summary: "read all data of a running cluster; fails if a group does not answer, or an index is wrong",
+      load: async () => (await import("./operate/verify.ts")).addVerify,
+    },
+    {
+      name: "upgrade",
+      summary: "show the versions of state machines, and use new ones",
+      load: async () => (await import("./operate/upgrade.ts")).addUpgrade,
+    },
+  ],
+  Topology: [
+    {
+      name: "node",
+      summary: "list, add, drain and remove nodes",
+      load: async () => (await import("./topology/node/node.ts")).addNode,
+    },
+    {
+      name: "member",
+      summary: "choose which nodes vote in the main group (key-value store and locks)",
+      load: async () => (await import("./topology/member/member.ts")).addMember,
+    },
+    {
+      name: "group",
+      summary: "show and add the groups that share keyspaces and rooms",
+      load: async () => (await import("./topology/group.ts")).addGroup,
+    },
+    {
+      name: "range",
+      summary: "show, split and merge the ranges of keyspaces and rooms",
+      load: async () => (await import("./topology/range.ts")).addRange,
+    },
+    {
+      name: "placement",
+      summary: "explain which nodes have and lead the data of rooms and keyspaces",
+      load: async () => (await import("./topology/placement.ts")).addPlacement,
+    },
+    {
+      name: "site",
+      summary: "spread a cluster over data centres, and show which failures it survives",
+      load: async () => (await import("./topology/site/site.ts")).addSite,
+    },
+  ],
+  Security: [
+    {
+      name: "certs",
+      summary: "make the certificates of a cluster",
+      load: async () => (await import("./security/certs.ts")).addCerts,
+    },
+    {
+      name: "token",
+      summary: "make, extend, show and remove the tokens of clients",
+      load: async () => (await import("./security/token.ts")).addToken,
+    },
+  ],
+  Tools: [
+    {
+      name: "bench",
+      summary: "measure how fast your cluster is",
+      load: async () => (await import("./tools/bench/bench.ts")).addBench,
+    },
+    {
+      name: "check",
+      summary: "check whether recorded histories are consistent",
+      load: async () => (await import("./tools/check.ts")).addCheckCommand,
+    },
+    {
+      name: "completion",
+      summary: "print the completion script for a shell",
+      load: async () => {
+        const { addCompletion } = await import("./tools/completion.ts");
+        return (program) => addCompletion(program, () => createProgram("all"));
+      },
+    },
+    {
+      name: "version",
+      summary: "print the version",
+      load: async () => (await import("./tools/version.ts")).addVersion,
+    },
+  ],
+};
 
 const DESCRIPTION = `Quorate keeps data safe on several machines. There are three ways to begin:
 
@@ -218,12 +241,15 @@ export async function createProgram(loaded: string): Promise<Command> {
     .usage("<command> [options]")
     .helpCommand(false)
     .showHelpAfterError(false);
-  for (const { name, summary, load } of COMMANDS) {
-    if (loaded === "all" || loaded === name) {
-      const [add, { withCommon }] = await Promise.all([load(), import("./shared/options.ts")]);
-      add(program, withCommon);
-      program.commands.at(-1)!.description(summary);
-    } else program.command(name).description(summary);
+  for (const [heading, commands] of Object.entries(COMMANDS)) {
+    program.commandsGroup(`${heading}:`);
+    for (const { name, summary, load } of commands) {
+      if (loaded === "all" || loaded === name) {
+        const [add, { withCommon }] = await Promise.all([load(), import("./shared/options.ts")]);
+        add(program, withCommon);
+        program.commands.at(-1)!.description(summary);
+      } else program.command(name).description(summary);
+    }
   }
   for (const command of allCommands(program)) {
     command
