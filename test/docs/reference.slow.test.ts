@@ -66,9 +66,10 @@ test("each main function has an example, which compiles", async () => {
   // Classes, an old name, and what `q.machine`, `q.keyed` and `whileLeader` are made of.
   const others = /^[A-Z]|^(?:saveFolder|machineClient|keyedClient|election)$/u;
   const main = Object.keys(quorate).filter((name) => typeof quorate[name] === "function" && !others.test(name));
+  const members = ["q.kv", "q.lock", "q.log", "q.replicate", "q.seed"];
   const page = read("docs/reference/api.md");
   assert.deepEqual(
-    [...main, "simulate", "machineSuite", "storeSuite"].filter((name) => !page.includes(`\n## ${name}\n`)),
+    [...main, ...members, "simulate", "machineSuite", "storeSuite"].filter((name) => !page.includes(`\n## ${name}\n`)),
     [],
   );
   await using folder = exampleFolder();

@@ -22,7 +22,34 @@ import type { Atomic } from "./transactions/atomic.ts";
  * machines. `await using` closes it at the end of the block.
  */
 export interface Quorate extends AsyncClosable {
+  /**
+   * The key-value store of the main group: ordered keys, with transactions, expiry and watches.
+   *
+   * @example
+   * ```ts
+   * import { connect } from "quorate";
+   *
+   * await using q = connect();
+   * await q.kv.put("greeting", "hello");
+   * console.log((await q.kv.get("greeting"))?.text);
+   * ```
+   */
   readonly kv: Kv;
+  /**
+   * Locks and semaphores. `withLock` waits for a lock, runs a function, and releases the lock. A paused holder can
+   * lose its lock, so a resource outside of Quorate must check the fencing token.
+   *
+   * @example
+   * ```ts
+   * import { connect } from "quorate";
+   *
+   * await using q = connect();
+   * await q.lock.withLock("report", async (held) => {
+   *   held.assertHeld();
+   *   console.log("write the report with the fencing token", held.token);
+   * });
+   * ```
+   */
   readonly lock: LockClient;
   readonly client: Client;
   /** Name of this client in lock listings: `host:pid`, or `browser:` and random digits. */
@@ -77,7 +104,14 @@ export interface Quorate extends AsyncClosable {
    *
    * @param name - 1 to 60 characters, without `/`.
    * @example
-   * const index = await q.log("sales").append({ seat: "A1" });
+   * ```ts
+   * import { connect } from "quorate";
+   *
+   * await using q = connect();
+   * const sales = q.log<{ seat: string }>("sales");
+   * await sales.append({ seat: "A1" });
+   * for (const { index, value } of await sales.read()) console.log(index, value.seat);
+   * ```
    */
   log<Value = unknown>(name: string): ReplicatedLog<Value>;
   /**
@@ -85,8 +119,18 @@ export interface Quorate extends AsyncClosable {
    * `barrier` does.
    *
    * @example
-   * const replica = await q.replicate("shop", sqliteStore("shop.db"));
-   * await replica.call([["INSERT INTO seats VALUES (?)", "A1"]]);
+   * ```ts
+   * import { connect } from "quorate";
+   *
+   * await using q = connect();
+   * let sum = 0;
+   * const replica = await q.replicate<number, number>("sum", {
+   *   open: () => "", // the saved position: a store in memory has none, and replays the log
+   *   apply: (entries) => entries.map(({ value }) => (sum += value)),
+   * });
+   * console.log(await replica.call(5));
+   * await replica.close();
+   * ```
    */
   replicate<Command, Result>(
     name: string,
@@ -98,7 +142,13 @@ export interface Quorate extends AsyncClosable {
    * `replace`, the log must be unused, and a repetition changes nothing.
    *
    * @example
+   * ```ts
+   * import { connect } from "quorate";
+   * import { sqliteStore } from "quorate/sqlite";
+   *
+   * await using q = connect();
    * await q.seed("shop", sqliteStore("existing.db"));
+   * ```
    */
   seed<Command, Result>(name: string, store: ReplicatedStore<Command, Result>, options?: SeedOptions): Promise<void>;
   /** Returns the typed client of one of the application's own state machines. */
