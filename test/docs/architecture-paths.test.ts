@@ -69,3 +69,13 @@ test("each stage names functions that are in their files, and that call each oth
   }
   assert.deepEqual(wrong, []);
 });
+
+test("the READMEs of the packages name functions that are in their files", () => {
+  for (const folder of ["packages/paxos", "packages/log", "packages/kv", "packages/lock", "sim"]) {
+    const links = functionsOf(readFileSync(new URL(`${folder}/README.md`, root), "utf8"));
+    const functions = links.filter(({ name, file }) => file.endsWith(".ts") && !name.endsWith(".ts"));
+    assert.notEqual(functions.length, 0, folder);
+    for (const { name, file } of functions)
+      assert.notEqual(bodiesOf(`${folder}/${file}`, name).length, 0, `${folder}/${file} has no ${name}`);
+  }
+});

@@ -1,15 +1,19 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ROOT } from "../runner/find.ts";
 import { findBrokenLinks, pagesIn } from "./pages.ts";
 
+/** Returns the READMEs of the folders in `parent`. */
+function readmesIn(parent: string): string[] {
+  const pages = readdirSync(join(ROOT, parent)).map((folder) => join(parent, folder, "README.md"));
+  return pages.filter((page) => existsSync(join(ROOT, page)));
+}
+
 const OTHER_PAGES = [
   ...["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "packages/log/FORMAT.md", "test/paxos/scenarios/README.md"],
-  ...["deploy", "examples/bank", "examples/rooms", "examples/tasks", "examples/tickets"].map(
-    (folder) => `${folder}/README.md`,
-  ),
+  ...[".", "packages", "examples"].flatMap(readmesIn),
 ];
 
 test("every link between the pages leads to a file and a heading that exist", () => {

@@ -85,9 +85,11 @@ describe("the release, installed alone into an empty folder", () => {
 
   test("has its licence, no sources, and needs no build tool", () => {
     const files = readdirSync(join(folder, "node_modules/quorate")).filter((name) => !name.endsWith(".md"));
-    const folders = ["bin", "deploy", "dist", "docs", "examples"];
-    assert.deepEqual(files.sort(), ["LICENSE", ...folders, "package.json", "packages", "template"]);
-    assert.deepEqual(readdirSync(join(folder, "node_modules/quorate/packages/log")), ["FORMAT.md"]);
+    const folders = ["bench", "bin", "deploy", "dist", "docs", "examples"];
+    assert.deepEqual(files.sort(), ["LICENSE", ...folders, "package.json", "packages", "sim", "template"]);
+    assert.deepEqual(readdirSync(join(folder, "node_modules/quorate/packages/log")).sort(), ["FORMAT.md", "README.md"]);
+    for (const name of ["bench", "packages/kv", "packages/lock", "packages/paxos", "sim"])
+      assert.deepEqual(readdirSync(join(folder, "node_modules/quorate", name)), ["README.md"], name);
     const installed = readdirSync(join(folder, "node_modules"));
     for (const tool of ["esbuild", "tsx", "@quorate"]) assert.ok(!installed.includes(tool), tool);
   });

@@ -1,12 +1,4 @@
-/**
- * The key-value store.
- *
- * - `machine/`, `client/`: the store of the main group, and its typed client.
- * - `keyspace/`: the same over many groups, with the indexes of tables and the commands of logs.
- * - `etcd/`: the commands and leases behind etcd's API.
- *
- * This file is for the other packages of the workspace. Users cannot import this file.
- */
+/** For the other packages of the workspace: users cannot import this file. ../README.md has a map of the package. */
 export * from "./index.ts";
 export { textOfValue } from "./client/entry.ts";
 export { toKvError } from "./client/errors.ts";

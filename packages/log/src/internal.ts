@@ -1,15 +1,4 @@
-/**
- * Runs the engine on disks and connections. The folders are layers, from the bottom:
- *
- * - `wal/`: the write-ahead log, and its recovery from crashes and damage.
- * - `format/`, `store/`: the LSM tree of snapshots: its files, compaction, block cache and prefetch.
- * - `transfer/`: sends snapshots to peers.
- * - `replica/`: one group: batching, applying, upgrades, checkpoints, audits and repair.
- * - `host/`: all groups of a node, and how a cluster forms. `host/upkeep/` shares memory and disk space among them.
- * - `inspect/`: reads and salvages the folders of stopped nodes.
- *
- * This file is for the other packages of the workspace. Users cannot import this file.
- */
+/** For the other packages of the workspace: users cannot import this file. ../README.md has a map of the package. */
 export * from "./index.ts";
 export { withoutSync } from "./disk/lying-disk.ts";
 export { BLOCK_BYTES, SECTOR_BYTES } from "./disk/sector.ts";

@@ -1,15 +1,4 @@
-/**
- * Multi-Paxos without clocks, sockets, disks or promises. Begin with `engine.ts`.
- *
- * - `election/`: when a node tries to lead, and the prepare phase.
- * - `leader/`, `acceptor/`, `learner/`: the roles. Idle groups are in `leader/idle-leader.ts`.
- * - `quorum/`, `membership/`: what counts as a quorum, and how members change and leave.
- * - `reads/`: linearizable reads and leases.
- * - `standby/`: waiting for a second site.
- * - `hosting/`: recovery, codecs and the chosen log, for users who run the engine without `quorate/log`.
- *
- * This file is for the other packages of the workspace. Users cannot import this file.
- */
+/** For the other packages of the workspace: users cannot import this file. ../README.md has a map of the package. */
 export * from "./index.ts";
 export { slotsAheadMax } from "./config.ts";
 export { ElectionTimeout } from "./election/election-timeout.ts";
