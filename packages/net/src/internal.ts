@@ -9,7 +9,7 @@
  */
 export * from "./index.ts";
 export { dialInProcess, type DialInProcessOptions } from "./dial-in-process.ts";
-export { probeRead } from "./server/leader-check.ts";
+export { NO_MACHINE, probeRead } from "./server/leader-check.ts";
 export { guardClient } from "./server/client-guard.ts";
 export type { Access, CertificateOwner, Rights } from "./server/access.ts";
 export { AddressCounts } from "./address-counts.ts";

@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QuorateError } from "@quorate/base";
 import { KEY_RESERVED, Reader } from "@quorate/machine";
+import { probeRead } from "@quorate/net";
 import type { NodeEvent } from "../../../packages/server/src/observe/node-event.ts";
 import { Observation } from "../../../packages/server/src/observe/observation.ts";
+import { RequestMetrics } from "../../../packages/server/src/observe/served-replica.ts";
 import { aborting, failure, NO_BYTES, nothing } from "../../cluster/fakes.ts";
 import { TestClock } from "../../test-clock.ts";
 
@@ -32,4 +34,16 @@ test("a reached limit is a warning, but conflicts, moved keys and cancelled read
   await clock.pass(1_000);
   observation.stop();
   assert.deepEqual(events, [{ kind: "refused", reason: "OVERLOADED", count: 1 }]);
+});
+
+test("a client's read of an unknown machine counts as a refusal, but the node's probe for a leader does not", () => {
+  const metrics = new RequestMetrics();
+  const replica = { read: (_level, _revision, _machine, _query, done) => done(failure("UNKNOWN_MACHINE")) };
+  const served = metrics.observe(replica as never, null);
+  const answers = [];
+  probeRead(served, (error) => answers.push(error));
+  assert.deepEqual(answers, [null]);
+  served.read("linearizable", 0, "missing", NO_BYTES, nothing);
+  assert.deepEqual([...metrics.refused], [["UNKNOWN_MACHINE", 1]]);
+  assert.equal(metrics.reads, 1);
 });

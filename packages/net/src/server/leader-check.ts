@@ -8,7 +8,7 @@ import type { ServedReplica } from "./port-context.ts";
  * No state machine has this name, so a linearizable read from it always fails. The error is
  * `UNKNOWN_MACHINE` if a leader has confirmed the read, and a different one otherwise.
  */
-const NO_MACHINE = "";
+export const NO_MACHINE = "";
 
 /** In this group, the check is a read. See `LeaderCheck`. */
 const PROBED_GROUP = 1;

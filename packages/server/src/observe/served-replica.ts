@@ -1,7 +1,7 @@
 import type { QuorateError } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
 import { Reader } from "@quorate/machine";
-import type { ServedReplica } from "@quorate/net";
+import { NO_MACHINE, type ServedReplica } from "@quorate/net";
 import { Histogram } from "./histogram.ts";
 import type { WriteStages } from "./write-stages.ts";
 
@@ -29,6 +29,8 @@ export class RequestMetrics {
         });
       },
       read: (level, minRevision, machine, query, done) => {
+        // The node's own probe for a leader is not a client's request, and fails by design.
+        if (machine === NO_MACHINE) return replica.read(level, minRevision, machine, query, done);
         this.reads += 1;
         replica.read(level, minRevision, machine, query, (error, reply) => {
           // A read that its client has cancelled is dropped, not refused.
