@@ -118,8 +118,7 @@ function addStamps(content: Uint8Array, key: SegmentKey, offset: number, segment
 }
 
 /**
- * Writes the stamps of all sectors in `bytes`, and returns `bytes`. Even the smallest write has 16 sectors, so the loop
- * computes `placeHashOf` and `checksumOf` without a call.
+ * Writes the stamps of all sectors in `bytes`, and returns `bytes`.
  *
  * @param mark - what the first word of a stamp hides.
  */
@@ -131,18 +130,12 @@ function putStamps(
   mark = segment,
 ): Uint8Array {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const clusterHash = Math.imul(key.clusterHigh, 0x85ebca77);
-  const segmentHash = Math.imul(segment | 0, 0xc2b2ae3d) ^ 0x243f6a88;
+  const clusterSalt = clusterSaltOf(key);
+  const segmentSalt = segmentSaltOf(segment);
   for (let at = CONTENT_BYTES, sector = sectorFirst; at < bytes.length; at += SECTOR_BYTES, sector++) {
-    let hash = Math.imul(sector ^ key.clusterLow, 0x9e3779b1) ^ clusterHash;
-    hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-    hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-    const placeHash = hash ^ (hash >>> 16);
-    hash = Math.imul(placeHash, 0x9e3779b1) ^ segmentHash;
-    hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-    hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+    const placeHash = hashWord(sector ^ key.clusterLow, clusterSalt);
     view.setInt32(at, placeHash ^ mark, true);
-    view.setInt32(at + 4, hash ^ (hash >>> 16), true);
+    view.setInt32(at + 4, hashWord(placeHash, segmentSalt), true);
   }
   return bytes;
 }
@@ -356,17 +349,26 @@ function isSimilarToStampOf(view: DataView, at: number, key: SegmentKey, segment
   return same >= MATCHING_BYTES_MIN;
 }
 
-function placeHashOf({ clusterLow, clusterHigh }: SegmentKey, sector: number): number {
-  return finalizeHash(Math.imul(sector ^ clusterLow, 0x9e3779b1) ^ Math.imul(clusterHigh, 0x85ebca77));
+function placeHashOf(key: SegmentKey, sector: number): number {
+  return hashWord(sector ^ key.clusterLow, clusterSaltOf(key));
 }
 
 function checksumOf(placeHash: number, segment: number): number {
-  return finalizeHash(Math.imul(placeHash, 0x9e3779b1) ^ Math.imul(segment | 0, 0xc2b2ae3d) ^ 0x243f6a88) >>> 0;
+  return hashWord(placeHash, segmentSaltOf(segment)) >>> 0;
 }
 
-/** The finalizer of MurmurHash3 (A. Appleby). */
-function finalizeHash(word: number): number {
-  let hash = word ^ (word >>> 16);
+function clusterSaltOf({ clusterHigh }: SegmentKey): number {
+  return Math.imul(clusterHigh, 0x85ebca77);
+}
+
+function segmentSaltOf(segment: number): number {
+  return Math.imul(segment | 0, 0xc2b2ae3d) ^ 0x243f6a88;
+}
+
+/** Mixes the two words, and applies the finalizer of MurmurHash3 (A. Appleby). */
+function hashWord(word: number, salt: number): number {
+  let hash = Math.imul(word, 0x9e3779b1) ^ salt;
+  hash ^= hash >>> 16;
   hash = Math.imul(hash, 0x85ebca6b);
   hash ^= hash >>> 13;
   hash = Math.imul(hash, 0xc2b2ae35);
