@@ -90,7 +90,7 @@ export class Nodes {
       nodes,
       machines,
       perNode: ({ id }) => this.upgrade?.optionsOf(id) ?? {},
-      // Most turns are those of idle ticks, so a run has fewer of them than production.
+      // A longer tick lets more deadlines share a turn, which makes a run cheaper.
       limits: { checkpointEntries: aim.restartsNodes ? 12 : 1000, tickMs: 30 },
       hooks: machineJudges(run, next ?? options.machines ?? []),
       repairAfterMs: 3_000,
