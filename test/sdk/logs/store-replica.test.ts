@@ -268,6 +268,15 @@ test("a seed warns if its store is known to be empty, as after a mistyped path",
   assert.deepEqual(warnings, []);
 });
 
+test("an empty store does not replace the data of the replicas", async (t) => {
+  const { q, open } = await start(t);
+  const replica = await open();
+  await replica.call("a");
+  const empty = { ...listStore(), hasUnreplicatedData: () => false };
+  await assert.rejects(q.seed("db", empty, { replace: true }), { code: "BAD_OPTION", message: /is empty/u });
+  assert.equal(await replica.call("b"), 2);
+});
+
 test("a digest that is begun does not pause the calls", async (t) => {
   const { world, open } = await start(t);
   const gate = new AbortController();

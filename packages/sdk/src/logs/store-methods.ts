@@ -86,6 +86,10 @@ export function storeMethods(
       try {
         const isEmpty =
           store.hasUnreplicatedData !== undefined && !guarded.hasUnreplicatedData && guarded.place.index === 0;
+        if (isEmpty && options.replace === true) {
+          const message = `seed: the store for ${JSON.stringify(name)} is empty, and would erase the data of all replicas. Check its path.`;
+          throw new QuorateError("BAD_OPTION", "not-applied", message);
+        }
         await seedStore(log, appendTo(log), guarded, options);
         if (isEmpty) {
           connection.onWarning(
