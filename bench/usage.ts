@@ -58,5 +58,5 @@ watchers: the CPU time that one change costs many watchers
 page: the cost of the live page
     [--seconds N] [--folder PATH]
 
-docs/reference/performance.md describes the methods.
+bench/README.md describes the methods.
 `;
