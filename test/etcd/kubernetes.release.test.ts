@@ -5,6 +5,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { lacksKubernetes as skip, startApi } from "../deploy/kubernetes-api.ts";
 import { BIN } from "../quorate/command.ts";
+import { limitText } from "../real-time.ts";
 import { Testbed } from "./servers.ts";
 
 const CERTIFICATES = {
@@ -47,7 +48,7 @@ for (const tls of [false, true]) {
       await bed.until(async () => assert.match(await quorate("kv", "get", "compact_rev_key"), /\d/u));
       await quorate("snapshot", "save", "backup");
 
-      await nodes.kill(JSON.parse(await quorate("status", "--json"))[0].leader);
+      await nodes.kill(JSON.parse(await quorate("status", "--json", `--timeout=${limitText(10)}`))[0].leader);
       for (const name of ["later-1", "later-2", "later-3"]) {
         create(name);
         assert.equal((await watched.next()).value, `configmap/${name}`);
