@@ -12,22 +12,28 @@ const doNothing = async () => {};
 
 /** @param {readonly string[]} endpoints @returns {TakeLock} */
 export function connectRedlock(endpoints) {
-  const [{ Redis }, { default: Redlock }] = [load("ioredis"), load("redlock")];
+  const [{ Redis }, { default: Redlock, ExecutionError }] = [load("ioredis"), load("redlock")];
   const servers = endpoints.map((endpoint) => new Redis(`redis://${endpoint}`));
-  const redlock = new Redlock(servers, { retryCount: 1_000, retryDelay: RETRY_MS, retryJitter: RETRY_MS / 2 });
-  return (name) => redlock.using([name], LEASE_MS, doNothing);
+  // The library's own retries keep a minority of the servers locked, so a split vote would last for the whole lease.
+  const redlock = new Redlock(servers, { retryCount: 0 });
+  return retrying((name) => redlock.using([name], LEASE_MS, doNothing), ExecutionError);
 }
 
 /** @param {readonly string[]} endpoints @returns {TakeLock} */
 export function connectEtcd(endpoints) {
   const { Etcd3, EtcdLockFailedError } = load("etcd3");
   const client = new Etcd3({ hosts: endpoints.map((endpoint) => `http://${endpoint}`) });
+  return retrying((name) => client.lock(name).do(doNothing), EtcdLockFailedError);
+}
+
+/** @param {TakeLock} attempt @param {new () => Error} BusyError @returns {TakeLock} */
+function retrying(attempt, BusyError) {
   return async (name) => {
     for (;;) {
       try {
-        return await client.lock(name).do(doNothing);
+        return await attempt(name);
       } catch (error) {
-        if (!(error instanceof EtcdLockFailedError)) throw error;
+        if (!(error instanceof BusyError)) throw error;
       }
       await sleep(RETRY_MS * (0.5 + Math.random()));
     }
