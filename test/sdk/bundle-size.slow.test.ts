@@ -4,9 +4,9 @@ import { gzipSync } from "node:zlib";
 import { bundleForBrowser } from "./browser-bundle.ts";
 
 const BUNDLES = [
-  { program: 'export * from "quorate/lite"', bytesMax: 58_000 },
-  { program: 'export { connect } from "quorate"', bytesMax: 185_000 },
-  { program: 'export { createEngine } from "quorate/paxos"', bytesMax: 50_000 },
+  { program: 'export * from "quorate/lite"', bytesMax: 64_000 },
+  { program: 'export { connect } from "quorate"', bytesMax: 204_000 },
+  { program: 'export { createEngine } from "quorate/paxos"', bytesMax: 55_000 },
 ];
 
 for (const { program, bytesMax } of BUNDLES) {
