@@ -25,6 +25,7 @@ export const THIRD_RELEASE = "db6003e8";
 export const FOURTH_RELEASE = "de18ddc5";
 export const FIFTH_RELEASE = "76aa5958";
 export const SIXTH_RELEASE = "0c18ab4f";
+export const SEVENTH_RELEASE = "0c4bb7a6";
 export const RELEASES: readonly Commit[] = [
   FIRST_RELEASE,
   SECOND_RELEASE,
@@ -32,6 +33,7 @@ export const RELEASES: readonly Commit[] = [
   FOURTH_RELEASE,
   FIFTH_RELEASE,
   SIXTH_RELEASE,
+  SEVENTH_RELEASE,
 ];
 
 /** How each release is built after `npm ci`, and where its package is then. */
@@ -42,6 +44,7 @@ const BUILDS = {
   [FOURTH_RELEASE]: { script: "dist", package: "." },
   [FIFTH_RELEASE]: { script: "dist", package: "." },
   [SIXTH_RELEASE]: { script: "dist", package: "." },
+  [SEVENTH_RELEASE]: { script: "dist", package: "." },
 };
 
 export type Commit = keyof typeof BUILDS;

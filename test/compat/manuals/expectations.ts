@@ -15,6 +15,11 @@ export interface Expectation {
 
 const lines = (...all: string[]): string => all.map((line) => `${line}\n`).join("");
 
+const createDatabase = (file: string, table: string): string => `
+  import { rmSync } from "node:fs"; import { DatabaseSync } from "node:sqlite";
+  rmSync("${file}", { force: true });
+  { using existing = new DatabaseSync("${file}"); existing.exec("CREATE TABLE ${table} (name)"); }`;
+
 const KEYS = [
   "seats booked: 1",
   "visits: 1",
@@ -26,6 +31,7 @@ const KEYS = [
 const KEYSPACES = ["2027/1", "2027/2", "[ '1', 'unread' ]"];
 const KEY_IS_GONE = "the key is gone: put it again";
 const TOUR = { prints: lines("hello", "a token: true") };
+const SALES = { prints: lines("1", "1 A1", "2 A2", "1") };
 const HELD = { prints: lines("held in 5 runs") };
 const OVERDRAWN = {
   prints: /^U1 in seed \d+: the accounts hold -5 together\n.*ann".*\n(?:.*ben".*not-applied.*\n)?$/u,
@@ -43,7 +49,7 @@ const SECURED = {
  * order, and then those that are not named here.
  */
 export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expectation>>>> = {
-  "0c18ab4f": {
+  "0c4bb7a6": {
     "guide/keyspaces 0": { prints: lines(...KEYSPACES, "[ 'mail', 'orders' ]", "ann") },
     "README 1": TOUR,
     "guide/actors 0": { prints: lines("charging visa for order-17", "thank you", "paid already") },
@@ -88,8 +94,24 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
     },
     "guide/service-discovery": { prints: /^now: \[ '(127\.0\.0\.1:\d+)' \]\nhttp:\/\/\1\/\n$/u },
     "guide/embedding": { prints: /^voters: \D*1\D+2\D+3\D+4\D*$.*^voters: \D*1\D+2\D+3\W*$/msu },
-    "guide/logs 0": { prints: lines("1", "1 A1", "2 A2", "1") },
+    "guide/logs 0": SALES,
+    "guide/logs 1": { prints: lines("1", "1", "2") },
+    "guide/processes 0": { prints: /^U1 in seed \d+: both "value of [pq]" and "value of [pq]" are chosen\n/u },
+    "guide/processes 1": {
+      edit: { why: "no node of the test has that address", from: '["127.0.0.1:7001"]', to: "globalThis.endpoints" },
+    },
+    "guide/processes 2": { prints: /^U1 in seed \d+: 2 mails were sent\n/u },
+    "guide/processes 3": { prints: lines("no failure") },
+    "guide/sqlite 0": { prints: lines("UNIQUE constraint failed: seats.seat", "[ { seat: 'A1' } ]") },
+    "guide/sqlite 1": { prints: lines("[ { tracks: 0 } ]"), prelude: createDatabase("music.db", "tracks") },
+    "guide/sqlite 2": {
+      prelude: `import { connect } from "quorate"; import { sqlCommand } from "quorate/sqlite";
+        const q = connect();
+        const SELL = "INSERT INTO seats (seat, owner) VALUES (?, ?)";`,
+    },
+    "guide/sqlite 3": { prints: lines("{ id: 2, name: 'Ben' }") },
     "guide/stores 0": { prints: lines("5", "5") },
+    "guide/stores 1": TESTS_PASS,
     "guide/simulate 0": { prints: /^U1 in seed \d+: the accounts hold -1 together\n/u },
     "guide/simulate 1": { prints: lines("null") },
     "README 2": {
@@ -112,49 +134,60 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
     "low-level/your-own-machine 1": { prints: lines("booked", "taken by Ann", "{ A1: 'Ann' }", "free: [ 'A2' ]") },
     "low-level/your-own-machine 2": { prints: lines("count is 1", "count is 3", "count is 6") },
     "operating/application 0": { prints: lines("{ owed: 0 }"), needs: "tls" },
-    "reference/api 0": {
+    "operating/security 0": { ...SECURED, prelude: `${SECURED.prelude} import { readFile } from "node:fs/promises";` },
+    "reference/api 0": { prints: lines("hello") },
+    "reference/api 1": { prints: /^write the report with the fencing token \d+\n$/u },
+    "reference/api 2": { prints: lines("1 A1"), needs: "own cluster" },
+    "reference/api 3": { prints: lines("5"), needs: "own cluster" },
+    "reference/api 4": { prelude: createDatabase("existing.db", "seats") },
+    "reference/api 5": {
       prelude: `import { createServer } from "node:http"; import { freePorts, serveActors } from "quorate";
         const [port] = await freePorts(1);
         const served = actor({ name: "counters", initial: 0, handle: (count, by) => [count + by, count + by] });
         const worker = await serveActors(connect(), [served], { url: "http://127.0.0.1:" + port });
         createServer(worker.handler).listen(port, "127.0.0.1");`,
     },
-    "reference/api 4": {
+    "reference/api 9": {
       prelude: 'import { announce } from "quorate"; await announce(connect(), "web", "10.0.0.7:8080");',
     },
-    "reference/api 6": { prints: /^\{\s+'1': '127\.0\.0\.1:\d+',\s+'2': .*\s+'3': /u },
-    "reference/api 8": MAIL,
-    "reference/api 10": { prints: lines("grey") },
-    "reference/api 13": { prints: /^(?:too many mails\n)?$/u },
-    "reference/api 15": {
+    "reference/api 11": { prints: /^\{\s+'1': '127\.0\.0\.1:\d+',\s+'2': .*\s+'3': /u },
+    "reference/api 13": MAIL,
+    "reference/api 15": { prints: lines("grey") },
+    "reference/api 18": { prints: /^(?:too many mails\n)?$/u },
+    "reference/api 20": {
       needs: "three clusters",
       edit: { why: "its hosts do not exist", from: '["east:7401", "west:7401", "north:7401"]', to: "sites" },
     },
-    "reference/api 19": {},
-    "reference/api 16": {},
-    "reference/api 18": {
+    "reference/api 24": {},
+    "reference/api 21": {},
+    "reference/api 23": {
       prelude: `import { createNode, freePorts } from "quorate";
         const peers = Object.fromEntries((await freePorts(2)).map((port, index) => [index + 1, "127.0.0.1:" + port]));
         const nodes = await Promise.all([1, 2].map((id) => createNode({ cluster: "old", id, data: "node-" + id, peers })));
         await nodes[0].kv.put("greeting", "hello", { timeoutMs: 60_000 });
         await Promise.all(nodes.map((node) => node.close()));`,
     },
-    "reference/api 20": { edit: { why: "its port may be taken", from: "listen(8080", to: "listen(0" } },
-    "reference/api 24": {
+    "reference/api 25": { edit: { why: "its port may be taken", from: "listen(8080", to: "listen(0" } },
+    "reference/api 29": {
       prints: lines("leads"),
       isEndless: true,
       edit: { why: "it shows no sign of leading", from: "  while (", to: 'console.log("leads"); while (' },
     },
-    "reference/api 25": {
+    "reference/api 30": {
       prelude: `import { writeFileSync } from "node:fs";
         const events = ["invoke", "ok"].map((type) => ({ process: 0, type, f: "txn", value: [["append", 1, 1]] }));
         writeFileSync("history.jsonl", events.map((event) => JSON.stringify(event)).join("\\n"));`,
     },
-    "reference/api 26": {
+    "reference/api 31": {
       edit: { why: "no node of the test has that address", from: '"127.0.0.1:7401"', to: "globalThis.endpoints" },
     },
-    "reference/api 27": TESTS_PASS,
-    "reference/api 28": { prints: lines("no failure") },
+    "reference/api 32": TESTS_PASS,
+    "reference/api 33": TESTS_PASS,
+    "reference/api 34": { prints: lines("no failure") },
+    "reference/api 37": { prelude: createDatabase("existing.db", "seats"), needs: "own cluster" },
+  },
+  "0c18ab4f": {
+    "guide/logs 0": SALES,
   },
   "76aa5958": {
     "guide/locks": {

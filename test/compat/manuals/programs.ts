@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { transformSync } from "esbuild";
 import { ROOT } from "../releases.ts";
 
@@ -10,6 +10,10 @@ import { ROOT } from "../releases.ts";
 const JOINED_PAGES = /\/(?:client|embedding|keys|locks|service-discovery|testing-your-machine)\.md$/u;
 const BLOCK = /^```[tj]s\n(.*?)^```/gmsu;
 const OWN_IMPORT = /^import \{ (\w+).* from "\.\/(\w+)\.ts";$/gmu;
+/** The modules that other pages import too. */
+const PAGES_OF_MODULES: Readonly<Record<string, string>> = { app: "applications.md", host: "paxos-engine.md" };
+/** The block before this one is the module of a simulated process. */
+const PROCESS_MODULE = /new URL\("\.\/(\w+)\.ts", import\.meta\.url\)/gu;
 /** On the page on changing a machine: the commands for a version, its file, and what it prints. */
 const VERSION = /<!-- release \d: ([^\n]*) -->\n```ts\n(.*?)```\n\n```\n(.*?)```/gsu;
 
@@ -34,7 +38,7 @@ export function readPrograms(commit: string | null): readonly Program[] {
     const text = commit === null ? readFileSync(join(ROOT, path), "utf8") : git("show", path);
     return { path: path.split(":").at(-1)!, text, blocks: Array.from(text.matchAll(BLOCK), (match) => match[1]!) };
   });
-  const application = pages.find(({ path }) => path.endsWith("/applications.md"))?.blocks ?? [];
+  const blocksOfModule = (file: string) => pages.find(({ path }) => basename(path) === PAGES_OF_MODULES[file])?.blocks;
   return pages.flatMap(({ path, text, blocks }): readonly Program[] => {
     const page = path.replace(/^docs\/|\.md$/gu, "");
     if (JOINED_PAGES.test(path)) {
@@ -46,10 +50,11 @@ export function readPrograms(commit: string | null): readonly Program[] {
     return blocks.map((source, index) => {
       const modules = Array.from(source.matchAll(OWN_IMPORT), ([, name, file]) => [
         file,
-        (file === "app" ? application : blocks).find((block) =>
+        (blocksOfModule(file!) ?? blocks).find((block) =>
           new RegExp(`export (?:const|function) ${name}\\b`, "u").test(block),
         )!,
       ]);
+      for (const [, file] of source.matchAll(PROCESS_MODULE)) modules.push([file, blocks[index - 1]!]);
       return { name: `${page} ${index}`, source, modules: Object.fromEntries(modules) };
     });
   });

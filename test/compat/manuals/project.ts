@@ -27,14 +27,16 @@ export class Project {
   readonly #modules: Readonly<Record<string, string>>;
   readonly #ports = new Map<string, number>();
   #cluster: Promise<Access> | undefined;
+  #securedNode: Promise<Access> | undefined;
   #otherClusters: Promise<Access[]> | undefined;
 
   constructor(scope: ConstructorParameters<typeof Testbed>[0], programs: readonly Program[]) {
     this.#bed = new Testbed(scope);
     mkdirSync(this.#pathOf("node_modules"));
     symlinkSync(ROOT, this.#pathOf("node_modules/quorate"));
-    symlinkSync(join(ROOT, "node_modules/fast-check"), this.#pathOf("node_modules/fast-check"));
-    const ofClients = programs.filter(({ source }) => !/createNode|quorate\/paxos/u.test(source));
+    for (const library of ["node_modules/fast-check", "node_modules/drizzle-orm"])
+      symlinkSync(join(ROOT, library), this.#pathOf(library));
+    const ofClients = programs.filter(({ source }) => !/createNode|processes:|quorate\/paxos/u.test(source));
     this.#modules = Object.assign({ visits: VISITS }, ...ofClients.map(({ modules }) => modules));
     this.#write(this.#modules);
   }
@@ -95,7 +97,7 @@ export class Project {
   }
 
   #clusterFor({ modules }: Program, { needs }: Expectation): Promise<Access> {
-    if (needs === "tls") return this.#startSecuredNode();
+    if (needs === "tls") return (this.#securedNode ??= this.#startSecuredNode());
     if (needs === "own cluster") return this.#startClusterWith(Object.keys(modules));
     return (this.#cluster ??= this.#startClusterWith(Object.keys(this.#modules)));
   }
