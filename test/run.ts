@@ -2,8 +2,8 @@
  * Runs the tests.
  *
  * - no argument: the build, which checks the types, then the quick tests, which need nothing but Node
- * - `--slow`: the tests in the files `*.slow.test.ts`
- * - `--release`: the tests in the files `*.release.test.ts`
+ * - `--slow`: the tests in the files `*.slow.test.ts`, abridged (see `abridged.ts`)
+ * - `--release`: the tests in the files `*.release.test.ts`; with `--slow`, also the slow ones in full
  * - `paxos log`, `test/paxos/ballot.test.ts`: all tests of these folders or files, with source maps
  * - `--fresh`: only the files with property tests, also the slow ones, under a new seed. `QUORATE_SEED` repeats it.
  * - `--jobs 1`: the number of processes at a time
@@ -79,6 +79,8 @@ if (flags.jobs !== undefined && !/^[1-9]\d*$/u.test(flags.jobs))
 
 const seed = CHOSEN_SEED ?? (flags.fresh ? randomInt(2 ** 30) : undefined);
 if (seed !== undefined) process.env["QUORATE_SEED"] = String(seed);
+
+process.env["QUORATE_ABRIDGED"] = flags.slow && !flags.release ? "1" : "0";
 
 // Each Node process parses the certificates in `NODE_EXTRA_CA_CERTS` when it starts, which can take
 // 0.2 s. Only `npm install` needs them (see release/installed.ts).

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import fc from "fast-check";
 import { startTestCluster } from "quorate";
+import { releaseTest } from "../abridged.ts";
 import { type Commands, stepsOf } from "../model/harness/program.ts";
 import { COMMANDS as QUEUE_COMMANDS } from "../model/queues/commands.ts";
 import { COMMANDS as TABLE_COMMANDS } from "../model/tables/commands.ts";
@@ -56,7 +57,7 @@ test("tables answer as in the last release", { skip: withoutHistory(LAST_RELEASE
   compare(t, LAST_RELEASE, TableClient, TABLE_COMMANDS, 300),
 );
 
-test("basic tables answer as in 0.3.0", { skip: withoutHistory(FOURTH_RELEASE) }, (t) =>
+releaseTest("basic tables answer as in 0.3.0", { skip: withoutHistory(FOURTH_RELEASE) }, (t) =>
   compare(t, FOURTH_RELEASE, BasicTableClient, TABLE_COMMANDS, 300),
 );
 

@@ -53,6 +53,9 @@ export function isSince(first: Commit, commit: Commit): boolean {
   return RELEASES.indexOf(commit) >= RELEASES.indexOf(first);
 }
 
+/** The releases whose code runs in every CI run. The others are built only before a release. */
+export const RECENT_RELEASES: readonly Commit[] = RELEASES.filter((commit) => isSince(SIXTH_RELEASE, commit));
+
 /** A release, or the code of this checkout. */
 export interface Release {
   readonly name: string;

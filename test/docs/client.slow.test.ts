@@ -33,7 +33,7 @@ after(() => cluster.stop());
 for (const [page, lines] of Object.entries(PAGES)) {
   test(`the examples of docs/${page} run as one program, and print what they say`, async () => {
     await using folder = exampleFolder();
-    // fencing.slow.test.ts runs the example that needs PostgreSQL.
+    // fencing.release.test.ts runs the example that needs PostgreSQL.
     const examples = examplesOf(page).filter((example) => !example.includes("db.query"));
     const { code, stdout, stderr } = await runExample(folder.path, examples.join("\n"), cluster.endpoints);
     assert.equal(code, 0, stderr);

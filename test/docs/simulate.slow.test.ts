@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { releaseTest } from "../abridged.ts";
 import { finished } from "../quorate/command.ts";
 import { V8_FLAGS } from "../v8-flags.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
@@ -14,13 +15,16 @@ function run(file: string): ReturnType<typeof finished> {
   return finished(spawn(process.execPath, [...V8_FLAGS, ...process.execArgv, file], { cwd: root }));
 }
 
-test("the bank's two mistakes are found and made small, the bank without them holds, and all of it is at most 60 lines", async () => {
-  const { stdout, stderr } = await run("examples/bank-sim.ts");
-  assert.match(stdout, /^counts in memory: D5 in seed \d+: .*\n.*bank\.call.*bank-sim\.ts:\d+/mu, stderr);
-  assert.match(stdout, /^reads, then writes: U1 in seed \d+: the accounts hold \d+ together, not 300$/mu);
-  assert.match(stdout, /^one command a transfer: held in 20 runs$/mu);
-  assert.ok(readFileSync(join(root, "examples/bank-sim.ts"), "utf8").split("\n").length <= 61);
-});
+releaseTest(
+  "the bank's two mistakes are found and made small, the bank without them holds, and all of it is at most 60 lines",
+  async () => {
+    const { stdout, stderr } = await run("examples/bank-sim.ts");
+    assert.match(stdout, /^counts in memory: D5 in seed \d+: .*\n.*bank\.call.*bank-sim\.ts:\d+/mu, stderr);
+    assert.match(stdout, /^reads, then writes: U1 in seed \d+: the accounts hold \d+ together, not 300$/mu);
+    assert.match(stdout, /^one command a transfer: held in 20 runs$/mu);
+    assert.ok(readFileSync(join(root, "examples/bank-sim.ts"), "utf8").split("\n").length <= 61);
+  },
+);
 
 test("the guide's bug is found, and its amount shrinks to one cent", async () => {
   await using folder = exampleFolder();

@@ -6,6 +6,7 @@ import { chmodSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "quorate";
+import { releaseTest } from "../abridged.ts";
 import { lacks } from "../deploy/files.ts";
 import { BIN, up } from "../quorate/command.ts";
 import { bytes, kill, Testbed, text } from "./servers.ts";
@@ -50,7 +51,7 @@ test(
   },
 );
 
-test(
+releaseTest(
   "Python's etcd3 writes, watches, and takes leases and locks",
   { skip: lacks(PYTHON, "-c", "import etcd3") },
   async (context) => {
@@ -73,7 +74,7 @@ print(one.replace("b", "1", "2"), two.replace("b", "1", "3"), three.get("b")[0],
   },
 );
 
-test(
+releaseTest(
   "Patroni promotes a replica after Quorate's leader and its own primary have died",
   { skip: lacks("patroni", "--version") },
   async (context) => {
@@ -138,7 +139,7 @@ test(
   },
 );
 
-test(
+releaseTest(
   "CoreDNS 1.8.4 finds its records through etcd's proxy",
   { skip: lacks("coredns", "-version") },
   async (context) => {

@@ -7,6 +7,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect, createNode, freePorts, startTestCluster } from "quorate";
+import { releaseTest } from "../abridged.ts";
 import { finished, quorate as runQuorate } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";
 
@@ -124,7 +125,7 @@ async def main():
         print(lock.is_held())
 asyncio.run(main())`;
 
-test(
+releaseTest(
   "a Python client keeps its lock during thousands of calls, and notices the end of its session",
   { skip },
   async () => {

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type At, connect, type KeyedClient, type KeyedMachineDefinition, type Quorate } from "quorate";
+import { releaseTest } from "../abridged.ts";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { type ChatServers, startChatServers } from "./chat-servers.ts";
 
@@ -116,7 +117,7 @@ test("a killed leader costs the guests of a busy room no message, and nobody see
   }
 });
 
-test("a chat server whose node has failed starts again, while the others continue", async () => {
+releaseTest("a chat server whose node has failed starts again, while the others continue", async () => {
   const folder = exampleFolder();
   cpSync(EXAMPLE, folder.path, { recursive: true });
   const rules = join(folder.path, "rooms.mjs");

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { plan } from "@quorate/placement";
 import fc from "fast-check";
+import { IS_ABRIDGED } from "../abridged.ts";
 import { diskOf, ModelCluster, type ModelNode } from "./model-cluster.ts";
 
 const NODES_MAX = 8;
@@ -91,6 +92,6 @@ test("whatever happens to the nodes, no group is endangered, and the cluster com
       }
       assert.deepEqual(plan(cluster.view()).steps, []);
     }),
-    { numRuns: 200 },
+    { numRuns: IS_ABRIDGED ? 40 : 200 },
   );
 });

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { connect, createNode, freePorts, fromReducer, QuorateError, type QuorateNode } from "quorate";
+import { releaseTest } from "../abridged.ts";
 
 type Release = 1 | 2;
 
@@ -121,31 +122,34 @@ test("a balance stays what it was when all nodes stop and then apply old payment
   await nodes.stopAll();
 });
 
-test("a bug fix is rolled out without a replica that diverges, a job that is given out twice, or an early command that takes effect later", async () => {
-  const nodes = new Nodes(await freePorts(3));
-  await nodes.startAll(1);
-  await using cluster = connect(nodes.endpoints);
-  const [old, next] = [cluster.machine(jobs(1)), cluster.machine(jobs(2))];
-  for (const add of ["a", "b", "c", "d", "e"]) await old.call({ add });
-  // Claims that end immediately let the two releases order the queue differently.
-  for (let count = 0; count < 3; count++) await old.call({ claimMs: 0 });
-  const claimed = [await old.call({ claimMs: 60_000 })];
-  for (const id of [1, 2, 3]) {
-    await nodes.stop(id);
-    await nodes.start(id, 2);
-    claimed.push(await old.call({ claimMs: 60_000 }));
-    if (id < 3) {
-      await assert.rejects(
-        next.call({ add: "early", isUrgent: true }),
-        (error) => error instanceof QuorateError && error.code === "NOT_ACTIVE" && error.outcome === "not-applied",
-      );
+releaseTest(
+  "a bug fix is rolled out without a replica that diverges, a job that is given out twice, or an early command that takes effect later",
+  async () => {
+    const nodes = new Nodes(await freePorts(3));
+    await nodes.startAll(1);
+    await using cluster = connect(nodes.endpoints);
+    const [old, next] = [cluster.machine(jobs(1)), cluster.machine(jobs(2))];
+    for (const add of ["a", "b", "c", "d", "e"]) await old.call({ add });
+    // Claims that end immediately let the two releases order the queue differently.
+    for (let count = 0; count < 3; count++) await old.call({ claimMs: 0 });
+    const claimed = [await old.call({ claimMs: 60_000 })];
+    for (const id of [1, 2, 3]) {
+      await nodes.stop(id);
+      await nodes.start(id, 2);
+      claimed.push(await old.call({ claimMs: 60_000 }));
+      if (id < 3) {
+        await assert.rejects(
+          next.call({ add: "early", isUrgent: true }),
+          (error) => error instanceof QuorateError && error.code === "NOT_ACTIVE" && error.outcome === "not-applied",
+        );
+      }
     }
-  }
-  await nodes.upgraded();
-  claimed.push(await old.call({ claimMs: 60_000 }), await old.call({ claimMs: 60_000 }));
-  assert.deepEqual(claimed.sort(), ["", "a", "b", "c", "d", "e"]);
-  assert.equal(await next.call({ add: "urgent", isUrgent: true }), "urgent");
-  assert.equal(await next.call({ claimMs: 60_000 }), "urgent");
-  assert.deepEqual(nodes.failures, []);
-  await nodes.stopAll();
-});
+    await nodes.upgraded();
+    claimed.push(await old.call({ claimMs: 60_000 }), await old.call({ claimMs: 60_000 }));
+    assert.deepEqual(claimed.sort(), ["", "a", "b", "c", "d", "e"]);
+    assert.equal(await next.call({ add: "urgent", isUrgent: true }), "urgent");
+    assert.equal(await next.call({ claimMs: 60_000 }), "urgent");
+    assert.deepEqual(nodes.failures, []);
+    await nodes.stopAll();
+  },
+);

@@ -6,6 +6,7 @@ import { after, before, describe, test } from "node:test";
 import { build } from "esbuild";
 import { freePorts } from "quorate";
 
+import { IS_ABRIDGED } from "../abridged.ts";
 import { testApplication } from "./application.ts";
 import { missingTypes } from "./exported-types.ts";
 import { up } from "../quorate/command.ts";
@@ -205,8 +206,10 @@ describe("the release, installed alone into an empty folder", () => {
   });
 });
 
-testReadme("the tarball", () => join(installed.folder, installed.tarball));
-testBundler(() => installed);
-testRunbook(() => folder);
 testRooms(() => folder);
 testApplication(() => installed);
+if (!IS_ABRIDGED) {
+  testReadme("the tarball", () => join(installed.folder, installed.tarball));
+  testBundler(() => installed);
+  testRunbook(() => folder);
+}

@@ -17,7 +17,7 @@ const LONG_FILES = [
   /^quorate\/deploys\./u,
   /^compat\/(?:upgrade-|last-manual)/u,
   /^(?:release|crash)\/.*\.slow\./u,
-  /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|scenario|shares|shrink|calls))\.slow\./u,
+  /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|scenario|shares|shrink|calls))\.(?:slow|release)\./u,
   /^sim\/user-bugs\//u,
   /^docs\/(?:simulate|site|standby)\./u,
   /^compat\/manuals\./u,
@@ -27,7 +27,7 @@ const LONG_FILES = [
   /^placement\/(?:histories|moves)\./u,
   /^cluster\/standby\/(?:interrupted|losses|lost-members|receipts|transactions|two-primaries)\./u,
   /^etcd\/(?:kubernetes|move-in)\./u,
-  /^cli\/(?:\w+\/)*(?:cli|lock-run|member|operator-commands)\.slow\./u,
+  /^cli\/(?:\w+\/)*(?:cli|lock-run|member|operator-commands)\.(?:slow|release)\./u,
 ];
 
 function nameOf(file: string): string {

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { transformSync } from "esbuild";
+import { sampleRows } from "../abridged.ts";
 import { examplesOf } from "../docs/run-examples.ts";
 import { limitMs } from "../real-time.ts";
 import { ROOT } from "../runner/find.ts";
@@ -45,7 +46,7 @@ function withoutShrinking(example: string): string {
   return example.replace("simulate({", "simulate({ shrinkSeconds: 0,");
 }
 
-for (const { name, format, command, ...runner } of RUNNERS) {
+for (const { name, format, command, ...runner } of sampleRows(RUNNERS)) {
   const skip = "needs" in runner && !existsSync(runner.needs) && `${name} is missing: run npm ci --prefix .ci/runtimes`;
   test(`simulations work under ${name}`, { skip }, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-runner-"));

@@ -5,6 +5,7 @@ import { operation } from "@quorate/kv";
 import { election } from "@quorate/lock";
 import { fromReducer, keyed } from "@quorate/machine";
 import { actor, actorsMachine, jobQueue, registers, serveActors } from "@quorate/sdk";
+import { sampleRows } from "../abridged.ts";
 import {
   announce,
   discover,
@@ -120,7 +121,7 @@ async function callAll(t, beginOutage, calls, optionsOf, outageMs, connectOption
   return Promise.all(ends);
 }
 
-for (const [outage, begin] of Object.entries(OUTAGES)) {
+for (const [outage, begin] of sampleRows(Object.entries(OUTAGES), 2)) {
   test(`while ${outage}, each call ends at its signal`, async (t) => {
     const optionsOf = (world) => {
       const controller = new AbortController();
@@ -207,7 +208,7 @@ const SERVICES = {
   },
 };
 
-for (const [outage, begin] of Object.entries(OUTAGES)) {
+for (const [outage, begin] of sampleRows(Object.entries(OUTAGES), 2)) {
   test(`while ${outage}, everything that is told to stop ends within five seconds`, async (t) => {
     const { cluster, world } = await start(t);
     const stops = [];

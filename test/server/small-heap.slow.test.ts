@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { connect, freePorts, operation, type Quorate } from "quorate";
+import { sampleRows } from "../abridged.ts";
 import { BIN } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";
 
@@ -81,7 +82,7 @@ async function startNode(t: TestContext, name: string) {
   return { q, isAccepted, restart, log: () => log };
 }
 
-for (const [name, { write, clear }] of Object.entries(LOADS)) {
+for (const [name, { write, clear }] of sampleRows(Object.entries(LOADS))) {
   test(
     `a heap that is filled by ${name}: the node refuses, restarts, and accepts writes once data is deleted`,
     { timeout: limitMs(300_000) },
@@ -101,7 +102,7 @@ for (const [name, { write, clear }] of Object.entries(LOADS)) {
 }
 
 /** Each load has 112 MB. */
-for (const { name, machine, count, roomOf, commandOf, length } of [
+for (const { name, machine, count, roomOf, commandOf, length } of sampleRows([
   {
     name: "many rooms",
     machine: rooms,
@@ -111,7 +112,7 @@ for (const { name, machine, count, roomOf, commandOf, length } of [
     length: 200_000,
   },
   { name: "busy rooms", machine: busy, count: 280, roomOf: (index) => `${index >> 3}`, commandOf: Number, length: 8 },
-]) {
+])) {
   test(
     `${name} that exceed the heap go to disk, and are there after a crash`,
     { timeout: limitMs(300_000) },

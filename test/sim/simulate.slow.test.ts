@@ -15,6 +15,7 @@ import {
   type SimulateOptions,
   writeFailure,
 } from "@quorate/sim";
+import { releaseTest } from "../abridged.ts";
 
 /**
  * Returns a counter machine: a command adds a number, a query returns the sum. `plus` does the
@@ -120,7 +121,7 @@ test("clients that read, add and write back lose an update; what is saved of it 
   }
 });
 
-test("a client that dies in a call is no mistake of a machine that counts it as done perhaps", async () => {
+releaseTest("a client that dies in a call is no mistake of a machine that counts it as done perhaps", async () => {
   const { failure } = await simulated(
     (sum, by) => sum + by,
     async (caller) => void (await caller.call("counter", encodeCbor(1))),
@@ -142,7 +143,7 @@ async function simulatedBeside(beside: (tools: ClientTools) => unknown, faults: 
   return simulate({ machine, clients: [client, client], faults, seconds: 3, nodes: 3, seeds: 3 });
 }
 
-test("the faultList names the clients of the user, by number among those that run", async () => {
+releaseTest("the faultList names the clients of the user, by number among those that run", async () => {
   const { failure } = await simulatedBeside(
     ({ number, violated }) => number > 2 && violated("a client died"),
     ["client-death"],
@@ -160,7 +161,7 @@ test("a client that depends on something outside the run is found by the first r
   assert.match(failure.witness, /two different runs.*\n +first: .+counter\.call.+\n +then: .+counter\.call/u);
 });
 
-test("a machine of yours may be named like one of this project: it is not taken for that", async () => {
+releaseTest("a machine of yours may be named like one of this project: it is not taken for that", async () => {
   const machine = fromReducer<number, number, number>({
     name: "lock",
     version: 1,

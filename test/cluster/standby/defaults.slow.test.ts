@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { describeStandby } from "@quorate/placement";
+import { sampleRows } from "../../abridged.ts";
 import { VirtualCluster } from "../../../sim/src/world/virtual-cluster.ts";
 import { startTwoSites, statusOf } from "./start.ts";
 
@@ -9,7 +10,7 @@ const CASES = [
   { mode: "availability", end: "kill", rttMs: 20, sizes: [3, 1] },
 ] as const;
 
-for (const { mode, end, rttMs, sizes } of CASES) {
+for (const { mode, end, rttMs, sizes } of sampleRows(CASES)) {
   test(`with the defaults, locks and calls outlast an automatic failover: ${mode}, ${end}`, async (t) => {
     const sites = await startTwoSites(t, {
       mode,

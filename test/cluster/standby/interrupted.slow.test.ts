@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { arbiterRecordCodec } from "@quorate/cluster";
+import { sampleRows } from "../../abridged.ts";
 import { decisionCodec, STANDBY_TOPICS } from "../../../packages/cluster/src/standby/messages.ts";
 import type { VirtualNode } from "../../../sim/src/world/virtual-node.ts";
 import { diskOf } from "../fakes.ts";
@@ -42,7 +43,7 @@ async function startUntil(t, step: (typeof STEPS)[number], options: Partial<TwoS
   return { sites, world, west, ledger, command };
 }
 
-for (const step of STEPS) {
+for (const step of sampleRows(STEPS, 3)) {
   test(`a failover continues after all participants crash at the step "${step}"`, async (t) => {
     const { sites, world, west, ledger } = await startUntil(t, step);
     for (const node of west) node.losePower();

@@ -4,6 +4,7 @@ import { queryGroup, RangeOperator, readLossReport, untilRepaired } from "@quora
 import { fromReducer, keyed } from "@quorate/machine";
 import { startStep } from "@quorate/placement";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
+import { sampleRows } from "../../abridged.ts";
 import { describeReport } from "../../../packages/cli/src/shared/loss-report.ts";
 import { queryEffects } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { cutFromStandby } from "../../../sim/src/scenarios/losses/cuts.ts";
@@ -118,12 +119,15 @@ for (const [lagMs, deliveries] of [
   });
 }
 
-for (const [step, lagMs] of [
-  ["import", 5_000],
-  ["import", 300],
-  ["reserve-slice", 300],
-  ["reserve-slice", 5_000],
-] as const) {
+for (const [step, lagMs] of sampleRows(
+  [
+    ["import", 5_000],
+    ["import", 300],
+    ["reserve-slice", 300],
+    ["reserve-slice", 5_000],
+  ] as const,
+  2,
+)) {
   test(`a range keeps its data and one owner if the standby has lacked ${step} for ${lagMs} ms`, async (t) => {
     const { sites, world, countKept, operator, lose } = await start(t);
     const cut = cutFromStandby(sites, step);

@@ -42,7 +42,7 @@ export function readPrograms(commit: string | null): readonly Program[] {
   return pages.flatMap(({ path, text, blocks }): readonly Program[] => {
     const page = path.replace(/^docs\/|\.md$/gu, "");
     if (JOINED_PAGES.test(path)) {
-      // `test/docs/fencing.slow.test.ts` runs the example that needs PostgreSQL.
+      // `test/docs/fencing.release.test.ts` runs the example that needs PostgreSQL.
       const source = blocks.filter((block) => !block.includes("db.query")).join("\n");
       return [{ name: page, source, modules: {} }];
     }

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { sampleRows } from "../../abridged.ts";
 import { BUGS } from "./bugs.ts";
 import { explorePlanted } from "./run-planted.ts";
 
-for (const [name, invariants] of [
+for (const [name, invariants] of sampleRows([
   ["5", ["A3"]],
   ["6", ["A3"]],
   ["7", ["B3", "C1"]],
@@ -14,7 +15,7 @@ for (const [name, invariants] of [
   ["early", ["B3", "C1"]],
   ["no-promise", ["A1"]],
   ["campaigns", ["B1"]],
-] as const) {
+] as const)) {
   const bug = BUGS.find((one) => one.name === name)!;
   test(`the explorer finds it when ${bug.what}`, async () => {
     const { violations, violated } = await explorePlanted(bug, ["--states-max", "300000"]);

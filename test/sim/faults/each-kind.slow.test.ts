@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { configOf, FAULT_KINDS, runOnce } from "@quorate/sim";
+import { sampleRows } from "../../abridged.ts";
 
 const light = {
   ...configOf(1, { seconds: 3, nodes: 3, without: [], plant: "none" }),
@@ -13,7 +14,7 @@ const light = {
   seconds: 2,
 };
 
-for (const [index, kind] of FAULT_KINDS.entries()) {
+for (const [index, kind] of sampleRows([...FAULT_KINDS.entries()], 6)) {
   test(`the cluster heals after the fault ${kind} alone`, async () => {
     const faults = [0, 1, 0].map((node) => ({
       kind,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runOnce } from "@quorate/sim";
+import { IS_ABRIDGED, releaseTest } from "../../abridged.ts";
 import { areDefaults } from "../../../sim/src/facts/low-limits.ts";
 import { configOf } from "../../../sim/src/faults/swarm.ts";
 import { caseOf, namedPlanOf, planOf } from "../../../sim/src/scenarios/draw.ts";
@@ -26,7 +27,7 @@ function planWithOneWorkload(scenario) {
 }
 
 // Campaigns repeat every 25th run, and so check the other scenarios.
-const REPEATED = ["standby", "health", "links"];
+const REPEATED = IS_ABRIDGED ? [] : ["standby", "health", "links"];
 
 for (const { name } of SCENARIOS.filter((scenario) => !REPEATED.includes(scenario.name)))
   test(`a run of the scenario ${name} meets faults and violates nothing`, () => runCleanly(planWithOneWorkload(name)));
@@ -38,8 +39,9 @@ for (const name of REPEATED)
   });
 
 // This seed has the default limits. With data on disk, so many workloads take minutes.
-test("all workloads can run together", () =>
-  runCleanly({ scenario: "one-site", workloads: Object.keys(WORKLOADS), turn: 0 }, 3));
+releaseTest("all workloads can run together", () =>
+  runCleanly({ scenario: "one-site", workloads: Object.keys(WORKLOADS), turn: 0 }, 3),
+);
 
 const PLANS = Array.from({ length: 9_000 }, (_, seed) => planOf(seed));
 const workloadsOf = (plans) => new Set(plans.flatMap((plan) => plan?.workloads ?? []));

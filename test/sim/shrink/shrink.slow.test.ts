@@ -14,6 +14,7 @@ import {
   scheduleOf,
   writeFailure,
 } from "@quorate/sim";
+import { releaseTest } from "../../abridged.ts";
 
 /** Kinds of faults that the hunts leave out, to keep them short. */
 const OTHERS = FAULT_KINDS.filter((kind) => !["delay", "isolate", "kill", "power-loss"].includes(kind));
@@ -33,15 +34,18 @@ async function hunt(plant: PlantedBug, seeds: number): Promise<RecordedFailure &
   throw new Error(`no run of ${seeds} found the planted mistake "${plant}"`);
 }
 
-test("a disk whose sync does nothing is found as soon as anything is said or done that counts on it, without any fault", async () => {
-  const { found, before, failure, minimal } = await hunt("sync-does-nothing", 20);
-  assert.match(found, /^(?:A2|C2)$/u);
-  assert.ok(before > 1, "there was something to shrink");
-  assert.equal(minimal, true);
-  assert.deepEqual(failure.schedule, []);
-  const cured = await runOnce({ ...failure.config, plant: "none" }, failure.seed, failure.schedule);
-  assert.equal(cured.violation, null, "without the mistake the same run holds");
-});
+releaseTest(
+  "a disk whose sync does nothing is found as soon as anything is said or done that counts on it, without any fault",
+  async () => {
+    const { found, before, failure, minimal } = await hunt("sync-does-nothing", 20);
+    assert.match(found, /^(?:A2|C2)$/u);
+    assert.ok(before > 1, "there was something to shrink");
+    assert.equal(minimal, true);
+    assert.deepEqual(failure.schedule, []);
+    const cured = await runOnce({ ...failure.config, plant: "none" }, failure.seed, failure.schedule);
+    assert.equal(cured.violation, null, "without the mistake the same run holds");
+  },
+);
 
 test("reads that skip the leader are found by what was acknowledged before them, and saved as files: one replays to the same hash, the others show what happened", async () => {
   const { found, failure, before } = await hunt("reads-are-stale", 20);

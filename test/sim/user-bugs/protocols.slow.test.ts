@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { simulate } from "quorate/sim";
+import { sampleRows } from "../../abridged.ts";
 import { LEASES } from "./protocols/leases.ts";
 import { PAXOS } from "./protocols/paxos.ts";
 import { RAFT } from "./protocols/raft.ts";
@@ -9,7 +10,7 @@ import { TWO_PHASE_COMMIT } from "./protocols/two-phase-commit.ts";
 const QUIET = { nodes: 0, shrinkSeconds: 0, print: () => undefined };
 
 // `bugs` has the first seed that finds each bug. Trying it first saves the runs before it, until the faults change.
-for (const [name, { program, bugs }] of Object.entries({ PAXOS, RAFT, TWO_PHASE_COMMIT, LEASES })) {
+for (const [name, { program, bugs }] of sampleRows(Object.entries({ PAXOS, RAFT, TWO_PHASE_COMMIT, LEASES }))) {
   test(`the default search finds each bug of ${name}, and passes the correct protocol`, async (t) => {
     for (const [bug, seed] of Object.entries(bugs)) {
       const hinted = await simulate({ ...program(bug), ...QUIET, seed, seeds: 1 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { simulate } from "quorate/sim";
+import { sampleRows } from "../../abridged.ts";
 import { LOCK_BUGS } from "./locks.ts";
 import { LOG_BUGS } from "./logs.ts";
 import { MACHINE_BUGS } from "./machines.ts";
@@ -15,7 +16,7 @@ const SCREEN_LINES = 40;
 
 test("with its default runs, the simulator finds the bugs that users make, and passes their fixes", async (t) => {
   assert.ok(BUGS.every(({ seed = 1 }) => seed <= DEFAULT_SEEDS));
-  for (const { bug, program, seed = 1 } of BUGS) {
+  for (const { bug, program, seed = 1 } of sampleRows(BUGS, 8)) {
     await t.test(bug, async () => {
       const quiet = { shrinkSeconds: 0, print: () => undefined };
       // The default runs include this seed. Trying it first saves the runs before it, until the timing changes.

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import type { SiteStatus } from "@quorate/placement";
 import { chromium } from "playwright-core";
 import { connect, freePorts } from "quorate";
+import { releaseTest } from "../../../abridged.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../../quorate/browser.ts";
 import { quorate, up } from "../../../quorate/command.ts";
 import { limitMs } from "../../../real-time.ts";
@@ -39,33 +40,37 @@ async function openDemo(t: TestContext, flags: readonly string[]) {
   return { cluster, client, page, shows, errors };
 }
 
-test("the page of up --sites cuts and mends a delayed link, and kills the site that leads", { skip }, async (t) => {
-  const flags = ["--sites", "east,west,north", "--rtt", `${RTT_MS}ms`, "--leaders", "east"];
-  const { cluster, client, page, shows, errors } = await openDemo(t, flags);
-  await shows("#verdict", "All 3 sites work, and node 1 in east leads");
-  await shows("#advice", "survives the loss of any one site");
-  const { stdout } = await quorate(["site", "status", "--json", "--endpoints", cluster.endpoints]);
-  const { links } = JSON.parse(stdout) as SiteStatus;
-  assert.deepEqual(
-    links.map(({ rttMs }) => rttMs! > RTT_MS - 2),
-    [true, true, true],
-  );
+releaseTest(
+  "the page of up --sites cuts and mends a delayed link, and kills the site that leads",
+  { skip },
+  async (t) => {
+    const flags = ["--sites", "east,west,north", "--rtt", `${RTT_MS}ms`, "--leaders", "east"];
+    const { cluster, client, page, shows, errors } = await openDemo(t, flags);
+    await shows("#verdict", "All 3 sites work, and node 1 in east leads");
+    await shows("#advice", "survives the loss of any one site");
+    const { stdout } = await quorate(["site", "status", "--json", "--endpoints", cluster.endpoints]);
+    const { links } = JSON.parse(stdout) as SiteStatus;
+    assert.deepEqual(
+      links.map(({ rttMs }) => rttMs! > RTT_MS - 2),
+      [true, true, true],
+    );
 
-  await page.getByRole("button", { name: "Cut: east to west" }).click();
-  await shows("#verdict", "The link between east and west is cut. Writes go on");
-  await client.kv.put("key", "written during the cut");
-  await page.getByRole("button", { name: "Mend: east to west" }).click();
-  await shows("#verdict", "All 3 sites work");
+    await page.getByRole("button", { name: "Cut: east to west" }).click();
+    await shows("#verdict", "The link between east and west is cut. Writes go on");
+    await client.kv.put("key", "written during the cut");
+    await page.getByRole("button", { name: "Mend: east to west" }).click();
+    await shows("#verdict", "All 3 sites work");
 
-  await page.getByRole("button", { name: "Kill the site: east" }).click();
-  await shows("#verdict", "Site east is lost. Writes go on");
-  await shows("#advice", "does not survive the loss of north or west");
-  assert.equal((await client.kv.get("key"))?.text, "written during the cut");
-  await page.screenshot({ path: join(pictures, "site-lost.png") });
-  await page.getByRole("button", { name: "Restart: east" }).click();
-  await shows("#verdict", "All 3 sites work, and node 1 in east leads");
-  assert.deepEqual(errors, []);
-});
+    await page.getByRole("button", { name: "Kill the site: east" }).click();
+    await shows("#verdict", "Site east is lost. Writes go on");
+    await shows("#advice", "does not survive the loss of north or west");
+    assert.equal((await client.kv.get("key"))?.text, "written during the cut");
+    await page.screenshot({ path: join(pictures, "site-lost.png") });
+    await page.getByRole("button", { name: "Restart: east" }).click();
+    await shows("#verdict", "All 3 sites work, and node 1 in east leads");
+    assert.deepEqual(errors, []);
+  },
+);
 
 test(
   "on the page, a standby takes over from a killed primary, which rejoins and is switched back",
