@@ -112,9 +112,9 @@ export const SESSIONS: readonly Removal[] = [
     without: "a command overtakes one that was refused",
     patches: [
       {
-        file: "packages/machine/src/step/requests.ts",
-        anchor: "lastOverloaded > releasedTo &&",
-        replacement: "lastOverloaded < 0 &&",
+        file: "packages/machine/src/session/requests.ts",
+        anchor: "    return this.#lastOverloaded > this.releasedTo;\n",
+        replacement: "    return this.#lastOverloaded < 0;\n",
       },
     ],
     test: "test/machine/session/model.slow.test.ts",

@@ -66,10 +66,7 @@ export function expectObject(value: unknown): Readonly<Record<string, unknown>> 
 
 /** Returns a check for an integer from `from` to `to`, both included. Refuses −0. */
 export function checkInt(from: number, to: number): Check<number> {
-  return (value) =>
-    Number.isInteger(value) && !Object.is(value, -0) && (value as number) >= from && (value as number) <= to
-      ? (value as number)
-      : expectInt(value, from, to);
+  return (value) => expectInt(value, from, to);
 }
 
 /** Returns a check for a finite number from `from` to `to`, both included. */

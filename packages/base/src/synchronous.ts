@@ -26,7 +26,7 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
  */
 export function ignoreRejection<T>(value: T): T {
   // Other thenables, such as query builders, start their work when `then` is called.
-  if (typeof value === "object" && isThenable(value) && Object.prototype.toString.call(value) === "[object Promise]")
+  if (isThenable(value) && Object.prototype.toString.call(value) === "[object Promise]")
     value.then(undefined, () => undefined);
   return value;
 }

@@ -123,9 +123,7 @@ export class Core implements DurabilityContext {
 
   /** Whether this node votes in the membership in force. */
   get isVoter(): boolean {
-    const { self, incarnation } = this.config;
-    for (const voter of this.learner.quorum.voters) if (voter.node === self) return voter.incarnation === incarnation;
-    return false;
+    return this.learner.quorum.bit(this.config.self, this.config.incarnation) !== 0;
   }
 
   /**

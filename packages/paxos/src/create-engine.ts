@@ -16,7 +16,6 @@ import type { Members, MembershipEpoch } from "./membership/members.ts";
 import type { Message, Sender } from "./message.ts";
 import type { NodeReport } from "./node-report.ts";
 import type { Output } from "./output/output.ts";
-import { NO_ITEMS } from "./output/output-queue.ts";
 import type { EngineActions } from "./engine-actions.ts";
 import type { DurableState } from "./acceptor/record.ts";
 import { measureVoterLag } from "./membership/settled-members.ts";
@@ -348,19 +347,7 @@ class PaxosEngine implements Engine, EngineActions {
 
   /** Whether the last output still describes the current state. */
   private isCurrent(state: OutputState): boolean {
-    // Single fields are compared, because creating a new state object in every turn would cost time.
-    const { acceptor, learner } = this.core;
-    return (
-      state.chosenTo === learner.chosenTo &&
-      state.membership === learner.membership &&
-      state.promised === acceptor.promised &&
-      state.damage === acceptor.damage &&
-      (this.leadership === null
-        ? state.leader === this.election.leader && state.openBallot === 0 && state.leaseUntilMs === -Infinity
-        : state.leader === this.leader &&
-          state.openBallot === this.openBallot &&
-          state.leaseUntilMs === this.leaseUntilMs)
-    );
+    return isSameState(state, this.core, this.leader, this.openBallot, this.leaseUntilMs);
   }
 
   get voterLag(): number {
@@ -582,11 +569,32 @@ function createOutputState(core: Core, leader: number, openBallot: Ballot, lease
 }
 
 /**
+ * Whether `state` still describes the engine. This function compares single fields, because
+ * creating a new state object in every turn would cost time.
+ */
+function isSameState(
+  state: OutputState,
+  { acceptor, learner }: Core,
+  leader: number,
+  openBallot: Ballot,
+  leaseUntilMs: number,
+): boolean {
+  return (
+    state.chosenTo === learner.chosenTo &&
+    state.membership === learner.membership &&
+    state.leader === leader &&
+    state.openBallot === openBallot &&
+    state.leaseUntilMs === leaseUntilMs &&
+    state.promised === acceptor.promised &&
+    state.damage === acceptor.damage
+  );
+}
+
+/**
  * Creates an output from `state` and from everything that was queued since the last output. This
  * function runs often, so it copies each field by name, which is much faster than `...state`.
  */
 function createOutput(state: OutputState, core: Core, seq: number): Output {
-  const { sends, supplyRequests, durability, learner, reads, events } = core;
   return {
     chosenTo: state.chosenTo,
     membership: state.membership,
@@ -596,12 +604,12 @@ function createOutput(state: OutputState, core: Core, seq: number): Output {
     promised: state.promised,
     damage: state.damage,
     sender: core.sender,
-    sends: sends.length > 0 ? sends.takeAll() : NO_ITEMS,
-    supply: supplyRequests.length > 0 ? supplyRequests.takeAll() : NO_ITEMS,
-    records: durability.records.length > 0 ? durability.records.takeAll() : NO_ITEMS,
+    sends: core.sends.takeAll(),
+    supply: core.supplyRequests.takeAll(),
+    records: core.durability.records.takeAll(),
     seq,
-    chosen: learner.chosen.length > 0 ? learner.chosen.takeAll() : NO_ITEMS,
-    reads: reads.answers.length > 0 ? reads.answers.takeAll() : NO_ITEMS,
-    events: events.length > 0 ? events.takeAll() : NO_ITEMS,
+    chosen: core.learner.chosen.takeAll(),
+    reads: core.reads.answers.takeAll(),
+    events: core.events.takeAll(),
   };
 }

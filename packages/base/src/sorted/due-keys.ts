@@ -12,22 +12,18 @@ function compareDue(left: DueKey, right: DueKey): number {
  */
 export class DueKeys {
   readonly #due: SortedMap<DueKey, true> = createSortedMap<DueKey, true>(compareDue);
-  /** Each step asks for this several times. Null if a change may have outdated it. */
-  #earliestMs: number | null = Infinity;
 
   add(key: string, atMs: number): void {
     this.#due.set([atMs, key], true);
-    this.#earliestMs = null;
   }
 
   remove(key: string, atMs: number): void {
     this.#due.delete([atMs, key]);
-    this.#earliestMs = null;
   }
 
   /** Returns the earliest log time at which a key is due, or Infinity if none is. */
   dueMs(isSkipped?: (key: string) => boolean): number {
-    if (isSkipped === undefined) return (this.#earliestMs ??= this.#due.minKey()?.[0] ?? Infinity);
+    if (isSkipped === undefined) return this.#due.minKey()?.[0] ?? Infinity;
     for (const [atMs, key] of this.#due.keys()) if (!isSkipped(key)) return atMs;
     return Infinity;
   }

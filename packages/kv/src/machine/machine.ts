@@ -169,8 +169,7 @@ export class KvMachine implements StateMachine<KvShape> {
   }
 
   #compactionDueMs(): number {
-    const dueMs = this.#history.compactionDueMs;
-    return dueMs < Infinity && rulesOf(this.#context.logVersion).compactsByClock ? dueMs : Infinity;
+    return rulesOf(this.#context.logVersion).compactsByClock ? this.#history.compactionDueMs : Infinity;
   }
 
   #status(): Answer {

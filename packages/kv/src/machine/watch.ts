@@ -96,9 +96,9 @@ export class Watches {
    * changed: it is opened again at that cursor, and a scan reads its pages there.
    */
   keepCursorsFresh(): void {
-    const { compactedTo } = this.#history;
+    const { compactedTo, lastRevision } = this.#history;
     if (compactedTo <= this.#progressDueAt) return;
-    this.#progressDueAt = (compactedTo + this.#history.lastRevision) / 2;
+    this.#progressDueAt = (compactedTo + lastRevision) / 2;
     this.#revisionsSinceProgress = 0;
     askForProgress(this.#ofClients);
     askForProgress(this.#ofNode);

@@ -58,7 +58,7 @@ function refuseInSimulation(): void {
 export function createNodeClock(): Clock {
   return {
     nowMs() {
-      if (registry[FIND_SIMULATION] !== undefined) refuseInSimulation();
+      refuseInSimulation();
       return nowMs();
     },
     wallMs,
@@ -72,7 +72,7 @@ export function createNodeClock(): Clock {
       };
     }),
     endOfTurn(run) {
-      if (registry[FIND_SIMULATION] !== undefined) refuseInSimulation();
+      refuseInSimulation();
       setImmediate(run);
     },
   };

@@ -80,7 +80,7 @@ export class EngineRounds {
   dueMs(nowMs: number): number {
     if (this.#mustRunAgain) return nowMs;
     const { batcher } = this.#parts;
-    if (batcher.isIdleFollower) return Infinity;
+    if (batcher.openBallot === 0 && batcher.waitingCount === 0) return Infinity;
     return this.#mayPropose ? batcher.nextDueMs(nowMs, this.#clockStepDueMs()) : Infinity;
   }
 
@@ -100,7 +100,7 @@ export class EngineRounds {
       engine.hasOutput ||
       queue.canApply(nowMs) ||
       reads.hasUnrequestedReads ||
-      (!batcher.isIdleFollower && this.#mayPropose && batcher.isDue(nowMs, this.#clockStepDueMs()))
+      (this.#mayPropose && batcher.isDue(nowMs, this.#clockStepDueMs()))
     );
   }
 
@@ -126,14 +126,13 @@ export class EngineRounds {
     const { context, engine, view, inbox, batcher, logClock, reads, dispatcher, entrySupplier } = this.#parts;
     batcher.entryBytesMax = context.directory.entryBytesLowest;
     batcher.mustWaitForDisk = context.hasWriteBacklog();
-    if (batcher.openBallot !== 0 && this.#mayPropose)
-      batcher.propose(this.#propose, nowMs, this.#clockStepDueMs(), dispatcher.isWriting);
+    if (this.#mayPropose) batcher.propose(this.#propose, nowMs, this.#clockStepDueMs(), dispatcher.isWriting);
     reads.requestReadIndexes(engine, nowMs);
     const output = engine.output();
     context.observer?.output(output, nowMs);
     dispatcher.dispatch(output);
     view.update(output, nowMs);
-    if (output.events.length > 0) this.#handleEvents(output);
+    this.#handleEvents(output);
     const openBallotBefore = batcher.openBallot;
     // If this node no longer leads, stop the batcher before applying entries. The batcher expects
     // that all its batches are applied in order, but the next leader may have replaced some of
@@ -155,6 +154,7 @@ export class EngineRounds {
    * events about it.
    */
   #handleEvents({ events }: Output): void {
+    if (events.length === 0) return;
     const { context, counters } = this.#parts;
     const notified = new Set<number>();
     for (const event of events) {
@@ -170,9 +170,8 @@ export class EngineRounds {
 
   #applyAll({ chosen }: Output, nowMs: number): boolean {
     const { context, engine, applier, batcher, queue, fail } = this.#parts;
-    if (chosen.length > 0) queue.add(chosen);
-    if (queue.next === undefined) return false;
-    const beganMs = context.clock.nowMs();
+    queue.add(chosen);
+    const beganMs = queue.next === undefined ? nowMs : context.clock.nowMs();
     try {
       if (!queue.run(nowMs)) return false;
     } catch (thrown) {
@@ -220,7 +219,7 @@ export class EngineRounds {
   /** Refuses the commands that are in no batch. Their clients send them again to the new leader. */
   #refuseWaiting(): void {
     const { context, view, batcher, requests } = this.#parts;
-    if (batcher.isIdleFollower) return;
+    if (batcher.waitingCount === 0) return;
     const leader = view.findLeaderHint(context.clock.nowMs());
     for (const pending of batcher.removeWaiting()) {
       // Some of these commands may have been proposed before: if a batch was void, that is, had no

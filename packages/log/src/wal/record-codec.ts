@@ -8,6 +8,7 @@ import {
   FLAG_PROMISED_LOST,
   getUint64,
   placeChecksum,
+  setUint64,
   RECORD_ALIGNMENT,
   RECORD_CHECKSUM_AT,
   RECORD_HEADER_BYTES,
@@ -92,9 +93,12 @@ const VOUCH_VERSION = 1;
 /** A reader ignores a witness of any other version. */
 const WITNESS_VERSION = 1;
 
-const EMPTY_CHECKSUM = xxh32(NO_BYTES);
-
 const KINDS: readonly EntryKind[] = ["batch", "noop", "members"];
+
+/** Returns the number that stands for the record's kind on disk. */
+export function typeOf(record: StoredRecord): RecordTypeNumber {
+  return record.kind === "promised-lost" ? RecordType.promisedLost : RecordType[record.kind];
+}
 
 /**
  * Returns the subject of a record: the ballot of a promise, the length of a lease in milliseconds
@@ -191,7 +195,7 @@ export function prepareRecord(
   const payload = payloadOf(record);
   return {
     group,
-    type: record.kind === "promised-lost" ? RecordType.promisedLost : RecordType[record.kind],
+    type: typeOf(record),
     flags:
       (entry?.anchored === true ? FLAG_ANCHORED : 0) |
       (moved ? FLAG_MOVED : 0) |
@@ -203,13 +207,13 @@ export function prepareRecord(
     origin: entry?.origin ?? versionOf(record),
     summary,
     payload,
-    payloadChecksum: payload.length === 0 ? EMPTY_CHECKSUM : xxh32(payload),
+    payloadChecksum: xxh32(payload),
   };
 }
 
 function versionOf(record: StoredRecord): number {
   if ("vouchedFrom" in record) return VOUCH_VERSION;
-  return "witness" in record ? WITNESS_VERSION : 0;
+  return isWitness(record) ? WITNESS_VERSION : 0;
 }
 
 /**
@@ -231,17 +235,11 @@ export function putRecordHeader(
   bytes[7] = 0;
   view.setUint32(8, record.group, true);
   view.setUint32(12, 0, true);
-  // As `setUint64` does. `setUint32` drops the fraction, and the bits above 32.
-  view.setUint32(16, record.subject, true);
-  view.setUint32(20, record.subject / 2 ** 32, true);
-  view.setUint32(24, record.ballot, true);
-  view.setUint32(28, record.ballot / 2 ** 32, true);
-  view.setUint32(32, record.origin, true);
-  view.setUint32(36, record.origin / 2 ** 32, true);
-  view.setUint32(40, summary.promised, true);
-  view.setUint32(44, summary.promised / 2 ** 32, true);
-  view.setUint32(48, summary.slotLast, true);
-  view.setUint32(52, summary.slotLast / 2 ** 32, true);
+  setUint64(view, 16, record.subject);
+  setUint64(view, 24, record.ballot);
+  setUint64(view, 32, record.origin);
+  setUint64(view, 40, summary.promised);
+  setUint64(view, 48, summary.slotLast);
   view.setUint32(RECORD_PAYLOAD_CHECKSUM_AT, record.payloadChecksum, true);
   const checksum = crc32c(bytes, placeChecksum(key, offset), 0, RECORD_CHECKSUM_AT);
   view.setUint32(RECORD_CHECKSUM_AT, checksum, true);

@@ -123,15 +123,10 @@ export function encodePeers(peers: readonly HeardPeer[]): Uint8Array {
   }
   let at = peersUsed;
   for (const { node, incarnation, life, unit } of peers) {
-    // As `setUint64` does. Nearly every write unit has this record.
-    peersView.setUint32(at, node, true);
-    peersView.setUint32(at + 4, node / 2 ** 32, true);
-    peersView.setUint32(at + 8, incarnation, true);
-    peersView.setUint32(at + 12, incarnation / 2 ** 32, true);
-    peersView.setUint32(at + 16, life, true);
-    peersView.setUint32(at + 20, life / 2 ** 32, true);
-    peersView.setUint32(at + 24, unit, true);
-    peersView.setUint32(at + 28, unit / 2 ** 32, true);
+    setUint64(peersView, at, node);
+    setUint64(peersView, at + 8, incarnation);
+    setUint64(peersView, at + 16, life);
+    setUint64(peersView, at + 24, unit);
     at += PEER_BYTES;
   }
   const bytes = peersBuffer.subarray(peersUsed, at);

@@ -132,7 +132,7 @@ export class SlotIndex {
     };
     if (older !== undefined) this.#updateVoteCount(older, -1);
     this.#bySlot.set(entry.slot, indexed);
-    if (older !== undefined) this.#updateVoteCount(indexed, 1);
+    this.#updateVoteCount(indexed, 1);
     this.#slotLast = Math.max(this.#slotLast, entry.slot);
     return indexed;
   }

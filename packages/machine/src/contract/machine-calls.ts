@@ -124,7 +124,7 @@ export class MachineCalls {
 
   /** Begins the next call of the batch. Returns false if it must be skipped. */
   begin(machine: string, during: MachineCall["during"], key: string, request: RequestId | null): boolean {
-    if (this.rowFiles !== null) this.requireRows();
+    this.requireRows();
     this.#enter(++this.#count, machine, during, key, request);
     return this.skipped.length === 0 || !this.skipped.includes(this.#count);
   }

@@ -15,12 +15,17 @@ export class SessionRequests {
   releasedTo = 0;
   /** Size of the stored settlements in bytes, including `SETTLEMENT_OVERHEAD_BYTES` for each. */
   bytesKept = 0;
-  /** The highest number with a stored `OVERLOADED`; 0 if there is none. A restore rebuilds it from the settlements. */
-  lastOverloaded = 0;
   #settlements = new IdMap<Settlement>();
+  /** The highest number with a stored `OVERLOADED`; 0 if there is none. A restore rebuilds it from the settlements. */
+  #lastOverloaded = 0;
 
   get count(): number {
     return this.#settlements.size;
+  }
+
+  /** Whether a request was refused as `OVERLOADED`, and the client has not released that refusal. */
+  get hasUnreleasedRefusal(): boolean {
+    return this.#lastOverloaded > this.releasedTo;
   }
 
   /**
@@ -38,7 +43,7 @@ export class SessionRequests {
     if (number <= this.releasedTo || this.#settlements.has(number))
       throw new Error(`request ${number} would be settled twice`);
     this.#settlements.set(number, settlement);
-    if (settlement.error === "OVERLOADED") this.lastOverloaded = Math.max(this.lastOverloaded, number);
+    if (settlement.error === "OVERLOADED") this.#lastOverloaded = Math.max(this.#lastOverloaded, number);
     this.bytesKept += settlement.bytes.length + SETTLEMENT_OVERHEAD_BYTES;
   }
 
@@ -54,7 +59,7 @@ export class SessionRequests {
       for (const [number] of this.#settlements.entries()) if (number <= releasedTo) this.#delete(number);
     }
     this.releasedTo = releasedTo;
-    if (this.lastOverloaded <= releasedTo) this.lastOverloaded = 0;
+    if (this.#lastOverloaded <= releasedTo) this.#lastOverloaded = 0;
   }
 
   /** Returns the settlements with their request numbers, in ascending order of the numbers. */
@@ -66,7 +71,7 @@ export class SessionRequests {
     const copy = new SessionRequests();
     copy.releasedTo = this.releasedTo;
     copy.bytesKept = this.bytesKept;
-    copy.lastOverloaded = this.lastOverloaded;
+    copy.#lastOverloaded = this.#lastOverloaded;
     copy.#settlements = this.#settlements.copy();
     return copy;
   }

@@ -62,8 +62,7 @@ function isDue(step: Step, active: ActiveMachine, timer: { dueMs?(): number } = 
   const { name } = active.definition;
   try {
     if (!step.calls.begin(name, "dueMs", "", null)) throw skippedCall();
-    const dueMs = timer.dueMs();
-    return (typeof dueMs === "number" ? dueMs : ignoreRejection(dueMs)) <= step.position.logTimeMs;
+    return ignoreRejection(timer.dueMs()) <= step.position.logTimeMs;
   } catch (error) {
     step.calls.refuseResourceFailure(error);
     step.noteFault(name, "dueMs", error);

@@ -33,8 +33,7 @@ export function applyOnce(step: Step, command: BatchCommand): Settlement {
   const settlement =
     machine === SESSION_MACHINE ? applyToSession(step, session, command) : applyToMachine(step, session, command);
   // Session commands and early refusals leave results too, and that of a `settle` is as large as the one that it reports.
-  const isOverLimit = table.resultBytesTotal >= table.limits.unreleasedBytesTotalMax;
-  if (isOverLimit && step.machines.rules.evictionsAwaitExpiry) evict(step, table.findLargest());
+  if (step.machines.rules.evictionsAwaitExpiry) evict(step, table.findLargest());
   // The command may have ended or evicted its session, which then keeps no results.
   if (table.isAlive(session.id) && session.requests.releasedTo !== EVICTED && settlement.error !== "TOO_STALE")
     table.storeSettlement(session, request.number, settlement);
@@ -52,8 +51,7 @@ function applyToMachine(step: Step, session: Session, { request, machine, comman
     return step.refused("OVERLOADED", "the session has too many unreleased results");
   }
   // The client will send the refused command again, so the ones behind it must wait.
-  const { lastOverloaded, releasedTo } = session.requests;
-  const isBehindRefusal = lastOverloaded > releasedTo && request.number !== releasedTo + 1;
+  const isBehindRefusal = session.requests.hasUnreleasedRefusal && request.number !== session.requests.releasedTo + 1;
   if (isBehindRefusal && step.machines.rules.refusalsKeepOrder && asksForOrder(session.nonce))
     return step.refused("OVERLOADED", "the session has an unreleased refusal");
   return applyCommand(step, active, request, command);

@@ -121,7 +121,7 @@ export function checkItemSize(item: Item, length: number): void {
 
 /** Expects an integer from 0 to 2^53 − 1. */
 export function readNatural(value: unknown): number {
-  if (Number.isSafeInteger(value) && ((value as number) > 0 || Object.is(value, 0))) return value as number;
+  if (Number.isSafeInteger(value) && (value as number) > 0) return value as number;
   return expectInt(value, 0, Number.MAX_SAFE_INTEGER);
 }
 

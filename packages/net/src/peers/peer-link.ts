@@ -273,8 +273,8 @@ export class PeerLink {
     this.#dialledUrl = this.#nextUrl();
     const socket = openSocket(this.#dialledUrl, {
       opened: () => socketEvents().opened(),
-      message: (bytes) => (events ?? socketEvents()).message(bytes),
-      alive: this.#noteAlive,
+      message: (bytes) => socketEvents().message(bytes),
+      alive: () => socketEvents().alive(),
       receiving: () => socketEvents().receiving?.(),
       drained: () => undefined,
       ignoresDrained: true,
@@ -284,10 +284,6 @@ export class PeerLink {
     this.#socket = socket;
     this.#watchForSilence();
   }
-
-  readonly #noteAlive = (): void => {
-    this.#lastHeardMs = this.#options.clock.nowMs();
-  };
 
   #createSocketEvents(socket: Socket): SocketEvents {
     const { node, receive } = this.#options;
@@ -314,7 +310,9 @@ export class PeerLink {
         }
         receive(messages);
       },
-      alive: this.#noteAlive,
+      alive: () => {
+        this.#lastHeardMs = this.#options.clock.nowMs();
+      },
       receiving: () => {
         if (isCurrent() && this.#isOpen) this.#handlePart();
       },

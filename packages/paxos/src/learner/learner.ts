@@ -23,14 +23,10 @@ export class Learner {
   appliedTo: number;
   /** Chosen entries that the host has not received yet, in slot order. */
   readonly chosen: OutputQueue<Entry> = new OutputQueue();
-  /** The newest membership as the log has it. */
-  chosenMembership: MembershipEpoch;
-  /** The membership in force for all slots above chosenTo. It differs from `chosenMembership` only during a takeover. */
-  membership: MembershipEpoch;
-  /** The quorums of `membership`. */
-  quorum: Quorum;
   private readonly votes: SlotWindow;
   private takeover: Takeover | null = null;
+  /** Replaces the newest membership while that is of an older timeline than `takeover`. */
+  private provisional: { readonly membership: MembershipEpoch; readonly quorum: Quorum } | null = null;
   private memberships: MembershipEpoch[];
   private quorums: Quorum[];
 
@@ -41,28 +37,40 @@ export class Learner {
     this.appliedTo = base;
     this.memberships = [...memberships];
     this.quorums = this.memberships.map(({ members }) => quorumOf(members));
-    this.membership = this.chosenMembership = this.memberships.at(-1)!;
-    this.quorum = this.quorums.at(-1)!;
+  }
+
+  /** The membership in force for all slots above chosenTo. */
+  get membership(): MembershipEpoch {
+    return this.provisional === null ? this.chosenMembership : this.provisional.membership;
+  }
+
+  /** The newest membership as the log has it. It differs from `membership` only during a takeover. */
+  get chosenMembership(): MembershipEpoch {
+    return this.memberships[this.memberships.length - 1]!;
   }
 
   /** The takeover that this replica has not seen completed yet. */
   get pendingTakeover(): Takeover | null {
-    return this.membership === this.chosenMembership ? null : this.takeover;
+    return this.provisional === null ? null : this.takeover;
   }
 
   /** From now on, reads each membership of an older timeline as the voters of `takeover` (standby rule 9). */
   takeOver(takeover: Takeover): void {
     this.takeover = takeover;
-    this.updateInForce();
+    this.updateProvisional();
   }
 
-  private updateInForce(): void {
-    const { takeover } = this;
-    const chosen = this.memberships.at(-1)!;
-    const isReplaced = takeover !== null && (chosen.members.timeline ?? 0) < takeover.timeline;
-    this.chosenMembership = chosen;
-    this.membership = isReplaced ? { ...chosen, members: provisionalMembers(takeover, chosen.members) } : chosen;
-    this.quorum = isReplaced ? quorumOf(this.membership.members) : this.quorums.at(-1)!;
+  private updateProvisional(): void {
+    const { takeover, chosenMembership } = this;
+    this.provisional = null;
+    if (takeover === null || (chosenMembership.members.timeline ?? 0) >= takeover.timeline) return;
+    const members = provisionalMembers(takeover, chosenMembership.members);
+    this.provisional = { membership: { ...chosenMembership, members }, quorum: quorumOf(members) };
+  }
+
+  /** The quorums of `membership`. */
+  get quorum(): Quorum {
+    return this.provisional === null ? this.quorums[this.quorums.length - 1]! : this.provisional.quorum;
   }
 
   /** All memberships still known, ascending by slot. */
@@ -110,7 +118,7 @@ export class Learner {
     must(membership.slot <= this.chosenTo, "a membership comes into force only once it is chosen (rule 11)");
     this.memberships.push(membership);
     this.quorums.push(quorumOf(membership.members));
-    this.updateInForce();
+    this.updateProvisional();
   }
 
   /** Forgets the memberships that apply only to slots up to `slot`. */

@@ -1,4 +1,4 @@
-export const NO_ITEMS: readonly never[] = [];
+const NO_ITEMS: readonly never[] = [];
 
 /** A queue of items, such as messages or records, for the next `Output` of the engine. */
 export class OutputQueue<T> {

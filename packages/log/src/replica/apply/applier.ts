@@ -16,9 +16,8 @@ const NO_CALLS: readonly number[] = [];
 
 /** Applies chosen entries to the state machines, each once, in slot order. */
 export class Applier {
-  /** Only this class changes these two. They are no getters, because a write reads them over a hundred times. */
-  composite: Composite;
-  appliedTo: number;
+  #composite: Composite;
+  #appliedTo: number;
   #orderState: OrderState;
   readonly #reply: (request: RequestId, settlement: Settlement) => void;
   readonly #onApplied: (entry: Entry, tookEffect: boolean) => void;
@@ -52,8 +51,8 @@ export class Applier {
     reply: (request: RequestId, settlement: Settlement) => void,
     applied: (entry: Entry, tookEffect: boolean) => void,
   ) {
-    this.composite = composite;
-    this.appliedTo = 0;
+    this.#composite = composite;
+    this.#appliedTo = 0;
     this.digest = composite.digest;
     this.#orderState = FIRST_ORDER_STATE;
     this.#reply = (request, settlement) => {
@@ -61,6 +60,14 @@ export class Applier {
       reply(request, settlement);
     };
     this.#onApplied = applied;
+  }
+
+  get composite(): Composite {
+    return this.#composite;
+  }
+
+  get appliedTo(): number {
+    return this.#appliedTo;
   }
 
   /** Memory for the entries applied since the last checkpoint started, in bytes. */
@@ -77,9 +84,9 @@ export class Applier {
    * includes.
    */
   replace(composite: Composite, slot: number, orderState: OrderState): void {
-    if (slot <= this.appliedTo) throw new Error(`a snapshot of slot ${slot} is older than slot ${this.appliedTo}`);
-    this.composite = composite;
-    this.appliedTo = slot;
+    if (slot <= this.#appliedTo) throw new Error(`a snapshot of slot ${slot} is older than slot ${this.#appliedTo}`);
+    this.#composite = composite;
+    this.#appliedTo = slot;
     this.digest = composite.digest;
     this.#orderState = orderState;
     this.lastBatch = { slot, origin: orderState.tookEffect ? orderState.origin : 0 };
@@ -90,7 +97,7 @@ export class Applier {
 
   /** Replaces the state with an equal one, which lacks the changes of an entry that has failed. */
   rewind(composite: Composite): void {
-    this.composite = composite;
+    this.#composite = composite;
   }
 
   /**
@@ -102,24 +109,24 @@ export class Applier {
    * applied to it.
    */
   apply(entry: Entry, skipped: readonly number[] = NO_CALLS, resume: CallFailure["resume"] = null): void {
-    if (entry.slot <= this.appliedTo) return;
-    if (entry.slot !== this.appliedTo + 1) {
-      throw new Error(`slot ${entry.slot} cannot be applied after slot ${this.appliedTo}`);
+    if (entry.slot <= this.#appliedTo) return;
+    if (entry.slot !== this.#appliedTo + 1) {
+      throw new Error(`slot ${entry.slot} cannot be applied after slot ${this.#appliedTo}`);
     }
     const tookEffect = takesEffect(this.#orderState, entry);
     if (entry.kind === "batch") {
       const { slot } = entry;
-      const { auditedChanges } = this.composite;
+      const { auditedChanges } = this.#composite;
       if (resume !== null) resume(skipped);
       else if (tookEffect)
-        this.composite.step(entry.bytes, this.#reply, { slot, skipped, isInherited: slot <= this.inheritedTo });
+        this.#composite.step(entry.bytes, this.#reply, { slot, skipped, isInherited: slot <= this.inheritedTo });
       else this.voidBatches += 1;
-      if (resume !== null || this.composite.auditedChanges !== auditedChanges) this.auditedSlot = slot;
+      if (resume !== null || this.#composite.auditedChanges !== auditedChanges) this.auditedSlot = slot;
       if (tookEffect) this.lastBatch = { slot: entry.slot, origin: entry.origin };
     }
     this.#orderState = orderStateAfter(this.#orderState, entry);
-    this.appliedTo = entry.slot;
-    this.digest = this.composite.digest;
+    this.#appliedTo = entry.slot;
+    this.digest = this.#composite.digest;
     this.entriesSinceCheckpoint += 1;
     this.bytesSinceCheckpoint += entry.bytes.length;
     this.#onApplied(entry, tookEffect);

@@ -138,7 +138,7 @@ export class ApplyQueue {
   }
 
   canApply(nowMs: number): boolean {
-    return this.#firstIndex < this.#entries.length && this.findObstacle(nowMs) === null;
+    return this.next !== undefined && this.findObstacle(nowMs) === null;
   }
 
   /**
@@ -172,8 +172,7 @@ export class ApplyQueue {
       if (skipped.length > 0) onSkipped(entry.slot);
       if (entry.kind === "members") this.#noteMembership(entry);
     }
-    if (this.#firstIndex < this.#entries.length && this.#isReading)
-      context.store.prefetcher.prefetchAhead(this.#entries, this.#firstIndex + 1);
+    if (this.#isReading) context.store.prefetcher.prefetchAhead(this.#entries, this.#firstIndex + 1);
     return applier.appliedTo > appliedBefore;
   }
 
@@ -236,9 +235,10 @@ export class ApplyQueue {
   #dropApplied(): void {
     const { appliedTo, composite } = this.#parts.applier;
     this.isTracked ||= isTracked(composite);
-    const entries = this.#entries;
-    while (this.#firstIndex < entries.length && entries[this.#firstIndex]!.slot <= appliedTo)
-      this.bytes -= entries[this.#firstIndex++]!.bytes.length;
+    for (let entry = this.next; entry !== undefined && entry.slot <= appliedTo; entry = this.next) {
+      this.bytes -= entry.bytes.length;
+      this.#firstIndex++;
+    }
     if (2 * this.#firstIndex < this.#entries.length) return;
     this.#entries = this.#entries.slice(this.#firstIndex);
     this.#firstIndex = 0;

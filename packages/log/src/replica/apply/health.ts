@@ -43,39 +43,47 @@ const TRANSITIONS: Readonly<Record<Kind, readonly Kind[]>> = {
 
 /** Whether the state of a replica can be used. Other parts report events, and only this class draws the conclusion. */
 export class Health {
-  state: HealthState = WELL;
+  #state: HealthState = WELL;
+  #isTorn = false;
+
+  get state(): HealthState {
+    return this.#state;
+  }
+
   /** Whether the state contains a part of the next entry. Any kind may be torn, because a read can fail within a step. */
-  isTorn = false;
+  get isTorn(): boolean {
+    return this.#isTorn;
+  }
 
   /** Whether only another state helps. The replica then applies nothing, and gives no peer a snapshot. */
   get isBroken(): boolean {
-    return this.state.kind !== "well" && this.state.kind !== "failed";
+    return this.#state.kind === "diverged" || this.lacksRows;
   }
 
   /** Whether a read of rows has failed. The state was right until then. */
   get lacksRows(): boolean {
-    return this.state.kind === "damaged" || this.state.kind === "starved";
+    return this.#state.kind === "damaged" || this.#state.kind === "starved";
   }
 
   /** Whether the state is that after the last applied entry, so that it may be read and saved. */
   get isIntact(): boolean {
-    return !this.isTorn && !this.isBroken;
+    return !this.#isTorn && !this.isBroken;
   }
 
   get failure(): CallFailure | null {
-    return this.state.kind === "failed" ? this.state.failure : null;
+    return this.#state.kind === "failed" ? this.#state.failure : null;
   }
 
   /** A step has stopped at a call, or with null at a row that it cannot read. */
   stepStopped(failure: CallFailure | null): void {
-    this.isTorn = true;
+    this.#isTorn = true;
     if (failure !== null && !this.isBroken) this.#enter({ kind: "failed", failure });
   }
 
   /** The entry itself may have shown that the state is broken. */
   entryApplied(): void {
-    this.isTorn = false;
-    if (this.state.kind === "failed") this.#enter(WELL);
+    this.#isTorn = false;
+    if (this.#state.kind === "failed") this.#enter(WELL);
   }
 
   diverged(search: Search): void {
@@ -92,18 +100,18 @@ export class Health {
 
   /** The same snapshot and log give the same state, so this ends neither a failure nor a divergence. */
   rebuilt(): void {
-    this.isTorn = false;
+    this.#isTorn = false;
     if (this.lacksRows) this.#enter(WELL);
   }
 
   snapshotInstalled(): void {
-    this.isTorn = false;
+    this.#isTorn = false;
     this.#enter(WELL);
   }
 
   #enter(next: HealthState): void {
-    const { kind } = this.state;
+    const { kind } = this.#state;
     must(TRANSITIONS[kind].includes(next.kind), `a replica that is ${kind} does not become ${next.kind}`);
-    this.state = next;
+    this.#state = next;
   }
 }

@@ -198,13 +198,12 @@ export class Checkpoints {
    */
   get dueMs(): number {
     const { checkpointQueue, group } = this.#parts.context;
-    const startMs = this.#startMs;
-    return startMs === Infinity || checkpointQueue.isWaiting(group) ? Infinity : startMs;
+    return checkpointQueue.isWaiting(group) ? Infinity : this.#startMs;
   }
 
   /** The same as `dueMs`, but without regard to other groups. */
   get #startMs(): number {
-    if (this.#findReason() === null || !this.#isIdle || this.#parts.isSuspect()) return Infinity;
+    if (!this.#isIdle || this.#findReason() === null || this.#parts.isSuspect()) return Infinity;
     return this.#failure?.retryAtMs ?? 0;
   }
 
@@ -223,13 +222,10 @@ export class Checkpoints {
 
   /** Returns null if no checkpoint is needed. The plan of the host would come too late for the limits of one group. */
   #findReason(): CheckpointReason | null {
-    const { context, applier, snapshotRequests } = this.#parts;
+    const { applier, snapshotRequests } = this.#parts;
     if (this.#pending.frozen !== null) return "backup";
     if (this.#pending.reason !== null || applier.entriesSinceCheckpoint === 0) return this.#pending.reason;
-    const { checkpointEntries, checkpointBytes } = context.limits;
-    const isNear =
-      2 * applier.entriesSinceCheckpoint > checkpointEntries || 2 * applier.bytesSinceCheckpoint > checkpointBytes;
-    const reached = isNear ? this.#findReachedLimit(this.limitShare) : null;
+    const reached = this.#findReachedLimit(this.limitShare);
     return reached ?? (snapshotRequests.needsCheckpoint(applier.composite.revision) ? "backup" : null);
   }
 

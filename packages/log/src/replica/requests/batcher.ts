@@ -65,8 +65,7 @@ export class Batcher {
   #firstReadyIndex = 0;
   #readyBytes = 0;
   #undecided: UndecidedBatch[] = [];
-  /** 0 unless this node leads. Only `startLeading` and `stopLeading` change it. */
-  openBallot: Ballot = 0;
+  #openBallot: Ballot = 0;
   #stamper = new LogTimeStamper(0, 0);
   /** Versions of state machines to activate with the next batch; usually none. */
   #activations: readonly Activation[] = [];
@@ -108,14 +107,13 @@ export class Batcher {
     this.#limits = limits;
   }
 
+  get openBallot(): Ballot {
+    return this.#openBallot;
+  }
+
   /** The number of commands that wait for a batch, at the gate or behind it. */
   get waitingCount(): number {
     return this.#ready.length - this.#firstReadyIndex + this.gate.heldCount;
-  }
-
-  /** Whether this node does not lead, and has no command that waits. */
-  get isIdleFollower(): boolean {
-    return this.openBallot === 0 && this.#ready.length === this.#firstReadyIndex && this.gate.heldCount === 0;
   }
 
   get waitingBytes(): number {
@@ -140,12 +138,11 @@ export class Batcher {
    * `logTimeMs` (see `LogClock`), and advances with this node's monotonic clock.
    */
   startLeading(openBallot: Ballot, logTimeMs: number, nowMs: number, hasActiveMachines: boolean): void {
-    this.openBallot = openBallot;
+    this.#openBallot = openBallot;
     this.#activations = [];
     this.#hasActiveMachines = hasActiveMachines;
     this.#forgetUndecided();
     this.#clockStepMs = -Infinity;
-    this.#diskIdleMs = nowMs;
     this.#stamper = new LogTimeStamper(logTimeMs, nowMs);
   }
 
@@ -159,7 +156,7 @@ export class Batcher {
    * leaders decide whether they are chosen.
    */
   stopLeading(): void {
-    this.openBallot = 0;
+    this.#openBallot = 0;
     this.#forgetUndecided();
     this.#activations = [];
   }
@@ -206,7 +203,7 @@ export class Batcher {
    */
   nextDueMs(nowMs: number, dueMs: number): number {
     if (this.#activations.length > 0 || this.#readyCount > 0) return nowMs;
-    if (this.openBallot === 0 || !this.#hasActiveMachines) return Infinity;
+    if (this.#openBallot === 0 || !this.#hasActiveMachines) return Infinity;
     const clockStepMs = nowMs + Math.max(0, this.#earliestClockStepMs(dueMs) - this.#stamper.stampMs(nowMs));
     return Math.min(clockStepMs, this.#notes.dueMs);
   }
@@ -228,7 +225,7 @@ export class Batcher {
     isWriting: boolean,
   ): boolean {
     if (!isWriting) this.#diskIdleMs = nowMs;
-    if (this.openBallot === 0) return false;
+    if (this.#openBallot === 0) return false;
     if (this.#activations.length > 0) {
       const activations = this.#activations;
       // If the engine refuses them, the members may change before the next attempt. So `Upgrades`
@@ -267,7 +264,7 @@ export class Batcher {
   batchApplied(tookEffect: boolean): void {
     const batch = this.#undecided.shift();
     if (batch === undefined)
-      throw new Error(`a batch of ballot ${this.openBallot} was applied that this node did not propose in it`);
+      throw new Error(`a batch of ballot ${this.#openBallot} was applied that this node did not propose in it`);
     if (tookEffect) {
       // If no version was in force before, this batch has activated the first ones.
       this.#hasActiveMachines = true;
@@ -311,13 +308,13 @@ export class Batcher {
     activations: readonly Activation[],
   ): boolean {
     const stampMs = this.#stamper.stampMs(nowMs);
-    if (propose(this.openBallot, encodeBatch(stampMs, [], activations)) !== "taken") return false;
+    if (propose(this.#openBallot, encodeBatch(stampMs, [], activations)) !== "taken") return false;
     this.#undecided.push({ stampMs, requests: [], ticket: null });
     return true;
   }
 
   #isNoteDue(nowMs: number): boolean {
-    return this.openBallot !== 0 && nowMs >= this.#notes.dueMs;
+    return this.#openBallot !== 0 && nowMs >= this.#notes.dueMs;
   }
 
   /** Proposes `requests`, with a note if one is due. Returns whether the engine accepted them. */
@@ -329,7 +326,7 @@ export class Batcher {
     const stampMs = this.#stamper.stampMs(nowMs);
     const note = this.#notes.peek(nowMs);
     const batch = encodeBatch(stampMs, requests, note === null ? undefined : [noteActivation(note)]);
-    if (propose(this.openBallot, batch) !== "taken") return false;
+    if (propose(this.#openBallot, batch) !== "taken") return false;
     if (note !== null) this.#notes.proposed(nowMs);
     this.#undecided.push({ stampMs, requests, ticket: this.gate.beginBatch(requests, nowMs) });
     return true;
