@@ -19,7 +19,7 @@ const DISTANT_FRAMES_MAX = 64;
 const TOOLING =
   /node:internal\/(?:modules|test_runner)\/|node_modules[\\/](?:@?babel|esbuild|@?jest(?!-mock)|thread-stream|ts-(?:jest|node)|tsx|@?vite(?!st[\\/]spy))/u;
 const FRAME = /^\s+at (?:.*? \(|async )?(?:file:\/\/)?(.+?):(\d+):\d+\)?$/u;
-const OWN_FOLDER = /^(.*)[\\/](?:sim[\\/](?:src|dist)|(?<!sim[\\/])dist)[\\/]/u;
+const OWN_FOLDER = /^(.*)[\\/](?:sim[\\/](?:src|dist)[\\/]application|dist(?![\\/]application[\\/]))[\\/]/u;
 
 /** Source maps make the text of a stack expensive, so each distinct stack is formatted once. */
 const sites = new Map<string, CallSite>();
