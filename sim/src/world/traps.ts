@@ -32,6 +32,8 @@ type FindStandIn = (name: string, original: PlatformFunction) => PlatformFunctio
 /** Null between runs. */
 let findStandIn: FindStandIn | null = null;
 const traps = new WeakSet<object>();
+/** By their originals. A module that one run has loaded must meet the same `Date` in the next. */
+const dateTraps = new WeakMap<object, object>();
 
 const TIMER_FUNCTIONS = [
   "setTimeout",
@@ -49,7 +51,7 @@ function listForbidden(): readonly Forbidden[] {
   const timersPromises = findBuiltinModule("node:timers/promises");
   return [
     { target: globals, object: "", names: TIMER_FUNCTIONS },
-    { target: globals, object: "", names: ["Date", "fetch"] },
+    { target: globals, object: "", names: ["fetch"] },
     { target: Date, object: "Date", names: ["now"] },
     { target: Math, object: "Math", names: ["random"] },
     { target: performance, object: "performance", names: ["now", "mark"] },
@@ -79,20 +81,48 @@ function listForbidden(): readonly Forbidden[] {
 export function setTraps(find: FindStandIn = () => undefined): () => void {
   if (findStandIn !== null) return () => undefined;
   const restores = installTraps();
+  const restoreDate = trapDate(find);
   findStandIn = find;
   return () => {
     findStandIn = null;
+    restoreDate();
     for (const restore of restores) restore();
     if (restores.length > 0) updateImportedNames();
   };
 }
 
-/** Installs the traps for good. Between runs they call the original functions. */
+/** Installs the traps for good, except that of the `Date` constructor. Between runs they call the original functions. */
 export function keepTraps(): void {
   installTraps();
-  // Keeps `date.constructor === Date` true.
-  const { Date } = globals;
-  Object.defineProperty(Date!["prototype"], "constructor", { value: Date });
+}
+
+/**
+ * Libraries recognize a date by the identity of its constructor. So only the callers within the run see the trap,
+ * both as `Date` and as `date.constructor`. Returns the function that restores these two properties.
+ */
+function trapDate(find: FindStandIn): () => void {
+  const original = Date;
+  const trap = dateTraps.get(original) ?? createTrap(original, "Date");
+  dateTraps.set(original, trap);
+  const replace = (target: object, name: string): (() => void) => {
+    let value: unknown = Reflect.get(target, name);
+    const define = (owner: object, own: unknown): void =>
+      void Object.defineProperty(owner, name, { value: own, configurable: true, writable: true });
+    Object.defineProperty(target, name, {
+      configurable: true,
+      get: () => (value === original && find("Date", original) !== original ? trap : value),
+      set(this: object, assigned: unknown) {
+        const isInherited = Object.prototype.isPrototypeOf.call(target, this);
+        if (isInherited) define(this, assigned);
+        else value = assigned === trap ? original : assigned;
+      },
+    });
+    return () => define(target, value);
+  };
+  const restores = [replace(globals, "Date"), replace(original.prototype, "constructor")];
+  return () => {
+    for (const restore of restores) restore();
+  };
 }
 
 /** Traps each function that is not a trap yet. Returns the functions that restore them. */

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
 import { randomBytes, randomInt } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -7,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
+import { promisify, types } from "node:util";
 import { readRepro, simulate, writeFailure } from "@quorate/sim";
 import { fromReducer } from "@quorate/machine";
 import fc from "fast-check";
@@ -58,6 +59,26 @@ test("chance follows the seed in concurrent simulations, and all is real outside
   assert.deepEqual(one, same);
   assert.ok(one.every((value, index) => value !== other[index]));
   assert.ok(Date.now() >= beganMs && new Date().constructor === Date);
+});
+
+test("the Date constructor is replaced only for the code of a run, where a stored Date.now is virtual", async () => {
+  const { now } = Date;
+  const isReal = () => !types.isProxy(Date) && new Date().constructor === Date;
+  const isRealOutside = AsyncResource.bind(isReal);
+  const seen = new Set();
+  assert.ok(isReal(), "before a run");
+  const { failure } = await runAlone(async () => {
+    const beganMs = now();
+    await sleep(1_000);
+    assert.deepEqual([now() - beganMs, new Date().getTime()], [1_000, now()]);
+    assert.equal(Object.assign(Object.create(Date.prototype), { constructor: Map }).constructor, Map);
+    assert.equal(new Date().constructor, Date);
+    assert.ok(isRealOutside(), "beside a run");
+    seen.add(Date);
+  });
+  assert.equal(failure?.text, undefined);
+  assert.equal(seen.size, 1, "a run and its repetition have the same Date");
+  assert.ok(isReal(), "after a run");
 });
 
 test("real I/O fails with its line, and so does a clock in a machine", async () => {
