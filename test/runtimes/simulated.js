@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { scrypt } from "node:crypto";
 import { writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import timers from "node:timers/promises";
 import { promisify } from "node:util";
 import pino from "pino";
@@ -10,6 +11,7 @@ import { connect, room } from "quorate";
 const { setTimeout: sleep, setImmediate: nextTurn } = timers;
 const derive = promisify(scrypt);
 const logs = [pino(), pino(pino.destination({ sync: false }))];
+const RealDate = Date;
 const { simulate } = await import("quorate/sim");
 const { random } = Math;
 
@@ -24,6 +26,8 @@ const doors = room({
 async function client() {
   const beganMs = Date.now();
   await sleep(5_000);
+  assert.deepEqual([new Date().getTime(), new Date().constructor], [Date.now(), Date]);
+  writeFileSync("trace.log", "");
   await nextTurn();
   await derive("a", "b", 8, { N: 16 });
   assert.equal((await import("./late.js")).answer, 42);
@@ -32,5 +36,6 @@ async function client() {
   assert.equal(await connect("db.invalid:1").room(doors).at("a").enter(String(random())), 1);
 }
 assert.equal((await runAlone(client, { nodes: 1, app: { doors } }))?.text, undefined);
-assert.match((await runAlone(async () => writeFileSync("leak", ""))).witness, /writes to a real file at program/u);
+assert.deepEqual([Date, new Date().constructor], [RealDate, RealDate]);
+assert.match((await runAlone(() => writeFile("leak", ""))).witness, /writes to a real file at program/u);
 assert.match((await runAlone(async () => void Promise.reject(new Error("stray")))).witness, /unhandled.*stray/u);

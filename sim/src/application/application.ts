@@ -19,6 +19,7 @@ import { ShortHistory } from "./short-history.ts";
 import { StepWaits } from "./step-waits.ts";
 import { Story } from "./story.ts";
 import type { ClientStage } from "./stage.ts";
+import { Ttls } from "./ttls.ts";
 import { UserClient } from "./user-client.ts";
 
 export const LOAD_SECONDS = 4;
@@ -29,6 +30,7 @@ export class Application {
   readonly nodes: Nodes;
   readonly lives: Lives;
   readonly leaks: Leaks;
+  readonly ttls: Ttls;
   lastInvariant = -1;
   loadBeganMs: number = -Infinity;
   readonly #run: ScenarioRun;
@@ -46,7 +48,8 @@ export class Application {
     this.draws = new Draws(replay.draws);
     const dueTimes = new DueTimes(() => this.#stage);
     this.nodes = new Nodes(run, options, aim, this.story, (id, dateMs) => dueTimes.noteDate(id, dateMs));
-    this.leaks = new Leaks(this.nodes.cluster, this.story);
+    this.leaks = new Leaks(this.story);
+    this.ttls = new Ttls(world.time);
     this.#stage = {
       run,
       aim,
@@ -56,6 +59,7 @@ export class Application {
       machines: this.nodes.cluster.shownMachines,
       keptCalls: replay.calls === null ? null : new Set(replay.calls),
       leaks: this.leaks,
+      ttls: this.ttls,
       dueTimes,
       nextNodes: new Map(),
       waits: new StepWaits(),
@@ -82,7 +86,6 @@ export class Application {
     await this.#run.world.sleep(1000 * settleSeconds);
     await this.nodes.awaitEffects();
     this.nodes.judgeReplicas();
-    await this.leaks.takeForgottenLocks();
     for (const invariant of invariants) {
       this.lastInvariant += 1;
       const judge = new UserClient(this.#stage, `invariant ${this.lastInvariant + 1}`, 0, null);

@@ -21,6 +21,10 @@ export function findDueDatesMs(call: WatchedCall, readDateMs: () => number): num
   });
 }
 
+export function findTtlsMs(call: WatchedCall): number[] {
+  return listFields(call).flatMap(({ ttlMs }) => (typeof ttlMs === "number" && ttlMs > 0 ? [ttlMs] : []));
+}
+
 export function findCalendar({ shape, values: [, options] }: WatchedCall): Calendar | null {
   if (shape !== "schedule" || !isPlain(options)) return null;
   const { cron, timeZone } = options;

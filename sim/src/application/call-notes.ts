@@ -33,6 +33,7 @@ export function noteCall(
   if (call.shape.endsWith(".work")) story.expect(COUNTED_IF_USED.repeatedJobs);
   if (readsStale(call)) aim.sequels.staleReaders.add(client);
   leaks.noteCall(machine, call);
+  stage.ttls.noteCall(call);
   stage.dueTimes.noteCall(machine, call);
   if (call.shape === "replicate") return history.adaptReplicate(call, machine.name!);
   return isTransaction(call) ? countingReruns(story, call.values) : call.values;

@@ -11,6 +11,7 @@ import { findCallSite } from "./platform/call-site.ts";
 import type { ShortHistory } from "./short-history.ts";
 import type { StepWaits } from "./step-waits.ts";
 import { COUNTED, COUNTED_IF_USED, showSeconds, type Story } from "./story.ts";
+import type { Ttls } from "./ttls.ts";
 import type { Invoke } from "./watched-calls.ts";
 
 /** A request that is lost for longer gets through, so that a call without a time limit ends too. */
@@ -25,6 +26,7 @@ export interface Stage {
   readonly story: Story;
   readonly waits: StepWaits;
   readonly history: ShortHistory;
+  readonly ttls: Ttls;
   /** The number of these faults that have not ended. */
   activeFaults: number;
 }
@@ -231,9 +233,10 @@ export class ClientFaults {
   }
 }
 
-export function skipTime({ cluster, story }: Stage, ms: number): void {
+export function skipTime({ cluster, story, ttls }: Stage, ms: number): void {
   story.add("fault", "", `${showSeconds(ms)} pass at once, on all clocks`);
   story.count(COUNTED.dateJumps);
+  ttls.noteSkip();
   cluster.time.skip(ms);
 }
 

@@ -1,60 +1,43 @@
 /**
  * Reports what a client still holds when it returns. Its connection is closed then, which would hide a leak.
  *
- * A client may return with a lock on purpose, so that is only a warning. But some locks are clearly forgotten: their line
- * releases its locks at other times, and the client has long gone on to ask for the next one there. The simulator takes
- * these again before the invariants, which so see what a process that keeps running would leave.
+ * A client may return with a lock on purpose, so that is only a warning.
  */
 import { QuorateError } from "@quorate/base";
-import type { AcquireOptions, HeldLock } from "@quorate/lock";
+import type { HeldLock } from "@quorate/lock";
 import type { QuorateLite } from "@quorate/sdk";
-import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { ClientMachine } from "../world/virtual-world.ts";
 import { mayBindKeyToSession } from "./call-hints.ts";
 import { COUNTED_IF_USED, type Story } from "./story.ts";
 import type { WatchedCall } from "./watched-calls.ts";
 
-const FORGOTTEN_AFTER_MS = 1_000;
-/** Longer than the usual lock delay, which follows the close of the holder. */
-const TAKE_AGAIN_MS = 5_000;
-
 interface Grant {
   readonly client: ClientMachine;
-  readonly call: WatchedCall;
   readonly names: readonly string[];
-  readonly atMs: number;
-  hasAskedAgain: boolean;
+  readonly line: string;
 }
 
 export class Leaks {
   readonly warnings: string[] = [];
-  readonly #cluster: VirtualCluster;
   readonly #story: Story;
   readonly #held = new Set<Grant>();
-  readonly #outlived: Grant[] = [];
-  /** The paths of the calls whose locks have been released at least once. */
-  readonly #releasing = new Set<string>();
   /** The last line at which a client may have put an ephemeral key. */
   readonly #keyLines = new Map<ClientMachine, string>();
 
-  constructor(cluster: VirtualCluster, story: Story) {
-    this.#cluster = cluster;
+  constructor(story: Story) {
     this.#story = story;
   }
 
   noteCall(client: ClientMachine, call: WatchedCall): void {
     if (call.site.isIndirect) return;
     if (mayBindKeyToSession(call)) this.#keyLines.set(client, call.site.line);
-    for (const grant of this.#held)
-      grant.hasAskedAgain ||= grant.client === client && grant.call.site.path === call.site.path;
   }
 
   noteGrant(client: ClientMachine, call: WatchedCall, held: HeldLock): void {
     if (call.site.isIndirect) return;
-    const grant = { client, call, names: held.names, atMs: this.#cluster.world.nowMs, hasAskedAgain: false };
+    const grant = { client, names: held.names, line: call.site.line };
     this.#held.add(grant);
     held.onState((state) => {
-      if (state === "released") this.#releasing.add(call.site.path);
       if (state === "released" || state === "lost") this.#held.delete(grant);
     });
   }
@@ -63,30 +46,13 @@ export class Leaks {
   async noteReturn(client: ClientMachine, connections: readonly QuorateLite[]): Promise<void> {
     for (const grant of [...this.#held].filter((each) => each.client === client)) {
       this.#held.delete(grant);
-      this.#report(client, "lock", grant.names, grant.call.site.line);
-      if (grant.hasAskedAgain && this.#cluster.world.nowMs - grant.atMs > FORGOTTEN_AFTER_MS)
-        this.#outlived.push(grant);
+      this.#report(client, "lock", grant.names, grant.line);
     }
     const line = this.#keyLines.get(client);
     if (line === undefined) return;
     const found = await Promise.all(connections.map((connection) => unlessFailed(findEphemeralKeys(connection))));
     const keys = found.flatMap((each) => each ?? []);
     if (keys.length > 0) this.#report(client, "ephemeral key", keys.slice(0, 3), line);
-  }
-
-  async takeForgottenLocks(): Promise<void> {
-    const forgotten = this.#outlived.filter(({ call }) => this.#releasing.has(call.site.path));
-    if (forgotten.length === 0) return;
-    const { lock } = this.#cluster.connect();
-    const take = async ({ client, call, names }: Grant): Promise<void> => {
-      const { shared, mode, permits, value } = (call.values[1] ?? {}) as AcquireOptions;
-      const options = { shared, mode, permits, value, timeoutMs: TAKE_AGAIN_MS } as AcquireOptions;
-      // Two clients may have leaked the same lock, one after the other.
-      if ((await unlessFailed(lock.acquire(names, options))) === null) return;
-      const what = `has leaked the lock ${showNames(names)}, which stays held for the invariants`;
-      this.#story.add("note", client.name!, what, call.site.line).isNotable = true;
-    };
-    await Promise.all(forgotten.map(take));
   }
 
   #report(client: ClientMachine, kind: "lock" | "ephemeral key", names: readonly string[], line: string): void {

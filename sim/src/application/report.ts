@@ -35,6 +35,11 @@ export async function describeFailure(
     `${invariant} in seed ${replay.seed}: ${witness}`,
     ...tellBriefly(story.events, witness).map((line) => `  ${line}`),
   ];
+  if (outcome.skippedTtls.length > 0)
+    lines.push(
+      `A skip of time has ended the TTL of ${outcome.skippedTtls.join(", and of ")}.`,
+      'If your check relies on such a key, allow for its expiry, or leave "time-jump" out of the option faults.',
+    );
   if (repeated.violation === null && invariant !== "L1" && invariant !== "U13")
     lines.push("This run does not fail each time. Reset all variables in begin.");
   const faults = linesOf("fault");

@@ -52,6 +52,10 @@ export interface RunOutcome extends Omit<RunResult, "calls"> {
   readonly aimedAtMs: readonly number[];
   readonly draws: readonly Draw[];
   readonly warnings: readonly string[];
+  /** About the first real file that the run has written. */
+  readonly fileWarning: string | null;
+  /** The calls whose TTLs a skip of time has ended. */
+  readonly skippedTtls: readonly string[];
   readonly config: RunConfig;
   readonly schedule: readonly Fault[];
   /** The index of the application's invariant that ran last; −1 if the run ended before them. */
@@ -100,7 +104,11 @@ export async function runApplication(
     ]);
   };
   const observers = extras.recorder === undefined ? [] : [extras.recorder];
-  const result = await withVirtualPlatform(() => runScenario({ run }, { ...config, plan }, seed, schedule, observers));
+  let fileWarning: string | null = null;
+  const result = await withVirtualPlatform(
+    () => runScenario({ run }, { ...config, plan }, seed, schedule, observers),
+    (warning) => (fileWarning = warning),
+  );
   const { story, draws, lastInvariant, loadMs } = application;
   const { upgrade, deploys } = application.nodes;
   const lines = [...result.faultLines!.values(), ...(upgrade?.lines ?? []), ...(deploys?.lines ?? [])];
@@ -117,6 +125,8 @@ export async function runApplication(
     aimedAtMs: [...aim.struck.values()].map((atMs) => Math.ceil(atMs - application.loadBeganMs)),
     draws: draws.all,
     warnings: [...(deploys?.warnings ?? []), ...application.leaks.warnings],
+    fileWarning,
+    skippedTtls: application.ttls.listEndedBySkips(),
     config,
     schedule,
     lastInvariant,

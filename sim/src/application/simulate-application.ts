@@ -66,6 +66,8 @@ const SETUP_EVENTS = 300;
 const REPEAT_EVERY = 25;
 /** Each seed may find the same mistake at another index. */
 const WARNINGS_MAX = 10;
+/** Stands for all warnings about files, among those that were printed. */
+const ANY_FILE = "file";
 
 export function checkOptions(options: AnyOptions): void {
   argument.checkArguments("simulate", ARGUMENTS, [options]);
@@ -196,7 +198,16 @@ async function shrinkFailure(options: AnyOptions, failed: RunOutcome): Promise<W
   return describeFailure(options, shrinker.best, shrinker.log);
 }
 
-function printWarnings({ print = printToStderr }: AnyOptions, { warnings }: RunOutcome, warned: Set<string>): void {
+function printWarnings(
+  { print = printToStderr }: AnyOptions,
+  { warnings, fileWarning }: RunOutcome,
+  warned: Set<string>,
+): void {
+  // Each run may write to another file.
+  if (fileWarning !== null && !warned.has(ANY_FILE)) {
+    print(`simulate: warning: ${fileWarning}`);
+    warned.add(ANY_FILE);
+  }
   for (const warning of warnings) {
     if (!warned.has(warning) && warned.size < WARNINGS_MAX) print(`simulate: warning: ${warning}`);
     warned.add(warning);
@@ -216,6 +227,6 @@ function compareRuns(first: RunOutcome, second: RunOutcome): RunOutcome | null {
   const index = before.findIndex((line, place) => line !== after[place]);
   if (index < 0 && first.hash === second.hash && second.violation === null) return null;
   const difference = index < 0 ? "" : `\n  first: ${before[index]}\n  then:  ${after[index] ?? "nothing"}`;
-  const witness = `the same seed gave two different runs. Reset all variables in begin, and import quorate/sim before any library that stores Date.now or Math.random.${difference}`;
+  const witness = `the same seed gave two different runs. Reset all variables in begin, and import quorate/sim before any library that stores Date.now or Math.random. A Date constructor that was stored outside of the run reads the real clock.${difference}`;
   return { ...first, story: { ...first.story, events: [] }, violation: { invariant: "L1", witness, atMs: 0 } };
 }

@@ -17,10 +17,11 @@ import { findFollower } from "./strike-step.ts";
 import { type CallWatcher, WatchedCalls } from "./watched-calls.ts";
 
 /** For `begin` and the invariants. */
-function withoutSteps({ history }: Stage): CallWatcher {
+function withoutSteps({ history, ttls }: Stage): CallWatcher {
   return {
     run(call, invoke) {
       history.checkCallOfInvariant(call);
+      ttls.noteCall(call);
       return invoke();
     },
     runCallback: async (_call, _values, invoke) => invoke(),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, fromReducer, queue, refuse, room, typed } from "quorate";
+import { connect, fromReducer, operation, queue, refuse, room, typed } from "quorate";
 import { simulate } from "quorate/sim";
 import { repeat } from "../user-bugs/common.ts";
 
@@ -94,10 +94,9 @@ test("killed clients stay down for varied times, clocks start unequal, and a rep
 
 test("a client may return with a lock or an ephemeral key, which is only a warning", async () => {
   async function client(q) {
-    for (let turn = 0; turn < 3; turn++) {
-      const held = await q.lock.acquire("a");
-      if (turn < 2) await held.release();
-    }
+    const shards = [];
+    for (const name of ["a", "b", "c"]) shards.push(await q.lock.acquire(name));
+    await shards.pop().release();
     await q.kv.put("present", "", { ephemeral: true });
     await sleep(1_500);
   }
@@ -111,6 +110,29 @@ test("a client may return with a lock or an ephemeral key, which is only a warni
   assert.equal(failure, null, failure?.text);
   for (const what of ["lock", "ephemeral key"])
     assert.match(printed, new RegExp(`warning: a client has returned with the ${what} from ${LINE}`, "u"));
+});
+
+test("a failure names the TTLs that a skip of time has ended, and no others", async () => {
+  const failAfter = async (skipMs) => {
+    async function client(q, { faults }) {
+      await q.kv.put("brief", "", { ttlMs: 100 });
+      await q.kv.put("lasting", "", { ttlMs: 86_400_000 });
+      await q.kv
+        .transaction()
+        .do(operation.put("receipt", "", { ttlMs: 60_000 }))
+        .commit();
+      await sleep(200);
+      faults.skipTime(skipMs);
+    }
+    const begin = (q) => q.kv.put("login", "", { ttlMs: 3_000_000 });
+    const { failure } = await simulated({ faults: [], begin, clients: [client], invariants: [async () => "gone"] });
+    assert.equal(failure.witness, "gone");
+    return failure.text.split("\n").find((line) => line.startsWith("A skip of time has ended the TTL"));
+  };
+  const hint = await failAfter(3_600_000);
+  assert.match(hint, new RegExp(`"login".*${LINE}.*"receipt".*${LINE}`, "u"));
+  assert.doesNotMatch(hint, /brief|lasting/u);
+  assert.equal(await failAfter(1_000), undefined);
 });
 
 test("an invariant may read the history, although a fault compacts it", async () => {

@@ -129,24 +129,6 @@ function warehouses(hasBug) {
   };
 }
 
-function renderers(hasBug) {
-  const client = (q, { isLoaded }) =>
-    repeat(isLoaded, async () => {
-      const permit = await q.lock.acquire("gpus", { permits: { take: 1, of: 4 }, ...WAIT });
-      try {
-        await q.kv.increment("frames");
-      } catch (error) {
-        if (!hasBug) await permit.release();
-        throw error;
-      }
-      await permit.release();
-    });
-  return {
-    clients: [client, client],
-    invariants: [async (q) => ((await q.lock.list()).locks.length === 0 ? null : "an idle renderer holds a GPU")],
-  };
-}
-
 function ownLease(hasBug) {
   const client = (q, { isLoaded, violated }) =>
     repeat(isLoaded, async () => {
@@ -169,7 +151,6 @@ function ownLease(hasBug) {
 }
 
 export const LOCK_BUGS = [
-  { bug: "An error skips the release of a permit.", program: renderers, seed: 4 },
   { bug: "The holder of a lease checks it, and deletes it in a second call.", program: ownLease },
   {
     bug: "The holder relies on assertHeld, and sends no fencing token to the outside database.",

@@ -32,7 +32,9 @@ export async function searchInModels<S extends Shape>(
 ): Promise<SearchResult> {
   const { print = printToStderr } = options;
   const program = new ModelProgram(options, mayLeave);
-  const result = await withVirtualPlatform(() => search(options, program, mayLeave));
+  // The runs as an application print this warning themselves.
+  const warn = mayLeave ? null : (warning: string): void => print(`simulate: warning: ${warning}`);
+  const result = await withVirtualPlatform(() => search(options, program, mayLeave), warn);
   if (result.failure === null && program.need !== null)
     print(`simulate: only the faults of APPLICATION_FAULTS are used, because ${program.need}.`);
   return result;
@@ -96,7 +98,10 @@ export async function replayInModels<S extends Shape>(
 ): Promise<SimulateResult | null> {
   const { print = printToStderr } = options;
   const program = new ModelProgram(options, mayLeave);
-  const { failure, isSame, simulatedMs } = await withVirtualPlatform(() => replayRepro(repro, () => program));
+  const { failure, isSame, simulatedMs } = await withVirtualPlatform(
+    () => replayRepro(repro, () => program),
+    (warning) => print(`simulate: warning: ${warning}`),
+  );
   const hasFailed = failure !== null && program.need === null;
   const reason = program.need ?? (isSame ? null : describeOtherOrigin(repro));
   if (reason !== null) print(`simulate: ${describeInexactReplay(reason, hasFailed)}`);

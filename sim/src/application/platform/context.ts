@@ -22,6 +22,8 @@ export interface RunScope {
   isOver: boolean;
   /** They run when the run ends. */
   readonly cleanups: Set<() => void>;
+  /** Gets the warning about the first write to a real file, and is null afterwards. */
+  warnOfFile: ((warning: string) => void) | null;
 }
 
 export interface Context {
@@ -61,7 +63,7 @@ export function noteTick(tick: object): void {
 }
 
 /** Returns a witness with the user's line. `what` completes "a client …". */
-function describeEscape(what: string, advice: string): string {
+export function describeEscape(what: string, advice: string): string {
   const who = findProcess() === undefined ? "code" : "a client";
   const line = findDistantCallSite().line || tickLines.get(executionAsyncResource()) || "an unknown line";
   return `${who} ${what} at ${line}. ${advice}`;

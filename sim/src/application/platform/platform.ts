@@ -2,7 +2,7 @@
  * Lets ordinary code run in a simulation. While a run lasts, the clocks, timers and random sources of the platform look
  * at the async context of their caller:
  *
- * - In a simulated client, they are virtual or seeded. Real computation holds virtual time, and real I/O ends the run.
+ * - In a simulated client, they are virtual or seeded. Real computation holds virtual time, and most real I/O ends the run.
  * - Elsewhere in the run, as in a state machine, they throw.
  * - Outside of the run, as in the test runner or another test, they are real.
  *
@@ -40,11 +40,11 @@ const simulation: Simulation = {
 
 let lastTurn: Promise<unknown> = Promise.resolve();
 
-export function withVirtualPlatform<T>(work: () => Promise<T>): Promise<T> {
+export function withVirtualPlatform<T>(work: () => Promise<T>, warnOfFile: RunScope["warnOfFile"]): Promise<T> {
   if (findContext() !== undefined)
     throw new QuorateError("BAD_OPTION", "not-applied", "simulate cannot be called within a simulated run.");
   const turn = lastTurn.then(async () => {
-    const run: RunScope = { isOver: false, cleanups: new Set() };
+    const run: RunScope = { isOver: false, cleanups: new Set(), warnOfFile };
     const restorePlatform = replacePlatform();
     try {
       return await contexts.run({ run, standIns: {} }, work);

@@ -3,7 +3,7 @@
  *
  * The guards are on prototypes and on Node's native bindings, because a library may have stored the public functions
  * before the simulator was loaded. Three things stay allowed:
- * - Synchronous reads of files. They take no virtual time, and `require` needs them.
+ * - Synchronous access to files, which takes no virtual time. The first write gets a warning.
  * - Writes to standard output and standard error.
  * - What module loaders and test runners do on behalf of a client, such as writing their caches.
  */
@@ -17,7 +17,7 @@ import net from "node:net";
 import { Duplex } from "node:stream";
 import { Worker } from "node:worker_threads";
 import { findDistantCallSite } from "./call-site.ts";
-import { outsideOfRun, refuse, reportEscape, USE_A_FAKE } from "./context.ts";
+import { describeEscape, outsideOfRun, refuse, reportEscape, USE_A_FAKE } from "./context.ts";
 import type { Method, Patch, PatchedCall } from "./patches.ts";
 import { realProcess } from "./real-process.ts";
 import { holdTime } from "./real-waits.ts";
@@ -25,14 +25,14 @@ import { holdTime } from "./real-waits.ts";
 export const USES_NETWORK = "uses the real network";
 export const STARTS_PROCESS = "starts a real process or thread";
 const WRITES_FILE = "writes to a real file";
+const FILES_OUTLAST_RUNS = "Files get no faults, and outlast the run: if your code reads them, reset them in begin.";
 
 const { O_WRONLY, O_RDWR, O_CREAT, O_TRUNC } = fs.constants;
 const WRITE_FLAGS = O_WRONLY | O_RDWR | O_CREAT | O_TRUNC;
 const FILE_WRITES = "writeBuffer writeBuffers writeString writeFileUtf8".split(" ");
-const FILE_CHANGES = [
-  "chmod chown copyFile cpSyncCopyDir cpSyncOverrideFile fchmod fchown ftruncate futimes lchown link lutimes",
-  "mkdir mkdtemp rename rmdir rmSync symlink unlink utimes",
-].flatMap((names) => names.split(" "));
+const FILE_CHANGES = "chmod chown fchmod fchown ftruncate futimes lchown lutimes rmdir rmSync unlink utimes".split(" ");
+/** Their second argument is the file that they write. */
+const FILE_COPIES = "copyFile cpSyncCopyDir cpSyncOverrideFile link rename symlink".split(" ");
 const CONSOLE_METHODS = "debug dir error info log table trace warn".split(" ");
 
 let lastingGuards: readonly Patch[] | undefined;
@@ -83,13 +83,44 @@ function listProcessGuards(): Patch[] {
 
 function listFileGuards(): Patch[] {
   const target = findBinding("fs");
-  const opensForWriting = ([, flags]: readonly unknown[]): boolean => (Number(flags) & WRITE_FLAGS) !== 0;
+  const isAsynchronous = (values: readonly unknown[]): boolean =>
+    values.some((value) => value === target!["kUsePromises"] || value instanceof (target!["FSReqCallback"] as Method));
+  /** `findFile` returns null if the call writes no file. */
+  const guard =
+    (findFile: (values: readonly unknown[]) => unknown): Patch["handle"] =>
+    (call) => {
+      const file = findFile(call.values);
+      if (file === null) return call.proceed();
+      return isAsynchronous(call.values) ? refuseIf(WRITES_FILE)(call) : writeWithWarning(call, file);
+    };
+  const findOpened = ([file, flags]: readonly unknown[]): unknown =>
+    (Number(flags) & WRITE_FLAGS) === 0 ? null : file;
   return [
-    { target, names: ["open", "openFileHandle"], handle: refuseIf(WRITES_FILE, opensForWriting) },
-    { target, names: FILE_WRITES, handle: refuseIf(WRITES_FILE, ([file]) => !isOutput(file)) },
-    { target, names: FILE_CHANGES, handle: refuseIf(WRITES_FILE) },
+    { target, names: ["open", "openFileHandle"], handle: guard(findOpened) },
+    { target, names: FILE_WRITES, handle: guard(([file]) => (isOutput(file) ? null : file)) },
+    { target, names: FILE_CHANGES, handle: guard(([file]) => file) },
+    { target, names: FILE_COPIES, handle: guard(([, file]) => file) },
+    // The warning is kept for the file in the new folder.
+    { target, names: ["mkdir", "mkdtemp"], handle: refuseIf(WRITES_FILE, isAsynchronous) },
     { target: fs.WriteStream.prototype, names: ["write", "end"], handle: dropWrite(WRITES_FILE) },
   ];
+}
+
+function writeWithWarning({ context: { run }, proceed }: PatchedCall, file: unknown): unknown {
+  const { warnOfFile } = run;
+  if (warnOfFile !== null && !findDistantCallSite().isTooling) {
+    const warning = describeEscape(`writes to the real file ${nameFile(file)}`, FILES_OUTLAST_RUNS);
+    run.warnOfFile = null;
+    outsideOfRun(() => warnOfFile(warning));
+  }
+  return proceed();
+}
+
+/** Only Linux tells the path of a file descriptor. */
+function nameFile(file: unknown): string {
+  if (typeof file !== "number") return `"${String(file)}"`;
+  const link = `/proc/self/fd/${file}`;
+  return fs.existsSync(link) ? `"${fs.readlinkSync(link)}"` : `with the descriptor ${file}`;
 }
 
 function refuseIf(what: string, applies: (values: readonly unknown[]) => boolean = () => true): Patch["handle"] {
