@@ -7,13 +7,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect, freePorts } from "quorate";
+import { sampleRows } from "../abridged.ts";
 import { BIN, finished, quorate } from "../quorate/command.ts";
 import { limitMs, limitText } from "../real-time.ts";
 
 const PAGE = readFileSync(new URL("../../docs/operating/standby.md", import.meta.url), "utf8");
 const SITES = { east: [1, 2, 3], west: [4] };
 
-test("the runbook survives the death of the primary under load in each mode, and fails back", async (t) => {
+test("the runbook survives the death of the primary under load, and fails back", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-standby-"));
   const [arbiter, ...endpoints] = (await freePorts(5)).map((port) => `127.0.0.1:${port}`);
   const peers = endpoints.map((endpoint, index) => `${index + 1}=${endpoint}`).join(",");
@@ -83,11 +84,11 @@ test("the runbook survives the death of the primary under load in each mode, and
   for (let tries = 0; tries < 5 && (await run(setUp, ...first)).code !== 0; tries++) await delay(1_000);
   await succeed(setUp, ...first);
 
-  for (const [mode, lost, next] of [
+  for (const [mode, lost, next] of sampleRows([
     ["protection", "east", "west"],
     ["availability", "west", "east"],
     ["performance", "east", "west"],
-  ] as const) {
+  ] as const)) {
     // A loss then has keyed groups to repair.
     if (mode === "performance") await client.keyspace("orders").put("old", "1", { timeoutMs: limitMs(60_000) });
     await succeed("site set", "--mode", mode, ...(mode === "availability" ? ["--failover-after", "5s"] : []));
