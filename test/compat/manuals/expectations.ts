@@ -134,7 +134,11 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
     "low-level/your-own-machine 1": { prints: lines("booked", "taken by Ann", "{ A1: 'Ann' }", "free: [ 'A2' ]") },
     "low-level/your-own-machine 2": { prints: lines("count is 1", "count is 3", "count is 6") },
     "operating/application 0": { prints: lines("{ owed: 0 }"), needs: "tls" },
-    "operating/security 0": { ...SECURED, prelude: `${SECURED.prelude} import { readFile } from "node:fs/promises";` },
+    "operating/security 0": {
+      ...SECURED,
+      prelude: `${SECURED.prelude} import { readFile } from "node:fs/promises";`,
+      edit: { ...SECURED.edit, to: '}); await q.kv.get("greeting");' },
+    },
     "reference/api 0": { prints: lines("hello") },
     "reference/api 1": { prints: /^write the report with the fencing token \d+\n$/u },
     "reference/api 2": { prints: lines("1 A1"), needs: "own cluster" },
