@@ -104,7 +104,22 @@ export { TextCache } from "./text-cache.ts";
 export { decodeTuple, encodeTuple, tupleCodec } from "./tuple-codec.ts";
 export { type LiteralHint, type Literals } from "./literal-hint.ts";
 export { type Uninferred } from "./uninferred.ts";
-export { cbor, decodeCbor, encodeCbor, encodePreparedAsView } from "./value/cbor.ts";
+export { contentsOf, createContents, type MapContents } from "./map/contents.ts";
+export type { MapKey } from "./map/keys.ts";
+export { cborWithMaps, decodeWithMaps, encodeWithMaps, prepareMap, reviveMap } from "./map/map-cbor.ts";
+export { decodePages, encodePages } from "./map/pages.ts";
+export { type HandOut, mapOf, PersistentMap, sealMap } from "./map/persistent-map.ts";
+export type { MapRange } from "./map/ranges.ts";
+export { type AnyMap, isPersistentMap } from "./value/map-brand.ts";
+export {
+  cbor,
+  decodeCbor,
+  decodeValue,
+  encodeCbor,
+  encodePreparedAsView,
+  type ReviveMap,
+  tagAsMap,
+} from "./value/cbor.ts";
 export { listDifferences } from "./value/differences.ts";
 export { type Encodable, type RequiresEncodable } from "./value/encodable.ts";
 export {
@@ -117,11 +132,12 @@ export {
 } from "./value/flaws.ts";
 export { findJsonLoss } from "./value/json-loss.ts";
 export { isObject, keyOfPart, partsOf, withParts } from "./value/parts.ts";
-export { checkState, type KnownContainers, prepareState, prepareValue } from "./value/prepare.ts";
+export { checkState, type KnownContainers, type PrepareMap, prepareState, prepareValue } from "./value/prepare.ts";
 export {
   factsOfParts,
   hasBytes,
   hasChunks,
+  hasMaps,
   isSealed,
   levelsOf,
   seal,
@@ -130,7 +146,7 @@ export {
   weightOf,
 } from "./value/sealed.ts";
 export { showData } from "./value/show-data.ts";
-export { isDatePrototype, SpecialValue } from "./value/special-value.ts";
+export { isDatePrototype, prepareNumber, SpecialValue } from "./value/special-value.ts";
 export { ignoreRejectionsIn } from "./value/stray-promises.ts";
 export { unifyNans } from "./value/unify-nans.ts";
 export { asWrite, idempotencyKeyIn, refuseIdempotencyKey } from "./idempotency-option.ts";

@@ -11,6 +11,7 @@ export interface SortedMap<K, V> {
   delete(key: K): boolean;
   /** Returns the lowest key; undefined if the map is empty. */
   minKey(): K | undefined;
+  maxKey(): K | undefined;
   /** Returns the lowest key above `key`. */
   nextHigherKey(key: K): K | undefined;
   /** Returns the pair of `key`, or else of the highest key below it. */

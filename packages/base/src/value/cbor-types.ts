@@ -8,6 +8,8 @@ export const SIMPLE = 7;
 
 /** The CBOR tag of a `SpecialValue`. IANA has not assigned this number. */
 export const SPECIAL_VALUE_TAG = 2001;
+/** Not assigned either. Its content is a byte string. */
+export const PERSISTENT_MAP_TAG = 2002;
 export const SET_TAG = 258;
 export const EXPLICIT_MAP_TAG = 259;
 export const POSITIVE_BIGINT_TAG = 2;

@@ -1,10 +1,12 @@
-import { addExtension, Encoder } from "cbor-x";
+import { addExtension, Encoder, Tag } from "cbor-x";
 import type { Check } from "../check.ts";
 import { type Codec, SizeExceeded } from "../codec.ts";
 import { plainBytes } from "../plain-bytes.ts";
 import { doubleLostMarks } from "./byte-order-mark.ts";
-import { SPECIAL_VALUE_TAG } from "./cbor-types.ts";
-import { prepareValue } from "./prepare.ts";
+import { PERSISTENT_MAP_TAG, SPECIAL_VALUE_TAG } from "./cbor-types.ts";
+import { MISPLACED_MAP } from "./flaws.ts";
+import { isObject, partsOf, withParts } from "./parts.ts";
+import { type PreparedMap, type PrepareMap, prepareValue } from "./prepare.ts";
 import { scanValue } from "./scan.ts";
 import { SpecialValue, decodeSpecialValue } from "./special-value.ts";
 
@@ -64,12 +66,21 @@ const decoder = encoder as { decode(bytes: Uint8Array, end?: number): unknown };
  * key `__proto__`.
  */
 export function encodeCbor(value: unknown, bytesMax: number = Infinity): Uint8Array {
+  return encodeValue(value, bytesMax, null);
+}
+
+/** Like `encodeCbor`. With `prepareMap`, it also takes a `PersistentMap`. */
+export function encodeValue(value: unknown, bytesMax: number, prepareMap: PrepareMap | null): Uint8Array {
   const simple =
     value === null || value === undefined || typeof value === "boolean" ? SIMPLE_VALUES.indexOf(value) : -1;
-  if (simple < 0 || bytesMax < 1) return encodePrepared(prepareValue(value, bytesMax), bytesMax);
+  if (simple < 0 || bytesMax < 1) return encodePrepared(prepareValue(value, bytesMax, prepareMap), bytesMax);
   const bytes = new Uint8Array(1);
   bytes[0] = FIRST_SIMPLE_BYTE + simple;
   return bytes;
+}
+
+export function tagAsMap(pages: Uint8Array): PreparedMap {
+  return new Tag(pages, PERSISTENT_MAP_TAG);
 }
 
 /** Encodes a value that `prepareValue` returned. */
@@ -97,22 +108,47 @@ export function encodePreparedAsView(prepared: unknown): Uint8Array {
  * does not use.
  */
 export function decodeCbor(bytes: Uint8Array): unknown {
+  return decodeValue(bytes, null);
+}
+
+/** Returns the map that the argument of `tagAsMap` stands for. */
+export type ReviveMap = (pages: Uint8Array) => object;
+
+/** Like `decodeCbor`. With `reviveMap`, it also takes a `PersistentMap`. */
+export function decodeValue(bytes: Uint8Array, reviveMap: ReviveMap | null): unknown {
   const { length } = bytes;
   const isShort = length <= shortInput.length;
   if (isShort) shortInput.set(bytes);
   // Make a new view, because cbor-x adds a property to the object that it reads from.
   const plain = isShort ? shortInput : new Uint8Array(bytes.buffer, bytes.byteOffset, length);
-  const marked = scanValue(
+  const { markedTexts, hasMaps } = scanValue(
     plain,
     isShort ? shortInputView : new DataView(plain.buffer, plain.byteOffset, length),
     length,
   );
+  let value: unknown;
   try {
-    if (losesMarks && marked.length > 0) return decoder.decode(doubleLostMarks(plain.subarray(0, length), marked));
-    return decoder.decode(plain, length);
+    if (losesMarks && markedTexts.length > 0)
+      value = decoder.decode(doubleLostMarks(plain.subarray(0, length), markedTexts));
+    else value = decoder.decode(plain, length);
   } catch (cause) {
     throw new TypeError(`Cannot decode a value: ${cause instanceof Error ? cause.message : String(cause)}.`, { cause });
   }
+  if (!hasMaps) return value;
+  if (reviveMap === null) throw new TypeError(`Cannot decode a value: it has ${MISPLACED_MAP}.`);
+  return reviveMaps(value, reviveMap);
+}
+
+/** An extension of cbor-x cannot do this, because all copies of this package in a process would share it. */
+function reviveMaps(value: unknown, reviveMap: ReviveMap): unknown {
+  if (!isObject(value)) return value;
+  if (value instanceof Tag && value.tag === PERSISTENT_MAP_TAG) return reviveMap(value.value as Uint8Array);
+  const parts = partsOf(value);
+  if (!parts.some(isObject)) return value;
+  return withParts(
+    value,
+    parts.map((part) => reviveMaps(part, reviveMap)),
+  );
 }
 
 /**

@@ -1,3 +1,4 @@
+import { isPersistentMap } from "./map-brand.ts";
 import { isDate, isList, showData, showKey } from "./show-data.ts";
 
 /** Maximum number of differences that a report lists. */
@@ -51,7 +52,8 @@ function* findDifferences(one: unknown, other: unknown, path: string): Generator
  */
 function partsOf(value: unknown): ReadonlyMap<string, unknown> | null {
   if (typeof value !== "object" || value === null || value instanceof Uint8Array || isDate(value)) return null;
-  if (value instanceof Map) return new Map([...value].map(([key, part]) => [pathPartOf(key), part as unknown]));
+  if (value instanceof Map || isPersistentMap(value))
+    return new Map([...value].map(([key, part]) => [pathPartOf(key), part as unknown]));
   if (value instanceof Set) return new Map([...value].map((part) => [pathPartOf(part), part as unknown]));
   if (isList(value)) return new Map(Array.from(value, (part, index) => [pathPartOf(index), part]));
   return new Map(Object.entries(value).map(([key, part]) => [pathPartOf(key), part as unknown]));

@@ -1,5 +1,7 @@
+import type { PersistentMap } from "../map/persistent-map.ts";
+
 /**
- * The type `T`, in which `never` replaces every part that `encodeCbor` certainly refuses:
+ * The type `T`, in which `never` replaces every part that a state certainly cannot hold:
  * functions, symbols, and instances of classes with methods. `any` and `unknown` stay, because
  * their values can only be checked at run time.
  */
@@ -9,13 +11,15 @@ export type Encodable<T> = unknown extends T
     ? never
     : T extends Date | ArrayBufferView
       ? T
-      : T extends ReadonlyMap<infer Key, infer Value>
-        ? ReadonlyMap<Encodable<Key>, Encodable<Value>>
-        : T extends ReadonlySet<infer Value>
-          ? ReadonlySet<Encodable<Value>>
-          : T extends object
-            ? { [Key in keyof T]: Encodable<T[Key]> }
-            : T;
+      : T extends PersistentMap<infer Key, infer Value>
+        ? PersistentMap<Key, Value extends PersistentMap ? never : Encodable<Value>>
+        : T extends ReadonlyMap<infer Key, infer Value>
+          ? ReadonlyMap<Encodable<Key>, Encodable<Value>>
+          : T extends ReadonlySet<infer Value>
+            ? ReadonlySet<Encodable<Value>>
+            : T extends object
+              ? { [Key in keyof T]: Encodable<T[Key]> }
+              : T;
 
 /**
  * Add `& RequiresEncodable<T>` to the type of a parameter. The compiler then refuses a call if

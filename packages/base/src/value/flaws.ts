@@ -1,10 +1,14 @@
 /** The rules for values that can be encoded. Each function looks at one value, not at its parts. */
+import { isPersistentMap } from "./map-brand.ts";
 import { isDatePrototype } from "./special-value.ts";
 
 /** Maximum nesting depth of containers. Deeper values are refused before they can exhaust the stack. */
 export const VALUE_DEPTH_MAX = 64;
 /** Largest bigint, in bits. The time to decode one grows with the square of its length. */
 export const BIGINT_BITS_MAX = 8192;
+
+export const MISPLACED_MAP = "a PersistentMap, which only the machines of fromReducer and keyed can store or receive";
+const BUILT_IN_NAMES: readonly string[] = ["Object", "Array", "Map", "Set", "Date"];
 
 export const TYPED_ARRAYS: ReadonlySet<unknown> = new Set(
   [
@@ -58,7 +62,8 @@ export function flawOfObject(value: object): string | null {
     const isVisible = Object.getOwnPropertyNames(value).length === keyCount && !hasSymbols;
     return isVisible ? null : "an object with symbols, or with properties that are not enumerable";
   }
-  if (prototype !== Map.prototype && prototype !== Set.prototype && !isDatePrototype(prototype)) return describe(value);
+  if (prototype !== Map.prototype && prototype !== Set.prototype && !isDatePrototype(prototype))
+    return describeUnsupported(value);
   if (keyCount > 0 || hasSymbols) return `${describe(value)} with properties of its own`;
   return isDatePrototype(prototype) && Number.isNaN((value as Date).getTime()) ? "an invalid Date" : null;
 }
@@ -81,6 +86,15 @@ export function cannotEncode(path: readonly unknown[], flaw: string): TypeError 
 export function describePath(path: readonly unknown[]): string {
   const names = path.map((key) => (typeof key === "object" && key !== null ? describe(key) : String(key)));
   return names.map((name) => `[${JSON.stringify(name)}]`).join("");
+}
+
+function describeUnsupported(value: object): string {
+  if (isPersistentMap(value)) return MISPLACED_MAP;
+  if ("@@__IMMUTABLE_ITERABLE__@@" in value)
+    return "a collection of Immutable.js. In the state of a reducer, Quorate's PersistentMap takes its place";
+  const { constructor } = value as { constructor?: unknown };
+  if (typeof constructor !== "function" || !BUILT_IN_NAMES.includes(constructor.name)) return describe(value);
+  return `${describe(value)} without the prototype of the built-in ${constructor.name}, as from a library or another realm`;
 }
 
 function describe(value: object): string {

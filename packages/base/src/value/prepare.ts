@@ -2,8 +2,9 @@ import { SizeExceeded } from "../codec.ts";
 import { ignoreRejectionsIn } from "./stray-promises.ts";
 import { cannotEncode, flawOfObject, flawOfPrimitive, flawOfProperty, TYPED_ARRAYS, VALUE_DEPTH_MAX } from "./flaws.ts";
 import { freezeContainer } from "./freeze.ts";
+import { type AnyMap, isPersistentMap } from "./map-brand.ts";
 import { replaceBuffers } from "./replace-buffers.ts";
-import { SpecialValue } from "./special-value.ts";
+import { prepareNumber, SpecialValue } from "./special-value.ts";
 import { unifyNans } from "./unify-nans.ts";
 
 /**
@@ -11,6 +12,16 @@ import { unifyNans } from "./unify-nans.ts";
  * value is the number of their levels: 1 if they contain no other container.
  */
 export type KnownContainers = WeakMap<object, number>;
+
+/** What cbor-x gets in place of a `PersistentMap`. */
+export interface PreparedMap {
+  readonly value: Uint8Array;
+}
+
+export type PrepareMap = (map: AnyMap, bytesMax: number) => PreparedMap;
+
+/** A map has checked its entries when it got them. */
+const skipMap: PrepareMap = () => ({ value: new Uint8Array(0) });
 
 /**
  * Returns a value that cbor-x encodes without loss. Each −0, NaN and `Date` is replaced by a
@@ -21,9 +32,13 @@ export type KnownContainers = WeakMap<object, number>;
  * clear that the value needs more.
  * @throws TypeError with the path to the part that cannot be encoded.
  */
-export function prepareValue(value: unknown, bytesMax: number = Infinity): unknown {
+export function prepareValue(
+  value: unknown,
+  bytesMax: number = Infinity,
+  prepareMap: PrepareMap | null = null,
+): unknown {
   try {
-    return new Preparation(bytesMax, null).visit(value);
+    return new Preparation(bytesMax, null, prepareMap).visit(value);
   } catch (error) {
     ignoreRejectionsIn(value);
     throw error;
@@ -34,8 +49,8 @@ export function prepareValue(value: unknown, bytesMax: number = Infinity): unkno
  * Returns a state in the form that cbor-x needs, like `prepareValue`, and freezes it like `checkState`.
  * Otherwise `checkState` would later find its containers in `known`, and leave them as they are.
  */
-export function prepareState(state: unknown, known: KnownContainers): unknown {
-  return new Preparation(Infinity, known).visit(state);
+export function prepareState(state: unknown, known: KnownContainers, prepareMap: PrepareMap): unknown {
+  return new Preparation(Infinity, known, prepareMap).visit(state);
 }
 
 /**
@@ -48,7 +63,7 @@ export function prepareState(state: unknown, known: KnownContainers): unknown {
  * @throws TypeError with the path to the part that cannot be encoded.
  */
 export function checkState<State>(state: State, known: KnownContainers): State {
-  const preparation = new Preparation(Infinity, known);
+  const preparation = new Preparation(Infinity, known, skipMap);
   preparation.visit(state);
   return preparation.hasBuffer ? checkState(replaceBuffers(state, known) as State, known) : state;
 }
@@ -59,6 +74,8 @@ class Preparation {
   readonly #bytesMax: number;
   /** Null if the value is no state. Only states are frozen. */
   readonly #known: KnownContainers | null;
+  /** Null if maps are refused. */
+  readonly #prepareMap: PrepareMap | null;
   /** The keys that lead from the value to the part that is being checked. */
   readonly #path: unknown[] = [];
   readonly #parents: object[] = [];
@@ -66,9 +83,10 @@ class Preparation {
   #deepestLevel = 0;
   #encodedBytesMin = 0;
 
-  constructor(bytesMax: number, known: KnownContainers | null) {
+  constructor(bytesMax: number, known: KnownContainers | null, prepareMap: PrepareMap | null) {
     this.#bytesMax = bytesMax;
     this.#known = known;
+    this.#prepareMap = prepareMap;
   }
 
   visit(value: unknown): unknown {
@@ -76,7 +94,7 @@ class Preparation {
     if (typeof value === "string") this.#addEncodedBytes(value.length + 1);
     else this.#addEncodedBytes(typeof value === "bigint" ? 9 : 1);
     this.#refuse(flawOfPrimitive(value));
-    return Number.isNaN(value) || Object.is(value, -0) ? new SpecialValue(value as number) : value;
+    return typeof value === "number" ? prepareNumber(value) : value;
   }
 
   #visitObject(value: object): unknown {
@@ -105,6 +123,11 @@ class Preparation {
 
   #visitContainer(value: object): unknown {
     this.#addEncodedBytes(1);
+    if (this.#prepareMap !== null && isPersistentMap(value)) {
+      const prepared = this.#prepareMap(value, this.#bytesMax);
+      this.#addEncodedBytes(prepared.value.length);
+      return prepared;
+    }
     this.#refuse(flawOfObject(value));
     const prototype: unknown = Object.getPrototypeOf(value);
     if (prototype === Array.prototype) return this.#visitArray(value as unknown[]);

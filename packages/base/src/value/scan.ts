@@ -4,6 +4,7 @@ import {
   EXPLICIT_MAP_TAG,
   MAP,
   NEGATIVE_BIGINT_TAG,
+  PERSISTENT_MAP_TAG,
   POSITIVE_BIGINT_TAG,
   SET_TAG,
   SIMPLE,
@@ -26,6 +27,7 @@ const ALLOWED_TAGS: ReadonlySet<number> = new Set([
   SET_TAG,
   EXPLICIT_MAP_TAG,
   SPECIAL_VALUE_TAG,
+  PERSISTENT_MAP_TAG,
 ]);
 
 /** Where a text is in encoded bytes: its head begins at `head`, and its UTF-8 bytes at `start`. */
@@ -35,19 +37,34 @@ export interface TextPlace {
   readonly length: number;
 }
 
+interface Findings {
+  /** The texts that begin with a byte order mark. */
+  readonly markedTexts: readonly TextPlace[];
+  /** Whether there is a `PersistentMap`. Its pages are not checked. */
+  readonly hasMaps: boolean;
+}
+
 /**
  * Checks encoded bytes before cbor-x decodes them. Hostile input can then neither exhaust the stack
  * nor use features of CBOR that `encodeCbor` does not use.
  *
  * @param view - a view of `bytes`, of which the value takes the first `length`.
- * @returns the texts that begin with a byte order mark.
  * @throws TypeError that says what is wrong.
  */
-export function scanValue(bytes: Uint8Array, view: DataView, length: number): readonly TextPlace[] {
+export function scanValue(bytes: Uint8Array, view: DataView, length: number): Findings {
   const scan = new Scan(bytes, view, length);
   const end = scan.checkItem(0, 0);
   if (end !== length) throw malformedValueError(`${length - end} bytes follow the value`);
-  return scan.markedTexts;
+  return scan;
+}
+
+/** Checks a sequence of values without maps as `scanValue` does, and returns the position after each. */
+export function findValueEnds(bytes: Uint8Array): number[] {
+  const scan = new Scan(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.length), bytes.length);
+  const ends: number[] = [];
+  for (let position = 0; position < bytes.length; position = ends.at(-1)!) ends.push(scan.checkItem(position, 0));
+  if (scan.hasMaps) throw malformedValueError("a PersistentMap within another one");
+  return ends;
 }
 
 const BYTE_ORDER_MARK = "\uFEFF";
@@ -55,6 +72,7 @@ const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 class Scan {
   readonly markedTexts: TextPlace[] = [];
+  hasMaps = false;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #length: number;
@@ -103,6 +121,10 @@ class Scan {
       }
       case TAG:
         if (tag !== 0 || !ALLOWED_TAGS.has(argument)) throw malformedValueError(`tag ${argument}`);
+        if (argument === PERSISTENT_MAP_TAG) {
+          if (this.#readHead(position) !== BYTES) throw malformedValueError("a PersistentMap without pages");
+          this.hasMaps = true;
+        }
         return this.checkItem(position, depth, argument);
       default:
         return position;

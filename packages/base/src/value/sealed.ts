@@ -15,7 +15,7 @@ class Given {
 
 /**
  * Gives a sealed object a private field, which no other code can see or copy. It holds the weight,
- * whether the object contains a typed array or chunks, and its levels, packed into one number. A `WeakMap` takes
+ * whether the object contains a typed array, chunks or maps, and its levels, packed into one number. A `WeakMap` takes
  * several times as long, and keeps its table after the objects are gone.
  */
 class Facts extends Given {
@@ -34,8 +34,9 @@ class Facts extends Given {
 
 export const HAS_BYTES = 128;
 const HAS_CHUNKS = 256;
-const FLAGS = HAS_BYTES | HAS_CHUNKS;
-const WEIGHT_UNIT = 512;
+const HAS_MAPS = 512;
+const FLAGS = HAS_BYTES | HAS_CHUNKS | HAS_MAPS;
+const WEIGHT_UNIT = 1024;
 /** Shared parts count once for each reference, so weights can grow exponentially. */
 const WEIGHT_MAX = 2 ** 40;
 export const VALUE_WEIGHT = 8;
@@ -47,6 +48,11 @@ export function seal(object: object, parts: readonly unknown[]): object {
   new Facts(object, factsOfParts(parts, OBJECT_WEIGHT));
   freezeContainer(object);
   return object;
+}
+
+/** Seals a new `PersistentMap`. Its entries are not among its parts. */
+export function sealAsMap(object: object, contentWeight: number): void {
+  new Facts(object, pack(OBJECT_WEIGHT + contentWeight, HAS_MAPS, 1));
 }
 
 /** Returns what `parts` contribute to the facts of their container. */
@@ -87,6 +93,11 @@ export function pack(weight: number, flags: number, levels: number): number {
 /** Whether a sealed object is or contains one from `sealChunked`. */
 export function hasChunks(object: object): boolean {
   return (Facts.of(object) & HAS_CHUNKS) !== 0;
+}
+
+/** Whether a sealed value is or contains a `PersistentMap`. */
+export function hasMaps(value: unknown): boolean {
+  return isObject(value) && (Facts.of(value) & HAS_MAPS) !== 0;
 }
 
 export function isSealed(object: object): boolean {

@@ -1,3 +1,5 @@
+import { isPersistentMap } from "./map-brand.ts";
+
 const utf8Decoder = new TextDecoder("utf-8", { fatal: true });
 const IDENTIFIER = /^[\p{L}_$][\p{L}\p{N}_$]*$/u;
 const UNPRINTABLE = /[^\P{C}\n]/u;
@@ -28,26 +30,30 @@ function* tokensOf(value: unknown): Generator<string, void> {
   else if (typeof value !== "object" || value === null) yield String(value);
   else if (isDate(value)) yield value.toISOString();
   else if (value instanceof Uint8Array) yield showBytes(value);
-  else if (value instanceof Map) yield* listOf("Map {", value as Map<unknown, unknown>, "}");
-  else if (value instanceof Set) yield* listOf("Set {", value as Set<unknown>, "}");
-  else if (isList(value)) yield* listOf("[", value, "]");
-  else yield* listOf("{", new Map(Object.entries(value)), "}");
+  else if (value instanceof Map) yield* listOf("Map {", value as Map<unknown, unknown>, "}", tokensOfEntry);
+  else if (isPersistentMap(value)) yield* listOf("PersistentMap {", value, "}", tokensOfEntry);
+  else if (value instanceof Set) yield* listOf("Set {", value as Set<unknown>, "}", tokensOf);
+  else if (isList(value)) yield* listOf("[", value, "]", tokensOf);
+  else yield* listOf("{", Object.entries(value), "}", tokensOfEntry);
 }
 
-function* listOf(
+function* tokensOfEntry([key, value]: readonly [unknown, unknown]): Generator<string, void> {
+  yield `${showKey(key)}: `;
+  yield* tokensOf(value);
+}
+
+function* listOf<Item>(
   open: string,
-  items: Iterable<unknown> | ReadonlyMap<unknown, unknown>,
+  items: Iterable<Item>,
   close: string,
+  tokensOfItem: (item: Item) => Iterable<string>,
 ): Generator<string, void> {
   yield open;
   let separator = "";
-  for (const item of items instanceof Map ? items.keys() : items) {
+  for (const item of items) {
     yield separator;
     separator = ", ";
-    if (items instanceof Map) {
-      yield `${showKey(item)}: `;
-      yield* tokensOf(items.get(item));
-    } else yield* tokensOf(item);
+    yield* tokensOfItem(item);
   }
   yield close;
 }

@@ -33,3 +33,7 @@ export function decodeSpecialValue(content: unknown): number | Date {
   if (typeof content === "number") return new Date(content);
   return content === true ? Number.NaN : -0;
 }
+
+export function prepareNumber(value: number): number | SpecialValue {
+  return Number.isNaN(value) || Object.is(value, -0) ? new SpecialValue(value) : value;
+}

@@ -1,0 +1,76 @@
+import { isObject } from "../value/parts.ts";
+import { showData } from "../value/show-data.ts";
+import type { MapContents } from "./contents.ts";
+import { type MapKey, packKey } from "./keys.ts";
+import type { PackedValue } from "./values.ts";
+
+/** An array may be shorter than the keys. It then comes before all keys that begin with it. */
+type Bound<Key> = Key extends readonly (infer Item)[] ? readonly Item[] : Key extends string ? string : number;
+
+/** Selects the entries of a `PersistentMap` whose keys meet all given conditions. */
+export interface MapRange<Key extends MapKey = MapKey> {
+  /** This key, and those above it. */
+  readonly from?: Bound<Key> | undefined;
+  /** The keys above this one. */
+  readonly after?: Bound<Key> | undefined;
+  /** The keys below this one. */
+  readonly end?: Bound<Key> | undefined;
+  /** The strings that begin with this string, or the arrays that begin with these items. */
+  readonly prefix?: Exclude<Bound<Key>, number> | undefined;
+  /** Whether the highest of the selected keys comes first. */
+  readonly descending?: boolean | undefined;
+}
+
+/** Packed keys from `low` on, and below `high`. */
+export interface PackedRange {
+  readonly low: string;
+  readonly high: string;
+  readonly descending: boolean;
+}
+
+const HIGHEST_UNIT = "\uffff";
+
+/** @throws TypeError for an unknown or invalid option. */
+export function packRange(range: MapRange = {}): PackedRange {
+  if (!isObject(range) || Array.isArray(range)) throw badRange(`${showData(range)} is not a range`);
+  const { from, after, end, prefix, descending = false, ...others } = range;
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) throw badRange(`${JSON.stringify(unknown)} is not an option`);
+  if (typeof descending !== "boolean") throw badRange(`"descending" must be true or false`);
+  if (typeof prefix === "number") throw badRange(`"prefix" must be a string or an array`);
+  const lows = [""];
+  const highs = [HIGHEST_UNIT];
+  if (from !== undefined) lows.push(packKey(from));
+  if (after !== undefined) lows.push(`${packKey(after)}\x00`);
+  if (end !== undefined) highs.push(packKey(end));
+  if (prefix !== undefined) {
+    const start = packKey(prefix);
+    lows.push(start);
+    highs.push(endOfPrefix(start));
+  }
+  return { low: lows.sort().at(-1)!, high: highs.sort()[0]!, descending };
+}
+
+export function* readRange<Item>(
+  { tree }: MapContents,
+  { low, high, descending }: PackedRange,
+  unpack: (key: string, value: PackedValue) => Item,
+): Generator<Item, undefined> {
+  for (const [key, value] of descending ? tree.entriesReversed(high, undefined, true) : tree.entries(low)) {
+    if (descending ? key < low : key >= high) return;
+    yield unpack(key, value);
+  }
+}
+
+/** Returns the lowest string above all that begin with a packed key. */
+function endOfPrefix(prefix: string): string {
+  let last = prefix.length - 1;
+  while (prefix[last] === HIGHEST_UNIT) last--;
+  return prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
+}
+
+function badRange(what: string): TypeError {
+  return new TypeError(
+    `Reading a PersistentMap: ${what}. Pass { from, after, end, prefix, descending }, or some of them.`,
+  );
+}

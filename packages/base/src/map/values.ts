@@ -1,0 +1,61 @@
+/**
+ * Packs the value of a `PersistentMap`. A number stays as it is. Any other value becomes its CBOR, in a string with one
+ * character for each byte, which takes less memory than the object or a `Uint8Array`.
+ *
+ * Two versions of a map therefore never share an object. If they did, `===` would give another answer after a restart.
+ */
+import { SizeExceeded } from "../codec.ts";
+import { decodeCbor, encodePreparedAsView } from "../value/cbor.ts";
+import { freezeContainer } from "../value/freeze.ts";
+import { isObject, partsOf } from "../value/parts.ts";
+import { prepareValue } from "../value/prepare.ts";
+
+export type PackedValue = number | string;
+
+const VALUE_BYTES_MAX = 4 << 20;
+/** Each byte is an argument of a call, and takes space on the stack. */
+const SLICE_BYTES = 4096;
+const scratch = /* @__PURE__ */ new Uint8Array(SLICE_BYTES);
+
+/** @throws TypeError if it cannot be encoded, or is too large. */
+export function packValue(value: unknown): PackedValue {
+  if (typeof value === "number") return Number.isNaN(value) ? Number.NaN : value;
+  try {
+    const bytes = encodePreparedAsView(prepareValue(value, VALUE_BYTES_MAX, refuseInnerMap));
+    if (bytes.length <= VALUE_BYTES_MAX) return packBytes(bytes);
+  } catch (error) {
+    if (!(error instanceof SizeExceeded)) throw error;
+  }
+  throw new TypeError(`A value of a PersistentMap has at most ${VALUE_BYTES_MAX} bytes. Divide it among several keys.`);
+}
+
+/** Returns a new copy. */
+export function unpackValue(packed: PackedValue): unknown {
+  if (typeof packed === "number") return packed;
+  const bytes = packed.length <= scratch.length ? scratch.subarray(0, packed.length) : new Uint8Array(packed.length);
+  unpackBytes(packed, bytes, 0);
+  return decodeCbor(bytes);
+}
+
+export function packBytes(bytes: Uint8Array): string {
+  if (bytes.length <= SLICE_BYTES) return Reflect.apply(String.fromCharCode, null, bytes) as string;
+  let packed = "";
+  for (let at = 0; at < bytes.length; at += SLICE_BYTES) packed += packBytes(bytes.subarray(at, at + SLICE_BYTES));
+  return packed;
+}
+
+export function unpackBytes(packed: string, target: Uint8Array, start: number): void {
+  for (let at = 0; at < packed.length; at++) target[start + at] = packed.charCodeAt(at);
+}
+
+/** Freezes a tree of objects, apart from its typed arrays, which cannot be frozen. */
+export function freezeDeeply(object: object): object {
+  if (ArrayBuffer.isView(object)) return object;
+  for (const part of partsOf(object)) if (isObject(part)) freezeDeeply(part);
+  freezeContainer(object);
+  return object;
+}
+
+function refuseInnerMap(): never {
+  throw new TypeError("A value of a PersistentMap cannot hold another one. Use a longer key, such as [owner, id].");
+}

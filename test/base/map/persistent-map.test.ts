@@ -1,0 +1,195 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { inspect } from "node:util";
+import {
+  concatenate,
+  contentsOf,
+  decodeCbor,
+  decodeWithMaps,
+  encodeCbor,
+  encodePreparedAsView,
+  encodeWithMaps,
+  listDifferences,
+  lowerKnobs,
+  type MapKey,
+  type MapRange,
+  PersistentMap,
+  tagAsMap,
+} from "@quorate/base";
+import fc from "fast-check";
+import { seededRandom } from "../../seeded-random.ts";
+
+type Entry = [MapKey, unknown];
+
+const RANKS = ["number", "string", "object"];
+
+function compare(one: MapKey, other: MapKey): number {
+  if (typeof one !== typeof other) return RANKS.indexOf(typeof one) - RANKS.indexOf(typeof other);
+  if (typeof one !== "object" || typeof other !== "object") return Number(one > other) - Number(one < other);
+  const orders = one.slice(0, other.length).map((item, index) => compare(item, other[index]!));
+  return orders.find((order) => order !== 0) ?? one.length - other.length;
+}
+
+function beginsWith(key: MapKey, prefix: MapKey): boolean {
+  if (typeof key === "number" || typeof prefix === "number") return false;
+  return compare(key.slice(0, prefix.length), prefix) === 0;
+}
+
+function select(sorted: Entry[], { from, after, end, prefix, descending }: MapRange): Entry[] {
+  const selected = sorted
+    .filter(([key]) => from === undefined || compare(key, from) >= 0)
+    .filter(([key]) => after === undefined || compare(key, after) > 0)
+    .filter(([key]) => end === undefined || compare(key, end) < 0)
+    .filter(([key]) => prefix === undefined || beginsWith(key, prefix));
+  return descending === true ? selected.reverse() : selected;
+}
+
+const text = fc.string({
+  unit: fc.constantFrom("\0", "\x01", "\x02", "a", "é", "\ufeff", "\uffff", "😀"),
+  maxLength: 3,
+});
+const finite = fc.double({ noNaN: true, noDefaultInfinity: true }).map((number) => number + 0);
+const scalar = fc.oneof(text, fc.integer({ min: -3, max: 3 }), finite);
+const list = fc.array(scalar, { maxLength: 3 });
+const anyKey = fc.oneof(scalar, list);
+const anyValue = fc.oneof(
+  fc.double(),
+  text,
+  fc.constantFrom(undefined, null, Number.NaN, -0, 5n, { at: new Date(5), tags: new Set([[1]]) }, Uint8Array.of(255)),
+);
+const anyRange = fc.oneof(
+  fc.record({ prefix: fc.oneof(text, list), descending: fc.boolean() }),
+  fc.record({ from: anyKey, after: anyKey, end: anyKey, prefix: text, descending: fc.boolean() }, { requiredKeys: [] }),
+);
+const anyChange = fc.record({ key: anyKey, value: anyValue, deletes: fc.nat(3).map((draw) => draw === 0) });
+
+test("each version of a map behaves as a sorted array, and equal maps have equal bytes and weights", (t) => {
+  t.after(lowerKnobs({ "maps.pageWeight": 300 }));
+  fc.assert(
+    fc.property(fc.array(anyChange, { maxLength: 120, size: "max" }), fc.array(anyRange), (changes, ranges) => {
+      const versions = [{ map: PersistentMap.empty<MapKey>(), sorted: [] as Entry[] }];
+      for (const { key, value, deletes } of changes) {
+        const { map, sorted } = versions.at(-1)!;
+        const old = sorted.find(([each]) => compare(each, key) === 0);
+        assert.equal(map.has(key), old !== undefined);
+        assert.deepEqual(map.get(key), old?.[1]);
+        const next = sorted.filter((entry) => entry !== old);
+        if (!deletes) next.push([key, value]);
+        next.sort(([one], [other]) => compare(one, other));
+        versions.push({ map: deletes ? map.without(key) : map.with(key, value), sorted: next });
+      }
+      for (const { map, sorted } of [versions[versions.length >> 1]!, versions.at(-1)!]) {
+        assert.equal(map.size, sorted.length);
+        assert.deepEqual(
+          [...map.keys()],
+          sorted.map(([key]) => key),
+        );
+        assert.deepEqual(
+          [...map.values()],
+          sorted.map(([, value]) => value),
+        );
+        for (const range of ranges) assert.deepEqual([...map.entries(range)], select(sorted, range));
+        for (const twin of [PersistentMap.from(sorted.toReversed()), decodeWithMaps(encodeWithMaps(map))]) {
+          assert.deepEqual(twin, map);
+          assert.deepEqual(encodeWithMaps(twin), encodeWithMaps(map));
+          assert.equal(contentsOf(twin as never).weight, contentsOf(map as never).weight);
+        }
+      }
+    }),
+    { seed: 1, numRuns: 60 },
+  );
+});
+
+test("old versions keep their entries while a tree of several levels grows and shrinks", () => {
+  const random = seededRandom(1);
+  const model = new Map<number, number>();
+  const kept = [];
+  let map = PersistentMap.empty<number, number>();
+  for (let step = 0; step < 12_000; step++) {
+    const key = Math.floor(random() * 2_500);
+    const deletes = random() < (step < 4_000 ? 0.1 : 0.97);
+    map = deletes ? map.without(key) : map.with(key, step);
+    if (deletes) model.delete(key);
+    else model.set(key, step);
+    if (step % 1_000 === 0) kept.push({ map, sorted: [...model].sort(([one], [other]) => one - other) });
+  }
+  for (const version of kept) assert.deepEqual([...version.map], version.sorted);
+});
+
+test("the bytes of a map never change", () => {
+  const map = PersistentMap.from<MapKey, unknown>([
+    [["a", 1], null],
+    ["b", { c: true }],
+    [-0, 7],
+  ]);
+  assert.equal(Buffer.from(encodeWithMaps(map)).toString("hex"), "d907d2528283006162826161018307f6f6a16163f5f6");
+});
+
+test("a map keeps no object of its caller, and hands out frozen copies", () => {
+  const [key, value] = [["a"], { items: [1], text: "é".repeat(9_000) }];
+  const map = PersistentMap.from([[key, value]]);
+  key.push("b");
+  value.items.push(2);
+  assert.deepEqual([...map], [[["a"], { items: [1], text: value.text }]]);
+  assert.notEqual(map.get(["a"]), map.get(["a"]));
+  assert.throws(() => map.get(["a"])!.items.push(2), /not extensible/);
+});
+
+const one = PersistentMap.from<MapKey, unknown>([["a", 1]]);
+
+test("assertions, the console, JSON and reports see the entries", () => {
+  assert.notDeepEqual(one, one.with("a", 2));
+  assert.equal(inspect({ one }), "{ one: PersistentMap(1) { 'a' => 1 } }");
+  assert.equal(inspect(one.with("b", 2), { maxArrayLength: 1 }), "PersistentMap(2) { 'a' => 1 } ... 1 more");
+  assert.deepEqual(PersistentMap.from(JSON.parse(JSON.stringify(one))), one);
+  assert.deepEqual(listDifferences(one, one.with("a", 2), "state"), ["state.a is 1, not 2"]);
+});
+
+const decodePage = (...items: unknown[]) =>
+  decodeWithMaps(encodePreparedAsView(tagAsMap(concatenate(items.map((item) => encodeWithMaps(item))))));
+
+for (const { what, run, message } of [
+  { what: "an undefined key", run: () => one.get(undefined as never), message: /key .* cannot have undefined/ },
+  { what: "an infinite key", run: () => one.with([Infinity], 1), message: /key .* cannot have Infinity/ },
+  { what: "a nested key", run: () => one.has([[1]] as never), message: /key .* cannot have \[1\]/ },
+  { what: "half a surrogate pair", run: () => one.with("\ud800", 1), message: /half a surrogate pair/ },
+  { what: "a huge key", run: () => one.with("k".repeat(65_536), 1), message: /fewer than 65536 characters/ },
+  { what: "a function", run: () => one.with("a", { run() {} }), message: /at \["run"\]: it is a function/ },
+  { what: "a huge value", run: () => one.with("a", new Uint8Array(4 << 20)), message: /at most 4194304 bytes/ },
+  { what: "a map in a value", run: () => one.with("a", [one]), message: /Use a longer key/ },
+  { what: "an unknown option", run: () => one.keys({ to: "b" } as never), message: /"to" is not an option/ },
+  { what: "a key as the range", run: () => one.keys("a" as never), message: /"a" is not a range/ },
+  { what: "an object for from", run: () => PersistentMap.from({ a: 1 } as never), message: /Object\.entries/ },
+  { what: "the constructor", run: () => Reflect.construct(PersistentMap, []), message: /without new/ },
+  { what: "structuredClone", run: () => structuredClone({ one }), message: /change it by with\(\)/ },
+  { what: "a spread map", run: () => encodeWithMaps({ ...(one as object), b: 2 }), message: /persistentMap/ },
+  { what: "a map in other data", run: () => encodeCbor([one]), message: /only the machines of fromReducer/ },
+  { what: "its bytes in other data", run: () => decodeCbor(encodeWithMaps(one)), message: /only the machines/ },
+  {
+    what: "a page with a key twice",
+    run: () =>
+      decodePage([
+        [1, 1],
+        [0, 0],
+      ]),
+    message: /out of order/,
+  },
+  { what: "a page without a value", run: () => decodePage([[1], [null]]), message: /a value is missing/ },
+  { what: "a page with a map", run: () => decodePage([[1], [null]], one), message: /within another one/ },
+  { what: "a page with text for a number", run: () => decodePage([[1], ["a"]]), message: /a number is expected/ },
+]) {
+  test(`${what} is refused with a reason`, () => assert.throws(run, { message }));
+}
+
+test("the error for a library's class named Map tells it from the built-in one", () => {
+  const Library = Object.defineProperty(
+    class {
+      size = 0;
+    },
+    "name",
+    { value: "Map" },
+  );
+  assert.throws(() => encodeCbor(new Library()), /without the prototype of the built-in Map/);
+  Object.assign(Library.prototype, { "@@__IMMUTABLE_ITERABLE__@@": true });
+  assert.throws(() => encodeCbor(new Library()), /a collection of Immutable\.js.*PersistentMap takes its place/);
+});
