@@ -1,4 +1,4 @@
-import { decodeCbor, encodeCbor } from "@quorate/base";
+import { decodeWithMaps, encodeWithMaps } from "@quorate/base";
 import { compose, encodeBatch, keyed, type MachineFault } from "@quorate/machine";
 import type { MachineDefinition, ReducerMachineDefinition, Shape } from "@quorate/machine";
 import { imageBytes, LogOfMachines, restored } from "./log-of-machines.ts";
@@ -41,7 +41,7 @@ export class OneReducer {
   /** Returns the result, or the code and the reason of the error. */
   call(command: unknown, key = "room"): unknown {
     this.#restart();
-    const encoded = encodeCbor(this.#setup.isKeyed === true ? [key, command] : command);
+    const encoded = encodeWithMaps(this.#setup.isKeyed === true ? [key, command] : command);
     const { error, bytes, reason } = this.log.call(
       this.#session,
       ++this.#number,
@@ -49,13 +49,13 @@ export class OneReducer {
       encoded,
       this.#number - 1,
     );
-    return error === "" ? decodeCbor(bytes) : `${error}: ${reason}`;
+    return error === "" ? decodeWithMaps(bytes) : `${error}: ${reason}`;
   }
 
   read(key = "room"): unknown {
-    if (this.#setup.isKeyed !== true) return decodeCbor(this.log.composite.query(this.#name, encodeCbor(null)));
-    const query = encodeCbor({ kind: "ask", key, query: null });
-    return (decodeCbor(this.log.composite.query(this.#name, query)) as { answer: unknown }).answer;
+    if (this.#setup.isKeyed !== true) return decodeWithMaps(this.log.composite.query(this.#name, encodeWithMaps(null)));
+    const query = encodeWithMaps({ kind: "ask", key, query: null });
+    return (decodeWithMaps(this.log.composite.query(this.#name, query)) as { answer: unknown }).answer;
   }
 
   pass(ms: number): void {

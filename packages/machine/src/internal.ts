@@ -175,6 +175,7 @@ export {
 } from "./rooms/keyed/room-uploads.ts";
 export type { RestartTimers, StoppedTimersAnswer } from "./rooms/keyed/definition.ts";
 export { addressOf } from "./contract/versions.ts";
+export { decodeReducerImage } from "./rooms/reducer/reducer-image.ts";
 export { keyedBy, keyedCodecs } from "./rooms/keyed/keyed.ts";
 export { DueTable } from "./rows/due-table.ts";
 export { countRow, decodeRowKey, encodeRowKey, noRows, type RowTotals } from "./rows/row-bytes.ts";

@@ -1,5 +1,5 @@
 /** Reads and imports rooms that are larger than one message. */
-import { crc32c, decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
+import { crc32c, decodeWithMaps, encodeWithMaps, QuorateError } from "@quorate/base";
 import type { RangeRouter } from "@quorate/client";
 import type {
   AnswerPiece,
@@ -31,7 +31,7 @@ export function withLargeAnswers(caller: Caller, router: () => RangeRouter): Cal
     read: (machine, query, options = {}) =>
       caller.read(machine, query, options).catch((error: unknown) => {
         if (!isTooLarge(error)) throw error;
-        return readPieces(caller, machine, decodeCbor(query) as object, router().limitTime(options));
+        return readPieces(caller, machine, decodeWithMaps(query) as object, router().limitTime(options));
       }),
   };
 }
@@ -45,8 +45,8 @@ async function readPieces(
 ): Promise<Reply> {
   let whole: Reply | undefined;
   for (let next = [0, 0]; ;) {
-    const reply = await caller.read(machine, encodeCbor({ ...query, piece: next }), remaining());
-    const piece = decodeCbor(reply.bytes) as AnswerPiece;
+    const reply = await caller.read(machine, encodeWithMaps({ ...query, piece: next }), remaining());
+    const piece = decodeWithMaps(reply.bytes) as AnswerPiece;
     // A node of an older release sends the whole answer, if it fits by now.
     if (piece.kind !== "piece") return reply;
     const { offset, bytes, total, checksum } = piece;

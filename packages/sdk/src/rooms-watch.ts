@@ -1,4 +1,4 @@
-import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
+import { decodeCbor, decodeWithMaps, encodeCbor, QuorateError } from "@quorate/base";
 import type { RangeRouter } from "@quorate/client";
 import { type GroupStream, GroupStreams } from "@quorate/kv";
 import {
@@ -143,7 +143,7 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
     const key = event[2];
     const mark = this.#marks.find(routingKeyOfRoom(key))!;
     if (mark.value.revision === NONE) this.#marks.set(mark, { group, revision: SOME });
-    if (event[1] === "changed") return { kind: "changed", key, state: decodeCbor(event[3]) as State };
+    if (event[1] === "changed") return { kind: "changed", key, state: decodeWithMaps(event[3]) as State };
     return event[1] === "deleted" ? { kind: "deleted", key } : { kind: "unreadable", key, reason: event[3] };
   }
 

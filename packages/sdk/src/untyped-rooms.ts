@@ -1,4 +1,4 @@
-import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
+import { decodeCbor, decodeWithMaps, encodeCbor, QuorateError } from "@quorate/base";
 import { type Client, routerOf } from "@quorate/client";
 import {
   type Caller,
@@ -85,7 +85,7 @@ export class UntypedRooms {
 
   async #read(caller: Caller, query: AnyShape["query"], options: CallOptions): Promise<AnyShape["answer"]> {
     const reader = withLargeAnswers(caller, () => routerOf(this.#client));
-    return decodeCbor(
+    return decodeWithMaps(
       (await reader.read(this.#machine, encodeCbor(query), options).catch(explain)).bytes,
     ) as AnyShape["answer"];
   }

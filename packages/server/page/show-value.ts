@@ -1,4 +1,5 @@
 /** Turns users' values into text. */
+import { isPersistentMap } from "@quorate/base";
 
 const WHOLE_LENGTH_MAX = 20_000;
 
@@ -26,7 +27,8 @@ export function showInLine(value: unknown): string {
   if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`;
   if (Array.isArray(value)) return `[${value.map(showInLine).join(", ")}]`;
   if (value instanceof Set) return `Set {${[...value].map(showInLine).join(", ")}}`;
-  if (value instanceof Map) return `Map {${[...value].map((pair) => pair.map(showInLine).join(" → ")).join(", ")}}`;
+  if (value instanceof Map || isPersistentMap(value))
+    return `Map {${[...value].map((pair) => pair.map(showInLine).join(" → ")).join(", ")}}`;
   const fields = Object.entries(value).map(([name, field]) => `${name}: ${showInLine(field)}`);
   return `{${fields.join(", ")}}`;
 }

@@ -1,7 +1,8 @@
-import { decodeCbor, listDifferences, QuorateError } from "@quorate/base";
+import { decodeWithMaps, listDifferences, QuorateError } from "@quorate/base";
 import {
-  type Composite,
   compose,
+  type Composite,
+  decodeReducerImage,
   type MachineDefinition,
   recordRestore,
   SESSION_LIMITS,
@@ -103,16 +104,29 @@ function readerOf(
  * records that are `null`. Returns any other image as bytes.
  */
 function decodeImage(image: Uint8Array): unknown {
+  for (const decode of [decodeRecords, decodeReducer]) {
+    try {
+      const parts = decode(image).filter((part) => part !== null);
+      return parts.length === 1 ? parts[0] : parts;
+    } catch {
+      // The image has another format.
+    }
+  }
+  return image;
+}
+
+function decodeRecords(image: Uint8Array): unknown[] {
   const records: unknown[] = [];
   const restore = recordRestore(
-    (record) => records.push(decodeCbor(record)),
-    () => records.filter((record) => record !== null),
+    (record) => records.push(decodeWithMaps(record)),
+    () => records,
   );
-  try {
-    restore.push(image);
-    const parts = restore.end();
-    return parts.length === 1 ? parts[0] : parts;
-  } catch {
-    return image;
-  }
+  restore.push(image);
+  return restore.end();
+}
+
+/** The pages of its maps are not single CBOR values. */
+function decodeReducer(image: Uint8Array): unknown[] {
+  const { state, dueMs } = decodeReducerImage(image);
+  return [state, dueMs === Infinity ? null : dueMs];
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { actor } from "@quorate/actor";
-import { fromReducer, keyed } from "@quorate/machine";
+import { fromReducer, keyed, PersistentMap } from "@quorate/machine";
 
 interface Order {
   readonly status: "open" | "paid";
@@ -57,4 +57,29 @@ test("`keyed` can be passed to `map`, and still refuses wrong options", () => {
   const states: Order[] = machines.map(keyed).map(({ reducer }) => reducer.initial);
   assert.deepEqual(states, [initial, initial]);
   assert.throws(() => keyed(machines[0]!, true as never), { code: "BAD_OPTION" });
+});
+
+test("a state may hold maps of encodable values", () => {
+  const orders = PersistentMap.empty<[owner: string, id: number], Order>();
+  const { reducer } = fromReducer({
+    ...base,
+    initial: { orders },
+    apply: (state, id: number) => [{ orders: state.orders.with(["ann", id], { ...initial, status: "paid" }) }, id],
+    query: (state, owner: string) => [...state.orders.keys({ prefix: [owner] })].map(([, id]) => id),
+  });
+  const ids: number[] = reducer.query!(reducer.apply({ orders }, 7, at)[0], "ann");
+  assert.deepEqual(ids, [7]);
+  fromReducer({ ...base, initial: PersistentMap.empty(), apply: (map, key: string) => [map.with(key, 1), map] });
+  // @ts-expect-error A function cannot be stored.
+  fromReducer({
+    ...base,
+    initial: PersistentMap.empty<string, () => 1>(),
+    apply: (map, _command: null) => [map, null],
+  });
+  // @ts-expect-error A value cannot be a map.
+  fromReducer({
+    ...base,
+    initial: PersistentMap.empty<string, typeof orders>(),
+    apply: (map, _command: null) => [map, null],
+  });
 });

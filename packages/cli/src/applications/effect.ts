@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 
-import { decodeCbor, QuorateError } from "@quorate/base";
+import { decodeWithMaps, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { callEffects, hasEffects, listEffects, nameEnds } from "@quorate/cluster";
 import {
@@ -163,7 +163,7 @@ async function listGroups(quorate: Quorate, options: CommonOptions): Promise<rea
 function showContent({ channel, bytes, awaits }: PendingEffect): string {
   if (awaits !== null) return `waits for ${awaits.group}:${awaits.id}`;
   if (routeOf(channel)[2] === QUEUE) return jobCodec.decode(bytes)[0];
-  const [, command] = decodeCbor(bytes) as readonly [string, unknown];
+  const [, command] = decodeWithMaps(bytes) as readonly [string, unknown];
   return inspect(command, { depth: null, breakLength: Infinity, maxArrayLength: null, maxStringLength: null });
 }
 

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 
-import { decodeCbor, encodeCbor, QuorateError, reasonOf } from "@quorate/base";
+import { decodeWithMaps, encodeWithMaps, QuorateError, reasonOf } from "@quorate/base";
 
 /** JSON can be many times as long as the encoded value, and a line must fit in one string. */
 const JSON_BYTES_MAX = 16 << 20;
@@ -18,8 +18,8 @@ export function parseRoomJson(text: string): unknown {
 export function toRoomJson(field: string, bytes: Uint8Array): Readonly<Record<string, unknown>> {
   if (bytes.length > JSON_BYTES_MAX) return { cbor: Buffer.from(bytes).toString("base64") };
   try {
-    const value = decodeCbor(bytes);
-    if (Buffer.compare(encodeCbor(parseRoomJson(JSON.stringify(value))), bytes) === 0) return { [field]: value };
+    const value = decodeWithMaps(bytes);
+    if (Buffer.compare(encodeWithMaps(parseRoomJson(JSON.stringify(value))), bytes) === 0) return { [field]: value };
   } catch {
     // The value has a bigint or shared references, or is undefined.
   }
@@ -36,7 +36,7 @@ export function parseArgument(what: string, text: string): unknown {
 }
 
 export function asJson(field: string, value: unknown): Readonly<Record<string, unknown>> {
-  return toRoomJson(field, encodeCbor(value));
+  return toRoomJson(field, encodeWithMaps(value));
 }
 
 /** JSON if that loses nothing, and otherwise a JavaScript literal. */

@@ -1,5 +1,5 @@
 import { APP_MACHINE } from "@quorate/app";
-import { backoffMs, type Code, decodeCbor, Knob, QuorateError } from "@quorate/base";
+import { backoffMs, type Code, decodeWithMaps, Knob, QuorateError } from "@quorate/base";
 import { pause, routerOf } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
@@ -276,7 +276,7 @@ async function send(caller: Caller, delivery: Delivery): Promise<EffectsResult> 
 function versionFor(target: MachineDefinition<Shape> | undefined, command: Uint8Array): number {
   if (target === undefined || target.version === 1) return 1;
   try {
-    const needed = Math.ceil(target.versionFor!(decodeCbor(command)));
+    const needed = Math.ceil(target.versionFor!(decodeWithMaps(command)));
     return needed >= 1 && needed <= target.version ? needed : target.version;
   } catch {
     // The target says what is wrong with the command, once all of its replicas run the same code.

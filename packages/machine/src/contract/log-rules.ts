@@ -7,7 +7,7 @@
  *
  * A new kind of command needs no row. It states its version in its `commandUnion`.
  */
-export const LOG_VERSION_MAX = 8;
+export const LOG_VERSION_MAX = 9;
 
 const LOG_RULES = {
   /** The log calls `StateMachine.advanceFor` before a command. */
@@ -65,7 +65,11 @@ const LOG_RULES = {
   refusalsKeepOrder: { since: 8 },
   /** A session with too many unreleased results is evicted, and ends only when its lease is over (rule 25). */
   evictionsAwaitExpiry: { since: 8 },
+  /** A command for a reducer, and an imported room, may hold a `PersistentMap`. */
+  knowsMaps: { since: 9 },
 } as const;
+
+export const MAPS_LOG_VERSION: number = LOG_RULES.knowsMaps.since;
 
 export type LogRules = Readonly<Record<keyof typeof LOG_RULES, boolean>>;
 

@@ -1,4 +1,4 @@
-import { decodeCbor, reasonOf } from "@quorate/base";
+import { decodeWithMaps, reasonOf } from "@quorate/base";
 import { isReplicaFailure } from "../contract/replica-failure.ts";
 import type { ActiveMachine } from "./active-machines.ts";
 import { sessionCommands } from "../session/command.ts";
@@ -42,7 +42,7 @@ export function keyOf({ definition }: ActiveMachine, message: unknown): string {
 /** The same as `keyOf` for an encoded command. It runs no code of the application. */
 export function keyOfEncoded(active: ActiveMachine, command: Uint8Array): string {
   try {
-    return active.definition.positions === undefined ? "" : keyOf(active, decodeCbor(command));
+    return active.definition.positions === undefined ? "" : keyOf(active, decodeWithMaps(command));
   } catch {
     // The log refuses such a command, so it concerns no key.
     return "";

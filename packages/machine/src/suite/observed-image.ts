@@ -1,8 +1,9 @@
-import { concatenate, decodeCbor } from "@quorate/base";
+import { concatenate, decodeWithMaps } from "@quorate/base";
 import { recordRestore } from "../contract/record-image.ts";
 import type { Shape } from "../contract/shape.ts";
 import type { MachineDefinition } from "../contract/state-machine.ts";
 import { decodeKeyHead } from "../rooms/keyed/key-head.ts";
+import { decodeReducerImage } from "../rooms/reducer/reducer-image.ts";
 import { decodeOrKeep, describeDifference, hex, type Observed } from "./observed.ts";
 
 export function observeImage<S extends Shape>(
@@ -21,15 +22,15 @@ export function assertSameImage(actual: Observed, expected: Observed, what: stri
 
 /** Throws unless the image was made by `recordImage`. */
 function decodeImage<S extends Shape>(definition: MachineDefinition<S>, image: Uint8Array): unknown {
+  if ("reducer" in definition && definition.positions === undefined) return decodeReducerImage(image);
   const records: Uint8Array[] = [];
   const restore = recordRestore(
     (record) => records.push(record),
-    () => records.map((record) => decodeOrKeep(decodeCbor, record)),
+    () => records.map((record) => decodeOrKeep(decodeWithMaps, record)),
   );
   restore.push(image);
   const values = restore.end();
   if (!("reducer" in definition)) return { records: values };
-  if (definition.positions === undefined) return { state: values[0], dueMs: values[1] };
   const rooms = new Map<string, unknown>();
   for (let index = 2; index < records.length; index += 2) {
     const { key, ...facts } = decodeKeyHead(records[index]!);

@@ -1,5 +1,5 @@
 /** Compares what two machines produce. Only the bytes decide. They are decoded to explain a difference. */
-import { type Codec, decodeCbor, listDifferences, reasonOf, showData } from "@quorate/base";
+import { type Codec, decodeWithMaps, listDifferences, reasonOf, showData } from "@quorate/base";
 import type { Effect } from "../contract/extensions.ts";
 import { QUEUE, routeOf } from "../system/effects/messages.ts";
 
@@ -39,7 +39,7 @@ export function observeEffect({ channel, bytes }: Effect): Observed {
 
 function decodeEffect({ channel, bytes }: Effect): unknown {
   const [, , to, key] = routeOf(channel);
-  const value = decodeOrKeep(decodeCbor, bytes);
+  const value = decodeOrKeep(decodeWithMaps, bytes);
   return to === QUEUE ? { queue: key, job: value } : { to, command: value };
 }
 

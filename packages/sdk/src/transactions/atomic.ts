@@ -1,4 +1,4 @@
-import { argument, encodeCbor, refuseIdempotencyKey, type Uninferred } from "@quorate/base";
+import { argument, encodeWithMaps, refuseIdempotencyKey, type Uninferred } from "@quorate/base";
 import {
   type CallOptions,
   mayPass,
@@ -103,7 +103,7 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
     call(room: Transactional<unknown, unknown, unknown>, command: unknown, options?: { readonly expect?: unknown }) {
       refuseIdempotencyKey("atomic.call", options);
       argument.checkArguments("atomic.call", CALL_ARGUMENTS, [options]);
-      const expected = options?.expect === undefined ? {} : { expected: encodeCbor(options.expect) };
+      const expected = options?.expect === undefined ? {} : { expected: encodeWithMaps(options.expect) };
       return add(commands, [{ ...plan("call", room, [command])[0]!, ...expected }]);
     },
     when(keyspace, ...added) {

@@ -159,10 +159,15 @@ function virtualFiles(folder: string, name: string): Plugin {
 }
 
 function describeMistake({ text, location }: Message): string {
-  const words = text.replace(
-    /^No matching export in "quorate:runtime" for import (".*")/u,
-    "An application can import only room, table, queue, typed and refuse from quorate. Move the code that needs $1 to a file for clients",
-  );
+  const words = text
+    .replace(
+      /^No matching export in "quorate:runtime" for import "PersistentMap"/u,
+      "A deployed room cannot hold a PersistentMap, which is for reducers. A room's methods change a Map or an object in place, and only the change is stored. For more entries, use a table",
+    )
+    .replace(
+      /^No matching export in "quorate:runtime" for import (".*")/u,
+      "An application can import only room, table, queue, typed and refuse from quorate. Move the code that needs $1 to a file for clients",
+    );
   if (location === null || !isOwnSource(location.file))
     return `  ${location?.file.startsWith("quorate:") === false ? `${location.file}: ` : ""}${words}`;
   return `  ${location.file}:${location.line}:${location.column + 1}: ${words}`;

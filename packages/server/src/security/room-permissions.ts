@@ -1,5 +1,5 @@
 import { APP_MACHINE } from "@quorate/app";
-import { decodeCbor } from "@quorate/base";
+import { decodeWithMaps } from "@quorate/base";
 import { isRoomEdit, isRoomUpload, type Span } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey, routingKeyOfRoom } from "@quorate/ranges";
 import type { RoomUse } from "./permission.ts";
@@ -70,7 +70,7 @@ function useOf(role: "read" | "write", prefix: unknown): RoomUse | null {
 
 function decodeOrNull(bytes: Uint8Array): unknown {
   try {
-    return decodeCbor(bytes);
+    return decodeWithMaps(bytes);
   } catch {
     // Then nobody knows which rooms the message uses.
     return null;

@@ -1,4 +1,4 @@
-import { cbor, crc32c, encodeAnswer, encodeCbor } from "@quorate/base";
+import { cborWithMaps, crc32c, encodeAnswer, encodeWithMaps } from "@quorate/base";
 import { type Soon, whenKnown } from "../../contract/later.ts";
 
 /** The largest answer that can be read in pieces. */
@@ -18,7 +18,7 @@ export interface AnswerPiece {
   readonly checksum: number;
 }
 
-const anyValue = cbor((value) => value);
+const anyValue = cborWithMaps((value) => value);
 
 /**
  * Serves answers that are too large for one message. It keeps an answer while it is read, so that a
@@ -36,7 +36,7 @@ export class AnswerPieces {
   }
 
   read(query: unknown, [offset, checksum]: PieceRequest, answer: () => unknown): Soon<AnswerPiece> {
-    const queryId = encodeCbor(query).join();
+    const queryId = encodeWithMaps(query).join();
     const kept = offset === 0 ? undefined : this.#kept.get(`${checksum} ${queryId}`);
     if (kept !== undefined) return this.#cut(queryId, kept, offset, checksum);
     return whenKnown(answer(), (value) => {

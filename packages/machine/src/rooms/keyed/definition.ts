@@ -159,6 +159,8 @@ export interface RoomKind<State, Command, Result, Query, Answer> {
   readonly endsSessionsOnMove: boolean;
   /** Whether the leader may upload a large outcome in pieces. */
   readonly takesOutcomePieces: boolean;
+  /** Whether its messages may hold a `PersistentMap`. */
+  readonly takesMaps?: boolean;
   readonly checkCommand: Check<Command>;
   readonly checkQuery: Check<Query>;
   readonly codecs: { readonly result: Codec<Result>; readonly event: Codec<State> };
@@ -199,5 +201,5 @@ export function withAllQueries<State, Command, Result, Query, Answer>(
 /** The part of a `RoomKind` that defines its messages. */
 export type RoomMessages<State, Command, Result, Query> = Pick<
   RoomKind<State, Command, Result, Query, unknown>,
-  "takesOutcomePieces" | "checkCommand" | "checkQuery" | "codecs"
+  "takesOutcomePieces" | "takesMaps" | "checkCommand" | "checkQuery" | "codecs"
 >;

@@ -1,6 +1,7 @@
 import {
   argument,
   cbor,
+  cborWithMaps,
   type Check,
   checkInt,
   checkList,
@@ -14,6 +15,7 @@ import { rulesOf } from "../../contract/log-rules.ts";
 import type { Access, Shardable } from "../../contract/shardable.ts";
 import type { TimedStates } from "../logic/timed-states.ts";
 import type { ReducerMachineDefinition } from "../reducer/definition.ts";
+import { type CommandCodec, createCommandCodec } from "../reducer/command-codec.ts";
 import { createCommandCheck, createQueryCheck } from "../reducer/message-checks.ts";
 import { checkRoomParameters } from "../legacy/room-passing.ts";
 import { ReducerLogic } from "../reducer/reducer-logic.ts";
@@ -102,6 +104,7 @@ export function keyed<State, Command, Result, Query, Answer>(
   const { reducer } = machine;
   const rooms = keyedBy({
     ...machine,
+    takesMaps: true,
     hasUpgrade: reducer.upgrade !== undefined,
     endsSessionsOnMove: options.endsSessionsOnMove ?? false,
     takesOutcomePieces: false,
@@ -130,15 +133,20 @@ export function keyedBy<State, Command, Result, Query, Answer>(
     const states = new KeyStates(new StateCells(codec, busyKeys, context.resultBytesMax));
     return { kind, context, states, warn: (what) => busyKeys.warn(what) };
   };
+  const codecs = keyedCodecs<State, Command, Result, Query, Answer>(kind);
+  const commandCodec: Partial<CommandCodec<readonly [string, Command]>> = codecs.command;
   const keyedDefinition: FullKeyedDefinition<State, Command, Result, Query, Answer> = {
     name,
     version,
     ...(versionMin === undefined ? {} : { versionMin }),
     versionFor: ([key, command]) => (key === "" ? 1 : (kind.versionFor?.(command) ?? version)),
-    logVersionFor: ([key, command]) =>
-      key !== "" ? (kind.logVersionFor?.(command) ?? 1) : machineCommandVersions.versionOf(command, "log"),
+    logVersionFor(message) {
+      const [key, command] = message;
+      const own = key !== "" ? (kind.logVersionFor?.(command) ?? 1) : machineCommandVersions.versionOf(command, "log");
+      return Math.max(own, commandCodec.logVersionFor?.(message) ?? 1);
+    },
     keyMemory: busyKeys,
-    codecs: keyedCodecs(kind),
+    codecs,
     positions: {
       ofCommand: ([key, command]) => {
         const room = key === "" ? editedRoomOf(command) : key;
@@ -173,18 +181,20 @@ export function keyedBy<State, Command, Result, Query, Answer>(
 export function keyedCodecs<State, Command, Result, Query, Answer>(
   kind: RoomMessages<State, Command, Result, Query>,
 ): FullKeyedDefinition<State, Command, Result, Query, Answer>["codecs"] {
-  const { checkCommand, codecs } = kind;
+  const { checkCommand, codecs, takesMaps = false } = kind;
+  const commandCodecOf = takesMaps ? createCommandCodec : cbor;
+  const codecOf = takesMaps ? cborWithMaps : cbor;
   return {
-    command: cbor((value) => {
+    command: commandCodecOf((value) => {
       const [key, command] = expectTuple(value, 2);
       if (key !== "") return [checkKey(key), checkCommand(command)];
       const isPiece = kind.takesOutcomePieces && isOutcomePiece(command);
       return [key, (isPiece ? checkOutcomePiece(command) : checkMachineCommand(command, checkKey)) as Command];
     }),
     result: codecs.result,
-    query: cbor(createKeyedQueryCheck(kind.checkQuery)),
-    answer: cbor((value) => value as FullKeyedShape<State, Command, Result, Query, Answer>["answer"]),
-    watch: cbor(checkWatch),
+    query: codecOf(createKeyedQueryCheck(kind.checkQuery)),
+    answer: codecOf((value) => value as FullKeyedShape<State, Command, Result, Query, Answer>["answer"]),
+    watch: codecOf(checkWatch),
     event: codecs.event,
   };
 }

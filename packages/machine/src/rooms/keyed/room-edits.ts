@@ -74,7 +74,7 @@ export function roomOfRecord<State>(
   states: TimedStates<State>,
   { version, revision, logTimeMs }: At,
 ): KeyState<State> {
-  const { state, dueMs } = states.timed(states.decode(bytes), version);
+  const { state, dueMs } = states.timed(states.decodeImported(bytes), version);
   if (state === undefined) throw new TypeError("a room cannot have the state undefined");
   // `|| 0` removes −0.
   const clockOffsetMs = clockMs === null ? 0 : Math.ceil(clockMs - logTimeMs) || 0;

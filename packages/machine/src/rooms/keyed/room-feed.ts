@@ -3,7 +3,7 @@ import {
   checkList,
   checkText,
   checkTuple,
-  encodeCbor,
+  encodeWithMaps,
   expectInt,
   Knob,
   PrefixIndex,
@@ -237,7 +237,7 @@ class FeedWatcher<State> {
       try {
         const state = take();
         if (state instanceof Later) return state.map(describe) as Later<RoomEvent>;
-        return [tag, "changed", key, encodeCbor(state, bytesMax)];
+        return [tag, "changed", key, encodeWithMaps(state, bytesMax)];
       } catch (error) {
         // The room is not to blame for a node without a runner. The client starts its watch again.
         if (error instanceof QuorateError && error.code === "OVERLOADED") throw error;

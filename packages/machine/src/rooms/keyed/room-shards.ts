@@ -9,7 +9,7 @@ import {
   checkTuple,
   compareKeys,
   copyOf,
-  decodeCbor,
+  decodeWithMaps,
   decodeTuple,
   encodeTuple,
   plainBytes,
@@ -136,7 +136,7 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
         states.dates.prefetch(DATE_BASE_MS + dateMs, FIRED_MAX.value, prefetch, this.#rooms.reservedTest());
       },
       prefetchCommand: (bytes) => {
-        const command = decodeCbor(bytes);
+        const command = decodeWithMaps(bytes);
         roomsOfCommand(command).forEach(prefetch);
         if (Array.isArray(command)) this.#rooms.code?.sideRowsOf(command[1]).forEach(prefetch);
       },

@@ -12,7 +12,7 @@ import {
   checkList,
   checkText,
   checkTuple,
-  encodeCbor,
+  encodeWithMaps,
   QuorateError,
   xxh32,
 } from "@quorate/base";
@@ -70,7 +70,7 @@ export function proveUpgrades<State>(
     const step = from + index + 1;
     const initialSample = attempt(() => {
       const before = convert(initial, from, step - 1);
-      return [encodeCbor(before, SAMPLE_BYTES_MAX), digestOf(convert(before, step - 1, step))] as const;
+      return [encodeWithMaps(before, SAMPLE_BYTES_MAX), digestOf(convert(before, step - 1, step))] as const;
     });
     const keySamples = samples.flatMap(([key, version, state]) =>
       attempt(() => [key, version, digestOf(state), digestOf(convert(state, version, step))] as const),
@@ -132,7 +132,7 @@ function holds<State>({ hasUpgrade, states, convert }: Upgrader<State>, proof: U
 }
 
 function digestOf(state: unknown): number {
-  const bytes = encodeCbor(state, SAMPLE_BYTES_MAX);
+  const bytes = encodeWithMaps(state, SAMPLE_BYTES_MAX);
   return xxh32(bytes, 0, bytes.length) >>> 0;
 }
 

@@ -1,4 +1,4 @@
-import { checkState, decodeCbor, isObject, requireSynchronous } from "@quorate/base";
+import { checkState, decodeValue, decodeWithMaps, isObject, requireSynchronous, reviveMap } from "@quorate/base";
 import { encodeState, knownParts, type StateRules } from "../state/state-rules.ts";
 
 /** The states that `checkState` has frozen. `knownParts` lacks those that contain a `Date`, −0 or NaN. */
@@ -18,6 +18,6 @@ function freeze<State>(state: State): State {
 export const FROZEN_STATES: StateRules = {
   lend: (state) => ({ state: freeze(state), check: requireSynchronous, keep: freeze }),
   keep: freeze,
-  thaw: <State>(state: State) => decodeCbor(encodeState(state)) as State,
-  decode: decodeCbor,
+  thaw: <State>(state: State) => decodeWithMaps(encodeState(state)) as State,
+  decode: (bytes, revive = reviveMap) => decodeValue(bytes, revive),
 };

@@ -1,4 +1,4 @@
-import { checkNullable, checkNumber } from "@quorate/base";
+import { checkNullable, checkNumber, type ReviveMap } from "@quorate/base";
 import { keyAtPosition, positionOf } from "@quorate/ranges";
 import type { Effect, LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
@@ -68,8 +68,13 @@ export abstract class TimedStates<State> {
     return encodeState(state);
   }
 
-  decode(bytes: Uint8Array): State {
-    return this.rules.decode(bytes) as State;
+  decode(bytes: Uint8Array, revive?: ReviveMap | null): State {
+    return this.rules.decode(bytes, revive) as State;
+  }
+
+  /** Like `decode`, for a state from an operator. It refuses a `PersistentMap`, unless a subclass supports them. */
+  decodeImported(bytes: Uint8Array): State {
+    return this.decode(bytes, null);
   }
 
   /** Like `decode`, for bytes from `encode`. They need no validation, so a subclass may decode them lazily. */

@@ -69,7 +69,7 @@ export interface RoomJobOptions {
  * The argument of `fromReducer`. All functions must be pure and synchronous.
  *
  * Commands, results and states are immutable values that `encodeCbor` supports: texts, numbers,
- * arrays, plain objects, `Map`, `Set`, `Date` and so on. If `apply` returns anything else, the
+ * arrays, plain objects, `Map`, `Set`, `Date` and so on. They may also hold a `PersistentMap`. If `apply` returns anything else, the
  * command fails with `MACHINE_FAULT` and changes nothing.
  *
  * A function that changes the state in place fails, and the state stays as it was. To notice this,

@@ -1,8 +1,8 @@
-import { cbor, checkNull, decodeCbor, encodeCbor, type RequiresEncodable, requireSynchronous } from "@quorate/base";
-import { recordImage, recordRestore, corruptImage } from "../../contract/record-image.ts";
+import { cbor, cborWithMaps, checkNull, type RequiresEncodable, requireSynchronous } from "@quorate/base";
 import type { At, Image, MachineContext, StateMachine, Watcher } from "../../contract/state-machine.ts";
-import { decodeDueMs, encodeDueMs, type TimedState } from "../logic/timed-states.ts";
+import type { TimedState } from "../logic/timed-states.ts";
 import { checkDefinition } from "./check-definition.ts";
+import { createCommandCodec } from "./command-codec.ts";
 import type {
   NextState,
   ReducerDateTimer,
@@ -13,6 +13,7 @@ import type {
 } from "./definition.ts";
 import { createCommandCheck, createQueryCheck } from "./message-checks.ts";
 import { checkRoomParameters } from "../legacy/room-passing.ts";
+import { reducerImage, restoreReducer } from "./reducer-image.ts";
 import { hasSloppyCaller } from "./sloppy-mode.ts";
 import { StateWatches } from "./state-watches.ts";
 import { TimedReducer } from "./timed-reducer.ts";
@@ -20,6 +21,8 @@ import { TimedReducer } from "./timed-reducer.ts";
 /**
  * Makes a replicated state machine from a reducer over an immutable state. You need not write code
  * for watches, snapshots and restarts.
+ *
+ * A command takes time for each object that it copies. So keep a collection that grows in a `PersistentMap`.
  *
  * Each event of a watch contains the whole state. So does the answer to a query, if there is no
  * `query` function. If the state has more than 4 MiB, such watches and queries fail, but commands
@@ -63,19 +66,21 @@ export function fromReducer<State, Command, Result, Query = null, Answer = State
   checkDefinition(definition, hasSloppyCaller(fromReducer));
   const reducerOf = (context: MachineContext): TimedReducer<State, Command, Result, Query, Answer> =>
     new TimedReducer(definition, context);
+  const commandCodec = createCommandCodec(createCommandCheck(definition));
   return {
     name,
     version,
     versionMin,
     versionFor: (command) => requireSynchronous("versionFor", definition.versionFor?.(command)) ?? version,
+    logVersionFor: commandCodec.logVersionFor,
     reducer: definition,
     codecs: {
-      command: cbor(createCommandCheck(definition)),
-      result: cbor((value) => value as Result),
-      query: cbor(createQueryCheck(definition)),
-      answer: cbor((value) => value as Answer),
+      command: commandCodec,
+      result: cborWithMaps((value) => value as Result),
+      query: cborWithMaps(createQueryCheck(definition)),
+      answer: cborWithMaps((value) => value as Answer),
       watch: cbor(checkNull),
-      event: cbor((value) => value as State),
+      event: cborWithMaps((value) => value as State),
     },
     create: (context) => {
       const reducer = reducerOf(context);
@@ -84,17 +89,9 @@ export function fromReducer<State, Command, Result, Query = null, Answer = State
     restore: (context) => {
       checkRoomParameters(definition, context);
       const reducer = reducerOf(context);
-      const records: Uint8Array[] = [];
-      return recordRestore(
-        (bytes) => records.push(bytes),
-        () => {
-          const [state, dueMs] = records;
-          if (state === undefined || dueMs === undefined) throw corruptImage("it lacks the state or its timer");
-          return new ReducerMachine(reducer, {
-            state: reducer.decode(state),
-            dueMs: decodeDueMs(decodeCbor(dueMs)),
-          });
-        },
+      return restoreReducer(
+        (outline, reviveMap) => reducer.decode(outline, reviveMap),
+        (timed) => new ReducerMachine(reducer, timed),
       );
     },
   };
@@ -154,6 +151,7 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
   }
 
   advance(at: At, enter?: (key: string) => void): void {
+    if (this.dueMs() > at.logTimeMs) return;
     const { state } = this.#current;
     // Turn the timer off first. If `fire` throws, the timer then stays off until the next command
     // or the end of a session.
@@ -188,15 +186,7 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
   }
 
   image(): Image {
-    return recordImage(this.#records(this.#current));
-  }
-
-  /**
-   * Yields the records of an image. The state is immutable, so later steps cannot change the image.
-   */
-  *#records({ state, dueMs }: TimedState<State>): Generator<Uint8Array> {
-    yield new Uint8Array(this.#reducer.encode(state));
-    yield encodeCbor(encodeDueMs(dueMs));
+    return reducerImage(this.#current);
   }
 
   #replaceState(next: TimedState<State>): void {

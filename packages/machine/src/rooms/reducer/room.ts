@@ -4,7 +4,7 @@ import {
   checkText,
   checkTuple,
   type Codec,
-  encodeCbor,
+  encodeWithMaps,
   findJsonLoss,
   REASONS,
   tupleCodec,
@@ -100,7 +100,7 @@ export class CallRoom implements Room {
       throw new TypeError("room.send: the target must be a machine made by keyed(), or its name.");
     if (typeof key !== "string" || key.length < 1 || key.length > KEY_LENGTH_MAX)
       throw new TypeError(`room.send: the key must be a string of 1 to ${KEY_LENGTH_MAX} characters.`);
-    this.#add("send", machine, key, encodeCbor([key, command]));
+    this.#add("send", machine, key, encodeWithMaps([key, command]));
   };
 
   readonly addJob = (queue: string, data: unknown, options: RoomJobOptions = {}): void => {

@@ -1,4 +1,12 @@
-import { ignoreRejection, ignoreRejectionsIn, Knob, requireSynchronous, VALUE_WEIGHT, weightOf } from "@quorate/base";
+import {
+  hasMaps,
+  ignoreRejection,
+  ignoreRejectionsIn,
+  Knob,
+  requireSynchronous,
+  VALUE_WEIGHT,
+  weightOf,
+} from "@quorate/base";
 import type { Effect, LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
 import { DATE_BASE_MS, dueMsOfDate, isDate } from "../../system/date/due-dates.ts";
@@ -7,6 +15,7 @@ import { findUnreadiness, refuse } from "../../contract/refuse.ts";
 import { isReplicaFailure } from "../../contract/replica-failure.ts";
 import type { At, MachineContext } from "../../contract/state-machine.ts";
 import { POSTPONED_MS, type TimedState, TimedStates } from "../logic/timed-states.ts";
+import { hasDequeued } from "../state/map-queues.ts";
 import { type Guard, SEALED_STATES, sealedForm } from "../state/state-rules.ts";
 import { isSloppy } from "./check-definition.ts";
 import type { AnyReducerDefinition, ReducerTimer } from "./definition.ts";
@@ -25,6 +34,12 @@ const FIRINGS_MAX = /* @__PURE__ */ new Knob("rooms.firingsMax", 100);
  * which could be a deadline.
  */
 const STALLED_FIRINGS_MIN = 1_000;
+/**
+ * The limit for a state with maps, whose million entries would stop the node. A timer that has taken entries out of a
+ * map continues in the next clock step.
+ */
+const MAP_FIRINGS_MAX = /* @__PURE__ */ new Knob("maps.firingsMax", 2_000);
+
 /**
  * Runs the functions of a reducer for one log. A state that cannot be encoded is refused immediately:
  * otherwise the next checkpoint would fail on every replica.
@@ -65,6 +80,15 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   handlesSessionEnd(version: number): boolean {
     const { sessionEnded, sessionEndedSince = 1 } = this.#definition;
     return sessionEnded !== undefined && version >= sessionEndedSince;
+  }
+
+  override decodeImported(bytes: Uint8Array): State {
+    if (rulesOf(this.log.logVersion).knowsMaps) return this.decode(bytes);
+    return this.decode(bytes, () => {
+      throw new TypeError(
+        "the room has a PersistentMap, which not all nodes know. Complete the upgrade of Quorate first",
+      );
+    });
   }
 
   /** Returns the state of a new log or key. */
@@ -132,6 +156,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
         reached = current;
         stallsLeft = this.#stallsMax(current.state);
       } else if (current.state === state || --stallsLeft < 0) {
+        if (hasDequeued(reached.state, current.state)) break;
         // If there was progress, keep it. The next clock step then stalls at once, and reports it.
         if (reached !== first) return reached;
         throw this.#stalled(current, at);
@@ -159,7 +184,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   upgrade(state: State, version: number): TimedState<State> {
     if (this.#definition.upgrade === undefined) return this.timed(state, version);
     // If `upgrade` throws, all replicas stop. So it gets a copy, which it may change.
-    const next = this.#definition.upgrade(this.rules.thaw(state), version);
+    const next = this.#definition.upgrade(this.rules.thaw(state, this.#stepGuard), version);
     try {
       return this.timed(this.rules.keep(requireSynchronous("upgrade", next)), version);
     } catch (error) {
@@ -195,7 +220,8 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   }
 
   #stallsMax(state: State): number {
-    return STALLED_FIRINGS_MIN + weightOf(sealedForm(state)) / VALUE_WEIGHT;
+    const stalls = STALLED_FIRINGS_MIN + weightOf(sealedForm(state)) / VALUE_WEIGHT;
+    return hasMaps(state) ? Math.min(stalls, MAP_FIRINGS_MAX.value) : stalls;
   }
 
   /** Without this error, the leader would propose one clock step after another for this timer. */

@@ -4,11 +4,13 @@ import {
   flawOfPrimitive,
   flawOfProperty,
   isObject,
+  isPersistentMap,
   isSealed,
   keyOfPart,
   levelsOf,
   partsOf,
   seal,
+  sealMap,
   unifyNans,
   VALUE_DEPTH_MAX,
   withParts,
@@ -69,6 +71,11 @@ class Adoption {
   }
 
   #copy(object: object): object {
+    if (isPersistentMap(object)) {
+      const map = sealMap(object);
+      this.#replacements.add(object, map);
+      return map;
+    }
     this.#refuse(flawOfObject(object));
     const place = this.#replacements.add(object, null);
     const level = this.#parents.push(object) - 1;

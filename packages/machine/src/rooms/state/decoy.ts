@@ -1,4 +1,16 @@
-import { describePath, hasBytes, isDatePrototype, isObject, keyOfPart, partsOf, withParts } from "@quorate/base";
+import {
+  contentsOf,
+  describePath,
+  type HandOut,
+  hasBytes,
+  isDatePrototype,
+  isObject,
+  isPersistentMap,
+  keyOfPart,
+  mapOf,
+  partsOf,
+  withParts,
+} from "@quorate/base";
 import { ObjectMap } from "./object-map.ts";
 
 /** `bytes` copies only the typed arrays and the objects that contain them. */
@@ -23,19 +35,22 @@ export class Decoy<State> {
   readonly originals: ObjectMap<object | null> = new ObjectMap();
   readonly #copies = new ObjectMap<Copy>();
   readonly #copied: Copied;
+  readonly #handOut: HandOut | null;
 
-  constructor(state: State, copied: Copied) {
+  /** @param handOut - guards the values that are read from a `PersistentMap`, in place of freezing them. Entries are never copied. */
+  constructor(state: State, copied: Copied, handOut: HandOut | null = null) {
+    this.#handOut = handOut;
     this.#copied = copied;
     this.state = this.#copy(state) as State;
   }
 
   /** @throws TypeError if the function `name` has changed the copy. */
-  requireUnchanged(name: string): void {
+  requireUnchanged(name: string, root: string = "state"): void {
     const { keys: originals, values: copies } = this.#copies;
     for (let index = 0; index < copies.length; index++) {
       const original = originals[index]!;
       if (isUnchanged(copies[index]!, original)) continue;
-      const place = `state${describePath(this.#pathTo(original))}`;
+      const place = root + describePath(this.#pathTo(original));
       throw new TypeError(`"${name}" changed ${place} in place. A state is read-only: copy it, and change the copy.`);
     }
   }
@@ -63,6 +78,10 @@ export class Decoy<State> {
   }
 
   #copyParts(original: object): Copy {
+    if (isPersistentMap(original)) {
+      const object = this.#handOut === null ? original : mapOf(contentsOf(original), this.#handOut);
+      return { object, keys: null, parts: [] };
+    }
     const parts = partsOf(original);
     for (let index = 0; index < parts.length; index++) parts[index] = this.#copy(parts[index]);
     return { object: withParts(original, parts.slice()), keys: null, parts };
@@ -86,6 +105,7 @@ function isUnchanged({ object, keys, parts }: Copy, original: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(original);
   if (Object.getPrototypeOf(object) !== prototype) return false;
   if (keys !== null) return isSameList(Object.keys(object), keys) && isSameList(Object.values(object), parts);
+  if (isPersistentMap(original)) return true;
   if (ArrayBuffer.isView(original)) return hasSameBytes(object as ArrayBufferView, original);
   // An assignment such as `list[key] = value` adds a property. `Object.keys` would make a string of each index.
   if (Array.isArray(object)) return Object.values(object).length === parts.length && isSameList(object, parts);

@@ -1,5 +1,5 @@
 /**
- * The bytes of a sealed state. Without shared references, they are those of `encodeCbor`. Otherwise:
+ * The bytes of a sealed state. Without shared references, they are those of `encodeWithMaps`. Otherwise:
  *
  * - the byte `LINKED`, with which no CBOR value begins
  * - the number of links, in 32 bits (big-endian, as the following numbers)
@@ -10,11 +10,19 @@
  */
 import {
   decodeCbor,
+  decodeValue,
   encodePreparedAsView,
   isDatePrototype,
   isObject,
+  isPersistentMap,
   partsOf,
+  prepareMap,
+  type PrepareMap,
+  prepareNumber,
+  reviveMap,
+  type ReviveMap,
   seal,
+  sealMap,
   SpecialValue,
   withParts,
 } from "@quorate/base";
@@ -29,7 +37,12 @@ const LINK_BYTES = 8;
 export class Linker {
   readonly links: number[] = [];
   readonly #indexes = new Map<object, number>();
+  readonly #prepareMap: PrepareMap;
   #count = 0;
+
+  constructor(prepare: PrepareMap = prepareMap) {
+    this.#prepareMap = prepare;
+  }
 
   /** Returns false, and adds a link, if `object` was visited before. */
   visit(object: object): boolean {
@@ -40,9 +53,9 @@ export class Linker {
   }
 
   readonly flatten = (value: unknown): unknown => {
-    if (!isObject(value))
-      return Number.isNaN(value) || Object.is(value, -0) ? new SpecialValue(value as number) : value;
+    if (!isObject(value)) return typeof value === "number" ? prepareNumber(value) : value;
     if (!this.visit(value)) return [];
+    if (isPersistentMap(value)) return this.#prepareMap(value, Infinity);
     if (isDatePrototype(Object.getPrototypeOf(value))) return new SpecialValue(value as Date);
     const parts = partsOf(value);
     return replaceEach(parts, this.flatten) ? withParts(value, parts) : value;
@@ -54,8 +67,8 @@ export function hasLinks(bytes: Uint8Array): boolean {
 }
 
 /** Use the result at once, or copy it: it may be a view of a buffer of cbor-x. */
-export function encodeSealed(state: unknown): Uint8Array {
-  const { links, flatten } = new Linker();
+export function encodeSealed(state: unknown, prepare?: PrepareMap): Uint8Array {
+  const { links, flatten } = new Linker(prepare);
   const tree = encodePreparedAsView(flatten(expand(state)));
   if (links.length === 0) return tree;
   const bytes = new Uint8Array(HEAD_BYTES + links.length * 4 + tree.length);
@@ -68,9 +81,10 @@ export function encodeSealed(state: unknown): Uint8Array {
 }
 
 /** Returns a sealed state that shares no memory with `bytes`. */
-export function decodeSealed(bytes: Uint8Array): unknown {
+export function decodeSealed(bytes: Uint8Array, revive: ReviveMap | null = reviveMap): unknown {
   const links = readLinks(bytes);
-  return sealDecoded(decodeCbor(links === null ? bytes : bytes.subarray(HEAD_BYTES + links.size * LINK_BYTES)), links);
+  const tree = links === null ? bytes : bytes.subarray(HEAD_BYTES + links.size * LINK_BYTES);
+  return sealDecoded(decodeValue(tree, revive), links);
 }
 
 /** Returns the sealed items of an encoded list. The list is not frozen, because V8 reads frozen lists slowly. */
@@ -90,6 +104,7 @@ function sealDecoded(decoded: unknown, links: ReadonlyMap<number, number> | null
       if (objects[first] === undefined) throw corruptImage("a state refers to a part that it does not have");
       return objects[first];
     }
+    if (isPersistentMap(value)) return (objects[index] = sealMap(value));
     const parts = partsOf(value);
     return (objects[index] = seal(replaceEach(parts, revive) ? withParts(value, parts) : value, parts));
   };

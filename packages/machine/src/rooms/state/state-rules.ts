@@ -1,17 +1,21 @@
 import {
   encodePreparedAsView,
   hasBytes,
+  hasChunks,
   isObject,
   isSealed,
   type KnownContainers,
+  prepareMap,
+  type PrepareMap,
   prepareState,
   requireSynchronous,
+  type ReviveMap,
   weightOf,
 } from "@quorate/base";
 import { adopt } from "./adopt.ts";
 import { encodeChunked } from "./chunked-codec.ts";
 import { type Copied, Decoy } from "./decoy.ts";
-import { decodeSealed } from "./state-codec.ts";
+import { decodeSealed, encodeSealed } from "./state-codec.ts";
 
 /**
  * A state up to this weight, a few objects, is always handed out as a decoy. That costs a microsecond.
@@ -41,9 +45,10 @@ export interface StateRules {
   lend<State>(state: State, guard: Guard): Loan<State>;
   /** @throws TypeError if `state` cannot be encoded. */
   keep<State>(state: State): State;
-  /** Returns a copy that is not frozen. */
-  thaw<State>(state: State): State;
-  decode(bytes: Uint8Array): unknown;
+  /** Returns a copy that is not frozen. The values of its maps are, unless `guard` is "all". */
+  thaw<State>(state: State, guard?: Guard): State;
+  /** @param revive - null refuses a `PersistentMap`. */
+  decode(bytes: Uint8Array, revive?: ReviveMap | null): unknown;
 }
 
 /** Parts of unsealed states that are known to be encodable. They are frozen, so one check is enough. */
@@ -52,10 +57,10 @@ export const knownParts: KnownContainers = new WeakMap();
 const sealedForms = new WeakMap<object, unknown>();
 
 /** Encodes a state of either rules. Use the result at once, or copy it. */
-export function encodeState(state: unknown): Uint8Array {
-  return isObject(state) && isSealed(state)
-    ? encodeChunked(state)
-    : encodePreparedAsView(prepareState(state, knownParts));
+export function encodeState(state: unknown, prepare: PrepareMap = prepareMap): Uint8Array {
+  if (!isObject(state) || !isSealed(state)) return encodePreparedAsView(prepareState(state, knownParts, prepare));
+  // Only deployed rooms have chunks, and they have no maps.
+  return hasChunks(state) ? encodeChunked(state) : encodeSealed(state, prepare);
 }
 
 /** Returns the rough size of a state of either rules, in bytes. */
@@ -77,12 +82,13 @@ class SealedLoan<State> implements Loan<State> {
   readonly state: State;
   readonly #original: State;
   readonly #decoy: Decoy<State> | null = null;
+  #mapValues: Decoy<object>[] | null = null;
 
   constructor(original: State, guard: Guard) {
     const sealed = sealedForm(original);
     if (isObject(sealed) && guard !== "none") {
-      if (guard === "all" || (guard === "small" && weightOf(sealed) <= DECOY_WEIGHT_MAX))
-        this.#decoy = new Decoy(sealed, "all");
+      if (guard === "all") this.#decoy = new Decoy(sealed, "all", (value) => this.#lendMapValue(value));
+      else if (guard === "small" && weightOf(sealed) <= DECOY_WEIGHT_MAX) this.#decoy = new Decoy(sealed, "all");
       else if (hasBytes(sealed)) this.#decoy = new Decoy(sealed, "bytes");
     }
     this.#original = original;
@@ -91,11 +97,18 @@ class SealedLoan<State> implements Loan<State> {
 
   check<T>(name: string, returned: T): T {
     this.#decoy?.requireUnchanged(name);
+    this.#mapValues?.forEach((value) => value.requireUnchanged(name, "map.get(…)"));
     return requireSynchronous(name, returned);
   }
 
   keep(next: State): State {
     return isObject(next) && next === this.state ? this.#original : adopt(next, this.#decoy?.originals);
+  }
+
+  #lendMapValue(value: object): object {
+    const decoy = new Decoy(value, "all");
+    (this.#mapValues ??= []).push(decoy);
+    return decoy.state;
   }
 }
 
@@ -103,6 +116,6 @@ class SealedLoan<State> implements Loan<State> {
 export const SEALED_STATES: StateRules = {
   lend: (state, guard) => new SealedLoan(state, guard),
   keep: (state) => adopt(state),
-  thaw: (state) => new Decoy(sealedForm(state), "all").state,
+  thaw: (state, guard) => new Decoy(sealedForm(state), "all", guard === "all" ? (value) => value : null).state,
   decode: decodeSealed,
 };
