@@ -7,7 +7,7 @@ import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 const page = readFileSync(new URL("../../docs/low-level/testing-your-machine.md", import.meta.url), "utf8");
 
-test("the machines on the page on testing a machine pass their suites", async () => {
+test("the machine on the page on testing a machine passes its suite", async () => {
   await using folder = exampleFolder();
   const { code, stdout, stderr } = await runExample(
     folder.path,
@@ -15,8 +15,7 @@ test("the machines on the page on testing a machine pass their suites", async ()
     [],
   );
   assert.equal(code, 0, stdout + stderr);
-  for (const name of ["queue", "stock"])
-    assert.match(stdout, new RegExp(`${name}: a command that throws leaves the state unchanged`));
+  assert.match(stdout, /queue: a command that throws leaves the state unchanged/u);
 });
 
 type Names = MachineDefinition<ReducerShape<string[], string, number>>;

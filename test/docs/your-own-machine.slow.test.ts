@@ -15,5 +15,5 @@ test("the machine on the page on your own state machine runs on all nodes, and i
   const here = program!.replace(/connect\(\[[^\]]*\]\)/u, "connect(endpoints)");
   const { code, stdout, stderr } = await runExample(folder.path, here, cluster.endpoints);
   assert.equal(code, 0, stderr);
-  assert.equal(stdout, "booked\ntaken by Ann\n{ A1: 'Ann' }\nfree: [ 'A2' ]\n");
+  assert.equal(stdout, "booked\ntaken by Ann\nPersistentMap(1) { 'A1' => 'Ann' }\nfree: [ 'A2' ]\n");
 });
