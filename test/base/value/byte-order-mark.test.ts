@@ -9,7 +9,7 @@ const MARK = "\uFEFF";
 test("only texts of more than 64 bytes that begin with a mark get a second one", () => {
   const doubled = (value: unknown) => {
     const bytes = encodeCbor(value);
-    return doubleLostMarks(bytes, scanValue(bytes, new DataView(bytes.buffer), bytes.length));
+    return doubleLostMarks(bytes, scanValue(bytes, new DataView(bytes.buffer), bytes.length).markedTexts);
   };
   const [short, long] = [61, 62].map((length) => MARK + "x".repeat(length));
   assert.deepEqual(doubled([short, "é".repeat(40)]), encodeCbor([short, "é".repeat(40)]));

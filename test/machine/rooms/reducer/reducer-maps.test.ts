@@ -20,7 +20,7 @@ type Command = readonly [(typeof VERBS)[number], number, typeof NONE];
 const shelves = fromReducer({
   ...head,
   initial: { now: NONE, saved: [NONE], picked: undefined as unknown, dueMs: Infinity },
-  apply(state, [verb, key, sent]: Command, { logTimeMs }) {
+  apply(state, [verb, key, sent]: Command, { logTimeMs, session }) {
     const { now, saved, picked } = state;
     const changes = {
       put: () => ({ now: now.with(key, { key }), dueMs: logTimeMs + key }),
@@ -28,7 +28,7 @@ const shelves = fromReducer({
       save: () => ({ saved: [now, saved[0]!] }),
       revert: () => ({ now: saved.at(-1)! }),
       clear: () => ({ now: NONE }),
-      pick: () => ({ picked: now.get(key) }),
+      pick: () => ({ picked: now.get(key), now: now.with(100 + session, { key }) }),
       replace: () => ({ now: sent }),
       throw: () => ({ now: now.with(key, { key }).with(Number.NaN, { key }) }),
       "return a function": () => ({ now: now.with(-1, { key }) }),
@@ -38,7 +38,7 @@ const shelves = fromReducer({
     return [{ ...state, ...changes[verb]() }, (verb === "return a function" ? String : seen) as unknown];
   },
   timer: { dueMs: ({ dueMs }) => dueMs, fire: (state) => ({ ...state, now: state.now.without(0), dueMs: Infinity }) },
-  sessionEnded: (state) => ({ ...state, now: state.now.without(1) }),
+  sessionEnded: (state, session) => ({ ...state, now: state.now.without(100 + session) }),
 });
 
 for (const [kind, setup] of KINDS) {
