@@ -5,6 +5,8 @@ export interface Expectation {
   readonly prints?: string | RegExp;
   /** It runs until it is stopped, which happens once it has printed everything. */
   readonly isEndless?: true;
+  /** It takes up to a minute, so an abridged run leaves it out. */
+  readonly isLong?: true;
   /** Code that provides what the example takes for granted. */
   readonly prelude?: string;
   /** Why it cannot run as it stands, and the change with which it runs. */
@@ -90,6 +92,7 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
     "guide/schedules 0": {
       prints: /^write the report\n/u,
       isEndless: true,
+      isLong: true,
       edit: { why: "it waits until 3 at night", from: "0 3 * * *", to: "* * * * *" },
     },
     "guide/service-discovery": { prints: /^now: \[ '(127\.0\.0\.1:\d+)' \]\nhttp:\/\/\1\/\n$/u },
@@ -187,7 +190,7 @@ export const EXPECTATIONS: Readonly<Record<string, Readonly<Record<string, Expec
     },
     "reference/api 32": TESTS_PASS,
     "reference/api 33": TESTS_PASS,
-    "reference/api 34": { prints: lines("no failure") },
+    "reference/api 34": { prints: lines("no failure"), isLong: true },
     "reference/api 37": { prelude: createDatabase("existing.db", "seats"), needs: "own cluster" },
   },
   "0c18ab4f": {

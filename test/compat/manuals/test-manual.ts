@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { type Commit, RELEASES, withoutHistory } from "../releases.ts";
 import { EXPECTATIONS } from "./expectations.ts";
 import { identify, type Program, readPrograms } from "./programs.ts";
@@ -67,7 +68,9 @@ export function testManual(commit: Commit, skippedPages: readonly string[]): voi
       const project = new Project(t, programs);
       for (const program of new Set([...named, ...programs])) {
         if (skippedPages.includes(pageOf(program))) continue;
-        await t.test(program.name, () => project.check(program, expectations[program.name] ?? {}));
+        const expected = expectations[program.name] ?? {};
+        if (IS_ABRIDGED && expected.isLong) continue;
+        await t.test(program.name, () => project.check(program, expected));
       }
     },
   );
