@@ -60,6 +60,8 @@ const { values, positionals } = parseArgs({
     "warm-up": { type: "string" },
     only: { type: "string" },
     peers: { type: "string" },
+    sides: { type: "string" },
+    profile: { type: "string" },
     against: { type: "string" },
     checkout: { type: "string", default: THIS_CHECKOUT },
     data: { type: "string" },
@@ -77,6 +79,10 @@ const { folder, kill, "one-node": oneNode } = values;
 /** Returns the value of an option, or `usual` if the command line does not have it. */
 function numberOr(name: Exclude<keyof typeof values, "kill" | "help" | "json" | "one-node">, usual: number): number {
   return Number(values[name] ?? usual);
+}
+
+function optionalNumber(text: string | undefined): number | undefined {
+  return text === undefined ? undefined : Number(text);
 }
 
 const seconds = numberOr("seconds", 8);
@@ -102,6 +108,13 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       peers: values.peers?.split(","),
       against: values.against,
       plot: values.plot,
+      library: {
+        sides: values.sides?.split(","),
+        entries: optionalNumber(values.keys),
+        seconds: optionalNumber(values.seconds),
+        warmUpSeconds: optionalNumber(values["warm-up"]),
+        profile: values.profile,
+      },
     }),
   counts: () => {
     const sizes = { callers: numberOr("callers", 256), waves: numberOr("rounds", 12) };

@@ -5,5 +5,13 @@ import { readFileSync } from "node:fs";
  * (proc(5)).
  */
 export function residentMiB(pid: number): number {
-  return Math.round(Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024);
+  return readMiB(pid, /VmRSS:\s+(\d+)/);
+}
+
+export function peakResidentMiB(pid: number): number {
+  return readMiB(pid, /VmHWM:\s+(\d+)/);
+}
+
+function readMiB(pid: number, field: RegExp): number {
+  return Math.round(Number(field.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024);
 }

@@ -1,9 +1,10 @@
-/** Runs Quorate, the bare program, etcd, Postgres and Redlock in turn, and compares them cold and warm. */
+/** Runs Quorate, the bare program, etcd, Postgres, Redlock and hashicorp/raft in turn, and compares them cold and warm. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { THIS_CHECKOUT } from "../checkout.ts";
 import { rounded } from "../rounded.ts";
 import { findBest, planSearch } from "./best-rate.ts";
+import { compareLibraries, LIBRARY_CASES, type LibraryOptions } from "./library/compare.ts";
 import { compareLocks, findLockPeer, LOCK_CASES } from "./locks.ts";
 import { plotOf } from "./plot.ts";
 import { findPostgres } from "./postgres.ts";
@@ -21,7 +22,7 @@ import {
 import { compareTails, TAIL_CASES, type TailOptions } from "./tail.ts";
 
 export interface PeersOptions extends TailOptions {
-  /** Names of the loads to run; all if empty. */
+  /** Names of the loads to run; all if empty. "library" stands for all of its loads. */
   readonly only: readonly string[];
   /** Names of the peers to run. The default is all, or none if there is another checkout. */
   readonly peers: readonly string[] | undefined;
@@ -29,9 +30,10 @@ export interface PeersOptions extends TailOptions {
   readonly against: string | undefined;
   /** The SVG file that gets latency against throughput. */
   readonly plot: string | undefined;
+  readonly library: LibraryOptions;
 }
 
-const PEERS: readonly string[] = ["bare", "etcd", "Postgres", "Redlock"];
+const PEERS: readonly string[] = ["bare", "etcd", "Postgres", "Redlock", "raft"];
 
 interface Case extends Pick<Load, "operation" | "connections" | "groups" | "tenants"> {
   /** With "best", each system gets the number with which it is fastest. */
@@ -78,8 +80,9 @@ const CURVE = { name: "put-256", callers: [1, 4, 16, 64, 256, 1_024], seconds: 2
 type Runs = Map<string, Map<string, StepResult[][]>>;
 
 export async function comparePeers(options: PeersOptions): Promise<object> {
-  const { only, peers, plot } = options;
-  const names = Object.keys({ ...CASES, ...TAIL_CASES, ...LOCK_CASES });
+  const { peers, plot } = options;
+  const only = options.only.flatMap((name) => (name === "library" ? Object.keys(LIBRARY_CASES) : name));
+  const names = Object.keys({ ...CASES, ...TAIL_CASES, ...LOCK_CASES, ...LIBRARY_CASES });
   const unknown = only.find((name) => !names.includes(name));
   if (unknown !== undefined) throw new Error(`--only ${unknown}: the loads are ${names.join(", ")}`);
   const unknownPeer = peers?.find((name) => !PEERS.includes(name));
@@ -108,6 +111,7 @@ export async function comparePeers(options: PeersOptions): Promise<object> {
       const finders = { Redlock: () => findLockPeer("Redlock"), etcd: () => findLockPeer("etcd") };
       rows.push(...(await compareLocks(name, findSystems(options, finders), inFolder)));
     }
+    for (const name of choose(LIBRARY_CASES)) rows.push(...(await compareLibraries(name, options.library, inFolder)));
     return { rounds: options.rounds, rows };
   } finally {
     rmSync(folder, { recursive: true });

@@ -10,6 +10,7 @@ import { pause } from "../../packages/cli/src/tools/bench/load.ts";
 import { loadCheckout } from "../checkout.ts";
 import { familyCpuMicros } from "../cpu-time.ts";
 import { residentMiB } from "../resident-memory.ts";
+import { buildGo } from "./build-go.ts";
 import { countSnapshots } from "./snapshot-count.ts";
 
 /** The operations of shop-app.mjs. */
@@ -127,9 +128,8 @@ export function findEtcd(folder: string): System | string {
   const packages = "install Debian's etcd-server, golang-go and golang-etcd-server-dev";
   if (spawnSync("etcd", ["--version"]).status !== 0) return `etcd does not start: ${packages}`;
   const program = join(folder, "etcd-load");
-  const env = { GOPATH: "/usr/share/gocode", ...process.env, GO111MODULE: "off" };
-  const built = spawnSync("go", ["build", "-o", program], { cwd: here("etcd-load"), env, encoding: "utf8" });
-  if (built.status !== 0) return `its client does not compile (${built.error?.message ?? built.stderr}): ${packages}`;
+  const problem = buildGo(here("etcd-load"), program);
+  if (problem !== null) return `its client does not compile (${problem}): ${packages}`;
   return { loadCommand: [program], warmUpSeconds: 2, start: startEtcd };
 }
 

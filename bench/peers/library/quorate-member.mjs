@@ -1,0 +1,82 @@
+// A process with an embedded node, which answers the requests of `member.ts`. It is JavaScript, so it needs no loader.
+import { writeFileSync } from "node:fs";
+import { Session } from "node:inspector/promises";
+import { createInterface } from "node:readline";
+import { promisify } from "node:util";
+import { createNode, QuorateError } from "quorate";
+import { MACHINES } from "./machines.mjs";
+
+const { id, data, addresses, machine, join, profile } = JSON.parse(process.argv[2]);
+const inspector = new Session();
+if (profile !== undefined) {
+  inspector.connect();
+  await inspector.post("Profiler.enable");
+  await inspector.post("Profiler.start");
+}
+
+const node = await createNode({
+  cluster: "library",
+  id,
+  data,
+  join,
+  peers: new Map(addresses.map((address, index) => [index + 1, address])),
+  machines: [MACHINES[machine]],
+  onFailed(error) {
+    console.error(error);
+    process.exit(1);
+  },
+});
+const client = node.machine(MACHINES[machine]);
+let tally = { latenciesMs: [], failed: 0 };
+let running = [];
+let isStopped = false;
+
+async function keepCalling(entries) {
+  while (!isStopped) {
+    const index = Math.floor(Math.random() * entries);
+    const startedMs = performance.now();
+    try {
+      await client.call([index, index + 1]);
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      if (tally.failed++ === 0) console.error(`a call failed with ${error.code}: ${error.message}`);
+    }
+    tally.latenciesMs.push(performance.now() - startedMs);
+  }
+}
+
+const handlers = {
+  status() {
+    const { role, round, applied, checkpoint } = node.status();
+    return { isLeader: role === "leader", term: round, applied, snapshot: checkpoint };
+  },
+  change: ({ from, to }) => client.call([from, to]),
+  size: () => client.read(null, { level: "stale", at: id }),
+  start({ callers, entries }) {
+    tally = { latenciesMs: [], failed: 0 };
+    isStopped = false;
+    running = Array.from({ length: callers }, () => keepCalling(entries));
+  },
+  async stop() {
+    isStopped = true;
+    await Promise.all(running);
+    const sorted = Float64Array.from(tally.latenciesMs).sort();
+    return { calls: sorted.length, failed: tally.failed, p50Ms: sorted[sorted.length >> 1], slowestMs: sorted.at(-1) };
+  },
+  async snapshot() {
+    // A request for the first chunk of the present state makes the replica take a checkpoint.
+    const { replica } = node;
+    await promisify(replica.snapshot).call(replica, 0, 0, replica.state().revision);
+  },
+  async profile({ phase }) {
+    const stopped = await inspector.post("Profiler.stop");
+    writeFileSync(`${profile}-${phase}.cpuprofile`, JSON.stringify(stopped.profile));
+    await inspector.post("Profiler.start");
+  },
+};
+
+for await (const line of createInterface(process.stdin)) {
+  const request = JSON.parse(line);
+  console.log(JSON.stringify((await handlers[request.kind](request)) ?? null));
+}
+process.exit();

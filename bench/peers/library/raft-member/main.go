@@ -1,0 +1,190 @@
+// A process with a member of hashicorp/raft, which answers the requests of ../member.ts.
+package main
+
+import (
+	"encoding/binary"
+	"encoding/gob"
+	"encoding/json"
+	"io"
+	"log"
+	"math/rand"
+	"os"
+	"path/filepath"
+	"sort"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb"
+)
+
+const timeout = 10 * time.Second
+
+func must[T any](value T, err error) T {
+	exitOn(err)
+	return value
+}
+
+func exitOn(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// machine is the counterpart of `counts` in ../machines.mjs.
+type machine struct{ counts map[string]int }
+
+func (m *machine) Apply(entry *raft.Log) any {
+	from, to := binary.BigEndian.Uint32(entry.Data), binary.BigEndian.Uint32(entry.Data[4:])
+	for index := from; index < to; index++ {
+		m.counts["item/"+strconv.Itoa(int(index))]++
+	}
+	return nil
+}
+
+// Snapshot copies the map, because Persist runs concurrently with Apply.
+func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
+	copied := snapshot{make([]string, 0, len(m.counts)), make([]int, 0, len(m.counts))}
+	for key, count := range m.counts {
+		copied.Keys = append(copied.Keys, key)
+		copied.Counts = append(copied.Counts, count)
+	}
+	return copied, nil
+}
+
+func (m *machine) Restore(source io.ReadCloser) error {
+	var saved snapshot
+	exitOn(gob.NewDecoder(source).Decode(&saved))
+	m.counts = make(map[string]int, len(saved.Keys))
+	for index, key := range saved.Keys {
+		m.counts[key] = saved.Counts[index]
+	}
+	return nil
+}
+
+type snapshot struct {
+	Keys   []string
+	Counts []int
+}
+
+func (s snapshot) Persist(sink raft.SnapshotSink) error {
+	exitOn(gob.NewEncoder(sink).Encode(s))
+	return sink.Close()
+}
+
+func (snapshot) Release() {}
+
+type settings struct {
+	ID        int
+	Data      string
+	Addresses []string
+}
+
+func startNode(own settings) *raft.Raft {
+	address := own.Addresses[own.ID-1]
+	config := raft.DefaultConfig()
+	config.LocalID = raft.ServerID(address)
+	config.LogOutput = io.Discard
+	// With the default of 64, one sync could not serve all callers.
+	config.MaxAppendEntries = 1024
+	snapshots := must(raft.NewFileSnapshotStore(own.Data, 1, io.Discard))
+	bolt := must(raftboltdb.NewBoltStore(filepath.Join(own.Data, "raft.db")))
+	transport := must(raft.NewTCPTransport(address, nil, 3, timeout, io.Discard))
+	var voters []raft.Server
+	for _, each := range own.Addresses {
+		voters = append(voters, raft.Server{ID: raft.ServerID(each), Address: raft.ServerAddress(each)})
+	}
+	exitOn(raft.BootstrapCluster(config, bolt, bolt, snapshots, transport, raft.Configuration{Servers: voters}))
+	cached := must(raft.NewLogCache(4096, bolt))
+	return must(raft.NewRaft(config, &machine{map[string]int{}}, cached, bolt, snapshots, transport))
+}
+
+type tally struct {
+	latenciesMs []float64
+	failed      int
+}
+
+type member struct {
+	node      *raft.Raft
+	isStopped atomic.Bool
+	// Each caller sends one tally when it stops.
+	tallies chan tally
+}
+
+func (m *member) change(from, to int) error {
+	command := make([]byte, 8)
+	binary.BigEndian.PutUint32(command, uint32(from))
+	binary.BigEndian.PutUint32(command[4:], uint32(to))
+	return m.node.Apply(command, timeout).Error()
+}
+
+func (m *member) keepCalling(entries int) {
+	var own tally
+	for !m.isStopped.Load() {
+		index, started := rand.Intn(entries), time.Now()
+		if m.change(index, index+1) != nil {
+			own.failed++
+		}
+		own.latenciesMs = append(own.latenciesMs, time.Since(started).Seconds()*1000)
+	}
+	m.tallies <- own
+}
+
+func (m *member) stop() any {
+	m.isStopped.Store(true)
+	var all []float64
+	failed := 0
+	for caller := 0; caller < cap(m.tallies); caller++ {
+		each := <-m.tallies
+		all = append(all, each.latenciesMs...)
+		failed += each.failed
+	}
+	sort.Float64s(all)
+	return map[string]any{"calls": len(all), "failed": failed, "p50Ms": all[len(all)/2], "slowestMs": all[len(all)-1]}
+}
+
+type request struct {
+	Kind                       string
+	From, To, Callers, Entries int
+}
+
+func (m *member) answer(asked request) any {
+	switch asked.Kind {
+	case "status":
+		stats := m.node.Stats()
+		return map[string]any{
+			"isLeader": m.node.State() == raft.Leader,
+			"term":     json.Number(stats["term"]),
+			"applied":  json.Number(stats["applied_index"]),
+			"snapshot": json.Number(stats["last_snapshot_index"]),
+		}
+	case "change":
+		exitOn(m.change(asked.From, asked.To))
+	case "start":
+		m.isStopped.Store(false)
+		m.tallies = make(chan tally, asked.Callers)
+		for caller := 0; caller < asked.Callers; caller++ {
+			go m.keepCalling(asked.Entries)
+		}
+	case "stop":
+		return m.stop()
+	case "snapshot":
+		exitOn(m.node.Snapshot().Error())
+	default:
+		log.Fatalf("unknown request %q", asked.Kind)
+	}
+	return nil
+}
+
+func main() {
+	var own settings
+	exitOn(json.Unmarshal([]byte(os.Args[1]), &own))
+	self := member{node: startNode(own)}
+	requests, replies := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	for requests.More() {
+		var asked request
+		exitOn(requests.Decode(&asked))
+		exitOn(replies.Encode(self.answer(asked)))
+	}
+}
