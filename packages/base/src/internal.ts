@@ -104,7 +104,7 @@ export { TextCache } from "./text-cache.ts";
 export { decodeTuple, encodeTuple, tupleCodec } from "./tuple-codec.ts";
 export { type LiteralHint, type Literals } from "./literal-hint.ts";
 export { type Uninferred } from "./uninferred.ts";
-export { contentsOf, createContents, type MapContents } from "./map/contents.ts";
+export { contentsOf, MapContents } from "./map/contents.ts";
 export type { MapKey } from "./map/keys.ts";
 export { cborWithMaps, decodeWithMaps, encodeWithMaps, prepareMap, reviveMap } from "./map/map-cbor.ts";
 export { decodePages, encodePages } from "./map/pages.ts";

@@ -54,6 +54,7 @@ const list = fc.array(scalar, { maxLength: 3 });
 const anyKey = fc.oneof(scalar, list);
 const anyValue = fc.oneof(
   fc.double(),
+  fc.integer({ min: 120, max: 130 }).map((length) => "v".repeat(length)),
   text,
   fc.constantFrom(undefined, null, Number.NaN, -0, 5n, { at: new Date(5), tags: new Set([[1]]) }, Uint8Array.of(255)),
 );
@@ -64,7 +65,7 @@ const anyRange = fc.oneof(
 const anyChange = fc.record({ key: anyKey, value: anyValue, deletes: fc.nat(3).map((draw) => draw === 0) });
 
 test("each version of a map behaves as a sorted array, and equal maps have equal bytes and weights", (t) => {
-  t.after(lowerKnobs({ "maps.pageWeight": 300 }));
+  t.after(lowerKnobs({ "maps.pageWeight": 300, "maps.blockLengthMax": 60 }));
   fc.assert(
     fc.property(fc.array(anyChange, { maxLength: 120, size: "max" }), fc.array(anyRange), (changes, ranges) => {
       const versions = [{ map: PersistentMap.empty<MapKey>(), sorted: [] as Entry[] }];
@@ -91,6 +92,8 @@ test("each version of a map behaves as a sorted array, and equal maps have equal
         for (const range of ranges) assert.deepEqual([...map.entries(range)], select(sorted, range));
         for (const twin of [PersistentMap.from(sorted.toReversed()), decodeWithMaps(encodeWithMaps(map))]) {
           assert.deepEqual(twin, map);
+          for (const { key } of changes.slice(0, 3))
+            assert.deepEqual((twin as typeof map).with(key, 0), map.with(key, 0));
           assert.deepEqual(encodeWithMaps(twin), encodeWithMaps(map));
           assert.equal(contentsOf(twin as never).weight, contentsOf(map as never).weight);
         }
@@ -100,7 +103,8 @@ test("each version of a map behaves as a sorted array, and equal maps have equal
   );
 });
 
-test("old versions keep their entries while a tree of several levels grows and shrinks", () => {
+test("old versions keep their entries while a tree of several levels grows and shrinks", (t) => {
+  t.after(lowerKnobs({ "maps.blockLengthMax": 40 }));
   const random = seededRandom(1);
   const model = new Map<number, number>();
   const kept = [];

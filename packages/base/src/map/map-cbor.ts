@@ -8,7 +8,7 @@ import { concatenate } from "../concatenate.ts";
 import { decodeValue, encodeValue, tagAsMap } from "../value/cbor.ts";
 import type { AnyMap } from "../value/map-brand.ts";
 import type { PreparedMap } from "../value/prepare.ts";
-import { contentsOf, createContents } from "./contents.ts";
+import { contentsOf, MapContents } from "./contents.ts";
 import { decodePages, encodePages } from "./pages.ts";
 import { mapOf } from "./persistent-map.ts";
 
@@ -36,7 +36,7 @@ export function prepareMap(map: AnyMap, bytesMax: number = Infinity): PreparedMa
 }
 
 export function reviveMap(pages: Uint8Array): AnyMap {
-  const contents = createContents();
+  const contents = new MapContents();
   decodePages(pages, contents);
   return mapOf(contents);
 }

@@ -10,18 +10,18 @@ import { Knob } from "../knobs.ts";
 import { decodeCbor, encodePrepared } from "../value/cbor.ts";
 import { prepareNumber } from "../value/special-value.ts";
 import { findValueEnds } from "../value/scan.ts";
-import { type MapContents, weighEntry } from "./contents.ts";
+import { ALL_KEYS, type MapContents, type PackedEntry, weighEntry } from "./contents.ts";
 import { type MapKey, packKey, unpackKey } from "./keys.ts";
 import { packBytes, type PackedValue, unpackBytes } from "./values.ts";
 
 /** A page ends with the entry that reaches this weight. Audits compare the bytes, so another number needs a new log version. */
-const PAGE_WEIGHT = /* @__PURE__ */ new Knob("maps.pageWeight", 32 << 10);
+const PAGE_WEIGHT = /* @__PURE__ */ new Knob("maps.pageWeight", 16 << 10);
 
-export function* encodePages({ tree }: MapContents): Generator<Uint8Array, void> {
+export function* encodePages(contents: MapContents): Generator<Uint8Array, void> {
   const weightMax = PAGE_WEIGHT.value;
   let page = new PageWriter();
-  for (const entry of tree.entries(undefined, [])) {
-    page.add(entry[0], entry[1]);
+  for (const [key, value] of contents.read()) {
+    page.add(key, value);
     if (page.weight < weightMax) continue;
     yield page.encode();
     page = new PageWriter();
@@ -64,17 +64,17 @@ export function decodePages(bytes: Uint8Array, contents: MapContents): void {
     if (taken === ends.length) throw badPage("a value is missing");
     return bytes.subarray(taken === 0 ? 0 : ends[taken - 1], ends[taken++]);
   };
-  let lastKey = contents.tree.maxKey() ?? "";
+  let lastKey = contents.read({ ...ALL_KEYS, descending: true }).next().value?.[0] ?? "";
   while (taken < ends.length) {
     const [keys, numbers] = checkHead(decodeCbor(takeItem()));
+    const entries: PackedEntry[] = [];
     for (let index = 0; index < keys.length; index++) {
       const key = packKey(keys[index]);
       if (key <= lastKey) throw badPage("its keys are out of order");
-      const value = numbers[index] ?? packBytes(takeItem());
-      contents.tree.set(key, value);
-      contents.weight += weighEntry(key, value);
+      entries.push([key, numbers[index] ?? packBytes(takeItem())]);
       lastKey = key;
     }
+    contents.append(entries);
   }
 }
 

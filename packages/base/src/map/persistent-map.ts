@@ -2,7 +2,7 @@ import { type AnyMap, isPersistentMap, MAP_CONTENTS } from "../value/map-brand.t
 import { isObject } from "../value/parts.ts";
 import { sealAsMap } from "../value/sealed.ts";
 import { showData } from "../value/show-data.ts";
-import { contentsOf, copyContents, createContents, deleteEntry, type MapContents, putEntry } from "./contents.ts";
+import { contentsOf, MapContents } from "./contents.ts";
 import { type MapKey, packKey, unpackKey } from "./keys.ts";
 import { type MapRange, packRange, readRange } from "./ranges.ts";
 import { freezeDeeply, packValue, unpackValue } from "./values.ts";
@@ -59,45 +59,45 @@ export class PersistentMap<out Key extends MapKey = MapKey, out Value = unknown>
   }
 
   static empty<Key extends MapKey = string, Value = unknown>(): PersistentMap<Key, Value> {
-    return new PersistentMap(createContents(), freezeDeeply);
+    return new PersistentMap(new MapContents(), freezeDeeply);
   }
 
   /** Takes a `Map`, or other pairs such as those of `Object.entries`. If a key occurs twice, its last value counts. */
   static from<Key extends MapKey, Value>(entries: Iterable<readonly [Key, Value]>): PersistentMap<Key, Value> {
     if (!isObject(entries) || !(Symbol.iterator in entries)) throw notPairs(entries);
-    const contents = createContents();
+    const contents = new MapContents();
     for (const entry of entries) {
       if (!Array.isArray(entry) || entry.length !== 2) throw notPairs(entry);
-      putEntry(contents, packKey(entry[0]), packValue(entry[1]));
+      contents.set(packKey(entry[0]), packValue(entry[1]));
     }
     return new PersistentMap(contents, freezeDeeply);
   }
 
   get size(): number {
-    return this.#contents.tree.size;
+    return this.#contents.size;
   }
 
   has(key: Key): boolean {
-    return this.#contents.tree.get(packKey(key)) !== undefined;
+    return this.#contents.get(packKey(key)) !== undefined;
   }
 
   get(key: Key): Value | undefined {
-    const packed = this.#contents.tree.get(packKey(key));
+    const packed = this.#contents.get(packKey(key));
     return packed === undefined ? undefined : this.#give(unpackValue(packed));
   }
 
   /** Returns a map in which `key` has `value`. */
   with(key: Key, value: Value): PersistentMap<Key, Value> {
-    const contents = copyContents(this.#contents);
-    putEntry(contents, packKey(key), packValue(value));
+    const contents = this.#contents.clone();
+    contents.set(packKey(key), packValue(value));
     return new PersistentMap(contents, this.#handOut);
   }
 
   /** Returns a map that lacks `key`; this one if it lacks the key already. */
   without(key: Key): PersistentMap<Key, Value> {
     if (!this.has(key)) return this;
-    const contents = copyContents(this.#contents);
-    deleteEntry(contents, packKey(key));
+    const contents = this.#contents.clone();
+    contents.set(packKey(key), undefined);
     return new PersistentMap(contents, this.#handOut);
   }
 

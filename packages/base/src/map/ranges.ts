@@ -1,6 +1,6 @@
 import { isObject } from "../value/parts.ts";
 import { showData } from "../value/show-data.ts";
-import type { MapContents } from "./contents.ts";
+import { ALL_KEYS, type MapContents, type PackedRange } from "./contents.ts";
 import { type MapKey, packKey } from "./keys.ts";
 import type { PackedValue } from "./values.ts";
 
@@ -21,25 +21,19 @@ export interface MapRange<Key extends MapKey = MapKey> {
   readonly descending?: boolean | undefined;
 }
 
-/** Packed keys from `low` on, and below `high`. */
-export interface PackedRange {
-  readonly low: string;
-  readonly high: string;
-  readonly descending: boolean;
-}
-
 const HIGHEST_UNIT = "\uffff";
 
 /** @throws TypeError for an unknown or invalid option. */
-export function packRange(range: MapRange = {}): PackedRange {
+export function packRange(range: MapRange | undefined): PackedRange {
+  if (range === undefined) return ALL_KEYS;
   if (!isObject(range) || Array.isArray(range)) throw badRange(`${showData(range)} is not a range`);
   const { from, after, end, prefix, descending = false, ...others } = range;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) throw badRange(`${JSON.stringify(unknown)} is not an option`);
   if (typeof descending !== "boolean") throw badRange(`"descending" must be true or false`);
   if (typeof prefix === "number") throw badRange(`"prefix" must be a string or an array`);
-  const lows = [""];
-  const highs = [HIGHEST_UNIT];
+  const lows = [ALL_KEYS.low];
+  const highs = [ALL_KEYS.high];
   if (from !== undefined) lows.push(packKey(from));
   if (after !== undefined) lows.push(`${packKey(after)}\x00`);
   if (end !== undefined) highs.push(packKey(end));
@@ -52,14 +46,11 @@ export function packRange(range: MapRange = {}): PackedRange {
 }
 
 export function* readRange<Item>(
-  { tree }: MapContents,
-  { low, high, descending }: PackedRange,
+  contents: MapContents,
+  range: PackedRange,
   unpack: (key: string, value: PackedValue) => Item,
 ): Generator<Item, undefined> {
-  for (const [key, value] of descending ? tree.entriesReversed(high, undefined, true) : tree.entries(low)) {
-    if (descending ? key < low : key >= high) return;
-    yield unpack(key, value);
-  }
+  for (const [key, value] of contents.read(range)) yield unpack(key, value);
 }
 
 /** Returns the lowest string above all that begin with a packed key. */

@@ -11,7 +11,6 @@ export interface SortedMap<K, V> {
   delete(key: K): boolean;
   /** Returns the lowest key; undefined if the map is empty. */
   minKey(): K | undefined;
-  maxKey(): K | undefined;
   /** Returns the lowest key above `key`. */
   nextHigherKey(key: K): K | undefined;
   /** Returns the pair of `key`, or else of the highest key below it. */
@@ -45,6 +44,6 @@ export function compareKeys(left: string, right: string): number {
 }
 
 /** Creates an empty map that is ordered by `compare`. */
-export function createSortedMap<K, V>(compare: (left: K, right: K) => number): SortedMap<K, V> {
-  return new sortedBtree.default<K, V>(undefined, compare);
+export function createSortedMap<K, V>(compare: (left: K, right: K) => number, nodeSizeMax?: number): SortedMap<K, V> {
+  return new sortedBtree.default<K, V>(undefined, compare, nodeSizeMax);
 }

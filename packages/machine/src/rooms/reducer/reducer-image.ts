@@ -10,11 +10,11 @@
 import {
   type AnyMap,
   contentsOf,
-  createContents,
   decodeCbor,
   decodePages,
   encodeCbor,
   encodePages,
+  MapContents,
   mapOf,
   type ReviveMap,
   tagAsMap,
@@ -52,13 +52,13 @@ export function restoreReducer<State, Restored>(
 ): Restore<Restored> {
   const head: Uint8Array[] = [];
   const maps: AnyMap[] = [];
-  let unfinished = createContents();
+  let unfinished = new MapContents();
   const read = (record: Uint8Array): void => {
     if (head.length < 2) head.push(record);
     else if (record.length > 0) decodePages(record, unfinished);
     else {
       maps.push(mapOf(unfinished));
-      unfinished = createContents();
+      unfinished = new MapContents();
     }
   };
   return recordRestore(read, () => {
@@ -69,7 +69,7 @@ export function restoreReducer<State, Restored>(
       if (used === maps.length) throw corruptImage("it lacks entries of a map");
       return maps[used++]!;
     });
-    if (used < maps.length || unfinished.tree.size > 0) throw corruptImage("it has entries that belong to no map");
+    if (used < maps.length || unfinished.size > 0) throw corruptImage("it has entries that belong to no map");
     return finish({ state, dueMs: decodeDueMs(decodeCbor(dueMs)) });
   });
 }

@@ -3,10 +3,11 @@ import { contentsOf, hasMaps, isObject, isPersistentMap, type MapContents, parts
 /** Whether a `PersistentMap` has served as a queue between two sealed states: it is smaller, or has lost its first key. */
 export function hasDequeued(before: unknown, after: unknown): boolean {
   const laterMaps = findMaps(after);
-  return findMaps(before).some(({ tree }, index) => {
-    const later = laterMaps[index]?.tree;
-    if (later === undefined || later.size < tree.size) return true;
-    return tree.size > 0 && later.get(tree.minKey()!) === undefined;
+  return findMaps(before).some((earlier, index) => {
+    const later = laterMaps[index];
+    if (later === undefined || later.size < earlier.size) return true;
+    const [first] = earlier.read();
+    return first !== undefined && later.get(first[0]) === undefined;
   });
 }
 

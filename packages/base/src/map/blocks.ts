@@ -1,0 +1,89 @@
+/**
+ * A block is a string with some packed entries of a `PersistentMap`, in ascending order. Each entry has:
+ *
+ * - the lengths of its key and its value, with seven bits in each character, the lowest first
+ * - its key and its value. A number has the length 0, and takes eight characters.
+ *
+ * Blocks exist only in memory.
+ */
+import { packBytes, type PackedValue } from "./values.ts";
+
+const NUMBER_LENGTH = 8;
+const MORE_BITS = 0x80;
+
+const number = /* @__PURE__ */ new Float64Array(1);
+const numberBytes = /* @__PURE__ */ new Uint8Array(number.buffer);
+
+export function writeEntry(key: string, value: PackedValue): string {
+  if (typeof value === "string") return writeLength(key.length) + writeLength(value.length) + key + value;
+  number[0] = value;
+  return writeLength(key.length) + writeLength(0) + key + packBytes(numberBytes);
+}
+
+function writeLength(length: number): string {
+  if (length < MORE_BITS) return String.fromCharCode(length);
+  return String.fromCharCode(MORE_BITS | (length % MORE_BITS)) + writeLength(length >>> 7);
+}
+
+/** In V8, a slice keeps its whole source alive, and so do the parts of a `+`. `join` copies the characters. */
+export function copyText(text: string): string {
+  return [text.slice(0, 1), text.slice(1)].join("");
+}
+
+/** Walks over the entries of a block. It begins before the first. */
+export class BlockCursor {
+  /** The present entry takes the characters from `start` to `end`. */
+  start = 0;
+  end = 0;
+  readonly #block: string;
+  #keyStart = 0;
+  #valueStart = 0;
+  #isNumber = false;
+
+  constructor(block: string) {
+    this.#block = block;
+  }
+
+  get key(): string {
+    return this.#block.slice(this.#keyStart, this.#valueStart);
+  }
+
+  get value(): PackedValue {
+    if (!this.#isNumber) return this.#block.slice(this.#valueStart, this.end);
+    for (let at = 0; at < NUMBER_LENGTH; at++) numberBytes[at] = this.#block.charCodeAt(this.#valueStart + at);
+    return number[0]!;
+  }
+
+  /** Returns false after the last entry. */
+  next(): boolean {
+    this.start = this.end;
+    if (this.start === this.#block.length) return false;
+    const keyLength = this.#readLength();
+    const valueLength = this.#readLength();
+    this.#isNumber = valueLength === 0;
+    this.#keyStart = this.end;
+    this.#valueStart = this.end + keyLength;
+    this.end = this.#valueStart + (this.#isNumber ? NUMBER_LENGTH : valueLength);
+    return true;
+  }
+
+  /** Moves to the entry of `key`. Returns false if there is none. */
+  find(key: string): boolean {
+    // Neighbours begin alike, so their last character tells them apart sooner.
+    const last = key.charCodeAt(key.length - 1);
+    while (this.next()) if (this.#block.charCodeAt(this.#valueStart - 1) === last && this.key === key) return true;
+    return false;
+  }
+
+  /** Sets `start` and `end` to where a new key belongs. */
+  findGap(key: string): void {
+    this.end = 0;
+    while (this.next()) if (this.key > key) break;
+    this.end = this.start;
+  }
+
+  #readLength(): number {
+    const unit = this.#block.charCodeAt(this.end++);
+    return unit < MORE_BITS ? unit : unit - MORE_BITS + this.#readLength() * MORE_BITS;
+  }
+}
