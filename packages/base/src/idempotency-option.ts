@@ -4,9 +4,8 @@
  */
 import { type ArgumentRule, checkArguments, knownFields, type Signature } from "./arguments.ts";
 
-const EXPECTED =
-  'an object without "idempotencyKey", which this call cannot obey. ' +
-  "Remove it, or make the change within q.transact(run, { idempotencyKey })";
+const EXPECTED = 'an object without "idempotencyKey", which this call cannot obey. ';
+const USE_TRANSACT = "Remove it, or make the change within q.transact(run, { idempotencyKey })";
 
 /** Null counts as absent, because `headers.get` returns it. */
 export function idempotencyKeyIn(options: unknown): unknown {
@@ -32,10 +31,11 @@ function surplus(value: unknown): string {
 }
 
 function withoutKey(rule: ArgumentRule): ArgumentRule {
-  return (options) => (options === undefined || idempotencyKeyIn(options) === undefined ? rule(options) : EXPECTED);
+  return (options) =>
+    options === undefined || idempotencyKeyIn(options) === undefined ? rule(options) : EXPECTED + USE_TRANSACT;
 }
 
 /** @throws QuorateError `BAD_OPTION` if `options` has an idempotency key. */
-export function refuseIdempotencyKey(method: string, options: unknown): void {
-  if (idempotencyKeyIn(options) !== undefined) checkArguments(method, { options: () => EXPECTED }, [options]);
+export function refuseIdempotencyKey(method: string, options: unknown, advice: string = USE_TRANSACT): void {
+  if (idempotencyKeyIn(options) !== undefined) checkArguments(method, { options: () => EXPECTED + advice }, [options]);
 }

@@ -215,3 +215,4 @@ export {
   type Lineage,
   lineageOf,
 } from "./contract/lineage.ts";
+export { decodeQueryWatch, type QueryWatchRequest } from "./contract/query-watch.ts";

@@ -50,6 +50,7 @@ export {
   type RequestArguments,
   type WatchRequest,
 } from "./machine-client.ts";
+export { type QueryTarget, watchQuery } from "./watch-query.ts";
 export {
   type AsyncClosable,
   type Check,

@@ -82,3 +82,4 @@ export type { LogEntry, ReplicatedLog } from "./logs/types.ts";
 export type { ReplicatedStore, ReplicateOptions, StoreReplica } from "./logs/store-types.ts";
 export { POSITION_RULE } from "./logs/entries.ts";
 export { StoreOperator, type StoreStatus } from "./logs/store-operator.ts";
+export { WATCH_QUERY } from "./watch-query.ts";

@@ -30,6 +30,7 @@ import { type MachineClient, machineClient, prepare, type RequestArguments } fro
 import { isUnknownQuery, type Listing, listRooms, needsNewerNodes } from "./room-pages.ts";
 import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
 import { misuse } from "./transactions/arguments.ts";
+import { WATCH_QUERY, watchAnswers } from "./watch-query.ts";
 
 /** Typed client of the state machine of one key. */
 export interface KeyClient<State, Command, Result, Query, Answer> extends Transactional<
@@ -51,7 +52,8 @@ export interface KeyClient<State, Command, Result, Query, Answer> extends Transa
   read(...query: RequestArguments<Query, ReadOptions>): Promise<Answer>;
   /**
    * Yields the present state of the key, then the latest state after each change. It continues
-   * after lost connections, elections and outages, and ends when you leave the loop.
+   * after lost connections, elections and outages, and ends when you leave the loop. `watchQuery` follows only the
+   * answer to a query.
    */
   watch(options?: CallOptions): AsyncIterable<State>;
   /**
@@ -178,6 +180,7 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
           return reply.answer;
         },
         watch: (options = {}) => (forCalls ??= typedClient(caller)).watch(key, options),
+        [WATCH_QUERY]: (query: Query, options?: CallOptions) => watchRoomQuery(caller, definition, key, query, options),
         location: (options) => groups.locate(name, key, options),
       };
     },
@@ -191,6 +194,21 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
     },
   };
   return client as KeyedClientOf<State, Command, Result, Query, Answer>;
+}
+
+async function* watchRoomQuery<State, Command, Result, Query, Answer>(
+  caller: Caller,
+  { name, codecs }: RoomsDefinition<State, Command, Result, Query, Answer>,
+  key: string,
+  query: Query,
+  options: CallOptions | undefined,
+): AsyncGenerator<Answer, void> {
+  const read = prepare(name, "query", () => codecs.query.encode({ kind: "ask", key, query }));
+  for await (const bytes of watchAnswers(caller, name, { read, prefix: key }, options)) {
+    const reply = codecs.answer.decode(bytes);
+    if (reply.kind !== "ask") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);
+    yield reply.answer;
+  }
 }
 
 function planCall<State, Command, Result, Query, Answer>(

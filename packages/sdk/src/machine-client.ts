@@ -10,6 +10,12 @@ import {
   type ReadOptions,
   type Shape,
 } from "@quorate/machine";
+import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
+
+/** The advice for a machine that is not keyed, and so cannot join a transaction. */
+const REMEMBER_IDS =
+  "Send the key in the command, and let the machine remember the ids of requests in its state. " +
+  'See "Remember the ids of requests" in docs/low-level/large-states.md';
 
 /**
  * The arguments of a method: a request and its options. The request is optional if its type
@@ -39,7 +45,7 @@ export interface MachineClient<S extends Shape> {
    * ends when you leave the loop. There is no time limit unless `options.timeoutMs` sets one.
    *
    * A machine made by `fromReducer` yields its present state, then the latest state after each
-   * change: `for await (const state of client.watch())`.
+   * change: `for await (const state of client.watch())`. `watchQuery` follows only the answer to a query.
    *
    * @param request - the request, or a function that returns it. The function is called again after
    * each lost connection. It gets the last revision whose events were all delivered, so the watch
@@ -61,9 +67,10 @@ export type MachineClientOf<S extends Shape> = IfReplying<
 /** Creates a typed client of the state machine that `definition` defines. */
 export function machineClient<S extends Shape>(caller: Caller, definition: MachineDefinition<S>): MachineClientOf<S> {
   const { name, codecs } = definition;
-  const client: MachineClient<S> = {
+  const isKeyed = definition.positions !== undefined;
+  const client: MachineClient<S> & WatchesQueries = {
     async call(command: S["command"], options?: CallOptions) {
-      refuseIdempotencyKey("call", options);
+      refuseIdempotencyKey("call", options, isKeyed ? undefined : REMEMBER_IDS);
       const bytes = prepare(name, "command", () => codecs.command.encode(command));
       const reply = await caller.call(
         prepare(name, "command", () => machineAddress(definition, command)),
@@ -90,6 +97,12 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
       for await (const { bytes } of caller.watch(name, encodeRequest, watchOptions)) yield codecs.event.decode(bytes);
     },
   };
+  if (!isKeyed && hasImmutableStates(definition)) {
+    client[WATCH_QUERY] = async function* (query, options) {
+      const read = prepare(name, "query", () => codecs.query.encode(query));
+      for await (const bytes of watchAnswers(caller, name, { read }, options)) yield codecs.answer.decode(bytes);
+    };
+  }
   return client as MachineClientOf<S>;
 }
 

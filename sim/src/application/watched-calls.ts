@@ -9,7 +9,7 @@ import { showData } from "@quorate/base";
 import { KvEntry } from "@quorate/kv";
 import { HeldLock } from "@quorate/lock";
 import { type Caller, type MachineDefinition, machineNameOf, type Reply, type Shape } from "@quorate/machine";
-import type { Quorate } from "@quorate/sdk";
+import { type Quorate, WATCH_QUERY } from "@quorate/sdk";
 import { showMessage } from "../facts/show-message.ts";
 import { callWithinBudget } from "./platform/busy-loops.ts";
 import { type CallSite, findCallSite } from "./platform/call-site.ts";
@@ -86,8 +86,9 @@ export class WatchedCalls {
   #follow<T extends object>(target: T, chain: Chain): T {
     if (Object.isFrozen(target)) return target;
     const proxy: T = new Proxy(target, {
-      get: (_target, name) => {
-        const member = Reflect.get(target, name) as Method;
+      get: (_target, property) => {
+        const member = Reflect.get(target, property) as Method;
+        const name = property === WATCH_QUERY ? "watchQuery" : property;
         if (typeof member !== "function" || name === "constructor") return member;
         if (name === Symbol.asyncIterator) return () => this.#follow(member.call(target) as object, chain);
         if (typeof name === "symbol" || name === "return") return member.bind(target);

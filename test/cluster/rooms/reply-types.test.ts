@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromReducer, keyed, type WithReply } from "@quorate/machine";
+import { watchQuery } from "@quorate/sdk/client-exports";
 import { startCluster } from "../virtual-cluster.ts";
 
 type Command = WithReply<{ add: string }, number> | WithReply<{ remove: string }, boolean> | { clear: true };
@@ -35,4 +36,31 @@ test("the type of a reply follows its command or query", async (t) => {
   numbers.push(await room.call({ remove: "Ben" }));
   const undeclared: number | boolean | null = await room.call({ clear: true });
   assert.equal(undeclared, null);
+});
+
+test("a followed query has the types of a read", async (t) => {
+  const plain = fromReducer({
+    ...reducer,
+    name: "plain",
+    query: (names, sought: { any: string[] }) => sought.any.some((name) => names.includes(name)),
+  });
+  const whole = fromReducer({ name: "whole", version: 1, initial: 0, apply: (_old, next: number) => [next, null] });
+  const q = (await startCluster(t, { nodes: 1, machines: [lists, list, plain, whole] })).connect();
+  const first = async <T>(answers: AsyncIterable<T>): Promise<T> => {
+    for await (const answer of answers) return answer;
+    assert.fail("the watch has ended");
+  };
+  const numbers: number[] = [
+    await first(watchQuery(q.machine(list), { ask: "count" })),
+    await first(watchQuery(q.keyed(lists).at("a"), { ask: "count" })),
+    await first(watchQuery(q.machine(whole), null)),
+  ];
+  const isListed: boolean = await first(watchQuery(q.machine(plain), { any: ["Ann"] }));
+  assert.deepEqual([...numbers, isListed], [0, 0, 0, false]);
+  // @ts-expect-error The answer is a name.
+  numbers.push(await first(watchQuery(q.machine(list), { ask: "first" })));
+  // @ts-expect-error The answer is a boolean.
+  numbers.push(await first(watchQuery(q.machine(plain), { any: [] })));
+  // @ts-expect-error There is no such query.
+  watchQuery(q.keyed(lists).at("a"), { ask: "last" });
 });

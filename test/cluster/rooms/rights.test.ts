@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { COMMIT_ADDRESS, commitRequests } from "@quorate/machine";
 import { routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
+import { watchQuery } from "@quorate/sdk/client-exports";
 import { allows } from "../../../packages/server/src/security/client-access.ts";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";
 import { readTokens } from "../../../packages/server/src/security/tokens-file.ts";
@@ -33,6 +34,8 @@ test("a token allows exactly the requests that a client sends for its rooms", as
     [true, () => q.atomic().call(rooms.at("ann/1"), 1).call(rooms.at("ann/2"), 1).commit()],
     [true, () => copy("all/1", "ann/1")],
     [true, () => first(rooms.watchAll({ prefix: "all/" }))],
+    [true, () => first(watchQuery(rooms.at("all/1"), null))],
+    [false, () => first(watchQuery(rooms.at("ben/1"), null))],
     [false, () => first(rooms.watchAll())],
     [false, () => rooms.at("all/1").call(1)],
     [false, () => rooms.at("anna").read()],

@@ -8,6 +8,7 @@ import { DATE_TOPIC, dateCodec } from "@quorate/sdk";
 import type { Duty } from "../runtime/duty.ts";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
+import { DatedWatches } from "./dated-watches.ts";
 import { DATE_STEP_TOPIC, GroupDate, type GroupDateContext, groupCodec, noLeader } from "./group-date.ts";
 import { MajorityClock, WALL_CLOCK_TOPIC, wallClockCodec } from "./majority-clock.ts";
 
@@ -19,6 +20,7 @@ export class NodeDates implements NodePart {
   readonly #context: NodeContext;
   readonly #groupContext: GroupDateContext;
   readonly #groups = new Map<number, GroupDate>();
+  readonly #watches = new WeakMap<GroupDate, DatedWatches>();
   /** The machines whose commands can run a reducer that uses dates. */
   readonly #commanded: ReadonlySet<string>;
   readonly #queried: ReadonlySet<string>;
@@ -78,7 +80,7 @@ export class NodeDates implements NodePart {
         done(new QuorateError(error.code, "not-applied", error.message, error.detail, request), undefined as never);
       });
     };
-    return {
+    const dated: ServedReplica = {
       ...served,
       submit,
       read: (level, minRevision, machine, query, done) => {
@@ -87,6 +89,13 @@ export class NodeDates implements NodePart {
           return read();
         date.beforeQuery((error) => (error === null ? read() : done(error, undefined as never)));
       },
+    };
+    const watches = new DatedWatches(date, dated);
+    this.#watches.set(date, watches);
+    return {
+      ...dated,
+      watch: (minRevision, machine, ...rest) =>
+        (this.#queried.has(machine) ? watches : served).watch(minRevision, machine, ...rest),
     };
   }
 
@@ -99,7 +108,10 @@ export class NodeDates implements NodePart {
     const checks = ++this.#ticks % TICKS_PER_CHECK === 0;
     for (const [group, date] of this.#groups) {
       if (date.isStopped) this.#groups.delete(group);
-      else date.confirm();
+      else {
+        date.confirm();
+        this.#watches.get(date)!.tick();
+      }
       if (checks || date.lacksDate) this.#context.bugs.guard("dates", () => date.check());
     }
     // Only leaders compare clocks, so no other node would notice that a problem has ended.

@@ -29,6 +29,7 @@ import type { Composite, FrozenMachine, MachineHistory, SupportedMachine } from 
 import { checkDefinitions } from "./definitions.ts";
 import { OldLog } from "./legacy/log.ts";
 import { ComposedRows } from "./log-rows.ts";
+import { QueryWatches } from "./query-watches.ts";
 import type { LogRows } from "../rows/row-machine.ts";
 import { type RowFiles, ROWS_MISSING } from "../rows/stored-rows.ts";
 import { nextLogTimeMs } from "../contract/log-time.ts";
@@ -98,6 +99,7 @@ class ComposedMachine implements Composite {
   readonly #activeMachines: ActiveMachines;
   readonly #step: Step;
   readonly #rows: ComposedRows;
+  readonly #queryWatches: QueryWatches;
   /** Has the state until the first activations, if the first release began the log. */
   #oldLog: OldLog | null = null;
 
@@ -115,6 +117,7 @@ class ComposedMachine implements Composite {
     this.#activeMachines = machines;
     const imageWithoutRows = (): Image => compositeImage(this, machines, this.#noteImageFault);
     this.#rows = new ComposedRows(machines, this.#step.calls, imageWithoutRows, this.#noteImageFault);
+    this.#queryWatches = new QueryWatches(machines, (machine, query) => this.query(machine, query));
     this.revision = position.revision;
     this.logTimeMs = position.logTimeMs;
     this.digest = position.digest;
@@ -198,7 +201,11 @@ class ComposedMachine implements Composite {
   }
 
   watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array> {
-    return openWatch(this.#activeMachines, this.#activeMachines.get(machine), request, wake, this.#step.noteFault);
+    const active = this.#activeMachines.get(machine);
+    return (
+      this.#queryWatches.open(active, request, wake) ??
+      openWatch(this.#activeMachines, active, request, wake, this.#step.noteFault)
+    );
   }
 
   describeFormats(): string {

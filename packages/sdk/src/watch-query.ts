@@ -1,0 +1,90 @@
+import { argument, encodeCbor, QuorateError, sameBytes, type Uninferred } from "@quorate/base";
+import {
+  CALL_OPTIONS,
+  type Caller,
+  type CallOptions,
+  type QueryWatchRequest,
+  type Replying,
+  type ReplyTo,
+} from "@quorate/machine";
+import { needsNewerNodes } from "./room-pages.ts";
+
+/** The method behind `watchQuery`. It is in no public interface, because users implement those in their mocks. */
+export const WATCH_QUERY: unique symbol = Symbol.for("quorate.watchQuery");
+
+export interface WatchesQueries {
+  [WATCH_QUERY]?(query: unknown, options: CallOptions | undefined): AsyncIterable<unknown>;
+}
+
+/** What `q.machine(reducer)` or `q.keyed(rooms).at(key)` returns. */
+export interface QueryTarget<Query, Answer> {
+  call(command: never): Promise<unknown>;
+  read(query: Query): Promise<Answer>;
+}
+
+const ARGUMENTS: argument.Signature = {
+  target: (target) =>
+    (target as WatchesQueries | null | undefined)?.[WATCH_QUERY] === undefined
+      ? "q.machine(reducer) or q.keyed(rooms).at(key), for a machine made by fromReducer"
+      : "",
+  query: argument.anything,
+  options: argument.options(CALL_OPTIONS),
+};
+
+/**
+ * Yields the answer to a query of a reducer or of one of its rooms, and then each answer that differs from the last
+ * one. The node runs the query, so the state may have any size. A slow reader gets only the newest answer.
+ *
+ * It continues after lost connections, elections and moves, and ends when you leave the loop. There is no time limit
+ * unless `options.timeoutMs` sets one.
+ *
+ * @throws QuorateError `BAD_COMMAND` if the query throws, `TOO_LARGE` for an answer above 4 MiB, and `NOT_ACTIVE` if the
+ * node needs an upgrade.
+ * @example
+ * ```ts
+ * import { connect, fromReducer, watchQuery } from "quorate";
+ *
+ * const stock = fromReducer({
+ *   name: "stock",
+ *   version: 1,
+ *   initial: 0,
+ *   apply: (count, add: number) => [count + add, null],
+ *   query: (count, wanted: number) => count >= wanted,
+ * });
+ * for await (const hasTen of watchQuery(connect().machine(stock), 10)) console.log(hasTen);
+ * ```
+ */
+export function watchQuery<Query, Answer, const Sent extends Uninferred<Query>>(
+  target: QueryTarget<Query, Answer>,
+  query: Sent,
+  options?: CallOptions,
+): AsyncIterable<Sent extends Replying<Query> ? ReplyTo<Query, Sent, Answer> : Answer> {
+  argument.checkArguments("watchQuery", ARGUMENTS, [target, query, options]);
+  return (target as WatchesQueries)[WATCH_QUERY]!(query ?? null, options) as AsyncIterable<never>;
+}
+
+/** Yields the encoded answers, without repetitions. */
+export async function* watchAnswers(
+  caller: Caller,
+  machine: string,
+  request: QueryWatchRequest,
+  options: CallOptions | undefined,
+): AsyncGenerator<Uint8Array, void> {
+  const encoded = encodeCbor(request);
+  let last: Uint8Array | null = null;
+  try {
+    for await (const { bytes } of caller.watch(machine, () => encoded, { ...options, newestOnly: true })) {
+      if (last !== null && sameBytes(last, bytes)) continue;
+      last = bytes;
+      // A copy, because the reader may change the byte arrays of its answer.
+      yield new Uint8Array(bytes);
+    }
+  } catch (error) {
+    throw isFromOlderNode(error, machine) ? needsNewerNodes("watchQuery", error) : error;
+  }
+}
+
+function isFromOlderNode(error: unknown, machine: string): boolean {
+  const words = `"${machine}": it does not understand the request`;
+  return error instanceof QuorateError && error.code === "BAD_COMMAND" && error.message.includes(words);
+}
