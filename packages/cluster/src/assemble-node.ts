@@ -17,6 +17,7 @@ import { GroupMachines } from "./groups/group-machines.ts";
 import { groupTopics } from "./groups/group-topics.ts";
 import { KeyedGroups } from "./groups/keyed-groups.ts";
 import { NodeHealth } from "./health/node-health.ts";
+import { SlowMachines } from "./health/slow-machines.ts";
 import { NodeEtcd } from "./node-etcd.ts";
 import { NodeMembers } from "./node-members.ts";
 import { NodePlacement } from "./node-placement.ts";
@@ -70,6 +71,7 @@ export class AssembledNode {
   readonly clients: ClientPort;
   readonly #options: AssembleNodeOptions;
   readonly #machineErrors: MachineErrors;
+  readonly #slowMachines: SlowMachines;
   readonly #members: NodeMembers;
   readonly #parts: readonly NodePart[];
   readonly #closing = new AbortController();
@@ -102,12 +104,7 @@ export class AssembledNode {
       connect: () => this.connectInProcess(),
     }));
     this.#machineErrors = new MachineErrors(clock, hooks.onError);
-    const standbyCheck = new StandbyCheck({
-      clock,
-      ask: this.#context.ask,
-      findLeader: (group) => this.#host?.leaders().get(group),
-      findReplica: (group) => this.#replicas.find((replica) => replica.group === group),
-    });
+    const standbyCheck = this.#createStandbyCheck();
     this.transactions = new NodeTransactions({
       ...context,
       standbyCheck,
@@ -123,6 +120,7 @@ export class AssembledNode {
     };
     const { cpuMs = (): number => 0 } = options;
     this.health = new NodeHealth({ ...context, cpuMs, catalog: () => this.keyedGroups.catalog });
+    this.#slowMachines = new SlowMachines(context, cpuMs, options.tracer);
     const runs = (this.runs = this.#createRuns(onFault));
     this.machines = this.#createMachines(deploys, onFault);
     this.#historyTrimmer = new HistoryTrimmer(context);
@@ -145,6 +143,7 @@ export class AssembledNode {
       this.#members,
       this.placement,
       this.health,
+      this.#slowMachines,
       this.standby,
       standbyCheck,
       deploys,
@@ -335,6 +334,7 @@ export class AssembledNode {
     const { runs } = this;
     return new GroupMachines({
       ...this.#options,
+      tracer: this.#slowMachines.tracer,
       leadsMainGroup: () => this.#replica !== null && this.#replica.state().openBallot !== 0,
       onEffects: (group) => this.effects.wake(group),
       appNode: {
@@ -380,6 +380,15 @@ export class AssembledNode {
       isTrusted: trustedGroups.includes(group),
       onProblem: hooks.onError,
       onMarkRequested: () => this.standby.wake(),
+    });
+  }
+
+  #createStandbyCheck(): StandbyCheck {
+    return new StandbyCheck({
+      clock: this.#options.clock,
+      ask: this.#context.ask,
+      findLeader: (group) => this.#host?.leaders().get(group),
+      findReplica: (group) => this.#replicas.find((replica) => replica.group === group),
     });
   }
 

@@ -89,7 +89,7 @@ export { machineAddress } from "./contract/versions.ts";
 export type { WatchCallOptions } from "./contract/caller.ts";
 export type { FrozenMachine, MachineHistory } from "./contract/composite.ts";
 export type { KeyMemory } from "./rooms/keyed/key-memory.ts";
-export type { BatchPlace, CallTracer, MachineCall } from "./contract/machine-calls.ts";
+export type { BatchPlace, CallTracer, MachineCall, MachineWork } from "./contract/machine-calls.ts";
 export type { EnterKey, PostponeFailure, Sharding } from "./contract/state-machine.ts";
 export type { Span } from "@quorate/ranges";
 export type { Access, Draft, Forward, Measured, OwnedRanges, Shardable } from "./contract/shardable.ts";

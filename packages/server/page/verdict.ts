@@ -107,6 +107,8 @@ function findProblems(id: number, report: Readonly<Record<string, string | numbe
   if (report["deployProblem"]) problems.push(`Node ${id}: ${report["deployProblem"]}`);
   if (report["appProblems"])
     for (const line of String(report["appProblems"]).split("\n")) problems.push(`Node ${id}: ${line}.`);
+  if (report["slowMachines"])
+    for (const line of String(report["slowMachines"]).split("\n")) problems.push(`Node ${id}: ${line}.`);
   if (report["overload"])
     for (const line of String(report["overload"]).split("\n")) problems.push(`Node ${id} is overloaded: ${line}.`);
   if (report["halt"]) problems.push(`Node ${id} refuses requests: ${report["halt"]}`);

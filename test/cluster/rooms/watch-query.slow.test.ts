@@ -27,7 +27,7 @@ const machines = [sheet, sheets];
 
 function follow(target, query: unknown) {
   const stop = new AbortController();
-  const watch = { answers: [] as any[], error: null as QuorateError | null, stop: () => stop.abort() };
+  const watch = { answers: [] as unknown[], error: null as QuorateError | null, stop: () => stop.abort() };
   void (async () => {
     for await (const answer of watchQuery(target, query, { signal: stop.signal })) watch.answers.push(answer);
   })().catch((error) => (watch.error = error));
@@ -47,7 +47,7 @@ for (const { what, targetOf } of [
     const { answers } = follow(targetOf(q), "a");
     await cluster.world.until(() => answers.length === 1);
     for (const command of ["a1", "b1", "a1", "a2", "b2", "a1"]) {
-      await targetOf(q).call([...command]);
+      await targetOf(q).call(command.split(""));
       await cluster.world.sleep(50);
     }
     assert.deepEqual(answers, [null, "1", "2", "1"]);

@@ -43,6 +43,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...unresolvedPeersIn(answers),
         ...clocksAndEffectsIn(answers),
         ...appProblemsIn(answers),
+        ...slowMachinesIn(answers),
         ...overloadIn(answers),
       ])
         printMessage(line);
@@ -181,6 +182,15 @@ function appProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
     const lines = appProblems === "" ? [] : String(appProblems).split("\n");
     return (lines.length === 0 && !lostRunners ? [] : [...lines, counts]).map((line) => `node ${node}: ${line}`);
   });
+}
+
+function slowMachinesIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers.flatMap(({ node, slowMachines = "" }) =>
+    String(slowMachines)
+      .split("\n")
+      .filter(Boolean)
+      .map((line) => `node ${node}: ${line}`),
+  );
 }
 
 function overloadIn(answers: readonly NodeAnswer[]): readonly string[] {

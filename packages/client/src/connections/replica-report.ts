@@ -63,6 +63,8 @@ export interface ReplicaReport {
   readonly busiestReaders?: string;
   /** One line for each queue in which requests wait long. Missing if there is none. */
   readonly overload?: string;
+  /** One line for each state machine and kind of work that has lately held the event loop for long. Missing if there is none. */
+  readonly slowMachines?: string;
   /** The nodes that this node waits for while the cluster is being formed, separated by spaces. */
   readonly missing: string;
   /** Number of unreadable places that this process has found in the data folder, including repaired ones. */

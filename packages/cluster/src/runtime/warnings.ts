@@ -5,6 +5,7 @@ export type WarningKind =
   | "room-log"
   | "room-warning"
   | "method-slow"
+  | "machine-slow"
   | "runner-busy"
   | "runner-lost"
   | "sessions-evicted"

@@ -16,7 +16,7 @@
  *   resumed (`step/apply-batch.ts`).
  */
 import { ignoreRejection, namedLimits, type RequestId } from "@quorate/base";
-import { ActiveMachines } from "../step/active-machines.ts";
+import { type ActiveMachine, ActiveMachines } from "../step/active-machines.ts";
 import { answerQuery, openWatch } from "../step/answers.ts";
 import { type Activation, decodeBatch } from "../contract/batch.ts";
 import { applyBatch, type OnReply } from "../step/apply-batch.ts";
@@ -41,6 +41,7 @@ import { decodeRequest } from "../contract/refusals.ts";
 import { sessionLimits } from "../session/limits.ts";
 import { SessionTable } from "../session/table.ts";
 import type { Image, MachineDefinition, Restore, Shape, Watcher } from "../contract/state-machine.ts";
+import { traceItems, traceWork } from "../contract/traced-work.ts";
 import { machineNameOf } from "../contract/versions.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -74,6 +75,7 @@ export function compose(definitions: readonly MachineDefinition<Shape>[], option
     new SessionTable(sessionLimits(options.limits ?? {})),
     options.group,
   );
+  machines.tracer = options.tracer ?? null;
   machines.checkInitialStates();
   const position: LogPosition = { revision: 0, logTimeMs: 0, digest: 0 };
   return new ComposedMachine(definitions, composeSettings(options), machines, position);
@@ -85,6 +87,16 @@ export function machinesOf({
 }: Composite & { readonly activeMachines?: ActiveMachines }): ActiveMachines {
   if (activeMachines === undefined) throw new TypeError("this composite was not made by compose()");
   return activeMachines;
+}
+
+/** A reducer runs a command on trial to weigh its effect. */
+function traceTrial<T>({ tracer, definition }: ActiveMachine, run: () => T): T {
+  return traceWork(tracer, definition.name, "commands", run);
+}
+
+function freezeParts({ tracer = null, definition: { name }, machine }: ActiveMachine): FrozenMachine["parts"] {
+  const parts = traceWork(tracer, name, "snapshot", () => machine.parts?.()) ?? null;
+  return parts === null ? null : traceItems(tracer, name, parts);
 }
 
 class ComposedMachine implements Composite {
@@ -220,7 +232,7 @@ class ComposedMachine implements Composite {
       const decoded = decodeCommand(active, command, this.#activeMachines.logVersion);
       if ("reason" in decoded) return false;
       const at = { ...this.#step.at(active, request.session), revision: this.revision + 1 };
-      return active.machine.needsMemory?.(decoded.command, at) ?? true;
+      return traceTrial(active, () => active.machine.needsMemory?.(decoded.command, at)) ?? true;
     } catch (error) {
       // A command that throws changes nothing, and its caller gets the error from the log.
       return isReplicaFailure(error);
@@ -234,7 +246,9 @@ class ComposedMachine implements Composite {
       if (active === undefined) return machine === SESSION_MACHINE && sessionCommands.decode(command).kind !== "renew";
       const decoded = decodeCommand(active, command, this.#activeMachines.logVersion);
       const at = { ...this.#step.at(active, request.session), revision: this.revision + 1 };
-      return !("reason" in decoded) && active.machine.freesSpace?.(decoded.command, at) === true;
+      return (
+        !("reason" in decoded) && traceTrial(active, () => active.machine.freesSpace?.(decoded.command, at)) === true
+      );
     } catch {
       // A command that throws changes nothing.
       return false;
@@ -289,7 +303,7 @@ class ComposedMachine implements Composite {
       .map((active) => ({
         name: active.definition.name,
         image: createFaultReportingImage(active, this.#noteImageFault),
-        parts: this.#rows.isWhole ? (active.machine.parts?.() ?? null) : null,
+        parts: this.#rows.isWhole ? freezeParts(active) : null,
         sums: this.#rows.freezeSums(active),
       }));
     if (!all) return machines;
@@ -316,6 +330,7 @@ class ComposedMachine implements Composite {
     const settings = this.#settings;
     const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), settings.group);
     const oldLog = this.#createOldLog(machines.table);
+    machines.tracer = settings.tracer;
     return compositeRestore(machines, oldLog, (position, tableCount) => {
       const restored = new ComposedMachine(definitions, settings, machines, position);
       if (oldLog.all.length > 0) restored.#oldLog = oldLog;

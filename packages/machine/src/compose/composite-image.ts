@@ -26,6 +26,7 @@ import { SESSION_LIMITS, type SessionLimits } from "../session/limits.ts";
 import { unencodableState } from "../contract/refusals.ts";
 import type { Session, SessionTable } from "../session/table.ts";
 import type { Image, Restore } from "../contract/state-machine.ts";
+import { traceWork } from "../contract/traced-work.ts";
 import { MACHINE_NAME_LENGTH_MAX, VERSION_MAX } from "../contract/versions.ts";
 import type { RowTable } from "../rows/row-table.ts";
 import { encodeRowRecords, RowRecordReader } from "./row-records.ts";
@@ -196,12 +197,12 @@ export function compositeImage(
 
 /** Returns the image of one machine. If the machine throws, `next` throws `MACHINE_FAULT`. */
 export function createFaultReportingImage(
-  { definition, machine }: ActiveMachines["all"][number],
+  { definition, machine, tracer }: ActiveMachines["all"][number],
   onFault: (machine: string, error: unknown) => void,
 ): Image {
   let image: Image;
   try {
-    image = machine.image();
+    image = traceWork(tracer, definition.name, "snapshot", () => machine.image());
   } catch (thrown) {
     // The caller expects errors only from `next`, so let `next` throw this error.
     const fail = (): never => {
@@ -212,7 +213,7 @@ export function createFaultReportingImage(
   return {
     next(bytesMax) {
       try {
-        return image.next(bytesMax);
+        return traceWork(tracer, definition.name, "snapshot", () => image.next(bytesMax));
       } catch (error) {
         onFault(definition.name, error);
         throw unencodableState(definition.name, error);

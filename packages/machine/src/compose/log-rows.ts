@@ -1,9 +1,10 @@
 import { encodeTuple } from "@quorate/base";
 import { decodeBatch } from "../contract/batch.ts";
 import { nextLogTimeMs } from "../contract/log-time.ts";
-import type { MachineCalls } from "../contract/machine-calls.ts";
+import type { CallTracer, MachineCalls } from "../contract/machine-calls.ts";
 import { corruptImage } from "../contract/record-image.ts";
 import { unencodableState } from "../contract/refusals.ts";
+import { traceItems } from "../contract/traced-work.ts";
 import { countRow, encodeRowKey } from "../rows/row-bytes.ts";
 import type { LogRows, RowCapture, RowSums } from "../rows/row-machine.ts";
 import type { RowTable } from "../rows/row-table.ts";
@@ -95,7 +96,7 @@ export class ComposedRows implements LogRows {
           for (const table of captured) table.release();
         },
       },
-      tables: captured.map((table) => reportingFaults(table, this.#onFault)),
+      tables: captured.map((table) => reportingFaults(table, this.#onFault, this.#machines.tracer)),
       isComplete: this.#files === null,
       isCurrent: () => detachments === this.#detachments,
       onSaved: (files) => {
@@ -122,7 +123,7 @@ export class ComposedRows implements LogRows {
   freezeSums({ shardable }: ActiveMachine): RowSums | undefined {
     const tables = Object.values(shardable?.rows?.tables ?? {}).filter(({ isApart }) => isApart);
     if (tables.length === 0) return undefined;
-    return new FrozenSums(tables.map((table) => reportingFaults(table.freeze(), this.#onFault)));
+    return new FrozenSums(tables.map((table) => reportingFaults(table.freeze(), this.#onFault, this.#machines.tracer)));
   }
 
   get #changeCount(): number {
@@ -175,13 +176,13 @@ function* sumUp(tables: readonly FrozenTable[]): Generator<number, Uint8Array> {
   return encodeTuple(all);
 }
 
-function reportingFaults(table: FrozenTable, onFault: OnFault): FrozenTable {
+function reportingFaults(table: FrozenTable, onFault: OnFault, tracer: CallTracer | null): FrozenTable {
   const machine = table.name.slice(0, table.name.indexOf("@"));
   return {
     ...table,
     *changes() {
       try {
-        yield* table.changes();
+        yield* traceItems(tracer, machine, table.changes());
       } catch (error) {
         onFault(machine, error);
         throw unencodableState(machine, error);

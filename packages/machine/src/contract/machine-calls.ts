@@ -27,11 +27,16 @@ export interface MachineCall {
   readonly request: RequestId | null;
 }
 
+/** What a machine spends time on. `snapshot` includes audits, and `queries` includes watches. */
+export type MachineWork = "commands" | "timers" | "sessions" | "queries" | "snapshot" | "restore" | "upgrade";
+
 /** Learns which call runs now, so that another thread can name a call that never returns. */
 export interface CallTracer {
   /** `call` is reused. */
   enter(call: MachineCall): void;
   leave(): void;
+  /** Must call `run` and return its result. It wraps the work of a machine that is not a call, such as a part of a snapshot. */
+  measure?<T>(machine: string, work: MachineWork, run: () => T): T;
 }
 
 /** Where a batch is in its log, and which of its calls the replicas have agreed to skip. */

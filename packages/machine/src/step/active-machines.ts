@@ -10,6 +10,8 @@ import type {
   Replay,
 } from "../contract/extensions.ts";
 import { type LogRules, rulesOf } from "../contract/log-rules.ts";
+import type { CallTracer } from "../contract/machine-calls.ts";
+import { traceWork } from "../contract/traced-work.ts";
 import type { RowTable } from "../rows/row-table.ts";
 import type { Shardable } from "../contract/shardable.ts";
 import { readWholeImage } from "../contract/record-image.ts";
@@ -58,6 +60,7 @@ export interface ActiveMachine {
   readonly machine: ExtendedMachine;
   readonly isSystem: boolean;
   readonly shardable: Shardable<Shape> | null;
+  readonly tracer?: CallTracer | null;
   /** The version in force. Only `ActiveMachines` changes it. */
   version: number;
 }
@@ -90,6 +93,8 @@ export class ActiveMachines implements MachineContext, LogServices {
   readonly replay: Replay = { isInherited: false, refusal: null };
   /** Set by the log that these machines belong to. */
   position: { readonly revision: number; readonly logTimeMs: number } = { revision: 0, logTimeMs: 0 };
+  /** Must be set before the first machine is restored. */
+  tracer: CallTracer | null = null;
   restoredRevision = 0;
   expiryRevision = 0;
   /** See `Composite.timeline`. */
@@ -180,8 +185,13 @@ export class ActiveMachines implements MachineContext, LogServices {
     }
     const restore = definition.restore(this, version);
     return {
-      push: (chunk) => restore.push(chunk),
-      end: () => this.#add(definition, restore.end(), version),
+      push: (chunk) => traceWork(this.tracer, name, "restore", () => restore.push(chunk)),
+      end: () =>
+        this.#add(
+          definition,
+          traceWork(this.tracer, name, "restore", () => restore.end()),
+          version,
+        ),
     };
   }
 
@@ -227,6 +237,7 @@ export class ActiveMachines implements MachineContext, LogServices {
       definition,
       machine,
       isSystem,
+      tracer: this.tracer,
       version,
       shardable: definition.sharding?.shardable(machine) ?? null,
     };

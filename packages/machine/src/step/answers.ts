@@ -6,6 +6,7 @@ import { Later, type Soon, whenKnown } from "../contract/later.ts";
 import type { MachineCalls } from "../contract/machine-calls.ts";
 import { decodeRequest, refusedRequest, wrongGroup } from "../contract/refusals.ts";
 import type { At, Watcher } from "../contract/state-machine.ts";
+import { traceWork } from "../contract/traced-work.ts";
 
 /** Decodes a query, asks the machine, and encodes its answer. Errors: see `Composite.query`. */
 export function answerQuery(
@@ -50,7 +51,9 @@ export function openWatch(
   const encode = (event: unknown): Uint8Array => encodeAnswer(name, codecs.event, event, machines.resultBytesMax);
   return {
     pull: (bytesMax) =>
-      askMachine(name, "watch", onFault, () => whenKnown(watcher.pull(bytesMax), (events) => events.map(encode))),
+      traceWork(machines.tracer, name, "queries", () =>
+        askMachine(name, "watch", onFault, () => whenKnown(watcher.pull(bytesMax), (events) => events.map(encode))),
+      ),
     close: () => watcher.close(),
   };
 }

@@ -76,6 +76,8 @@ function refuseEvicted(step: Step): Settlement {
 
 function applyToSession(step: Step, session: Session, { request, command }: BatchCommand): Settlement {
   const { table } = step.machines;
+  // The time of sessions must not count for the machine that was called last.
+  step.calls.end();
   step.position.revision++;
   try {
     const bytes = applySessionCommand(table, session, request.number, command, step.position.logTimeMs);
@@ -99,6 +101,7 @@ export function applyWithoutSession(step: Step, batched: BatchCommand): Settleme
   }
   if (active?.definition.needsNoSession !== undefined && step.machines.rules.leaderRunsCode)
     return applyCommand(step, active, request, command);
+  step.calls.end();
   return openSession(step, batched);
 }
 

@@ -97,6 +97,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "room-log": { level: "info", text: ({ what }) => what },
   "room-warning": WARNING,
   "method-slow": WARNING,
+  "machine-slow": WARNING,
   "runner-busy": WARNING,
   "avoids-leading": WARNING,
   "runner-lost": WARNING,

@@ -92,6 +92,8 @@ export type NodeEvent =
   | { readonly kind: "room-warning"; readonly what: string }
   /** A function of a deployed room needs so much time or memory that its calls run one at a time. */
   | { readonly kind: "method-slow"; readonly what: string }
+  /** A state machine holds the event loop for long. At most one event a minute for each machine and kind of work. */
+  | { readonly kind: "machine-slow"; readonly what: string }
   /** Calls of deployed rooms wait long for their runner. The text names the method and the room that use most of its time. */
   | { readonly kind: "runner-busy"; readonly what: string }
   /** The node is much slower than its peers, or cannot run the application, so it leaves leading to them. */
