@@ -26,6 +26,9 @@ for (const { what, end, expected } of [
     assert.deepEqual(laterNumbers(), []);
     end(node, second);
     await clock.pass(2 * CLIENT_LIMITS.retryMsMin);
+    // The refusal has shrunk the window, and a reply widens it.
+    node.reply(node.sent("call")[2]);
+    await clock.settle();
     assert.deepEqual(laterNumbers(), expected);
   });
 }
@@ -51,6 +54,7 @@ test("calls that the log refuses keep their places, and their numbers stay unrel
   node.refuse(fourth, "OVERLOADED", { settled: true });
   node.reply(node.last("renew"), sessionResults.encodeRenewed({ ttlMs: 9_000, expiresAtLogTimeMs: 0 }));
   await clock.pass(CLIENT_LIMITS.retryMsMax);
+  node.reply(node.last("call"));
   assert.match(listCalls(node), /^1@1 2@2 3@3 4@4 2@6 3@7/u);
 });
 

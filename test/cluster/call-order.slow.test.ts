@@ -73,3 +73,19 @@ for (const { what, limit, valueBytes, abortsEvery } of [
     );
   });
 }
+
+for (const { who, knobs = {}, limits = {} } of [
+  { who: "the log", knobs: { "session.unreleasedBytesMax": 20_000 } },
+  { who: "the leader", limits: { waitingCommandsMax: 10 } },
+])
+  test(`a burst of which ${who} takes only a few calls at a time is not sent again in each round`, async (t) => {
+    t.after(lowerKnobs(knobs));
+    const cluster = await startCluster(t, { nodes: 1, groups: 0, limits });
+    const quorate = cluster.connect();
+    await quorate.kv.put("key", "v".repeat(1_000));
+    const sent = cluster.world.record(({ from, frame }) => from === quorate && frame.kind === "call");
+    const burst = Array.from({ length: 300 }, () => quorate.kv.compareAndSet("key", "old", "new"));
+    await Promise.all(burst);
+    const copies = sent.packets.length / burst.length;
+    assert.ok(copies > 1 && copies < 3, `${copies} copies of each call`);
+  });

@@ -47,6 +47,15 @@ export class CallOrder<Call extends OrderedCall> {
     this.#wake = wake;
   }
 
+  get hasRetries(): boolean {
+    return this.#retryCount > 0;
+  }
+
+  /** Whether calls that the log has refused wait for the pipeline to drain. */
+  get hasRefusals(): boolean {
+    return this.#toRenumber.size > 0;
+  }
+
   mayRetry(link: Link): boolean {
     return this.#inFlightCount === 0 || link === this.#link;
   }

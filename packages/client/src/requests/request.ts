@@ -108,6 +108,8 @@ export class Request implements ResponseHandler {
   number = 0;
   /** Identifies the request within its client. Later requests have higher numbers. */
   serial = 0;
+  /** For the lane `call`: how many others were in flight when its last copy was sent. */
+  aheadCount = 0;
   /**
    * Time at which the first copy was sent; set only for session commands. The client counts the
    * lifetime of its session from this time, even if it sent more copies later (rule 25).

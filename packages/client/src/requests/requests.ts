@@ -34,6 +34,7 @@ import type { NoAnswerReport } from "../connections/report.ts";
 import type { ClientLimits } from "../limits.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
 import { CallOrder } from "./call-order.ts";
+import { CongestionWindow } from "./congestion-window.ts";
 import { judgeRefusal } from "./judge-refusal.ts";
 import { type OptionsWithOrigin, ORIGIN } from "./origin.ts";
 import { RecentBytes, reduceBytes } from "./recent-bytes.ts";
@@ -102,6 +103,15 @@ export class Requests implements RequestOwner {
   #lastSerial = 0;
   readonly #callQueue: RequestQueue<Request>;
   readonly #order = new CallOrder<Request>(() => this.#options.wakeAt(0));
+  /** The requests of the lane `call` in the state `sent`. */
+  #sentCalls = 0;
+  /** How many results the log keeps. It limits new calls. */
+  readonly #logWindow = new CongestionWindow();
+  /**
+   * How many calls a node takes. It limits retries too. Only the main group shrinks it: elsewhere a refusal may concern one
+   * room, and does not hit the calls behind it.
+   */
+  readonly #nodeWindow = new CongestionWindow();
   /** Reads that any replica may answer must not wait for a group without a leader. */
   readonly #readQueues = new Map<"leader" | "any", RequestQueue<Request>>();
   #queuedReads = 0;
@@ -258,6 +268,10 @@ export class Requests implements RequestOwner {
     if (chooseResponder(request.content) === "leader") calls.handleReply(link);
     replicas.handleAnswer(link);
     this.noteRevision(reply.revision);
+    if (request.lane === "call") {
+      this.#nodeWindow.notePassed(request.aheadCount);
+      this.#logWindow.notePassed(request.aheadCount);
+    }
     this.#finish(request, null, reply);
   }
 
@@ -268,6 +282,7 @@ export class Requests implements RequestOwner {
     if (request.state === "ended") return;
     if (!frame.settled && request.place !== null) request.place.isRepeated = true;
     const { lane, mayBeApplied } = request;
+    if (frame.settled && lane === "call") this.#nodeWindow.notePassed(request.aheadCount);
     switch (judgeRefusal({ isInternal: lane === "session", hasSession: session !== null, mayBeApplied }, frame)) {
       case "resend":
         return this.#resend(request, link, frame);
@@ -297,6 +312,12 @@ export class Requests implements RequestOwner {
     if (to === "pending") this.#pending.set(request.serial, request);
     if (from === "queued" && request.lane === "read") this.#queuedReads -= 1;
     if (to === "queued" && request.lane === "read") this.#queuedReads += 1;
+    if (to === "sent" && request.lane === "call") request.aheadCount = this.#sentCalls++;
+    if (from === "sent" && request.lane === "call") {
+      this.#sentCalls -= 1;
+      // They may be waiting for the window.
+      if (this.#order.hasRetries) this.#options.wakeAt(0);
+    }
     if (to === "ended") this.#unfinished.delete(request.serial);
     return true;
   }
@@ -410,8 +431,9 @@ export class Requests implements RequestOwner {
 
   /** Returns null if no call can be sent now. The next attempt is then planned. */
   #chooseLinkForNewCall(session: Session): Link | null {
-    // The next reply frees a number.
+    // The next reply frees a number, and capacity in the windows.
     if (!session.canStartCall) return null;
+    if (!this.#logWindow.admits(this.#sentCalls) || !this.#nodeWindow.admits(this.#sentCalls)) return null;
     const link = this.#options.links.calls.choose();
     if (link === null) this.#retryAfterPause();
     else if (link.isFull) this.#waitForTurn(link);
@@ -503,7 +525,8 @@ export class Requests implements RequestOwner {
     if (link.isFull && !mayOvertake) return this.#waitForTurn(link);
     if (request.session === null ? endpoints.awaitsCluster(link, false) : awaitsClusterId(request.session, link))
       return;
-    if (request.stage === "to-retry" && !this.#order.mayRetry(link)) return;
+    if (request.stage === "to-retry" && !(this.#order.mayRetry(link) && this.#nodeWindow.admits(this.#sentCalls)))
+      return;
     this.#send(request, link);
   }
 
@@ -531,6 +554,7 @@ export class Requests implements RequestOwner {
     const { clock, limits, links, seed } = this.#options;
     const responder = chooseResponder(request.content);
     const waitsForSpace = frame.code === "DISK_FULL";
+    if (frame.code === "OVERLOADED" && request.stage === "in-flight") this.#nodeWindow.noteRefused(request.aheadCount);
     if (responder === "any") links.replicas.avoid(link, frame.message);
     else if (responder === "leader" && frame.code === "OVERLOADED") links.refusals.pauseAt(link, frame);
     else if (waitsForSpace) this.#waitForSpace(request, link, frame);
@@ -566,8 +590,7 @@ export class Requests implements RequestOwner {
       request.releaseNumber();
       return void this.#move(request, "pending");
     }
-    if (isOverload) links.refusals.pauseAt(link, frame);
-    if (isOverload && this.group === 1) request.session?.awaitRelease();
+    if (isOverload) this.#slowDown(request, link, frame);
     if (request.stage === "in-flight") {
       if (this.#move(request, "refused")) this.#order.noteRefusalByLog(request);
       return this.#requeueRefused();
@@ -575,6 +598,16 @@ export class Requests implements RequestOwner {
     request.releaseNumber();
     if (request.lane === "call") this.#enqueue(request, this.#callQueue);
     else this.#move(request, "pending");
+  }
+
+  /** Reacts to an `OVERLOADED` from the log. */
+  #slowDown(request: Request, link: Link, frame: ErrorFrame): void {
+    const { calls, refusals } = this.#options.links;
+    if (this.group === 1) request.session?.awaitRelease();
+    // The log must refuse each retry behind a refusal before any call can pass. That is progress, which a backoff would delay.
+    if (this.#order.hasRefusals && request.place?.isRepeated === true) return calls.handleReply(link);
+    if (request.lane === "call") this.#logWindow.noteRefused(request.aheadCount);
+    refusals.pauseAt(link, frame);
   }
 
   /** Once the pipeline has drained, the calls that the log has refused get their places back. */
@@ -673,6 +706,11 @@ export class Requests implements RequestOwner {
     const queue = request.place?.queue;
     queue?.leave(request, request.link === null);
     if (request.lane === "urgent") this.#urgentCalls.delete(request);
+    // The next burst may have smaller results, or find the node idle.
+    if (this.#unfinished.size === 0) {
+      this.#logWindow.reset();
+      this.#nodeWindow.reset();
+    }
     request.end(error, reply);
     if (this.#isClosed) return;
     if (this.#callQueue.size > 0) this.#sendCalls();
