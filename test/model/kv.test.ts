@@ -426,7 +426,7 @@ testModel("the key-value store and its watches agree with a map", {
     "a transaction is refused",
   ],
   // The drawn TTLs are so short that the delay of an expiry hides an early one.
-  example: [["put", "a", "1", { ttlMs: 3_000 }]],
+  examples: { "a key has a TTL": { commands: [["put", "a", "1", { ttlMs: 3_000 }]] } },
   start: (run) => new KvModel(run),
   client: { sessionTtlMs: SESSION_TTL_MS },
   // The witness must keep up with the history.

@@ -4,11 +4,11 @@ import { QuorateError } from "@quorate/base";
 import { compare, operation } from "@quorate/kv";
 import { election, Fence, lock, type LockClient, type LockCommand } from "@quorate/lock";
 import fc from "fast-check";
+import { isLogWrite } from "../../sim/src/faults/crash.ts";
 import { Patience } from "./harness/patience.ts";
 import { Caller, type Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { Acquisition, SESSION_TTL_MS } from "./locks/acquisition.ts";
-import { Line } from "./locks/line.ts";
 import {
   type Claims,
   describe,
@@ -20,9 +20,9 @@ import {
   limitsOf,
   list,
   PlainLocks,
-  type Wish,
 } from "./locks/plain-locks.ts";
 import { Tap } from "./locks/tap.ts";
+import { Waiting } from "./locks/waiting.ts";
 
 /** The cluster's own locks have another prefix. */
 const NAMES = ["l/a", "l/a/1", "l/b"];
@@ -99,6 +99,8 @@ const COMMANDS = {
   crowd: [4, name, fc.array(acquiring[1]!, { minLength: 2, maxLength: 4 }), flag, fc.option(some({ now: flag }))],
   tangle: [3, fc.array(tangled, { minLength: 2, maxLength: 4, size: "max" })],
   holdSeveral: [1, fc.array(fc.record(waiting), { minLength: 2, maxLength: 3 }), fc.constantFrom(0, 1_300)],
+  compete: [1, name, fc.constantFrom(1, 3)],
+  waitAfterStall: [1, name, flag],
   judgeLeases: [2],
   giveUp: [6, recent],
   proclaim: [2],
@@ -160,7 +162,6 @@ class LocksModel {
   /** By caller: how long the answers of the nodes take, and until when. */
   readonly #slowAnswers = new Map<Caller, { readonly latencyMs: number; readonly untilMs: number }>();
   readonly #secondClients = new Map<Caller, LockClient>();
-  readonly #lines = new Map<string, Line>();
   /** By caller: until when its timers may be late, or its locks in doubt. */
   readonly #oddUntilMs = new Map<Caller, number>();
   /** By caller, in the order of their numbers. */
@@ -175,6 +176,7 @@ class LocksModel {
   readonly #outside = { persisted: 0, written: 0, offered: 0, failsToPersist: false };
   /** No fault hits it. */
   readonly #witness: Caller;
+  readonly #waiting = new Waiting(this, (caller, name, options) => this.#acquirePlainly(caller, name, options));
   #count = 0;
 
   constructor(run: Run, tap: Tap) {
@@ -205,12 +207,6 @@ class LocksModel {
     if (isSecond && !this.#secondClients.has(caller))
       this.#secondClients.set(caller, lock(client, process.clock, { owner }));
     return this.run.cover("LockClient", isSecond ? this.#secondClients.get(caller)! : caller.client.lock);
-  }
-
-  lineOf({ client }: Caller, isSecond: boolean, { names, permits }: Wish, timeoutMs: number): Line {
-    const key = JSON.stringify([client.owner, isSecond, names, permits, timeoutMs]);
-    if (!this.#lines.has(key)) this.#lines.set(key, new Line(timeoutMs));
-    return this.#lines.get(key)!;
   }
 
   hasOddClock(caller: Caller): boolean {
@@ -328,6 +324,9 @@ class LocksModel {
   withLock = (caller, ...rest) => this.#start(caller, "withLock", ...rest);
   campaign = (caller, ...rest) => this.#start(caller, "campaign", ...rest, true);
   pause = (caller: Caller, ms: number) => caller.sleep(ms);
+  compete = (caller: Caller, name: string, rivals: number) => caller.shield(() => this.#waiting.compete(name, rivals));
+  waitAfterStall = (caller: Caller, name: string, isFirstCommand: boolean) =>
+    caller.shield(() => this.#waiting.waitAfterStall(name, isFirstCommand));
 
   /** The caller goes on while it waits or holds. */
   async #start(caller: Caller, method: string, names: string[], options, hasValue: boolean): Promise<void> {
@@ -341,6 +340,40 @@ class LocksModel {
     const acquisition = new Acquisition(this, caller, earlier.length + 1, method, names, { ...options, value });
     this.#acquisitions.set(caller, [...earlier, acquisition]);
     return acquisition;
+  }
+
+  #acquirePlainly(caller: Caller, name: string, options): Acquisition {
+    return this.#begin(caller, "acquire", [name], { timeoutMs: 0, valueLength: 0, ...options }, true);
+  }
+
+  /** The log grants a claim in the caller's next session, and gives the lock to another before the caller hears of it. */
+  async forceUnseenGrant(caller: Caller): Promise<void> {
+    const { world } = this.run;
+    await caller.client.client.session();
+    const cut = this.cutOff(caller, "requests", 0, SESSION_TTL_MS + 300);
+    const unseen = this.#acquirePlainly(caller, "l/a", { holdMs: 0 });
+    await cut;
+    await world.until(() => holds(unseen.claim));
+    caller.client.process.stop();
+    const rival = this.#acquirePlainly(this.#witness, "l/a", { holdMs: 4_000 });
+    await this.forceRelease(this.#witness, "l/a", { now: true });
+    await world.until(() => holds(rival.claim));
+    caller.client.process.resume();
+    await world.until(() => unseen.claim?.state === "queued");
+    await world.until(() => unseen.held !== null);
+  }
+
+  /** The power fails while the log writes an `acquire`. The seed of the program must make that block unreadable. */
+  async loseBlock(caller: Caller): Promise<void> {
+    const { world, cluster } = this.run;
+    const { memory } = cluster.node(1).disk;
+    await caller.client.client.session();
+    const acquisition = this.#acquirePlainly(caller, "l/a", { holdMs: 0 });
+    await new Promise((resolve) => cluster.whenDiskOperates((_, each) => isLogWrite(each), resolve));
+    const restart = this.run.restart(0, 0, "power", 50);
+    await world.until(() => memory.paths().some((path) => !memory.isReadable(path)), 10);
+    await Promise.all([restart, this.describe(caller, "l/a", {})]);
+    await world.until(() => acquisition.isOver);
   }
 
   /** Claims for overlapping locks queue up behind one holder. A grant or a withdrawal in one queue then moves another. */
@@ -684,7 +717,14 @@ testModel("locks and elections agree with a list of claims", {
     "a late acquisition names the holder",
     "a lock is in doubt",
     "a waiter leaves its queue before its deadline",
+    "clients compete for a lock that cannot serve them all",
   ],
+  examples: {
+    "clients compete for a hot lock": { commands: [["compete", "l/a", 3]] },
+    "a waiter's first reply is slow": { commands: [["waitAfterStall", "l/a", true]] },
+    "a grant is forced before its caller has seen it": { commands: [["forceUnseenGrant"]] },
+    "a power cut leaves a block unreadable": { world: "cluster", seed: 552_081_223, commands: [["loseBlock"]] },
+  },
   limits: LIMITS,
   prepare: (run) => new Tap(run),
   start: (run, tap) => new LocksModel(run, tap as Tap),

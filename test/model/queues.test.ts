@@ -303,7 +303,11 @@ testModel("each job runs at least once, and takes effect once", {
   soaksClusters: true,
   small: { runs: 8, quickRuns: 1 },
   usesAll: false,
-  example: [["add", { name: "mail", plan: ["completes and throws"], content: null, waitMs: null }, false]],
+  examples: {
+    "a handler completes its job and throws": {
+      commands: [["add", { name: "mail", plan: ["completes and throws"], content: null, waitMs: null }, false]],
+    },
+  },
   conditions: [...QUEUES_TEST.conditions, "worker dies during a job", "worker is cut off during a job"],
   targets: [keyTarget("", "counts"), keyTarget("", ENDINGS_KEYSPACE, "mail"), roomTarget(APP_MACHINE, "senders/a")],
 });

@@ -26,6 +26,7 @@ const LIMITS = {
   "session.unreleasedBytesMax": [300, 1_500],
   "session.resultsMax": [3, 6],
 };
+const BURST_LIMITS = { "session.unreleasedBytesMax": 300, "log.waitingCommandsMax": 2 };
 
 const often = <T>(count: number, value: T): T[] => Array<T>(count).fill(value);
 const size = fc.constantFrom(...often(4, HEAD_BYTES), 100, 100, 300);
@@ -303,7 +304,26 @@ testModel("calls, reads and watches keep their promises through relays", {
     "an unknown outcome is settled as applied",
     "an unknown outcome is settled as not-applied",
   ],
-  example: [["loseReply"]],
+  examples: {
+    "a reply is lost": { commands: [["loseReply"]] },
+    "both the leader and the log refuse a relayed burst": {
+      seed: 336_400_072,
+      nodes: 3,
+      routes: [0],
+      limits: BURST_LIMITS,
+      commands: [["burst", 30, 4, {}, 300, 0]],
+    },
+    "the leader changes after such a burst": {
+      seed: 1_567_207_277,
+      nodes: 3,
+      routes: [2],
+      limits: BURST_LIMITS,
+      commands: [
+        ["burst", 30, 2, {}, 300, 0],
+        ["callAmidFault", [PLAIN_WISH], 3, ["changeLeader", 3, 2, 0, 0, 0, 30], [PLAIN_WISH], 0],
+      ],
+    },
+  },
   limits: LIMITS,
   // A follower that lags gives up soon, and relays.
   cluster: { limits: { commandBytesMax: COMMAND_BYTES_MAX, staleWaitMs: 10, readWaitMs: 40 } },

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { isBlocked, isHalfOpen } from "../../../sim/src/world/socket-pair.ts";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
-import type { Run } from "./run.ts";
+import type { Caller, Run } from "./run.ts";
 
 const TICK_MS = 40;
 /** Ample for a few requests under the lowest limits. */
@@ -26,6 +26,8 @@ export class Patience {
   readonly #recoveredAtMs = new Map<VirtualClient | null, number>();
   /** By client: the end of the recovery from the faults that a model has made itself. */
   readonly #excusedUntilMs = new Map<VirtualClient | null, number>();
+  /** Clients without a lane whose faults count too. */
+  readonly guests = new Set<Caller>();
   /** A restart may take less than a tick. */
   #knownStartCount: number;
 
@@ -79,7 +81,7 @@ export class Patience {
       this.#knownStartCount = this.#run.startCount;
       // A client's backoff goes on from that of an earlier fault, unless its connection has lasted for a second.
       const mayBackOff = world.nowMs < (this.#recoveredAtMs.get(null) ?? -Infinity) + RECOVERY_MS.max;
-      for (const { client } of callers) {
+      for (const { client } of [...callers, ...this.guests]) {
         // An idle watch learns of its node's power loss only by the next ping.
         const isAway = client.sockets.size === 0 || [...client.sockets].some(isHalfOpen);
         if (client.process.isStopped || (mayBackOff && isAway)) this.#noteFault(client);

@@ -85,6 +85,11 @@ const LANE_WAIT_MS = 100;
 const TWIN_BATCHES = 6;
 /** A twin costs as much as the rest of a small program, so only one of so many has twins. */
 const SMALL_TWINS_ONE_IN = 4;
+/**
+ * A power cut may leave a block unreadable. By default, a starting node retries it for as long as a call's whole timeout, but
+ * the faults of a program must be short.
+ */
+const READ_RETRY_MS = 50;
 /** All steps must have ended by then. */
 const LIMIT_MS = 600_000;
 
@@ -195,6 +200,7 @@ export class Run {
 
   async #runSteps(): Promise<void> {
     const { seed, callers, steps } = this.#program;
+    for (const node of this.cluster.nodes) node.configure({ limits: { readRetryMs: READ_RETRY_MS } });
     const prepared = this.#component.prepare?.(this);
     const { hasTwins = true, agesMs } = this.#component;
     if (hasTwins && (this.small === null || seed % SMALL_TWINS_ONE_IN === 0)) this.#addTwins();

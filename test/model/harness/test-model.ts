@@ -4,7 +4,8 @@
  * - `QUORATE_SEED=7`: other programs than the fixed ones
  * - `MODEL_WORLD=small`, `MODEL_WORLD=cluster`: only that world
  * - `MODEL_RUNS=500`: that many programs
- * - `MODEL_SECONDS=60`: one program of each seed from `QUORATE_SEED` on, for that long. Failures are listed, not shrunk.
+ * - `MODEL_SECONDS=60`: one program of each seed from `QUORATE_SEED` on, for that long, or until `MODEL_RUNS` have run.
+ *   Failures are listed, not shrunk.
  * - `MODEL_PATH=3:0:1`: only the shrunk program that a failure has printed
  * - `MODEL_SHRINK=0`: reports the first failure as it is
  * - `MODEL_REPORT=file`: with `MODEL_SECONDS`, appends a `Report` to the file, as a line of JSON
@@ -51,8 +52,13 @@ export interface ModelTest extends Component, ProgramShape {
   readonly usesAll?: boolean;
   /** Rare states in which bugs hide. `run.hit` records that one holds. The soak lists those that never held. */
   readonly conditions?: readonly string[];
-  /** Commands with their parameters, which the few quick programs lack. One caller runs them on one node of the small world. */
-  readonly example?: readonly (readonly [name: string, ...parameters: unknown[]])[];
+  /** Fixed programs, by what happens in them: cases that the few quick programs lack, and those that a soak has found. */
+  readonly examples?: Readonly<Record<string, Example>>;
+}
+
+/** One caller runs the commands; by default, on one node of the small world. */
+interface Example extends Partial<Omit<Program, "steps" | "callers">> {
+  readonly commands: readonly (readonly [name: string, ...parameters: unknown[]])[];
 }
 
 /** The programs of a model in one world. */
@@ -131,14 +137,16 @@ export function testModel(name: string, model: ModelTest): void {
   }
   if (runs > 0 || model.soaksClusters === true)
     testInWorld(name, model, { runs, quickRuns, world: "cluster", programs: programsOf(model), usesAll: !small });
-  if (model.example !== undefined && (QUORATE_SEED ?? MODEL_WORLD) === undefined)
-    testExample(name, model, model.example);
+  if ((QUORATE_SEED ?? MODEL_WORLD) !== undefined) return;
+  for (const [what, example] of Object.entries(model.examples ?? {}))
+    testExample(`${name}, if ${what}`, model, example);
 }
 
-function testExample(modelName: string, model: ModelTest, example: NonNullable<ModelTest["example"]>): void {
-  const steps = example.map(([name, ...parameters]) => ({ name, parameters, lane: 0, pauseMs: 0 }));
-  const program: Program = { world: "small", seed: FIXED_SEED, nodes: 1, callers: 1, routes: [], limits: {}, steps };
-  test(`${modelName}, in its example`, async () => {
+function testExample(testName: string, model: ModelTest, { commands, ...changes }: Example): void {
+  const steps = commands.map(([name, ...parameters]) => ({ name, parameters, lane: 0, pauseMs: 0 }));
+  const plain: Program = { world: "small", seed: FIXED_SEED, nodes: 1, callers: 1, routes: [], limits: {}, steps };
+  const program = { ...plain, ...changes };
+  test(testName, async () => {
     await new Run(program, model, new Interfaces(), new Conditions(model.conditions)).execute();
   });
 }
@@ -191,7 +199,8 @@ async function runPrograms(trial: Trial, seed: number, runs: number, commandFor:
 async function runForTime(trial: Trial, name: string, firstSeed: number, ms: number, commandFor: CommandFor) {
   const endMs = performance.now() + ms;
   const failures: Report["failures"][number][] = [];
-  for (let seed = firstSeed; seed === firstSeed || performance.now() < endMs; seed++) {
+  const endSeed = firstSeed + Number(MODEL_RUNS ?? Infinity);
+  for (let seed = firstSeed; seed < endSeed && (seed === firstSeed || performance.now() < endMs); seed++) {
     const { failed, errorInstance } = await trial.check(seed, 1, 0);
     if (failed) failures.push({ seed, error: inspect(errorInstance ?? "too many programs were skipped") });
   }

@@ -5,7 +5,6 @@ import { localLeaseMs } from "@quorate/machine";
 import type { Patience } from "../harness/patience.ts";
 import type { Caller, Run } from "../harness/run.ts";
 import { findBlamed } from "./blame.ts";
-import type { Line } from "./line.ts";
 import { type Claim, type Claims, holds, isDelayed, type Limits, type Outcome, type Wish } from "./plain-locks.ts";
 
 export const SESSION_TTL_MS = 1_500;
@@ -26,7 +25,6 @@ export interface Context {
   readonly states: readonly { readonly claims: Claims; readonly atMs: number }[];
   /** @param isSecond - whether to take another lock client of the same session. */
   lockOf(caller: Caller, isSecond?: boolean): LockClient;
-  lineOf(caller: Caller, isSecond: boolean, wish: Wish, timeoutMs: number): Line;
   /** Whether the caller's machine has slept, or its wall clock was set, lately. Its timers may then be late. */
   hasOddClock(caller: Caller): boolean;
   electionOf(caller: Caller, name: string): Election;
@@ -57,12 +55,13 @@ export class Acquisition {
   /** From this time on, the client may take the claim out of the log. */
   withdrawsAtMs = Infinity;
   isOver = false;
-  #deadlineMs = Infinity;
-  #line: Line | null = null;
-  #mayBeShed = false;
+  deadlineMs = Infinity;
+  grantedAtMs = Infinity;
+  /** Whether the log has refused the claim, as at a limit. */
+  wasRefused = false;
+  readonly what: string;
+  readonly beganMs: number;
   readonly #context: Context;
-  readonly #what: string;
-  readonly #beganMs: number;
   readonly #firstState: number;
   /** Counts the claims of its caller. */
   readonly #number: number;
@@ -89,13 +88,13 @@ export class Acquisition {
     this.#isStubborn = isStubborn;
     this.#abortsAt = abortsAt;
     this.#number = number;
-    this.#beganMs = context.run.world.nowMs;
+    this.beganMs = context.run.world.nowMs;
     this.#firstState = context.states.length - 1;
     this.#context = context;
     this.caller = caller;
     this.mayWait = method !== "tryAcquire" && options.ifAvailable !== true;
     this.#hearsOfDelays = options.onDelayed === true;
-    this.#what = `${method} of ${names.join()} by ${caller.client.owner} at ${context.run.world.nowMs}`;
+    this.what = `${method} of ${names.join()} by ${caller.client.owner} at ${context.run.world.nowMs}`;
     this.wish = {
       names: names.toSorted(),
       mode: permits ? "permits" : shared ? "shared" : "exclusive",
@@ -116,12 +115,12 @@ export class Acquisition {
 
   /** The client withdraws at once, but its error may still wait for the name of the holder. */
   get hasTimedOut(): boolean {
-    return this.held === null && this.#context.run.world.nowMs >= this.#deadlineMs - 0.001;
+    return this.held === null && this.#context.run.world.nowMs >= this.deadlineMs - 0.001;
   }
 
   /** Less the slack of a timer. Before that, no claim may leave its queue (lock rule 4). */
   get isPastHalfTime(): boolean {
-    return this.#context.run.world.nowMs >= (this.#beganMs + this.#deadlineMs) / 2 - 2.001;
+    return this.#context.run.world.nowMs >= (this.beganMs + this.deadlineMs) / 2 - 2.001;
   }
 
   /** Stops waiting, or releases. */
@@ -139,9 +138,9 @@ export class Acquisition {
     const { nowMs } = this.#context.run.world;
     const confirmedMs = this.confirmations.findLast(({ arrivalMs }) => arrivalMs <= nowMs)?.atMs ?? -Infinity;
     const allowedMs = Math.max(0, confirmedMs + LEASE_MS - nowMs);
-    assert.ok(remainingMs <= allowedMs + 0.001, `${this.#what} counts on ${remainingMs} ms, not on ${allowedMs}`);
-    if (held.state === "held") assert.ok(remainingMs > 0.95 * (LEASE_MS / 3), `${this.#what} is not in jeopardy`);
-    else if (!held.revoked) assert.ok(remainingMs < LEASE_MS / 3, `${this.#what} is ${held.state} too early`);
+    assert.ok(remainingMs <= allowedMs + 0.001, `${this.what} counts on ${remainingMs} ms, not on ${allowedMs}`);
+    if (held.state === "held") assert.ok(remainingMs > 0.95 * (LEASE_MS / 3), `${this.what} is not in jeopardy`);
+    else if (!held.revoked) assert.ok(remainingMs < LEASE_MS / 3, `${this.what} is ${held.state} too early`);
   }
 
   /** The wall clock has just jumped beyond the lease. It may be wrong, so the lock is in doubt, but not lost. */
@@ -149,7 +148,7 @@ export class Acquisition {
     const { held } = this;
     const { run, patience } = this.#context;
     if (held === null || this.#hasEnded(held)) return;
-    assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" }, `${this.#what} ignores the wall clock`);
+    assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" }, `${this.what} ignores the wall clock`);
     assert.notEqual(held.state, "held");
     run.hit("a lock is in doubt");
     const sinceMs = run.world.nowMs - SESSION_TTL_MS;
@@ -175,6 +174,7 @@ export class Acquisition {
     this.#wasDelayed ||= isDelayedNow;
     if (holds(claim) && !holds(before)) {
       this.#tokens.push(claim!.token);
+      this.grantedAtMs = this.#context.run.world.nowMs;
       this.#context.noteConfirmation(this);
       const { hit } = this.#context.run;
       if (this.#wasDelayed) hit("a waiter is granted after a lock delay");
@@ -182,7 +182,8 @@ export class Acquisition {
       if (before !== undefined && this.wish.mode === "permits") hit("a waiter is granted permits");
       if (this.#abortsAt === "grant") void this.caller.sleep(0).then(() => this.giveUp());
       if (this.#isAnswered || this.#abort.signal.aborted) hit("a lock is granted to a caller that has given up");
-      this.#expect("the news of its grant", () => this.#isAnswered);
+      // A client repeats `acquire` if its session has changed. If the grant was taken meanwhile, that queues a new claim.
+      this.#expect("the news of its grant", () => this.#isAnswered || this.claim?.state === "queued");
     }
     if (holds(before) && !holds(claim)) this.#judgeEnd();
   }
@@ -194,9 +195,9 @@ export class Acquisition {
     if (held === null || !this.caller.client.process.isAlive || this.#hasEnded(held)) return;
     if (this.wasForcedNow) return this.#expect("the news of its loss", () => this.#hasEnded(held), SESSION_TTL_MS / 3);
     const mayBeLate = this.caller.client.process.isStopped || this.#context.hasOddClock(this.caller);
-    assert.ok(mayBeLate, `${this.#what}: its signal is late`);
+    assert.ok(mayBeLate, `${this.what}: its signal is late`);
     this.#context.run.hit("a frozen holder loses its lock");
-    assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" }, `${this.#what} is trusted too long`);
+    assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" }, `${this.what} is trusted too long`);
     assert.deepEqual([held.state, held.remainingMs()], ["lost", 0]);
   }
 
@@ -210,12 +211,8 @@ export class Acquisition {
     const lock = this.#context.lockOf(this.caller, isSecond);
     const options = { ...drawn, signal: this.#abort.signal, ...(onDelayed && { onDelayed: this.#onDelayed }) };
     const given = [names.length === 1 ? names[0]! : names, { ...options, ...(value && { value: bytesOf(value) }) }];
-    this.#deadlineMs = run.world.nowMs + (drawn.timeoutMs || Infinity);
+    this.deadlineMs = run.world.nowMs + (drawn.timeoutMs || Infinity);
     if (drawn.timeoutMs > 0) this.#expect("its deadline", () => this.#isAnswered, drawn.timeoutMs);
-    if (drawn.timeoutMs > 0 && this.mayWait && this.wish.mode !== "shared") {
-      this.#line = this.#context.lineOf(this.caller, isSecond === true, this.wish, drawn.timeoutMs);
-      this.#mayBeShed = this.#line.enter(this, this.caller.client.process.clock.nowMs());
-    }
     if (!this.mayWait) this.#expect("an answer", () => this.#isAnswered);
     try {
       if (method === "withLock") return await this.#withLock(lock, given, holdMs, exit === "dispose");
@@ -224,7 +221,7 @@ export class Acquisition {
         this.leadership = run.cover("Leadership", elected);
       }
       const granted = this.leadership?.held ?? (await lock[method](...given));
-      if (granted === null) return assert.equal(this.outcome, "busy", `${this.#what} is refused`);
+      if (granted === null) return assert.equal(this.outcome, "busy", `${this.what} is refused`);
       await this.#hold(granted, holdMs);
       if (exit === "dispose") await (this.leadership ?? this.held!)[Symbol.asyncDispose]();
       else await (this.leadership?.resign() ?? Promise.all([this.held!.release(), this.held!.release()]));
@@ -235,7 +232,7 @@ export class Acquisition {
     } finally {
       this.#isAnswered = true;
       const isGone = () => this.claim === undefined || this.claim.state === "lost";
-      const what = `${this.#what} leaves the log`;
+      const what = `${this.what} leaves the log`;
       this.#context.patience.keep(this.caller.client, what, isGone, this.wish.delayMs + SESSION_TTL_MS);
       if (!this.held?.signal.aborted) this.#expect("its withdrawal", () => isGone() || this.#isExcused());
     }
@@ -250,9 +247,9 @@ export class Acquisition {
       return result;
     };
     const [{ value, reason }] = await Promise.allSettled([lock.withLock(names, work, options)]);
-    if (value === null) return assert.deepEqual([this.outcome, this.held], ["busy", null], `${this.#what} is refused`);
+    if (value === null) return assert.deepEqual([this.outcome, this.held], ["busy", null], `${this.what} is refused`);
     if (this.held === null) throw reason;
-    assert.notEqual(reason?.outcome, "not-applied", `${this.#what} has begun its work`);
+    assert.notEqual(reason?.outcome, "not-applied", `${this.what} has begun its work`);
     if (throws && this.held.signal.aborted && reason !== result) return assert.equal(reason.code, "LOCK_LOST");
     if (throws) return assert.equal(reason, result);
     this.#judgeRelease(() => {
@@ -267,8 +264,8 @@ export class Acquisition {
     // Only the lock client calls the others.
     const held = (this.held = run.cover("HeldLock", granted, ["handleStatus", "checkClocks"]));
     this.#isAnswered = true;
-    assert.deepEqual([held.names, held.token], [this.wish.names, this.#tokens.at(-1)], `${this.#what} is granted`);
-    assert.ok(holds(this.claim) || this.wasForcedNow || this.#isExcused(), `${this.#what} has an old grant`);
+    assert.deepEqual([held.names, held.token], [this.wish.names, this.#tokens.at(-1)], `${this.what} is granted`);
+    assert.ok(holds(this.claim) || this.wasForcedNow || this.#isExcused(), `${this.what} has an old grant`);
     if (!holds(this.claim)) this.#judgeEnd();
     this.judgeLease();
     const states = [held.state];
@@ -296,14 +293,14 @@ export class Acquisition {
     const isEarlyJeopardy =
       heard === "held" && state === "jeopardy" && held.remainingMs() + gainMs > JEOPARDY_MS - 0.002;
     const isEarlyLoss = heard === "jeopardy" && state === "lost" && gainMs > 0.001;
-    if (isOnTime && !isEarlyJeopardy && !isEarlyLoss) assert.equal(heard, state, `${this.#what}: a timer is late`);
+    if (isOnTime && !isEarlyJeopardy && !isEarlyLoss) assert.equal(heard, state, `${this.what}: a timer is late`);
     this.judgeLease();
     assert.equal(state, states.at(-1), "onState misses a change");
     assert.equal(held.signal.aborted, state === "lost");
     if (state === "lost") return;
     assert.ok(state === "jeopardy" || !held.revoked);
     if (held.remainingMs() > 0) held.assertHeld();
-    else assert.ok(this.#context.hasOddClock(this.caller), `${this.#what} is in doubt without a reason`);
+    else assert.ok(this.#context.hasOddClock(this.caller), `${this.what} is in doubt without a reason`);
     this.withdrawsAtMs = run.world.nowMs;
   }
 
@@ -311,7 +308,7 @@ export class Acquisition {
     assert.match(states.join(" "), /^(?:jeopardy )?(?:held jeopardy )*(?:held )?(?:held|jeopardy|lost|released)$/u);
     assert.ok(this.#wasRevoked || !held.revoked);
     if (this.wasForcedNow || this.#isExcused() || ["held", "released"].includes(states.at(-1)!)) return;
-    assert.ok(held.revoked, `${this.#what} became ${states.at(-1)} without a reason`);
+    assert.ok(held.revoked, `${this.what} became ${states.at(-1)} without a reason`);
   }
 
   /** @param assertHeld - must throw if the lock was lost before its release. */
@@ -320,68 +317,54 @@ export class Acquisition {
     assert.equal(this.held!.state, isLost ? "lost" : "released");
     // The holder waits for no answer after an abort or the end of its session.
     const isAnswered = !isLost && !this.#abort.signal.aborted && !this.#isExcused();
-    if (isAnswered) assert.ok(!holds(this.claim), `${this.#what}: the release has returned early`);
+    if (isAnswered) assert.ok(!holds(this.claim), `${this.what}: the release has returned early`);
     if (isLost || (isAnswered && this.#wasTaken)) assert.throws(assertHeld, { code: "LOCK_LOST" });
     else if (!this.#wasTaken && !this.#isExcused()) assertHeld();
   }
 
   #judgeBlame(error): void {
     const { run, states, limits, patience } = this.#context;
-    const isCalm = !patience.wasTroubled(this.caller.client, this.#beganMs) && !this.#isExcused();
+    const isCalm = !patience.wasTroubled(this.caller.client, this.beganMs) && !this.#isExcused();
     if (error.detail.busyLock === undefined) {
-      const hadTime = this.mayWait && this.#deadlineMs - this.#beganMs >= DIAGNOSIS_MS;
+      const hadTime = this.mayWait && this.deadlineMs - this.beganMs >= DIAGNOSIS_MS;
       const mustKnow = isCalm && hadTime && this.#tokens.length === 0 && this.wish.names.length === 1;
-      return assert.ok(!mustKnow, `${this.#what} does not say whom it has waited for: ${error.message}`);
+      return assert.ok(!mustKnow, `${this.what} does not say whom it has waited for: ${error.message}`);
     }
     const wanted = { ...this.wish, session: this.session, claim: this.#number, state: "queued" } as Claim;
     const found = states
       .slice(this.#firstState)
       .map(({ claims }) => findBlamed(error, claims, wanted, limits.describedMax));
     const blamed = found.filter((each) => each !== null);
-    assert.ok(blamed.length > 0, `${this.#what} blames ${JSON.stringify(error.detail)} as ${error.reason}`);
+    assert.ok(blamed.length > 0, `${this.what} blames ${JSON.stringify(error.detail)} as ${error.reason}`);
     run.hit("a late acquisition names the holder");
-    const tokens = blamed.filter((each) => each !== "waiter").map(({ token }) => token);
-    if (tokens.length > 0) this.#line?.noteMiss(tokens, this.caller.client.process.clock.nowMs());
     const { heldForMs } = error.detail;
     if (heldForMs === undefined || !isCalm || run.wasUpset) return;
     const ageOf = ({ token }) =>
       run.world.nowMs - states.find(({ claims }) => claims.some((each) => each.token === token))!.atMs;
     const isRight = blamed.some((holder) => Math.abs(ageOf(holder) - heldForMs) < AGE_ERROR_MS);
-    assert.ok(isRight, `${this.#what} says that the lock was held for ${heldForMs} ms`);
-  }
-
-  /** Lock rule 5. */
-  #judgeShedding({ outcome, reason }): void {
-    const { run } = this.#context;
-    assert.ok(this.#mayBeShed, `${this.#what} is shed, but its line is not overloaded`);
-    assert.deepEqual([outcome, reason, this.outcome], ["not-applied", "lock-busy", null], `${this.#what} is shed`);
-    const pauseMs = (this.#deadlineMs - this.#beganMs) / 10;
-    assert.ok(run.world.nowMs >= this.#beganMs + pauseMs - 0.001, `${this.#what} is shed without a pause`);
+    assert.ok(isRight, `${this.what} says that the lock was held for ${heldForMs} ms`);
   }
 
   #explains(error): boolean {
     const { code, reason, outcome, detail } = error;
-    if (code === "DEADLINE" && error.message.includes("more waiters than the lock can serve")) {
-      this.#judgeShedding(error);
-      return true;
-    }
     if (["ABORTED", "DEADLINE", "OVERLOADED"].includes(code) && this.held === null) {
       assert.equal(outcome, "not-applied");
       if (code === "DEADLINE") this.#judgeBlame(error);
     }
     if (code === "OVERLOADED" || code === "BAD_COMMAND") {
+      this.wasRefused = true;
       if (code === "OVERLOADED") this.#context.run.hit("a claim is refused at a limit");
       return detail.reason === this.outcome && (code === "BAD_COMMAND") === (this.outcome === "permits-differ");
     }
     if (reason === "lock-unanswered" && !this.mayWait && this.outcome === "busy") return true;
     if (reason === "lock-busy" || reason === "lock-held-by-self") {
-      assert.notEqual(this.outcome, null, `${this.#what} is called busy, but the log has not seen it`);
+      assert.notEqual(this.outcome, null, `${this.what} is called busy, but the log has not seen it`);
       if (!this.mayWait) return this.outcome === "busy";
     }
     if (code === "ABORTED") return this.#abort.signal.aborted;
     // The client sheds a command that has waited for most of its time, as for a new leader.
     if (code === "DEADLINE" && error.cause?.code === "OVERLOADED") return this.isPastHalfTime;
-    if (code === "DEADLINE") return this.#context.run.world.nowMs >= this.#deadlineMs - 0.001;
+    if (code === "DEADLINE") return this.#context.run.world.nowMs >= this.deadlineMs - 0.001;
     if (code === "LOCK_LOST" && this.held === null) return this.wasForcedNow || this.#wasRevoked || this.#isExcused();
     return (code === "SESSION_ENDED" || code === "CLOSED") && this.#isExcused();
   }
@@ -389,7 +372,7 @@ export class Acquisition {
   readonly #onDelayed = (remainingMs: number): void => {
     this.#hasHeardOfDelay = true;
     const isRight = this.#wasDelayed && remainingMs >= 0 && remainingMs <= 1_000.001;
-    assert.ok(isRight, `${this.#what} hears of a delay of ${remainingMs} ms`);
+    assert.ok(isRight, `${this.what} hears of a delay of ${remainingMs} ms`);
   };
 
   #isExcused(): boolean {
@@ -397,6 +380,6 @@ export class Acquisition {
   }
 
   #expect(what: string, isMet: () => unknown, extraMs = 0): void {
-    this.#context.patience.expect(this.caller.client, `${this.#what}: ${what}`, isMet, extraMs);
+    this.#context.patience.expect(this.caller.client, `${this.what}: ${what}`, isMet, extraMs);
   }
 }

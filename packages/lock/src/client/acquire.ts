@@ -1,7 +1,7 @@
 /**
  * Acquires locks, by the lock rules of docs/internals/protocol-locks.md.
  *
- * 1. Unless the acquisition is shed, the command `acquire` creates a claim, which the log grants or queues.
+ * 1. The command `acquire` creates a claim, which the log grants or queues.
  * 2. A queued claim is watched until an event reports its grant. Just before its deadline, it leaves the queue.
  * 3. The grant is confirmed through the log only if too little of its lease is left.
  *
@@ -17,7 +17,6 @@ import { SESSION_TTL_MS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { decodeAnswer, decodeEvent, encodeQuery, encodeWatch } from "../machine/query.ts";
 import type { ClaimStatus } from "../machine/status.ts";
-import type { Admission } from "./admission.ts";
 import { lostError, refusedError, unexpectedAnswerError } from "./errors.ts";
 import { HeldLock } from "./held-lock.ts";
 import { type ClaimConfirmer, RETRY_MS } from "./claim-confirmer.ts";
@@ -32,13 +31,10 @@ const ACQUIRE_TRIES_MAX = 3;
 /** Work begins with more than this share of a lease, unless `REFRESHES_MAX` attempts do not achieve that (lock rule 3). */
 const USEFUL_SHARE = 1 / 2;
 const REFRESHES_MAX = 2;
-/** A shed acquisition fails after this share of its timeout. At once, a caller's retry loop would block the event loop. */
-const SHED_SHARE = 1 / 10;
 
 /** Parameters of `acquireClaim`. A claim is one request for one or several locks. */
 export interface Acquisition extends DiagnosedClaim {
   readonly caller: Caller;
-  readonly admission: Admission;
   readonly getConfirmer: (lease: SessionLease) => ClaimConfirmer;
   readonly ifBusy: "wait" | "return-null" | "throw";
   readonly delayMs: number;
@@ -65,36 +61,24 @@ interface CreatedClaim {
  * a claim that the log may have is withdrawn in the background.
  */
 export async function acquireClaim(acquisition: Acquisition): Promise<HeldLock | null> {
-  const { admission, wants, timeoutMs, ifBusy } = acquisition;
   const cancellation = new Cancellation(acquisition);
   const diagnosis = new WaitDiagnosis(acquisition);
-  const line = ifBusy === "wait" ? admission.findLine(wants, timeoutMs) : null;
-  const isShed = line !== null && !line.enter();
   try {
-    if (isShed) {
-      await cancellation.sleep(SHED_SHARE * timeoutMs);
-      throw diagnosis.createShedError();
-    }
     const created = await createClaim(acquisition, diagnosis, cancellation);
     if (created === null) {
-      if (ifBusy === "throw") throw await diagnosis.createError("at once (ifAvailable)");
+      if (acquisition.ifBusy === "throw") throw await diagnosis.createError("at once (ifAvailable)");
       return null;
     }
     const { confirmer, status, sentAt } = created;
     confirmer.dequeuer.noteReply(sentAt.nowMs);
     const grant = status.state === "held" ? createGrant(confirmer.lease, status.token, sentAt) : null;
     if (grant === null) diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
-    const held =
-      grant !== null && findShortLease(acquisition, confirmer, grant, USEFUL_SHARE) === null
-        ? holdClaim(acquisition, confirmer, grant)
-        : await waitUntilHeld(acquisition, created, grant, cancellation);
-    line?.noteGrant();
-    return held;
+    if (grant !== null && findShortLease(acquisition, confirmer, grant, USEFUL_SHARE) === null)
+      return holdClaim(acquisition, confirmer, grant);
+    return await waitUntilHeld(acquisition, created, grant, cancellation);
   } catch (error) {
     throw await cancellation.errorToThrow(error, diagnosis);
   } finally {
-    if (diagnosis.blamedToken !== undefined) line?.noteMiss(diagnosis.blamedToken);
-    if (!isShed) line?.leave();
     diagnosis.end();
     cancellation.end();
   }
@@ -381,22 +365,6 @@ class Cancellation {
             this.#isTimedOut = true;
             controller.abort();
           });
-  }
-
-  /** Rejects when the signal aborts. */
-  async sleep(ms: number): Promise<void> {
-    this.signal.throwIfAborted();
-    await new Promise<void>((resolve) => {
-      const stopTimer = this.#acquisition.clock.after(ms, () => {
-        stopListening();
-        resolve();
-      });
-      const stopListening = onAbort(this.signal, () => {
-        stopTimer();
-        resolve();
-      });
-    });
-    this.signal.throwIfAborted();
   }
 
   end(): void {

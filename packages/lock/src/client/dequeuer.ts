@@ -1,9 +1,10 @@
 /**
  * Takes the waiting claims of one session out of their queues just before their deadlines (lock rule 4).
  *
- * 1. About two round trips before its deadline, a claim becomes due.
- * 2. The due claims share one command `dequeue`, which spares those that the log has granted meanwhile.
- * 3. If the nodes do not know that command, the claims wait on, and are cancelled at their deadlines.
+ * 1. If half of a timeout has passed and only one round trip is known, a `confirm` measures another. The first may have met a stall.
+ * 2. About two round trips before its deadline, a claim becomes due.
+ * 3. The due claims share one command `dequeue`, which spares those that the log has granted meanwhile.
+ * 4. If the nodes do not know that command, the claims wait on, and are cancelled at their deadlines.
  *
  * Safety depends on nothing here.
  */
@@ -14,13 +15,12 @@ import { decodeResult, DEQUEUES_SINCE, encodeCommand } from "../machine/command.
 import { CONFIRMED_LIMIT } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { unexpectedAnswerError } from "./errors.ts";
+import { RoundTrips } from "./round-trips.ts";
 
 /** The command is urgent, and must leave most of that lane to renewals and confirmations. */
 const COMMANDS_MAX = 8;
 /** Timers fire about this late. */
 const TIMER_SLACK_MS = 2;
-/** A slower round trip replaces the quickest one once that is this old. */
-const ROUND_TRIP_AGE_MS = 5_000;
 /** The pause after a failed command, as with nodes that are not upgraded yet. */
 const PAUSE_MS = 10_000;
 
@@ -41,8 +41,9 @@ export class Dequeuer {
   /** From the due time of a claim to the reply. Under load, that is longer than a round trip. */
   readonly #delays = new RecentMax();
   #delayNotedMs = -Infinity;
-  #roundTripMs = 0;
-  #roundTripNotedMs = -Infinity;
+  readonly #roundTrips = new RoundTrips();
+  /** Resolves when the `confirm` that measures a round trip has ended. */
+  #probe: Promise<void> | null = null;
   #commandCount = 0;
   #pausedToMs = -Infinity;
 
@@ -54,10 +55,7 @@ export class Dequeuer {
 
   /** Must be called with the reply to a command that was sent at `sentMs`. */
   noteReply(sentMs: number): void {
-    const nowMs = this.#clock.nowMs();
-    if (nowMs - sentMs > this.#roundTripMs && nowMs - this.#roundTripNotedMs < ROUND_TRIP_AGE_MS) return;
-    this.#roundTripMs = nowMs - sentMs;
-    this.#roundTripNotedMs = nowMs;
+    this.#roundTrips.add(sentMs, this.#clock.nowMs());
   }
 
   /** Call `remove` when the wait is over. */
@@ -73,7 +71,14 @@ export class Dequeuer {
         waiter.stopTimer = this.#clock.after(pauseMs, () => check(nowMs + pauseMs));
       } else if (this.#due.set(waiter, plannedMs).size === 1) this.#clock.endOfTurn(() => this.#sendDue());
     };
-    check(this.#clock.nowMs());
+    const checkWhenReliable = async (): Promise<void> => {
+      let isRemoved = false;
+      waiter.stopTimer = () => void (isRemoved = true);
+      if (!this.#roundTrips.isReliable) await (this.#probe ??= this.#measure(claim));
+      if (!isRemoved && this.#roundTrips.isReliable) check(this.#clock.nowMs());
+    };
+    const halfTimeInMs = Math.max(0, deadlineMs - timeoutMs / 2 - this.#clock.nowMs());
+    waiter.stopTimer = this.#clock.after(halfTimeInMs, () => void checkWhenReliable());
     return waiter;
   }
 
@@ -82,9 +87,21 @@ export class Dequeuer {
     this.#due.delete(waiter);
   }
 
+  async #measure(claim: number): Promise<void> {
+    const command = encodeCommand({ kind: "confirm", claims: [claim] });
+    const sentMs = this.#clock.nowMs();
+    try {
+      await this.#caller.call(LOCK_MACHINE, command, { timeoutMs: 0, signal: this.#sessionEnded });
+      this.noteReply(sentMs);
+    } catch {
+      // The present waiters stay until the `cancel` at their deadlines, and the next one measures again.
+      this.#probe = null;
+    }
+  }
+
   /** The limits keep a wrong estimate from taking much of the timeout. */
   #chooseLeadMs(timeoutMs: number, nowMs: number): number {
-    const expectedMs = Math.min(2 * this.#roundTripMs, timeoutMs / 4);
+    const expectedMs = Math.min(2 * this.#roundTrips.estimateMs, timeoutMs / 4);
     return Math.max(expectedMs, Math.min(1.5 * this.#delays.read(nowMs), timeoutMs / 2));
   }
 
@@ -126,7 +143,7 @@ export class Dequeuer {
   #noteDelay(dueMs: number): void {
     if (dueMs < this.#delayNotedMs) return;
     const nowMs = this.#clock.nowMs();
-    const limitMs = 2 * Math.max(this.#roundTripMs, this.#delays.read(nowMs), TIMER_SLACK_MS);
+    const limitMs = 2 * Math.max(this.#roundTrips.estimateMs, this.#delays.read(nowMs), TIMER_SLACK_MS);
     this.#delays.add(Math.min(nowMs - dueMs, limitMs), nowMs);
     this.#delayNotedMs = nowMs;
   }

@@ -22,7 +22,6 @@ import { encodeCommand, type ForcedClaim, decodeResult } from "../machine/comman
 import { LISTED_LOCKS_MAX, LOCK_NAME_LENGTH_MAX, PERMITS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { decodeAnswer, type AuditEntry, type LockAnswer, type LockQuery, encodeQuery } from "../machine/query.ts";
-import { Admission } from "./admission.ts";
 import { ClaimConfirmer } from "./claim-confirmer.ts";
 import { acquireClaim, type Acquisition } from "./acquire.ts";
 import { LOCK_ARGUMENTS, LOCK_CLIENT_ARGUMENTS } from "./arguments.ts";
@@ -80,14 +79,12 @@ class CallerLocks implements LockClient {
   readonly #defaultTimeoutMs: number;
   readonly #owner: Uint8Array;
   readonly #confirmers = new WeakMap<SessionLease, ClaimConfirmer>();
-  readonly #admission: Admission;
   readonly #listings: SharedListings;
 
   constructor(caller: Caller, clock: Clock, { drift = DRIFT_DEFAULT, owner = "" }: LockClientOptions) {
     this.#caller = caller;
     this.#clock = clock;
     this.#drift = drift;
-    this.#admission = new Admission(clock);
     this.#listings = new SharedListings(clock, (name, limits) => this.describe(name, limits));
     this.#defaultTimeoutMs = defaultTimeoutOf(caller);
     this.#owner = new TextEncoder().encode(owner);
@@ -200,7 +197,6 @@ class CallerLocks implements LockClient {
       claim,
       wants,
       ifBusy,
-      admission: this.#admission,
       listings: this.#listings,
       delayMs,
       value,

@@ -30,8 +30,6 @@ export interface DiagnosedClaim {
 type Finding = Blocker | "busy" | "unanswered";
 
 export class WaitDiagnosis {
-  /** The fencing token of the holder that the error names, if any. */
-  blamedToken: number | undefined;
   readonly #claim: DiagnosedClaim;
   readonly #deadlineMs: number;
   #busy: { readonly session: number; readonly atMs: number; readonly logTimeMs: number } | null = null;
@@ -60,16 +58,6 @@ export class WaitDiagnosis {
   /** @param limit - follows the words "not granted". */
   async createError(limit: string, cause?: unknown): Promise<QuorateError> {
     const finding = await this.#find();
-    if (typeof finding === "object") this.blamedToken = finding.holder?.token;
-    return this.#errorOf(finding, limit, cause);
-  }
-
-  /** For an acquisition that was shed without a request (lock rule 5). */
-  createShedError(): QuorateError {
-    return this.#errorOf("busy", "in time (this client has more waiters than the lock can serve)");
-  }
-
-  #errorOf(finding: Finding, limit: string, cause?: unknown): QuorateError {
     const lock = this.#claim.wants.map((want) => want.lock).join(", ");
     const { reason, text, detail } = explain(finding, this.#estimateLogTimeMs());
     const message = `Acquiring ${lock}: not granted ${limit}, because ${REASONS[reason].words}. ${text}`;
