@@ -30,7 +30,7 @@ import { type PlantedBug, PLANTED_BUGS } from "./facts/config.ts";
 import { SCENARIO_NAMES } from "./scenarios/draw.ts";
 
 const USAGE = `npm run sim -- [soak] [options]
-  soak              runs for an hour by default, and fails only for a violation; it lists what it has missed
+  soak              runs for an hour unless --seeds or --for is given, and fails only for a violation; it lists what it has missed
   --seeds N         number of runs (default 20)
   --seed S          seed of the first run (default 1); each further run uses the next one
   --seconds T       simulated seconds of load and faults in each run (default: drawn from the seed, mostly 2 to 5, at most 30)
@@ -205,7 +205,7 @@ async function search(words: readonly string[]): Promise<number> {
   const isSoak = positionals[0] === "soak";
   if (positionals.length > (isSoak ? 1 : 0))
     throw new UsageError(`"${positionals.at(-1)}" is not a command; the only one is "soak"`);
-  const forText = values.for ?? (isSoak ? "1h" : null);
+  const forText = values.for ?? (isSoak && values.seeds === undefined ? "1h" : null);
   const options: CampaignOptions & DefaultCampaignOptions = {
     ...parseScenario(words, values.scenario, values.faults),
     seed: parseNumber("seed", values.seed, 0, 2 ** 31 - 1),

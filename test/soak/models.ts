@@ -6,7 +6,7 @@ import type { WorldName } from "../model/harness/program.ts";
 import type { Report } from "../model/harness/report.ts";
 import { ROOT, TEST_FOLDER, testFilesNamed } from "../runner/find.ts";
 import { Tally } from "./tally.ts";
-import type { Turns } from "./turns.ts";
+import type { Turns, Variables } from "./turns.ts";
 
 /** A turn starts a process, which a shorter one does not pay for. The test runner stops one after ten minutes. */
 const TURN_SECONDS = { min: 15, max: 200 };
@@ -15,6 +15,8 @@ interface ModelFile {
   readonly path: string;
   readonly modelCount: number;
 }
+
+type RunTurn = (file: ModelFile, limits: Variables) => Promise<Report[]>;
 
 /** Reads the options of a `testModel` from its source. A turn fails if it has fewer models than this has found. */
 function hasWorld(source: string, world: WorldName): boolean {
@@ -34,14 +36,40 @@ function findFiles(world: WorldName): ModelFile[] {
     .filter(({ modelCount }) => modelCount > 0);
 }
 
-/** Runs each model at least once, and then further rounds until `endMs`. Returns the lines of a summary. */
-export async function soakModels(turns: Turns, world: WorldName, endMs: number): Promise<string[]> {
+/** Runs `quota` programs of each model, and then further ones until `endMs`. Returns the lines of a summary. */
+export async function soakModels(turns: Turns, world: WorldName, quota: number, endMs: number): Promise<string[]> {
   const files = findFiles(world);
   const tally = new Tally();
+  const run: RunTurn = async (file, settings) => {
+    const reports = await runTurn(turns, world, file, settings);
+    for (const report of reports) tally.add(report);
+    return reports;
+  };
+  const waiting = [...files];
+  await turns.onEachJob(async () => {
+    while (waiting.length > 0) await meetQuota(waiting.shift()!, quota, run);
+  });
+  await useTime(turns, files, endMs, run);
+  return tally.describe();
+}
+
+/** A slow machine needs more turns. */
+async function meetQuota(file: ModelFile, quota: number, run: RunTurn): Promise<void> {
+  const seconds = (TURN_SECONDS.max / file.modelCount).toFixed(1);
+  for (let missing = quota; missing > 0;) {
+    const reports = await run(file, { MODEL_RUNS: String(missing), MODEL_SECONDS: seconds });
+    // The process has died, which fails the soak.
+    if (reports.length < file.modelCount) return;
+    missing -= Math.min(...reports.map(({ programs, failures }) => programs + failures.length));
+  }
+}
+
+/** Shares the time until `endMs` among the models. */
+async function useTime(turns: Turns, files: readonly ModelFile[], endMs: number, run: RunTurn): Promise<void> {
   const secondsLeft = (): number => Math.max(0, endMs - performance.now()) / 1000;
   // The mean time that a turn takes beyond its share, to start its process and to end its last program.
   let [overrunSeconds, turnCount] = [0, 0];
-  do {
+  while (turns.jobs * secondsLeft() > files.length * TURN_SECONDS.min) {
     const waiting = [...files];
     await turns.onEachJob(async () => {
       while (waiting.length > 0) {
@@ -51,19 +79,18 @@ export async function soakModels(turns: Turns, world: WorldName, endMs: number):
         const limit = Math.min(secondsLeft(), TURN_SECONDS.max) / file.modelCount;
         const seconds = Math.min(usableSeconds / modelsLeft, limit);
         const plannedEndMs = performance.now() + 1000 * seconds * file.modelCount;
-        for (const report of await runTurn(turns, world, file, seconds)) tally.add(report);
+        await run(file, { MODEL_SECONDS: seconds.toFixed(1) });
         overrunSeconds += ((performance.now() - plannedEndMs) / 1000 - overrunSeconds) / ++turnCount;
       }
     });
-  } while (turns.jobs * secondsLeft() > files.length * TURN_SECONDS.min);
-  return tally.describe();
+  }
 }
 
-async function runTurn(turns: Turns, world: WorldName, file: ModelFile, secondsPerModel: number): Promise<Report[]> {
+async function runTurn(turns: Turns, world: WorldName, file: ModelFile, limits: Variables): Promise<Report[]> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-soak-"));
   const reportFile = join(folder, "reports");
   writeFileSync(reportFile, "");
-  const settings = { MODEL_WORLD: world, MODEL_SECONDS: secondsPerModel.toFixed(1) };
+  const settings = { MODEL_WORLD: world, ...limits };
   const { command, hasPassed } = await turns.run([file.path], settings, { MODEL_REPORT: reportFile });
   const lines = readFileSync(reportFile, "utf8").split("\n").filter(Boolean);
   rmSync(folder, { recursive: true });

@@ -11,14 +11,14 @@ function findFolders(): string[] {
   return [...new Set(folders)].filter((folder) => folder !== "model");
 }
 
-/** Begins turns until `endMs`, and returns the lines of a summary. */
-export async function soakProperties(turns: Turns, endMs: number): Promise<string[]> {
+/** Gives each folder `quota` turns, and begins further ones until `endMs`. Returns the lines of a summary. */
+export async function soakProperties(turns: Turns, quota: number, endMs: number): Promise<string[]> {
   const folders = findFolders();
   const counts = new Map(folders.map((folder) => [folder, 0]));
   // A short soak does not reach all folders, so each begins at another one.
   let next = turns.firstSeed;
   await turns.onEachJob(async () => {
-    while (performance.now() < endMs) {
+    while (next - turns.firstSeed < quota * folders.length || performance.now() < endMs) {
       const folder = folders[next++ % folders.length]!;
       const { command, hasPassed } = await turns.run(["--fresh", folder]);
       counts.set(folder, counts.get(folder)! + 1);

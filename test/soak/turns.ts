@@ -7,7 +7,7 @@ import { ROOT } from "../runner/find.ts";
 /** A turn of a model uses consecutive seeds, but fewer than this. */
 const SEEDS_PER_TURN = 100_000;
 
-type Variables = Readonly<Record<string, string>>;
+export type Variables = Readonly<Record<string, string>>;
 
 interface TurnResult {
   readonly command: string;

@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { appendFileSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { ROOT } from "../runner/find.ts";
+import { soakModels } from "./models.ts";
+import { type Plan, planSoak } from "./plan.ts";
+import { Turns } from "./turns.ts";
+
+test("a soak has quotas with and without a time, and keeps its own options from the simulator", () => {
+  const plan = (line: string) => planSoak(line.split(" ")) as Plan;
+  assert.deepEqual(plan("--seed 7 --shrink 0 --programs=400 --for 2m --jobs 2"), {
+    firstSeed: 7,
+    jobs: 2,
+    seconds: 120,
+    quotas: { properties: 2, smallModels: 400, clusterModels: 40, simulator: 400 },
+    simulatorWords: ["--shrink", "0", "--jobs", "2"],
+  });
+  assert.equal(plan("--seed 7").seconds, 0);
+  assert.ok(plan("--for 1s").quotas.clusterModels > 1);
+  for (const wrong of ["--programs 0", "--programs", "--for 5"]) assert.match(plan(wrong) as never, /needs a/u);
+});
+
+test("each model gets its programs, although the time is over and each turn manages only one", async () => {
+  const turns = new Turns(1, 2);
+  turns.run = async ([path], _settings, unlisted) => {
+    for (const { index } of readFileSync(join(ROOT, path!), "utf8").matchAll(/^testModel\(/gmu)) {
+      const report = { name: `${path} ${index}`, programs: 1, conditions: {}, failures: [] };
+      appendFileSync(unlisted!["MODEL_REPORT"]!, `${JSON.stringify(report)}\n`);
+    }
+    return { command: "", hasPassed: true };
+  };
+  const summary = await soakModels(turns, "small", 3, 0);
+  assert.deepEqual([...new Set(summary.map((line) => line.split(": ")[1]))], ["3 programs"]);
+  assert.deepEqual(turns.failures, []);
+});
+
+test("a model whose process dies fails the soak, instead of being repeated for ever", async () => {
+  const turns = new Turns(1, 1);
+  turns.run = async () => ({ command: "", hasPassed: false });
+  assert.deepEqual(await soakModels(turns, "cluster", 3, 0), []);
+  assert.match(turns.failures[0]!, /its process failed/u);
+});
