@@ -313,14 +313,20 @@ testModel("calls, reads and watches keep their promises through relays", {
       limits: BURST_LIMITS,
       commands: [["burst", 30, 4, {}, 300, 0]],
     },
-    "the leader changes after such a burst": {
+    "the leader changes amid such a burst": {
       seed: 1_567_207_277,
       nodes: 3,
       routes: [2],
       limits: BURST_LIMITS,
       commands: [
-        ["burst", 30, 2, {}, 300, 0],
-        ["callAmidFault", [PLAIN_WISH], 3, ["changeLeader", 3, 2, 0, 0, 0, 30], [PLAIN_WISH], 0],
+        [
+          "callAmidFault",
+          often(30, { ...PLAIN_WISH, resultBytes: 300 }),
+          3,
+          ["changeLeader", 3, 2, 0, 0, 0, 30],
+          [],
+          0,
+        ],
       ],
     },
   },
