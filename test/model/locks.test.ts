@@ -363,6 +363,16 @@ class LocksModel {
     await world.until(() => unseen.held !== null);
   }
 
+  /** Both claims reach the log in the caller's next session, so the second must blame that session as its own. */
+  async blameNextSession(caller: Caller): Promise<void> {
+    await caller.client.client.session();
+    const cut = this.cutOff(caller, "requests", 0, SESSION_TTL_MS + 300);
+    this.#acquirePlainly(caller, "l/a", { holdMs: 100 });
+    const second = this.#acquirePlainly(caller, "l/a", { holdMs: 0, ifAvailable: true });
+    await cut;
+    await this.run.world.until(() => second.isOver);
+  }
+
   /** The power fails while the log writes an `acquire`. The seed of the program must make that block unreadable. */
   async loseBlock(caller: Caller): Promise<void> {
     const { world, cluster } = this.run;
@@ -723,6 +733,7 @@ testModel("locks and elections agree with a list of claims", {
     "clients compete for a hot lock": { commands: [["compete", "l/a", 3]] },
     "a waiter's first reply is slow": { commands: [["waitAfterStall", "l/a", true]] },
     "a grant is forced before its caller has seen it": { commands: [["forceUnseenGrant"]] },
+    "a caller finds its own lock busy in its next session": { commands: [["blameNextSession"]] },
     "a power cut leaves a block unreadable": { world: "cluster", seed: 552_081_223, commands: [["loseBlock"]] },
   },
   limits: LIMITS,

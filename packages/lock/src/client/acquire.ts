@@ -107,7 +107,10 @@ async function createClaim(
       const { replacements } = lineageOf(caller);
       const { result, logTimeMs } = await sendAcquire(acquisition, lease, cancellation);
       if (result.kind === "busy") {
-        if (acquisition.ifBusy === "throw") diagnosis.noteBusy(lease.id, logTimeMs);
+        if (acquisition.ifBusy !== "throw") return null;
+        // This result does not name its session.
+        const present = lease.ended.aborted ? await caller.session({ timeoutMs: 0, signal }) : lease;
+        diagnosis.noteBusy(present.id, logTimeMs);
         return null;
       }
       if (result.kind === "refused") throw refusedError(result.reason, joinNames(acquisition));
