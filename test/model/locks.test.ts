@@ -99,7 +99,7 @@ const COMMANDS = {
   crowd: [4, name, fc.array(acquiring[1]!, { minLength: 2, maxLength: 4 }), flag, fc.option(some({ now: flag }))],
   tangle: [3, fc.array(tangled, { minLength: 2, maxLength: 4, size: "max" })],
   holdSeveral: [1, fc.array(fc.record(waiting), { minLength: 2, maxLength: 3 }), fc.constantFrom(0, 1_300)],
-  compete: [1, name, fc.constantFrom(1, 3)],
+  compete: [3, name, fc.constantFrom(1, 3)],
   waitAfterStall: [1, name, flag],
   judgeLeases: [2],
   giveUp: [6, recent],
