@@ -104,7 +104,7 @@ const COMMANDS = {
   judgeLeases: [2],
   giveUp: [6, recent],
   proclaim: [2],
-  campaignAndProclaim: [1, name, fc.record(waiting)],
+  campaignAndProclaim: [3, name, fc.record(waiting)],
   forceRelease: [4, name, some({ now: flag, token: recent })],
   acquireAndForce: [2, fc.constantFrom("acquire", "withLock", "campaign"), names, fc.record(waiting), mostlyFalse],
   describe: [4, name, reading],
