@@ -1,6 +1,8 @@
 /**
  * Guards the writes that take no `idempotencyKey`. Other unknown options only cause a warning, but a caller who passes
  * this one is going to repeat the call, and relies on it being applied once.
+ *
+ * Locks and deletes are not guarded. Handlers share one object of options between them and a call that obeys the key.
  */
 import { type ArgumentRule, checkArguments, knownFields, type Signature } from "./arguments.ts";
 

@@ -23,8 +23,8 @@ export const KV_ARGUMENTS: { readonly [K in keyof Kv]: Signature | null } = {
   touch: asWrite({ key, options: writeOptions(CALL_OPTIONS) }),
   get: { key, options: options(readOptions) },
   read: { key, options: options(readOptions) },
-  delete: asWrite({ key, options: options({ ...CALL_OPTIONS, previous: flag }) }),
-  deleteRange: asWrite({ range, options: options({ ...CALL_OPTIONS, previous: flag, limit: count }) }),
+  delete: { key, options: options({ ...CALL_OPTIONS, previous: flag }) },
+  deleteRange: { range, options: options({ ...CALL_OPTIONS, previous: flag, limit: count }) },
   range: { range, options: options(pageOptions) },
   scan: { range, options: options(pageOptions) },
   count: { range, options: options(readOptions) },
@@ -39,6 +39,6 @@ export const KV_ARGUMENTS: { readonly [K in keyof Kv]: Signature | null } = {
   transaction: asWrite({}),
   watch: { range, options: options(WATCH_OPTIONS) },
   follow: { range: anyOf(text(), range), options: options({ onChange: callback, signal: argument.abortSignal }) },
-  compact: asWrite({ revision, options: options(CALL_OPTIONS) }),
+  compact: { revision, options: options(CALL_OPTIONS) },
   status: { options: options(READ_OPTIONS) },
 };

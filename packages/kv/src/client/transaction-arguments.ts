@@ -15,8 +15,8 @@ const anyOperation: ArgumentRule = (value) =>
 export const OPERATION_ARGUMENTS: { readonly [K in keyof Operations]: Signature } = {
   put: asWrite({ key, value: textOrBytes, options: writeOptions({ previous: flag }) }),
   touch: asWrite({ key, options: writeOptions() }),
-  delete: asWrite({ key, options: options({ previous: flag }) }),
-  deleteRange: asWrite({ range, options: options({ previous: flag, limit: count }) }),
+  delete: { key, options: options({ previous: flag }) },
+  deleteRange: { range, options: options({ previous: flag, limit: count }) },
   compareAndSet: asWrite({ key, expected, value: nullable(textOrBytes), options: writeOptions() }),
   increment: asWrite({ key, by: addend }),
   append: asWrite({ key, tail: textOrBytes }),

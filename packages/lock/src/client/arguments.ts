@@ -1,4 +1,4 @@
-import { argument, asWrite, type Signature } from "@quorate/base";
+import { argument, type Signature } from "@quorate/base";
 import { CALL_OPTIONS, READ_OPTIONS } from "@quorate/machine";
 import {
   DELAY_MS_MAX,
@@ -36,16 +36,16 @@ const oneLeader: argument.ArgumentRule = (given) => (given === false ? "" : "abs
 
 export const LOCK_CLIENT_ARGUMENTS: Signature = { options: options({ drift: anything, owner: anything }) };
 export const FENCE_ARGUMENTS: Signature = { options: options({ highestToken: anything, persist: callback }) };
-export const CAMPAIGN_ARGUMENTS: Signature = asWrite({
+export const CAMPAIGN_ARGUMENTS: Signature = {
   value: optional(value),
   options: options({ ...waitOptions, shared: oneLeader, permits: oneLeader }),
-});
+};
 
 /** Argument checks for each method of `LockClient`. */
 export const LOCK_ARGUMENTS: { readonly [K in keyof LockClient]: Signature } = {
-  acquire: asWrite({ names, options: acquireOptions }),
-  tryAcquire: asWrite({ names, options: acquireOptions }),
-  withLock: asWrite({ names, work: callback, options: acquireOptions }),
+  acquire: { names, options: acquireOptions },
+  tryAcquire: { names, options: acquireOptions },
+  withLock: { names, work: callback, options: acquireOptions },
   describe: { name, options: options(READ_OPTIONS) },
   list: {
     options: options({
@@ -56,7 +56,7 @@ export const LOCK_ARGUMENTS: { readonly [K in keyof LockClient]: Signature } = {
     }),
   },
   validate: { name, token: (token) => (typeof token === "number" ? "" : "a number"), options: options(READ_OPTIONS) },
-  forceRelease: asWrite({
+  forceRelease: {
     name,
     options: knownFields({
       reason: text(0, REASON_LENGTH_MAX),
@@ -65,6 +65,6 @@ export const LOCK_ARGUMENTS: { readonly [K in keyof LockClient]: Signature } = {
       timeoutMs: optional(duration),
       signal: optional(argument.abortSignal),
     }),
-  }),
+  },
   audit: { options: options(READ_OPTIONS) },
 };

@@ -81,7 +81,7 @@ export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
         operations: argument.listOf(argument.fields({})),
       }),
     }),
-    cancel: asWrite({ key: KEY_RULE, options: argument.options(CALL_OPTIONS) }),
+    cancel: { key: KEY_RULE, options: argument.options(CALL_OPTIONS) },
     work: { handle: argument.callback, options: argument.anything },
     retryFailed: asWrite({ options: (value) => (isOptions(value) ? RETRY_OPTIONS(value) : "") }),
   });

@@ -1,4 +1,4 @@
-import { argument, asWrite, errorAfterWorkBegan, forwardAbort } from "@quorate/base";
+import { argument, errorAfterWorkBegan, forwardAbort } from "@quorate/base";
 import type { HeldLock } from "@quorate/lock";
 import type { Quorate } from "../connection.ts";
 import { whileHolding } from "./holding.ts";
@@ -43,7 +43,7 @@ export async function whileLeader(
   options: WhileLeaderOptions = {},
 ): Promise<void> {
   const rules = { work: argument.callback, options: argument.options({ signal: argument.abortSignal }) };
-  argument.checkArguments("whileLeader", asWrite(rules), [work, options]);
+  argument.checkArguments("whileLeader", rules, [work, options]);
   const { signal = new AbortController().signal } = options;
   let hasBegun = false;
   const lead = async (stopSignal: AbortSignal, held: HeldLock): Promise<void> => {

@@ -90,7 +90,7 @@ export function registers(options: RegistersOptions): Registers {
   return argument.withCheckedArguments<Registers>("registers", new QuorumRegisters(options), {
     get: { key, options: callOptions },
     put: asWrite({ key, value: argument.textOrBytes, options: callOptions }),
-    delete: asWrite({ key, options: callOptions }),
+    delete: { key, options: callOptions },
     repair: asWrite({
       options: argument.options({ w: quorum, acceptLoss: flag, timeoutMs: duration, signal: abortSignal }),
     }),

@@ -43,10 +43,10 @@ interface Access<Done> {
 const ITERATED_PAGE = 200;
 const STILL_DEFINED = "remove the index from the definition before you drop it";
 const OPTIONS = { options: argument.options(CALL_OPTIONS) };
-const DROP_ARGUMENTS = asWrite({
+const DROP_ARGUMENTS = {
   index: argument.anyOf(argument.text(), argument.listOf(argument.text(), 1, 4)),
   ...OPTIONS,
-});
+};
 
 export function tableClient(
   base: Omit<Tenant, "keyspace" | "options">,
@@ -66,7 +66,6 @@ export function tableClient(
     at: (name, options = {}) => directHandle(tenantOf("table.at", name, options), options),
     tenants: (options) => tenants.list(options),
     async deleteTenant(name, options = {}) {
-      refuseIdempotencyKey("table.deleteTenant", options);
       return deleteTenant(tenantOf("table.deleteTenant", name, options));
     },
     async buildIndexes(options = {}) {
@@ -283,7 +282,8 @@ function createHandle<Done>(tenant: Tenant, access: Access<Done>, atOptions: unk
       return access.write(recordKey, command, (records) => records.update(recordKey, value));
     },
     delete(key, surplus?: unknown) {
-      checkWriteOptions("delete", surplus);
+      if (idempotencyKeyIn(atOptions) !== undefined) argument.checkArguments("table.at", OPTIONS, [atOptions]);
+      warnOfOptions("delete", surplus);
       const recordKey = keyOf(tenant, key);
       return access.write(recordKey, { action: "delete", value: NO_VALUE }, (records) => records.delete(recordKey));
     },
