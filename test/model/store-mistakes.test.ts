@@ -13,6 +13,7 @@ const STORIES = {
     how: fc.constantFrom("own", "of 0.5.0", "other log", "other store", "other history", "other history, of 0.5.0"),
     trims: flag,
   }),
+  startLate: story(3, { earlier: fc.nat(2), races: racesAtWrites(fc.constantFrom(1, 2), 2, 10, 3) }),
   share: story(2, {
     hasSnapshots: fc.constantFrom(true, true, false),
     trim: fc.constantFrom(true, true, false),

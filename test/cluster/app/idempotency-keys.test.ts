@@ -74,8 +74,6 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
     ...[q.kv, keys].flatMap((store) => [
       () => store.put("a", "1", KEY),
       () => store.touch("a", KEY),
-      () => store.delete("a", KEY),
-      () => store.deleteRange({ prefix: "a" }, KEY),
       () => store.compareAndSet("a", null, "1", KEY),
       () => store.increment("a", 1, KEY),
       () => store.append("a", "1", KEY),
@@ -88,31 +86,20 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
           .do(operation.increment("a", 1, KEY))
           .commit(),
     ]),
-    () => q.kv.compact(1, KEY),
-    () => q.lock.acquire("a", KEY),
-    () => q.lock.tryAcquire("a", KEY),
-    () => q.lock.withLock("a", assert.fail, KEY),
-    () => q.lock.forceRelease("a", { reason: "stuck", ...KEY }),
-    () => election("a", q.client, q.lock).campaign(new Uint8Array(1), KEY),
     () => oncePer(q, "a", 60_000, assert.fail, KEY),
-    () => whileLeader(q, "a", assert.fail, KEY),
     () => q.schedule("a", { cron: "* * * * *", timeZone: "UTC", ...KEY }, assert.fail),
     () => announce(q, "web", "a:1", KEY),
     () => limiter.acquire(KEY),
     async () => limiter.tryAcquire(KEY),
     () => q.queue(mails).retryFailed(KEY),
-    () => q.log("events").trim(1, KEY),
     () => q.client.call("kv", new Uint8Array(1), KEY),
     () => q.atomic().do(keys, operation.put("a", "1")).commit(KEY),
     () => replica.call(1, KEY),
     () => q.queue(mails).add("hello", KEY),
-    () => q.queue(mails).cancel("hello", KEY),
     () => q.table(users).at("t", KEY).insert({ id: 1 }),
     () => q.table(users).at("t", KEY).nextNumber(),
     () => q.table(users).at("t").put({ id: 1 }, KEY),
     () => q.table(users).at("t").update(1, {}, KEY),
-    () => q.table(users).at("t").delete(1, KEY),
-    () => q.table(users).deleteTenant("t", KEY),
     () => q.transact((tx) => tx.room(accounts).at("ann", KEY).charge()),
     () => q.transact((tx) => tx.room(accounts).at("ann", KEY).charge(), { idempotencyKey: "another" }),
     () => q.transact((tx) => tx.table(users).at("t", KEY).insert({ id: 1 })),
@@ -131,6 +118,49 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
   assert.deepEqual(await q.log("events").read(), []);
   assert.deepEqual(await q.transact((tx) => tx.room(accounts).at("ann", KEY).read()), { charges: 0 });
   await q.log("events").append(KEY);
+});
+
+test("locks and deletes take effect with a key, and warn of it", async (t) => {
+  const { mock } = t.mock.method(process, "emitWarning", () => undefined);
+  const { q } = await startApp(t, app, ALONE);
+  const [keys, records, log] = [q.keyspace("keys"), q.table(users).at("t"), q.log("events")];
+  for (const store of [q.kv, keys]) {
+    for (const key of ["a", "b", "c"]) await store.put(key, "1");
+    await store.delete("a", KEY);
+    await store.deleteRange({ prefix: "b" }, KEY);
+    await store.transaction().do(operation.delete("c", KEY)).commit();
+    for (const key of ["a", "b", "c"]) assert.equal(await store.get(key), null);
+  }
+  await q.kv.compact(1, KEY);
+  await q.transact((tx) => tx.in(keys).delete("a", KEY));
+  const deletes = [
+    () => records.delete(1, KEY),
+    () => q.table(users).at("t", KEY).delete(1),
+    () => q.transact((tx) => tx.table(users).at("t", KEY).delete(1)),
+    () => q.table(users).deleteTenant("t", KEY),
+  ];
+  for (const remove of deletes) {
+    await records.insert({ id: 1 });
+    await q.table(users).dropIndex("name", KEY);
+    await remove();
+    assert.equal(await records.get(1), null, String(remove));
+  }
+  await q.queue(mails).add("hello", { key: "greeting" });
+  assert.ok(await q.queue(mails).cancel("greeting", KEY));
+  await log.append("a");
+  await log.trim(await log.append("b"), KEY);
+  assert.equal((await log.read()).length, 1);
+
+  assert.equal(await q.lock.withLock("a", () => "ran", KEY), "ran");
+  await (await q.lock.acquire("a", KEY)).release(KEY);
+  assert.ok(await q.lock.tryAcquire("a", KEY));
+  await q.lock.forceRelease("a", { reason: "stuck", ...KEY });
+  await election("b", q.client, q.lock).campaign(new Uint8Array(1), KEY);
+  const stop = new AbortController();
+  await whileLeader(q, "c", () => stop.abort(), { signal: stop.signal, ...KEY });
+  const warnings = mock.calls.map((call) => String(call.arguments[0])).join("\n");
+  for (const method of ["kv.delete", "deleteTenant", "trim", "withLock", "campaign"])
+    assert.match(warnings, new RegExp(`${method}\\b.*idempotencyKey`, "u"));
 });
 
 test("a room may be given the key of its transaction", async (t) => {

@@ -1,6 +1,6 @@
 /** Each story makes one human mistake with a new store, whose data is the list of its commands. */
 import assert from "node:assert/strict";
-import { StoreOperator } from "@quorate/sdk";
+import { type LogEntry, StoreOperator } from "@quorate/sdk";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 import { listStore } from "../../sdk/logs/list-store.ts";
 import type { Caller, Run } from "../harness/run.ts";
@@ -37,6 +37,7 @@ export class Mistakes {
   /** A store that does not belong here is neither changed nor served, and appends nothing. One that does catches up. */
   async misplace({ client }: Caller, { how, trims }): Promise<void> {
     const own = await this.#start({ snapshotBytes: 1e9 });
+    await this.#requireTruth(own);
     await this.#write(2);
     await this.#requireTruth(own);
     await own.close();
@@ -58,6 +59,30 @@ export class Mistakes {
     await assert.rejects(replica.call("stray", PATIENT), { code, outcome: "not-applied" });
     assert.deepEqual([disk, await this.#client.log(this.#log).end(PATIENT)], [before, end]);
     if (trims) this.#run.hit("store is refused behind a trim");
+  }
+
+  /** All readers and replicas get one position for an entry, whenever it is appended during the start of the first replica. */
+  async startLate({ client }: Caller, { earlier, races }): Promise<void> {
+    const log = this.#client.log(this.#log);
+    const seen: LogEntry[] = [];
+    const prepare = (store) => void (store.beforeApply = (entries) => seen.push(...entries));
+    const follower = log.follow()[Symbol.asyncIterator]();
+    const writeAndRead = async (count: number) => {
+      await this.#write(count);
+      seen.push(...(await log.read(PATIENT)));
+      if (count > 0) seen.push(...(await follower.next()).value);
+    };
+    await writeAndRead(earlier);
+    const start = async () => (await this.#start({ client, prepare, snapshotBytes: 1e9 })).barrier(PATIENT);
+    await amid(this.#run, client, bindActs(races, writeAndRead), start);
+    await writeAndRead(1);
+    await follower.return();
+    await start();
+    const positions = new Map(seen.map(({ index, position }) => [index, position]));
+    for (const { index, position } of seen) assert.equal(position, positions.get(index));
+    const end = await log.end(PATIENT);
+    assert.equal(end.position, positions.get(end.index));
+    assert.match(end.position, /@.*@/u, "a new entry names its log");
   }
 
   /** Two stores keep their own snapshots, and neither trims what the other needs while that is away. */

@@ -185,7 +185,7 @@ export class Story {
     const expected = textOf(store.state, snapshotLength);
     const capturing = guarded.capture();
     const applyNext = () =>
-      guarded.apply([{ index: store.index + 1, revision: 1, link: 0, tag: "", bytes: encodeCbor(0) }], null);
+      guarded.apply([{ index: store.index + 1, revision: 1, link: 0, tag: "", bytes: encodeCbor(0) }], () => null);
     await applyNext();
     const { position, chunks } = await capturing;
     const read = [];

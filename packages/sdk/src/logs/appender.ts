@@ -34,6 +34,7 @@ const KEYED_BATCH_MAX = 300;
 /** An append may overrun its time limit by this much, to get the error of its request, which tells the cause. */
 const OVERRUN_MS = 100;
 const SETTLE_MS = 1_000;
+const HOLD_MS_MAX = 1_000;
 const NO_CONDITIONS: Conditions = {};
 
 interface Append extends NewEntry {
@@ -73,6 +74,7 @@ export class Appender implements KnownEnd {
   /** Appends that are sent again take no new ones along, which could hold them up once more. */
   #nextCountMax = APPENDED_ENTRIES_MAX;
   #doubt: Doubt | null = null;
+  #hold: Promise<void> | null = null;
 
   constructor(log: StoredLog) {
     this.#log = log;
@@ -80,7 +82,14 @@ export class Appender implements KnownEnd {
 
   /** Whether a new appender could take its place. */
   get isIdle(): boolean {
-    return !this.#isSending && this.#doubt === null;
+    return !this.#isSending && this.#doubt === null && this.#hold === null;
+  }
+
+  /** Delays the next appends until `ready` resolves. The delay is bounded, so that an outage elsewhere cannot stop them. */
+  holdUntil(ready: Promise<void>): void {
+    const release = new AbortController();
+    void ready.then(() => release.abort());
+    this.#hold ??= pause(this.#log.connection.clock, HOLD_MS_MAX, release.signal).finally(() => (this.#hold = null));
   }
 
   append(
@@ -118,7 +127,7 @@ export class Appender implements KnownEnd {
   async #sendAll(): Promise<void> {
     this.#isSending = true;
     // The caller may append more before it waits.
-    await Promise.resolve();
+    await (this.#hold ?? Promise.resolve());
     while (this.#waiting.size + (this.#doubt?.open.size ?? 0) > 0) {
       if (this.#doubt === null) await this.#sendBatch(this.#takeBatch());
       else await this.#settle(this.#doubt);

@@ -47,7 +47,7 @@ export function positionOfPlace({ index, revision }: Place, lineage: Lineage | n
   return `${index}@${revision}@${origin}${store === "" ? "" : `.${store}`}${decision === 0 ? "" : `+${decision}`}`;
 }
 
-/** Returns null for an index, and for a position from a log that had no id. */
+/** Returns null for an index, and for the position of an entry that is older than the id of its log. */
 export function parseLineage(given: number | string): Lineage | null {
   const [, origin, store = "", decision = 0] = POSITION.exec(String(given)) ?? [];
   return origin === undefined ? null : { origin, store, decision: Number(decision) };

@@ -66,8 +66,8 @@ export class GuardedStore<Command, Result> {
     }
   }
 
-  apply(stored: readonly StoredEntry[], lineage: Lineage | null): Promise<readonly Result[]> {
-    const entries = stored.map((entry) => toLogEntry<Command>(entry, lineage));
+  apply(stored: readonly StoredEntry[], lineageAt: (index: number) => Lineage | null): Promise<readonly Result[]> {
+    const entries = stored.map((entry) => toLogEntry<Command>(entry, lineageAt(entry.index)));
     const { index: last, position } = entries.at(-1)!;
     const apply = async (): Promise<readonly Result[]> => {
       const results = await this.#store.apply(entries);

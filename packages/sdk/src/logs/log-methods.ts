@@ -7,20 +7,10 @@ import type { Quorate } from "../connection.ts";
 import type { RunScope } from "../transactions/transact.ts";
 import type { ExpectedEnd } from "./append-conditions.ts";
 import { Appender } from "./appender.ts";
-import {
-  encodeLogValue,
-  type Lineage,
-  parseLineage,
-  parsePlace,
-  type Place,
-  POSITION_RULE,
-  positionOfPlace,
-  toLogEntry,
-} from "./entries.ts";
+import { encodeLogValue, parsePlace, type Place, POSITION_RULE, positionOfPlace, toLogEntry } from "./entries.ts";
 import { followLog } from "./follow.ts";
-import { ReaderLineage } from "./origin.ts";
+import { lineageAt, type Origin, ReaderOrigin } from "./origin.ts";
 import { storeMethods } from "./store-methods.ts";
-import type { AppendEntry } from "./store-replica.ts";
 import { type LogConnection, PAGE_ENTRIES, StoredLog } from "./stored-log.ts";
 import { TransactionAppends } from "./transaction-appends.ts";
 import type { LogInTransaction, LogReadOptions, ReplicatedLog } from "./types.ts";
@@ -49,7 +39,7 @@ const LOG_ARGUMENTS = {
     options: argument.exactOptions({ after: PLACE, limit: argument.wholeNumber(1), signal: argument.abortSignal }),
   },
   end: { options: OPTIONS },
-  trim: asWrite({ before: PLACE, options: OPTIONS }),
+  trim: { before: PLACE, options: OPTIONS },
 };
 const IDLE_APPENDERS_MAX = new Knob("logs.idleAppendersMax", 256);
 
@@ -71,10 +61,6 @@ export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "re
     if (!appenders.has(log.name)) appenders.set(log.name, new Appender(log));
     return appenders.get(log.name)!;
   };
-  const appendTo =
-    (log: StoredLog): AppendEntry =>
-    (entry, options) =>
-      appenderOf(log).append(entry, options);
   return {
     log<Value>(name: string) {
       argument.checkArguments("log", { name: NAME }, [name]);
@@ -83,16 +69,16 @@ export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "re
       storedLogs.set(created, log);
       return created;
     },
-    ...storeMethods(connection, NAME, appendTo),
+    ...storeMethods(connection, NAME, appenderOf),
   };
 }
 
 function createLog<Value>(log: StoredLog, appender: () => Appender): ReplicatedLog<Value> {
-  const lineages = new ReaderLineage(log);
+  const origins = new ReaderOrigin(log);
   const startOf = ({ after }: LogReadOptions): Place | null => (after === undefined ? null : parsePlace(after));
   const expect = (end: number | string): ExpectedEnd => ({
     ...parsePlace(end),
-    checkLineage: async (options) => parseLineage(end) !== null && lineages.find(end, options),
+    checkLineage: (options) => origins.check(end, options),
   });
   const methods: Pick<ReplicatedLog<Value>, keyof typeof LOG_ARGUMENTS> = {
     async append(value, options = {}) {
@@ -103,30 +89,39 @@ function createLog<Value>(log: StoredLog, appender: () => Appender): ReplicatedL
       });
     },
     async read(options = {}) {
-      const [lineage, { entries }] = await Promise.all([
-        lineages.find(options.after, callOptionsOf(options)),
-        log.read(startOf(options), options.limit ?? PAGE_ENTRIES.value, callOptionsOf(options)),
+      const limits = callOptionsOf(options);
+      const [, { entries }] = await Promise.all([
+        origins.check(options.after, limits),
+        log.read(startOf(options), options.limit ?? PAGE_ENTRIES.value, limits),
       ]);
-      return entries.map((entry) => toLogEntry<Value>(entry, lineage));
+      const origin = entries.length === 0 ? null : await origins.find(limits);
+      return entries.map((entry) => toLogEntry<Value>(entry, lineageAt(origin, entry.index)));
     },
     async *follow(options = {}) {
-      const { after, limit = Infinity, signal } = options;
-      let lineage: Lineage | null | undefined;
+      const { limit = Infinity, signal } = options;
+      let { after } = options;
+      let isDenied = false;
       for await (const entries of followLog(log, startOf(options), signal)) {
-        if (lineage === undefined) lineage = await lineages.findPatiently(after, signal);
+        const origin: Origin | null = isDenied ? null : await origins.findPatiently(after, signal);
+        isDenied = origins.isDenied && origin === null;
         for (let from = 0; from < entries.length; from += limit) {
           if (signal?.aborted === true) return;
-          yield entries.slice(from, from + limit).map((entry) => toLogEntry<Value>(entry, lineage!));
+          const batch = entries
+            .slice(from, from + limit)
+            .map((entry) => toLogEntry<Value>(entry, lineageAt(origin, entry.index)));
+          after = batch.at(-1)!.position;
+          yield batch;
         }
       }
     },
     async end(options = {}) {
       const limits = callOptionsOf(options);
-      const [lineage, place] = await Promise.all([lineages.find(undefined, limits), log.end(limits)]);
-      return { index: place.index, position: positionOfPlace(place, lineage) };
+      const place = await log.end(limits);
+      const origin = place.index === 0 ? null : await origins.find(limits);
+      return { index: place.index, position: positionOfPlace(place, lineageAt(origin, place.index)) };
     },
     async trim(before, options = {}) {
-      if (parseLineage(before) !== null) await lineages.find(before, callOptionsOf(options));
+      await origins.check(before, callOptionsOf(options));
       await log.trim(parsePlace(before), callOptionsOf(options));
     },
   };

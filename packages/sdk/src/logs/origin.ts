@@ -1,4 +1,10 @@
-/** The id of a log, which its first replica draws (log rule 14). Backups have it, and no other log does. */
+/**
+ * The id of a log, which its first replica draws (log rule 14). Backups have it, and no other log does.
+ *
+ * Invariant: drawing it changes no position.
+ * 1. One transaction stores the id with the index of the last entry. Only the positions of later entries have the id.
+ * 2. A reader that knows no id looks for it after it has got its entries. If there is none, they precede any future id.
+ */
 import { hasCode, QuorateError } from "@quorate/base";
 import { countReplacements } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
@@ -7,17 +13,46 @@ import { type Lineage, parseLineage } from "./entries.ts";
 import { persistUntil } from "./failures.ts";
 import { StoreKeys } from "./store-keys.ts";
 import type { StoredLog } from "./stored-log.ts";
+import { TransactionAppends } from "./transaction-appends.ts";
+
+export interface Origin {
+  readonly id: string;
+  /** The index of the last entry whose position lacks the id. It is 0 if release 0.6.0 has drawn the id. */
+  readonly after: number;
+}
 
 const ID_LENGTH = 12;
+const ID_KEY = "origin";
+/** It sorts after `ID_KEY`, so a scan that finds the id finds it too, even in another group. */
+const AFTER_KEY = "origin-after";
 
-export function readOrigin(keys: StoreKeys): Promise<string | null> {
-  return keys.ofLog.readText("origin");
+export function readOrigin({ keyspace, persist }: StoreKeys): Promise<Origin | null> {
+  return persist(async (options) => {
+    const texts = new Map<string, string>();
+    for await (const { key, text } of keyspace.scan({ prefix: ID_KEY }, options)) texts.set(key, text);
+    const id = texts.get(ID_KEY);
+    return id === undefined ? null : { id, after: Number(texts.get(AFTER_KEY) ?? 0) };
+  });
 }
 
 /** Another replica may be first. */
-export async function offerOrigin({ log, ofLog }: StoreKeys): Promise<void> {
-  const { clock, newId } = log.connection;
-  await ofLog.swap("origin", null, hashText(`${newId()} ${clock.wallMs()} ${log.name}`).slice(0, ID_LENGTH));
+export async function offerOrigin({ log, keyspace, persist }: StoreKeys): Promise<void> {
+  const { clock, newId, transact } = log.connection;
+  const id = hashText(`${newId()} ${clock.wallMs()} ${log.name}`).slice(0, ID_LENGTH);
+  await persist((options) =>
+    transact(async (tx) => {
+      const keys = tx.in(keyspace);
+      if ((await keys.get(ID_KEY)) !== null) return;
+      const end = await new TransactionAppends().readEnd(tx.in(log.keys));
+      keys.put(ID_KEY, id);
+      keys.put(AFTER_KEY, String(end.index));
+    }, options),
+  );
+}
+
+/** Returns the lineage that readers get for the entry `index`. */
+export function lineageAt(origin: Origin | null, index: number): Lineage | null {
+  return origin === null || index <= origin.after ? null : { origin: origin.id, store: "", decision: 0 };
 }
 
 export function otherLogError(log: StoredLog, position: string, advice: string): QuorateError {
@@ -25,42 +60,56 @@ export function otherLogError(log: StoredLog, position: string, advice: string):
   return new QuorateError("LOG_CHANGED", "not-applied", message.trimEnd(), { cause: "other-log" });
 }
 
-/** Gives the readers of a log the same positions as its default store. */
-export class ReaderLineage {
+/** Finds the origin for the readers of a log, and caches it. */
+export class ReaderOrigin {
+  /** Whether the token covered only the entries at the last read. */
+  isDenied = false;
   readonly #log: StoredLog;
   /** `cluster` is from `countReplacements`. */
-  #known: { readonly origin: string; readonly cluster: number } | null = null;
+  #known: { readonly origin: Origin; readonly cluster: number } | null = null;
 
   constructor(log: StoredLog) {
     this.#log = log;
   }
 
   /** @throws QuorateError `LOG_CHANGED` if `given` is a position in another log. */
-  async find(given: number | string = 0, options: CallOptions): Promise<Lineage | null> {
+  async check(given: number | string = 0, options: CallOptions): Promise<void> {
     const expected = parseLineage(given)?.origin;
-    const origin = await this.#read(options).catch((error: unknown) => {
-      // A token may cover only the entries.
-      if (expected === undefined && hasCode(error, "DENIED")) return null;
-      throw error;
-    });
-    if (expected !== undefined && expected !== origin) throw otherLogError(this.#log, String(given), "");
-    return origin === null ? null : { origin, store: "", decision: 0 };
+    if (expected !== undefined && expected !== (await this.#read(options))?.id)
+      throw otherLogError(this.#log, String(given), "");
   }
 
-  /** Waits out outages. Returns null once `signal` has aborted. */
+  /** The answer holds for the entries that were read before this call. */
+  async find(options: CallOptions): Promise<Origin | null> {
+    try {
+      const origin = await this.#read(options);
+      this.isDenied = false;
+      return origin;
+    } catch (error) {
+      if (!hasCode(error, "DENIED")) throw error;
+      this.isDenied = true;
+      return null;
+    }
+  }
+
+  /** Does `check` and `find`, and waits out outages. Returns null once `signal` has aborted. */
   async findPatiently(
     given?: number | string,
     signal: AbortSignal = new AbortController().signal,
-  ): Promise<Lineage | null> {
+  ): Promise<Origin | null> {
+    const persist = persistUntil(this.#log.connection.clock, signal);
     try {
-      return await persistUntil(this.#log.connection.clock, signal)((options) => this.find(given, options));
+      return await persist(async (options) => {
+        await this.check(given, options);
+        return this.find(options);
+      });
     } catch (error) {
       if (signal.aborted) return null;
       throw error;
     }
   }
 
-  async #read(options: CallOptions): Promise<string | null> {
+  async #read(options: CallOptions): Promise<Origin | null> {
     const cluster = countReplacements(this.#log.connection.router);
     if (this.#known?.cluster === cluster) return this.#known.origin;
     const signal = options.signal ?? new AbortController().signal;

@@ -15,7 +15,7 @@ import type { Candidate } from "./comparer.ts";
 import { LOG_START, parseLineage, type Place, type StoredEntry } from "./entries.ts";
 import { withOutcome } from "./failures.ts";
 import type { GuardedStore } from "./guarded-store.ts";
-import { findSeed } from "./manifest.ts";
+import { findDecisionUpTo, findSeed } from "./manifest.ts";
 import { encodeMarker, isMarker, readMarker } from "./markers.ts";
 import { register } from "./retention.ts";
 import { findRefusal } from "./roster.ts";
@@ -81,13 +81,13 @@ class Seed<Command, Result> {
     if (await lineage.isContinued(store.position)) {
       // A store that is not yet a replica must not pass for one, if this seed is never finished either.
       const own = parseLineage(store.position);
-      const isReplica = own === null || own.decision === lineage.at(store.place.index)!.decision;
+      const isReplica = own === null || own.decision === findDecisionUpTo(lineage.manifest, store.place.index);
       for await (const entries of this.#read(store.place, marker.index - 1)) {
         const commands = entries.filter((entry) => !isMarker(entry) && !lineage.isSkipped(entry));
-        if (commands.length > 0) await store.apply(commands, isReplica ? lineage.at(commands.at(-1)!.index) : own);
+        if (commands.length > 0) await store.apply(commands, isReplica ? lineage.at : () => own);
       }
     }
-    await store.setPosition(marker, { origin: lineage.origin!, store: keys.name, decision: marker.index });
+    await store.setPosition(marker, { origin: lineage.origin!.id, store: keys.name, decision: marker.index });
     const capture = await store.capture();
     const verdict = Promise.resolve(capture.digest).then((digest) =>
       digest === null ? {} : { digest: fingerprintOf(digest, store.digestVersion) },

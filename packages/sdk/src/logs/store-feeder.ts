@@ -161,6 +161,7 @@ export class StoreFeeder<Command, Result> {
     const { log, signal } = this.#keys;
     try {
       for await (const entries of followLog(log, this.place, signal)) {
+        await this.#lineage.confirmOrigin();
         for (let rest = entries; rest.length > 0 && !signal.aborted;) {
           const batch = rest.slice(0, this.#countBatch(rest));
           if (isMarker(batch[0]!) && (await this.#isSeededAt(batch[0]!))) return void (await this.#load());
@@ -193,7 +194,7 @@ export class StoreFeeder<Command, Result> {
     // Otherwise the next position would claim a decision that the store has passed without obeying it.
     this.#lineage.requireCurrent(this.#store.position);
     const isSkipped = this.#lineage.isSkipped(first);
-    const applying = isMarker(first) || isSkipped ? null : this.#store.apply(batch, this.#lineage.at(last.index));
+    const applying = isMarker(first) || isSkipped ? null : this.#store.apply(batch, this.#lineage.at);
     if (isMarker(first) && readMarker(first) === null && this.#store.hasDigest)
       this.lastComparison = this.#comparer.compareAt(first, first.index <= this.#endAtStart);
     this.#stops.pass(last.index);

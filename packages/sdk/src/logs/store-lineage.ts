@@ -6,6 +6,7 @@
  * Invariant: a store is changed only if its position lies on the history of this log, or a seed has all of its writes.
  */
 import { hasCode, QuorateError } from "@quorate/base";
+import { countReplacements } from "@quorate/kv";
 import { type Lineage, parseLineage, parsePlace, type Place, positionOfPlace } from "./entries.ts";
 import { areOfOneEra, wasInLog } from "./history.ts";
 import {
@@ -17,7 +18,7 @@ import {
   readManifest,
   replaceManifest,
 } from "./manifest.ts";
-import { offerOrigin, otherLogError, readOrigin } from "./origin.ts";
+import { lineageAt, offerOrigin, type Origin, otherLogError, readOrigin } from "./origin.ts";
 import { SAVING_MS, type StoreKeys } from "./store-keys.ts";
 
 const WAYS_OUT =
@@ -26,8 +27,10 @@ const WAYS_OUT =
 export class StoreLineage {
   manifest: Manifest = NO_MANIFEST;
   /** Null until a replica that may write has drawn it. */
-  origin: string | null = null;
+  origin: Origin | null = null;
   readonly #keys: StoreKeys;
+  /** From `countReplacements`, at the last `refresh`. */
+  #cluster = 0;
   #lastRead: Promise<unknown> = Promise.resolve();
 
   constructor(keys: StoreKeys) {
@@ -37,7 +40,9 @@ export class StoreLineage {
   /** One read follows the other, so that an older answer never replaces a newer one. */
   refresh(): Promise<void> {
     const read = this.#lastRead.then(async () => {
+      const cluster = countReplacements(this.#keys.log.connection.router);
       [this.manifest, this.origin] = [await readManifest(this.#keys), await readOrigin(this.#keys)];
+      this.#cluster = cluster;
     });
     // The caller gets the error.
     this.#lastRead = read.catch(() => undefined);
@@ -50,10 +55,19 @@ export class StoreLineage {
     await this.refresh();
   }
 
+  /** Must be called between the read of entries and `at`. Another replica may have drawn the origin, or a restore lost it. */
+  async confirmOrigin(): Promise<void> {
+    if (this.origin === null || this.#cluster !== countReplacements(this.#keys.log.connection.router))
+      await this.refresh();
+  }
+
   /** Returns the lineage of a store that has the entries up to `index`. */
   readonly at = (index: number): Lineage | null => {
     const { origin, manifest } = this;
-    return origin === null ? null : { origin, store: this.#keys.name, decision: findDecisionUpTo(manifest, index) };
+    const [store, decision] = [this.#keys.name, findDecisionUpTo(manifest, index)];
+    if (store === "" && decision === 0) return lineageAt(origin, index);
+    // No reader gets such a position, so it may name the origin for older entries too.
+    return origin === null ? null : { origin: origin.id, store, decision };
   };
 
   isSkipped(entry: Place): boolean {
@@ -102,11 +116,11 @@ export class StoreLineage {
   /** Whether the entries after `position` continue the state of its store, even if that has begun a seed in vain. */
   async isContinued(position: string): Promise<boolean> {
     const { log, persist, name } = this.#keys;
-    const [place, { origin = this.origin, store = name } = {}] = [
+    const [place, { origin = this.origin?.id, store = name } = {}] = [
       parsePlace(position),
       parseLineage(position) ?? undefined,
     ];
-    if (place.index === 0 || origin !== this.origin || store !== name || this.isSuperseded(position)) return false;
+    if (place.index === 0 || origin !== this.origin?.id || store !== name || this.isSuperseded(position)) return false;
     return (await persist((options) => log.explain(place, options))) === null;
   }
 
@@ -132,7 +146,7 @@ export class StoreLineage {
   #requireOwn(position: string): void {
     const lineage = parseLineage(position);
     if (lineage === null) return;
-    if (lineage.origin !== this.origin) throw otherLogError(this.#keys.log, position, WAYS_OUT);
+    if (lineage.origin !== this.origin?.id) throw otherLogError(this.#keys.log, position, WAYS_OUT);
     if (lineage.store === this.#keys.name) return;
     const option = lineage.store === "" ? "without the option name" : `with the option name: "${lineage.store}"`;
     const message = `The position ${position} belongs to another store of this log. Replicate it ${option}.`;
@@ -144,7 +158,7 @@ export class StoreLineage {
     const from = findSeed(this.manifest)?.from ?? "";
     const [own, seed] = [parsePlace(position), parsePlace(from)];
     const [ownLineage, seedLineage] = [parseLineage(position), parseLineage(from)];
-    // A position of 0.5.0 may be that of any log.
+    // A position without an origin may be that of any log.
     if (ownLineage === null || ownLineage.origin !== seedLineage?.origin) return false;
     const isAlike = ownLineage.store === seedLineage.store && ownLineage.decision === seedLineage.decision;
     return isAlike && own.index <= seed.index && own.revision! <= seed.revision! && areOfOneEra(own, seed);

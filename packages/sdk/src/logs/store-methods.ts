@@ -2,6 +2,7 @@
 import { argument, asWrite, QuorateError } from "@quorate/base";
 import { CALL_OPTIONS } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
+import type { Appender } from "./appender.ts";
 import { GuardedStore } from "./guarded-store.ts";
 import { seedStore } from "./seed.ts";
 import { STORE_NAME_RULE } from "./store-keys.ts";
@@ -55,8 +56,12 @@ const REPLICA_ARGUMENTS = {
 export function storeMethods(
   connection: LogConnection,
   logName: argument.ArgumentRule,
-  appendTo: (log: StoredLog) => AppendEntry,
+  appenderOf: (log: StoredLog) => Appender,
 ): Pick<Quorate, "replicate" | "seed"> {
+  const appendTo =
+    (log: StoredLog): AppendEntry =>
+    (entry, options) =>
+      appenderOf(log).append(entry, options);
   return {
     async replicate(name, store, options = {}) {
       argument.checkArguments("replicate", { name: logName, ...REPLICATE_ARGUMENTS }, [name, store, options]);
@@ -73,8 +78,14 @@ export function storeMethods(
         );
       }
       const replica = new RunningReplica(log, appendTo(log), guarded, options);
+      // The replica may be about to draw the origin. Only the positions of later entries tie the store to this log.
+      if (guarded.place.index === 0) appenderOf(log).holdUntil(replica.started);
       return {
-        ...argument.withCheckedArguments<Omit<typeof replica, "ended">>("replica", replica, REPLICA_ARGUMENTS),
+        ...argument.withCheckedArguments<Omit<typeof replica, "ended" | "started">>(
+          "replica",
+          replica,
+          REPLICA_ARGUMENTS,
+        ),
         ended: replica.ended,
         [Symbol.asyncDispose]: () => replica.close(),
       };

@@ -27,6 +27,8 @@ interface Wait {
 
 export class RunningReplica<Command, Result> {
   readonly ended: AbortSignal;
+  /** Resolves when the feeder has started, or the replica has ended. */
+  readonly started: Promise<void>;
   readonly #stop = new AbortController();
   readonly #log: StoredLog;
   readonly #title: string;
@@ -40,8 +42,6 @@ export class RunningReplica<Command, Result> {
   readonly #waits = new Set<Wait>();
   /** The open barriers. Each learns of every batch. */
   readonly #barriers = new Set<(entries: readonly Place[]) => void>();
-  /** Resolves when the feeder has started, or the replica has ended. */
-  readonly #started: Promise<void>;
   #endStart!: () => void;
   #hasStarted = false;
   #startWaits = 0;
@@ -55,7 +55,7 @@ export class RunningReplica<Command, Result> {
     this.#title = keys.title;
     this.#append = append;
     this.#hasDigest = store.hasDigest;
-    this.#started = new Promise((resolve) => (this.#endStart = resolve));
+    this.started = new Promise((resolve) => (this.#endStart = resolve));
     this.#warn = (what) => {
       try {
         onWarning(`${this.#subject} ${what}`);
@@ -155,7 +155,7 @@ export class RunningReplica<Command, Result> {
       new QuorateError(code, "not-applied", `${this.#subject} could not yet check its position in the log: ${why}.`);
     this.#startWaits += 1;
     try {
-      await limitWait(this.#log.connection.clock, timeoutMs, signal, this.#started, late);
+      await limitWait(this.#log.connection.clock, timeoutMs, signal, this.started, late);
     } finally {
       this.#startWaits -= 1;
     }
