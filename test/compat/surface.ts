@@ -75,6 +75,14 @@ function* typeFacts(file: string, type: Syntax, path: string): Generator<string>
       return yield* typeFacts(file, type.typeAnnotation, path);
     case "TSFunctionType":
       return yield* signatureFacts(file, type, path);
+    case "TSIndexedAccessType": {
+      // To a program, the type of a method is that of a function.
+      const method = type.objectType.members?.find(
+        (member: Syntax) => member.key?.name === type.indexType.literal?.value,
+      );
+      if (method?.params === undefined) break;
+      return yield* signatureFacts(file, method, path);
+    }
     case "TSTypeLiteral": {
       const kind = type.members.find((member: Syntax) => member.key?.name === "kind")?.typeAnnotation.typeAnnotation;
       return yield* memberFacts(
@@ -100,20 +108,37 @@ function* typeFacts(file: string, type: Syntax, path: string): Generator<string>
   yield `${path}: ${textOf(file, type)}`;
 }
 
-/** Returns the names that each entry exports, and the types behind them. */
-export function exportFacts(root: string): Set<string> {
+/** `entry` is the part of the specifier after the name of the package. */
+function* listExports(root: string): Generator<{ entry: string; name: string; place: Place | null }> {
   const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  const facts = new Set<string>();
-  for (const [entry, target] of Object.entries<Syntax>(exports)) {
+  for (const [path, target] of Object.entries<Syntax>(exports)) {
     if (typeof target === "string") continue;
     const file = join(root, target.default.replace(/\.js$/u, ".d.ts"));
-    for (const name of exportedNames(file)) {
-      facts.add(`import quorate${entry.slice(1)} ${name}`);
-      const place = exported({ file, name });
-      if (place !== null) for (const fact of declarationFacts(place, name)) facts.add(`type ${fact}`);
-    }
+    for (const name of exportedNames(file)) yield { entry: path.slice(1), name, place: exported({ file, name }) };
+  }
+}
+
+/** Returns the names that each entry exports, and the types behind them. */
+export function exportFacts(root: string): Set<string> {
+  const facts = new Set<string>();
+  for (const { entry, name, place } of listExports(root)) {
+    facts.add(`import quorate${entry} ${name}`);
+    if (place !== null) for (const fact of declarationFacts(place, name)) facts.add(`type ${fact}`);
   }
   return facts;
+}
+
+/** Returns the exported interfaces and type aliases, each with the number of its required type parameters. */
+export function exportedTypes(root: string): { entry: string; name: string; parameters: number }[] {
+  return [...listExports(root)].flatMap(({ entry, name, place }) => {
+    const statements: readonly Syntax[] = place === null ? [] : moduleAt(place.file).declarations.get(place.name)!;
+    const declared = statements
+      .map((statement) => statement.declaration ?? statement)
+      .find(({ type }) => type === "TSInterfaceDeclaration" || type === "TSTypeAliasDeclaration");
+    if (declared === undefined) return [];
+    const generics: Syntax[] = declared.typeParameters?.params ?? [];
+    return { entry, name, parameters: generics.filter((each) => !each.default).length };
+  });
 }
 
 /** Returns each command, its arguments, and its flags with their short forms and variables. */

@@ -21,8 +21,11 @@ export * from "@quorate/sdk/lite-exports";
  * await q.lock.withLock("draft", () => q.kv.put("draft", "hello"));
  * await q.close();
  * ```
+ * @function
  */
-export function connect(options?: ConnectOptions | DynamicConnectOptions | readonly string[] | string): QuorateLite;
-export function connect(options: ConnectArgument = LOCAL_ENDPOINTS, ...surplus: unknown[]): QuorateLite {
+export const connect: {
+  // The parameters of a method are bivariant, so a mock need not take `DynamicConnectOptions`.
+  connect(options?: ConnectOptions | DynamicConnectOptions | readonly string[] | string): QuorateLite;
+}["connect"] = (options: ConnectArgument = LOCAL_ENDPOINTS, ...surplus: unknown[]): QuorateLite => {
   return connectInNode((platform, given) => connectLiteFrom(platform, given, surplus), options);
-}
+};

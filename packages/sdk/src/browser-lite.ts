@@ -6,7 +6,9 @@ import type { ConnectArgument, ConnectOptions, DynamicConnectOptions } from "./c
 export * from "./lite-exports.ts";
 
 /** `connect` of `quorate/lite`, for use in a browser. */
-export function connect(options: ConnectOptions | DynamicConnectOptions | readonly string[] | string): QuorateLite;
-export function connect(options: ConnectArgument, ...surplus: unknown[]): QuorateLite {
+export const connect: {
+  // The parameters of a method are bivariant, so a mock need not take `DynamicConnectOptions`.
+  connect(options: ConnectOptions | DynamicConnectOptions | readonly string[] | string): QuorateLite;
+}["connect"] = (options: ConnectArgument, ...surplus: unknown[]): QuorateLite => {
   return connectLiteFrom(browserPlatform(dialWithoutStatus), options, surplus);
-}
+};

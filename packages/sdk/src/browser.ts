@@ -14,7 +14,9 @@ export * from "./client-exports.ts";
  * @throws QuorateError `BAD_OPTION` for a malformed endpoint. If no replica can be reached, later
  * calls throw `NO_REPLICA`, which lists each endpoint and why it failed.
  */
-export function connect(options: ConnectOptions | DynamicConnectOptions | readonly string[] | string): Quorate;
-export function connect(options: ConnectArgument, ...surplus: unknown[]): Quorate {
+export const connect: {
+  // The parameters of a method are bivariant, so a mock need not take `DynamicConnectOptions`.
+  connect(options: ConnectOptions | DynamicConnectOptions | readonly string[] | string): Quorate;
+}["connect"] = (options: ConnectArgument, ...surplus: unknown[]): Quorate => {
   return connectFrom(browserPlatform(dialOver), options, surplus);
-}
+};

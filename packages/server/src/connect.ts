@@ -34,11 +34,14 @@ export { refuseNodeInSimulation } from "./simulation.ts";
  * await q.kv.put("greeting", "hello");
  * await q.close();
  * ```
+ * @function
  */
-export function connect(options?: ConnectOptions | DynamicConnectOptions | readonly string[] | string): Quorate;
-export function connect(options: ConnectArgument = LOCAL_ENDPOINTS, ...surplus: unknown[]): Quorate {
+export const connect: {
+  // The parameters of a method are bivariant, so a mock need not take `DynamicConnectOptions`.
+  connect(options?: ConnectOptions | DynamicConnectOptions | readonly string[] | string): Quorate;
+}["connect"] = (options: ConnectArgument = LOCAL_ENDPOINTS, ...surplus: unknown[]): Quorate => {
   return connectInNode((platform, given) => connectFrom(platform, given, surplus), options);
-}
+};
 
 /** Connects to the real cluster, or within a run of `simulate()` to the simulated one. */
 export function connectInNode<T extends QuorateLite>(create: CreateConnection<T>, options: ConnectArgument): T {

@@ -1,4 +1,4 @@
-import type { AsyncClosable } from "@quorate/base";
+import type { AsyncClosable, Uninferred } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import type { LogEntry } from "./types.ts";
 
@@ -31,8 +31,9 @@ export interface ReplicatedStore<Command = unknown, Result = unknown> {
   readonly digestVersion?: number;
   /** Is asked if `open` has returned no position. If so, `replicate` refuses the store, and only `seed` takes it. */
   hasUnreplicatedData?(): boolean | Promise<boolean>;
-  /** Saves a position without changing the data. Only `seed` calls it. */
-  setPosition?(position: string): unknown;
+  /** Saves a position without changing the data. Only `seed` calls it, with one string. */
+  // oxlint-disable-next-line typescript/no-explicit-any -- A store that is never seeded may have a helper of this name.
+  setPosition?(position: any, ...unused: any[]): unknown;
 }
 
 export interface ReplicateOptions {
@@ -77,7 +78,9 @@ export interface StoreReplica<Command = unknown, Result = unknown> extends Async
   barrier(options?: CallOptions): Promise<void>;
   /** Lets all replicas take their `digest` at the same entry, and returns which of them agree with this one. */
   // With `void`, programs may still use the result as a `Promise<void>`.
-  compare(options?: CallOptions): Promise<StoreComparison & void>;
+  // A mock may return nothing, because the compiler erases the type parameters of overloads when it checks one.
+  compare<Erased = unknown>(options?: CallOptions): Promise<StoreComparison & void & Uninferred<Erased>>;
+  compare<Erased = unknown>(options?: CallOptions): Promise<StoreComparison & void & Uninferred<Erased>>;
   /** Waits for the running method of the store, and closes the store. */
   close(): Promise<void>;
 }
