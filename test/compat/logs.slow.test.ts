@@ -3,9 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { connect, freePorts } from "quorate";
+import { connect, freePorts, startTestCluster } from "quorate";
+import { listStore } from "../sdk/logs/list-store.ts";
 import { Processes } from "./processes.ts";
-import { PRESENT, SIXTH_RELEASE, useRelease, withoutHistory } from "./releases.ts";
+import { PRESENT, SEVENTH_RELEASE, SIXTH_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
 test(
   "appends keep their conditions and their transactions before, during and after the upgrade from the sixth release",
@@ -58,5 +59,36 @@ test(
     await appendAll("during", 2);
     await nodes.run(PRESENT, "upgrade", "activate");
     await appendAll("after", 1);
+  },
+);
+
+test(
+  "clients of the seventh release share positions and stores with present ones",
+  { skip: withoutHistory(SEVENTH_RELEASE) },
+  async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-positions-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    const library = await useRelease(SEVENTH_RELEASE, folder).library();
+    await using cluster = await startTestCluster();
+    const options = { endpoints: cluster.endpoints, defaultTimeoutMs: 60_000 };
+    await using old = library.connect(options);
+    await using present = connect(options);
+    for (const { name, clients, sameAfter } of [
+      { name: "old first", clients: [old, present, old], sameAfter: 0 },
+      { name: "present first", clients: [present, old, present], sameAfter: 1 },
+    ]) {
+      await present.log(name).append("before the store");
+      const store = listStore();
+      for (const q of clients) {
+        await using replica = await q.replicate(name, store);
+        await replica.barrier();
+        await replica.call("a");
+        for (const reader of [old, present]) assert.equal((await reader.log(name).end()).position, store.disk.position);
+      }
+      const [ofOld, ofPresent] = [await old.log(name).read(), await present.log(name).read()];
+      assert.deepEqual(ofPresent.slice(sameAfter), ofOld.slice(sameAfter));
+      assert.deepEqual(await present.log(name).read({ after: ofOld[0].position }), ofPresent.slice(1));
+      assert.deepEqual(await old.log(name).read({ after: ofPresent[0].position }), ofOld.slice(1));
+    }
   },
 );
