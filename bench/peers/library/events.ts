@@ -22,7 +22,7 @@ export async function takeSnapshots(members: readonly Member[], { seconds }: Loa
     members.map(async (member) => {
       await until("a member applies the load", async () => (await member.ask("status")).applied > applied);
       await member.ask("snapshot");
-      assert.ok((await member.ask("status")).snapshot > applied, `member ${member.settings.id} has no new snapshot`);
+      await until("a member reports its new snapshot", async () => (await member.ask("status")).snapshot > applied);
     }),
   );
   return { snapshotSeconds: secondsSince(startedMs) };
