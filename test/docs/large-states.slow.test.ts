@@ -20,7 +20,7 @@ test("the bank on the page on large states applies a repeated request once", asy
   const program = client!.replace("connect()", "connect(endpoints)");
   const { code, stdout, stderr } = await runExample(folder.path, program, cluster.endpoints);
   assert.equal(code, 0, stderr);
-  assert.equal(stdout, "500\n500\n500\n");
+  assert.equal(stdout, "500\n".repeat(4));
 });
 
 test("the machines on that page pass their suites, also across the move to a map", async () => {
