@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "quorate";
 import { SESSION_SUPPORT } from "../../packages/machine/src/session/command.ts";
-import { PINNED } from "./commands.ts";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
@@ -88,10 +87,6 @@ async function describeData(nodes: Processes, folder: string): Promise<object[]>
     });
 }
 
-function supportsPresentLog(commit: Commit): boolean {
-  return readFileSync(PINNED, "utf8").startsWith(`release ${commit}\nsupports log ${SESSION_SUPPORT.versionMax}\n`);
-}
-
 /** Each release has a file of its own, because one upgrade takes a minute. */
 export function testRollingUpgrade(commit: Commit): void {
   test(
@@ -140,7 +135,6 @@ export function testRollingUpgrade(commit: Commit): void {
         await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
       });
 
-      if (supportsPresentLog(commit)) return;
       await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
         await nodes.stop(1, "SIGTERM");
         const data = join(folder, "1");

@@ -48,7 +48,7 @@ export const GUARANTEES: readonly Removal[] = [
     patches: [
       {
         file: "packages/base/src/idempotency-option.ts",
-        anchor: "options === undefined || idempotencyKeyIn(options) === undefined ? rule(options) : EXPECTED",
+        anchor: "idempotencyKeyIn(options) === undefined ? rule(options) : EXPECTED",
         replacement: "rule(options)",
       },
     ],

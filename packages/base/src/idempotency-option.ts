@@ -33,8 +33,7 @@ function surplus(value: unknown): string {
 }
 
 function withoutKey(rule: ArgumentRule): ArgumentRule {
-  return (options) =>
-    options === undefined || idempotencyKeyIn(options) === undefined ? rule(options) : EXPECTED + USE_TRANSACT;
+  return (options) => (idempotencyKeyIn(options) === undefined ? rule(options) : EXPECTED + USE_TRANSACT);
 }
 
 /** @throws QuorateError `BAD_OPTION` if `options` has an idempotency key. */
