@@ -121,7 +121,7 @@ export function decodeValue(bytes: Uint8Array, reviveMap: ReviveMap | null): unk
   if (isShort) shortInput.set(bytes);
   // Make a new view, because cbor-x adds a property to the object that it reads from.
   const plain = isShort ? shortInput : new Uint8Array(bytes.buffer, bytes.byteOffset, length);
-  const { markedTexts, hasMaps } = scanValue(
+  const { markedTexts, mapCount } = scanValue(
     plain,
     isShort ? shortInputView : new DataView(plain.buffer, plain.byteOffset, length),
     length,
@@ -134,9 +134,16 @@ export function decodeValue(bytes: Uint8Array, reviveMap: ReviveMap | null): unk
   } catch (cause) {
     throw new TypeError(`Cannot decode a value: ${cause instanceof Error ? cause.message : String(cause)}.`, { cause });
   }
-  if (!hasMaps) return value;
+  if (mapCount === 0) return value;
   if (reviveMap === null) throw new TypeError(`Cannot decode a value: it has ${MISPLACED_MAP}.`);
-  return reviveMaps(value, reviveMap);
+  let revivedCount = 0;
+  const revived = reviveMaps(value, (pages) => {
+    revivedCount++;
+    return reviveMap(pages);
+  });
+  // A repeated key or another tag can hide a map from `reviveMap`, which must refuse whatever older replicas refuse.
+  if (revivedCount < mapCount) throw new TypeError("Cannot decode a value: decoding would drop a PersistentMap in it.");
+  return revived;
 }
 
 /** An extension of cbor-x cannot do this, because all copies of this package in a process would share it. */

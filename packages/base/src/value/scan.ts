@@ -40,8 +40,8 @@ export interface TextPlace {
 interface Findings {
   /** The texts that begin with a byte order mark. */
   readonly markedTexts: readonly TextPlace[];
-  /** Whether there is a `PersistentMap`. Its pages are not checked. */
-  readonly hasMaps: boolean;
+  /** The number of `PersistentMap`s. Their pages are not checked. */
+  readonly mapCount: number;
 }
 
 /**
@@ -63,7 +63,7 @@ export function findValueEnds(bytes: Uint8Array): number[] {
   const scan = new Scan(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.length), bytes.length);
   const ends: number[] = [];
   for (let position = 0; position < bytes.length; position = ends.at(-1)!) ends.push(scan.checkItem(position, 0));
-  if (scan.hasMaps) throw malformedValueError("a PersistentMap within another one");
+  if (scan.mapCount > 0) throw malformedValueError("a PersistentMap within another one");
   return ends;
 }
 
@@ -72,7 +72,7 @@ const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 class Scan {
   readonly markedTexts: TextPlace[] = [];
-  hasMaps = false;
+  mapCount = 0;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #length: number;
@@ -123,7 +123,7 @@ class Scan {
         if (tag !== 0 || !ALLOWED_TAGS.has(argument)) throw malformedValueError(`tag ${argument}`);
         if (argument === PERSISTENT_MAP_TAG) {
           if (this.#readHead(position) !== BYTES) throw malformedValueError("a PersistentMap without pages");
-          this.hasMaps = true;
+          this.mapCount++;
         }
         return this.checkItem(position, depth, argument);
       default:

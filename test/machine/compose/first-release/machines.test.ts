@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cbor, encodeCbor, encodeTuple, tupleCodec } from "@quorate/base";
-import { fromReducer, readWholeImage } from "@quorate/machine";
+import { fromReducer, PersistentMap, readWholeImage } from "@quorate/machine";
 import { oldMachine } from "../../../../packages/machine/src/compose/legacy/machines.ts";
 
 const AT = { revision: 1, logTimeMs: 0, session: 1, version: 2 };
@@ -46,4 +46,10 @@ test("commands of other machines are read by the old rules only if they are CBOR
   const same = (value) => value;
   assert.equal(decode(cbor(same), encodeTuple(2 ** 40)), 2 ** 40);
   assert.equal(decode(tupleCodec(same), encodeTuple(2 ** 40)), 2 ** 40);
+});
+
+test("a machine with maps can join a program that still has to replay the old log", () => {
+  const initial = { counts: PersistentMap.from([["a", 1]]) };
+  const old = oldReducer({ initial, apply: (state) => [state, state] });
+  assert.deepEqual(stateOf(restoreFrom(old.restore(2), readWholeImage(old.create().image()))), initial);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileFunction } from "node:vm";
-import { encodeWithMaps, lowerKnobs } from "@quorate/base";
+import { decodeWithMaps, encodeWithMaps, lowerKnobs } from "@quorate/base";
 import { fromReducer, PersistentMap, readWholeImage } from "@quorate/machine";
 import { machineSuite } from "@quorate/machine/suite";
 import fc from "fast-check";
@@ -152,7 +152,7 @@ for (const [what, handle] of Object.entries<Parameters<typeof queueMachine>[0]>(
   postpones: (queue, first) => queue.without(first).with([1_000, first[1]], null),
 })) {
   test(`a timer that ${what} many entries with one due time takes several clock steps`, (t) => {
-    t.after(lowerKnobs({ "maps.firingsMax": 9 }));
+    t.after(lowerKnobs({ "maps.firingsMax": 10 }));
     const machine = queueMachine(handle);
     for (const fired of [10, 20, 25]) {
       machine.pass(5);
@@ -167,4 +167,39 @@ test("a timer that leaves its entry in the map is reported, and changes nothing"
   machine.pass(5);
   assert.equal(machine.read(), 0);
   assert.match(String(machine.faults[0]!.error), /is still due/);
+});
+
+test("a map does not lower the number of firings that the rest of its state allows", (t) => {
+  t.after(lowerKnobs({ "maps.firingsMax": 10 }));
+  const deadlines = Array.from({ length: 1_100 }, () => 5);
+  const machine = new OneReducer(
+    fromReducer({
+      ...head,
+      initial: { other: NONE, deadlines, fired: 0 },
+      apply: (state, _command: null) => [state, null],
+      query: ({ fired }) => fired,
+      timer: {
+        dueMs: (state) => state.deadlines[state.fired] ?? Infinity,
+        fire: (state) => ({ ...state, fired: state.fired + 1 }),
+      },
+    }),
+  );
+  machine.pass(5);
+  assert.deepEqual(machine.faults, []);
+  assert.equal(machine.read(), deadlines.length);
+});
+
+test("bytes that hide a map are refused, as older replicas refuse them", () => {
+  const [map, key] = [encodeWithMaps(NONE), encodeWithMaps("a")];
+  const underRepeatedKey = [0xa2, ...key, ...map, ...key, 0];
+  const inTypedArray = [0xd8, 64, 0x81, ...map];
+  for (const bytes of [underRepeatedKey, inTypedArray])
+    assert.throws(() => decodeWithMaps(Uint8Array.from(bytes)), /Cannot decode a value/);
+});
+
+test("an initial state whose maps are too large for the log is refused at once", () => {
+  const half = PersistentMap.from([[0, "x".repeat(600_000)]]);
+  const define = (initial: unknown) => fromReducer({ ...head, initial, apply: (state, _: null) => [state, null] });
+  define([half]);
+  assert.throws(() => define([half, half.with(1, "")]), { code: "BAD_OPTION", message: /fill them by commands/ });
 });

@@ -1,4 +1,4 @@
-import { type Codec, concatenate, decodeCbor, encodeCbor } from "@quorate/base";
+import { type Codec, concatenate, decodeWithMaps, encodeCbor, encodeWithMaps } from "@quorate/base";
 import type { ReducerDefinition } from "../../rooms/reducer/definition.ts";
 import { fromReducer } from "../../rooms/reducer/from-reducer.ts";
 import { CallRoom } from "../../rooms/reducer/room.ts";
@@ -48,7 +48,7 @@ function oldReducer(definition: MachineDefinition<Shape>, reducer: Reducer, cont
   return {
     commands: { decode: (bytes) => (reducer.checkCommand ?? ((command) => command))(decodeOldValue(bytes)) },
     // The copy is not frozen.
-    create: () => make(decodeCbor(encodeCbor(reducer.initial))),
+    create: () => make(decodeWithMaps(encodeWithMaps(reducer.initial))),
     restoreOld(version) {
       const chunks: Uint8Array[] = [];
       return {
@@ -68,7 +68,7 @@ function oldReducer(definition: MachineDefinition<Shape>, reducer: Reducer, cont
       const at: At = { revision: 0, logTimeMs: 0, session: 0, version };
       return {
         push: (chunk) => restore.push(chunk),
-        end: () => make(decodeCbor(definition.codecs.answer.encode(restore.end().query!(null, at)))),
+        end: () => make(decodeWithMaps(definition.codecs.answer.encode(restore.end().query!(null, at)))),
       };
     },
   };
@@ -108,7 +108,7 @@ class OldReducerMachine implements StateMachine<Shape> {
   }
 
   image(): Image {
-    const copy = decodeCbor(encodeCbor(withSortedKeys(this.#state)));
+    const copy = decodeWithMaps(encodeWithMaps(withSortedKeys(this.#state)));
     return fromReducer(withState(this.#reducer, copy) as never)
       .create(this.#context)
       .image();

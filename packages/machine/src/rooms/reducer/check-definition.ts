@@ -1,4 +1,13 @@
-import { argument, checkState, QuorateError, refuseAsync } from "@quorate/base";
+import {
+  argument,
+  checkState,
+  contentsOf,
+  encodePages,
+  prepareState,
+  QuorateError,
+  refuseAsync,
+  tagAsMap,
+} from "@quorate/base";
 import type { ReducerDefinition } from "./definition.ts";
 import { isSloppyFunction } from "./sloppy-mode.ts";
 
@@ -24,6 +33,9 @@ const NAMES: Readonly<Record<keyof ReducerDefinition<unknown, unknown, unknown>,
 };
 const ARGUMENTS = { definition: knownFields(NAMES) };
 
+/** The initial states of all machines share one entry of the log, which has at most 4 MiB by default. */
+const INITIAL_MAP_BYTES_MAX = 1 << 20;
+
 const sloppyDefinitions = new WeakSet<object>();
 
 /**
@@ -43,6 +55,7 @@ export function checkDefinition<State, Command, Result, Query, Answer>(
     if (typeof (definition[field] ?? false) !== "boolean") throw badField(name, `"${field}" must be true or false`);
   // This also freezes `initial`. A reducer may use it as a default, and must not change it either.
   checkState(initial, new WeakMap());
+  checkInitialMaps(name, initial);
   checkSessionEndedSince(definition);
   if (isCallerSloppy || [apply, sessionEnded, timer?.fire].some(isSloppyFunction)) sloppyDefinitions.add(definition);
 }
@@ -50,6 +63,21 @@ export function checkDefinition<State, Command, Result, Query, Answer>(
 /** Whether an assignment to a frozen state may be ignored in the functions of `definition`. */
 export function isSloppy(definition: object): boolean {
   return sloppyDefinitions.has(definition);
+}
+
+function checkInitialMaps(name: string, initial: unknown): void {
+  let bytes = 0;
+  prepareState(initial, new WeakMap(), (map) => {
+    for (const page of encodePages(contentsOf(map))) {
+      bytes += page.length;
+      if (bytes <= INITIAL_MAP_BYTES_MAX) continue;
+      throw badField(
+        name,
+        `the maps in "initial" have more than ${INITIAL_MAP_BYTES_MAX} bytes, but "initial" must fit into one entry of the log. Begin with empty maps, and fill them by commands of about a thousand entries`,
+      );
+    }
+    return tagAsMap(new Uint8Array(0));
+  });
 }
 
 /**

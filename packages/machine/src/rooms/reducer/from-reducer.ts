@@ -35,8 +35,8 @@ import { TimedReducer } from "./timed-reducer.ts";
  * The compiler refuses states, commands and results with functions, symbols or class instances.
  *
  * @throws TypeError if `initial` cannot be encoded, with the path to the invalid part.
- * @throws QuorateError `BAD_OPTION` if a function is `async`, or `sessionEndedSince` is missing or
- * invalid.
+ * @throws QuorateError `BAD_OPTION` if a function is `async`, if `sessionEndedSince` is missing or
+ * invalid, or if the maps in `initial` have more than 1 MiB.
  * @example
  * ```ts
  * import { fromReducer } from "quorate";

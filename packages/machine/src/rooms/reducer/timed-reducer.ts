@@ -1,12 +1,4 @@
-import {
-  hasMaps,
-  ignoreRejection,
-  ignoreRejectionsIn,
-  Knob,
-  requireSynchronous,
-  VALUE_WEIGHT,
-  weightOf,
-} from "@quorate/base";
+import { hasMaps, ignoreRejection, ignoreRejectionsIn, Knob, requireSynchronous, VALUE_WEIGHT } from "@quorate/base";
 import type { Effect, LogServices } from "../../contract/extensions.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
 import { DATE_BASE_MS, dueMsOfDate, isDate } from "../../system/date/due-dates.ts";
@@ -15,7 +7,7 @@ import { findUnreadiness, refuse } from "../../contract/refuse.ts";
 import { isReplicaFailure } from "../../contract/replica-failure.ts";
 import type { At, MachineContext } from "../../contract/state-machine.ts";
 import { POSTPONED_MS, type TimedState, TimedStates } from "../logic/timed-states.ts";
-import { hasDequeued } from "../state/map-queues.ts";
+import { hasDequeued, weighBesideMaps } from "../state/map-queues.ts";
 import { type Guard, SEALED_STATES, sealedForm } from "../state/state-rules.ts";
 import { isSloppy } from "./check-definition.ts";
 import type { AnyReducerDefinition, ReducerTimer } from "./definition.ts";
@@ -35,8 +27,8 @@ const FIRINGS_MAX = /* @__PURE__ */ new Knob("rooms.firingsMax", 100);
  */
 const STALLED_FIRINGS_MIN = 1_000;
 /**
- * The limit for a state with maps, whose million entries would stop the node. A timer that has taken entries out of a
- * map continues in the next clock step.
+ * The maps of a state count as this many values, because a firing for each of a million entries would stop the node.
+ * After so many firings, a timer that has taken entries out of a map continues in the next clock step.
  */
 const MAP_FIRINGS_MAX = /* @__PURE__ */ new Knob("maps.firingsMax", 2_000);
 
@@ -156,11 +148,11 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
         reached = current;
         stallsLeft = this.#stallsMax(current.state);
       } else if (current.state === state || --stallsLeft < 0) {
-        if (hasDequeued(reached.state, current.state)) break;
+        if (hasDequeued(sealedForm(reached.state), current.state)) break;
         // If there was progress, keep it. The next clock step then stalls at once, and reports it.
         if (reached !== first) return reached;
         throw this.#stalled(current, at);
-      }
+      } else if (firings % MAP_FIRINGS_MAX.value === 0 && hasDequeued(sealedForm(reached.state), current.state)) break;
       ({ state } = current);
       try {
         current = this.#fireOnce(state, at, key, current.effects);
@@ -220,8 +212,9 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   }
 
   #stallsMax(state: State): number {
-    const stalls = STALLED_FIRINGS_MIN + weightOf(sealedForm(state)) / VALUE_WEIGHT;
-    return hasMaps(state) ? Math.min(stalls, MAP_FIRINGS_MAX.value) : stalls;
+    const sealed = sealedForm(state);
+    const forMaps = hasMaps(sealed) ? MAP_FIRINGS_MAX.value : 0;
+    return STALLED_FIRINGS_MIN + weighBesideMaps(sealed) / VALUE_WEIGHT + forMaps;
   }
 
   /** Without this error, the leader would propose one clock step after another for this timer. */
