@@ -3,6 +3,7 @@ import { test, type TestContext } from "node:test";
 import { catalogMachine } from "@quorate/catalog";
 import { queryGroup, RangeOperator, readLossReport } from "@quorate/cluster";
 import { MemoryDisk } from "@quorate/log";
+import { fromReducer, keyed, PersistentMap } from "@quorate/machine";
 import { ALL_KEYS, initialHints, KEYSPACE_MACHINE } from "@quorate/ranges";
 import { restoreFolders, toSavedCluster } from "@quorate/server/portable";
 import { type Backup, openBackup, saveBackup } from "../../sim/src/clients/backup-file.ts";
@@ -200,4 +201,28 @@ test("a backup keeps a log with its positions, and the snapshots of its store", 
   const halted = await restored.replicate("db", ahead, { onWarning: () => undefined });
   await assert.rejects(halted.barrier(), { code: "LOG_CHANGED" });
   assert.equal(ahead.disk.list.at(-1), "lost");
+});
+
+test("a backup has the maps of a reducer, and those that it has sent to a room", async (t) => {
+  const initial = PersistentMap.empty<number, string>();
+  const head = { version: 1, initial };
+  const rooms = keyed(fromReducer({ ...head, name: "copies", apply: (_, map: typeof initial) => [map, null] }));
+  const plain = fromReducer({
+    ...head,
+    name: "original",
+    effects: true,
+    apply(_, map: typeof initial, _at, room) {
+      room.send(rooms, "a", map);
+      return [map, null];
+    },
+  });
+  const options = { nodes: 1, machines: [plain, rooms] };
+  const cluster = await createCluster(t, options).start();
+  const q = cluster.connect();
+  const map = PersistentMap.from(Array.from({ length: 1_500 }, (_, key) => [key, `v${key}`]));
+  await q.machine(plain).call(map);
+  for await (const state of q.keyed(rooms).at("a").watch()) if (state.size > 0) break;
+  const copy = (await (await restore(t, cluster, await save(q, cluster), options)).start()).connect();
+  assert.deepEqual(await copy.machine(plain).read(null, LIMIT), map);
+  assert.deepEqual(await copy.keyed(rooms).at("a").read(null, LIMIT), map);
 });

@@ -34,6 +34,11 @@ for (const { what, source, others, message } of [
     message: /app\.ts:1:\d+: .*cannot import "fs"/,
   },
   {
+    what: "a PersistentMap",
+    source: 'import { PersistentMap } from "quorate"; PersistentMap.empty();',
+    message: /app\.ts:1:10: A deployed room cannot hold a PersistentMap.*use a table/,
+  },
+  {
     what: "a client",
     source: 'import { connect } from "quorate"; connect([]);',
     message: /app\.ts:1:10: .*Move the code that needs "connect"/,
