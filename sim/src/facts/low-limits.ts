@@ -117,6 +117,7 @@ export const KNOBS: Values = {
     eagerBytesMax: [0],
     idleBatchesMax: [0, 4],
   },
+  maps: { pageWeight: [1, 300], blockLengthMax: [1, 60], firingsMax: [1, 2] },
   sessions: { rebuildEntriesMin: [1], ownIdleMs: [0, 100], callTtlMs: [1000, 4000] },
   transactions: { claimMs: [50], claimsMax: [0, 1], claimedSpansMax: [1], askersMax: [1], idleMs: [0, 100] },
   receipts: { countMax: [2, 10], writesWeightMax: [1], pageWeight: [1] },
@@ -153,6 +154,13 @@ export const KNOBS: Values = {
 /** Limits by their full names, such as `log.readsMax`. */
 export type LowLimits = Readonly<Record<string, number>>;
 
+/** With these together, a snapshot of a small map takes many steps. */
+export const TINY_SNAPSHOT_STEPS: LowLimits = {
+  "maps.pageWeight": 300,
+  "images.machineChunkBytes": 128,
+  "snapshot.chunkBytes": 256,
+};
+
 /** The values of each low limit of the runs with models, by its full name. */
 export const LOW_VALUES: ReadonlyMap<string, readonly number[]> = byFullName(LOW_LIMITS);
 /** The same for scenarios, which have these limits and more. */
@@ -164,7 +172,7 @@ export function areDefaults(limits: LowLimits = {}): boolean {
 }
 
 export function isKnownLimit(name: string): boolean {
-  return ALL_LOW_VALUES.has(name) || Object.hasOwn(DATA_LIMITS, name);
+  return ALL_LOW_VALUES.has(name) || Object.hasOwn(DATA_LIMITS, name) || Object.hasOwn(TINY_SNAPSHOT_STEPS, name);
 }
 
 function byFullName(...tables: readonly (Table | Values)[]): typeof LOW_VALUES {

@@ -22,6 +22,7 @@ export const STEPS_BY_PROTOCOL = {
   backups: ["pause", "resume"],
   effects: ["effects deliver", "effects settle", "effects forget"],
   deploys: ["deploy", "install"],
+  maps: ["writing a map", "sending a map", "loading a map"],
   standby: ["marks-stored", "release", "timeline-entered", "timeline-opened", "close", "repair"],
 } as const;
 

@@ -145,11 +145,11 @@ function lowLimitsOf(seed: number, parts: readonly FaultWishes[]): LowLimits {
   const kept = parts.flatMap(({ keeps = [] }) => keeps);
   const lowered = [...ALL_LOW_VALUES].flatMap(([name, values]) => {
     const random = new Random(seed, name);
-    const isLow = random.fraction() < share && !kept.some((start) => name.startsWith(start));
-    return isLow ? [[name, random.pick(values)] as const] : [];
+    return random.fraction() < share ? [[name, random.pick(values)] as const] : [];
   });
-  const onDisk = Object.entries(dataLimitsOf(seed)).filter(([name]) => !kept.some((start) => name.startsWith(start)));
-  return Object.fromEntries([...lowered, ...onDisk]);
+  const wished = share === 0 ? [] : parts.flatMap(({ lowers = {} }) => Object.entries(lowers));
+  const all = [...lowered, ...wished, ...Object.entries(dataLimitsOf(seed))];
+  return Object.fromEntries(all.filter(([name]) => !kept.some((start) => name.startsWith(start))));
 }
 
 function rowKindsOf(seed: number, parts: readonly FaultWishes[]): readonly FaultKind[] {

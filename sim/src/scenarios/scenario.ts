@@ -2,6 +2,7 @@ import type { InvariantId } from "../facts/catalogue.ts";
 import type { Plan, RunConfig } from "../facts/config.ts";
 import { setKnobs } from "../facts/data-limits.ts";
 import type { Fault, FaultKind } from "../facts/fault.ts";
+import type { LowLimits } from "../facts/low-limits.ts";
 import type { Observer } from "../facts/observer.ts";
 import type { Step } from "../facts/steps.ts";
 import { Injector, type OwnStrike } from "../faults/injector.ts";
@@ -28,6 +29,8 @@ export interface FaultWishes {
   readonly excludes?: readonly FaultKind[];
   /** The limits that its checks need at their defaults, by the start of their names. */
   readonly keeps?: readonly string[];
+  /** Limits that it gets in each run with low limits, unless another part keeps them. */
+  readonly lowers?: LowLimits;
   /** Kinds that every run gets, such as `workload` or `site`. */
   readonly always?: readonly FaultKind[];
   /** The least mean time between two faults. Their durations grow with it. */

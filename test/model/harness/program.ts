@@ -61,6 +61,8 @@ const FAULT_SHARE = 10;
 /** A session must outlast the longest stall. */
 const SESSION_LIMITS = { "sessions.callTtlMs": [4_000, 4_000] };
 
+/** No model has a `PersistentMap`. */
+const LOW_VALUES = [...ALL_LOW_VALUES].filter(([name]) => !name.startsWith("maps."));
 /** The limits of the parts that the small world lacks. */
 const CLUSTER_LIMITS =
   /^(?:wal|snapshot|engine|heartbeats)\.|^log\.(?:inbox|supply|checkpoint|replay|close|held|digest|turnRounds)/u;
@@ -116,7 +118,7 @@ export function smallProgramsOf(shape: ProgramShape): fc.Arbitrary<Program> {
   // The sum of two lengths is seldom near 0, but can still shrink to it.
   const half = fc.array(step, { maxLength: Math.ceil(stepsMax / 2), size: "max" });
   const route = fc.constantFrom<Route>(...(shape.routes ?? ["direct", "direct", "relayed", 0, 1, 2]));
-  const low = [...ALL_LOW_VALUES].filter(([name]) => !CLUSTER_LIMITS.test(name));
+  const low = LOW_VALUES.filter(([name]) => !CLUSTER_LIMITS.test(name));
   const onDisk = Object.entries(DATA_LIMITS).filter(([name]) => SMALL_DATA_LIMITS.test(name));
   return fc.record<Program>({
     world: fc.constant("small"),
@@ -139,7 +141,7 @@ export function programsOf(shape: ProgramShape): fc.Arbitrary<Program> {
     world: fc.constant("cluster"),
     routes: fc.constant([]),
     steps: fc.array(step, { minLength: stepsMin, maxLength: stepsMax, size: "max" }),
-    limits: limitsOf({ ...Object.fromEntries(ALL_LOW_VALUES), ...SESSION_LIMITS, ...limits }, DATA_LIMITS),
+    limits: limitsOf({ ...Object.fromEntries(LOW_VALUES), ...SESSION_LIMITS, ...limits }, DATA_LIMITS),
     nodes: fc.constantFrom(...nodes),
     callers: fc.integer({ min: 1, max: CALLERS_MAX }),
     seed: fc.noShrink(fc.nat()),

@@ -43,6 +43,12 @@ releaseTest("all workloads can run together", () =>
   runCleanly({ scenario: "one-site", workloads: Object.keys(WORKLOADS), turn: 0 }, 3),
 );
 
+test("reducers with maps outlast crashes in the middle of their snapshots", async () => {
+  // This seed has low limits.
+  const { coverage } = await runCleanly(namedPlanOf("maps", 0), 7114);
+  assert.ok(Object.keys(coverage).some((event) => /^crash while \w+ a map$/u.test(event)));
+});
+
 const PLANS = Array.from({ length: 9_000 }, (_, seed) => planOf(seed));
 const workloadsOf = (plans) => new Set(plans.flatMap((plan) => plan?.workloads ?? []));
 const ALL = new Set(Object.keys(WORKLOADS));

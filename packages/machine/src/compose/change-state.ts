@@ -35,6 +35,6 @@ function splitRecords(chunks: readonly Uint8Array[]): readonly Uint8Array[] {
 function joinRecords(records: readonly Uint8Array[]): readonly Uint8Array[] {
   const image = recordImage(records.values());
   const chunks: Uint8Array[] = [];
-  for (let chunk; (chunk = image.next(MACHINE_CHUNK_BYTES)) !== null;) chunks.push(chunk);
+  for (let chunk; (chunk = image.next(MACHINE_CHUNK_BYTES.value)) !== null;) chunks.push(chunk);
   return chunks;
 }

@@ -13,6 +13,7 @@ import {
   codes,
   decodeTuple,
   describeThrown,
+  Knob,
   outOfResources,
   QuorateError,
   tupleCodec,
@@ -52,7 +53,7 @@ const FORMAT_WITH_TIMELINE = 2;
  * Size of the chunks in which the images of the machines are read. Each chunk becomes one record.
  * So the size must be constant, or equal states would not give equal bytes.
  */
-export const MACHINE_CHUNK_BYTES: number = 64 << 10;
+export const MACHINE_CHUNK_BYTES: Knob = /* @__PURE__ */ new Knob("images.machineChunkBytes", 64 << 10);
 const MACHINES_MAX = 1_000;
 const NUMBER_MAX = Number.MAX_SAFE_INTEGER;
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -236,8 +237,9 @@ function* encodeRecords(
       yield settlementCodec.encode([number, error, bytes, revision, logTimeMs]);
     }
   }
+  const chunkBytes = MACHINE_CHUNK_BYTES.value;
   for (const image of images) {
-    for (let chunk = image.next(MACHINE_CHUNK_BYTES); chunk !== null; chunk = image.next(MACHINE_CHUNK_BYTES)) {
+    for (let chunk = image.next(chunkBytes); chunk !== null; chunk = image.next(chunkBytes)) {
       if (chunk.length > 0) yield chunk;
     }
     yield EMPTY;

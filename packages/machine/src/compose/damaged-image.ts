@@ -66,7 +66,7 @@ function splitRecords({ bytes, gaps }: DamagedImage): { records: Uint8Array[]; d
   let at = 0;
   while (at + LENGTH_BYTES <= bytes.length) {
     const from = at + LENGTH_BYTES;
-    const end = from + (touchesGap(at, from) ? MACHINE_CHUNK_BYTES : view.getUint32(at, true));
+    const end = from + (touchesGap(at, from) ? MACHINE_CHUNK_BYTES.value : view.getUint32(at, true));
     if (touchesGap(at, end)) damaged.push(records.length);
     records.push(bytes.subarray(from, end));
     at = end;

@@ -11,6 +11,7 @@ import { jobs } from "./jobs.ts";
 import { Lists } from "./lists.ts";
 import { locks } from "./locks.ts";
 import { logs } from "./logs.ts";
+import { maps } from "./maps.ts";
 import { createSeats } from "./seats.ts";
 import { tables } from "./tables.ts";
 import { createTickets } from "./tickets.ts";
@@ -71,4 +72,5 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
   deploys,
   etcd,
   logs,
+  maps,
 };

@@ -48,7 +48,7 @@ export type MoveTarget = (
 
 /** A workload that a run can draw. To add one, list it in `index.ts`. */
 export interface WorkloadKind extends FaultWishes {
-  /** The keyed machines that the nodes need for it. */
+  /** The machines that the nodes need for it. */
   readonly machines: readonly unknown[];
   readonly options?: NodeOptions;
   /** For how long it must run under faults, at least. */
