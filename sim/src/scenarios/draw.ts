@@ -85,8 +85,8 @@ function planAt(index: number): Plan {
 function dealWorkloads(count: number): readonly string[] {
   const due = Object.keys(WORKLOADS).filter((_, index) => {
     const rate = (1 + (index + 1) / 101) / WORKLOAD_EVERY;
-    const passed = (count + index) * rate;
-    return Math.floor(passed + rate) > Math.floor(passed);
+    const turnsBefore = (run: number): number => Math.floor((run + index) * rate);
+    return turnsBefore(count + 1) > turnsBefore(count);
   });
   // Only the lists judge every kind of read.
   const hasLists = due.length === 0 || new Random(count, "lists").below(2) === 0;

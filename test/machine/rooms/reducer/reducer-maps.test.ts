@@ -199,7 +199,7 @@ test("bytes that hide a map are refused, as older replicas refuse them", () => {
 
 test("an initial state whose maps are too large for the log is refused at once", () => {
   const half = PersistentMap.from([[0, "x".repeat(600_000)]]);
-  const define = (initial: unknown) => fromReducer({ ...head, initial, apply: (state, _: null) => [state, null] });
+  const define = (initial: unknown) => fromReducer({ ...head, initial, apply: (state) => [state, null] });
   define([half]);
   assert.throws(() => define([half, half.with(1, "")]), { code: "BAD_OPTION", message: /fill them by commands/ });
 });
