@@ -7,10 +7,13 @@ import { fitReason, type OpenSocket, type Socket, type SocketEnd, type SocketEve
  *
  * @param accept - serves the other end of each connection, as `ClientPort.acceptNode` does. That end
  *   gets no event `opened`.
+ * @param openingClock - schedules the opening. If `clock` uses microtasks, a client that is refused and connects again
+ *   must still yield to the event loop.
  */
 export function createInProcessOpener(
   clock: Clock,
   accept: (make: (events: SocketEvents) => Socket) => void,
+  openingClock?: Clock,
 ): OpenSocket {
   return (_url, events) => {
     const dialled = new InProcessSocket(clock, events);
@@ -19,7 +22,8 @@ export function createInProcessOpener(
       dialled.connectTo(accepted);
       return accepted;
     });
-    dialled.reportOpened();
+    if (openingClock === undefined) dialled.reportOpened();
+    else openingClock.endOfTurn(() => dialled.reportOpened());
     return dialled;
   };
 }

@@ -16,3 +16,4 @@ export { AddressCounts } from "./address-counts.ts";
 export { createCounters } from "./counters.ts";
 export { dialWithoutStatus } from "./dial-websocket.ts";
 export { decodeStatus, encodeStatus } from "./codec/status.ts";
+export { createInProcessOpener } from "./in-process-sockets.ts";

@@ -3,7 +3,8 @@ import type { ReplicaReport } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import { type Quorate } from "@quorate/sdk";
 import { CREATE_NODE_ARGUMENTS } from "./arguments.ts";
-import { connect, refuseNodeInSimulation } from "./connect.ts";
+import { refuseNodeInSimulation } from "./connect.ts";
+import { connectNodeClient } from "./node-client.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { NodeParts } from "./node-parts.ts";
 import { nodeSettings } from "./node-settings.ts";
@@ -57,7 +58,6 @@ export interface QuorateNode extends Quorate {
 export async function createNode(options: NodeOptions): Promise<QuorateNode> {
   refuseNodeInSimulation("createNode");
   argument.checkArguments("createNode", CREATE_NODE_ARGUMENTS, [options]);
-  const { cluster, id, tls } = options;
   const settings = nodeSettings(options);
   const parts = new NodeParts(
     { ...options, machines: machinesOfNode(options) },
@@ -65,12 +65,7 @@ export async function createNode(options: NodeOptions): Promise<QuorateNode> {
     await tokenSource(options.tokens),
   );
   const { endpoint, replica } = await parts.start();
-  const { endpoints } = settings;
-  const quorate = connect({
-    endpoints: [...new Set([endpoints.get(id)!, ...endpoints.values()])],
-    cluster,
-    ...(tls === undefined ? {} : { tls }),
-  });
+  const quorate = connectNodeClient(options, settings.endpoints, parts.acceptOwnClient);
   const close = async (): Promise<void> => {
     await quorate.close();
     await parts.close();

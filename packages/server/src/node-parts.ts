@@ -23,6 +23,7 @@ import { entryDescriber } from "./live/describe-entry.ts";
 import { LogTrace } from "./live/log-trace.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import { createMemoryMeter } from "./memory-meter.ts";
+import type { AcceptOwnClient } from "./node-client.ts";
 import { type NodeLimits, WRITING_MEMORY_BYTES_MIN } from "./node-limits.ts";
 import type { NodeOptions } from "./node-options.ts";
 import type { NodeSettings } from "./node-settings.ts";
@@ -125,6 +126,12 @@ export class NodeParts {
   status(replica: Replica | null): ReplicaReport {
     return this.#node.status(replica);
   }
+
+  /** The node's client has the rights of the node's certificate, if there is one. */
+  readonly acceptOwnClient: AcceptOwnClient = (make) => {
+    const { cluster, id, tls } = this.#options;
+    this.#listener!.acceptInProcess!(make, tls === undefined ? null : { cluster, node: id });
+  };
 
   cutOff(isCutOff: boolean): void {
     this.#transport.cutOff(isCutOff);

@@ -141,6 +141,8 @@ test("an operator's certificate allows no deploy", async () => {
     await using q = connect({ endpoints: cluster.endpoints, tls });
     await q.keyspace("k").put("a", "b", { timeoutMs: limitMs(60_000) });
     await refusesCode(q);
+    await cluster.nodes[0]!.kv.put("a", "by the certificate of the node");
+    await refusesCode(cluster.nodes[0]!);
   } finally {
     await cluster.stop();
   }

@@ -8,10 +8,11 @@ import { QuorateError } from "@quorate/base";
 import type { Done } from "@quorate/log";
 import { createCounters } from "../counters.ts";
 import { NET_LIMITS } from "../limits.ts";
+import type { Socket, SocketEvents } from "../socket.ts";
 import { Admission } from "./admission.ts";
 import type { ListenOptions } from "./listen-options.ts";
 import { isLoopback } from "./loopback.ts";
-import type { NodeTls } from "./tls.ts";
+import type { CertificateOwner, NodeTls } from "./tls.ts";
 import { WebSocketUpgrades } from "./upgrades.ts";
 
 /**
@@ -69,6 +70,8 @@ export interface Listener {
   counters(): Readonly<Record<string, number>>;
   /** Uses the certificates in `tls` for all new connections. Throws if they are invalid. */
   renew(tls: NodeTls): void;
+  /** Serves a client in this process, with the rights and limits of one that presents a certificate of `owner`. */
+  acceptInProcess?(open: (events: SocketEvents) => Socket, owner: CertificateOwner | null): void;
   /** Stops accepting connections and closes all present ones, then calls `done`. */
   close(done: () => void): void;
 }
@@ -113,6 +116,7 @@ export function listen(options: ListenOptions, done: Done<Listener>): void {
       endpoint: `${tls === undefined ? "ws" : "wss"}://${displayedHost}:${address.port}`,
       counters: () => counters.read(),
       renew,
+      acceptInProcess: (open, owner) => upgrades.acceptInProcess(open, owner),
       close(onClosed) {
         clients?.close();
         // Terminate connections that miss the close handshake.

@@ -92,9 +92,17 @@ export class WebSocketUpgrades {
           const whole = wrapNodeSocket(socket, events, stream);
           return offers(request.headers, PARTS_PROTOCOL) ? sendInParts(whole) : whole;
         };
-        this.#options.clients!.accept(this.#guard(open, request, owner ?? null), toCountedAddress(request.socket));
+        this.#options.clients!.accept(
+          this.#guard(open, request.headers.origin, owner ?? null),
+          toCountedAddress(request.socket),
+        );
       });
     }
+  }
+
+  /** See `Listener.acceptInProcess`. */
+  acceptInProcess(open: (events: SocketEvents) => Socket, owner: CertificateOwner | null): void {
+    this.#options.clients!.accept(this.#guard(open, undefined, owner), "localhost");
   }
 
   /** Closes all WebSockets without a close handshake. */
@@ -150,10 +158,10 @@ export class WebSocketUpgrades {
 
   #guard(
     open: (events: SocketEvents) => Socket,
-    { headers }: IncomingMessage,
+    origin: string | undefined,
     owner: CertificateOwner | null,
   ): (events: SocketEvents) => Socket {
-    const access = (headers.origin === undefined ? undefined : this.#options.pageAccess) ?? this.#options.access;
+    const access = (origin === undefined ? undefined : this.#options.pageAccess) ?? this.#options.access;
     if (access === undefined) return open;
     return guardClient(open, {
       access,
