@@ -1,4 +1,4 @@
-/** A program adds and removes members as the page on embedding shows, and stops each removed node at once. */
+/** A program adds and removes members with `client.changeMembers`, and stops each removed node at once. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { catalogMachine } from "@quorate/catalog";

@@ -145,7 +145,7 @@ const COMMANDS: Readonly<Record<string, readonly CommandEntry[]>> = {
     {
       name: "member",
       summary: "choose which nodes vote in the main group (key-value store and locks)",
-      load: async () => (await import("./topology/member/member.ts")).addMember,
+      load: async () => (await import("./topology/member.ts")).addMember,
     },
     {
       name: "group",

@@ -28,6 +28,19 @@ export { GROUPS_FILE } from "./groups/groups-file.ts";
 export { ACTIVATE_TOPIC, activationCodecs } from "./groups/group-upgrades.ts";
 export type { NodeHooks } from "./node-options.ts";
 export { NodeAccess } from "./groups/node-access.ts";
+export { readAvailableCatalog, readAvailableView } from "./admin/available-view.ts";
+export { changeMember } from "./admin/members/change-member.ts";
+export type {
+  ClusterMembers,
+  MemberVoteOptions,
+  MemberOptions,
+  MemberRemovalOptions,
+} from "./admin/members/cluster-members.ts";
+export { createClusterMembers } from "./admin/members/member-calls.ts";
+export { describeMembers, type MemberInfo, reportsOf } from "./admin/members/member-reports.ts";
+export type { MemberTask } from "./admin/members/member-task.ts";
+export { untilCaughtUp } from "./admin/members/member-wait.ts";
+export { isLeftBehind, requireOneCluster } from "./admin/rivals.ts";
 export { changeSiteSettings } from "./admin/site-settings.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
 export { FREEZE_TOPIC, freezeCodec } from "./transactions/backup-images.ts";

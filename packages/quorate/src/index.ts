@@ -3,6 +3,7 @@ export type { PerClientLimits } from "@quorate/net";
 export * from "@quorate/sdk/client-exports";
 export {
   createNode,
+  type EmbeddedNode,
   NODE_LIMITS,
   type NodeEvent,
   type NodeLimits,
@@ -18,6 +19,14 @@ export {
   type SaveFoldersOptions,
   saveSnapshot,
   type SaveSnapshotOptions,
+} from "@quorate/server";
+export { onLeader, type Readiness } from "@quorate/server";
+export type {
+  ClusterMembers,
+  MemberVoteOptions,
+  MemberInfo,
+  MemberOptions,
+  MemberRemovalOptions,
 } from "@quorate/server";
 export { connect } from "@quorate/server/connect";
 export { freePorts } from "./free-ports.ts";

@@ -1,5 +1,6 @@
 import { argument } from "@quorate/base";
 import type { ReplicaReport } from "@quorate/client";
+import type { ClusterMembers } from "@quorate/cluster";
 import type { Replica } from "@quorate/log";
 import { type Quorate } from "@quorate/sdk";
 import { CREATE_NODE_ARGUMENTS } from "./arguments.ts";
@@ -8,6 +9,7 @@ import { connectNodeClient } from "./node-client.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { NodeParts } from "./node-parts.ts";
 import { nodeSettings } from "./node-settings.ts";
+import type { Readiness } from "./http/health.ts";
 import { tokenSource } from "./security/node-security.ts";
 import { machinesOfNode } from "./node-machines.ts";
 
@@ -35,6 +37,17 @@ export interface QuorateNode extends Quorate {
   close(): Promise<void>;
 }
 
+/** The node that `createNode` returns. */
+export interface EmbeddedNode extends QuorateNode {
+  /** Lists and changes the members of the cluster, as `quorate member` does. */
+  readonly members: ClusterMembers;
+  /**
+   * Says whether this node can serve now, as `/readyz` does: it is a member, has caught up, and a quorum confirms its
+   * leader. It does not wait for that.
+   */
+  ready(): Promise<Readiness>;
+}
+
 /**
  * Starts a node. Resolves once the cluster is formed and the node's replicas serve.
  *
@@ -55,7 +68,7 @@ export interface QuorateNode extends Quorate {
  * await node.close();
  * ```
  */
-export async function createNode(options: NodeOptions): Promise<QuorateNode> {
+export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   refuseNodeInSimulation("createNode");
   argument.checkArguments("createNode", CREATE_NODE_ARGUMENTS, [options]);
   const settings = nodeSettings(options);
@@ -67,6 +80,7 @@ export async function createNode(options: NodeOptions): Promise<QuorateNode> {
   const { endpoint, replica } = await parts.start();
   const quorate = connectNodeClient(options, settings.endpoints, parts.acceptOwnClient);
   const close = async (): Promise<void> => {
+    parts.endOwnWork();
     await quorate.close();
     await parts.close();
   };
@@ -75,6 +89,8 @@ export async function createNode(options: NodeOptions): Promise<QuorateNode> {
     endpoint,
     replica,
     status: () => parts.status(replica),
+    members: parts.createMembers(quorate),
+    ready: () => parts.ready(),
     cutOff: (isCutOff) => parts.cutOff(isCutOff),
     close,
     [Symbol.asyncDispose]: close,

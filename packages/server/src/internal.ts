@@ -7,7 +7,7 @@
  *
  * This file is for the other packages of the workspace. Users cannot import this file.
  */
-export { createNode, type QuorateNode } from "./create-node.ts";
+export { createNode, type EmbeddedNode, type QuorateNode } from "./create-node.ts";
 export { CONTROL_URL_VARIABLE } from "./live/live-view.ts";
 export { NODE_LIMITS, type NodeLimits } from "./node-limits.ts";
 export type { NodeOptions } from "./node-options.ts";
@@ -28,7 +28,16 @@ export type { RestoreSnapshotOptions, SaveFoldersOptions, SaveSnapshotOptions } 
 export { readRestoreTime, restoredRevision, REVISION_JUMP } from "./snapshot/restored-revision.ts";
 export type { MemoryUse } from "./memory-meter.ts";
 export type { MemoryLimits } from "./node-limits.ts";
-export type { RunnerLimits } from "@quorate/cluster";
+export type { Readiness } from "./http/health.ts";
+export { onLeader } from "./on-leader.ts";
+export type {
+  ClusterMembers,
+  MemberVoteOptions,
+  MemberInfo,
+  MemberOptions,
+  MemberRemovalOptions,
+  RunnerLimits,
+} from "@quorate/cluster";
 export type { RangeLimits } from "@quorate/placement";
 export { parseRoomGrant } from "./security/room-permissions.ts";
 export { type BuiltBundle, bundleApp, importApp } from "./app/bundle-app.ts";

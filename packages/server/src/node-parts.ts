@@ -1,6 +1,12 @@
 import type { QuorateError } from "@quorate/base";
 import type { ReplicaReport } from "@quorate/client";
-import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
+import {
+  type AssembledNode,
+  assembleNode,
+  type ClusterMembers,
+  createClusterMembers,
+  type NodeHooks,
+} from "@quorate/cluster";
 import type { Replica } from "@quorate/log";
 import { createDescriptorReserve, createNodeClock, createNodeDisk, type DescriptorReserve } from "@quorate/log/node";
 import { NET_LIMITS } from "@quorate/net";
@@ -13,10 +19,11 @@ import {
 } from "@quorate/net/node";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { parseHostAndPort } from "@quorate/sdk";
+import { parseHostAndPort, type Quorate } from "@quorate/sdk";
 import { computeRowFilesMax, connectionLimits, describeLowFileLimit } from "./connection-limits.ts";
 import { type EtcdListener, listenForEtcd } from "./etcd-listener.ts";
 import { guardCallback } from "./guard-callback.ts";
+import { checkReadiness, type HealthContext, type Readiness } from "./http/health.ts";
 import { createNodePages } from "./http/node-pages.ts";
 import type { HttpHandler } from "./http/pages.ts";
 import { entryDescriber } from "./live/describe-entry.ts";
@@ -30,6 +37,7 @@ import type { NodeSettings } from "./node-settings.ts";
 import { bothObservers } from "./observe/both-observers.ts";
 import type { MetricSources } from "./observe/metrics.ts";
 import { Observation } from "./observe/observation.ts";
+import { trackLeadership } from "./on-leader.ts";
 import { printLine, printNodeError } from "./print-error.ts";
 import { randomSeed } from "./random-seed.ts";
 import { accessOfPages } from "./security/deploy-rights.ts";
@@ -56,6 +64,7 @@ export class NodeParts {
   readonly #startedMs = performance.now();
   readonly #clock = createNodeClock();
   readonly #seed = randomSeed();
+  readonly #ownWork = new AbortController();
   readonly #pool = measureThreadPool();
   readonly #onError: (error: QuorateError) => void;
   readonly #security: NodeSecurity;
@@ -119,6 +128,7 @@ export class NodeParts {
     const startMs = Math.round(performance.now() - this.#startedMs);
     this.#observation.emit({ kind: "started", endpoint, data: this.#options.data, startMs });
     this.#observation.reportStartProblems(this.#node.host!, replica, endpoint);
+    trackLeadership(replica, this.#options.id, this.#ownWork.signal, (error) => this.#report(error));
     return { endpoint, replica };
   }
 
@@ -135,6 +145,21 @@ export class NodeParts {
 
   cutOff(isCutOff: boolean): void {
     this.#transport.cutOff(isCutOff);
+  }
+
+  async ready(): Promise<Readiness> {
+    if (!this.#ownWork.signal.aborted) return checkReadiness(this.#healthContext());
+    return { isReady: false, reason: this.#node.host?.status().error?.code ?? "stops" };
+  }
+
+  createMembers(quorate: Quorate): ClusterMembers {
+    const { signal: ended } = this.#ownWork;
+    return createClusterMembers({ quorate, self: this.#options.id, clock: this.#clock, ended, warn: printLine });
+  }
+
+  /** Aborts the work of `onLeader`, and the calls of `members`. */
+  endOwnWork(): void {
+    this.#ownWork.abort();
   }
 
   async close(): Promise<void> {
@@ -296,6 +321,7 @@ export class NodeParts {
         observation.requests.observe(replica, replica.group === MAIN_GROUP ? observation.stages : null),
       onFailed: (error) => {
         observation.emit({ kind: "failed", error });
+        this.endOwnWork();
         onFailed(error);
       },
       onGroupFailed: (error) => this.#report(error),
@@ -392,17 +418,23 @@ export class NodeParts {
     }
   }
 
-  #pages(): HttpHandler {
-    return createNodePages({
-      options: this.#options,
-      endpoints: this.#transport.endpoints,
-      trace: this.#trace,
+  #healthContext(): HealthContext {
+    return {
       host: () => this.#node.host,
       replica: () => this.#node.replica,
       waitsFor: () => this.#node.waitsFor(),
       groupObstacle: () => this.#node.whyNotReady(),
       hasCaughtUp: () => this.#node.placement.hasCaughtUp(),
       lacksMachine: () => this.#node.placement.lacksMachine,
+    };
+  }
+
+  #pages(): HttpHandler {
+    return createNodePages({
+      options: this.#options,
+      endpoints: this.#transport.endpoints,
+      trace: this.#trace,
+      ...this.#healthContext(),
       status: () => this.status(this.#node.replica),
       replicas: () => this.#node.placement.liveReplicas(),
       ranges: () => this.#node.ranges.live(),

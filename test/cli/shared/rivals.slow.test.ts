@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explainRivalClusters } from "../../../packages/cli/src/shared/rivals.ts";
+import { explainRivalClusters } from "../../../packages/cluster/src/admin/rivals.ts";
 import { startCluster } from "../../cluster/virtual-cluster.ts";
 
 test("status tells a cluster from one that an emptied node has formed under the same name", async (t) => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { connect, createNode, freePorts, type QuorateNode, saveSnapshot } from "quorate";
 import { describeState } from "../../../packages/cli/src/topology/group.ts";
-import { waitForNode } from "../../../packages/cli/src/topology/member/member.ts";
+import { waitForNode } from "../../../packages/cli/src/topology/member.ts";
 import { readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
 import { quorate } from "../command.ts";
 import { rooms } from "../rooms-machine.ts";

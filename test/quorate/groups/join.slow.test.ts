@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { connect, createNode, freePorts, type QuorateNode } from "quorate";
 import { findNode, groupsOn, readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
-import { waitForNode } from "../../../packages/cli/src/topology/member/member.ts";
+import { waitForNode } from "../../../packages/cli/src/topology/member.ts";
 import { addNodeToCluster } from "../../../packages/cli/src/topology/node/node-add.ts";
 import type { CommonOptions } from "../../../packages/cli/src/shared/options.ts";
 import { drainNode } from "../../../packages/cli/src/topology/node/node-leave.ts";

@@ -1,13 +1,12 @@
 import { QuorateError } from "@quorate/base";
 import { type Client, LEFT_BEHIND } from "@quorate/client";
-import { NodeAccess } from "@quorate/cluster";
+import { isLeftBehind, NodeAccess, requireOneCluster } from "@quorate/cluster";
 import type { Command } from "commander";
 
 import { endpointOf, parseNodeIds } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "../shared/options.ts";
 import { printJson, printMessage, printTable } from "../shared/output.ts";
 import { explainLostVotes, explainMissingLeader, type NodeAnswer } from "./quorum.ts";
-import { isLeftBehind, requireOneCluster } from "../shared/rivals.ts";
 import { showBytes } from "../shared/units.ts";
 
 const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;

@@ -7,7 +7,7 @@ import { createNodeClock } from "@quorate/log/node";
 import type { CallOptions } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { ACTIVATE_TOPIC, activationCodecs, NodeAccess } from "@quorate/cluster";
+import { ACTIVATE_TOPIC, activationCodecs, NodeAccess, requireOneCluster } from "@quorate/cluster";
 import {
   type Conversion,
   convertKeys,
@@ -18,7 +18,6 @@ import {
 import { type CommonOptions, timeoutOf, withCluster } from "../shared/options.ts";
 import { print, printJson, printTable } from "../shared/output.ts";
 import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
-import { requireOneCluster } from "../shared/rivals.ts";
 import { askAll } from "./status.ts";
 
 interface ActivateOptions extends CommonOptions {

@@ -5,7 +5,7 @@ import { type CatalogState, rangesOf } from "@quorate/catalog";
 import { type GroupState, lacksVoters, type MemberState } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, initialPositions } from "@quorate/ranges";
 import type { ClusterView } from "@quorate/cluster";
-import { readAvailableView } from "./available-view.ts";
+import { readAvailableView } from "@quorate/cluster";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "../shared/options.ts";
 import { print, printJson, printMessage, printTable } from "../shared/output.ts";
 import { operate, withOperator } from "./range.ts";
@@ -103,7 +103,7 @@ function addRecreate(command: Command): void {
 }
 
 function readView(options: CommonOptions): Promise<ClusterView> {
-  return withCluster(options, (quorate) => readAvailableView(quorate, timeoutOf(options)));
+  return withCluster(options, (quorate) => readAvailableView(quorate, timeoutOf(options), printMessage));
 }
 
 /**

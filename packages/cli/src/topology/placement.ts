@@ -12,11 +12,10 @@ import {
   TOPICS,
 } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
-import { type ClusterView, createAskNode } from "@quorate/cluster";
-import { readAvailableView } from "./available-view.ts";
+import { type ClusterView, createAskNode, readAvailableView } from "@quorate/cluster";
 import { describeState, findGroup, GROUP_ARGUMENT } from "./group.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "../shared/options.ts";
-import { print, printJson } from "../shared/output.ts";
+import { print, printJson, printMessage } from "../shared/output.ts";
 import { showDuration } from "../shared/units.ts";
 
 /** Adds the commands `quorate placement status` and `explain`. */
@@ -47,7 +46,7 @@ function read(
   group: number,
 ): Promise<{ readonly cluster: ClusterView; readonly status: PlacementStatus | null }> {
   return withCluster(options, async (quorate) => {
-    const cluster = await readAvailableView(quorate, timeoutOf(options));
+    const cluster = await readAvailableView(quorate, timeoutOf(options), printMessage);
     return { cluster, status: await readPlacementStatus(quorate, cluster, group) };
   });
 }

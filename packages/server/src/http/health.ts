@@ -51,33 +51,46 @@ export function livenessPage({ host }: HealthContext): HttpPage {
  * was chosen before the request. All its replicas of keyed groups must also know a leader, and must
  * have caught up since the start. Otherwise the status is 503, with the reason.
  */
-export function readinessPage({
+export function readinessPage(context: HealthContext): HttpPage {
+  return {
+    permissions: NO_PERMISSIONS,
+    async reply() {
+      const { isReady, reason } = await checkReadiness(context);
+      return isReady ? plainText(200, "ok") : plainText(503, `not ready: ${reason}`);
+    },
+  };
+}
+
+/** The answer of `node.ready()` and of `/readyz`. */
+export interface Readiness {
+  readonly isReady: boolean;
+  /** Why the node is not ready; empty if it is. */
+  readonly reason: string;
+}
+
+export async function checkReadiness(context: HealthContext): Promise<Readiness> {
+  const reason = await whyNotReady(context);
+  return { isReady: reason === null, reason: reason ?? "" };
+}
+
+async function whyNotReady({
   replica,
   waitsFor,
   groupObstacle,
   hasCaughtUp,
   lacksMachine,
-}: HealthContext): HttpPage {
-  return {
-    permissions: NO_PERMISSIONS,
-    async reply() {
-      const serving = replica();
-      if (serving === null) return plainText(503, `not ready: ${waitsFor()}`);
-      if (serving.state().role === "removed") return plainText(503, "not ready: not a member of the cluster");
-      const error = await probeAcrossElection(serving);
-      if (error !== null) {
-        const why = error.code === "NO_LEADER" ? "no quorum confirms a leader" : error.code;
-        return plainText(503, `not ready: ${why}`);
-      }
-      const obstacle = groupObstacle();
-      if (obstacle !== "") return plainText(503, `not ready: ${obstacle}`);
-      if ((await hasCaughtUp()) || (await delay(CATCH_UP_WAIT_MS).then(hasCaughtUp))) return plainText(200, "ok");
-      const why = lacksMachine()
-        ? "it lacks a state machine or a version that the cluster uses. quorate member wait names it"
-        : "some replicas still lack data, or cannot vote";
-      return plainText(503, `not ready: ${why}`);
-    },
-  };
+}: HealthContext): Promise<string | null> {
+  const serving = replica();
+  if (serving === null) return waitsFor();
+  if (serving.state().role === "removed") return "not a member of the cluster";
+  const error = await probeAcrossElection(serving);
+  if (error !== null) return error.code === "NO_LEADER" ? "no quorum confirms a leader" : error.code;
+  const obstacle = groupObstacle();
+  if (obstacle !== "") return obstacle;
+  if ((await hasCaughtUp()) || (await delay(CATCH_UP_WAIT_MS).then(hasCaughtUp))) return null;
+  return lacksMachine()
+    ? "it lacks a state machine or a version that the cluster uses. quorate member wait names it"
+    : "some replicas still lack data, or cannot vote";
 }
 
 async function probeAcrossElection(replica: Replica): Promise<QuorateError | null> {

@@ -2,13 +2,12 @@ import type { Command } from "commander";
 
 import { nameNodes } from "@quorate/base";
 import type { EndpointStatus } from "@quorate/client";
-import { type ClusterView, groupsOn } from "@quorate/cluster";
-import { readAvailableView } from "../available-view.ts";
+import { type ClusterView, groupsOn, readAvailableView } from "@quorate/cluster";
 import { allowFewerOption, type FewerOptions } from "../change.ts";
 import { addNodeToCluster } from "./node-add.ts";
 import { drainNode, removeNode } from "./node-leave.ts";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "../../shared/options.ts";
-import { print, printJson, printTable } from "../../shared/output.ts";
+import { print, printJson, printMessage, printTable } from "../../shared/output.ts";
 import { showBytes } from "../../shared/units.ts";
 
 const LIST_HELP = `
@@ -90,7 +89,7 @@ export interface NodeRow {
 
 async function list(options: CommonOptions): Promise<void> {
   const rows = await withCluster(options, async (quorate) => {
-    const cluster = await readAvailableView(quorate, timeoutOf(options));
+    const cluster = await readAvailableView(quorate, timeoutOf(options), printMessage);
     return toNodeRows(cluster, quorate.client.endpoints());
   });
   if (options.json) return printJson(rows);

@@ -1,10 +1,9 @@
 import type { Command } from "commander";
 
-import { createAskNode } from "@quorate/cluster";
+import { createAskNode, readAvailableCatalog } from "@quorate/cluster";
 import { describeFailover, describeLoss, describeSurvival, readSiteStatus, type SiteStatus } from "@quorate/placement";
-import { readAvailableCatalog } from "../available-view.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "../../shared/options.ts";
-import { print, printJson, printTable } from "../../shared/output.ts";
+import { print, printJson, printMessage, printTable } from "../../shared/output.ts";
 import { describeSettings } from "./site-set.ts";
 
 const HELP = `
@@ -18,7 +17,10 @@ export function addSiteStatus(command: Command): void {
     .addHelpText("after", HELP)
     .action(async (options: CommonOptions) => {
       const status = await withCluster(options, async (quorate) =>
-        readSiteStatus(await readAvailableCatalog(quorate, timeoutOf(options)), createAskNode(quorate.client)),
+        readSiteStatus(
+          await readAvailableCatalog(quorate, timeoutOf(options), printMessage),
+          createAskNode(quorate.client),
+        ),
       );
       if (options.json) printJson(status);
       else printStatus(status);

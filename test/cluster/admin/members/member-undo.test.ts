@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CatalogState } from "@quorate/catalog";
-import { explainUndoneTransfer, explainUndoneVote } from "../../../../packages/cli/src/topology/member/member-undo.ts";
+import {
+  explainUndoneTransfer,
+  explainUndoneVote,
+} from "../../../../packages/cluster/src/admin/members/member-undo.ts";
 
 /** `places` has a `site/zone` for each node. Nodes 1 to 3 vote, and the command is about node 4. */
 function catalogOf({ places = "", state = "up", sites = {}, standby = undefined as object | undefined }): CatalogState {

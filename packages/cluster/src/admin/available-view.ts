@@ -1,7 +1,6 @@
 import { catalogMachine, type CatalogState } from "@quorate/catalog";
 import { isTransient, type Quorate } from "@quorate/sdk";
-import { addReports, type ClusterView } from "@quorate/cluster";
-import { printMessage } from "../shared/output.ts";
+import { addReports, type ClusterView } from "../groups/cluster-view.ts";
 
 /**
  * How long a command that only shows the cluster waits for the leader of the main group, in
@@ -10,8 +9,12 @@ import { printMessage } from "../shared/output.ts";
 const LEADER_TIMEOUT_MS = 2_000;
 
 /** Returns the state of the cluster for a command that only shows it (see `readAvailableCatalog`). */
-export async function readAvailableView(quorate: Quorate, limit: { readonly timeoutMs: number }): Promise<ClusterView> {
-  return addReports(quorate, await readAvailableCatalog(quorate, limit));
+export async function readAvailableView(
+  quorate: Quorate,
+  limit: { readonly timeoutMs: number },
+  warn: (message: string) => void,
+): Promise<ClusterView> {
+  return addReports(quorate, await readAvailableCatalog(quorate, limit, warn));
 }
 
 /**
@@ -20,16 +23,17 @@ export async function readAvailableView(quorate: Quorate, limit: { readonly time
  */
 export async function readAvailableCatalog(
   quorate: Quorate,
-  { timeoutMs }: { readonly timeoutMs: number },
+  limit: { readonly timeoutMs: number },
+  warn: (message: string) => void,
 ): Promise<CatalogState> {
   const catalog = quorate.machine(catalogMachine);
   let state: CatalogState;
   try {
-    state = await catalog.read(null, { timeoutMs: Math.min(timeoutMs || Infinity, LEADER_TIMEOUT_MS) });
+    state = await catalog.read(null, { ...limit, timeoutMs: Math.min(limit.timeoutMs || Infinity, LEADER_TIMEOUT_MS) });
   } catch (error) {
     if (!isTransient(error)) throw error;
-    state = await catalog.read(null, { timeoutMs, level: "stale" });
-    printMessage(
+    state = await catalog.read(null, { ...limit, level: "stale" });
+    warn(
       "the main group does not answer, so the list of nodes and their states may be out of date. To see why, run: quorate status",
     );
   }

@@ -1,8 +1,9 @@
-import { setTimeout as delay } from "node:timers/promises";
-
 import { QuorateError } from "@quorate/base";
-import { NodeAccess } from "@quorate/cluster";
+import { pause } from "@quorate/client";
+import { forwardAbort } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
+import { NodeAccess } from "../../groups/node-access.ts";
+import { type MemberTask, throwIfAborted } from "./member-task.ts";
 
 const POLL_MS = 500;
 const STATUS_LIMIT = { timeoutMs: 2_000 };
@@ -11,11 +12,7 @@ const STATUS_LIMIT = { timeoutMs: 2_000 };
  * Waits until a node answers a linearizable read, which it can do only once its replica of the main group has caught
  * up. If only its peers reach the node, waits until its status shows that it serves and knows a leader.
  */
-export async function untilServes(
-  { client, kv }: Quorate,
-  node: number,
-  limit: { readonly timeoutMs: number },
-): Promise<void> {
+export async function untilServes({ client, kv }: Quorate, node: number, task: MemberTask): Promise<void> {
   const nodes = new NodeAccess(client);
   const ended = new AbortController();
   const { signal } = ended;
@@ -41,7 +38,7 @@ export async function untilServes(
   };
   const read = async (): Promise<void> => {
     try {
-      await kv.get("quorate/ready", { at: node, ...limit, signal });
+      await kv.get("quorate/ready", { at: node, timeoutMs: task.timeoutMs, signal });
     } catch (error) {
       if (signal.aborted || (await servesBehindPeer())) return;
       if (obstacle === "") throw error;
@@ -50,12 +47,15 @@ export async function untilServes(
     }
   };
   const poll = async (): Promise<void> => {
-    do await delay(POLL_MS, undefined, { signal });
-    while (!(await servesBehindPeer()));
+    do await pause(task.clock, POLL_MS, signal);
+    while (!signal.aborted && !(await servesBehindPeer()));
   };
+  const stopForwarding = forwardAbort(task.signal === undefined ? [] : [task.signal], ended);
   try {
     await Promise.race([read(), poll()]);
+    throwIfAborted(task);
   } finally {
+    stopForwarding();
     ended.abort();
   }
 }

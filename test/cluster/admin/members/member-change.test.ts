@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import type { MemberChange, ReplicaReport } from "@quorate/client";
-import { completeChange } from "../../../../packages/cli/src/topology/member/member.ts";
+import { createNodeClock } from "@quorate/log/node";
+import { completeChange } from "../../../../packages/cluster/src/admin/members/complete-change.ts";
 
-const LIMIT = { timeoutMs: 60_000 };
+const TASK = { clock: createNodeClock(), timeoutMs: 60_000, caller: "command", warn: assert.fail } as const;
 
 /** What the nodes report about node 3. */
 interface Reported {
@@ -51,7 +52,7 @@ test("`member replace` repeats a request that a new leader does not know, and en
     { role: "follower", applied: 10 },
   ]);
   const change = { action: "add", node: 3, force: false } as const;
-  const reports = await completeChange(cluster, change, LIMIT);
+  const reports = await completeChange(cluster, change, TASK);
   assert.equal(reports.get(3)?.role, "follower");
   assert.deepEqual(cluster.requests, [change, change]);
 });
@@ -59,7 +60,7 @@ test("`member replace` repeats a request that a new leader does not know, and en
 test("`member replace` of a node that never votes fails, and says how to continue", async () => {
   const cluster = new ForgetfulCluster([{ role: "non-voter", applied: 9 }]);
   await assert.rejects(
-    completeChange(cluster, { action: "add", node: 3, force: false }, { timeoutMs: 300 }),
+    completeChange(cluster, { action: "add", node: 3, force: false }, { ...TASK, timeoutMs: 300 }),
     /\(add 3\) has begun, but is not complete\. To continue, run the command again/u,
   );
 });
@@ -71,7 +72,7 @@ test("`member add` ends with an error if somebody removes the node while it catc
     { role: "removed", applied: 10 },
     { role: "follower", applied: 11 },
   ]);
-  await assert.rejects(completeChange(cluster, { action: "add", node: 3, force: false }, LIMIT), {
+  await assert.rejects(completeChange(cluster, { action: "add", node: 3, force: false }, TASK), {
     code: "ABORTED",
     message: /node 3 was removed/u,
   });
@@ -85,7 +86,7 @@ test("`member add` continues if only a node that lags behind does not know the n
     { role: "removed", applied: 8 },
     { role: "follower", applied: 10 },
   ]);
-  const reports = await completeChange(cluster, { action: "add", node: 3, force: false }, LIMIT);
+  const reports = await completeChange(cluster, { action: "add", node: 3, force: false }, TASK);
   assert.equal(reports.get(3)?.role, "follower");
 });
 
@@ -95,7 +96,7 @@ test("`member remove` does not report success while no node answers", async () =
     { role: "silent", applied: 0 },
     { role: "removed", applied: 9 },
   ]);
-  const reports = await completeChange(cluster, { action: "remove", node: 3, force: false }, LIMIT);
+  const reports = await completeChange(cluster, { action: "remove", node: 3, force: false }, TASK);
   assert.equal(reports.size, 3);
 });
 
@@ -110,7 +111,7 @@ test("`member remove` succeeds if a busy leader has carried out the request with
     if (cluster.requests.length > 1) throw new QuorateError("BAD_OPTION", "not-applied", "node 3 is not a member");
     throw new QuorateError("DEADLINE", "unknown", "no answer", { endpoint });
   };
-  const reports = await completeChange(cluster, { action: "remove", node: 3, force: false }, LIMIT);
+  const reports = await completeChange(cluster, { action: "remove", node: 3, force: false }, TASK);
   assert.equal(reports.get(3)?.role, "removed");
 });
 
@@ -119,6 +120,6 @@ test("`member add` with --timeout 0 has no time limit", async () => {
     { role: "removed", applied: 8 },
     { role: "follower", applied: 9 },
   ]);
-  const reports = await completeChange(cluster, { action: "add", node: 3, force: false }, { timeoutMs: 0 });
+  const reports = await completeChange(cluster, { action: "add", node: 3, force: false }, { ...TASK, timeoutMs: 0 });
   assert.equal(reports.get(3)?.role, "follower");
 });

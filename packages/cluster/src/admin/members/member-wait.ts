@@ -1,0 +1,82 @@
+import { QuorateError } from "@quorate/base";
+import { findMissingMachine, lacksVoters, type Note, showNote } from "@quorate/placement";
+import { FIRST_KEYED_GROUP } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import { CatchUp } from "../../groups/catch-up.ts";
+import { type ClusterView, groupsOn, readClusterView } from "../../groups/cluster-view.ts";
+import { untilServes } from "./member-serves.ts";
+import { deadlineOf, limitOf, type MemberTask, untilNextPoll } from "./member-task.ts";
+
+/**
+ * Waits until a node serves, until its replicas of all groups have caught up, and until each group has all its
+ * copies.
+ */
+export async function untilCaughtUp(quorate: Quorate, node: number, task: MemberTask): Promise<void> {
+  const endMs = deadlineOf(task);
+  task.onWaiting?.(`node ${node} does not serve yet`);
+  await untilServes(quorate, node, task);
+  const catchUp = new CatchUp(node);
+  await outwait(quorate, task, endMs, (cluster) => {
+    const lack = findMissingMachine(cluster.view, node);
+    if (lack !== null) throw lack;
+    return findObstacle(node, catchUp, cluster, task.caller);
+  });
+}
+
+/** Waits until no group counts on a replica of a removed node. */
+export function untilVacated(quorate: Quorate, node: number, task: MemberTask): Promise<void> {
+  return outwait(quorate, task, deadlineOf(task), (cluster) => {
+    const remaining = {
+      text: `node ${node} still has a replica. If that does not move, run quorate node remove ${node}`,
+      groups: groupsOn(cluster.groups, node).map(({ group }) => group),
+    };
+    return [noteUnreported(cluster), remaining].find((note) => note.groups.length > 0) ?? null;
+  });
+}
+
+async function outwait(
+  quorate: Quorate,
+  task: MemberTask,
+  endMs: number,
+  find: (cluster: ClusterView) => Note | null,
+): Promise<void> {
+  for (;;) {
+    const obstacle = find(await readClusterView(quorate, limitOf(task)));
+    if (obstacle === null) return;
+    const what = `${showNote(obstacle)}. To see more: quorate group list`;
+    if (task.clock.nowMs() > endMs) throw new QuorateError("DEADLINE", "not-applied", what);
+    task.onWaiting?.(what);
+    await untilNextPoll(task);
+  }
+}
+
+/** Returns why no other node may be stopped yet, although this one serves; null if one may. */
+export function findObstacle(
+  node: number,
+  catchUp: CatchUp,
+  cluster: ClusterView,
+  caller: MemberTask["caller"],
+): Note | null {
+  const { view, groups } = cluster;
+  const advice = caller === "command" ? ". To continue to wait, run the command again" : "";
+  const notes = [
+    noteUnreported(cluster),
+    {
+      text: `too few copies exist yet${advice}`,
+      groups: groups.filter(lacksVoters).map(({ group }) => group),
+    },
+    {
+      text: `node ${node} does not have all data yet, or there is no leader`,
+      groups: catchUp.findIncomplete(view).map(({ group }) => group),
+    },
+  ];
+  return notes.find((note) => note.groups.length > 0) ?? null;
+}
+
+function noteUnreported({ catalog, groups }: ClusterView): Note {
+  const reported = new Set(groups.map(({ group }) => group));
+  return {
+    text: "no node reports a replica",
+    groups: catalog.groups.map((_, index) => FIRST_KEYED_GROUP + index).filter((group) => !reported.has(group)),
+  };
+}
