@@ -117,7 +117,7 @@ export const KNOBS: Values = {
     eagerBytesMax: [0],
     idleBatchesMax: [0, 4],
   },
-  maps: { pageWeight: [1, 300], blockLengthMax: [1, 60], firingsMax: [1, 2] },
+  maps: { pageBytes: [1, 300], blockLengthMax: [1, 60], firingsMax: [1, 2] },
   sessions: { rebuildEntriesMin: [1], ownIdleMs: [0, 100], callTtlMs: [1000, 4000] },
   transactions: { claimMs: [50], claimsMax: [0, 1], claimedSpansMax: [1], askersMax: [1], idleMs: [0, 100] },
   receipts: { countMax: [2, 10], writesWeightMax: [1], pageWeight: [1] },
@@ -156,7 +156,7 @@ export type LowLimits = Readonly<Record<string, number>>;
 
 /** With these together, a snapshot of a small map takes many steps. */
 export const TINY_SNAPSHOT_STEPS: LowLimits = {
-  "maps.pageWeight": 300,
+  "maps.pageBytes": 300,
   "images.machineChunkBytes": 128,
   "snapshot.chunkBytes": 256,
 };

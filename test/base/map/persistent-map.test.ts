@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import {
-  concatenate,
   contentsOf,
   decodeCbor,
   decodeWithMaps,
@@ -64,8 +63,8 @@ const anyRange = fc.oneof(
 );
 const anyChange = fc.record({ key: anyKey, value: anyValue, deletes: fc.nat(3).map((draw) => draw === 0) });
 
-test("each version of a map behaves as a sorted array, and equal maps have equal bytes and weights", (t) => {
-  t.after(lowerKnobs({ "maps.pageWeight": 300, "maps.blockLengthMax": 60 }));
+test("each version of a map behaves as a sorted array, and equal maps have equal bytes", (t) => {
+  t.after(lowerKnobs({ "maps.pageBytes": 300, "maps.blockLengthMax": 60 }));
   fc.assert(
     fc.property(fc.array(anyChange, { maxLength: 120, size: "max" }), fc.array(anyRange), (changes, ranges) => {
       const versions = [{ map: PersistentMap.empty<MapKey>(), sorted: [] as Entry[] }];
@@ -95,7 +94,7 @@ test("each version of a map behaves as a sorted array, and equal maps have equal
           for (const { key } of changes.slice(0, 3))
             assert.deepEqual((twin as typeof map).with(key, 0), map.with(key, 0));
           assert.deepEqual(encodeWithMaps(twin), encodeWithMaps(map));
-          assert.equal(contentsOf(twin as never).weight, contentsOf(map as never).weight);
+          assert.equal(contentsOf(twin as never).bytes, contentsOf(map as never).bytes);
         }
       }
     }),
@@ -126,7 +125,15 @@ test("the bytes of a map never change", () => {
     ["b", { c: true }],
     [-0, 7],
   ]);
-  assert.equal(Buffer.from(encodeWithMaps(map)).toString("hex"), "d907d2528283006162826161018307f6f6a16163f5f6");
+  assert.equal(
+    Buffer.from(encodeWithMaps(map)).toString("hex"),
+    [
+      "d907d2582c",
+      "0900018000000000000000401c000000000000",
+      "02040262a16163f5",
+      "0e01030261000101bff0000000000000f6",
+    ].join(""),
+  );
 });
 
 test("a map keeps no object of its caller, and hands out frozen copies", () => {
@@ -149,15 +156,15 @@ test("assertions, the console, JSON and reports see the entries", () => {
   assert.deepEqual(listDifferences(one, one.with("a", 2), "state"), ["state.a is 1, not 2"]);
 });
 
-const decodePage = (...items: unknown[]) =>
-  decodeWithMaps(encodePreparedAsView(tagAsMap(concatenate(items.map((item) => encodeWithMaps(item))))));
+const decodePage = (hex: string) =>
+  decodeWithMaps(encodePreparedAsView(tagAsMap(Buffer.from(hex.replaceAll(" ", ""), "hex"))));
 
 for (const { what, run, message } of [
   { what: "an undefined key", run: () => one.get(undefined as never), message: /key .* cannot have undefined/ },
   { what: "an infinite key", run: () => one.with([Infinity], 1), message: /key .* cannot have Infinity/ },
   { what: "a nested key", run: () => one.has([[1]] as never), message: /key .* cannot have \[1\]/ },
   { what: "half a surrogate pair", run: () => one.with("\ud800", 1), message: /half a surrogate pair/ },
-  { what: "a huge key", run: () => one.with("k".repeat(65_536), 1), message: /fewer than 65536 characters/ },
+  { what: "a huge key", run: () => one.with("k".repeat(65_536), 1), message: /fewer than 65536 bytes/ },
   { what: "a function", run: () => one.with("a", { run() {} }), message: /at \["run"\]: it is a function/ },
   { what: "a huge value", run: () => one.with("a", new Uint8Array(4 << 20)), message: /at most 4194304 bytes/ },
   { what: "a map in a value", run: () => one.with("a", [one]), message: /Use a longer key/ },
@@ -169,18 +176,13 @@ for (const { what, run, message } of [
   { what: "a spread map", run: () => encodeWithMaps({ ...(one as object), b: 2 }), message: /persistentMap/ },
   { what: "a map in other data", run: () => encodeCbor([one]), message: /only the machines of fromReducer/ },
   { what: "its bytes in other data", run: () => decodeCbor(encodeWithMaps(one)), message: /only the machines/ },
-  {
-    what: "a page with a key twice",
-    run: () =>
-      decodePage([
-        [1, 1],
-        [0, 0],
-      ]),
-    message: /out of order/,
-  },
-  { what: "a page without a value", run: () => decodePage([[1], [null]]), message: /a value is missing/ },
-  { what: "a page with a map", run: () => decodePage([[1], [null]], one), message: /within another one/ },
-  { what: "a page with text for a number", run: () => decodePage([[1], ["a"]]), message: /a number is expected/ },
+  { what: "a page with a key twice", run: () => decodePage("0101 02 f6 0101 02 f6"), message: /out of order/ },
+  { what: "a page without a value", run: () => decodePage("0101 02"), message: /an entry is cut/ },
+  { what: "a page with an endless length", run: () => decodePage("ffffffffff"), message: /an entry is cut/ },
+  { what: "a page with a map", run: () => decodePage("0104 02 d907d240"), message: /it has a PersistentMap/ },
+  { what: "a page with an unreadable value", run: () => decodePage("0104 02 d9010201"), message: /not iterable/ },
+  { what: "a page with an unknown type of key", run: () => decodePage("0101 04 f6"), message: /a key is invalid/ },
+  { what: "a page with an unfinished key", run: () => decodePage("0301 030261 f6"), message: /a key has no end/ },
 ]) {
   test(`${what} is refused with a reason`, () => assert.throws(run, { message }));
 }

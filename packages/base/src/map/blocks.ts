@@ -1,22 +1,23 @@
 /**
- * A block is a string with some packed entries of a `PersistentMap`, in ascending order. Each entry has:
+ * A block is a string with some packed entries of a `PersistentMap`, in ascending order. Each character is a byte. An entry has:
  *
  * - the lengths of its key and its value, with seven bits in each character, the lowest first
- * - its key and its value. A number has the length 0, and takes eight characters.
+ * - its key and its value. A number has the length 0, and takes the eight bytes of a big-endian double.
  *
- * Blocks exist only in memory.
+ * Snapshots and messages have the same bytes, so they must never change.
  */
 import { packBytes, type PackedValue } from "./values.ts";
 
 const NUMBER_LENGTH = 8;
 const MORE_BITS = 0x80;
+const LENGTH_BITS_MAX = 28;
 
-const number = /* @__PURE__ */ new Float64Array(1);
+const number = /* @__PURE__ */ new DataView(/* @__PURE__ */ new ArrayBuffer(NUMBER_LENGTH));
 const numberBytes = /* @__PURE__ */ new Uint8Array(number.buffer);
 
 export function writeEntry(key: string, value: PackedValue): string {
   if (typeof value === "string") return writeLength(key.length) + writeLength(value.length) + key + value;
-  number[0] = value;
+  number.setFloat64(0, value);
   return writeLength(key.length) + writeLength(0) + key + packBytes(numberBytes);
 }
 
@@ -51,7 +52,7 @@ export class BlockCursor {
   get value(): PackedValue {
     if (!this.#isNumber) return this.#block.slice(this.#valueStart, this.end);
     for (let at = 0; at < NUMBER_LENGTH; at++) numberBytes[at] = this.#block.charCodeAt(this.#valueStart + at);
-    return number[0]!;
+    return number.getFloat64(0);
   }
 
   /** Returns false after the last entry. */
@@ -64,6 +65,7 @@ export class BlockCursor {
     this.#keyStart = this.end;
     this.#valueStart = this.end + keyLength;
     this.end = this.#valueStart + (this.#isNumber ? NUMBER_LENGTH : valueLength);
+    if (this.end > this.#block.length) throw cutEntry();
     return true;
   }
 
@@ -83,7 +85,16 @@ export class BlockCursor {
   }
 
   #readLength(): number {
-    const unit = this.#block.charCodeAt(this.end++);
-    return unit < MORE_BITS ? unit : unit - MORE_BITS + this.#readLength() * MORE_BITS;
+    let length = 0;
+    for (let shift = 0; shift < LENGTH_BITS_MAX; shift += 7) {
+      const byte = this.#block.charCodeAt(this.end++);
+      length |= (byte & ~MORE_BITS) << shift;
+      if (byte < MORE_BITS) return length;
+    }
+    throw cutEntry();
   }
+}
+
+function cutEntry(): TypeError {
+  return new TypeError("Cannot decode a PersistentMap: an entry is cut.");
 }

@@ -11,9 +11,9 @@ import { Knob } from "../knobs.ts";
 import { compareKeys, createSortedMap, type SortedMap } from "../sorted/sorted-map.ts";
 import { type AnyMap, MAP_CONTENTS } from "../value/map-brand.ts";
 import { BlockCursor, copyText, writeEntry } from "./blocks.ts";
-import type { PackedValue } from "./values.ts";
+import { packBytes, type PackedValue, unpackBytes } from "./values.ts";
 
-export type PackedEntry = readonly [key: string, value: PackedValue];
+type PackedEntry = readonly [key: string, value: PackedValue];
 
 /** Packed keys from `low` on, and below `high`. */
 export interface PackedRange {
@@ -22,25 +22,23 @@ export interface PackedRange {
   readonly descending: boolean;
 }
 
-/** A packed key begins with its type, which is below this `high`. */
+/** Neither a type nor a byte of a string reaches this `high`. */
 export const ALL_KEYS: PackedRange = { low: "", high: "\xff", descending: false };
 
 /** A change copies its block, and a lookup scans it. */
 const BLOCK_LENGTH_MAX = /* @__PURE__ */ new Knob("maps.blockLengthMax", 512);
-/** A change copies the nodes on its path, and marks all their children as shared. */
-const NODE_SIZE = 16;
-/** What an entry takes besides its key and its encoded value. */
-const ENTRY_WEIGHT = 16;
+/** A page ends with the entry that reaches this length. Audits compare the bytes, so another number needs a new log version. */
+const PAGE_BYTES = /* @__PURE__ */ new Knob("maps.pageBytes", 16 << 10);
 const BEFORE_FIRST_BLOCK = ["", ""] as const;
 
 /** It must not change once a map has it. */
 export class MapContents {
   size = 0;
-  /** The rough size in bytes. */
-  weight = 0;
+  /** The length of all blocks. */
+  bytes = 0;
   readonly #blocks: SortedMap<string, string>;
 
-  constructor(blocks: SortedMap<string, string> = createSortedMap(compareKeys, NODE_SIZE)) {
+  constructor(blocks: SortedMap<string, string> = createSortedMap(compareKeys)) {
     this.#blocks = blocks;
   }
 
@@ -48,7 +46,7 @@ export class MapContents {
   clone(): MapContents {
     const clone = new MapContents(this.#blocks.clone());
     clone.size = this.size;
-    clone.weight = this.weight;
+    clone.bytes = this.bytes;
     return clone;
   }
 
@@ -61,18 +59,52 @@ export class MapContents {
   set(key: string, value: PackedValue | undefined): void {
     const [fence, block] = this.#findBlock(key);
     const cursor = new BlockCursor(block);
-    if (cursor.find(key)) this.#count(key, cursor.value, -1);
+    if (cursor.find(key)) this.size--;
     else cursor.findGap(key);
-    if (value !== undefined) this.#count(key, value, 1);
+    if (value !== undefined) this.size++;
     const entry = value === undefined ? "" : writeEntry(key, value);
+    this.bytes += entry.length - (cursor.end - cursor.start);
     this.#store(fence, block.slice(0, cursor.start) + entry + block.slice(cursor.end));
   }
 
-  /** Adds ascending entries whose keys are above all present ones. */
-  append(entries: readonly PackedEntry[]): void {
-    if (entries.length === 0) return;
-    for (const [key, value] of entries) this.#count(key, value, 1);
-    this.#store(copyText(entries[0]![0]), entries.map(([key, value]) => writeEntry(key, value)).join(""));
+  /** Yields the bytes of all entries in pages, whose ends depend on the entries alone. It copies blocks, and encodes nothing. */
+  *writePages(): Generator<Uint8Array, void> {
+    const pageBytes = PAGE_BYTES.value;
+    let parts: string[] = [];
+    let length = 0;
+    for (let rest of this.#blocks.values()) {
+      while (length + rest.length >= pageBytes) {
+        const cursor = new BlockCursor(rest);
+        while (length + cursor.end < pageBytes) cursor.next();
+        yield unpackBytes([...parts, rest.slice(0, cursor.end)].join(""));
+        rest = rest.slice(cursor.end);
+        parts = [];
+        length = 0;
+      }
+      parts.push(rest);
+      length += rest.length;
+    }
+    if (length > 0) yield unpackBytes(parts.join(""));
+  }
+
+  /**
+   * Adds the entries of one or more pages. It does not unpack their keys and values.
+   *
+   * @throws TypeError if an entry is cut, or its key is not above all earlier ones.
+   */
+  appendPages(pages: Uint8Array): void {
+    const run = packBytes(pages);
+    let firstKey: string | null = null;
+    let lastKey = this.read({ ...ALL_KEYS, descending: true }).next().value?.[0] ?? ALL_KEYS.low;
+    for (const cursor = new BlockCursor(run); cursor.next(); this.size++) {
+      const { key } = cursor;
+      if (key <= lastKey) throw outOfOrder();
+      firstKey ??= key;
+      lastKey = key;
+    }
+    if (lastKey >= ALL_KEYS.high) throw outOfOrder();
+    this.bytes += run.length;
+    if (firstKey !== null) this.#store(copyText(firstKey), run);
   }
 
   *read({ low, high, descending }: PackedRange = ALL_KEYS): Generator<PackedEntry, undefined> {
@@ -91,11 +123,6 @@ export class MapContents {
 
   #findBlock(key: string): readonly [fence: string, block: string] {
     return this.#blocks.getPairOrNextLower(key) ?? BEFORE_FIRST_BLOCK;
-  }
-
-  #count(key: string, value: PackedValue, change: 1 | -1): void {
-    this.size += change;
-    this.weight += change * weighEntry(key, value);
   }
 
   /** Stores a run of entries. If it is too long for one block, it becomes several of about one length. */
@@ -122,6 +149,6 @@ export function contentsOf(map: AnyMap): MapContents {
   return map[MAP_CONTENTS]() as MapContents;
 }
 
-export function weighEntry(key: string, value: PackedValue): number {
-  return ENTRY_WEIGHT + key.length + (typeof value === "string" ? value.length : 0);
+function outOfOrder(): TypeError {
+  return new TypeError("Cannot decode a PersistentMap: its keys are out of order.");
 }

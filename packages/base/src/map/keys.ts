@@ -1,9 +1,10 @@
 /**
- * Packs the key of a `PersistentMap` into a string, so that `<` gives the order of keys, and a prefix stays a prefix.
+ * Packs the key of a `PersistentMap` into bytes, held in a string, so that `<` gives the order of keys, and a prefix stays a prefix.
  * Numbers come first, then strings by their UTF-16 code units, then arrays, item by item. Snapshots and the results of
  * commands depend on this order, so it must never change.
  *
- * A packed key begins with its type. A number continues with eight bytes. In an array, each string has an end mark.
+ * A packed key begins with its type. A number continues with eight bytes. A string continues in CESU-8, which encodes each
+ * code unit as UTF-8 would, and so keeps their order. In an array, each string has an end mark.
  */
 import { flawOfPrimitive } from "../value/flaws.ts";
 import { showData } from "../value/show-data.ts";
@@ -17,6 +18,7 @@ const LIST = "\x03";
 const TEXT_END = "\x00\x01";
 const ESCAPED_ZERO = "\x00\x02";
 const NUMBER_BYTES = 8;
+const NOT_ASCII = /[^\0-\x7f]/u;
 const PACKED_LENGTH_MAX = 65_536;
 
 const numberView = /* @__PURE__ */ new DataView(/* @__PURE__ */ new ArrayBuffer(NUMBER_BYTES));
@@ -25,14 +27,12 @@ const numberView = /* @__PURE__ */ new DataView(/* @__PURE__ */ new ArrayBuffer(
 export function packKey(key: unknown): string {
   const packed = Array.isArray(key) ? packList(key) : packScalar(key);
   if (packed.length <= PACKED_LENGTH_MAX) return packed;
-  throw new TypeError(
-    `A key of a PersistentMap must have fewer than ${PACKED_LENGTH_MAX} characters. Use a shorter id.`,
-  );
+  throw new TypeError(`A key of a PersistentMap must have fewer than ${PACKED_LENGTH_MAX} bytes. Use a shorter id.`);
 }
 
 /** Returns a new array each time. */
 export function unpackKey(packed: string): MapKey {
-  if (packed[0] === TEXT) return packed.slice(1);
+  if (packed[0] === TEXT) return unpackText(packed.slice(1));
   if (packed[0] === NUMBER) return unpackNumber(packed, 1);
   const items: (string | number)[] = [];
   let at = LIST.length;
@@ -43,7 +43,8 @@ export function unpackKey(packed: string): MapKey {
       at += NUMBER_BYTES;
     } else {
       const end = packed.indexOf(TEXT_END, at);
-      items.push(packed.slice(at, end).replaceAll(ESCAPED_ZERO, "\x00"));
+      if (end < 0) throw new TypeError("Cannot decode a PersistentMap: a key has no end.");
+      items.push(unpackText(packed.slice(at, end).replaceAll(ESCAPED_ZERO, "\x00")));
       at = end + TEXT_END.length;
     }
   }
@@ -61,11 +62,32 @@ function packList(items: readonly unknown[]): string {
 
 function packScalar(value: unknown): string {
   const flaw = flawOfPrimitive(value);
-  if (typeof value === "string" && flaw === null) return TEXT + value;
+  if (typeof value === "string" && flaw === null) return TEXT + packText(value);
   if (Number.isFinite(value)) return NUMBER + packNumber(value as number);
   throw new TypeError(
     `A key of a PersistentMap cannot have ${flaw ?? showData(value)}. Use a string, a finite number, or an array of those.`,
   );
+}
+
+function packText(text: string): string {
+  if (!NOT_ASCII.test(text)) return text;
+  let packed = "";
+  for (let at = 0; at < text.length; at++) {
+    const unit = text.charCodeAt(at);
+    if (unit < 0x80) packed += text[at];
+    else if (unit < 0x800) packed += String.fromCharCode(0xc0 | (unit >> 6), 0x80 | (unit & 0x3f));
+    else packed += String.fromCharCode(0xe0 | (unit >> 12), 0x80 | ((unit >> 6) & 0x3f), 0x80 | (unit & 0x3f));
+  }
+  return packed;
+}
+
+function unpackText(packed: string): string {
+  if (!NOT_ASCII.test(packed)) return packed;
+  return packed.replace(/[\xc0-\xef][\x80-\xbf]+/gu, (bytes) => {
+    let unit = bytes.charCodeAt(0) & 0x1f;
+    for (let at = 1; at < bytes.length; at++) unit = (unit << 6) | (bytes.charCodeAt(at) & 0x3f);
+    return String.fromCharCode(unit);
+  });
 }
 
 /** The bits of a double sort by its magnitude. So a positive one gets its sign bit set, and a negative one is inverted. */

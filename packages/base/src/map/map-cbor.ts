@@ -9,8 +9,9 @@ import { decodeValue, encodeValue, tagAsMap } from "../value/cbor.ts";
 import type { AnyMap } from "../value/map-brand.ts";
 import type { PreparedMap } from "../value/prepare.ts";
 import { contentsOf, MapContents } from "./contents.ts";
-import { decodePages, encodePages } from "./pages.ts";
+import { packKey, unpackKey } from "./keys.ts";
 import { mapOf } from "./persistent-map.ts";
+import { unpackValue } from "./values.ts";
 
 export function encodeWithMaps(value: unknown, bytesMax: number = Infinity): Uint8Array {
   return encodeValue(value, bytesMax, prepareMap);
@@ -25,18 +26,18 @@ export function cborWithMaps<T>(check: Check<T>): Codec<T> {
 }
 
 export function prepareMap(map: AnyMap, bytesMax: number = Infinity): PreparedMap {
-  const pages: Uint8Array[] = [];
-  let length = 0;
-  for (const page of encodePages(contentsOf(map))) {
-    length += page.length;
-    if (length > bytesMax) throw new SizeExceeded(bytesMax);
-    pages.push(page);
-  }
-  return tagAsMap(concatenate(pages));
+  const contents = contentsOf(map);
+  if (contents.bytes > bytesMax) throw new SizeExceeded(bytesMax);
+  return tagAsMap(concatenate([...contents.writePages()]));
 }
 
+/** The bytes may come from a client, so it checks that each entry can be read. */
 export function reviveMap(pages: Uint8Array): AnyMap {
   const contents = new MapContents();
-  decodePages(pages, contents);
+  contents.appendPages(pages);
+  for (const [key, value] of contents.read()) {
+    if (packKey(unpackKey(key)) !== key) throw new TypeError("Cannot decode a PersistentMap: a key is invalid.");
+    unpackValue(value);
+  }
   return mapOf(contents);
 }

@@ -54,7 +54,7 @@ export class PersistentMap<out Key extends MapKey = MapKey, out Value = unknown>
     this.#handOut = handOut;
     (this as { persistentMap?: symbol }).persistentMap = UNCOPYABLE;
     Object.defineProperty(this, "contents", COMPARED_ENTRIES);
-    if (isSealed) sealAsMap(this, contents.weight);
+    if (isSealed) sealAsMap(this, contents.bytes);
     Object.freeze(this);
   }
 

@@ -21,8 +21,6 @@ export interface MapRange<Key extends MapKey = MapKey> {
   readonly descending?: boolean | undefined;
 }
 
-const HIGHEST_UNIT = "\uffff";
-
 /** @throws TypeError for an unknown or invalid option. */
 export function packRange(range: MapRange | undefined): PackedRange {
   if (range === undefined) return ALL_KEYS;
@@ -40,7 +38,7 @@ export function packRange(range: MapRange | undefined): PackedRange {
   if (prefix !== undefined) {
     const start = packKey(prefix);
     lows.push(start);
-    highs.push(endOfPrefix(start));
+    highs.push(start + ALL_KEYS.high);
   }
   return { low: lows.sort().at(-1)!, high: highs.sort()[0]!, descending };
 }
@@ -51,13 +49,6 @@ export function* readRange<Item>(
   unpack: (key: string, value: PackedValue) => Item,
 ): Generator<Item, undefined> {
   for (const [key, value] of contents.read(range)) yield unpack(key, value);
-}
-
-/** Returns the lowest string above all that begin with a packed key. */
-function endOfPrefix(prefix: string): string {
-  let last = prefix.length - 1;
-  while (prefix[last] === HIGHEST_UNIT) last--;
-  return prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
 }
 
 function badRange(what: string): TypeError {

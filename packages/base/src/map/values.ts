@@ -19,7 +19,8 @@ const scratch = /* @__PURE__ */ new Uint8Array(SLICE_BYTES);
 
 /** @throws TypeError if it cannot be encoded, or is too large. */
 export function packValue(value: unknown): PackedValue {
-  if (typeof value === "number") return Number.isNaN(value) ? Number.NaN : value;
+  // The bits of NaN depend on the processor.
+  if (typeof value === "number" && !Number.isNaN(value)) return value;
   try {
     const bytes = encodePreparedAsView(prepareValue(value, VALUE_BYTES_MAX, refuseInnerMap));
     if (bytes.length <= VALUE_BYTES_MAX) return packBytes(bytes);
@@ -32,9 +33,9 @@ export function packValue(value: unknown): PackedValue {
 /** Returns a new copy. */
 export function unpackValue(packed: PackedValue): unknown {
   if (typeof packed === "number") return packed;
-  const bytes = packed.length <= scratch.length ? scratch.subarray(0, packed.length) : new Uint8Array(packed.length);
-  unpackBytes(packed, bytes, 0);
-  return decodeCbor(bytes);
+  return decodeCbor(
+    unpackBytes(packed, packed.length <= scratch.length ? scratch.subarray(0, packed.length) : undefined),
+  );
 }
 
 export function packBytes(bytes: Uint8Array): string {
@@ -44,8 +45,9 @@ export function packBytes(bytes: Uint8Array): string {
   return packed;
 }
 
-export function unpackBytes(packed: string, target: Uint8Array, start: number): void {
-  for (let at = 0; at < packed.length; at++) target[start + at] = packed.charCodeAt(at);
+export function unpackBytes(packed: string, target: Uint8Array = new Uint8Array(packed.length)): Uint8Array {
+  for (let at = 0; at < packed.length; at++) target[at] = packed.charCodeAt(at);
+  return target;
 }
 
 /** Freezes a tree of objects, apart from its typed arrays, which cannot be frozen. */

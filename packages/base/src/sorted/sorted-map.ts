@@ -44,6 +44,6 @@ export function compareKeys(left: string, right: string): number {
 }
 
 /** Creates an empty map that is ordered by `compare`. */
-export function createSortedMap<K, V>(compare: (left: K, right: K) => number, nodeSizeMax?: number): SortedMap<K, V> {
-  return new sortedBtree.default<K, V>(undefined, compare, nodeSizeMax);
+export function createSortedMap<K, V>(compare: (left: K, right: K) => number): SortedMap<K, V> {
+  return new sortedBtree.default<K, V>(undefined, compare);
 }

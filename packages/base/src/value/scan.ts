@@ -58,15 +58,6 @@ export function scanValue(bytes: Uint8Array, view: DataView, length: number): Fi
   return scan;
 }
 
-/** Checks a sequence of values without maps as `scanValue` does, and returns the position after each. */
-export function findValueEnds(bytes: Uint8Array): number[] {
-  const scan = new Scan(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.length), bytes.length);
-  const ends: number[] = [];
-  for (let position = 0; position < bytes.length; position = ends.at(-1)!) ends.push(scan.checkItem(position, 0));
-  if (scan.mapCount > 0) throw malformedValueError("a PersistentMap within another one");
-  return ends;
-}
-
 const BYTE_ORDER_MARK = "\uFEFF";
 const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 

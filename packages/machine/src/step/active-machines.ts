@@ -186,12 +186,10 @@ export class ActiveMachines implements MachineContext, LogServices {
     const restore = definition.restore(this, version);
     return {
       push: (chunk) => traceWork(this.tracer, name, "restore", () => restore.push(chunk)),
-      end: () =>
-        this.#add(
-          definition,
-          traceWork(this.tracer, name, "restore", () => restore.end()),
-          version,
-        ),
+      end: () => {
+        const machine = traceWork(this.tracer, name, "restore", () => restore.end());
+        this.#add(definition, machine, version);
+      },
     };
   }
 

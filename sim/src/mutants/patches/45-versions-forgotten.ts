@@ -47,8 +47,8 @@ export const versionsForgotten: readonly Mutant[] = [
     patches: [
       {
         file: "packages/machine/src/step/active-machines.ts",
-        anchor: "      end: () => this.#add(definition, restore.end(), version),\n",
-        replacement: "      end: () => this.#add(definition, restore.end(), definition.version),\n",
+        anchor: "        this.#add(definition, machine, version);\n",
+        replacement: "        this.#add(definition, machine, definition.version);\n",
       },
     ],
     expects: ["D3", "D5", "E1", "G7"],

@@ -43,7 +43,7 @@ const shelves = fromReducer({
 
 for (const [kind, setup] of KINDS) {
   test(`${kind}: a machine with maps gives equal results and bytes, with and without restores`, (t) => {
-    t.after(lowerKnobs({ "maps.pageWeight": 100 }));
+    t.after(lowerKnobs({ "maps.pageBytes": 100 }));
     const command = fc.tuple(fc.constantFrom(...VERBS), fc.nat(4), fc.nat(5).map(numbers));
     fc.assert(
       fc.property(fc.array(command, { minLength: 5 }), (commands) => {
@@ -117,7 +117,7 @@ test("a full node tells commands that grow a map from those that shrink it", () 
 });
 
 test("an image that is cut anywhere is refused", (t) => {
-  t.after(lowerKnobs({ "maps.pageWeight": 1 }));
+  t.after(lowerKnobs({ "maps.pageBytes": 1 }));
   const machine = shelves.create(context);
   machine.apply(["replace", 0, numbers(3)], at);
   const bytes = readWholeImage(machine.image());

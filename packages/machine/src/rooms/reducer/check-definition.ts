@@ -1,13 +1,4 @@
-import {
-  argument,
-  checkState,
-  contentsOf,
-  encodePages,
-  prepareState,
-  QuorateError,
-  refuseAsync,
-  tagAsMap,
-} from "@quorate/base";
+import { argument, checkState, contentsOf, prepareState, QuorateError, refuseAsync, tagAsMap } from "@quorate/base";
 import type { ReducerDefinition } from "./definition.ts";
 import { isSloppyFunction } from "./sloppy-mode.ts";
 
@@ -68,9 +59,8 @@ export function isSloppy(definition: object): boolean {
 function checkInitialMaps(name: string, initial: unknown): void {
   let bytes = 0;
   prepareState(initial, new WeakMap(), (map) => {
-    for (const page of encodePages(contentsOf(map))) {
-      bytes += page.length;
-      if (bytes <= INITIAL_MAP_BYTES_MAX) continue;
+    bytes += contentsOf(map).bytes;
+    if (bytes > INITIAL_MAP_BYTES_MAX) {
       throw badField(
         name,
         `the maps in "initial" have more than ${INITIAL_MAP_BYTES_MAX} bytes, but "initial" must fit into one entry of the log. Begin with empty maps, and fill them by commands of about a thousand entries`,

@@ -11,9 +11,7 @@ import {
   type AnyMap,
   contentsOf,
   decodeCbor,
-  decodePages,
   encodeCbor,
-  encodePages,
   MapContents,
   mapOf,
   type ReviveMap,
@@ -41,7 +39,7 @@ function* encodeRecords({ state, dueMs }: TimedState<unknown>): Generator<Uint8A
   yield new Uint8Array(outline);
   yield encodeCbor(encodeDueMs(dueMs));
   for (const map of maps) {
-    yield* encodePages(contentsOf(map));
+    yield* contentsOf(map).writePages();
     yield EMPTY;
   }
 }
@@ -55,7 +53,7 @@ export function restoreReducer<State, Restored>(
   let unfinished = new MapContents();
   const read = (record: Uint8Array): void => {
     if (head.length < 2) head.push(record);
-    else if (record.length > 0) decodePages(record, unfinished);
+    else if (record.length > 0) unfinished.appendPages(record);
     else {
       maps.push(mapOf(unfinished));
       unfinished = new MapContents();
