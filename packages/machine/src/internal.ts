@@ -114,6 +114,7 @@ export {
   refusedError,
   STALE,
 } from "./contract/refuse.ts";
+export type { LocalReducer } from "./rooms/reducer/local-reducer.ts";
 export { machinesOf } from "./compose/compose.ts";
 export type { ActiveMachines } from "./step/active-machines.ts";
 export { decodeKeyHead, type KeyHead } from "./rooms/keyed/key-head.ts";

@@ -23,6 +23,7 @@ export {
 export { onLeader, type Readiness } from "@quorate/server";
 export type {
   ClusterMembers,
+  LocalState,
   MemberVoteOptions,
   MemberInfo,
   MemberOptions,

@@ -1,7 +1,8 @@
 import { argument } from "@quorate/base";
 import type { ReplicaReport } from "@quorate/client";
-import type { ClusterMembers } from "@quorate/cluster";
+import { type ClusterMembers, type LocalState, openLocalState } from "@quorate/cluster";
 import type { Replica } from "@quorate/log";
+import type { CallOptions, ReducerMachineDefinition } from "@quorate/machine";
 import { type Quorate } from "@quorate/sdk";
 import { CREATE_NODE_ARGUMENTS } from "./arguments.ts";
 import { refuseNodeInSimulation } from "./connect.ts";
@@ -46,6 +47,16 @@ export interface EmbeddedNode extends QuorateNode {
    * leader. It does not wait for that.
    */
   ready(): Promise<Readiness>;
+  /**
+   * Gives synchronous access to the state of a reducer on this node. Resolves once that state has all acknowledged writes.
+   *
+   * @throws QuorateError `UNKNOWN_MACHINE` if it is not among the node's `machines`; `BAD_OPTION` if it is keyed or not
+   * a reducer. When the time is over, the error says why the node has no current state.
+   */
+  local<State, Command, Result, Query, Answer>(
+    machine: ReducerMachineDefinition<State, Command, Result, Query, Answer>,
+    options?: CallOptions,
+  ): Promise<LocalState<State>>;
 }
 
 /**
@@ -91,6 +102,7 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
     status: () => parts.status(replica),
     members: parts.createMembers(quorate),
     ready: () => parts.ready(),
+    local: (machine, callOptions) => openLocalState(parts.localNode(replica), machine, callOptions),
     cutOff: (isCutOff) => parts.cutOff(isCutOff),
     close,
     [Symbol.asyncDispose]: close,

@@ -32,6 +32,7 @@ export type { Readiness } from "./http/health.ts";
 export { onLeader } from "./on-leader.ts";
 export type {
   ClusterMembers,
+  LocalState,
   MemberVoteOptions,
   MemberInfo,
   MemberOptions,

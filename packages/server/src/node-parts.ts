@@ -5,6 +5,7 @@ import {
   assembleNode,
   type ClusterMembers,
   createClusterMembers,
+  type LocalNode,
   type NodeHooks,
 } from "@quorate/cluster";
 import type { Replica } from "@quorate/log";
@@ -135,6 +136,11 @@ export class NodeParts {
   /** Returns the status of the node and, unless `replica` is null, of that replica. */
   status(replica: Replica | null): ReplicaReport {
     return this.#node.status(replica);
+  }
+
+  localNode(replica: Replica): LocalNode {
+    const { machines = [] } = this.#options;
+    return { clock: this.#clock, replica, machines, onError: (error) => this.#report(error) };
   }
 
   /** The node's client has the rights of the node's certificate, if there is one. */

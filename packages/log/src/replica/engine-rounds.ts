@@ -42,6 +42,8 @@ export interface RoundParts {
  * engine's output, carries it out and applies the entries that were chosen.
  */
 export class EngineRounds {
+  /** While this is true, the state may contain a command that will be undone. */
+  isApplying: boolean = false;
   readonly #parts: RoundParts;
   readonly #propose: Engine["propose"];
   /**
@@ -172,6 +174,7 @@ export class EngineRounds {
     const { context, engine, applier, batcher, queue, fail } = this.#parts;
     queue.add(chosen);
     const beganMs = queue.next === undefined ? nowMs : context.clock.nowMs();
+    this.isApplying = true;
     try {
       if (!queue.run(nowMs)) return false;
     } catch (thrown) {
@@ -180,6 +183,8 @@ export class EngineRounds {
       if (!(thrown instanceof QuorateError) || thrown.code !== "LOG_CORRUPT") throw thrown;
       fail(logCorrupt(`group ${context.group}, slot ${applier.appliedTo + 1}`, 0, thrown.message, thrown));
       return false;
+    } finally {
+      this.isApplying = false;
     }
     const tookMs = context.clock.nowMs() - beganMs;
     applier.msSinceCheckpoint += tookMs;

@@ -52,6 +52,7 @@ import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
 import type { IdleTime } from "./context/log-clock.ts";
 import type { CheckpointReason } from "./checkpoints/reasons.ts";
+import { AppliedState } from "./applied-state.ts";
 import { Inspector } from "./inspector.ts";
 import { findUpkeepMs } from "./next-turn.ts";
 
@@ -61,6 +62,7 @@ const NO_ACTIVATIONS: readonly Activation[] = [];
 export class GroupReplica implements Replica {
   /** See `ReplicaOptions.emptyAt`. */
   emptyAt: number = 0;
+  readonly applied: AppliedState;
   readonly #context: ReplicaContext;
   readonly #engine: Engine;
   readonly #parts: ReplicaParts;
@@ -80,6 +82,7 @@ export class GroupReplica implements Replica {
     const self = { node: context.node, incarnation: context.incarnation, zone: 0 };
     context.observer?.began(self, context.sender().life, durable, start.composite);
     this.#parts = createReplicaParts(context, engine, durable, start, (error) => this.end(error));
+    this.applied = new AppliedState(context, this.#parts);
   }
 
   get group(): number {
@@ -465,7 +468,7 @@ export class GroupReplica implements Replica {
     fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
     memoryPause.turn(nowMs);
     admission.followSpace(requests);
-    this.#engine.followEagerly?.(watches.isAwaited || reads.awaitsRevision);
+    this.#engine.followEagerly?.(watches.isAwaited || reads.awaitsRevision || this.applied.hasListeners);
     rounds.forgetStateDue();
   }
 
@@ -498,6 +501,7 @@ export class GroupReplica implements Replica {
     checkpoints.turn(nowMs);
     if (repair.halt !== null) this.#refuseAll(this.#refusal!);
     else if (!health.isTorn) this.#answer(nowMs);
+    this.applied.notify();
     this.#reportLeader();
   }
 
@@ -545,6 +549,7 @@ export class GroupReplica implements Replica {
     batcher.stopLeading();
     logClock.stopLeading(this.#context.clock.nowMs());
     this.#refuseAll(reason);
+    this.applied.end(reason);
     this.#context.auditBudget.remove(this.group);
     if (error === null) this.#parts.repair.close();
     upgrades.stopLeading();

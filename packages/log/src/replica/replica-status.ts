@@ -73,7 +73,7 @@ export function replicaCounters({ retention }: ReplicaContext, parts: ReplicaPar
   };
 }
 
-function roleOf({ node, incarnation }: ReplicaContext, { view, admission }: ReplicaParts): ReplicaState["role"] {
+export function roleOf({ node, incarnation }: ReplicaContext, { view, admission }: ReplicaParts): ReplicaState["role"] {
   const { voters, nonVoters } = view.membership.members;
   const isSelf = (member: { readonly node: number; readonly incarnation: number }): boolean =>
     member.node === node && member.incarnation === incarnation;

@@ -11,6 +11,7 @@ import type {
   ReducerShape,
   ReducerTimer,
 } from "./definition.ts";
+import { type LocalReducer, shareState } from "./local-reducer.ts";
 import { createCommandCheck, createQueryCheck } from "./message-checks.ts";
 import { checkRoomParameters } from "../legacy/room-passing.ts";
 import { reducerImage, restoreReducer } from "./reducer-image.ts";
@@ -97,9 +98,9 @@ export function fromReducer<State, Command, Result, Query = null, Answer = State
   };
 }
 
-class ReducerMachine<State, Command, Result, Query, Answer> implements StateMachine<
-  ReducerShape<State, Command, Result, Query, Answer>
-> {
+class ReducerMachine<State, Command, Result, Query, Answer>
+  implements StateMachine<ReducerShape<State, Command, Result, Query, Answer>>, LocalReducer<State>
+{
   readonly #reducer: TimedReducer<State, Command, Result, Query, Answer>;
   readonly #watches = new StateWatches<State>();
   #current: TimedState<State>;
@@ -111,6 +112,14 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
     this.#reducer = reducer;
     this.#current = initial;
     this.#previous = initial;
+  }
+
+  get stateIdentity(): unknown {
+    return this.#current.state;
+  }
+
+  shareState(): State {
+    return shareState(this.#current.state);
   }
 
   apply(command: Command, at: At): Result {
