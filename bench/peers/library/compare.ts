@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { median } from "../../median.ts";
 import { rounded } from "../../rounded.ts";
 import { buildGo } from "../build-go.ts";
-import { recoverFollowers, takeSnapshots } from "./events.ts";
+import { readLocally, recoverFollowers, takeSnapshots } from "./events.ts";
 import { type Figures, type Load, runLoad } from "./run.ts";
 
 export interface LibraryOptions {
@@ -26,6 +26,7 @@ export const LIBRARY_CASES: Readonly<Record<string, Load>> = {
   "library-1": { ...SMALL, callers: 1, seconds: 3 },
   "library-million": { ...SMALL, entries: 1_000_000, seconds: 10, event: takeSnapshots },
   "library-records": { ...SMALL, machine: "records", entries: 1_000_000, warmUpSeconds: 1, event: recoverFollowers },
+  "library-local": { ...SMALL, machine: "records", entries: 1_000_000, callers: 1, seconds: 3, event: readLocally },
 };
 
 /** Go's code is compiled before it runs. */

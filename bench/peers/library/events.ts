@@ -70,3 +70,8 @@ async function recover(member: Member, leader: Member, load: Load, { isWiped }: 
   assert.equal(await member.ask("size"), load.entries, `member ${id} lacks entries`);
   return seconds;
 }
+
+/** A follower reads random entries of its own replica, while it applies the commands of the callers. */
+export function readLocally(members: readonly Member[], { entries, seconds }: Load): Promise<Figures> {
+  return members[1]!.ask("read", { entries, seconds });
+}

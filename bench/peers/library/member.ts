@@ -28,7 +28,7 @@ export interface Status {
   readonly snapshot: number;
 }
 
-/** The reply to each kind of request. Only Quorate's members know `size` and `profile`. */
+/** The reply to each kind of request. Only Quorate's members know `size`, `read` and `profile`. */
 interface Replies {
   status: Status;
   change: null;
@@ -36,6 +36,7 @@ interface Replies {
   stop: { readonly calls: number; readonly failed: number; readonly p50Ms: number; readonly slowestMs: number };
   snapshot: null;
   size: number;
+  read: { readonly localReadMicros: number; readonly barrierMicros: number };
   profile: null;
 }
 

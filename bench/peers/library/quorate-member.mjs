@@ -6,6 +6,8 @@ import { promisify } from "node:util";
 import { createNode, QuorateError } from "quorate";
 import { MACHINES } from "./machines.mjs";
 
+const READS_PER_BARRIER = 1_000;
+
 const { id, data, addresses, machine, join, profile } = JSON.parse(process.argv[2]);
 const inspector = new Session();
 if (profile !== undefined) {
@@ -45,7 +47,29 @@ async function keepCalling(entries) {
   }
 }
 
+async function readLocally({ entries, seconds }) {
+  const local = await node.local(MACHINES[machine]);
+  const sums = { rounds: 0, readMs: 0, barrierMs: 0 };
+  while (sums.readMs + sums.barrierMs < seconds * 1_000) {
+    const startedMs = performance.now();
+    await local.barrier();
+    const passedMs = performance.now();
+    for (let count = 0; count < READS_PER_BARRIER; count++) {
+      const key = `item/${Math.floor(Math.random() * entries)}`;
+      if (local.state.get(key) === undefined) throw new Error(`the local state lacks ${key}`);
+    }
+    sums.readMs += performance.now() - passedMs;
+    sums.barrierMs += passedMs - startedMs;
+    sums.rounds++;
+  }
+  return {
+    localReadMicros: (sums.readMs * 1_000) / (sums.rounds * READS_PER_BARRIER),
+    barrierMicros: (sums.barrierMs * 1_000) / sums.rounds,
+  };
+}
+
 const handlers = {
+  read: readLocally,
   status() {
     const { role, round, applied, checkpoint } = node.status();
     return { isLeader: role === "leader", term: round, applied, snapshot: checkpoint };
