@@ -6,7 +6,8 @@
  *
  * Snapshots and messages have the same bytes, so they must never change.
  */
-import { packBytes, type PackedValue } from "./values.ts";
+import { packBytes } from "./byte-strings.ts";
+import type { PackedValue } from "./values.ts";
 
 const NUMBER_LENGTH = 8;
 const MORE_BITS = 0x80;

@@ -11,7 +11,8 @@ import { Knob } from "../knobs.ts";
 import { compareKeys, createSortedMap, type SortedMap } from "../sorted/sorted-map.ts";
 import { type AnyMap, MAP_CONTENTS } from "../value/map-brand.ts";
 import { BlockCursor, copyText, writeEntry } from "./blocks.ts";
-import { packBytes, type PackedValue, unpackBytes } from "./values.ts";
+import { packBytes, unpackBytes } from "./byte-strings.ts";
+import type { PackedValue } from "./values.ts";
 
 type PackedEntry = readonly [key: string, value: PackedValue];
 

@@ -9,13 +9,11 @@ import { decodeCbor, encodePreparedAsView } from "../value/cbor.ts";
 import { freezeContainer } from "../value/freeze.ts";
 import { isObject, partsOf } from "../value/parts.ts";
 import { prepareValue } from "../value/prepare.ts";
+import { packBytes, unpackBytes } from "./byte-strings.ts";
 
 export type PackedValue = number | string;
 
 const VALUE_BYTES_MAX = 4 << 20;
-/** Each byte is an argument of a call, and takes space on the stack. */
-const SLICE_BYTES = 4096;
-const scratch = /* @__PURE__ */ new Uint8Array(SLICE_BYTES);
 
 /** @throws TypeError if it cannot be encoded, or is too large. */
 export function packValue(value: unknown): PackedValue {
@@ -33,21 +31,7 @@ export function packValue(value: unknown): PackedValue {
 /** Returns a new copy. */
 export function unpackValue(packed: PackedValue): unknown {
   if (typeof packed === "number") return packed;
-  return decodeCbor(
-    unpackBytes(packed, packed.length <= scratch.length ? scratch.subarray(0, packed.length) : undefined),
-  );
-}
-
-export function packBytes(bytes: Uint8Array): string {
-  if (bytes.length <= SLICE_BYTES) return Reflect.apply(String.fromCharCode, null, bytes) as string;
-  let packed = "";
-  for (let at = 0; at < bytes.length; at += SLICE_BYTES) packed += packBytes(bytes.subarray(at, at + SLICE_BYTES));
-  return packed;
-}
-
-export function unpackBytes(packed: string, target: Uint8Array = new Uint8Array(packed.length)): Uint8Array {
-  for (let at = 0; at < packed.length; at++) target[at] = packed.charCodeAt(at);
-  return target;
+  return decodeCbor(unpackBytes(packed));
 }
 
 /** Freezes a tree of objects, apart from its typed arrays, which cannot be frozen. */
