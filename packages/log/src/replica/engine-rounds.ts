@@ -16,6 +16,9 @@ import type { EntrySupplier } from "./entry-supplier.ts";
 import type { ReplicaContext } from "./context/replica-context.ts";
 import type { Upgrades } from "./apply/upgrades.ts";
 
+/** With `turnRoundsMax`, this bounds how long a backlog of entries holds the event loop. */
+const APPLY_MS_PER_ROUND = 10;
+
 /** What `EngineRounds` needs from its replica. */
 export interface RoundParts {
   readonly context: ReplicaContext;
@@ -176,7 +179,7 @@ export class EngineRounds {
     const beganMs = queue.next === undefined ? nowMs : context.clock.nowMs();
     this.isApplying = true;
     try {
-      if (!queue.run(nowMs)) return false;
+      if (!queue.run(nowMs, beganMs + APPLY_MS_PER_ROUND)) return false;
     } catch (thrown) {
       // If the log of this group is corrupt, only this replica must stop. The host decides about
       // all other errors.

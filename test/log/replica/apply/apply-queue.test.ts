@@ -181,3 +181,17 @@ test("a replica reports the entry that makes it a member, if rule 28 applies", (
     [{ before: WITH }, []],
   ]);
 });
+
+for (const { what, startSlot = 0, appliedTo } of [
+  { what: "a backlog is applied until its time is over", appliedTo: 12 },
+  { what: "the replay at a start is not divided", startSlot: 15, appliedTo: 15 },
+]) {
+  test(what, () => {
+    const clock = { nowMs: () => 6 * (applier.appliedTo - 10) };
+    const { queue, applier } = start({ startSlot, clock });
+    queue.add([11, 12, 13, 14, 15].map((slot) => entryOf(slot)));
+    queue.run(0, 10);
+    assert.equal(applier.appliedTo, appliedTo);
+    assert.equal(queue.canApply(0), appliedTo < 15);
+  });
+}

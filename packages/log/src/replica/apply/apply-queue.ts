@@ -2,7 +2,7 @@
  * Holds a replica's chosen entries until they may be applied, and applies them to the state machines.
  *
  * 1. `add` appends the entries that the engine reports as chosen.
- * 2. `run` applies them until the next one has an `Obstacle`. It prefetches the rows that a batch needs from disk.
+ * 2. `run` applies them until the next one has an `Obstacle`, or its time is over. It prefetches the rows that a batch needs from disk.
  * 3. If a call fails, for example for lack of memory, its entry stays first in the queue. The call is retried with
  *    backoff, or skipped once the members agree on that (`SkipAgreement`). `Repair` handles obstacles that last.
  * 4. An entry leaves the queue when it is applied, or when an installed snapshot covers it.
@@ -144,9 +144,11 @@ export class ApplyQueue {
   /**
    * Applies entries up to the first obstacle. Returns whether it has applied any.
    *
+   * @param untilMs - after this time, it leaves the rest for the next call. Small commands can take long, so a replica that
+   * catches up would otherwise fall silent for seconds. The replay at a start, which `replayMsMax` bounds, is not divided.
    * @throws what `Composite.step` throws, except for a `CallFailure`.
    */
-  run(nowMs: number): boolean {
+  run(nowMs: number, untilMs: number = Infinity): boolean {
     const { context, applier, health, agreement, onSkipped } = this.#parts;
     const appliedBefore = applier.appliedTo;
     while (this.canApply(nowMs)) {
@@ -171,6 +173,8 @@ export class ApplyQueue {
       this.#dropApplied();
       if (skipped.length > 0) onSkipped(entry.slot);
       if (entry.kind === "members") this.#noteMembership(entry);
+      const mayYield = untilMs < Infinity && this.next !== undefined && entry.slot > agreement.startSlot;
+      if (mayYield && context.clock.nowMs() >= untilMs) break;
     }
     if (this.#isReading) context.store.prefetcher.prefetchAhead(this.#entries, this.#firstIndex + 1);
     return applier.appliedTo > appliedBefore;
