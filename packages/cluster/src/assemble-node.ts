@@ -26,7 +26,7 @@ import { addEntry } from "./add-entry.ts";
 import { StoppedTimers } from "./groups/stopped-timers.ts";
 import { HistoryTrimmer } from "./history-trimmer.ts";
 import { MachineErrors } from "./machine-errors.ts";
-import { memberIncarnation, mustReach } from "./must-reach.ts";
+import { hasLeft, memberIncarnation, mustReach } from "./must-reach.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
 import { Bugs } from "./runtime/bugs.ts";
 import { createNodeContext, type NodeContext, type NodePart } from "./runtime/node-context.ts";
@@ -272,6 +272,11 @@ export class AssembledNode {
   /** See `PeerTransportOptions.isMember`. */
   mustReach(node: number): boolean {
     return mustReach(node, this.#replica, this.keyedGroups.replicas);
+  }
+
+  /** See `PeerTransportOptions.hasLeft`. */
+  hasLeft(node: number): boolean | null {
+    return hasLeft(node, this.#replica, this.keyedGroups.replicas);
   }
 
   /** See `PeerTransportOptions.memberIncarnation`. */

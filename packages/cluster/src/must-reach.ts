@@ -14,6 +14,14 @@ export function mustReach(node: number, main: Replica | null, others: readonly R
   return others.some((replica) => hasMember(replica, node));
 }
 
+/** Returns whether `node` is in none of this node's groups; null if the lists of members may be outdated. */
+export function hasLeft(node: number, main: Replica | null, others: readonly Replica[]): boolean | null {
+  if (main === null) return null;
+  if ([main, ...others].some((replica) => hasMember(replica, node))) return false;
+  const { role, leader } = main.state();
+  return role === "removed" || leader === 0 ? null : true;
+}
+
 /**
  * Returns the incarnation with which `node` is a member of the main group. Returns 0 if it is not a
  * member, or if this node does not know the members.

@@ -48,6 +48,7 @@ import { AddressesFile } from "./saved-addresses.ts";
 import { streamBackup } from "./snapshot/stream-backup.ts";
 import { watchSteps } from "./step-watchdog.ts";
 import { measureThreadPool } from "./thread-pool.ts";
+import { UnreachablePeers } from "./unreachable-peers.ts";
 import { connect } from "./connect.ts";
 
 /** Number of heartbeats that a leader sends within one election timeout. */
@@ -78,6 +79,7 @@ export class NodeParts {
   #memory: MemoryGuard | null = null;
   #stopMemoryChecks: () => void = () => undefined;
   #listener: Listener | null = null;
+  #unreachable: UnreachablePeers | null = null;
   #etcd: EtcdListener | null = null;
   readonly #addressesFile: AddressesFile;
 
@@ -115,6 +117,7 @@ export class NodeParts {
     this.#warnOfReplacedLimits();
     this.#warnOfFewResources();
     this.#guardMemory();
+    this.#watchPeers(listener);
     const started = this.#node.start();
     this.#pollNode();
     let replica: Replica;
@@ -208,7 +211,21 @@ export class NodeParts {
     this.#observation.disk.onWrite = this.#memory.wake.bind(this.#memory);
   }
 
+  #watchPeers(listener: Listener): void {
+    this.#unreachable = new UnreachablePeers({
+      id: this.#options.id,
+      clock: this.#clock,
+      transport: this.#transport,
+      listener,
+      emit: (event) => this.#observation.emit(event),
+      lacksLeader: () => this.#node.replica?.state().leader === 0,
+      warn: this.#options.onEvent === undefined ? printLine : (): void => undefined,
+    });
+    this.#unreachable.start();
+  }
+
   async #release(): Promise<void> {
+    this.#unreachable?.stop();
     this.#stopMemoryChecks();
     this.#security.close();
     await this.#addressesFile.close();
@@ -243,6 +260,7 @@ export class NodeParts {
       peers: this.#settings.endpoints,
       savedAddresses: this.#addressesFile.read(),
       isMember: (node) => this.#node.mustReach(node),
+      hasLeft: (node) => this.#node.hasLeft(node),
       memberIncarnation: (node) => this.#node.memberIncarnation(node),
       saveAddresses: (addresses) => this.#addressesFile.save(addresses),
       clock: this.#clock,
@@ -320,6 +338,8 @@ export class NodeParts {
     const { id, onWaiting, onFailed = printNodeError } = this.#options;
     const observation = this.#observation;
     let lastWhat = "";
+    // The errors of a peer may alternate, as timeouts and `EHOSTUNREACH` do.
+    const seen = new Set<string>();
     return {
       beforeOpen: (options) =>
         options.group === MAIN_GROUP ? { ...options, observer: bothObservers(observation, this.#trace) } : options,
@@ -335,17 +355,20 @@ export class NodeParts {
       onBug: (bug) => this.#report(bug),
       onWarning: (kind, what) => observation.emit({ kind, what }),
       onWaiting: (reason) => {
-        const what = [reason, ...this.#describeUnresolvedPeers()].join("; ");
+        const unreachable = this.#node.isBlocked() ? this.#unreachable!.describeAll() : [];
+        const what = [reason, ...unreachable, ...this.#describeUnresolvedPeers()].join("; ");
         const isNew = what !== lastWhat;
         lastWhat = what;
         if (isNew) observation.emit({ kind: "waiting", what, isBlocked: this.#node.isBlocked() });
         if (onWaiting !== undefined) onWaiting(what);
-        else if (isNew) printLine(`node ${id} does not serve yet: it ${what}`);
+        else if (!seen.has(what)) printLine(`node ${id} does not serve yet: it ${what}`);
+        seen.add(what);
       },
       moreStatus: () => ({
         ...this.#counters(),
         ...this.#memory?.status(),
         ...(this.#etcd === null ? {} : { etcdClients: this.#etcd.port.connectionCount }),
+        ...this.#unreachable?.status(),
         unresolvedPeers: this.#describeUnresolvedPeers().join("\n"),
       }),
     };

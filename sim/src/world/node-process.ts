@@ -70,6 +70,7 @@ export class NodeProcess {
           saveAddresses: (addresses) => (machine.savedAddresses = addresses),
           incarnation: () => this.node.incarnation(),
           isMember: (peer) => this.node.mustReach(peer),
+          hasLeft: (peer) => this.node.hasLeft(peer),
           memberIncarnation: (peer) => this.node.memberIncarnation(peer),
           clock,
           seed,

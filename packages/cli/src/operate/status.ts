@@ -40,6 +40,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...memoryProblemsIn(answers),
         ...missingCopiesIn(answers),
         ...unresolvedPeersIn(answers),
+        ...brokenLinksIn(answers),
         ...clocksAndEffectsIn(answers),
         ...appProblemsIn(answers),
         ...slowMachinesIn(answers),
@@ -200,6 +201,17 @@ function overloadIn(answers: readonly NodeAnswer[]): readonly string[] {
           .split("\n")
           .map((line) => `node ${node} is overloaded: ${line}`),
   );
+}
+
+/** A peer that this command cannot reach either has its own line, which is enough while the cluster has a leader. */
+function brokenLinksIn(answers: readonly NodeAnswer[]): readonly string[] {
+  const hasLeader = answers.some(({ role }) => role === "leader");
+  const isAboutRunningNode = (line: string): boolean =>
+    answers.some(({ node, state }) => state !== "unreachable" && line.startsWith(`cannot connect to node ${node} `));
+  return answers.flatMap(({ node, unreachablePeers }) => {
+    const lines = unreachablePeers === undefined ? [] : String(unreachablePeers).split("\n");
+    return lines.filter((line) => !hasLeader || isAboutRunningNode(line)).map((line) => `node ${node} ${line}`);
+  });
 }
 
 function unresolvedPeersIn(answers: readonly NodeAnswer[]): readonly string[] {

@@ -155,6 +155,8 @@ export interface ReplicaReport {
   readonly bug?: string;
   /** The wrong clocks that this node has noticed, one line for each. */
   readonly clockProblems?: string;
+  /** The peers to which this node has failed to connect for 5 s, one line for each, with the address and the last error. */
+  readonly unreachablePeers?: string;
   /** The peers whose host names do not resolve on this node, one line for each. */
   readonly unresolvedPeers?: string;
   /** Why keyed state machines do not work on this node; empty if there is no problem. */

@@ -109,7 +109,7 @@ export class EtcdPort {
   /** Resolves with the number of the port. Errors: as for `listen` of `@quorate/net`. */
   listen(host: string, port: number): Promise<number> {
     return new Promise((resolve, reject) =>
-      openPort(this.#server, host, port, (error) => {
+      openPort(this.#server, { host, port, option: "etcd" }, (error) => {
         if (error !== null) return reject(error);
         this.#server.on("error", () => this.#counters.add("listener-errors"));
         resolve((this.#server.address() as AddressInfo).port);

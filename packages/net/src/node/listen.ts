@@ -10,6 +10,7 @@ import { createCounters } from "../counters.ts";
 import { NET_LIMITS } from "../limits.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
 import { Admission } from "./admission.ts";
+import { type ListenAddress, listenError } from "./listen-error.ts";
 import type { ListenOptions } from "./listen-options.ts";
 import { isLoopback } from "./loopback.ts";
 import type { CertificateOwner, NodeTls } from "./tls.ts";
@@ -63,6 +64,8 @@ const CLOSE_HANDSHAKE_MS = 300;
 /** An open port. */
 export interface Listener {
   readonly host: string;
+  /** The IP address to which `host` resolved. */
+  readonly boundAddress?: string;
   /** The port number. If the options had port 0, this is the port that the system chose. */
   readonly port: number;
   /** The URL of the port: `ws://host:port` or `wss://host:port`. */
@@ -105,13 +108,14 @@ export function listen(options: ListenOptions, done: Done<Listener>): void {
     upgrades.upgrade(request, stream, head);
   });
 
-  openPort(server, host, port, (error) => {
+  openPort(server, { host, port, option: "listen" }, (error) => {
     if (error !== null) return done(error, null as never);
     server.on("error", () => counters.add("listener-errors"));
     const address = server.address() as AddressInfo;
     const displayedHost = host.includes(":") ? `[${host}]` : host;
     done(null, {
       host,
+      boundAddress: address.address,
       port: address.port,
       endpoint: `${tls === undefined ? "ws" : "wss"}://${displayedHost}:${address.port}`,
       counters: () => counters.read(),
@@ -191,31 +195,15 @@ function replyNotFound(_request: IncomingMessage, response: ServerResponse): voi
 }
 
 /** Opens the port. Tries again while the system lacks file descriptors or memory. */
-export function openPort(
-  server: TcpServer,
-  host: string,
-  port: number,
-  done: (error: QuorateError | null) => void,
-): void {
+export function openPort(server: TcpServer, address: ListenAddress, done: (error: QuorateError | null) => void): void {
+  const { host, port } = address;
   let attempts = 1;
   const retryOrFail = (cause: NodeJS.ErrnoException): void => {
     if (SHORTAGE_CODES.has(cause.code) && attempts++ < LISTEN_ATTEMPTS) {
       server.once("error", retryOrFail);
       return void setTimeout(() => server.listen({ port, host, backlog: BACKLOG }), LISTEN_PAUSE_MS);
     }
-    const isPortUnavailable = cause.code === "EADDRINUSE" || cause.code === "EACCES";
-    const why = cause.code === "EADDRINUSE" ? "another process listens there" : cause.message;
-    const message = `could not listen at ${host}:${port}: ${why}. Choose another port, or 0 to have one chosen`;
-    done(
-      new QuorateError(
-        isPortUnavailable ? "PORT_IN_USE" : "BAD_OPTION",
-        "not-applied",
-        message,
-        { host, port },
-        null,
-        cause,
-      ),
-    );
+    done(listenError(address, cause));
   };
   server.once("error", retryOrFail);
   server.once("listening", () => {

@@ -37,7 +37,8 @@ export class AddressBook {
     this.#node = node;
     this.#configured = new Map([...configured].map(([other, endpoint]) => [other, endpoint.replace(/\/+$/, "")]));
     for (const [other, endpoint] of this.#configured) this.#storeAddress({ node: other, version: 0, endpoint });
-    for (const address of saved) if (isEndpoint(address.endpoint)) this.#storeAddress(address);
+    for (const { node: other, version, endpoint } of saved)
+      if (version > 0 && isEndpoint(endpoint)) this.#storeAddress({ node: other, version, endpoint });
     const ownEndpoint = this.#configured.get(node);
     const lastOwnAddress = this.#addressByNode.get(node);
     if (ownEndpoint === undefined || lastOwnAddress === undefined) return;
@@ -51,9 +52,15 @@ export class AddressBook {
    * left out, since their nodes have not confirmed them.
    */
   listConfirmed(): readonly NodeAddress[] {
-    return [...this.#addressByNode.values()]
-      .filter(({ version }) => version > 0)
-      .sort((one, other) => one.node - other.node);
+    return this.listAll().filter(({ version }) => version > 0);
+  }
+
+  listAll(): readonly NodeAddress[] {
+    return [...this.#addressByNode.values()].sort((one, other) => one.node - other.node);
+  }
+
+  isConfigured(node: number): boolean {
+    return this.#configured.has(node);
   }
 
   /**
@@ -86,7 +93,7 @@ export class AddressBook {
 
   /**
    * Adds a node to `endpoints` if its address is known, or removes it from `endpoints`. The address
-   * of a removed node is not forgotten, because the node may come back.
+   * of a removed node stays in memory, because the node may come back.
    */
   setListed(node: number, isListed: boolean): void {
     const knownAddress = this.#addressByNode.get(node);

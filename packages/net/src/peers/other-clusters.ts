@@ -4,6 +4,8 @@ import { CloseCode, type HandshakeRefusal } from "../handshake.ts";
 
 /** How often a node looks at the address of a former member. */
 export const PROBE_MS = 5_000;
+/** The same for one that has long been silent. */
+export const RARE_PROBE_MS = 60_000;
 /** A node that was not met for this long has probably stopped. */
 const FORGET_MS = 3 * PROBE_MS;
 

@@ -11,10 +11,12 @@ import type { Counters } from "../counters.ts";
 import { CloseCode, type HandshakeRefusal, toRefusal, checkPeerHello, type OwnIdentity } from "../handshake.ts";
 import type { NetLimits } from "../limits.ts";
 import type { OpenSocket, Socket, SocketEnd, SocketEvents } from "../socket.ts";
-import { PROBE_MS } from "./other-clusters.ts";
+import { PROBE_MS, RARE_PROBE_MS } from "./other-clusters.ts";
 import type { PeerStatus } from "./peer-status.ts";
 
 const WAITS_FOR_PEER_TO_DIAL = "waits to be dialled: the node with the lower id does";
+const REFUSED = "connection refused";
+const NO_ANSWER = "no answer in time (check the address and firewalls)";
 const REPLACED = "the same node has connected again";
 const NOT_A_MEMBER = "is not a member of the cluster, and does not call";
 
@@ -48,6 +50,10 @@ export interface PeerLinkOptions {
    * node only probes its address, and waits until the peer opens a connection.
    */
   readonly isMember: () => boolean;
+  /** See `FormerMembers.hasFaded`. */
+  readonly hasFaded?: () => boolean;
+  /** The address that this node announces. */
+  readonly ownEndpoint?: string | undefined;
   /**
    * Reports whether this node expects to reach the peer: `false` when it stops dialling the peer,
    * `true` when it dials again or the link opens.
@@ -97,7 +103,9 @@ export class PeerLink {
   #dialRequest: Socket | null = null;
   /** The short connection on which this node asks a former member for its cluster. */
   #probe: Socket | null = null;
-  #nextProbeMs = 0;
+  #lastTriedMs = 0;
+  /** Why the last attempt failed, by URL. Empty while the link is open. */
+  readonly #failures = new Map<string, string>();
   #cancelSilenceCheck: (() => void) | null = null;
   /** An announcement that is newer than the hello on the present connection, which is not open yet. */
   #lateAnnouncement: Uint8Array | null = null;
@@ -130,6 +138,11 @@ export class PeerLink {
       incarnation: this.#peerIncarnation,
       hasRival: this.#options.clock.nowMs() - this.#rivalMs < RIVAL_MS,
     };
+  }
+
+  /** Returns why the last attempt at `url` failed, if one has failed since the link was last open. */
+  failureAt(url: string): string | undefined {
+    return this.#failures.get(url);
   }
 
   /** Records that another disk of the peer was refused, because this one has the link. */
@@ -337,6 +350,7 @@ export class PeerLink {
     if (this.#lateAnnouncement !== null) this.announce(this.#lateAnnouncement);
     this.#dialledUrl = "";
     this.#hasBeenOpen = true;
+    this.#failures.clear();
     this.#attempt = 0;
     this.#notOpenReason = "";
     this.#peerIncarnation = hello.incarnation;
@@ -344,8 +358,9 @@ export class PeerLink {
     this.#watchForSilence();
   }
 
-  #handleLoss(why: string, refused: boolean): void {
+  #handleLoss(why: string, refused: boolean, failure: string = why): void {
     const wasOpen = this.#isOpen;
+    if (!wasOpen) this.#failures.set(this.#dialledUrl, refused ? REFUSED : failure);
     this.#dialledUrl = "";
     this.#cancelTimers();
     this.#socket = null;
@@ -369,7 +384,7 @@ export class PeerLink {
       ? 0
       : choosePauseMs(limits.redialMsMin, limits.redialMsMax, this.#attempt, seed, self.node, this.node);
     if (!isImmediate) this.#attempt += 1;
-    this.#nextProbeMs = clock.nowMs() + PROBE_MS;
+    this.#lastTriedMs = clock.nowMs();
     this.#cancelPause = clock.after(pauseMs, () => (isImmediate ? this.#connect() : this.#retry()));
   }
 
@@ -384,7 +399,8 @@ export class PeerLink {
     if (isExpected) return this.#connect();
     this.#notOpenReason = NOT_A_MEMBER;
     this.#cancelPause = clock.after(limits.redialMsMax, () => this.#retry());
-    if (clock.nowMs() >= this.#nextProbeMs) this.#startProbe();
+    const probeMs = this.#options.hasFaded?.() === true ? RARE_PROBE_MS : PROBE_MS;
+    if (clock.nowMs() >= this.#lastTriedMs + probeMs) this.#startProbe();
   }
 
   /**
@@ -393,7 +409,7 @@ export class PeerLink {
    */
   #startProbe(): void {
     const { clock, openSocket, encodeProbe, counters } = this.#options;
-    this.#nextProbeMs = clock.nowMs() + PROBE_MS;
+    this.#lastTriedMs = clock.nowMs();
     this.#probe?.terminate();
     const socket = openSocket(this.#options.urls()[0]!, {
       opened: () => socket.send(encodeProbe()),
@@ -421,7 +437,9 @@ export class PeerLink {
   #askPeerToDial(): void {
     const { node, openSocket, clock, limits, receive } = this.#options;
     let cancelTimeout = (): void => undefined;
-    const socket = openSocket(this.#nextUrl(), {
+    let isLate = false;
+    const url = this.#nextUrl();
+    const socket = openSocket(url, {
       opened: () => socket.send(this.encodeHello()),
       message: (bytes) => {
         // An open link may have brought a newer announcement than this one.
@@ -437,11 +455,13 @@ export class PeerLink {
       },
       alive: () => undefined,
       drained: () => undefined,
-      closed: ({ code, reason, refused }) => {
+      closed: (end) => {
+        const { code, reason, refused } = end;
         cancelTimeout();
         if (this.#dialRequest !== socket) return;
         this.#dialRequest = null;
         if (this.#isClosed || this.#socket !== null) return;
+        this.#failures.set(url, isLate ? NO_ANSWER : this.#explainDialRequest(end));
         this.#notOpenReason = refused
           ? "nobody listens there"
           : code === CloseCode.dialsBack || reason === ""
@@ -452,7 +472,17 @@ export class PeerLink {
       },
     });
     this.#dialRequest = socket;
-    cancelTimeout = clock.after(limits.helloMs, () => socket.terminate());
+    cancelTimeout = clock.after(limits.helloMs, () => {
+      isLate = true;
+      socket.terminate();
+    });
+  }
+
+  #explainDialRequest({ code, reason, refused }: SocketEnd): string {
+    const { ownEndpoint = "its address" } = this.#options;
+    if (refused) return REFUSED;
+    if (code === CloseCode.dialsBack) return `it answers, but has not connected back to this node at ${ownEndpoint}`;
+    return reason === "" ? `connection ended (${code})` : reason;
   }
 
   /**
@@ -468,7 +498,7 @@ export class PeerLink {
       if (silentMs >= (this.#isOpen ? limits.peerSilenceMs : limits.helloMs)) {
         counters.add("links-silent");
         const socket = this.#socket;
-        this.#handleLoss("silent for too long", false);
+        this.#handleLoss("silent for too long", false, NO_ANSWER);
         return socket?.terminate();
       }
       // The sender of a long frame needs these pings, because its own wait behind the frame.

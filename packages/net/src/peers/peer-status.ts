@@ -7,6 +7,8 @@ export interface PeerStatus {
   readonly why: string;
   /** True if the link is not open because the host name in `endpoint` does not resolve. */
   readonly isUnresolved?: boolean;
+  /** The last error at each address of the peer. Missing if no attempt has failed since the link was last open. */
+  readonly failures?: readonly { readonly endpoint: string; readonly why: string }[];
   readonly queuedBytes: number;
   /**
    * The incarnation of the peer, a number that identifies its disk. 0 if not known, or if there is

@@ -23,6 +23,7 @@ import {
 import { NET_LIMITS, type NetLimits } from "../limits.ts";
 import type { OpenSocket, Socket, SocketEvents } from "../socket.ts";
 import { AddressBook } from "./address-book.ts";
+import { FormerMembers } from "./former-members.ts";
 import { OtherClusters } from "./other-clusters.ts";
 import { PeerLink } from "./peer-link.ts";
 import type { PeerStatus } from "./peer-status.ts";
@@ -51,7 +52,7 @@ export interface PeerTransportOptions {
   readonly savedAddresses?: readonly NodeAddress[];
   /**
    * Saves the addresses of the nodes for the next start. Called when the transport opens, and when
-   * the address of a node has changed. By default, nothing is saved.
+   * the address of a node has changed. Keep all fields of each address. By default, nothing is saved.
    */
   readonly saveAddresses?: (addresses: readonly NodeAddress[]) => void;
   /**
@@ -60,6 +61,11 @@ export interface PeerTransportOptions {
    * include the removed node. By default, every node is a member.
    */
   readonly isMember?: (node: number) => boolean;
+  /**
+   * Returns whether a node has left the cluster; null while this node cannot tell. A node that has left and has been
+   * silent for a week is forgotten until it calls. By default, no node is forgotten.
+   */
+  readonly hasLeft?: (node: number) => boolean | null;
   /**
    * Returns the incarnation with which a node is a member of the cluster; 0 if not known. If two
    * machines run as the same node with different disks, the member gets the link. If neither is a
@@ -134,6 +140,7 @@ class WebSocketTransport implements PeerTransport {
   readonly #otherClusters: OtherClusters;
   readonly #incarnation: () => number;
   readonly #addresses: AddressBook;
+  readonly #formerMembers: FormerMembers;
   readonly #saveAddresses: (addresses: readonly NodeAddress[]) => void;
   #announced: { readonly sender: Sender; readonly announcement: Announcement } | null = null;
   /**
@@ -157,13 +164,23 @@ class WebSocketTransport implements PeerTransport {
     this.#memberIncarnation = options.memberIncarnation ?? ((): number => 0);
     this.#otherClusters = new OtherClusters(clock);
     this.#incarnation = incarnation;
+    this.#formerMembers = new FormerMembers({
+      clock,
+      saved: options.savedAddresses ?? [],
+      hasLeft: options.hasLeft ?? ((): boolean => false),
+      listUndialled: () => [...this.#peers.keys()].filter((peer) => !this.endpoints.has(peer)),
+      onChange: (nodes) => this.#forgetOrRecall(nodes),
+    });
     this.#createLink = (peer) =>
       new PeerLink({
         self: this.#self,
         incarnation,
         firstItems: () => this.#greeting,
         encodeProbe: () => this.#encodeProbe(),
-        checkCluster: (messages) => this.#otherClusters.check(messages),
+        checkCluster: (messages) => {
+          this.#formerMembers.noteAlive(peer);
+          return this.#otherClusters.check(messages);
+        },
         node: peer,
         urls: () => this.#addresses.listCandidates(peer).map((endpoint) => endpoint + PEER_PATH),
         clock,
@@ -172,7 +189,12 @@ class WebSocketTransport implements PeerTransport {
         counters: this.#counters,
         openSocket: options.openSocket,
         isMember: () => isMember(peer),
-        setExpected: (isExpected) => this.#addresses.setListed(peer, isExpected),
+        hasFaded: () => this.#formerMembers.hasFaded(peer),
+        ownEndpoint: peers.get(node),
+        setExpected: (isExpected) => {
+          this.#addresses.setListed(peer, isExpected);
+          if (!isExpected) this.#formerMembers.watch();
+        },
         receive: (messages) => this.#dispatch(messages),
         slowFrameAdvanced: () => this.#slowFrameAdvanced?.(peer),
         refused: () => {
@@ -196,10 +218,32 @@ class WebSocketTransport implements PeerTransport {
     }
   }
 
+  #forgetOrRecall(nodes: readonly number[]): void {
+    for (const node of nodes) {
+      if (this.#formerMembers.isForgotten(node)) {
+        this.#peers.get(node)?.link.close();
+        this.#peers.delete(node);
+      } else if (!this.#peers.has(node)) this.#addresses.setListed(node, true);
+    }
+    this.#publishAddresses();
+  }
+
+  #publishAddresses(): void {
+    this.#save();
+    if (this.#announced !== null) this.announce(this.#announced.sender, this.#announced.announcement);
+    this.#addPeers();
+  }
+
+  #save(): void {
+    const book = this.#addresses;
+    this.#saveAddresses(this.#formerMembers.selectToSave(book.listAll(), (node) => book.isConfigured(node)));
+  }
+
   open(receive: (from: Sender, group: number, message: PeerMessage) => void, refused: (node: number) => void): void {
     this.#receive = receive;
     this.#refused = refused;
-    this.#saveAddresses(this.#addresses.listConfirmed());
+    this.#save();
+    this.#formerMembers.watch();
     for (const { link } of this.#peers.values()) link.start();
   }
 
@@ -210,7 +254,7 @@ class WebSocketTransport implements PeerTransport {
   announce(sender: Sender, announcement: Announcement): void {
     this.#announced = { sender: { ...sender }, announcement };
     this.#otherClusters.ownId = announcement.clusterId;
-    const addresses = this.#addresses.listConfirmed();
+    const addresses = this.#addresses.listConfirmed().filter(({ node }) => !this.#formerMembers.hasFaded(node));
     this.#greeting = [encodeSender(0, sender), encodePeerMessage({ ...announcement, addresses })];
     const frame = joinItems(this.#greeting);
     for (const { link } of this.#peers.values()) link.announce(frame);
@@ -274,6 +318,7 @@ class WebSocketTransport implements PeerTransport {
 
   close(): void {
     this.#isClosed = true;
+    this.#formerMembers.close();
     this.#receive = null;
     this.#refused = null;
     for (const { link } of this.#peers.values()) link.close();
@@ -282,7 +327,13 @@ class WebSocketTransport implements PeerTransport {
   }
 
   status(): readonly PeerStatus[] {
-    const links = [...this.#peers.values()].map(({ link }) => link.status());
+    const links = [...this.#peers.values()].map(({ link }): PeerStatus => {
+      const failures = this.#addresses.listCandidates(link.node).flatMap((endpoint) => {
+        const why = link.failureAt(endpoint + PEER_PATH);
+        return why === undefined ? [] : [{ endpoint, why }];
+      });
+      return failures.length === 0 ? link.status() : { ...link.status(), failures };
+    });
     return links.sort((one, other) => one.node - other.node);
   }
 
@@ -317,6 +368,8 @@ class WebSocketTransport implements PeerTransport {
           socket.send(encodePeerHello({ ...this.#self, incarnation: this.#incarnation() }, this.#greeting));
           return refuse(refusal);
         }
+        // The answer must have the last address of the peer, so that a new disk can raise its version.
+        this.#formerMembers.noteAlive(hello.node);
         // The peer may be new. If its first frame announces its address, this adds it to `#peers`.
         if (!this.#peers.has(hello.node)) this.#learnAddressesIn(greeting);
         refusal = checkPeerHello(this.#self, hello, 0, (node) => this.#peers.has(node));
@@ -401,9 +454,8 @@ class WebSocketTransport implements PeerTransport {
     const changedNodes = this.#addresses.merge(received);
     if (changedNodes.length === 0) return;
     this.#counters.add("addresses-changed", changedNodes.length);
-    this.#saveAddresses(this.#addresses.listConfirmed());
-    if (this.#announced !== null) this.announce(this.#announced.sender, this.#announced.announcement);
-    this.#addPeers();
+    for (const node of changedNodes) this.#formerMembers.noteAlive(node);
+    this.#publishAddresses();
     for (const node of changedNodes) this.#peers.get(node)?.link.connectNow();
   }
 

@@ -53,6 +53,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "leader-returned": { level: "info", text: ({ leader }) => `node ${leader} leads again` },
   "peer-connected": { level: "info", text: ({ peer, endpoint }) => `connected to node ${peer} at ${endpoint}` },
   "peer-lost": { level: "warn", text: ({ peer, endpoint, why }) => `lost node ${peer} at ${endpoint}: ${why}` },
+  "peer-unreachable": { level: "warn", text: ({ what }) => what },
   "peer-unresolved": {
     level: "warn",
     text: ({ peer, why }) => `cannot connect to node ${peer}: ${why}. Check --peers and the DNS records`,

@@ -33,6 +33,8 @@ export type NodeEvent =
   | { readonly kind: "leader-returned"; readonly leader: number }
   | { readonly kind: "peer-connected"; readonly peer: number; readonly endpoint: string }
   | { readonly kind: "peer-lost"; readonly peer: number; readonly endpoint: string; readonly why: string }
+  /** Attempts to connect to `peer` have failed for 5 s. `what` has its address and the last error. Emitted once for each error of an outage. */
+  | { readonly kind: "peer-unreachable"; readonly peer: number; readonly what: string }
   /** The host name of `peer` does not resolve. Emitted again only after it has resolved in between. */
   | { readonly kind: "peer-unresolved"; readonly peer: number; readonly endpoint: string; readonly why: string }
   /** A write to the log has taken `ms` milliseconds, and may not have ended yet. */
