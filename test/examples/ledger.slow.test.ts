@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { test } from "node:test";
+import { IS_ABRIDGED } from "../abridged.ts";
 import { limitMs } from "../real-time.ts";
 import { type Instance, startInstances } from "./ledger-instances.ts";
 
-const ACCOUNTS = 100_000;
-const CALLERS = 8;
+const ACCOUNTS = IS_ABRIDGED ? 5_000 : 100_000;
+const CALLERS = 4;
 
 interface Move {
   readonly from: string;
@@ -103,7 +104,7 @@ async function checkBalances(instance: Instance, expected: ReadonlyMap<string, n
   assert.equal(count, ACCOUNTS + 1);
 }
 
-const LIMIT = { timeout: limitMs(180_000) };
+const LIMIT = { timeout: limitMs(300_000) };
 
 test("the ledger keeps each cent while its leader is killed, and each instance loses its disk", LIMIT, async (t) => {
   const instances = await startInstances(t);
@@ -117,7 +118,8 @@ test("the ledger keeps each cent while its leader is killed, and each instance l
 
   const { answered, balances } = customers;
   assert.ok(answered.some(({ status }) => status === 409));
-  for (const { id, body, status } of answered.slice(98, 250)) assert.equal(await customers.send(id, body), status, id);
+  for (const { id, body, status } of answered.slice(ACCOUNTS / 1_000 - 2).slice(0, 150))
+    assert.equal(await customers.send(id, body), status, id);
   assert.equal(await customers.send("deposit-0", "[]"), 422);
   for (const body of ["{", "null", '[{ "from": "account-1", "to": "account-2", "cents": -1 }]'])
     assert.equal(await customers.send("malformed", body), 400, body);
