@@ -24,8 +24,8 @@ export interface NodeOptions {
   readonly peers: ReadonlyMap<number, string> | Readonly<Record<number, string>>;
   /**
    * With an empty data folder, joins the running cluster that `peers` names instead of forming a
-   * new one. The node serves reads, but votes only after `quorate member add` has added it. Use
-   * this also for a node whose disk was lost. The default is false.
+   * new one. The node serves calls, but votes only after `node.members.add` or `quorate member add`.
+   * Use this also for a node whose disk was lost. The default is false.
    */
   readonly join?: boolean;
   /** Address to listen on, as `host:port`. The default is this node's address in `peers`. */

@@ -36,6 +36,7 @@ import { type NodeLimits, WRITING_MEMORY_BYTES_MIN } from "./node-limits.ts";
 import type { NodeOptions } from "./node-options.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { bothObservers } from "./observe/both-observers.ts";
+import { createEventReporter } from "./observe/event-reporter.ts";
 import type { MetricSources } from "./observe/metrics.ts";
 import { Observation } from "./observe/observation.ts";
 import { trackLeadership } from "./on-leader.ts";
@@ -87,7 +88,7 @@ export class NodeParts {
   constructor(options: NodeOptions, settings: NodeSettings, readTokens: TokenSource) {
     this.#options = options;
     this.#settings = settings;
-    const { onError = printNodeError, onEvent = (): void => undefined } = options;
+    const { onError = printNodeError } = options;
     this.#onError = guardCallback("onError", onError, ({ message }) => message);
     this.#security = new NodeSecurity(
       options,
@@ -97,8 +98,7 @@ export class NodeParts {
     );
     this.#descriptors = createDescriptorReserve();
     const disk = createNodeDisk(options.data, this.#descriptors);
-    const reportEvent = guardCallback("onEvent", onEvent, ({ kind }) => kind);
-    this.#observation = new Observation(options.id, disk, reportEvent);
+    this.#observation = new Observation(options.id, disk, createEventReporter(options));
     this.#addressesFile = new AddressesFile(options.data);
     this.#transport = this.#createTransport();
     this.#node = this.#assemble();

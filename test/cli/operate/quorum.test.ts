@@ -1,9 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explainLostVotes, explainMissingLeader, type NodeAnswer } from "../../../packages/cli/src/operate/quorum.ts";
+import {
+  explainLostVotes,
+  explainMissingLeader,
+  explainNonMembers,
+  type NodeAnswer,
+} from "../../../packages/cli/src/operate/quorum.ts";
 import { describePendingUpgrades } from "../../../packages/cli/src/operate/upgrade.ts";
 
-const answered = (node: number, role: "leader" | "follower"): NodeAnswer => ({
+const answered = (node: number, role: "leader" | "follower" | "removed"): NodeAnswer => ({
   endpoint: `ws://h:${node}`,
   node,
   role,
@@ -97,4 +102,17 @@ test("`upgrade status` names all pending upgrades, and says if it cannot know th
   assert.deepEqual(describePendingUpgrades([answered(1, "leader"), silent(2)]), ["no upgrade is pending"]);
   const [unknown] = describePendingUpgrades([answered(1, "follower"), silent(2), silent(3)]);
   assert.match(unknown!, /^it is not known whether an upgrade is pending \(no leader: 1 of 3 voters answers/u);
+});
+
+test("a running node that is not a member is named, with the command that gives it a vote", () => {
+  const quorum = [answered(1, "leader"), answered(2, "follower")];
+  assert.deepEqual(explainNonMembers([...quorum, silent(3)]), []);
+  assert.match(explainNonMembers([...quorum, answered(3, "removed")]).join(), /^node 3 runs.*member replace 3$/u);
+  assert.match(explainNonMembers([...quorum, answered(4, "removed")]).join(), /^node 4 runs.*member add 4/u);
+});
+
+test("nodes on new disks do not count towards a quorum", () => {
+  const answers = [answered(1, "follower"), answered(2, "removed"), answered(3, "removed")];
+  assert.match(explainMissingLeader(answers), /1 of 3 voters answers, 2 are needed/u);
+  assert.match(explainNonMembers(answers)[0]!, /keep all data folders.*Lost quorum/u);
 });

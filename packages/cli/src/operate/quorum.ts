@@ -83,6 +83,22 @@ export function explainLostVotes(answers: readonly NodeAnswer[]): readonly strin
   ];
 }
 
+/** Says which nodes run without being members, and what to do. They answer calls, so nothing else shows it. */
+export function explainNonMembers(answers: readonly NodeAnswer[]): readonly string[] {
+  const { voters, respondingVoters, needed } = countVoters(answers);
+  const adviceFor = (node: number): string => {
+    if (respondingVoters.length < needed)
+      return 'Adding it needs a quorum, so keep all data folders, and start the voters that are down. If too many disks are lost, follow "Lost quorum" in docs/operating/cluster.md';
+    if (voters.includes(node))
+      return `Its vote belongs to an earlier disk. Before you stop another node, run: quorate member replace ${node}`;
+    return `If it was removed, stop it. To make it a voter, run: quorate member add ${node}. For a spare or standby node: quorate node add ${node}`;
+  };
+  const outsiders = new Set(answers.filter(({ role }) => role === "removed").map(({ node }) => node!));
+  return [...outsiders].map(
+    (node) => `node ${node} runs, but is not a member, so it does not count as a copy. ${adviceFor(node)}`,
+  );
+}
+
 /** Returns the voters that the most up-to-date node knows, those that answer and can vote, and the size of a quorum. */
 function countVoters(answers: readonly NodeAnswer[]) {
   const reachedNodes = answers.filter(({ why }) => why === undefined);
@@ -91,7 +107,7 @@ function countVoters(answers: readonly NodeAnswer[]) {
     .sort((one, other) => (other.applied ?? 0) - (one.applied ?? 0));
   const voters = parseNodeIds(latest?.voters);
   const respondingVoters = voters.filter((voter) =>
-    reachedNodes.some(({ node, vote }) => node === voter && vote !== "lost"),
+    reachedNodes.some(({ node, vote, role }) => node === voter && vote !== "lost" && role !== "removed"),
   );
   return { voters, respondingVoters, needed: Math.floor(voters.length / 2) + 1 };
 }

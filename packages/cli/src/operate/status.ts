@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { endpointOf, parseNodeIds } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "../shared/options.ts";
 import { printJson, printMessage, printTable } from "../shared/output.ts";
-import { explainLostVotes, explainMissingLeader, type NodeAnswer } from "./quorum.ts";
+import { explainLostVotes, explainMissingLeader, explainNonMembers, type NodeAnswer } from "./quorum.ts";
 import { showBytes } from "../shared/units.ts";
 
 const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;
@@ -34,6 +34,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...groupProblemsIn(answers),
         ...rangeProblemsIn(answers),
         ...backgroundProblemsIn(answers),
+        ...explainNonMembers(answers),
         ...explainLostVotes(answers),
         ...diskProblemsIn(answers),
         ...slowNodesIn(answers),

@@ -45,7 +45,8 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   },
   "not-a-member": {
     level: "warn",
-    text: ({ endpoint }) => `is not a member yet. Add it with: quorate member add ID --endpoints ${endpoint}`,
+    text: ({ endpoint }) =>
+      `is not a member, so it has no vote. If it was removed, stop it. Otherwise add it with: quorate member add ID --endpoints ${endpoint}`,
   },
   waiting: { level: "info", text: ({ what }) => what },
   "leader-changed": { level: "info", text: ({ leader, why }) => `node ${leader} leads: ${why}` },

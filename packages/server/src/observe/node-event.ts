@@ -15,7 +15,7 @@ export type NodeEvent =
    * longer votes, and must be replaced.
    */
   | { readonly kind: "vote-lost" }
-  /** The node has started, but is not a member of the cluster until an operator adds it. */
+  /** The node runs, but is not a member of the cluster: it waits to be added, or was removed. */
   | { readonly kind: "not-a-member"; readonly endpoint: string }
   /**
    * The node does not serve yet, for the reason `what`. Emitted again only if the reason changes.

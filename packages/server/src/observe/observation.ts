@@ -71,6 +71,9 @@ export class Observation implements ReplicaObserver, TransportObserver {
   /** The versions of the state machines at the last poll; `null` before the first one. */
   #versions: ReadonlyMap<string, number> | null = null;
   #checkpointBeganMs = 0;
+  /** `null` until the node has started. */
+  #endpoint: string | null = null;
+  #isMember = true;
   #isDiskFull = false;
   #reportedFaultCount = 0;
   /** The differences between the settings of this node and of others at the last poll, in words. */
@@ -102,10 +105,18 @@ export class Observation implements ReplicaObserver, TransportObserver {
 
   /** Reports problems that an operator must fix. Called once, when the node has started. */
   reportStartProblems(host: Host, replica: Replica, endpoint: string): void {
-    const { damage, role } = replica.state();
+    const { damage } = replica.state();
     this.#reportNewFaults(host.status().faults);
     if (damage.abstains) this.emit({ kind: "vote-lost" });
-    if (role === "removed") this.emit({ kind: "not-a-member", endpoint });
+    this.#endpoint = endpoint;
+    this.#checkMembership(replica);
+  }
+
+  #checkMembership(replica: Replica | null): void {
+    if (replica === null || this.#endpoint === null) return;
+    const wasMember = this.#isMember;
+    this.#isMember = replica.state().role !== "removed";
+    if (wasMember && !this.#isMember) this.emit({ kind: "not-a-member", endpoint: this.#endpoint });
   }
 
   /** Polls the node once a second, until `stop` is called. */
@@ -141,6 +152,7 @@ export class Observation implements ReplicaObserver, TransportObserver {
       this.#checkCertificate(certificateEndsMs(), nowMs);
     this.#checkPeers(transport);
     this.#checkVersions(replica());
+    this.#checkMembership(replica());
     for (const [code, count] of this.requests.refused)
       if (!ORDINARY_REFUSALS.has(code)) this.#reportRefusals(code, count, nowMs);
     for (const [name, count] of Object.entries(counters()))

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect, freePorts, startTestCluster } from "quorate";
-import { BIN, quorate } from "../../../quorate/command.ts";
-import { limitMs, limitText } from "../../../real-time.ts";
+import { BIN, quorate } from "../../quorate/command.ts";
+import { limitMs, limitText } from "../../real-time.ts";
 
 /** Starts `quorate serve --join` and waits until it serves. */
 async function joined(id: number, data: string, peers: string): Promise<ChildProcess> {
