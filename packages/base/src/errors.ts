@@ -346,8 +346,8 @@ const MEANINGS: { readonly [C in Code]: Explanation } = {
     "Stop the process that the message names, or choose another folder.",
   ],
   NOT_FORMED: [
-    "The cluster has not been formed yet.",
-    "Start all initial members, each with the same list of members.",
+    "The cluster has not been formed yet, or was formed without this node.",
+    "Start all initial members, each with the same list of members. Start a further node with join, and then add it as a member.",
   ],
   WIPED: [
     "The data folder is empty or an old copy, although the cluster exists. The node may have forgotten votes.",
@@ -355,7 +355,7 @@ const MEANINGS: { readonly [C in Code]: Explanation } = {
   ],
   SUPERSEDED: [
     "A failover has made another site the primary without this node. Its log may differ from the cluster's.",
-    "Move the data folder aside, and start the node with --join. The old folder may hold writes that the failover has lost.",
+    "Move the data folder aside, and start the node with --join. Then add it to the cluster again. The old folder may hold writes that the failover has lost.",
   ],
   DIVERGED: [
     "Two replicas applied the same entries with different results.",

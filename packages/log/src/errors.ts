@@ -217,9 +217,14 @@ export function wiped(node: number, why: string): QuorateError {
     "WIPED",
     "not-applied",
     `node ${node} must not vote: ${why}. Restore its latest data folder. If that is lost and the other nodes have a quorum, ` +
-      `remove node ${node} from the cluster, move this folder aside, and start the node with join`,
+      `move this folder aside, and ${adviseJoin("replace", node)}`,
     { node },
   );
+}
+
+/** Advice to join must name the second step, because a node that has only joined answers calls without a vote. */
+export function adviseJoin(verb: "add" | "replace", node: number | "ID"): string {
+  return `start the node with join (--join). Then give it a vote: await node.members.${verb}(${node}), or run quorate member ${verb} ${node}`;
 }
 
 /** Creates the error for a node that does not belong to a formed cluster. */
@@ -233,7 +238,7 @@ export function logCorrupt(file: string, offset: number, why: string, cause?: un
     "LOG_CORRUPT",
     "not-applied",
     `${file} is damaged at offset ${offset}: ${why}. Keep the data folder. If the node cannot repair it and the other nodes have a quorum, ` +
-      `move the folder aside and replace the node. Without a quorum, save all folders (quorate snapshot save --data)`,
+      `move the folder aside, and ${adviseJoin("replace", "ID")}. Without a quorum, save all folders (quorate snapshot save --data)`,
     { file, offset },
     null,
     cause,
@@ -303,7 +308,7 @@ export function superseded(node: number, peer: number | "arbiter", timeline: num
     "SUPERSEDED",
     "not-applied",
     `node ${node} must not serve, because a failover has left it behind: ${source}. Move its folder aside, and start ` +
-      `the node with --join. The old folder may hold writes that the failover has lost (quorate snapshot save --data)`,
+      `the node with --join. Then run quorate node add ${node}. The old folder may hold writes that the failover has lost (quorate snapshot save --data)`,
     { node },
   );
 }

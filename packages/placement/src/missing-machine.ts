@@ -26,6 +26,6 @@ export function findMissingMachine(view: View, node: number): QuorateError | nul
   const code = own === undefined ? "UNKNOWN_MACHINE" : version > own.versionMax ? "LOG_NEWER" : "LOG_OLDER";
   const message =
     `${nameGroups(lacking.map(({ group }) => group))} can have no replica on node ${node}, which lacks version ` +
-    `${version} of machine "${machine}". Start it with the release, --machine and --actors of the other nodes`;
+    `${version} of machine "${machine}". Start it with the release, --machine and --actors of the other nodes (in createNode: machines, actors)`;
   return new QuorateError(code, "not-applied", message, { node, machine, version });
 }

@@ -67,9 +67,9 @@ export interface EmbeddedNode extends QuorateNode {
  * started. `createNode` does not wait for that. Calls of clients wait instead.
  *
  * @throws QuorateError `PORT_IN_USE`, `NOT_WRITABLE`, `FOLDER_IN_USE`, `WRONG_CLUSTER`, `WIPED`,
- * `NOT_FORMED`, `LOG_CORRUPT`, `DISK_FULL` or `BAD_OPTION`; `UNKNOWN_MACHINE`, `LOG_OLDER` or
+ * `NOT_FORMED`, `SUPERSEDED`, `LOG_CORRUPT`, `LOG_FAILED` or `BAD_OPTION`; `UNKNOWN_MACHINE`, `LOG_OLDER` or
  * `LOG_NEWER` if the data needs a machine or a version that is missing. After an error, nothing is
- * left running.
+ * left running. On a full disk, it waits for space, and tells `onWaiting`.
  * @example
  * ```ts
  * import { createNode } from "quorate";

@@ -472,7 +472,7 @@ function missingMachines(node: number, names: readonly string[]): QuorateError {
     "UNKNOWN_MACHINE",
     "not-applied",
     `Node ${node} cannot start: its groups have the keyed state machines ${list}, and this program does not have them. ` +
-      `Start a release that has them, with --machine, --actors or --allow-deploy: a machine cannot be removed from a log.`,
+      `Start a release that has them, with --machine, --actors or --allow-deploy (in createNode: machines, actors, allowDeploy): a machine cannot be removed from a log.`,
     { node, machines: names.join(", ") },
   );
 }

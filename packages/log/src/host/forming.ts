@@ -1,5 +1,5 @@
 import type { QuorateError } from "@quorate/base";
-import { notFormed, oldCopy, superseded, wiped } from "../errors.ts";
+import { adviseJoin, notFormed, oldCopy, superseded, wiped } from "../errors.ts";
 import type { FormedMember, Forming } from "../transport/transport.ts";
 import type { Identity } from "./identity.ts";
 
@@ -143,7 +143,7 @@ export class FormingState {
     if (!this.#config.initialNodes.includes(node)) {
       return {
         nextIdentity: null,
-        error: notFormed(node, "it is none of the initial nodes, and was not told to join; start it with join"),
+        error: notFormed(node, `it is none of the initial nodes, and was not told to join; ${adviseJoin("add", node)}`),
       };
     }
     const members: FormedMember[] = [{ node, incarnation }];
@@ -164,10 +164,7 @@ export class FormingState {
     const { node, incarnation } = this.#identity;
     const ownMember = formed.members.find((member) => member.node === node);
     if (ownMember === undefined) {
-      return notFormed(
-        node,
-        "the cluster was formed without it; start it with join, so that it comes in as a non-voter",
-      );
+      return notFormed(node, `the cluster was formed without it; ${adviseJoin("add", node)}`);
     }
     return ownMember.incarnation === incarnation
       ? wiped(node, "the cluster was formed with this folder, which does not know of it: it is an old copy")

@@ -64,7 +64,7 @@ export function versionError(
 ): QuorateError | null {
   const neededWords = `the log needs version ${version} of machine "${machine}"`;
   if (supported === undefined) {
-    const words = `This program cannot go on: ${neededWords}, and this program has no machine of that name. Start a release that has it, with --machine, --actors or --allow-deploy; a machine never leaves a log.`;
+    const words = `This program cannot go on: ${neededWords}, and this program has no machine of that name. Start a release that has it, with --machine, --actors or --allow-deploy (in createNode: machines, actors, allowDeploy); a machine never leaves a log.`;
     return new QuorateError("UNKNOWN_MACHINE", "not-applied", words, { machine, version });
   }
   const { versionMin, versionMax } = supported;
