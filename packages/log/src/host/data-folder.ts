@@ -117,6 +117,22 @@ export class DataFolder {
     else this.#applied.flush(closeRulings);
   }
 
+  /**
+   * Like `close`, for a host that has failed. Its log may still work, and be creating a segment. That must end before the
+   * folder is released, because a program may start the next node there at once.
+   */
+  closeAfterFailure(done: Done): void {
+    const onLogClosed = (error: QuorateError | null): void => {
+      this.release();
+      done(error, undefined);
+    };
+    const log = this.#log;
+    if (log === null || this.#isClaimLost) return onLogClosed(null);
+    const closeLog = (): void => log.wal.close(onLogClosed);
+    if (this.#roster === null) closeLog();
+    else this.#roster.close(closeLog);
+  }
+
   /** Releases the folder without closing the log. For a log that has failed or was never opened. */
   release(): void {
     this.#roster?.close(() => undefined);

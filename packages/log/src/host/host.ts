@@ -221,8 +221,7 @@ class RunningHost implements Host {
     this.#state = "closed";
     this.#endAll(null);
     if (hasFailed) {
-      this.#folder.release();
-      this.#callbacks.add(done, null, undefined);
+      this.#folder.closeAfterFailure((error) => this.#callbacks.add(done, error, undefined));
     } else {
       const closeFolder = (): void => this.#folder.close((error) => this.#callbacks.add(done, error, undefined));
       const parts = this.#parts;
