@@ -92,7 +92,7 @@ test("a client that makes no calls renews its session again once its token is ba
   assert.ok(frames.some((frame) => frame.kind === "call" && frame.machine === SESSION_MACHINE));
 });
 
-test("a running watch continues once the token is back, and a new one fails at once", async () => {
+test("a running watch continues once the token is back, and so does one that began without it", async () => {
   const world = createWorld([]);
   const { clock, cluster, client, denying } = world;
   const requests: string[] = [];
@@ -116,11 +116,11 @@ test("a running watch continues once the token is back, and a new one fails at o
   await clock.pass(60_000);
   const late = startWatch("late");
   await clock.pass(10);
-  assert.equal(late.error?.code, "DENIED");
+  assert.equal(late.error, null);
   denying.clear();
   await clock.pass(5000);
   assert.equal(running.error, null);
-  assert.deepEqual(requests, ["running", "running"]);
+  assert.deepEqual(requests, ["running", "running", "late"]);
 });
 
 test("a call without a time limit gets its reply once the token is back", async () => {

@@ -162,7 +162,7 @@ test("an event without a revision still counts after its watch has ended, or has
   }
 });
 
-test("a running watch outlasts a denial of all nodes, but not their move to another cluster", async () => {
+test("the watches of a served client outlast a denial of all nodes, but not their move to another cluster", async () => {
   for (const [code, expected] of [
     ["DENIED", "pending"],
     ["WRONG_CLUSTER", "WRONG_CLUSTER"],
@@ -173,6 +173,6 @@ test("a running watch outlasts a denial of all nodes, but not their move to anot
     const fresh = start();
     await clock.pass(50);
     nodes.at(1).end(code);
-    assert.deepEqual([await take(running), await take(fresh)], [[expected], [code]]);
+    assert.deepEqual([await take(running), await take(fresh)], [[expected], [expected]]);
   }
 });

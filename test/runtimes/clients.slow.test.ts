@@ -52,8 +52,8 @@ before(async () => {
   copyFileSync(join(ROOT, "test/runtimes/program.mjs"), source);
 
   const authority = await makeAuthority("c");
-  const ofNode = { name: "node", uri: formatOwnerUri("c", { node: 1 }), hosts: ["localhost"], days: 1 };
-  const ofClient = { name: "client", uri: formatOwnerUri("c", { client: "app" }), hosts: [], days: 1 };
+  const ofNode = { name: "node", uri: formatOwnerUri("c", { node: 1 }), hosts: ["localhost"], days: 30 };
+  const ofClient = { name: "client", uri: formatOwnerUri("c", { client: "app" }), hosts: [], days: 30 };
   writeTlsFolder("node", authority.cert, await makeCertificate(authority, ofNode));
   writeTlsFolder("client", authority.cert, await makeCertificate(authority, ofClient));
   writeTlsFolder("authority", authority.cert);

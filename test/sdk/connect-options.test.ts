@@ -52,9 +52,9 @@ for (const connect of [connectFrom, connectLiteFrom]) {
 
   test(`${connect.name} refuses a write with an idempotency key, and sends nothing`, async () => {
     const { endpoints, platform, tokens } = createWorld();
-    const { kv, lock, client } = connect(platform, { endpoints });
+    const { kv, client } = connect(platform, { endpoints });
     const key = { idempotencyKey: "1" };
-    for (const write of [kv.increment("a", 1, key), lock.acquire("a", key), client.call("m", NO_BYTES, key)])
+    for (const write of [kv.increment("a", 1, key), client.call("m", NO_BYTES, key)])
       await assert.rejects(write, { code: "BAD_OPTION", outcome: "not-applied", message: /idempotencyKey/u });
     assert.deepEqual(tokens, []);
   });

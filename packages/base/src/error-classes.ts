@@ -15,7 +15,23 @@ export function isUnavailable(error: unknown): boolean {
   return isNodeClosed || hasClass(error, "unavailable");
 }
 
-/** Also covers a halted group. It is for loops that promise to outlast an outage: a command reports a halt instead. */
+/**
+ * Whether every node refuses the credentials of a client that was served before. An operator will probably renew its
+ * certificate or correct the tokens file. A client that was never served is more likely to be misconfigured.
+ */
+export function isLaterRefusal(error: unknown): boolean {
+  return error instanceof QuorateError && error.code === "DENIED" && "served" in error.detail;
+}
+
+/** Whether the client may not make this request, so that waiting does not help. */
+export function lacksRight(error: unknown): boolean {
+  return hasCode(error, "DENIED") && !isLaterRefusal(error);
+}
+
+/**
+ * Also covers a halted group and a later refusal. It is for loops that promise to outlast an outage: a command reports
+ * these instead.
+ */
 export function isOutage(error: unknown): boolean {
-  return isUnavailable(error) || hasClass(error, "stopped");
+  return isUnavailable(error) || hasClass(error, "stopped") || isLaterRefusal(error);
 }

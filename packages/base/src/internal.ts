@@ -32,7 +32,7 @@ export { type Codec, SizeExceeded } from "./codec.ts";
 export { concatenate } from "./concatenate.ts";
 export { crc32c } from "./crc32c.ts";
 export { describeThrown, reasonOf } from "./describe-thrown.ts";
-export { hasClass, hasCode, isOutage, isUnavailable } from "./error-classes.ts";
+export { hasClass, hasCode, isLaterRefusal, isOutage, isUnavailable, lacksRight } from "./error-classes.ts";
 export {
   type Code,
   type CodeEntry,

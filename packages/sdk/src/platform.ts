@@ -10,7 +10,10 @@ import { createTokenDial } from "./token-dial.ts";
 export interface Platform {
   readonly clock: Clock;
   /** Returns a function that opens connections to replicas. */
-  readonly createDial: (options: Pick<ConnectOptions, "cluster" | "token" | "tls">) => Dial;
+  readonly createDial: (
+    options: Pick<ConnectOptions, "cluster" | "token" | "tls">,
+    onWarning?: (message: string) => void,
+  ) => Dial;
   /**
    * A random number below 2^48, new for each client. The client derives its other random numbers
    * from it.
@@ -79,7 +82,7 @@ function dialOf(platform: Platform, options: DynamicConnectOptions, onAccepted?:
   const { token, cluster, tls, onWarning = platform.onWarning } = options;
   const common = { ...(cluster === undefined ? {} : { cluster }), ...(tls === undefined ? {} : { tls }) };
   const dialWith = (text: string): Dial => createDial({ ...common, token: text });
-  if (token === undefined) return createDial(common);
+  if (token === undefined) return createDial(common, onWarning);
   if (typeof token === "string") return createProvingDial(dialWith(token));
   createDial(common); // Throws now if `tls` cannot be used.
   // The proving dial is outermost, so that sessions outlive a change of the token.

@@ -13,6 +13,7 @@ import {
   type QuorateLite,
 } from "@quorate/sdk";
 import { randomSeed } from "./random-seed.ts";
+import { createExpiryDial } from "./security/expiry-dial.ts";
 import { readClientTls } from "./security/tls-folder.ts";
 import { type CreateConnection, findSimulation } from "./simulation.ts";
 
@@ -51,10 +52,12 @@ export function connectInNode<T extends QuorateLite>(create: CreateConnection<T>
 /** Returns the platform for one client in Node. */
 export function nodePlatform(): Platform {
   const clock = createNodeClock();
-  const createDial: Platform["createDial"] = ({ cluster = "", token = "", tls }) => {
+  const createDial: Platform["createDial"] = ({ cluster = "", token = "", tls }, warn) => {
     if (tls === undefined) return dialWebSocket({ clock, cluster, credential: token });
     readClientTls(tls); // Throws now if the folder cannot be used.
-    return dialWebSocket({ clock, cluster, credential: token, tls: () => readClientTls(tls) });
+    const dial = dialWebSocket({ clock, cluster, credential: token, tls: () => readClientTls(tls) });
+    // The nodes ignore the certificate of a client that has a token.
+    return token === "" ? createExpiryDial(dial, tls, clock, warn) : dial;
   };
   const owner = `${hostname()}:${process.pid}`;
   const onWarning = (message: string): void => process.emitWarning(message, "QuorateWarning");

@@ -73,6 +73,8 @@ export class Endpoints {
   /** Also true between `suspend` and `resume`. */
   isClosed = false;
   #wasConnected = false;
+  /** Whether a connection has opened since the last warning of a refusal. */
+  #mayWarnOfRefusal = false;
   /** The highest timeline that any node has reported, by `ServedTimeline.clusterId`. */
   readonly #newestTimelines = new Map<number, number>();
   /** Whether a link to an older timeline is still open (see `Link.leave`). */
@@ -264,7 +266,9 @@ export class Endpoints {
 
   /** Describes why requests to a group get no answer, as far as this client knows. */
   report(refusals: Refusals): NoAnswerReport {
-    return createReport(this.#links, refusals, this.#configured);
+    const report = createReport(this.#links, refusals, this.#configured);
+    const isLaterRefusal = this.#wasConnected && report.code === "DENIED" && "refused" in report.detail;
+    return isLaterRefusal ? { ...report, detail: { ...report.detail, served: "earlier" } } : report;
   }
 
   /** @param refusals - the refused requests to the main group. */
@@ -388,6 +392,14 @@ export class Endpoints {
     this.#hasOlderTimelines = older.some(({ link }) => link.isOpen);
   }
 
+  /** Only a refused dial counts: a node also ends an open connection in an orderly change of the token. */
+  #warnIfRefused({ clientRefusal, openedMs, dialledAtMs, why }: Link): void {
+    if (!this.#mayWarnOfRefusal || clientRefusal !== "DENIED" || openedMs >= dialledAtMs) return;
+    if (this.#links.some((link) => link.isOpen || link.why === "")) return;
+    this.#mayWarnOfRefusal = false;
+    this.#warn(`the nodes now refuse this client, so its calls fail, and its watches and workers wait: ${why}`);
+  }
+
   /** The user's function runs later, so that an exception cannot interrupt the client. */
   #warn(message: string): void {
     const { clock, onWarning } = this.#options;
@@ -406,6 +418,7 @@ export class Endpoints {
       limits,
       opened: (opened) => {
         this.#wasConnected = true;
+        this.#mayWarnOfRefusal = true;
         this.#spares.handleOpened(opened);
         this.#noteAddresses(opened);
         this.#cluster.handleOpened(opened);
@@ -424,6 +437,7 @@ export class Endpoints {
       requestSent: () => wakeAt(clock.nowMs() + limits.overdueMs),
       closed: (closed) => {
         this.#cluster.handleEnd(closed);
+        this.#warnIfRefused(closed);
         for (const listener of this.#closedListeners) listener(closed);
         connectionsChanged();
       },

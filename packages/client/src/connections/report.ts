@@ -16,7 +16,7 @@ export interface NoAnswerReport {
   /**
    * Details for programs. `answering` and `silent` list the nodes or endpoints that answer, and those
    * that do not, separated by commas. `refused` is `client` if every node refuses this client. It is
-   * absent if a node has only refused a request.
+   * absent if a node has only refused a request. `served` is `earlier` if they deny a client that they have served.
    */
   readonly detail: Detail;
 }

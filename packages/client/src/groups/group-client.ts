@@ -1,4 +1,4 @@
-import { type Clock, type LeaseClock, nameRequest, QuorateError, type RequestId } from "@quorate/base";
+import { type Clock, isLaterRefusal, type LeaseClock, nameRequest, QuorateError, type RequestId } from "@quorate/base";
 import {
   type Caller,
   type CallOptions,
@@ -216,16 +216,19 @@ export class GroupClient implements Caller {
   }
 
   /**
-   * Fails waiting requests and watches. Must be called when every endpoint refuses this client.
+   * Fails waiting requests and watches. Must be called when every endpoint refuses this client. Watches wait out a
+   * later refusal, and so do reads without a time limit, by which followers reload.
    */
   failWaiting(): void {
     const { endpoints, refusals } = this.links;
     const { code, words, detail } = endpoints.report(refusals);
     const createError = (what: string): QuorateError =>
       new QuorateError(code ?? "NO_REPLICA", "not-applied", `${what}. ${words}`, detail);
-    this.#requests.failUnsent();
+    const watchError = createError("The watch found no replica");
+    const mayPass = isLaterRefusal(watchError);
+    this.#requests.failUnsent(mayPass);
     this.#sessions.rejectWaiters(createError("No session could be opened"));
-    this.#watches.failWaiting(createError("The watch found no replica"));
+    if (!mayPass) this.#watches.failWaiting(watchError);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { backoffMs, type Clock, type Code, nextBackoffMs, QuorateError } from "@quorate/base";
+import { backoffMs, type Clock, type Code, isLaterRefusal, nextBackoffMs, QuorateError } from "@quorate/base";
 import type { Caller, CallOptions } from "@quorate/machine";
 import { type GroupMap, hasKey, hintsOfMap, KEYSPACE_MACHINE, type RangeHint, type Span } from "@quorate/ranges";
 import { limitCall, shareTimeLimit } from "../retry/limit-call.ts";
@@ -220,7 +220,8 @@ export class RangeRouter {
         throw new QuorateError("DEADLINE", "not-applied", "The keys are moving, and the nodes name an earlier owner.");
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
-        if (FINAL.has(error.code)) throw notFound(machine, error);
+        // A watch has no time limit, and follows its keys through a later refusal.
+        if (FINAL.has(error.code) && !(endMs === Infinity && isLaterRefusal(error))) throw notFound(machine, error);
         if (clock.nowMs() + 1 >= beganMs + lookupMs) lookupMs = nextBackoffMs(lookupMs);
         if (clock.nowMs() + pauseMsAfter(tries) >= endMs) {
           if (timeoutMs < LOOKUP_TIMEOUT_MS) this.#askForLaterCalls(machine, key);

@@ -250,8 +250,9 @@ export class Requests implements RequestOwner {
    * Fails the user's requests that cannot have been applied, and those that open a session. Called
    * when every endpoint refuses this client. If nothing waits afterwards, the process can end.
    */
-  failUnsent(): void {
+  failUnsent(keepsUnlimitedReads: boolean = false): void {
     for (const request of this.#unfinished.values()) {
+      if (keepsUnlimitedReads && request.content.kind === "read" && request.deadlineMs === Infinity) continue;
       const mustWait = request.lane === "session" ? request.session !== null : request.mayBeApplied;
       if (request.link !== null || mustWait || request.state === "ended") continue;
       const { code, words, detail } = this.#report();

@@ -5,7 +5,7 @@
  * 1. One transaction stores the id with the index of the last entry. Only the positions of later entries have the id.
  * 2. A reader that knows no id looks for it after it has got its entries. If there is none, they precede any future id.
  */
-import { hasCode, QuorateError } from "@quorate/base";
+import { lacksRight, QuorateError } from "@quorate/base";
 import { countReplacements } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import { hashText } from "../hash-text.ts";
@@ -86,7 +86,7 @@ export class ReaderOrigin {
       this.isDenied = false;
       return origin;
     } catch (error) {
-      if (!hasCode(error, "DENIED")) throw error;
+      if (!lacksRight(error)) throw error;
       this.isDenied = true;
       return null;
     }

@@ -11,7 +11,7 @@
  * - The store gets each command once and in order, be it by `apply` or within a snapshot, unless an operator has skipped it.
  * - An outage never ends it. Once the replica has ended, no further batch begins.
  */
-import { hasCode, QuorateError, reasonOf } from "@quorate/base";
+import { hasCode, lacksRight, QuorateError, reasonOf } from "@quorate/base";
 import { BALLOT_KEY, Comparer, type ComparerParts, type MarkerComparison } from "./comparer.ts";
 import { LOG_START, type Place, type StoredEntry } from "./entries.ts";
 import { followLog } from "./follow.ts";
@@ -245,7 +245,7 @@ export class StoreFeeder<Command, Result> {
 
   /** A replica may be meant only to read, so a missing right is reported once. */
   #warnOfWrite(what: string, error: unknown): void {
-    if (!hasCode(error, "DENIED")) return this.#listener.warn(`${what}: ${reasonOf(error)}`);
+    if (!lacksRight(error)) return this.#listener.warn(`${what}: ${reasonOf(error)}`);
     if (this.#wasDenied) return;
     this.#wasDenied = true;
     this.#listener.warn(`may not write, so it leaves snapshots and comparisons to the others: ${reasonOf(error)}`);

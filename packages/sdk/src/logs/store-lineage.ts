@@ -5,7 +5,7 @@
  *
  * Invariant: a store is changed only if its position lies on the history of this log, or a seed has all of its writes.
  */
-import { hasCode, QuorateError } from "@quorate/base";
+import { lacksRight, QuorateError } from "@quorate/base";
 import { countReplacements } from "@quorate/kv";
 import { type Lineage, parseLineage, parsePlace, type Place, positionOfPlace } from "./entries.ts";
 import { areOfOneEra, wasInLog } from "./history.ts";
@@ -137,7 +137,7 @@ export class StoreLineage {
       await replaceManifest(keys, manifest, { ...manifest, number: manifest.number + 1, writer: "" }).catch(
         (error: unknown) => {
           // A replica that may only read waits for one that may write.
-          if (!hasCode(error, "DENIED")) throw error;
+          if (!lacksRight(error)) throw error;
         },
       );
     }

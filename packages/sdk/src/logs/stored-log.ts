@@ -1,4 +1,4 @@
-import { type Clock, type Code, Knob, QuorateError, sameBytes } from "@quorate/base";
+import { type Clock, type Code, Knob, lacksRight, QuorateError, sameBytes } from "@quorate/base";
 import {
   ENTRIES_END,
   entryKey,
@@ -164,7 +164,7 @@ export class StoredLog {
       );
     } catch (error) {
       // The earlier steps may have deleted entries.
-      throw error instanceof QuorateError && error.code !== "DENIED" ? withOutcome(error, "unknown") : error;
+      throw error instanceof QuorateError && !lacksRight(error) ? withOutcome(error, "unknown") : error;
     }
   }
 
