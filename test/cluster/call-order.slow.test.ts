@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lowerKnobs } from "@quorate/base";
 import { operation } from "@quorate/kv";
+import { election } from "@quorate/lock";
 import { startCluster, type VirtualCluster } from "./virtual-cluster.ts";
 
 const killLeader = async (cluster: VirtualCluster) => (await cluster.leader()).kill();
@@ -89,3 +90,50 @@ for (const { who, knobs = {}, limits = {} } of [
     const copies = sent.packets.length / burst.length;
     assert.ok(copies > 1 && copies < 3, `${copies} copies of each call`);
   });
+
+test("each write keeps its place with each option, also before the client has a session", async (t) => {
+  const cluster = await startCluster(t, { nodes: 1 });
+  const limits = [{}, { timeoutMs: 0 }, { signal: new AbortController().signal }];
+  const lifetimes = [...limits, { ttlMs: 60_000 }, { ephemeral: true }];
+  const puts = [...lifetimes, { keepLifetime: true }, { previous: true }];
+  const warm = cluster.connect();
+  for (const { write, choices } of [
+    { write: (kv, options) => kv.put("a", "2", options), choices: puts },
+    { write: (kv, options) => kv.touch("a", options), choices: lifetimes },
+    { write: (kv, options) => kv.compareAndSet("a", "1", "2", options), choices: lifetimes },
+    { write: (kv, options) => kv.increment("a", 1, options), choices: limits },
+    { write: (kv, options) => kv.append("a", "1", options), choices: limits },
+    { write: (kv, options) => kv.delete("a", options), choices: [...limits, { previous: true }] },
+    { write: (kv, options) => kv.deleteRange({ prefix: "a" }, options), choices: [...limits, { limit: 1 }] },
+    { write: (kv, options) => kv.compact(1, options), choices: limits },
+    {
+      write: (kv, options) =>
+        kv
+          .transaction()
+          .do(operation.put("a", "2", options))
+          .commit(),
+      choices: puts.slice(limits.length),
+    },
+  ]) {
+    for (const options of choices) {
+      const fresh = cluster.connect();
+      for (const { kv } of [warm, fresh]) {
+        const [before, own, after] = await Promise.all([kv.put("a", "1"), write(kv, options), kv.delete("a")]);
+        assert.ok(before.revision < own.revision && own.revision < after.revision, `${write} ${Object.keys(options)}`);
+        assert.notEqual(own.sessionEnded?.aborted, true);
+      }
+      await fresh.close();
+    }
+  }
+});
+
+test("a leader's ephemeral put and its proclamation precede its resignation", async (t) => {
+  const cluster = await startCluster(t, { nodes: 1 });
+  const { kv, client, lock } = cluster.connect();
+  const term = await election("primary", client, lock).campaign(Uint8Array.of(1));
+  const next = cluster.connect().lock.acquire("primary");
+  await cluster.world.sleep(500);
+  const put = kv.put("address", "old", { ephemeral: true });
+  await Promise.all([put, term.proclaim(Uint8Array.of(2)), term.resign()]);
+  assert.ok((await put).revision < (await next).token);
+});

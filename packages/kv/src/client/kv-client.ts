@@ -89,17 +89,21 @@ class KvClient implements Kv {
     options: PutOptions = {},
   ): Promise<BoundWriteResult & { previous: KvEntry | null }> {
     const { command } = OPERATIONS.put(key, value, options);
-    const sessionEnd = options.ephemeral === true ? await this.#getSessionEnd(options) : null;
+    const sessionEnd = options.ephemeral === true ? this.#getSessionEnd(options) : null;
     const reply = await this.#send(command, options);
-    return { revision: reply.revision, ...sessionEnd, previous: toEntry(decodeResult("put", reply).previous) };
+    return {
+      revision: reply.revision,
+      ...(sessionEnd && (await sessionEnd)),
+      previous: toEntry(decodeResult("put", reply).previous),
+    };
   }
 
   async touch(key: string, options: LifetimeOptions & CallOptions = {}): Promise<BoundWriteResult> {
     const { command } = OPERATIONS.touch(key, options);
-    const sessionEnd = options.ephemeral === true ? await this.#getSessionEnd(options) : null;
+    const sessionEnd = options.ephemeral === true ? this.#getSessionEnd(options) : null;
     const reply = await this.#send(command, options);
     decodeResult("put", reply);
-    return { revision: reply.revision, ...sessionEnd };
+    return { revision: reply.revision, ...(sessionEnd && (await sessionEnd)) };
   }
 
   async get(key: string, options: KvReadOptions = {}): Promise<KvEntry | null> {
@@ -197,10 +201,10 @@ class KvClient implements Kv {
     options: LifetimeOptions & CallOptions = {},
   ): Promise<BoundWriteResult & { swapped: boolean; found: KvEntry | null }> {
     const { command } = OPERATIONS.compareAndSet(key, expected, value, options);
-    const sessionEnd = options.ephemeral === true ? await this.#getSessionEnd(options) : null;
+    const sessionEnd = options.ephemeral === true ? this.#getSessionEnd(options) : null;
     const reply = await this.#send(command, options);
     const { swapped, found } = decodeResult("compareAndSet", reply);
-    return { revision: reply.revision, ...sessionEnd, swapped, found: toEntry(found) };
+    return { revision: reply.revision, ...(sessionEnd && (await sessionEnd)), swapped, found: toEntry(found) };
   }
 
   async increment(key: string, by: number = 1, options: CallOptions = {}): Promise<WriteResult & { value: number }> {
@@ -294,9 +298,18 @@ class KvClient implements Kv {
    * ephemeral keys of this session. Must be called before the write. After the write, the session
    * might already have ended, and this method would return the signal of the next session. The
    * caller would then not learn that the key was deleted.
+   *
+   * The write must not wait for the result, or later commands would overtake it. It never rejects: without a session,
+   * the write fails with its own error. If the write succeeds all the same, its session counts as ended.
    */
   async #getSessionEnd(options: CallOptions): Promise<{ readonly sessionEnded: AbortSignal }> {
-    return { sessionEnded: (await this.#caller.session(callOptionsOf(options))).ended };
+    try {
+      return { sessionEnded: (await this.#caller.session(callOptionsOf(options))).ended };
+    } catch (error) {
+      const unknownSession = new AbortController();
+      unknownSession.abort(error);
+      return { sessionEnded: unknownSession.signal };
+    }
   }
 
   #send(command: Command, options: CallOptions): Promise<Reply> {
