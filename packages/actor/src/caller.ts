@@ -35,6 +35,7 @@ export interface ActorCallerParts {
   readonly id: string;
   /** Spreads the retries of callers over time. */
   readonly seed: number;
+  clusterId(): number | undefined;
   workersOf(actor: string): Promise<WorkerList>;
 }
 
@@ -189,6 +190,7 @@ export class ActorCaller {
     const owner = this.#owners.get(storedKeyOf(definition.name, key));
     call.unreachable.delete(url);
     const [unreachable] = owner !== undefined && call.unreachable.has(owner) ? [owner] : call.unreachable;
+    const clusterId = this.#parts.clusterId();
     const request = requestCodec.encode({
       format: MESSAGE_FORMAT,
       actor: definition.name,
@@ -198,6 +200,7 @@ export class ActorCaller {
       waitMs: Math.max(0, Math.ceil(Math.min(attemptMs, call.endMs - clock.nowMs()))),
       message,
       ...(unreachable === undefined ? {} : { unreachable }),
+      ...(clusterId === undefined ? {} : { clusterId }),
     });
     const attempt = new AbortController();
     const stopForwarding = forwardAbort([call.ended, withdrawn], attempt);

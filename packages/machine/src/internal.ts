@@ -207,6 +207,8 @@ export { ReducerLogic } from "./rooms/reducer/reducer-logic.ts";
 export { dueMsOfDate } from "./system/date/due-dates.ts";
 export type { AnyReducerDefinition } from "./rooms/reducer/definition.ts";
 export {
+  type ClusterIdentity,
+  clusterOf,
   clusterReplacedError,
   endingWithCluster,
   ENDS_WITH_CLUSTER,

@@ -11,6 +11,7 @@ export interface WorkerContext {
   /** The lifetime of the client's sessions. */
   readonly leaseMs: number;
   readonly idleMs: number;
+  clusterId(): number | undefined;
   /** Returns the caller of a key of the machine. Its session must end with the client. */
   callerOf(storedKey: string): Caller;
   /** Reads whether a worker at `url` is announced for an actor. */

@@ -28,6 +28,11 @@ export class Worker {
   /** Never rejects. */
   async serve(request: CallRequest): Promise<CallReply> {
     if (this.#closing.signal.aborted) return this.#closedReply();
+    const ownId = this.#parts.clusterId();
+    if (request.clusterId !== undefined && ownId !== undefined && request.clusterId !== ownId) {
+      const reason = `The worker at ${this.#parts.url} serves another cluster, as after a restore. Start a worker for this one.`;
+      return retryReply("NO_WORKER", reason);
+    }
     const definition = this.#definitions.get(request.actor);
     if (definition === undefined)
       return retryReply("NO_WORKER", `The worker at ${this.#parts.url} does not serve the actor "${request.actor}".`);

@@ -12,6 +12,7 @@
  * - Once a cluster is chosen, only its nodes change the known addresses.
  */
 import type { Clock } from "@quorate/base";
+import type { ClusterIdentity } from "@quorate/machine";
 import { ClusterChoice } from "./cluster-choice.ts";
 import type { Dial, NodeEndpoint } from "./dial.ts";
 import { choosePauseMs, keyedFraction } from "../keyed-random.ts";
@@ -59,6 +60,8 @@ export class Endpoints {
   #addresses: ReadonlyMap<number, string> = new Map();
   readonly #overdue: OverdueLinks;
   readonly #cluster: ClusterChoice;
+  /** The clusters that have answered, by id. */
+  readonly #identities = new Map<number, ClusterIdentity>();
   readonly #spares: SpareLinks;
   /** Links whose addresses count only once their cluster is known to be the chosen one. */
   readonly #withNewAddresses = new Set<Link>();
@@ -119,6 +122,12 @@ export class Endpoints {
 
   get links(): readonly Link[] {
     return this.#links;
+  }
+
+  /** The chosen cluster. Before the choice, the first one that has answered, because a read does not wait for the choice. */
+  get cluster(): ClusterIdentity | null {
+    const [first = null] = this.#identities.values();
+    return this.#identities.get(this.#cluster.id) ?? first;
   }
 
   /** Whether the cluster has a standby site, or has had a failover. */
@@ -447,6 +456,8 @@ export class Endpoints {
   }
 
   #handleAnswer(link: Link): void {
+    const id = link.clusterId ?? 0;
+    if (id !== 0) this.#identities.set(id, { id, name: link.clusterName });
     this.#cluster.handleAnswer(link);
     this.#adoptAddresses();
     if (!link.isHeld) this.#overdue.handleAnswer(link);

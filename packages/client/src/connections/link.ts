@@ -152,6 +152,7 @@ export class Link {
   #unreachableFromMs = Infinity;
   /** When the present connection was opened. */
   openedMs = 0;
+  clusterName = "";
   /** The failure detector of the present connection. While there is none, it expects no answer. */
   #liveness: Liveness;
   /**
@@ -320,6 +321,7 @@ export class Link {
     this.#unreachableFromMs = Infinity;
     // What the node has said about itself.
     this.node = hello.node;
+    this.clusterName = hello.cluster;
     this.addresses = hello.endpoints;
     this.timeline = null;
     this.clusterId = null;

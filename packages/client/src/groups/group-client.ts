@@ -45,7 +45,10 @@ export class GroupClient implements Caller {
   readonly #clock: Clock;
   readonly #limits: ClientLimits;
   readonly links: GroupLinks;
-  readonly lineage: GroupLineage = new GroupLineage(() => this.#requests.seenRevision);
+  readonly lineage: GroupLineage = new GroupLineage(
+    () => this.#requests.seenRevision,
+    () => this.links.endpoints.cluster,
+  );
   readonly #requests: Requests;
   readonly #sessions: Sessions;
   readonly #watches: Watches;

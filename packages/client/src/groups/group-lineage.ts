@@ -1,16 +1,18 @@
-import type { Lineage } from "@quorate/machine";
+import type { ClusterIdentity, Lineage } from "@quorate/machine";
 
 /** Remembers which revisions of one group the client has seen in its present cluster, and which in earlier ones. */
 export class GroupLineage implements Lineage {
   replacements = 0;
   /** True from a replacement until `noteFirstRevision` finds a revision of the new cluster. */
   awaitsFirstRevision = false;
+  readonly presentCluster: () => ClusterIdentity | null;
   readonly #seenRevision: () => number;
   #highestFormerRevision = 0;
   #firstRevision = 0;
 
   /** @param seenRevision - returns the highest revision that the client has seen in its present cluster. */
-  constructor(seenRevision: () => number) {
+  constructor(seenRevision: () => number, presentCluster: () => ClusterIdentity | null) {
+    this.presentCluster = presentCluster;
     this.#seenRevision = seenRevision;
   }
 

@@ -5,8 +5,15 @@
 import { QuorateError } from "@quorate/base";
 import type { Caller, WatchCallOptions } from "./caller.ts";
 
+/** A restore changes the id. It also changes the name, unless the new cluster replaces a lost one. A failover keeps both. */
+export interface ClusterIdentity {
+  readonly id: number;
+  readonly name: string;
+}
+
 /** The clusters that the caller of one group has used. */
 export interface Lineage {
+  readonly presentCluster?: () => ClusterIdentity | null;
   /** How often the caller has changed clusters. Two revisions can be compared only if this has not changed between them. */
   readonly replacements: number;
   /** Whether a revision of unknown origin may be one of an earlier cluster, and is not known to be one of the present. */
@@ -28,6 +35,11 @@ const ONE_CLUSTER: Lineage = { replacements: 0, isFormerRevision: () => false };
 /** A caller that a user has made by hand has no lineage, and counts as staying in one cluster. */
 export function lineageOf(caller: Caller): Lineage {
   return (caller as { readonly [LINEAGE]?: Lineage })[LINEAGE] ?? ONE_CLUSTER;
+}
+
+/** Returns null before a node has answered, with nodes that send no id, and for a connection that a user has made by hand. */
+export function clusterOf(caller: Caller | undefined): ClusterIdentity | null {
+  return caller === undefined ? null : (lineageOf(caller).presentCluster?.() ?? null);
 }
 
 export function endingWithCluster(options: WatchCallOptions): InternalWatchOptions {

@@ -9,7 +9,7 @@ import {
   type WorkerList,
 } from "@quorate/actor";
 import { argument, onAbort, refuseIdempotencyKey } from "@quorate/base";
-import { type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
+import { type CallOptions, callOptionsOf, clusterOf, defaultTimeoutOf } from "@quorate/machine";
 import { type KvConnection, partsOf } from "../connection-parts.ts";
 import { followService } from "../recipes/service-keys.ts";
 import { sendByFetch } from "./http.ts";
@@ -74,11 +74,13 @@ export function actorClient<State, Message, Result, Resource>(
   const caller = callers.get(quorate.client) ?? createCaller(quorate);
   callers.set(quorate.client, caller);
   return {
-    at(key) {
+    at(key, surplus?: unknown) {
       argument.checkArguments("at", { key: KEY_RULE }, [key]);
       return {
         key,
         async call(message, callOptions = {}) {
+          refuseIdempotencyKey("q.actor", options);
+          refuseIdempotencyKey("actor.at", surplus);
           refuseIdempotencyKey("call", callOptions);
           argument.checkArguments("call", CALL_OPTIONS, [callOptions]);
           const { timeoutMs = defaultTimeoutOf(quorate.client, CALL_TIMEOUT_MS) } = callOptions;
@@ -98,7 +100,7 @@ function createCaller(quorate: KvConnection): ActorCaller {
     lists.set(actor, list);
     return list;
   };
-  return new ActorCaller({ clock, seed, id: newId(), workersOf });
+  return new ActorCaller({ clock, seed, id: newId(), workersOf, clusterId: () => clusterOf(quorate.client)?.id });
 }
 
 /** @param onEnded - called if the list cannot be read, or is no longer kept up to date. */
@@ -111,7 +113,7 @@ async function followWorkers(quorate: KvConnection, actor: string, onEnded: () =
     for (const [url, withdrawal] of withdrawals) if (!urls.includes(url) && withdrawals.delete(url)) withdrawal.abort();
   };
   try {
-    const { ended } = await followService(quorate.kv, serviceOf(actor), onChange);
+    const { ended } = await followService(quorate, serviceOf(actor), onChange);
     onAbort(ended, () => {
       onEnded();
       onChange([]);

@@ -9,6 +9,7 @@ import {
   Worker,
 } from "@quorate/actor";
 import { argument, type AsyncClosable, onAbort, QuorateError, reasonOf, warn } from "@quorate/base";
+import { clusterOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { CONNECTION_RULE, partsOf } from "../connection-parts.ts";
 import { announce, type Announcement } from "../recipes/discovery.ts";
@@ -97,6 +98,7 @@ export async function serveActors(
       url,
       leaseMs,
       idleMs,
+      clusterId: () => clusterOf(client)?.id,
       callerOf: (key) => client.groups.callerOf(ACTORS_MACHINE, key, { endsWithClient: true }),
       isAnnounced: async (actor, other) =>
         (await kv.get(announcementKey(serviceOf(actor), other), { timeoutMs: ANNOUNCEMENT_READ_MS })) !== null,

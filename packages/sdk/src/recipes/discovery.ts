@@ -2,9 +2,10 @@ import { argument, asWrite, type AsyncClosable, forwardAbort, onAbort, QuorateEr
 import { compare, type FollowedMap, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
+import { findParts } from "../connection-parts.ts";
 import { pauseAfter, recipeWaitsOut } from "./holding.ts";
 import { NAME_RULE } from "./name-rule.ts";
-import { addressesIn, announcementKey, followService } from "./service-keys.ts";
+import { addressesIn, announcementKey, announcementValue, followService } from "./service-keys.ts";
 import { toolsOf } from "./tools.ts";
 
 /**
@@ -106,8 +107,15 @@ class KeptAnnouncement implements Announcement {
    * the end of the session.
    */
   async #put(options: CallOptions): Promise<AbortSignal> {
-    const { sessionEnded } = await this.#quorate.kv.put(this.#key, "", { ...options, ephemeral: true });
-    return sessionEnded!;
+    // A client learns its cluster when it connects. A connection that a user has made by hand never does.
+    if (findParts(this.#quorate) !== undefined && announcementValue(this.#quorate) === "")
+      await this.#quorate.client.session(options);
+    for (;;) {
+      const value = announcementValue(this.#quorate);
+      const { sessionEnded } = await this.#quorate.kv.put(this.#key, value, { ...options, ephemeral: true });
+      // The client may have changed clusters while the put was waiting.
+      if (value === announcementValue(this.#quorate)) return sessionEnded!;
+    }
   }
 
   /** Puts the key again whenever it is lost, until the announcement is closed. */
@@ -172,13 +180,13 @@ export async function discover(
 ): Promise<DiscoveredService> {
   const rules = { service: NAME_RULE, options: argument.options({ onChange: argument.callback }) };
   argument.checkArguments("discover", rules, [service, options]);
-  const followed = await followService(quorate.kv, service, (addresses) => options.onChange?.(addresses));
+  const followed = await followService(quorate, service, (addresses) => options.onChange?.(addresses));
   return {
     get addresses() {
-      return addressesIn(followed, service);
+      return addressesIn(quorate, followed, service);
     },
     pick: () => {
-      const addresses = addressesIn(followed, service);
+      const addresses = addressesIn(quorate, followed, service);
       return addresses[Math.floor(toolsOf(quorate).random() * addresses.length)];
     },
     ended: followed.ended,

@@ -1,19 +1,42 @@
-import type { FollowedMap, Kv } from "@quorate/kv";
+/**
+ * The keys of announcements. A backup carries them into its copy, where they stay until their sessions expire. So each
+ * names its cluster in its value, and counts only there. A cluster that replaces a lost one has its name, and keeps them.
+ */
+import type { FollowedMap } from "@quorate/kv";
+import { clusterOf } from "@quorate/machine";
+import type { KvConnection } from "../connection-parts.ts";
+
+const CLUSTER_MARK = "quorate.cluster=";
+/** Unlike `KvEntry.text`, it takes any bytes that another program may have put there. */
+const decoder = new TextDecoder();
 
 export function announcementKey(service: string, address: string): string {
   return `quorate/services/${service}/${address}`;
 }
 
+/** Empty while the cluster is unknown, and in releases before 0.7.0. Such an announcement counts everywhere. */
+export function announcementValue({ client }: KvConnection): string {
+  const cluster = clusterOf(client);
+  return cluster === null ? "" : CLUSTER_MARK + cluster.name;
+}
+
 /** Returns the addresses in a map of `followService`, sorted. */
-export function addressesIn(map: FollowedMap, service: string): string[] {
+export function addressesIn(quorate: KvConnection, map: FollowedMap, service: string): string[] {
   const prefix = announcementKey(service, "");
-  return [...map.keys()].map((key) => key.slice(prefix.length)).sort();
+  const own = announcementValue(quorate);
+  const isOwn = (text: string): boolean => own === "" || text === own || !text.startsWith(CLUSTER_MARK);
+  return [...map]
+    .filter(([, { value }]) => isOwn(decoder.decode(value)))
+    .map(([key]) => key.slice(prefix.length))
+    .sort();
 }
 
 export function followService(
-  kv: Kv,
+  quorate: KvConnection,
   service: string,
   onChange?: (addresses: readonly string[]) => void,
 ): Promise<FollowedMap> {
-  return kv.follow(announcementKey(service, ""), { onChange: (_, map) => onChange?.(addressesIn(map, service)) });
+  return quorate.kv.follow(announcementKey(service, ""), {
+    onChange: (_, map) => onChange?.(addressesIn(quorate, map, service)),
+  });
 }
