@@ -1,4 +1,4 @@
-import { warn } from "@quorate/base";
+import { guardHandle, refuseIdempotencyKey, warn } from "@quorate/base";
 import { createHostedClient, keyedInteger, routerOf } from "@quorate/client";
 import { keyspaceClient, kv, LogSender, RecordSender, tenantsClient } from "@quorate/kv";
 import { lock } from "@quorate/lock";
@@ -67,13 +67,16 @@ export function connectFrom(platform: Platform, options: ConnectArgument, surplu
     lock: lock(client, clock, { owner }),
     client,
     owner,
-    keyspace: (name) => keyspaceClient(keyspaces, name),
-    tenants: (name) => tenantsClient(keyspaces, name),
+    keyspace: (name, more?: unknown) => guardHandle("q.keyspace", keyspaceClient(keyspaces, name), more),
+    tenants: (name, more?: unknown) => guardHandle("q.tenants", tenantsClient(keyspaces, name), more),
     keyspaces: (callOptions) => listKeyspaces(client, clock, callOptions),
-    machine: (definition) => machineClient(client, definition),
-    keyed: (definition) => keyedClient(client, definition),
+    machine: (definition, more?: unknown) => guardHandle("q.machine", machineClient(client, definition), more),
+    keyed: (definition, more?: unknown) => guardHandle("q.keyed", keyedClient(client, definition), more),
     actor: (definition, actorOptions) => actorClient({ client, kv: store }, definition, actorOptions),
-    atomic: () => createAtomic(transactions),
+    atomic(more?: unknown) {
+      refuseIdempotencyKey("q.atomic", more);
+      return createAtomic(transactions);
+    },
     close: () => client.close(),
     [Symbol.asyncDispose]: () => client.close(),
   };

@@ -1,4 +1,4 @@
-import { argument } from "@quorate/base";
+import { argument, guardHandle } from "@quorate/base";
 import { type Client, type KeyLocation, type RangeRouter, routerOf } from "@quorate/client";
 import {
   CALL_OPTIONS,
@@ -30,7 +30,7 @@ import { type MachineClient, machineClient, prepare, type RequestArguments } fro
 import { isUnknownQuery, type Listing, listRooms, needsNewerNodes } from "./room-pages.ts";
 import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
 import { misuse } from "./transactions/arguments.ts";
-import { WATCH_QUERY, watchAnswers } from "./watch-query.ts";
+import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
 
 /** Typed client of the state machine of one key. */
 export interface KeyClient<State, Command, Result, Query, Answer> extends Transactional<
@@ -157,12 +157,12 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
   }
   const getRouter = (): RangeRouter => routerOf({ groups });
   const client: KeyedClient<State, Command, Result, Query, Answer> = {
-    at(key) {
+    at(key, surplus?: unknown) {
       const caller = groups.callerOf(name, key, { endsWithClient });
       // Most handles make one call, or are a part of a transaction.
       let [forCalls, forReads]: (MachineClient<Shape> | undefined)[] = [];
       const reader = (): Caller => withLargeAnswers(caller, getRouter);
-      return {
+      const handle: KeyClient<State, Command, Result, Query, Answer> & WatchesQueries = {
         key,
         [PARTICIPANT]: {
           connection: groups,
@@ -180,9 +180,10 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
           return reply.answer;
         },
         watch: (options = {}) => (forCalls ??= typedClient(caller)).watch(key, options),
-        [WATCH_QUERY]: (query: Query, options?: CallOptions) => watchRoomQuery(caller, definition, key, query, options),
+        [WATCH_QUERY]: (query, options) => watchRoomQuery(caller, definition, key, query as Query, options),
         location: (options) => groups.locate(name, key, options),
       };
+      return guardHandle("keyed.at", handle, surplus);
     },
     async *keys(options = {}) {
       for await (const [key] of list("keys", options)) yield key;

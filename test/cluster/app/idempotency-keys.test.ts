@@ -4,7 +4,9 @@ import { test } from "node:test";
 import { queue, room, table, typed } from "@quorate/app";
 import { operation } from "@quorate/kv";
 import { election } from "@quorate/lock";
-import { announce, oncePer, rateLimiter, whileLeader } from "../../../packages/sdk/src/recipes/index.ts";
+import { fromReducer, keyed } from "@quorate/machine";
+import { actor } from "@quorate/sdk";
+import { announce, jobQueue, oncePer, rateLimiter, whileLeader } from "../../../packages/sdk/src/recipes/index.ts";
 import { storedKeyOf } from "../../../packages/sdk/src/app/idempotency-key.ts";
 import { startApp } from "./app-cluster.ts";
 
@@ -21,6 +23,8 @@ const accounts = room({
   methods: {
     charge: (c) => ++c.state.charges,
     forward: (c) => c.room(accounts).at("bob", KEY).charge(),
+    forwardByHandle: (c) => c.room(accounts, KEY).at("bob").charge(),
+    mailByHandle: (c) => c.queue(mails, KEY).add("hello"),
     mail: (c) => c.queue(mails).add("hello", KEY),
   },
 });
@@ -179,4 +183,54 @@ test("in a group that is not upgraded, a call with a key fails, and a transactio
   await assert.rejects(q.room(accounts).at("ann", KEY).charge(), notActive);
   for (let round = 0; round < 2; round++) await q.transact((tx) => tx.room(accounts).at("ann").charge(), KEY);
   assert.deepEqual(await q.room(accounts).at("ann").read(), { charges: 1 });
+});
+
+test("the writes of a handle that was given a key obey it or fail, and its reads and deletes work", async (t) => {
+  const { q } = await startApp(t, app, ALONE);
+  t.mock.method(process, "emitWarning", () => undefined);
+  const counter = fromReducer({ name: "counter", version: 1, initial: 0, apply: (sum, by) => [sum + by, null] });
+  const [counters, actors] = [keyed(counter), actor({ name: "actors", initial: 0, handle: () => [0, 0] })];
+  const keys = q.keyspace("keys", KEY);
+  for (const write of [
+    () => keys.put("a", "1"),
+    () => keys.touch("a"),
+    () => keys.append("a", "1"),
+    () => keys.compareAndSet("a", null, "1"),
+    async () => keys.transaction(),
+    () => q.tenants("t", KEY).at("a").increment("n"),
+    () => q.tenants("t").at("a", KEY).increment("n"),
+    () => q.machine(counter, KEY).call(1),
+    () => q.keyed(counters, KEY).at("a").call(1),
+    () => q.keyed(counters).at("a", KEY).call(1),
+    () => q.actor(actors, KEY).at("a").call(1),
+    () => q.actor(actors).at("a", KEY).call(1),
+    () => q.log("log", KEY).append(1),
+    () => q.replicate("store", { open: () => "", apply: (all) => all }, KEY),
+    () => q.queue(mails, KEY).add("hello"),
+    () => jobQueue(q, "jobs", KEY).add(1),
+    () => rateLimiter(q, "rate", { limit: 1, periodMs: 1, ...KEY }).acquire(),
+    async () => q.table(users, KEY).at("t").insert({ id: 1 }),
+    async () => q.atomic(KEY),
+    async () => q.atomic().do(keys, operation.increment("n")),
+  ])
+    await assert.rejects(write, BAD_OPTION, String(write));
+  for (const method of ["forwardByHandle", "mailByHandle"])
+    await assert.rejects(q.room(accounts).at("ann")[method](), { code: "REFUSED", message: /idempotencyKey/ });
+
+  for (const write of [
+    (tx, key) => tx.in(q.keyspace("keys", key)).increment("n"),
+    (tx, key) => tx.in(q.keyspace("keys"), key).increment("n"),
+    (tx, key) => tx.in(q.log("log", key)).appendAtCommit(1),
+    (tx, key) => tx.room(accounts, key).at("bob").charge(),
+    (tx, key) => tx.table(users, key).at("t").insert({ id: 1 }),
+    (tx, key) => tx.queue(mails, key).add("hello"),
+  ]) {
+    const key = { idempotencyKey: String(write) };
+    const run = (tx) => write(tx, key);
+    await assert.rejects(q.transact(run), BAD_OPTION, String(write));
+    for (let round = 0; round < 2; round++) await q.transact(run, key);
+  }
+  for (let round = 0; round < 2; round++) assert.equal(await q.room(accounts, KEY).at("ann").charge(), 1);
+  assert.equal((await keys.get("n")).text, "2");
+  assert.ok((await keys.delete("n")).deleted);
 });

@@ -212,7 +212,8 @@ class App implements AppCode {
         state.requireLive();
         changes.isDeleted = true;
       },
-      room: (target) => {
+      room: (target, roomSurplus?: unknown) => {
+        refuseKey("c.room", roomSurplus);
         const { methods } = (this.#rooms.get(target.name) ?? notExported(target)).definition;
         const send = (key: string): never =>
           addCalls({}, methods, (method, input) => host.send(key, method, state.snapshotToSend(input))) as never;
@@ -223,7 +224,8 @@ class App implements AppCode {
           },
         };
       },
-      queue: (target) => {
+      queue: (target, surplus?: unknown) => {
+        refuseKey("c.queue", surplus);
         const queue = this.#queues.get(target.name) ?? notExported(target);
         return { add: (data, options) => this.#addJob(queue, state.snapshotToSend(data), options, host) };
       },

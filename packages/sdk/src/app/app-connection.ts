@@ -1,6 +1,6 @@
 /** The methods of a connection for the definitions of an application. */
 import { type AnyRoom, keyOfRoom, type QueueDefinition, type RoomDefinition, type TableDefinition } from "@quorate/app";
-import { argument, idempotencyKeyIn } from "@quorate/base";
+import { argument, guardHandle, idempotencyKeyIn, keyOptionsOf } from "@quorate/base";
 import { shareTimeLimit } from "@quorate/client";
 import { type RecordSender, TABLE_KEYSPACES, type Tenants } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
@@ -45,37 +45,18 @@ export function appMethods(
   const rooms = (): AllRooms => (allRooms ??= connectRooms(connection().client));
   const tenantsOf = (table: AnyTable): Tenants =>
     connection().tenants(TABLE_KEYSPACES + requireKind("table", table).name);
-  const transactionOf = (
-    run: TransactionRun,
-    options: CallOptions,
-    numberings: Numberings,
-    ownKey: string | undefined,
-  ): Transaction => ({
-    in: run.in,
-    room: (room) => deferredRooms(requireKind("room", room), rooms, run, ownKey) as never,
-    table(table) {
-      const tenants = tenantsOf(table);
-      return {
-        at(name, surplus?: unknown) {
-          warnOfOptions("at", surplus);
-          return deferredTable(
-            { table, keyspace: tenants.at(name), sender, preparations, transact, options },
-            run,
-            numberings,
-            unlessObeyed(surplus, ownKey),
-          ) as never;
-        },
-      };
-    },
-    queue: (queue) =>
-      deferredQueue(requireKind("queue", queue), partsOf(connection()).newId, (key, command) =>
-        run.in(rooms().at(key)).call(command),
-      ),
-  });
+  const parts = { connection, rooms, tenantsOf, sender, preparations, transact };
   return {
-    room: (room) => roomsClient(rooms(), requireKind("room", room)) as never,
-    table: (table) => tableClient({ table, sender, preparations, transact }, tenantsOf(table)) as never,
-    queue: (queue) => queueClient(connection(), requireKind("queue", queue)),
+    room: (room, surplus?: unknown) =>
+      guardHandle("q.room", roomsClient(rooms(), requireKind("room", room)), surplus) as never,
+    table: (table, surplus?: unknown) =>
+      guardHandle(
+        "q.table",
+        tableClient({ table, sender, preparations, transact }, tenantsOf(table)),
+        surplus,
+      ) as never,
+    queue: (queue, surplus?: unknown) =>
+      guardHandle("q.queue", queueClient(connection(), requireKind("queue", queue)), surplus),
     async schedule(name, options, run, ...more: readonly unknown[]) {
       if (more.length > 0)
         throw misuse("schedule takes its options before its function, as in { cron, timeZone, signal }.");
@@ -87,7 +68,7 @@ export function appMethods(
       let limits = callOptionsOf(options);
       if (key !== undefined && scope.current === null) limits = await awaitScope(connection(), scope, limits);
       const runAll = (each: TransactionRun, numberings: Numberings): ReturnType<typeof run> => {
-        const runFunction = (): ReturnType<typeof run> => run(transactionOf(each, limits, numberings, key));
+        const runFunction = (): ReturnType<typeof run> => run(transactionOf(parts, each, limits, numberings, key));
         if (key === undefined) return runFunction();
         const places = onceKeyspacesOf(scope.current!).map((name) => each.in(connection().keyspace(name)));
         return runOnce(places, key, runFunction);
@@ -96,6 +77,53 @@ export function appMethods(
         withPreparation(() => transact((each) => runAll(each, numberings), limits)),
       );
       return result.catch((error: unknown) => explainRoomError(error, null));
+    },
+  };
+}
+
+interface AppParts {
+  readonly connection: () => Quorate;
+  readonly rooms: () => AllRooms;
+  readonly tenantsOf: (table: AnyTable) => Tenants;
+  readonly sender: RecordSender;
+  readonly preparations: Preparations;
+  readonly transact: Transact;
+}
+
+function transactionOf(
+  { connection, rooms, tenantsOf, sender, preparations, transact }: AppParts,
+  run: TransactionRun,
+  options: CallOptions,
+  numberings: Numberings,
+  ownKey: string | undefined,
+): Transaction {
+  return {
+    in(target, surplus?: unknown) {
+      const unobeyed = unlessObeyed(surplus, ownKey) ?? unlessObeyed(keyOptionsOf(target), ownKey);
+      return guardHandle("tx.in", run.in(target), unobeyed, "throws");
+    },
+    room: (room, surplus?: unknown) =>
+      guardHandle("tx.room", deferredRooms(requireKind("room", room), rooms, run, ownKey), surplus) as never,
+    table(table, tableSurplus?: unknown) {
+      const tenants = tenantsOf(table);
+      const handle = {
+        at(name: string, surplus?: unknown) {
+          warnOfOptions("at", surplus);
+          return deferredTable(
+            { table, keyspace: tenants.at(name), sender, preparations, transact, options },
+            run,
+            numberings,
+            unlessObeyed(surplus, ownKey),
+          ) as never;
+        },
+      };
+      return guardHandle("tx.table", handle, unlessObeyed(tableSurplus, ownKey));
+    },
+    queue(queue, surplus?: unknown) {
+      const handle = deferredQueue(requireKind("queue", queue), partsOf(connection()).newId, (key, command) =>
+        run.in(rooms().at(key)).call(command),
+      );
+      return guardHandle("tx.queue", handle, unlessObeyed(surplus, ownKey), "throws");
     },
   };
 }

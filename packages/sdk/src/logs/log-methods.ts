@@ -1,5 +1,5 @@
 /** `q.log`: the public object, which checks its arguments. */
-import { argument, asWrite, Knob, QuorateError, refuseIdempotencyKey } from "@quorate/base";
+import { argument, asWrite, guardHandle, Knob, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
 import { CALL_OPTIONS, callOptionsOf, PARTICIPANT } from "@quorate/machine";
 import { storedKeyOf, USABLE_KEY } from "../app/idempotency-key.ts";
@@ -62,10 +62,14 @@ export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "re
     return appenders.get(log.name)!;
   };
   return {
-    log<Value>(name: string) {
+    log<Value>(name: string, surplus?: unknown) {
       argument.checkArguments("log", { name: NAME }, [name]);
       const log = new StoredLog(connection, name);
-      const created = createLog<Value>(log, () => appenderOf(log));
+      const created = guardHandle(
+        "q.log",
+        createLog<Value>(log, () => appenderOf(log)),
+        surplus,
+      );
       storedLogs.set(created, log);
       return created;
     },

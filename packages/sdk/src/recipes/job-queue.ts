@@ -1,4 +1,4 @@
-import { argument, asWrite, errorAfterWorkBegan, findJsonLoss, QuorateError, warn } from "@quorate/base";
+import { argument, asWrite, errorAfterWorkBegan, findJsonLoss, guardHandle, QuorateError, warn } from "@quorate/base";
 import { shareTimeLimit } from "@quorate/client";
 import { compare, type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
@@ -70,7 +70,8 @@ export interface JobQueue<T> {
  */
 export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
   argument.checkArguments("jobQueue", { name: NAME_RULE }, [name]);
-  return argument.withCheckedArguments("jobQueue", new KvJobQueue<T>(quorate, name) as JobQueue<T>, {
+  const queue = guardHandle<JobQueue<T>>("jobQueue", new KvJobQueue<T>(quorate, name), arguments[2]);
+  return argument.withCheckedArguments("jobQueue", queue, {
     add: asWrite({
       data: argument.anything,
       options: argument.options({

@@ -1,4 +1,4 @@
-import { argument, asWrite, onAbort, QuorateError } from "@quorate/base";
+import { argument, asWrite, guardHandle, onAbort, QuorateError } from "@quorate/base";
 import type { Kv } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { pauseAfter } from "./holding.ts";
@@ -60,7 +60,8 @@ const servedKvs = new WeakSet<Kv>();
 export function rateLimiter(quorate: Quorate, name: string, limit: RateLimit): RateLimiter {
   const fields = { limit: argument.wholeNumber(1, 1_000), periodMs: argument.wholeNumber(1) };
   argument.checkArguments("rateLimiter", { name: NAME_RULE, limit: argument.knownFields(fields) }, [name, limit]);
-  return new KvRateLimiter(quorate, name, limit);
+  const limiter = guardHandle("rateLimiter", new KvRateLimiter(quorate, name, limit), limit);
+  return guardHandle("rateLimiter", limiter, arguments[3]);
 }
 
 const TRY_ARGUMENTS = asWrite({});

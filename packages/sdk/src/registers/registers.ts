@@ -1,4 +1,4 @@
-import { argument, asWrite, type Outcome, QuorateError } from "@quorate/base";
+import { argument, asWrite, guardHandle, type Outcome, QuorateError } from "@quorate/base";
 import { limitWait } from "@quorate/client";
 import { KV_LIMITS, type Value } from "@quorate/kv";
 import { type CallOptions, defaultTimeoutOf } from "@quorate/machine";
@@ -87,7 +87,8 @@ export function registers(options: RegistersOptions): Registers {
   const timeoutMs: argument.ArgumentRule = (value) =>
     typeof value === "number" && value > 0 && value <= CALL_MS_MAX ? "" : `above 0 and at most ${CALL_MS_MAX}`;
   const callOptions = argument.options({ w: quorum, r: quorum, timeoutMs, signal: abortSignal });
-  return argument.withCheckedArguments<Registers>("registers", new QuorumRegisters(options), {
+  const handle = guardHandle("registers", new QuorumRegisters(options), options);
+  return argument.withCheckedArguments<Registers>("registers", handle, {
     get: { key, options: callOptions },
     put: asWrite({ key, value: argument.textOrBytes, options: callOptions }),
     delete: { key, options: callOptions },

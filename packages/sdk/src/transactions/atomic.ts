@@ -1,4 +1,4 @@
-import { argument, encodeWithMaps, refuseIdempotencyKey, type Uninferred } from "@quorate/base";
+import { argument, encodeWithMaps, keyOptionsOf, refuseIdempotencyKey, type Uninferred } from "@quorate/base";
 import {
   type CallOptions,
   mayPass,
@@ -97,6 +97,7 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
     added: readonly Command[],
   ): PlannedCommand<unknown>[] => {
     const participant = participantOf(context, `atomic.${method}`, target);
+    refuseIdempotencyKey(`the target of atomic.${method}`, keyOptionsOf(target));
     return added.map((command) => participant.plan(command));
   };
   const atomic: Atomic = {
