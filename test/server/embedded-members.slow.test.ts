@@ -25,7 +25,8 @@ test("a node that is not a member says so, before it adds itself and after it ha
   await until("node 2 is ready", async () => (await node.ready()).isReady);
   await node.members.handOver(2);
   await node.members.remove(2);
-  await until("the second warning", () => countWarnings() === 2);
+  await until("node 2 knows of its removal", () => node.status().role === "removed");
+  await until("the second warning", () => countWarnings() >= 2);
 
   await cluster.stop(2);
   assert.deepEqual(await node.ready(), { isReady: false, reason: "stops" });

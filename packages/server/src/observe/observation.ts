@@ -73,7 +73,7 @@ export class Observation implements ReplicaObserver, TransportObserver {
   #checkpointBeganMs = 0;
   /** `null` until the node has started. */
   #endpoint: string | null = null;
-  #isMember = true;
+  #isReportedOutside = false;
   #isDiskFull = false;
   #reportedFaultCount = 0;
   /** The differences between the settings of this node and of others at the last poll, in words. */
@@ -114,9 +114,9 @@ export class Observation implements ReplicaObserver, TransportObserver {
 
   #checkMembership(replica: Replica | null): void {
     if (replica === null || this.#endpoint === null) return;
-    const wasMember = this.#isMember;
-    this.#isMember = replica.state().role !== "removed";
-    if (wasMember && !this.#isMember) this.emit({ kind: "not-a-member", endpoint: this.#endpoint });
+    const isOutside = replica.state().role === "removed";
+    if (isOutside && !this.#isReportedOutside) this.emit({ kind: "not-a-member", endpoint: this.#endpoint });
+    this.#isReportedOutside = isOutside;
   }
 
   /** Polls the node once a second, until `stop` is called. */
@@ -222,6 +222,8 @@ export class Observation implements ReplicaObserver, TransportObserver {
 
   #membersChanged({ voters, nonVoters }: Members): void {
     const nodes = (members: Members["voters"]): readonly number[] => members.map(({ node }) => node);
+    // A node can be added and removed between two polls.
+    if (nodes([...voters, ...nonVoters]).includes(this.#node)) this.#isReportedOutside = false;
     this.emit({ kind: "members-changed", voters: nodes(voters), nonVoters: nodes(nonVoters) });
   }
 
