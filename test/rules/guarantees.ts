@@ -120,6 +120,42 @@ export const GUARANTEES: readonly Removal[] = [
     test: "test/model/locks.test.ts",
   },
   {
+    guarantee: "Interrupted work is not done",
+    without: "a function that returns after its signal counts as done",
+    patches: [
+      {
+        file: "packages/base/src/leased-runs.ts",
+        anchor: "signal.aborted && steps.isCommitted?.(result) !== true",
+        replacement: "false",
+      },
+    ],
+    test: "test/sdk/recipes/leased-runs.slow.test.ts",
+  },
+  {
+    guarantee: "Cleaning up keeps the result",
+    without: "a release that goes on in the background is reported as not applied",
+    patches: [
+      {
+        file: "packages/lock/src/client/errors.ts",
+        anchor: 'error.code, "unknown", message',
+        replacement: 'error.code, "not-applied", message',
+      },
+    ],
+    test: "test/sdk/recipes/leased-runs.slow.test.ts",
+  },
+  {
+    guarantee: "Closing waits for functions",
+    without: "a client frees its locks while their functions run",
+    patches: [
+      {
+        file: "packages/base/src/leased-runs.ts",
+        anchor: "this.#waitUntilIdle(clock).then(closeClient)",
+        replacement: "closeClient()",
+      },
+    ],
+    test: "test/sdk/recipes/leased-runs.slow.test.ts",
+  },
+  {
     guarantee: "Jobs",
     without: "a completion is not recorded, so the next attempt repeats it",
     patches: [

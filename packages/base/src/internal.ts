@@ -77,6 +77,7 @@ export { defaultLimits, describeRange, usableLimits } from "./limits.ts";
 export { nameNodes } from "./name-nodes.ts";
 export { namedLimits } from "./named-limits.ts";
 export { nearMissesOf } from "./near-miss.ts";
+export { LEASED_RUNS, LeasedRuns, leasedRunsOf } from "./leased-runs.ts";
 export { forwardAbort, onAbort } from "./on-abort.ts";
 export { plainBytes } from "./plain-bytes.ts";
 export { errorAfterWorkBegan, errorAfterWorkEnded } from "./work-outcome.ts";

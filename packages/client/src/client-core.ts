@@ -11,7 +11,7 @@
  * - A session ends locally before its `close` is sent (rule 25).
  * - No call is sent from then on until the page returns. A retry loop would otherwise take a lock into the cache.
  */
-import { argument, LeaseClock } from "@quorate/base";
+import { argument, LeaseClock, LEASED_RUNS, LeasedRuns } from "@quorate/base";
 import { type Caller, DRIFT_DEFAULT, LINEAGE } from "@quorate/machine";
 import { CALLER_ARGUMENTS } from "./caller-arguments.ts";
 import type { ClientOptions, FollowPage } from "./client-options.ts";
@@ -27,7 +27,9 @@ import { WakeUps } from "./wake-ups.ts";
 export function createMainCaller(options: ClientOptions, followPage?: FollowPage): Caller & { close(): Promise<void> } {
   const core = new ClientCore(options, followPage);
   const caller = argument.withCheckedArguments("client", core.main as Caller, CALLER_ARGUMENTS, ["watch"]);
-  return Object.assign(caller, { close: () => core.close(), [LINEAGE]: core.main.lineage });
+  const runs = new LeasedRuns();
+  const close = (): Promise<void> => runs.close(options.clock, () => core.close());
+  return Object.assign(caller, { close, [LEASED_RUNS]: runs, [LINEAGE]: core.main.lineage });
 }
 
 export class ClientCore {

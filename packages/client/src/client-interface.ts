@@ -68,7 +68,8 @@ export interface Client extends Caller, AsyncClosable {
   /** Returns every known endpoint with the state of its connection. */
   endpoints(): readonly EndpointStatus[];
   /**
-   * Closes the client. First, all open calls fail with `CLOSED`. Then the client asks the log to
+   * Closes the client. If functions run under its locks, it first aborts them, and waits up to 5 s for them.
+   * Next, all open calls fail with `CLOSED`. Then the client asks the log to
    * close the session, and closes its connections. It closes its sessions
    * in other groups, too, unless they expire by themselves.
    */

@@ -1,4 +1,4 @@
-import { argument, QuorateError, type RequestId } from "@quorate/base";
+import { argument, LEASED_RUNS, LeasedRuns, QuorateError, type RequestId } from "@quorate/base";
 import {
   type CallOptions,
   LINEAGE,
@@ -34,25 +34,28 @@ export function createHostedClient(options: ClientOptions, host: ClientHost): Cl
       "A client needs one endpoint at least, for example ws://127.0.0.1:7001.",
     );
   }
-  const client = new EndpointClient(options, host);
+  const runs = new LeasedRuns();
+  const client = new EndpointClient(options, host, runs);
   const checked = argument.withCheckedArguments("client", client as Omit<Client, "groups">, CLIENT_ARGUMENTS, [
     "watch",
   ]);
   const { groups } = client;
-  return Object.assign(checked, { groups, [LINEAGE]: groups.main.lineage });
+  return Object.assign(checked, { groups, [LEASED_RUNS]: runs, [LINEAGE]: groups.main.lineage });
 }
 
 class EndpointClient implements Client {
   readonly groups: GroupClients;
   readonly #core: ClientCore;
   readonly #host: ClientHost;
+  readonly #runs: LeasedRuns;
   readonly #endpointRequests: EndpointRequests;
 
-  constructor(options: ClientOptions, host: ClientHost) {
+  constructor(options: ClientOptions, host: ClientHost, runs: LeasedRuns) {
     const core = new ClientCore(options, host.followPage);
     const { clock, seed, limits, endpoints, wakeAt } = core.mainOptions;
     this.#core = core;
     this.#host = host;
+    this.#runs = runs;
     this.groups = new GroupClients({
       core,
       askForMap: (callOptions) => this.#endpointRequests.askForMap(callOptions),
@@ -121,9 +124,11 @@ class EndpointClient implements Client {
   }
 
   close(): Promise<void> {
-    this.#endpointRequests.close();
-    this.groups.close();
-    return this.#core.close();
+    return this.#runs.close(this.#core.mainOptions.clock, () => {
+      this.#endpointRequests.close();
+      this.groups.close();
+      return this.#core.close();
+    });
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -14,7 +14,7 @@ export interface QuorateLite extends AsyncClosable {
   readonly client: Caller;
   /** Name of this client in lock listings. */
   readonly owner: string;
-  /** Ends the session, then closes the connections. */
+  /** Aborts the functions of `withLock`, and waits up to 5 s for them. Then ends the session, and closes the connections. */
   close(): Promise<void>;
 }
 

@@ -179,6 +179,9 @@ export interface Quorate extends AsyncClosable {
   /**
    * Ends the session, then closes the connections. Ephemeral keys are deleted immediately. Locks
    * that were not released become free after their lock delay, a second by default.
+   *
+   * Before that, it aborts the signals of the functions that run under locks, elections, queues, schedules and actors,
+   * and waits up to 5 s for them to end.
    */
   close(): Promise<void>;
 }

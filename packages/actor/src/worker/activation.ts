@@ -63,7 +63,7 @@ export class Activation {
       const { resource } = (this.#loaded ??= await this.#load(before));
       const callId = `${call.caller}-${call.number}`;
       // Each run gets a copy of the state, so that a failed one leaves nothing behind.
-      const returned: unknown = await this.#run("handle", ownership.lost, (context) =>
+      const returned: unknown = await this.#runLeased("handle", (context) =>
         functions.handle(decodeCbor(before), decoded, { ...context, callId, resource }),
       );
       const subject = nameActor(name, this.#key);
@@ -86,7 +86,7 @@ export class Activation {
     const { functions } = this.#definition;
     if (functions.load === undefined) return { resource: undefined };
     try {
-      const resource = await this.#run("load", this.ownership.lost, (context) => {
+      const resource = await this.#runLeased("load", (context) => {
         return (this.#loading = Promise.resolve(functions.load!(decodeCbor(state), context)));
       });
       return { resource };
@@ -101,7 +101,24 @@ export class Activation {
     const { functions } = this.#definition;
     if (functions.unload === undefined) return;
     // `#run` reports the error.
-    await this.#run("unload", undefined, (context) => functions.unload!(resource, context)).catch(ignore);
+    await this.#run("unload", undefined, new AbortController(), (context) =>
+      functions.unload!(resource, context),
+    ).catch(ignore);
+  }
+
+  /** Runs a function that needs the actor. If the client closes meanwhile, the caller tries another worker. */
+  async #runLeased<T>(name: string, run: (context: ActorContext) => T | Promise<T>): Promise<T> {
+    const { runs, url } = this.#parts;
+    const stop = new AbortController();
+    const { signal } = stop;
+    const interrupt = (): void =>
+      stop.abort(new QuorateError("CLOSED", "not-applied", `The client of the worker at ${url} is closed.`));
+    try {
+      return await runs.run({ signal, interrupt }, { work: () => this.#run(name, this.ownership.lost, stop, run) });
+    } catch (error) {
+      // The outcome of an actor's call describes only its state, which an interrupted run leaves as it was.
+      throw signal.aborted ? signal.reason : error;
+    }
   }
 
   /**
@@ -111,11 +128,11 @@ export class Activation {
   async #run<T>(
     name: string,
     lost: AbortSignal | undefined,
+    stop: AbortController,
     run: (context: ActorContext) => T | Promise<T>,
   ): Promise<T> {
     const { ownership } = this;
     const { timeoutMs } = this.#definition;
-    const stop = new AbortController();
     const running = (async () => {
       try {
         if (lost?.aborted === true) return undefined as never;

@@ -1,4 +1,4 @@
-import type { Clock, Codec, LeaseClock, QuorateError } from "@quorate/base";
+import type { Clock, Codec, LeaseClock, LeasedRuns, QuorateError } from "@quorate/base";
 import type { Caller } from "@quorate/machine";
 import type { Command, Result } from "../machine/command.ts";
 
@@ -12,6 +12,8 @@ export interface WorkerContext {
   readonly leaseMs: number;
   readonly idleMs: number;
   clusterId(): number | undefined;
+  /** Those of the client, whose `close` waits for them. */
+  readonly runs: LeasedRuns;
   /** Returns the caller of a key of the machine. Its session must end with the client. */
   callerOf(storedKey: string): Caller;
   /** Reads whether a worker at `url` is announced for an actor. */

@@ -77,7 +77,7 @@ class LockElection implements Election {
       held,
       proclaim: (next, callOptions = {}) => this.#proclaim(held, next, callOptions),
       resign: () => held.release(),
-      [Symbol.asyncDispose]: () => held.release(),
+      [Symbol.asyncDispose]: () => held[Symbol.asyncDispose](),
     };
   }
 

@@ -30,6 +30,19 @@ export function refusedError(reason: LockRefusal, locks: string): QuorateError {
   return new QuorateError(code, "not-applied", `Acquiring ${locks}: ${words}`, { reason, lock: locks });
 }
 
+/** Creates the error for an acquisition whose client has begun to close. */
+export function closingError(locks: string): QuorateError {
+  const message = `Acquiring ${locks}: the client is closed. Make a new one.`;
+  return new QuorateError("CLOSED", "not-applied", message, { lock: locks });
+}
+
+/** Returns what a failed release throws. It goes on in the background, so it is never `not-applied`. */
+export function pendingReleaseError(locks: string, error: unknown): unknown {
+  if (!(error instanceof QuorateError) || error.outcome !== "not-applied") return error;
+  const message = `${error.message} (The release of ${locks} goes on in the background. Do not repeat the work under the lock.)`;
+  return new QuorateError(error.code, "unknown", message, error.detail, null, error);
+}
+
 /** Creates the error for a lock that is not held. */
 export function lostError(locks: string, token: number, why: string, cause?: unknown): QuorateError {
   return new QuorateError(

@@ -1,10 +1,10 @@
-import type { AsyncClosable, LeaseTime } from "@quorate/base";
+import { type AsyncClosable, type LeaseTime, QuorateError } from "@quorate/base";
 import { LocalLease, localLeaseMs } from "@quorate/machine";
 
 import { encodeCommand, decodeResult } from "../machine/command.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import type { ClaimStatus } from "../machine/status.ts";
-import { inDoubtError, lostError, unexpectedAnswerError } from "./errors.ts";
+import { inDoubtError, lostError, pendingReleaseError, unexpectedAnswerError } from "./errors.ts";
 import { CHECK_MS, type ClaimConfirmer, type ConfirmedClaim } from "./claim-confirmer.ts";
 
 /**
@@ -15,6 +15,18 @@ export const JEOPARDY_FRACTION: number = 1 / 3;
 
 /** Why a released lock is not held, if it was held until then. */
 const WAS_RELEASED = "it was released";
+
+/** See `interruptHolder`. It is not a method, because users get the class. */
+const interruptedLocks = new WeakSet<HeldLock>();
+
+/**
+ * Tells the holder that its lock is lost, because its client closes. The log keeps the claim until the session ends, so
+ * no other client gets the lock while the holder winds down.
+ */
+export function interruptHolder(held: HeldLock): void {
+  interruptedLocks.add(held);
+  held.checkClocks();
+}
 
 /**
  * State of a lock that was acquired. It changes between `held` and `jeopardy`, and ends as `lost`
@@ -167,9 +179,9 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
    * Releases the lock. The state becomes `released` immediately, before the request is sent. Safe
    * to call in any state, and more than once.
    *
-   * Resolves once the log has applied the release. If the request fails, the promise rejects, and
-   * the release is retried in the background while the session lives. An overloaded client never
-   * sheds a release, which waits behind the earlier calls for as long as these get answers.
+   * Resolves once the log has applied the release. If the request fails, the promise rejects with the outcome
+   * `unknown`, and the release is retried in the background while the session lives. An overloaded client
+   * never sheds a release, which waits behind the earlier calls for as long as these get answers.
    */
   release(): Promise<void> {
     this.checkClocks();
@@ -182,9 +194,14 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     return this.#releasing;
   }
 
-  /** Releases the lock at the end of an `await using` block. */
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.release();
+  /** Releases the lock at the end of an `await using` block. Does not throw if the release goes on in the background. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    try {
+      await this.release();
+    } catch (error) {
+      // This error would replace the result of the block.
+      if (!(error instanceof QuorateError) || error.outcome !== "unknown") throw error;
+    }
   }
 
   /** Called by the `ClaimConfirmer` with the log's answer to a request that was sent at `sent`. */
@@ -210,6 +227,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     if (this.#isOver()) return;
     const { lease } = this.#confirmer;
     if (lease.ended.aborted) return this.#markLost("its session is over");
+    if (interruptedLocks.has(this)) return this.#markLost("its client is closing");
     const endsInMs = Math.min(lease.endsInMs(), this.#localLease.endsInMs());
     if (!(endsInMs > 0)) return this.#markLost("the log did not confirm it in time");
     const leftMs = this.#leaseLeftMs();
@@ -258,7 +276,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     // If the session is still alive, the log would keep the lock for this holder, which must not
     // use it any more. So cancel the claim. The log then frees the lock without a lock delay, so
     // wait for this time here: requests that the holder has already sent may still arrive.
-    this.#confirmer.withdraw(this.claim, this.#delayMs);
+    if (!interruptedLocks.has(this)) this.#confirmer.withdraw(this.claim, this.#delayMs);
     this.#notifyListeners();
   }
 
@@ -293,7 +311,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
       // If the session has ended, the log has released the lock.
       if (confirmer.lease.ended.aborted) return;
       confirmer.withdraw(claim);
-      throw error;
+      throw pendingReleaseError(this.names.join(", "), error);
     }
   }
 }

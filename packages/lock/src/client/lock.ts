@@ -3,6 +3,8 @@ import {
   type Clock,
   errorAfterWorkBegan,
   isFirstWarning,
+  type LeasedRuns,
+  leasedRunsOf,
   QuorateError,
   waitBriefly,
   warn,
@@ -25,8 +27,8 @@ import { decodeAnswer, type AuditEntry, type LockAnswer, type LockQuery, encodeQ
 import { ClaimConfirmer } from "./claim-confirmer.ts";
 import { acquireClaim, type Acquisition } from "./acquire.ts";
 import { LOCK_ARGUMENTS, LOCK_CLIENT_ARGUMENTS } from "./arguments.ts";
-import { unexpectedAnswerError } from "./errors.ts";
-import type { HeldLock } from "./held-lock.ts";
+import { closingError, unexpectedAnswerError } from "./errors.ts";
+import { type HeldLock, interruptHolder } from "./held-lock.ts";
 import type { AcquireOptions, ForceOptions, IfAvailableOptions, LockClient, LockListing } from "./lock-client.ts";
 import { SharedListings } from "./shared-listings.ts";
 
@@ -80,11 +82,13 @@ class CallerLocks implements LockClient {
   readonly #owner: Uint8Array;
   readonly #confirmers = new WeakMap<SessionLease, ClaimConfirmer>();
   readonly #listings: SharedListings;
+  readonly #runs: LeasedRuns;
 
   constructor(caller: Caller, clock: Clock, { drift = DRIFT_DEFAULT, owner = "" }: LockClientOptions) {
     this.#caller = caller;
     this.#clock = clock;
     this.#drift = drift;
+    this.#runs = leasedRunsOf(caller);
     this.#listings = new SharedListings(clock, (name, limits) => this.describe(name, limits));
     this.#defaultTimeoutMs = defaultTimeoutOf(caller);
     this.#owner = new TextEncoder().encode(owner);
@@ -109,29 +113,21 @@ class CallerLocks implements LockClient {
   ): Promise<T | null> {
     const held = await (options.ifAvailable ? this.tryAcquire(names, options) : this.acquire(names, options));
     if (held === null) return null;
+    const lease = { signal: held.signal, interrupt: (): void => interruptHolder(held) };
+    let hasBegun = false;
     try {
-      return await this.#workAndRelease(held, work, options);
+      const result = await this.#runs.run(lease, {
+        work: () => {
+          hasBegun = true;
+          return work(held);
+        },
+        cleanUp: () => waitBriefly(this.#clock, options.signal, this.#release(held), () => undefined),
+      });
+      held.assertHeldUntilRelease();
+      return result;
     } catch (error) {
-      throw errorAfterWorkBegan(error);
+      throw hasBegun ? errorAfterWorkBegan(error) : error;
     }
-  }
-
-  async #workAndRelease<T>(held: HeldLock, work: Work<T>, options: AcquireOptions): Promise<T> {
-    const release = (): Promise<void> => waitBriefly(this.#clock, options.signal, this.#release(held), () => undefined);
-    let result: T;
-    try {
-      result = await work(held);
-    } catch (error) {
-      // Throw the error of `work`, not that of the release. A failed release is retried in the
-      // background.
-      await release();
-      throw error;
-    }
-    // Ignore a failed release, which is retried in the background. It only matters whether the lock
-    // was held until `work` ended.
-    await release();
-    held.assertHeldUntilRelease();
-    return result;
   }
 
   /** Never rejects. Waits for at most the default timeout, although a release behind a backlog takes longer. */
@@ -178,7 +174,7 @@ class CallerLocks implements LockClient {
     return (await this.#ask("audit", { kind: "audit" }, options)).answer.entries;
   }
 
-  #acquire(
+  async #acquire(
     names: string | readonly string[],
     options: AcquireOptions,
     ifBusy: Acquisition["ifBusy"],
@@ -188,9 +184,10 @@ class CallerLocks implements LockClient {
     const drift = this.#drift;
     const { delayMs = DELAY_MS_DEFAULT, value = this.#owner, timeoutMs = this.#defaultTimeoutMs, signal } = options;
     const wants = createWants(typeof names === "string" ? [names] : names, options);
+    if (this.#runs.isClosing) throw closingError(wants.map((want) => want.lock).join(", "));
     const claim = (claimNumbers.get(caller) ?? 0) + 1;
     claimNumbers.set(caller, claim);
-    return acquireClaim({
+    const held = await acquireClaim({
       caller,
       clock,
       getConfirmer: (lease) => this.#getConfirmer(lease),
@@ -205,6 +202,9 @@ class CallerLocks implements LockClient {
       onDelayed: options.onDelayed,
       drift,
     });
+    if (held === null || !this.#runs.isClosing) return held;
+    void this.#release(held);
+    throw closingError(held.names.join(", "));
   }
 
   #getConfirmer(lease: SessionLease): ClaimConfirmer {

@@ -8,7 +8,7 @@ import {
   requestCodec,
   Worker,
 } from "@quorate/actor";
-import { argument, type AsyncClosable, onAbort, QuorateError, reasonOf, warn } from "@quorate/base";
+import { argument, type AsyncClosable, leasedRunsOf, onAbort, QuorateError, reasonOf, warn } from "@quorate/base";
 import { clusterOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { CONNECTION_RULE, partsOf } from "../connection-parts.ts";
@@ -98,6 +98,7 @@ export async function serveActors(
       url,
       leaseMs,
       idleMs,
+      runs: leasedRunsOf(client),
       clusterId: () => clusterOf(client)?.id,
       callerOf: (key) => client.groups.callerOf(ACTORS_MACHINE, key, { endsWithClient: true }),
       isAnnounced: async (actor, other) =>

@@ -6,7 +6,7 @@ import type { Quorate } from "../connection.ts";
 import { isTransient } from "../recipes/holding.ts";
 import type { Job } from "../recipes/job.ts";
 import { jobQueue, runWorker } from "../recipes/job-queue.ts";
-import type { JobRunner } from "../recipes/job-worker.ts";
+import { COMMITTED, type JobRunner } from "../recipes/job-worker.ts";
 import { misuse } from "../transactions/arguments.ts";
 import { ONCE_TTL_MS } from "./once.ts";
 import type { Queue, QueueJob } from "./queue-types.ts";
@@ -88,8 +88,8 @@ class CompletingRunner<Data> implements JobRunner<Data> {
     this.#handle = handle;
   }
 
-  async run(job: Job<Data>, signal: AbortSignal, key: string): Promise<void> {
-    if (job.attempt > 1 && (await this.#endings.get(key, { signal }))?.text === COMPLETED) return;
+  async run(job: Job<Data>, signal: AbortSignal, key: string): Promise<typeof COMMITTED | null> {
+    if (job.attempt > 1 && (await this.#endings.get(key, { signal }))?.text === COMPLETED) return COMMITTED;
     let completion: Promise<void> | undefined;
     const complete: QueueJob<Data>["complete"] = (run) => {
       if (completion !== undefined) throw misuse("complete: it may be called only once for a job.");
@@ -99,8 +99,13 @@ class CompletingRunner<Data> implements JobRunner<Data> {
       return completion;
     };
     await this.#handle({ ...job, complete }, signal);
+    if (completion === undefined) {
+      // A later call of `complete` must fail.
+      completion = Promise.resolve();
+      return null;
+    }
     await completion;
-    completion ??= Promise.resolve();
+    return COMMITTED;
   }
 
   /** Keeps a slow worker from completing a job that an operator sees as failed, and may start again. */

@@ -1,4 +1,14 @@
-import { argument, asWrite, type AsyncClosable, forwardAbort, onAbort, QuorateError, waitBriefly } from "@quorate/base";
+import {
+  argument,
+  asWrite,
+  type AsyncClosable,
+  forwardAbort,
+  hasCode,
+  onAbort,
+  QuorateError,
+  waitBriefly,
+  warn,
+} from "@quorate/base";
 import { compare, type FollowedMap, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
@@ -98,8 +108,15 @@ class KeptAnnouncement implements Announcement {
       .commit({ timeoutMs: 0 });
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
+  /** An error of the cluster must not replace the result of the `await using` block. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    try {
+      await this.close();
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      // The key ends with its session.
+      if (!hasCode(error, "CLOSED", "SESSION_ENDED")) warn(error);
+    }
   }
 
   /**

@@ -1,5 +1,5 @@
-import { hasClass, hasCode, isOutage, onAbort, QuorateError, waitBriefly } from "@quorate/base";
-import type { HeldLock } from "@quorate/lock";
+import { hasClass, hasCode, isOutage, leasedRunsOf, onAbort, QuorateError, waitBriefly } from "@quorate/base";
+import { type HeldLock, interruptHolder } from "@quorate/lock";
 import type { Quorate } from "../connection.ts";
 import { PLATFORM_TOOLS, type RecipeTools, toolsOf } from "./tools.ts";
 
@@ -105,30 +105,33 @@ export async function whileHolding(
       continue;
     }
     wasServed = true;
-    if (await runHolding(toolsOf(quorate), held, signal, work)) return;
+    if (await runHolding(quorate, held, signal, work)) return;
   }
 }
 
-/** Runs `work` and releases the lock. Returns whether the lock was held until `work` ended. */
+/** Runs `work` and releases the lock. Returns whether `work` has ended without being told to stop. */
 async function runHolding(
-  { clock }: RecipeTools,
+  quorate: Pick<Quorate, "client">,
   held: HeldLock,
   signal: AbortSignal,
   work: (stop: AbortSignal, held: HeldLock) => Promise<void>,
 ): Promise<boolean> {
   const guard = new HoldingGuard(held);
+  // Read before the release, during which the caller may stop.
+  let isStopped = true;
   try {
-    // Do not start `work` if `signal` aborted just as the lock was granted, or if the reply came so
-    // late that the lock may expire soon.
-    if (guard.mayContinue() && !signal.aborted) await work(guard.signal, held);
-    return guard.mayContinue();
+    await leasedRunsOf(quorate.client).run(guard, {
+      // `signal` may have aborted just as the lock was granted.
+      work: () => (signal.aborted ? undefined : work(guard.signal, held)),
+      cleanUp: () => {
+        isStopped = !guard.mayContinue() || signal.aborted;
+        return waitBriefly(toolsOf(quorate).clock, signal, guard.release(), () => undefined);
+      },
+    });
   } catch (error) {
-    const isStopped = !guard.mayContinue() || signal.aborted;
     if (!isStopped || !isInterruption(error)) throw error;
-    return false;
-  } finally {
-    await waitBriefly(clock, signal, guard.release(), () => undefined);
   }
+  return !isStopped;
 }
 
 /** Returns whether `work` may have thrown `error` because it was stopped or lost the connection. */
@@ -168,8 +171,15 @@ export class HoldingGuard {
     // clocks. The work must stop in this case, too. If this is a virtual machine, it may have been
     // paused, and another client may have the lock by now.
     const mustEnd = state === "jeopardy" || state === "lost";
-    if (mustEnd && !this.#stop.signal.aborted) this.#stop.abort(mustStopError(this.#held));
+    if (mustEnd && !this.#stop.signal.aborted)
+      this.#stop.abort(mustStopError(this.#held, "the cluster no longer confirms the lock"));
     return !this.#stop.signal.aborted;
+  }
+
+  /** Called when the client closes. */
+  interrupt(): void {
+    this.#stop.abort(mustStopError(this.#held, "its client is closing"));
+    interruptHolder(this.#held);
   }
 
   /**
@@ -182,8 +192,8 @@ export class HoldingGuard {
   }
 }
 
-function mustStopError({ names, token }: HeldLock): QuorateError {
+function mustStopError({ names, token }: HeldLock, why: string): QuorateError {
   const lock = names.join(", ");
-  const message = `The work under ${lock} must stop: the cluster no longer confirms the lock, so another client may get it soon.`;
+  const message = `The work under ${lock} must stop: ${why}, so another client may get the lock soon.`;
   return new QuorateError("LOCK_LOST", "not-applied", message, { lock, token });
 }

@@ -1,4 +1,14 @@
-import { backoffMs, describeThrown, forwardAbort, Knob, onAbort, QuorateError, waitBriefly, warn } from "@quorate/base";
+import {
+  backoffMs,
+  describeThrown,
+  forwardAbort,
+  Knob,
+  leasedRunsOf,
+  onAbort,
+  QuorateError,
+  waitBriefly,
+  warn,
+} from "@quorate/base";
 import {
   compare,
   type FollowedMap,
@@ -19,9 +29,12 @@ import type { JobKeys } from "./job-keys.ts";
 import { operationsIn, parseJob, removeLabel, storeFailure } from "./stored-job.ts";
 import { type RecipeTools, toolsOf } from "./tools.ts";
 
+/** What a runner returns if the cluster already knows that the job is done. */
+export const COMMITTED: unique symbol = Symbol("committed");
+
 /** What a worker does with its jobs. `identity` names one job for good; its number repeats after a restore. */
 export interface JobRunner<T> {
-  /** Returns what a `JobHandler` may. */
+  /** Returns what a `JobHandler` may, or `COMMITTED`. */
   run(job: Job<T>, signal: AbortSignal, identity: string): unknown;
   /** Called before a job fails for good. Returns false if it has succeeded after all. */
   giveUp?(identity: string): Promise<boolean>;
@@ -51,8 +64,6 @@ class StoppedError extends QuorateError {
     super("ABORTED", "unknown", message, { job: id });
   }
 }
-
-const EXPIRED = Symbol("expired");
 
 /** Longest pause between two attempts, in milliseconds. */
 const RETRY_MS_MAX = 3_600_000;
@@ -259,9 +270,14 @@ export class JobWorker<T> {
     try {
       if (parsed instanceof Error) throw parsed;
       if (attempt > this.#options.attemptsMax) throw new Error("its workers died or took too long");
-      const returned = await Promise.race([this.#runner.run(job, limit.signal, identityOf(claim)), limit.expired]);
-      if (returned === EXPIRED) throw tooLateError(job.id);
-      if (!(await this.#waitBriefly(this.#finish(claim, operationsIn(returned)), job.id))) throw tooLateError(job.id);
+      await leasedRunsOf(this.#quorate.client).run(limit, {
+        work: () => Promise.race([this.#runner.run(job, limit.signal, identityOf(claim)), limit.expired]),
+        isCommitted: (returned) => returned === COMMITTED,
+        record: async (returned) => {
+          if (!(await this.#waitBriefly(this.#finish(claim, operationsIn(returned)), job.id)))
+            throw tooLateError(job.id);
+        },
+      });
     } catch (thrown) {
       const error = toError(thrown);
       const isFinal = parsed instanceof Error || attempt >= this.#options.attemptsMax;
@@ -365,16 +381,16 @@ function limitJob(
   localLease: LocalLease,
   lost: AbortSignal,
   id: number,
-): { readonly signal: AbortSignal; readonly expired: Promise<typeof EXPIRED>; stop(): void } {
+): { readonly signal: AbortSignal; readonly expired: Promise<void>; interrupt(): void; stop(): void } {
   const controller = new AbortController();
   let cancel = (): void => undefined;
-  const expired = new Promise<typeof EXPIRED>((resolve) => {
+  const expired = new Promise<void>((resolve) => {
     const check = (): void => {
       const leftMs = localLease.remainingMs();
       if (leftMs > 0) cancel = clock.after(leftMs, check);
       else {
         controller.abort(tooLateError(id));
-        resolve(EXPIRED);
+        resolve();
       }
     };
     check();
@@ -384,7 +400,9 @@ function limitJob(
     cancel();
     stopForwarding();
   };
-  return { signal: controller.signal, expired, stop };
+  // The worker's own run is interrupted first, which aborts `lost`.
+  const interrupt = (): void => controller.abort(lost.reason);
+  return { signal: controller.signal, expired, interrupt, stop };
 }
 
 function toError(thrown: unknown): Error {

@@ -15,9 +15,9 @@ export interface Job<T> {
  * Other effects may happen again, if the process dies before the job is removed. If the handler
  * throws, the job is tried again later.
  *
- * `signal` aborts when another worker may take the job, because this attempt took too long or the
- * cluster cannot be reached. The result of this attempt is then ignored. At the time limit, the
- * worker goes on without waiting for the handler.
+ * `signal` aborts when another worker may take the job, because this attempt took too long, the
+ * cluster cannot be reached, or the client closes. The attempt then fails, even if the handler returns.
+ * At the time limit, the worker goes on without waiting for the handler.
  */
 export type JobHandler<T> = (
   job: Job<T>,

@@ -1,4 +1,4 @@
-import { argument, asWrite, errorAfterWorkBegan, errorAfterWorkEnded, QuorateError } from "@quorate/base";
+import { argument, asWrite, errorAfterWorkBegan, errorAfterWorkEnded, leasedRunsOf, QuorateError } from "@quorate/base";
 import { limitWait, shareTimeLimit } from "@quorate/client";
 import type { AcquireOptions, HeldLock } from "@quorate/lock";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
@@ -28,7 +28,7 @@ const OPTIONS = argument.options({ ...CALL_OPTIONS, delayMs: argument.anything }
  * @param job - should end when its signal aborts, because another machine may then run the job
  * soon.
  * @param options - limit the requests before the job. The lock stays until `job` ends, so that no second run overlaps it.
- * @throws what `job` throws, and QuorateError `LOCK_LOST` if the run could not be recorded, because
+ * @throws what `job` throws, and QuorateError `LOCK_LOST` if the signal of `job` aborted before it returned, or
  *   the lock was lost. In both cases, the job is due again. The outcome `not-applied` means that `job` has not begun.
  * @example
  * ```ts
@@ -66,12 +66,18 @@ export async function oncePer(
       : checkPeriod(quorate, held, periodMs, remaining()));
     // The lock may have been lost while `checkPeriod` waited for the cluster.
     if (!period.isDue || !guard.mayContinue()) return false;
-    hasBegun = true;
-    await job(guard.signal, held);
-    const isRecorded = await period.record().catch((error: unknown) => {
-      throw errorAfterWorkEnded(error);
+    await leasedRunsOf(quorate.client).run(guard, {
+      work: () => {
+        hasBegun = true;
+        return job(guard.signal, held);
+      },
+      record: async () => {
+        const isRecorded = await period.record().catch((error: unknown) => {
+          throw errorAfterWorkEnded(error);
+        });
+        if (!isRecorded) throw notRecordedError(name, held.token);
+      },
     });
-    if (!isRecorded) throw notRecordedError(name, held.token);
     return true;
   } catch (error) {
     throw hasBegun ? errorAfterWorkBegan(error) : error;

@@ -1,6 +1,6 @@
 import { constants } from "node:os";
 
-import { QuorateError, waitBriefly } from "@quorate/base";
+import { isOutage, QuorateError, waitBriefly } from "@quorate/base";
 import type { HeldLock, LockClient, LockListing } from "@quorate/lock";
 import { createNodeClock } from "@quorate/log/node";
 import type { CallOptions } from "@quorate/machine";
@@ -106,18 +106,21 @@ async function acquireAndRun(
   if (oncePer === undefined) return runHolding(held, command);
   const period = await checkPeriod(quorate, held, oncePer, timeoutOf(options));
   if (!period.isDue) {
-    await held.release();
+    await release(held);
     const { startedAtMs, by } = period.last;
     const at = new Date(startedAtMs).toISOString();
     if (!options.quiet) printMessage(`${name} has already run in this period, at ${at} on ${by}`);
     return 0;
   }
-  return runHolding(held, command, async () => {
+  return runHolding(held, command, async (wasInterrupted) => {
+    // A command may obey a signal by exiting with 0.
+    if (wasInterrupted)
+      return printMessage(`the command was told to stop, so the run was not recorded: ${name} is still due`);
     try {
       if (await period.record()) return;
     } catch (error) {
       // The exit code for a missing cluster would tell a script that the command has not run.
-      if (!isTransient(error)) throw error;
+      if (!isTransient(error) && !isOutage(error)) throw error;
       return printMessage(
         `the cluster did not confirm the run, so ${name} may run again in this period: ${(error as Error).message}`,
       );
@@ -239,12 +242,13 @@ function describeHolders({ occupants, logTimeMs }: LockListing): string {
  *   clock and the uptime. Either somebody has set the wall clock, or this virtual machine was
  *   paused. When the cluster confirms the lock again, the command gets SIGCONT.
  *
- * @param onSuccess - called before the release if the command exits with 0.
+ * @param onSuccess - called before the release if the command exits with 0. It learns whether one of
+ *   `END_SIGNALS` has arrived.
  */
 async function runHolding(
   held: HeldLock,
   command: readonly string[],
-  onSuccess: () => Promise<void> = () => Promise.resolve(),
+  onSuccess: (wasInterrupted: boolean) => Promise<void> = () => Promise.resolve(),
 ): Promise<number> {
   const atTerminal = sharesTerminal();
   const stop = new AbortController();
@@ -275,7 +279,7 @@ async function runHolding(
   if (isLost || (code > SIGNAL_EXIT_CODE && code < SIGNAL_EXIT_CODE + 32)) await guardedCommand.kill();
   guardedCommand.release();
   for (const signal of FORWARDED_SIGNALS) process.off(signal, forward);
-  if (code === 0 && !isLost) await onSuccess();
+  if (code === 0 && !isLost) await onSuccess(stop.signal.aborted);
   await waitBriefly(createNodeClock(), stop.signal, release(held), () => undefined);
   if (!isLost) return code;
   printMessage("the cluster did not confirm the lock in time, so the command was stopped (LOCK_LOST)");
