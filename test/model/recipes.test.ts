@@ -1,4 +1,5 @@
 import fc from "fast-check";
+import { CONDUCTS } from "./harness/conduct.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { Followers } from "./recipes/followers.ts";
@@ -8,6 +9,7 @@ import { Periods } from "./recipes/periods.ts";
 import { Rates } from "./recipes/rates.ts";
 import { Scene, SESSION_TTL_MS, TAKEOVER_MS } from "./recipes/scene.ts";
 
+const conduct = fc.constantFrom(...CONDUCTS);
 const flag = fc.boolean();
 /** One name is a prefix of the other. */
 const service = fc.constantFrom("web", "web", "web2");
@@ -19,6 +21,9 @@ const plan = fc.constantFrom(
   ["throws", "throws"],
   ["throws", "throws", "throws"],
   ["hangs"],
+  ["is revoked"],
+  ["is revoked", "is revoked"],
+  ["throws", "is revoked"],
 );
 const fate = fc.constantFrom(
   "succeeds",
@@ -28,14 +33,20 @@ const fate = fc.constantFrom(
   "throws",
   "throws",
   "loses its lock",
+  "is revoked",
+  "is closed",
   "dies",
 );
 
 const COMMANDS = {
-  lead: [4, fc.constantFrom(0, 50, Infinity, Infinity), fc.constantFrom("returns", "throws", "throws its signal")],
+  lead: [
+    4,
+    fc.constantFrom(0, 50, Infinity, Infinity),
+    fc.constantFrom("returns", "throws", "throws its signal", "ignores its signal"),
+  ],
   resign: [2],
   depose: [1],
-  oncePer: [4, fc.constantFrom(0, 0, 280_000, 530_000, 545_000), fc.constantFrom(0, 0, 60), fate],
+  oncePer: [4, fc.constantFrom(0, 0, 280_000, 530_000, 545_000), fc.constantFrom(0, 0, 60), fate, conduct],
   limit: [8, fc.constantFrom("mail", "mail", "mails"), flag, fc.constantFrom(1, 1, 3)],
   giveUpLimit: [1],
   announce: [4, service, fc.constantFrom("h:1", "h:10", "h:2", "g/1")],
@@ -43,7 +54,7 @@ const COMMANDS = {
   writeConfig: [4, fc.constantFrom("valid", "valid", "valid", "refused", "no JSON", "absent", "neighbour")],
   followConfig: [2],
   close: [4, fc.nat(3), flag],
-  addJob: [5, plan, fc.constantFrom(0, 0, 300), fc.constantFrom(false, false, true)],
+  addJob: [5, plan, fc.constantFrom(0, 0, 300), fc.constantFrom(false, false, true), conduct],
   work: [2, fc.constantFrom(1, 3)],
   stopWork: [1],
   retryFailed: [1],
@@ -115,6 +126,8 @@ testModel("the recipes keep the promises of their pages", {
     "a rate limiter grants after a whole period of waiting",
     "the address of a dead process disappears",
     "a valid configuration follows an invalid one",
+    "a periodic job returns after its signal",
+    "a handler returns after its signal",
     "a job of a dead worker runs again",
     "a failed job is put back and runs",
   ],

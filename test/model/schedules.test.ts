@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { type Conduct, CONDUCTS, workUntil } from "./harness/conduct.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 
@@ -31,7 +32,7 @@ interface ScheduledRun {
   readonly scheduler: Scheduler;
   readonly signal: AbortSignal;
   readonly startMs: number;
-  state: "running" | "threw" | "returned";
+  state: "running" | "threw" | "interrupted" | "returned";
   /** What `onFailed` has got. */
   error?: Error;
 }
@@ -42,7 +43,7 @@ class SchedulesModel {
   readonly #schedulers: Scheduler[] = [];
   readonly #runs: ScheduledRun[] = [];
   /** What the next runs do. */
-  readonly #plan: { readonly takesMs: number; readonly throws: boolean }[] = [];
+  readonly #plan: { readonly takesMs: number; readonly throws: boolean; readonly conduct?: Conduct }[] = [];
   /** From `atMs` on, the date of the nodes is this far ahead of the world's time. */
   readonly #offsets: { readonly atMs: number; readonly aheadMs: number }[];
 
@@ -71,8 +72,8 @@ class SchedulesModel {
     this.#living.filter(({ stop }) => !stop.signal.aborted)[index]?.stop.abort();
   }
 
-  plan(_caller: Caller, takesMs: number, throws: boolean): void {
-    this.#plan.push({ takesMs, throws });
+  plan(_caller: Caller, takesMs: number, throws: boolean, conduct: Conduct): void {
+    this.#plan.push({ takesMs, throws, conduct });
   }
 
   wait = (caller: Caller, ms: number) => caller.sleep(ms);
@@ -87,7 +88,7 @@ class SchedulesModel {
   }
 
   async #perform(scheduler: Scheduler, signal: AbortSignal): Promise<void> {
-    const { takesMs = 5, throws = false } = this.#plan.shift() ?? {};
+    const { takesMs = 5, throws = false, conduct = "ignores" } = this.#plan.shift() ?? {};
     const run: ScheduledRun = { scheduler, signal, startMs: this.#run.world.nowMs, state: "running" };
     const isValid = (other: ScheduledRun): boolean =>
       other.state === "running" && !other.signal.aborted && other.scheduler.caller.client.process.isRunning;
@@ -96,9 +97,10 @@ class SchedulesModel {
     this.#noteConditions(scheduler);
     this.#runs.push(run);
     scheduler.runs.push(run);
-    await scheduler.caller.sleep(takesMs);
-    run.state = throws ? "threw" : "returned";
+    await workUntil(scheduler.caller.sleep(takesMs), signal, conduct);
+    run.state = throws ? "threw" : signal.aborted ? "interrupted" : "returned";
     if (throws) throw new Error("on purpose");
+    if (conduct === "throws") signal.throwIfAborted();
   }
 
   #noteConditions(scheduler: Scheduler): void {
@@ -107,6 +109,7 @@ class SchedulesModel {
     const last = this.#runsOf(calendar.name).at(-1);
     if (last === undefined) return;
     if (last.state === "threw") hit("a run follows one that has thrown");
+    if (last.state === "interrupted") hit("a run follows one that was interrupted");
     if (last.state === "running") hit("a run follows one whose process has died or stalled");
     if (last.scheduler.calendar !== calendar) hit("a run follows one of another calendar");
     if (nextTime(calendar, nextTime(calendar, this.#dateAt(last.startMs))) <= this.#dateAt(world.nowMs))
@@ -124,6 +127,22 @@ class SchedulesModel {
     await world.sleep(SOON_MS / 2);
     const runner = this.#runsOf(calendar.name).findLast(({ state }) => state === "running")?.scheduler.caller;
     if (callers.includes(runner!)) await this.#run.vanish(callers.indexOf(runner!));
+  }
+
+  /** An operator revokes the lock of a run, if the caller gets one. */
+  async revokeInRun(caller: Caller, calendar: Calendar, conduct: Conduct): Promise<void> {
+    if (!this.#run.hasFaults) return;
+    this.schedule(caller, calendar);
+    await caller.sleep(SOON_MS / 4);
+    this.#plan.unshift({ takesMs: SESSION_TTL_MS / 2, throws: false, conduct });
+    this.skip(caller, calendar, 0, 30);
+    await caller.sleep(SOON_MS / 2);
+    await caller.shield(async () => {
+      const operator = this.#run.connect({ sessionTtlMs: 60_000 });
+      for (const { name } of (await operator.lock.list()).locks)
+        if (name.endsWith(calendar.name)) await operator.lock.forceRelease(name, { reason: "" });
+      await operator.close();
+    });
   }
 
   async end(): Promise<void> {
@@ -185,6 +204,7 @@ class SchedulesModel {
         assert.ok(nextTime(rivalOf(calendar)!, sinceMs) <= dateMs, `an edit starts ${name} at ${startMs}`);
       if (!scheduler.caller.client.process.isAlive) continue;
       if (state === "threw" || !hasFaults) assert.equal(error?.message, state === "threw" ? "on purpose" : undefined);
+      if (state === "interrupted") assert.equal(error?.outcome, "applied", "an interrupted run counts as done");
       // A run reads the date some time before it starts.
       const readMs = this.#dateAt(startMs - (hasFaults ? SESSION_TTL_MS : SOON_MS / 4));
       if (state === "returned" && error === undefined) sinceMs = Math.max(timeMs, readMs);
@@ -209,6 +229,7 @@ function nextTime({ every, at }: Calendar, afterMs: number): number {
   return ((Math.floor((afterMs / MINUTE_MS - at) / every) + 1) * every + at) * MINUTE_MS;
 }
 
+const conduct = fc.constantFrom(...CONDUCTS);
 const calendar = fc.constantFrom(CALENDARS[0], ...CALENDARS);
 
 const SCHEDULES_TEST = {
@@ -217,7 +238,7 @@ const SCHEDULES_TEST = {
   commands: {
     schedule: [8, calendar],
     stop: [3, fc.nat(3)],
-    plan: [2, fc.constantFrom(0, 100, 700), fc.boolean()],
+    plan: [2, fc.constantFrom(0, 100, 700), fc.boolean(), conduct],
     skip: [3, calendar, fc.constantFrom(0, 0, 0, 2), fc.constantFrom(30, 200)],
     wait: [5, fc.constantFrom(30, 250)],
   },
@@ -242,6 +263,10 @@ testModel("a schedule repeats only the runs that were not recorded, and none ove
   ...SCHEDULES_TEST,
   runs: 1,
   small: { runs: 8 },
-  commands: { ...SCHEDULES_TEST.commands, dieInRun: [1, calendar] },
-  conditions: [...SCHEDULES_TEST.conditions, "a run follows one whose process has died or stalled"],
+  commands: { ...SCHEDULES_TEST.commands, dieInRun: [1, calendar], revokeInRun: [3, calendar, conduct] },
+  conditions: [
+    ...SCHEDULES_TEST.conditions,
+    "a run follows one whose process has died or stalled",
+    "a run follows one that was interrupted",
+  ],
 });

@@ -76,7 +76,7 @@ export class Acquisition {
   #wasDelayed = false;
   #hasHeardOfDelay = false;
   readonly #hearsOfDelays: boolean;
-  /** Once revoked, it works on until its lock is lost. */
+  /** Once revoked, it works on until its lock is lost. Under `withLock`, it also ignores its signal. */
   readonly #isStubborn: boolean;
   /** Its signal fires so many milliseconds after the call, or at that moment. */
   readonly #abortsAt: number | "start" | "grant" | undefined;
@@ -241,6 +241,7 @@ export class Acquisition {
   async #withLock(lock, [names, options], holdMs: number, throws: boolean): Promise<void> {
     const result = new Error("the result of the work");
     const work = async (held: HeldLock) => {
+      if (!this.#isStubborn) held.signal.addEventListener("abort", () => this.#leave());
       await this.#hold(held, holdMs);
       if (throws && held.signal.aborted) held.assertHeld();
       if (throws) throw result;

@@ -26,7 +26,7 @@ export const senders = room({
 const name = fc.constantFrom("mail", ...QUEUES);
 /** What a handler does at one start of a job. After the last of its plan, it completes the job. */
 const conduct = fc.constantFrom(
-  ...["throws", "throws", "returns", "is slow", "is late", "hangs"],
+  ...["throws", "throws", "returns", "is slow", "is late", "hangs", "returns at its signal", "throws at its signal"],
   ...["completes and throws", "completes and throws", "does not await", "fails unawaited", "completes slowly"],
 );
 /** A job's last attempt has rules of its own, so many plans begin with failures. */

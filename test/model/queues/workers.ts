@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { operation } from "@quorate/kv";
 import { jobQueue } from "@quorate/sdk";
+import { workUntil } from "../harness/conduct.ts";
 import { Caller, type Run } from "../harness/run.ts";
 import {
   assertMayStart,
@@ -150,6 +151,11 @@ export class Workers {
       end(error.message);
       throw error;
     };
+    if (conduct === "returns at its signal" || conduct === "throws at its signal") {
+      await workUntil(host.sleep(1.3 * VISIBILITY_MS), signal, "returns");
+      if (conduct === "throws at its signal") signal.throwIfAborted();
+      if (signal.aborted) return undefined;
+    }
     if (conduct === "is slow") await host.sleep(750);
     if (conduct === "is late" || conduct === "hangs") await host.sleep(1.3 * VISIBILITY_MS);
     if (conduct === "hangs" && visibilityTimeoutMs === VISIBILITY_MS) await new Promise(() => undefined);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { operation } from "@quorate/kv";
 import { jobQueue } from "../../../packages/sdk/src/recipes/index.ts";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
+import { type Conduct, workUntil } from "../harness/conduct.ts";
 import { goesOn, type Scene, sleep, TAKEOVER_MS, type Work } from "./scene.ts";
 
 const QUEUE = "jobs";
@@ -16,7 +17,8 @@ interface Attempt extends Work {
 
 interface Job {
   /** What its attempts do. The later ones succeed. */
-  readonly plan: readonly ("throws" | "hangs" | "is slow")[];
+  readonly plan: readonly ("throws" | "hangs" | "is slow" | "is revoked")[];
+  readonly conduct: Conduct;
   readonly earliestMs: number;
   readonly attempts: Attempt[];
   /** Undefined if the outcome of `add` is unknown. */
@@ -28,13 +30,20 @@ export class Jobs {
   readonly #jobs: Job[] = [];
   readonly #workers: { client: VirtualClient; stop: AbortController; isOver: boolean }[] = [];
   #retryCount = 0;
+  #wasRevoked = false;
 
   constructor(scene: Scene) {
     this.#scene = scene;
   }
 
-  async add(client: VirtualClient, plan: Job["plan"], waitMs: number, isDate: boolean): Promise<void> {
-    const job: Job = { plan, earliestMs: this.#scene.nowMs + waitMs, attempts: [] };
+  async add(
+    client: VirtualClient,
+    plan: Job["plan"],
+    waitMs: number,
+    isDate: boolean,
+    conduct: Conduct,
+  ): Promise<void> {
+    const job: Job = { plan, conduct, earliestMs: this.#scene.nowMs + waitMs, attempts: [] };
     const index = this.#jobs.push(job) - 1;
     const wait = isDate ? { dueDateMs: Math.ceil(client.process.clock.wallMs()) + waitMs } : { delayMs: waitMs };
     const adding = this.#queueOf(client).add(index, { ...wait, operations: [operation.increment(`added/${index}`)] });
@@ -58,8 +67,15 @@ export class Jobs {
         this.#scene.run.hit("a failed job is put back and runs");
       const action = job.plan[job.attempts.length];
       for (const list of [own, job.attempts]) list.push(attempt);
-      await sleep(client, { hangs: Infinity, "is slow": 80 }[action] ?? 0, signal);
+      if (action === "is revoked") this.#scene.run.spawn(this.#revokeWorkers());
+      const workMs = { hangs: Infinity, "is revoked": 700, "is slow": 80 }[action] ?? 0;
+      await workUntil(sleep(client, workMs), signal, job.conduct);
       attempt.hasEnded = true;
+      if (job.conduct === "throws") signal.throwIfAborted();
+      if (signal.aborted) {
+        this.#scene.run.hit("a handler returns after its signal");
+        return [operation.increment(`interrupted/${index}`)];
+      }
       if (action !== "throws") return [operation.increment(`done/${index}`)];
       attempt.threwAtMs = this.#scene.nowMs;
       this.#scene.patience.expect(client, "onFailed", () => reported.has(attempt));
@@ -77,6 +93,14 @@ export class Jobs {
     };
     this.#workers.push(worker);
     this.#scene.run.spawn(this.#queueOf(client).work(handle, options).then(judgeEnd));
+  }
+
+  /** Aborts the signals of all handlers, while their claims stay valid. */
+  async #revokeWorkers(): Promise<void> {
+    const { lock } = this.#scene.admin;
+    this.#wasRevoked = true;
+    for (const { name } of (await lock.list({ prefix: `quorate/queues/${QUEUE}/workers/` })).locks)
+      await lock.forceRelease(name, { reason: "" });
   }
 
   async #judgeBeginning(job: Job, { client, number, beganMs }: Attempt, id: number, freeSlots: number): Promise<void> {
@@ -120,9 +144,11 @@ export class Jobs {
         await scene.run.world.sleep(100);
         isIdle = (await scene.admin.kv.count({ prefix: `quorate/queues/${QUEUE}/jobs/` })).count === 0;
       }
+      assert.deepEqual(await scene.read("interrupted/"), new Map(), "an interrupted attempt counts as done");
       const [added, done] = [await scene.read("added/"), await scene.read("done/")];
       const failed = [...added.keys()].filter((index) => !done.has(index)).map((index) => this.#jobs[index]);
-      const isCalm = !this.#workers.some(({ client }) => scene.isShaken(client, 0));
+      // A worker that is revoked just after a claim uses up an attempt without running it.
+      const isCalm = !this.#wasRevoked && !this.#workers.some(({ client }) => scene.isShaken(client, 0));
       assert.ok(!isCalm || failed.every(({ attempts }) => attempts.at(-1)?.number === OPTIONS.attemptsMax));
       failedCount = failed.length;
       assert.equal(await this.retryFailed(scene.admin), failedCount);

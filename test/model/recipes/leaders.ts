@@ -8,10 +8,14 @@ import { goesOn, type Scene, sleep, TAKEOVER_MS, type Work } from "./scene.ts";
 const NAME = "leader";
 /** Work ends this long after its signal. */
 const WIND_DOWN_MS = 60;
+/** Work that ignores its signal takes at most this long. */
+const STUBBORN_MS = 700;
 
 interface Candidate {
   readonly client: VirtualClient;
   readonly stop: AbortController;
+  /** How long its work may outlast its signal. */
+  readonly lingersMs: number;
   isOver: boolean;
 }
 
@@ -34,8 +38,14 @@ export class Leaders {
   }
 
   /** @param exit - what the work does after `workMs`, or after its signal. */
-  lead(client: VirtualClient, workMs: number, exit: "returns" | "throws" | "throws its signal"): void {
-    const candidate = { client, stop: new AbortController(), isOver: false };
+  lead(
+    client: VirtualClient,
+    workMs: number,
+    exit: "returns" | "throws" | "throws its signal" | "ignores its signal",
+  ): void {
+    const isStubborn = exit === "ignores its signal";
+    const lingersMs = WIND_DOWN_MS + (isStubborn ? STUBBORN_MS : 0);
+    const candidate = { client, stop: new AbortController(), lingersMs, isOver: false };
     const failure = new QuorateError("REFUSED", "not-applied", "a call of the work has failed");
     const terms = [];
     const work = async (signal: AbortSignal, { token }) => {
@@ -49,7 +59,7 @@ export class Leaders {
       if (terms.length > 0) this.#scene.run.hit("a leader that has lost its lock leads again");
       if (this.#terms.at(-1)?.hasEnded === false) this.#scene.run.hit("a leader follows one whose work has not ended");
       for (const list of [terms, this.#terms]) list.push(term);
-      await sleep(client, workMs, signal);
+      await (isStubborn ? sleep(client, Math.min(workMs, STUBBORN_MS)) : sleep(client, workMs, signal));
       if (signal.aborted) {
         assert.ok(candidate.stop.signal.aborted || this.#mayBeLost(term), "work is stopped without a reason");
         await sleep(client, WIND_DOWN_MS);
@@ -106,6 +116,6 @@ export class Leaders {
 
   #stop(candidate: Candidate): void {
     candidate.stop.abort();
-    this.#scene.patience.expect(candidate.client, "whileLeader ends", () => candidate.isOver, WIND_DOWN_MS);
+    this.#scene.patience.expect(candidate.client, "whileLeader ends", () => candidate.isOver, candidate.lingersMs);
   }
 }

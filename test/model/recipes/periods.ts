@@ -1,11 +1,14 @@
 /** `oncePer`, called as cron does it: by a new process each time. Their wall clocks skip the time between. */
 import assert from "node:assert/strict";
 import { oncePer } from "../../../packages/sdk/src/recipes/index.ts";
-import { goesOn, type Scene, sleep, TAKEOVER_MS, type Work } from "./scene.ts";
+import { type Conduct, workUntil } from "../harness/conduct.ts";
+import { goesOn, type Scene, SESSION_TTL_MS, sleep, TAKEOVER_MS, type Work } from "./scene.ts";
 
 const NAME = "periodic";
 const PERIOD_MS = 600_000;
 const DUE_MS = 0.9 * PERIOD_MS;
+
+type Fate = "succeeds" | "throws" | "dies" | "loses its lock" | "is revoked" | "is closed";
 
 interface Call {
   readonly beganMs: number;
@@ -28,29 +31,39 @@ export class Periods {
     this.#scene = scene;
   }
 
-  async call(skippedMs: number, jobMs: number, fate: "succeeds" | "throws" | "dies" | "loses its lock"): Promise<void> {
+  async call(skippedMs: number, jobMs: number, fate: Fate, conduct: Conduct): Promise<void> {
     const scene = this.#scene;
     const client = scene.run.connect();
     client.process.clocks.jumpWallClock((this.#aheadMs += skippedMs));
     const call: Call = { beganMs: scene.nowMs, aheadMs: this.#aheadMs, freedMs: Infinity };
     const failure = new Error("the job has failed");
     const died = new Promise<[]>((resolve) => client.process.whenEnded(() => resolve([])));
+    const isInterrupted = fate === "is revoked" || fate === "is closed";
     const job = async (signal: AbortSignal, { token }) => {
       this.#judgeRun(call);
       if (this.#calls.some(({ work }) => work?.hasEnded === false))
         scene.run.hit("a periodic job runs after one that has died");
       const work = { client, signal, hasEnded: false };
-      Object.assign(call, { work, jobBeganMs: scene.nowMs, ...(fate !== "succeeds" && { counts: false }) });
-      await sleep(client, jobMs);
+      Object.assign(call, {
+        work,
+        jobBeganMs: scene.nowMs,
+        ...(fate !== "succeeds" && !isInterrupted && { counts: false }),
+      });
+      if (fate === "is revoked") await scene.admin.lock.forceRelease(NAME, { token, reason: "" });
+      if (fate === "is closed") void client.close();
+      await workUntil(sleep(client, isInterrupted ? SESSION_TTL_MS / 2 : jobMs), signal, conduct);
+      if (signal.aborted) call.counts = false;
       if (fate === "dies") return new Promise<void>(() => client.process.end());
       work.hasEnded = true;
       if (fate === "throws") throw failure;
+      if (conduct === "throws") signal.throwIfAborted();
+      if (signal.aborted) scene.run.hit("a periodic job returns after its signal");
       if (fate === "loses its lock") await scene.admin.lock.forceRelease(NAME, { token, now: true, reason: "" });
     };
     this.#calls.push(call);
     const [outcome] = await Promise.race([Promise.allSettled([oncePer(client, NAME, PERIOD_MS, job)]), died]);
     const isShaken = scene.isShaken(scene.admin, call.beganMs);
-    call.freedMs = outcome === undefined || isShaken ? Infinity : scene.nowMs;
+    call.freedMs = outcome === undefined || isShaken || (isInterrupted && call.work) ? Infinity : scene.nowMs;
     if (outcome === undefined) return;
     const { value: hasRun, reason } = outcome;
     if (call.work) assert.notEqual(reason?.outcome, "not-applied", "the job has begun");
@@ -58,7 +71,7 @@ export class Periods {
     else if (hasRun === false)
       assert.ok(!call.work && (isShaken || this.#explainsRefusal(call)), "a due job does not run");
     else if (call.work && fate === "throws") assert.equal(reason, failure);
-    else assert.ok(isShaken || (fate === "loses its lock" && reason.code === "LOCK_LOST"), reason);
+    else assert.ok(isShaken || ((fate === "loses its lock" || isInterrupted) && reason.code === "LOCK_LOST"), reason);
     await client.close();
   }
 
