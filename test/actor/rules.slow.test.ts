@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { leasedRunsOf } from "@quorate/base";
 import { actorsMachine } from "@quorate/sdk";
 import { RESULT_LIFETIME_MS } from "../../packages/actor/src/machine/results.ts";
 import { COUNTER, SESSION_MS, setUp } from "./setup.ts";
@@ -190,6 +191,8 @@ test("Q5: if the owner's session ends early, the next worker waits for its lease
   await stale.call(1);
   const savedMs = world.nowMs;
   world.cut(stale.client, cluster.nodes);
+  // Ends the sessions without telling the worker.
+  t.mock.method(leasedRunsOf(first.client.client), "close", (_clock, closeClient) => closeClient());
   await Promise.all([startWorker("b"), first.client.close()]);
   assert.equal(await stale.call(0), 1, "the owner has not noticed");
   assert.equal(await fresh.call(1), 2);

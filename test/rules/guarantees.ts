@@ -126,7 +126,7 @@ export const GUARANTEES: readonly Removal[] = [
       {
         file: "packages/base/src/leased-runs.ts",
         anchor: "signal.aborted && steps.isCommitted?.(result) !== true",
-        replacement: "false",
+        replacement: "signal.aborted && steps.record === undefined",
       },
     ],
     test: "test/sdk/recipes/leased-runs.slow.test.ts",
