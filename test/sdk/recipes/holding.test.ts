@@ -58,7 +58,7 @@ test("a fault in the work is thrown, even if the work had to stop", async () => 
  */
 async function acquireAfter(codes: readonly (Code | null)[]): Promise<number> {
   const answers = codes.map((code) =>
-    code === null ? null : new QuorateError(code, "not-applied", "a refusal", { refused: "client" }),
+    code === null ? null : new QuorateError(code, "not-applied", "a refusal", { refused: "client", served: "earlier" }),
   );
   let acquired = 0;
   const acquire = (): Promise<HeldLock> => {

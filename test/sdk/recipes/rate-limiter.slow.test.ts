@@ -77,7 +77,8 @@ test("a caller keeps waiting while its token is missing, if the cluster has answ
   await assert.rejects(limiterWithAnswers([denial, lastAnswer]).acquire(), denial);
   const grants = { kind: "range", entries: [{ text: "1" }], next: "" };
   const limitReached = { results: [{ kind: "range", entries: [] }, grants], revision: 1 };
-  const limiter = limiterWithAnswers([limitReached, denial, lastAnswer]);
+  const later = new QuorateError("DENIED", "not-applied", denial.message, { ...denial.detail, served: "earlier" });
+  const limiter = limiterWithAnswers([limitReached, later, lastAnswer]);
   assert.equal(await limiter.tryAcquire(), false);
   await assert.rejects(limiter.acquire(), lastAnswer);
 });

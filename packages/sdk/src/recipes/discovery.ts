@@ -145,7 +145,7 @@ class KeptAnnouncement implements Announcement {
       try {
         current = await this.#put({ timeoutMs: 0, signal });
       } catch (error) {
-        await pauseAfter(error, signal, true, toolsOf(this.#quorate));
+        await pauseAfter(error, signal, toolsOf(this.#quorate));
       }
     }
   }
@@ -163,7 +163,7 @@ class KeptAnnouncement implements Announcement {
       } catch (error) {
         // A client that may not watch its key still announces it again after each session.
         if (!recipeWaitsOut(error)) break;
-        await pauseAfter(error, signal, true, toolsOf(this.#quorate));
+        await pauseAfter(error, signal, toolsOf(this.#quorate));
       }
     }
     await new Promise<void>((resolve) => void onAbort(signal, resolve));

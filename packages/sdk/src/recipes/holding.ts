@@ -1,4 +1,13 @@
-import { hasClass, hasCode, isOutage, leasedRunsOf, onAbort, QuorateError, waitBriefly } from "@quorate/base";
+import {
+  hasClass,
+  hasCode,
+  isLaterRefusal,
+  isOutage,
+  leasedRunsOf,
+  onAbort,
+  QuorateError,
+  waitBriefly,
+} from "@quorate/base";
 import { type HeldLock, interruptHolder } from "@quorate/lock";
 import type { Quorate } from "../connection.ts";
 import { PLATFORM_TOOLS, type RecipeTools, toolsOf } from "./tools.ts";
@@ -21,27 +30,17 @@ export function recipeWaitsOut(error: unknown): boolean {
   return isOutage(error) || isTransient(error);
 }
 
-/** Returns whether every node refuses this client, and not only one of its requests. */
-function isClientDenied(error: unknown): boolean {
-  return error instanceof QuorateError && error.code === "DENIED" && error.detail["refused"] === "client";
-}
-
 /**
  * Waits for `RETRY_MS` after an error that recipes wait out, and rethrows any other. Returns immediately
  * if `signal` has aborted.
- *
- * @param wasServed - whether the cluster has served this client before. If every node refuses the
- *   client now, it then waits, too: probably, the nodes have a wrong tokens file, which an
- *   operator will correct.
  */
 export async function pauseAfter(
   error: unknown,
   signal: AbortSignal,
-  wasServed = false,
   tools: RecipeTools = PLATFORM_TOOLS,
 ): Promise<void> {
   if (signal.aborted) return;
-  if (!recipeWaitsOut(error) && !(wasServed && isClientDenied(error))) throw error;
+  if (!recipeWaitsOut(error)) throw error;
   await sleep(tools, RETRY_MS, signal);
 }
 
@@ -93,18 +92,14 @@ export async function whileHolding(
   signal: AbortSignal,
   work: (stop: AbortSignal, held: HeldLock) => Promise<void>,
 ): Promise<void> {
-  let wasServed = false;
   while (!signal.aborted) {
     let held: HeldLock;
     try {
       held = await quorate.lock.acquire(name, { timeoutMs: 0, signal });
     } catch (error) {
-      // Only a client that the cluster has served can lose a session.
-      wasServed ||= error instanceof QuorateError && error.code === "SESSION_ENDED";
-      await pauseAfter(error, signal, wasServed, toolsOf(quorate));
+      await pauseAfter(error, signal, toolsOf(quorate));
       continue;
     }
-    wasServed = true;
     if (await runHolding(quorate, held, signal, work)) return;
   }
 }
@@ -136,7 +131,7 @@ async function runHolding(
 
 /** Returns whether `work` may have thrown `error` because it was stopped or lost the connection. */
 function isInterruption(error: unknown): boolean {
-  if (isTransient(error) || isClientDenied(error)) return true;
+  if (isTransient(error) || isLaterRefusal(error)) return true;
   if (error instanceof QuorateError) return error.code === "ABORTED" || error.code === "FENCED";
   return error instanceof Error && error.name === "AbortError";
 }

@@ -137,7 +137,7 @@ export class JobWorker<T> {
         try {
           await this.#startJobs(stop);
         } catch (error) {
-          await pauseAfter(error, stop, true, this.#tools);
+          await pauseAfter(error, stop, this.#tools);
         }
       }
     } finally {

@@ -41,8 +41,6 @@ interface Caller {
 
 /** The queues that have callers, by connection, and by name and limit. */
 const queuesByKv = new WeakMap<Kv, Map<string, CallerQueue>>();
-/** The connections on which the cluster has answered a limiter. */
-const servedKvs = new WeakSet<Kv>();
 
 /**
  * Creates a rate limiter that all processes with the same `name` share. There are never more than
@@ -161,7 +159,7 @@ class CallerQueue {
       } catch (error) {
         for (const caller of unanswered()) if (!caller.waits) this.#fail(caller, error);
         if (unanswered().length === 0) continue;
-        await pauseAfter(error, signal, servedKvs.has(this.#quorate.kv), toolsOf(this.#quorate)).catch(() => {
+        await pauseAfter(error, signal, toolsOf(this.#quorate)).catch(() => {
           for (const caller of unanswered()) this.#fail(caller, error);
         });
       }
@@ -172,7 +170,6 @@ class CallerQueue {
   /** Answers all callers but those that must wait. Returns the revision at which they were refused. */
   async #answer(unanswered: () => readonly Caller[]): Promise<number> {
     const { granted, revision } = await this.#grants.take(() => unanswered().length);
-    servedKvs.add(this.#quorate.kv);
     for (const [index, caller] of unanswered().entries()) {
       if (index >= granted && caller.waits) continue;
       this.#callers.delete(caller);

@@ -1,6 +1,6 @@
 import { constants } from "node:os";
 
-import { isOutage, QuorateError, waitBriefly } from "@quorate/base";
+import { isLaterRefusal, isOutage, QuorateError, waitBriefly } from "@quorate/base";
 import type { HeldLock, LockClient, LockListing } from "@quorate/lock";
 import { createNodeClock } from "@quorate/log/node";
 import type { CallOptions } from "@quorate/machine";
@@ -75,8 +75,8 @@ export function runWhileLeader(name: string, command: readonly string[], options
       } catch (error) {
         // At the start, an error probably needs an operator. After that, this process must survive
         // temporary errors, such as a full disk.
-        if (!wasServed) throw error;
-        await pauseAfter(error, signal, true);
+        if (!wasServed && !isLaterRefusal(error)) throw error;
+        await pauseAfter(error, signal);
       }
     }
   });
