@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { LEASED_RUNS, LeasedRuns, QuorateError } from "@quorate/base";
 import { actor, type ActorDefinition, actorsMachine, type ActorWorker, serveActors } from "@quorate/sdk";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import { STUCK_MS } from "../../facts/patience.ts";
@@ -178,6 +178,8 @@ class Workers {
     };
     for (;;) {
       try {
+        // Hides `close` from the worker, so that "worker-disconnect" ends its sessions unnoticed.
+        Object.assign(client.client, { [LEASED_RUNS]: new LeasedRuns() });
         const worker = await serveActors(client, [this.#define(client)], { url, idleMs: this.#idleMs, onError });
         this.#running[place] = { client, worker };
         return this.#network.listen(url, client.process, worker);
