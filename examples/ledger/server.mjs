@@ -79,11 +79,13 @@ function describeError(error) {
   return [500, { error: "internal error" }];
 }
 
-const server = createServer(async (request, response) => {
+async function respond(request, response) {
   const [status, body] = await route(request).catch(describeError);
   if (!server.listening) response.setHeader("connection", "close");
   response.writeHead(status, { "content-type": "application/json" }).end(`${JSON.stringify(body)}\n`);
-});
+}
+
+const server = createServer((request, response) => void respond(request, response));
 const stopRequested = Promise.race([once(process, "SIGTERM"), once(process, "SIGINT")]);
 await once(server.listen(Number(flags.port ?? 8080 + id), "127.0.0.1"), "listening");
 console.log(`instance ${id} serves http://127.0.0.1:${server.address().port}`);

@@ -119,7 +119,10 @@ test("each write keeps its place with each option, also before the client has a 
       const fresh = cluster.connect();
       for (const { kv } of [warm, fresh]) {
         const [before, own, after] = await Promise.all([kv.put("a", "1"), write(kv, options), kv.delete("a")]);
-        assert.ok(before.revision < own.revision && own.revision < after.revision, `${write} ${Object.keys(options)}`);
+        assert.ok(
+          before.revision < own.revision && own.revision < after.revision,
+          `${String(write)} ${Object.keys(options).join()}`,
+        );
         assert.notEqual(own.sessionEnded?.aborted, true);
       }
       await fresh.close();

@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "quorate";
-import { SESSION_SUPPORT } from "../../packages/machine/src/session/command.ts";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";

@@ -8,7 +8,7 @@ import { createNode, freePorts, fromReducer, type QuorateNode } from "quorate";
 import { writeTokens } from "../quorate/write-tokens.ts";
 import { limitMs } from "../real-time.ts";
 
-const counter = fromReducer({ name: "counter", version: 1, initial: 0, apply: (n, _: null) => [n + 1, n] });
+const counter = fromReducer({ name: "counter", version: 1, initial: 0, apply: (n, _command: null) => [n + 1, n] });
 
 async function startNodes(t: TestContext, count: number, hasTokens = false): Promise<QuorateNode[]> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-node-client-"));

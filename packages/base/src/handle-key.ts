@@ -47,7 +47,8 @@ export function guardHandle<Handle>(
     get(target, name): unknown {
       const member: unknown = Reflect.get(target, name);
       if (typeof member !== "function") return member;
-      if (WRITES.includes(name)) return failure === "throws" || name === "transaction" ? refuse : async () => refuse();
+      if (WRITES.includes(name))
+        return failure === "throws" || name === "transaction" ? refuse : () => new Promise(refuse);
       return (...values: unknown[]): unknown => {
         if (DELETES.includes(name)) checkArguments(maker, {}, [withKey]);
         if (name === "at" && idempotencyKeyIn(values[1]) === undefined)
