@@ -5,6 +5,7 @@ import { queue, room } from "@quorate/app";
 import { operation } from "@quorate/kv";
 import { refuse } from "@quorate/machine";
 import { deleteJob, JobKeys, jobName, listJobs, listQueues, retryJob } from "@quorate/sdk";
+import { oncePer } from "@quorate/sdk/client-exports";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect, startApp } from "./app-cluster.ts";
 
@@ -118,6 +119,22 @@ test("a schedule runs once at each time in one of its processes, and repeats a r
     cluster.connect().schedule("x", { cron: "soon", timeZone: "UTC" }, () => {}),
     { message: /^schedule: the calendar/ },
   );
+});
+
+test("a due schedule runs soon after a stopping process has released its lock", async (t) => {
+  const cluster = await startCluster(t, { nodes: 1 });
+  const [q, stopping, stop] = [cluster.connect(), cluster.connect(), new AbortController()];
+  const [lock, calendar] = ["quorate/schedules/report", { cron: "* * * * *", timeZone: "UTC" }];
+  await oncePer(stopping, lock, calendar, () => undefined);
+  await cluster.world.sleep(65_000 - (q.process.clock.wallMs() % 60_000));
+  const held = await stopping.lock.acquire(lock);
+  let runs = 0;
+  const scheduled = q.schedule("report", { ...calendar, signal: stop.signal }, () => runs++);
+  await cluster.world.sleep(100);
+  await held.release();
+  await cluster.world.until(() => runs === 1, 1_000);
+  stop.abort();
+  await scheduled;
 });
 
 test("jobs that one transaction has put into the queue complete each by itself", async (t) => {

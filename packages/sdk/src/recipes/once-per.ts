@@ -46,6 +46,13 @@ export async function oncePer(
   job: (signal: AbortSignal, held: HeldLock) => void | Promise<void>,
   options: CallOptions = {},
 ): Promise<boolean> {
+  return (await tryOncePer(quorate, name, periodMs, job, options)) ?? false;
+}
+
+/** Like `oncePer`, but returns null if another caller has the lock, so that it is unknown whether the job is due. */
+export async function tryOncePer(
+  ...[quorate, name, periodMs, job, options = {}]: Parameters<typeof oncePer>
+): Promise<boolean | null> {
   const isCalendar = typeof periodMs === "object" && periodMs !== null;
   const rule = isCalendar
     ? { calendar: argument.knownFields({ cron: argument.text(1, 256), timeZone: argument.text(1, 256) }) }
@@ -57,7 +64,7 @@ export async function oncePer(
   const remaining = shareTimeLimit(clock, callOptionsOf(options), defaultTimeoutOf(quorate.client));
   const { delayMs } = options as AcquireOptions;
   const held = await quorate.lock.tryAcquire(name, delayMs === undefined ? remaining() : { ...remaining(), delayMs });
-  if (held === null) return false;
+  if (held === null) return null;
   const guard = new HoldingGuard(held);
   let hasBegun = false;
   try {

@@ -4,12 +4,14 @@ import { parseCalendar } from "./calendar.ts";
 import type { Calendar, ScheduleOptions } from "./calendar-types.ts";
 import { readClusterDate } from "./cluster-date.ts";
 import { recipeWaitsOut, sleep } from "./holding.ts";
-import { oncePer } from "./once-per.ts";
+import { tryOncePer } from "./once-per.ts";
 import { toolsOf } from "./tools.ts";
 
 /** A run may have failed or died elsewhere, and a machine that has slept must notice the time. */
 const CHECK_MS = 60_000;
 const RETRY_MS = 1_000;
+/** The holder of the lock may have been stopping, as in a deploy, without running the function. */
+const SECOND_LOOK_MS = 200;
 /** The date of the cluster is a lower bound, so a check right at the time might come too early. */
 const LATE_MS = 50;
 
@@ -37,6 +39,7 @@ export async function schedule(
   const { cron, timeZone, signal = new AbortController().signal } = options;
   const nextTime = parseCalendar(options, "schedule");
   let hasEverBegun = false;
+  let isSecondLook = false;
   while (!signal.aborted) {
     let [pauseMs, hasBegun] = [CHECK_MS, false];
     const begin = async (lost: AbortSignal): Promise<void> => {
@@ -46,9 +49,11 @@ export async function schedule(
     };
     try {
       const beforeMs = await readClusterDate(quorate, { signal });
-      await runIfDue(quorate, locks(), name, { cron, timeZone }, begin, signal);
+      const wasLocked = await runIfDue(quorate, locks(), name, { cron, timeZone }, begin, signal);
       hasBegun = false;
-      pauseMs = Math.min(CHECK_MS, nextTime(beforeMs) + LATE_MS - (await readClusterDate(quorate, { signal })));
+      isSecondLook = wasLocked && !isSecondLook;
+      if (isSecondLook) pauseMs = SECOND_LOOK_MS;
+      pauseMs = Math.min(pauseMs, nextTime(beforeMs) + LATE_MS - (await readClusterDate(quorate, { signal })));
     } catch (error) {
       if (hasBegun) reportFailure(name, options, error);
       else if (signal.aborted) return;
@@ -59,7 +64,10 @@ export async function schedule(
   }
 }
 
-/** After `stop`, waits for a run that has begun, but only briefly for its record and the release of its lock. */
+/**
+ * After `stop`, waits for a run that has begun, but only briefly for its record and the release of its lock. Returns whether
+ * another process had the lock.
+ */
 async function runIfDue(
   quorate: Quorate,
   locks: string,
@@ -67,19 +75,20 @@ async function runIfDue(
   calendar: Calendar,
   run: (signal: AbortSignal) => Promise<void>,
   stop: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   let noteEnd: (running: Promise<void>) => void;
   const ended = new Promise<void>((resolve) => (noteEnd = resolve));
   const job = (lost: AbortSignal): Promise<void> => (noteEnd(run(lost)), ended);
-  const once = oncePer(quorate, locks + name, calendar, job, { signal: stop });
+  const once = tryOncePer(quorate, locks + name, calendar, job, { signal: stop });
   await Promise.race([once, ended.catch(() => undefined)]);
-  await waitBriefly<unknown>(toolsOf(quorate).clock, stop, once, async () => {
+  const hasRun = await waitBriefly<unknown>(toolsOf(quorate).clock, stop, once, async () => {
     await ended.catch((error: unknown) => {
       throw errorAfterWorkBegan(error);
     });
     const message = `The schedule "${name}" was stopped before the cluster had confirmed its run, which may be repeated.`;
     throw new QuorateError("ABORTED", "applied", message);
   });
+  return hasRun === null;
 }
 
 function reportFailure(name: string, { onFailed }: ScheduleOptions, error: unknown): void {
