@@ -4,6 +4,7 @@ import { applyDeploy, planDeploy } from "@quorate/cluster";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import { routingKeyOfRoom } from "@quorate/ranges";
+import { watchQuery } from "@quorate/sdk/client-exports";
 import { type Mishap, runnerFaultsOf, simulatedRunners } from "../../sim/src/world/runners.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
@@ -35,6 +36,7 @@ const KEYED_ROOMS = ["plain:a", "plain:a/1", "plain:b", "pinned:a", "movable:a",
 function keyedKind({ cover }: Run): Kind {
   const all = (client, name) => cover("KeyedClient", client.keyed(MACHINES[name]));
   const at = (client, room) => all(client, splitAddress(room)[0]).at(splitAddress(room)[1]);
+  let watchCount = 0;
   return {
     rooms: KEYED_ROOMS,
     hasLogTime: true,
@@ -46,7 +48,8 @@ function keyedKind({ cover }: Run): Kind {
         count: () => real.call(null),
         read: () => real.read(null, options),
         describe: (question) => real.read(question, options),
-        watch: () => real.watch(options),
+        // The query null gives the whole state.
+        watch: () => (++watchCount % 2 === 0 ? watchQuery(real, null, options) : real.watch(options)),
         location: () => real.location(),
       };
     },
