@@ -2,6 +2,7 @@
  * Guards a handle that was given an `idempotencyKey` which it cannot obey, as in `q.keyspace(name, { idempotencyKey })`.
  * Each method behaves as if it had got the key itself: a write fails, a delete warns, and a read works.
  */
+/* oxlint-disable no-restricted-globals -- clients call this, machines never do */
 import { checkArguments } from "./arguments.ts";
 import { idempotencyKeyIn, refuseIdempotencyKey } from "./idempotency-option.ts";
 

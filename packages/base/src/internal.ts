@@ -109,7 +109,7 @@ export { contentsOf, MapContents } from "./map/contents.ts";
 export type { MapKey } from "./map/keys.ts";
 export { cborWithMaps, decodeWithMaps, encodeWithMaps, prepareMap, reviveMap } from "./map/map-cbor.ts";
 export { type HandOut, mapOf, PersistentMap, sealMap } from "./map/persistent-map.ts";
-export type { MapRange } from "./map/ranges.ts";
+export type { MapBound, MapRange } from "./map/ranges.ts";
 export { type AnyMap, isPersistentMap } from "./value/map-brand.ts";
 export {
   cbor,

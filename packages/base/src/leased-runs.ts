@@ -11,7 +11,7 @@
  * - The clean-up never changes the result.
  * - A client that closes keeps its sessions, and so its leases, until steps 1 and 2 have ended, or for `CLOSE_WAIT_MS`.
  */
-/* oxlint-disable no-restricted-globals -- clients call this, machines never do */
+/* oxlint-disable no-restricted-globals, oxc/no-async-await -- clients call this, machines never do */
 import type { Clock } from "./clock.ts";
 import { onAbort } from "./on-abort.ts";
 import { errorAfterWorkBegan } from "./work-outcome.ts";

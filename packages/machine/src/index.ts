@@ -83,7 +83,7 @@ export type {
   Watcher,
 } from "./contract/state-machine.ts";
 export { cbor, decodeCbor, encodeCbor } from "@quorate/base";
-export { type MapKey, type MapRange, PersistentMap } from "@quorate/base";
+export { type MapBound, type MapKey, type MapRange, PersistentMap } from "@quorate/base";
 export type { Encodable, RequiresEncodable } from "@quorate/base";
 export { machineAddress } from "./contract/versions.ts";
 export type { WatchCallOptions } from "./contract/caller.ts";

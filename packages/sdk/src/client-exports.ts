@@ -60,6 +60,7 @@ export {
   type Encodable,
   type LiteralHint,
   type Literals,
+  type MapBound,
   type MapKey,
   type MapRange,
   type Outcome,

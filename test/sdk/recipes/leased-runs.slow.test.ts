@@ -245,5 +245,5 @@ test("an outage at the end of the work never makes it look undone, and the relea
     assert.rejects(leadership.resign(), { code: "NO_REPLICA", outcome: "unknown" }),
   ]);
   await cluster.start();
-  await cluster.connect().lock.acquire([..."abcde"]);
+  await cluster.connect().lock.acquire(["a", "b", "c", "d", "e"]);
 });

@@ -4,19 +4,23 @@ import { ALL_KEYS, type MapContents, type PackedRange } from "./contents.ts";
 import { type MapKey, packKey } from "./keys.ts";
 import type { PackedValue } from "./values.ts";
 
-/** An array may be shorter than the keys. It then comes before all keys that begin with it. */
-type Bound<Key> = Key extends readonly (infer Item)[] ? readonly Item[] : Key extends string ? string : number;
+/** A limit of a `MapRange`. An array may be shorter than the keys. It then comes before all keys that begin with it. */
+export type MapBound<Key> = Key extends readonly (infer Item)[]
+  ? readonly Item[]
+  : Key extends string
+    ? string
+    : number;
 
 /** Selects the entries of a `PersistentMap` whose keys meet all given conditions. */
 export interface MapRange<Key extends MapKey = MapKey> {
   /** This key, and those above it. */
-  readonly from?: Bound<Key> | undefined;
+  readonly from?: MapBound<Key> | undefined;
   /** The keys above this one. */
-  readonly after?: Bound<Key> | undefined;
+  readonly after?: MapBound<Key> | undefined;
   /** The keys below this one. */
-  readonly end?: Bound<Key> | undefined;
+  readonly end?: MapBound<Key> | undefined;
   /** The strings that begin with this string, or the arrays that begin with these items. */
-  readonly prefix?: Exclude<Bound<Key>, number> | undefined;
+  readonly prefix?: Exclude<MapBound<Key>, number> | undefined;
   /** Whether the highest of the selected keys comes first. */
   readonly descending?: boolean | undefined;
 }
