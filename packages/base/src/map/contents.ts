@@ -1,6 +1,6 @@
 /**
  * The packed entries of a `PersistentMap`: a copy-on-write B-tree of blocks (`blocks.ts`). With objects for each entry, a
- * large map would take over twice the memory, and each full garbage collection would have to mark millions of them.
+ * large map would take nearly twice the memory, and each full garbage collection would have to mark millions of them.
  *
  * Invariants:
  * - The tree has each block under a fence: a key that is at most its first key, and above all keys of earlier blocks.
