@@ -227,4 +227,4 @@ export type {
   StoreComparison,
   StoreReplica,
   StoreSnapshot,
-} from "./logs/store-types.ts";
+} from "./stores/shared/store-types.ts";

@@ -8,15 +8,15 @@ import { appMethods } from "./app/app-connection.ts";
 import { ClientScope } from "./app/client-scope.ts";
 import { Preparations } from "./app/tables/preparations.ts";
 import type { ConnectArgument } from "./connect-options.ts";
-import type { Quorate } from "./connection.ts";
 import { attachParts, partsOf } from "./connection-parts.ts";
+import type { Quorate } from "./connection.ts";
 import { nodeEndpointOf } from "./endpoint.ts";
 import { keyedClient } from "./keyed-client.ts";
 import { listKeyspaces } from "./keyspace-names.ts";
 import { keyspaceRouter } from "./keyspace-router.ts";
-import { logMethods } from "./logs/log-methods.ts";
 import { machineClient } from "./machine-client.ts";
 import { checkConnectOptions, clientOptionsOf, type Platform } from "./platform.ts";
+import { logAndStoreMethods } from "./stores/store-methods.ts";
 import { createAtomic } from "./transactions/atomic.ts";
 import { Lobby } from "./transactions/lobby.ts";
 import { transact } from "./transactions/transact.ts";
@@ -52,7 +52,7 @@ export function connectFrom(platform: Platform, options: ConnectArgument, surplu
       new RecordSender(keyspaces),
       new Preparations(clock, defaultTimeoutOf(client)),
     ),
-    ...logMethods({
+    ...logAndStoreMethods({
       clock,
       defaultTimeoutMs: defaultTimeoutOf(client),
       router: keyspaces,

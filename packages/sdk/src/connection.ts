@@ -11,7 +11,7 @@ import type { Rooms } from "./app/rooms.ts";
 import type { Table } from "./app/tables/types.ts";
 import type { Transaction, TransactOptions } from "./app/transaction.ts";
 import type { KeyedClientOf } from "./keyed-client.ts";
-import type { ReplicatedStore, ReplicateOptions, SeedOptions, StoreReplica } from "./logs/store-types.ts";
+import type { ReplicatedStore, ReplicateOptions, SeedOptions, StoreReplica } from "./stores/shared/store-types.ts";
 import type { ReplicatedLog } from "./logs/types.ts";
 import type { MachineClientOf } from "./machine-client.ts";
 import type { ScheduleOptions } from "./recipes/calendar-types.ts";

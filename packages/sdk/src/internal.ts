@@ -2,7 +2,8 @@
  * The connection that `connect()` returns (`connect-from.ts`), for Node and browsers.
  *
  * - `app/`: the clients of deployed rooms, tables and queues.
- * - `logs/`: logs, and the replicas of stores.
+ * - `logs/`: logs.
+ * - `stores/`: the replicas of stores, in layers: the keys that they have `shared`, the `local` store, and `snapshots`.
  * - `transactions/`: `atomic` and `transact`.
  * - `recipes/`, `actors/`, `registers/`: what clients build on keys and locks.
  *
@@ -79,7 +80,7 @@ export { dueDateOf, dueMark } from "./recipes/job-index.ts";
 export { JobKeys, jobName, QUEUES_PREFIX } from "./recipes/job-keys.ts";
 export { type Job, jobQueue } from "./recipes/index.ts";
 export type { LogEntry, ReplicatedLog } from "./logs/types.ts";
-export type { ReplicatedStore, ReplicateOptions, StoreReplica } from "./logs/store-types.ts";
+export type { ReplicatedStore, ReplicateOptions, StoreReplica } from "./stores/shared/store-types.ts";
 export { POSITION_RULE } from "./logs/entries.ts";
-export { StoreOperator, type StoreStatus } from "./logs/store-operator.ts";
+export { StoreOperator, type StoreStatus } from "./stores/store-operator.ts";
 export { WATCH_QUERY } from "./watch-query.ts";

@@ -1,7 +1,7 @@
 /** Each story has a new store, so that one known replica saves or loads at a known moment. */
 import assert from "node:assert/strict";
 import { encodeCbor } from "@quorate/base";
-import { GuardedStore } from "../../../packages/sdk/src/logs/guarded-store.ts";
+import { GuardedStore } from "../../../packages/sdk/src/stores/local/guarded-store.ts";
 import type { Caller, Run } from "../harness/run.ts";
 import { amid, amidBackground, bindActs } from "../races/amid.ts";
 import { eventually } from "../races/eventually.ts";

@@ -10,12 +10,11 @@ import { Appender } from "./appender.ts";
 import { encodeLogValue, parsePlace, type Place, POSITION_RULE, positionOfPlace, toLogEntry } from "./entries.ts";
 import { followLog } from "./follow.ts";
 import { lineageAt, type Origin, ReaderOrigin } from "./origin.ts";
-import { storeMethods } from "./store-methods.ts";
 import { type LogConnection, PAGE_ENTRIES, StoredLog } from "./stored-log.ts";
 import { TransactionAppends } from "./transaction-appends.ts";
 import type { LogInTransaction, LogReadOptions, ReplicatedLog } from "./types.ts";
 
-const NAME = argument.pathPart(KEYSPACE_NAME_LENGTH_MAX - LOG_KEYSPACES.length);
+export const LOG_NAME_RULE: argument.ArgumentRule = argument.pathPart(KEYSPACE_NAME_LENGTH_MAX - LOG_KEYSPACES.length);
 const PLACE = argument.anyOf(argument.wholeNumber(0), POSITION_RULE);
 const OPTIONS = argument.options(CALL_OPTIONS);
 const APPEND_OPTIONS = argument.options({
@@ -50,10 +49,13 @@ export function storedLogOf(log: ReplicatedLog): StoredLog {
   return storedLogs.get(log)!;
 }
 
-export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "replicate" | "seed"> {
+/** Returns the one appender that a connection has for a log (log rule 4). */
+export type AppenderOf = (log: StoredLog) => Appender;
+
+export function cacheAppenders(): AppenderOf {
   const appenders = new Map<string, Appender>();
   let sweepAt = IDLE_APPENDERS_MAX.value;
-  const appenderOf = (log: StoredLog): Appender => {
+  return (log) => {
     if (appenders.size > sweepAt) {
       for (const [name, { isIdle }] of appenders) if (isIdle) appenders.delete(name);
       sweepAt = 2 * appenders.size + IDLE_APPENDERS_MAX.value;
@@ -61,9 +63,12 @@ export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "re
     if (!appenders.has(log.name)) appenders.set(log.name, new Appender(log));
     return appenders.get(log.name)!;
   };
+}
+
+export function logMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Quorate, "log"> {
   return {
     log<Value>(name: string, surplus?: unknown) {
-      argument.checkArguments("log", { name: NAME }, [name]);
+      argument.checkArguments("log", { name: LOG_NAME_RULE }, [name]);
       const log = new StoredLog(connection, name);
       const created = guardHandle(
         "q.log",
@@ -73,7 +78,6 @@ export function logMethods(connection: LogConnection): Pick<Quorate, "log" | "re
       storedLogs.set(created, log);
       return created;
     },
-    ...storeMethods(connection, NAME, appenderOf),
   };
 }
 

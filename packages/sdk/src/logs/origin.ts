@@ -6,12 +6,11 @@
  * 2. A reader that knows no id looks for it after it has got its entries. If there is none, they precede any future id.
  */
 import { lacksRight, QuorateError } from "@quorate/base";
-import { countReplacements } from "@quorate/kv";
+import { countReplacements, type Keyspace, tenantsClient } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import { hashText } from "../hash-text.ts";
 import { type Lineage, parseLineage } from "./entries.ts";
-import { persistUntil } from "./failures.ts";
-import { StoreKeys } from "./store-keys.ts";
+import { type Persist, persistUntil } from "./failures.ts";
 import type { StoredLog } from "./stored-log.ts";
 import { TransactionAppends } from "./transaction-appends.ts";
 
@@ -21,30 +20,42 @@ export interface Origin {
   readonly after: number;
 }
 
+interface OriginKeys {
+  readonly log: StoredLog;
+  /** From `storesKeyspaceOf`. */
+  readonly keyspace: Keyspace;
+  readonly persist: Persist;
+}
+
 const ID_LENGTH = 12;
-const ID_KEY = "origin";
-/** It sorts after `ID_KEY`, so a scan that finds the id finds it too, even in another group. */
+export const ORIGIN_KEY = "origin";
+/** It sorts after `ORIGIN_KEY`, so a scan that finds the id finds it too, even in another group. */
 const AFTER_KEY = "origin-after";
 
-export function readOrigin({ keyspace, persist }: StoreKeys): Promise<Origin | null> {
+/** The tenant that has the origin of a log, and the keys of its stores. */
+export function storesKeyspaceOf(log: StoredLog): Keyspace {
+  return tenantsClient(log.connection.router, log.keys.name).at("snapshots");
+}
+
+export function readOrigin({ keyspace, persist }: OriginKeys): Promise<Origin | null> {
   return persist(async (options) => {
     const texts = new Map<string, string>();
-    for await (const { key, text } of keyspace.scan({ prefix: ID_KEY }, options)) texts.set(key, text);
-    const id = texts.get(ID_KEY);
+    for await (const { key, text } of keyspace.scan({ prefix: ORIGIN_KEY }, options)) texts.set(key, text);
+    const id = texts.get(ORIGIN_KEY);
     return id === undefined ? null : { id, after: Number(texts.get(AFTER_KEY) ?? 0) };
   });
 }
 
 /** Another replica may be first. */
-export async function offerOrigin({ log, keyspace, persist }: StoreKeys): Promise<void> {
+export async function offerOrigin({ log, keyspace, persist }: OriginKeys): Promise<void> {
   const { clock, newId, transact } = log.connection;
   const id = hashText(`${newId()} ${clock.wallMs()} ${log.name}`).slice(0, ID_LENGTH);
   await persist((options) =>
     transact(async (tx) => {
       const keys = tx.in(keyspace);
-      if ((await keys.get(ID_KEY)) !== null) return;
+      if ((await keys.get(ORIGIN_KEY)) !== null) return;
       const end = await new TransactionAppends().readEnd(tx.in(log.keys));
-      keys.put(ID_KEY, id);
+      keys.put(ORIGIN_KEY, id);
       keys.put(AFTER_KEY, String(end.index));
     }, options),
   );
@@ -112,8 +123,8 @@ export class ReaderOrigin {
   async #read(options: CallOptions): Promise<Origin | null> {
     const cluster = countReplacements(this.#log.connection.router);
     if (this.#known?.cluster === cluster) return this.#known.origin;
-    const signal = options.signal ?? new AbortController().signal;
-    const origin = await readOrigin(new StoreKeys(this.#log, "", signal, (request) => request(options)));
+    const log = this.#log;
+    const origin = await readOrigin({ log, keyspace: storesKeyspaceOf(log), persist: (request) => request(options) });
     if (origin !== null) this.#known = { origin, cluster };
     return origin;
   }

@@ -38,14 +38,14 @@ export const logBugs: readonly Mutant[] = [
   ]),
   {
     ...bug("345", "logs", ["Q15", "Q16"], "A barrier does not wait for the last entry.", [
-      "sdk/src/logs/store-replica.ts",
+      "sdk/src/stores/store-replica.ts",
       "await this.#reach(end.index, remaining());",
       "await this.#reach(end.index - 1, remaining());",
     ]),
     guarantee: "Replicas of a store",
   },
   bug("346", "logs", ["Q15"], "A new upload deletes the chunks of the published snapshots.", [
-    "sdk/src/logs/snapshots.ts",
+    "sdk/src/stores/snapshots/snapshots.ts",
     "from = number + 1;",
     "from = number;",
   ]),

@@ -1,5 +1,6 @@
 /** Which stores follow a log, and which of its entries they need (log rule 19). */
-import { parsePlace, type Place } from "./entries.ts";
+import { parsePlace, type Place } from "../../logs/entries.ts";
+import { LOG_KEY } from "./key-names.ts";
 import { readManifest } from "./manifest.ts";
 import { listReports } from "./roster.ts";
 import type { StoreKeys } from "./store-keys.ts";
@@ -17,22 +18,21 @@ export interface Retention {
   readonly absent: string | null;
 }
 
-const REGISTRY = "stores/";
-
 /** @param trims - undefined leaves the choice of an earlier replica. */
 export async function register({ ofLog, name }: StoreKeys, trims: boolean | undefined): Promise<void> {
-  const known = await ofLog.read<Registration>(REGISTRY + name);
-  if (known === null && trims === undefined) await ofLog.swap(REGISTRY + name, null, JSON.stringify({ trims: true }));
-  else if (trims !== undefined && trims !== known?.trims) await ofLog.write(REGISTRY + name, { trims });
+  const known = await ofLog.read<Registration>(LOG_KEY.registrations + name);
+  if (known === null && trims === undefined)
+    await ofLog.swap(LOG_KEY.registrations + name, null, JSON.stringify({ trims: true }));
+  else if (trims !== undefined && trims !== known?.trims) await ofLog.write(LOG_KEY.registrations + name, { trims });
 }
 
 export function unregister({ ofLog, name }: StoreKeys): Promise<void> {
-  return ofLog.remove(REGISTRY + name);
+  return ofLog.remove(LOG_KEY.registrations + name);
 }
 
 /** By the name of each store. Replicas of 0.5.0 do not register, but leave a manifest. */
 export async function listStores({ ofLog }: StoreKeys): Promise<Map<string, Registration>> {
-  const stores = await ofLog.list<Registration>(REGISTRY);
+  const stores = await ofLog.list<Registration>(LOG_KEY.registrations);
   if (!stores.has("") && (await readManifest(ofLog)).writer !== "") stores.set("", { trims: true });
   return stores;
 }

@@ -15,11 +15,11 @@
 import { crc32c, warn } from "@quorate/base";
 import { limitWait, pause } from "@quorate/client";
 import { spanOfPrefix } from "@quorate/ranges";
-import type { Candidate } from "./comparer.ts";
-import { padded, parseLineage, parsePlace, positionOfPlace } from "./entries.ts";
-import { isOutOfSpace, isTooLarge } from "./failures.ts";
-import type { Capture } from "./guarded-store.ts";
-import { recordHistory } from "./history.ts";
+import { padded, parseLineage, parsePlace, positionOfPlace } from "../../logs/entries.ts";
+import { isOutOfSpace, isTooLarge } from "../../logs/failures.ts";
+import type { Capture } from "../local/guarded-store.ts";
+import { recordHistory } from "../shared/history.ts";
+import { KEY } from "../shared/key-names.ts";
 import {
   chunksOf,
   findDecisionUpTo,
@@ -30,11 +30,13 @@ import {
   replaceManifest,
   type Snapshot,
   withDecision,
-} from "./manifest.ts";
-import { findRetention } from "./retention.ts";
-import { listReports } from "./roster.ts";
-import { SAVING_MS, STALL_MS, type StoreKeys } from "./store-keys.ts";
-import { isDisputed } from "./votes.ts";
+} from "../shared/manifest.ts";
+import { findRetention } from "../shared/retention.ts";
+import { listReports } from "../shared/roster.ts";
+import type { StoreKeys } from "../shared/store-keys.ts";
+import { isDisputed } from "../shared/votes.ts";
+import { STALL_MS, waitMs } from "../shared/waits.ts";
+import type { Candidate } from "./comparer.ts";
 
 /** What a replica contributes to `Snapshots.save`. */
 export interface SnapshotWriter {
@@ -113,7 +115,7 @@ export class Snapshots {
 
   async #asWriter(write: (writer: string) => Promise<boolean>): Promise<boolean> {
     const writer = this.#keys.log.connection.newId();
-    if (!(await this.#keys.swap("saving", null, writer, SAVING_MS.value))) return false;
+    if (!(await this.#keys.swap(KEY.saving, null, writer, waitMs("savingLifetime")))) return false;
     const done = new AbortController();
     const renewing = this.#renew(writer, done.signal);
     const saving = write(writer).finally(() => done.abort());
@@ -125,10 +127,10 @@ export class Snapshots {
 
   async #renew(writer: string, done: AbortSignal): Promise<void> {
     while (!done.aborted) {
-      await pause(this.#keys.log.connection.clock, SAVING_MS.value / 3, done);
-      if (!done.aborted) await this.#keys.swap("saving", writer, writer, SAVING_MS.value);
+      await pause(this.#keys.log.connection.clock, waitMs("savingRenewal"), done);
+      if (!done.aborted) await this.#keys.swap(KEY.saving, writer, writer, waitMs("savingLifetime"));
     }
-    await this.#keys.swap("saving", writer, null);
+    await this.#keys.swap(KEY.saving, writer, null);
   }
 
   async #saveAs(writer: string, source: SnapshotWriter): Promise<boolean> {
@@ -259,11 +261,11 @@ export class Snapshots {
     this.isHeldBack = held.length > 0;
     let from = 0;
     for (const number of [...new Set([...listed, ...held])].sort((one, other) => one - other)) {
-      await keys.removeSpan({ from: `chunk/${padded(from)}`, end: `chunk/${padded(number)}` }, isCurrent);
+      await keys.removeSpan({ from: KEY.chunks + padded(from), end: KEY.chunks + padded(number) }, isCurrent);
       from = number + 1;
     }
     if (trimTo === undefined) return;
-    await keys.removeSpan({ from: "vote/", end: `vote/${padded(indexOf(trimTo))}` }, isCurrent);
+    await keys.removeSpan({ from: KEY.votes, end: KEY.votes + padded(indexOf(trimTo)) }, isCurrent);
     const { kept, isHeld, absent } = await findRetention(keys, parsePlace(trimTo.position));
     this.isHeldBack ||= isHeld;
     this.absentStore = absent;

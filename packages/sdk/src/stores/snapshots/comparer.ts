@@ -1,7 +1,7 @@
 /**
  * Compares one replica with the others (log rules 16 and 17). For a snapshot, its writer takes these steps:
  *
- * 1. It announces a ballot at an entry that no replica has passed yet. If the log stops short of it, it announces another.
+ * 1. It announces a comparison at an entry that no replica has passed yet. If the log stops short of it, it announces another.
  * 2. Each replica ends a batch at that entry, and votes with its digest. The writer also captures its snapshot there.
  * 3. Each voter waits a few seconds for the other running replicas, and counts the votes.
  *
@@ -13,13 +13,14 @@
  */
 import { nextBackoffMs } from "@quorate/base";
 import { pause } from "@quorate/client";
-import { type Place, positionOfPlace } from "./entries.ts";
-import type { Capture, GuardedStore } from "./guarded-store.ts";
-import type { Ballot, Snapshot } from "./manifest.ts";
-import { listReports, type ReplicaReport } from "./roster.ts";
-import type { Stops } from "./stops.ts";
-import { DAY_MS, SAVING_MS, STALL_MS, type StoreKeys } from "./store-keys.ts";
-import type { StoreComparison } from "./store-types.ts";
+import { type Place, positionOfPlace } from "../../logs/entries.ts";
+import type { Capture, GuardedStore } from "../local/guarded-store.ts";
+import type { Stops } from "../local/stops.ts";
+import { KEY } from "../shared/key-names.ts";
+import type { Comparison, Snapshot } from "../shared/manifest.ts";
+import { listReports, type ReplicaReport } from "../shared/roster.ts";
+import type { StoreKeys } from "../shared/store-keys.ts";
+import type { StoreComparison } from "../shared/store-types.ts";
 import {
   countVotes,
   fingerprintOf,
@@ -30,19 +31,18 @@ import {
   versionOf,
   type Vote,
   votesOf,
-} from "./votes.ts";
+} from "../shared/votes.ts";
+import { DAY_MS, STALL_MS, waitMs } from "../shared/waits.ts";
 
-export const BALLOT_KEY = "order/compare";
-
-const MARKER_BALLOT = "marker-";
-/** The growth of the log is measured for this long, and a ballot lies ten times as far ahead. */
+const MARKER_ID_PREFIX = "marker-";
+/** The growth of the log is measured for this long, and a comparison lies ten times as far ahead. */
 const SAMPLE_MS = 50;
 const LEAD_FACTOR = 10;
 const POLL_MS = { first: 10, max: 500 };
 /** Then the writer warns. */
-const MISSED_BALLOTS_MAX = 5;
+const MISSED_COMPARISONS_MAX = 5;
 
-/** A capture, and the verdict on it. That is null if the other replicas have missed the ballot. */
+/** A capture, and the verdict on it. That is null if the other replicas have missed the comparison. */
 export interface Candidate extends Capture {
   readonly verdict: Promise<Pick<Snapshot, "digest" | "ballot"> | null>;
 }
@@ -73,25 +73,25 @@ export class Comparer {
   #silent = new Set<string>();
   #heardId = "";
   #lastStop = { index: 0, cancel: (): void => undefined };
-  #missedBallots = 0;
+  #missedComparisons = 0;
 
   constructor(parts: ComparerParts) {
     this.#parts = parts;
   }
 
-  /** @param isOld - whether the ballot may be older than this replica, whose store may then have voted already. */
-  hear(ballot: Ballot, isOld: boolean): void {
+  /** @param isOld - whether the comparison may be older than this replica, whose store may then have voted already. */
+  hear(comparison: Comparison, isOld: boolean): void {
     const { store, stops, id } = this.#parts;
-    if (!store.hasDigest || ballot.id === this.#heardId || ballot.id.startsWith(id)) return;
-    this.#heardId = ballot.id;
-    // The log has stopped short of a higher ballot. A lower one still needs the late vote of a replica that lags.
-    if (this.#lastStop.index >= ballot.index) this.#lastStop.cancel();
-    if (isOld && ballot.index <= (stops.passed ?? 0)) return;
-    const cancel = stops.add(ballot.index, (end) => {
-      if (end === "met") this.#inBackground(this.#vote(ballot, store.digest()));
-      if (end === "passed") this.#inBackground(this.#cast(ballot, null));
+    if (!store.hasDigest || comparison.id === this.#heardId || comparison.id.startsWith(id)) return;
+    this.#heardId = comparison.id;
+    // The log has stopped short of a higher comparison. A lower one still needs the late vote of a replica that lags.
+    if (this.#lastStop.index >= comparison.index) this.#lastStop.cancel();
+    if (isOld && comparison.index <= (stops.passed ?? 0)) return;
+    const cancel = stops.add(comparison.index, (end) => {
+      if (end === "met") this.#inBackground(this.#vote(comparison, store.digest()));
+      if (end === "passed") this.#inBackground(this.#cast(comparison, null));
     });
-    this.#lastStop = { index: ballot.index, cancel };
+    this.#lastStop = { index: comparison.index, cancel };
   }
 
   /**
@@ -104,13 +104,13 @@ export class Comparer {
     const found: MarkerComparison["found"] = { latest: null };
     const digest = store.digest().then(async (own) => {
       // Replicas of 0.5.0 compare only through this key.
-      if (!(await keys.swap(`digest/${positionOfPlace(marker)}`, null, own, DAY_MS)))
+      if (!(await keys.swap(KEY.digests + positionOfPlace(marker), null, own, DAY_MS)))
         warn(`differs from another one at entry ${marker.index}. Check that "apply" is deterministic.`);
       return own;
     });
     const done = isOld
       ? digest
-      : this.#vote({ index: marker.index, id: MARKER_BALLOT + marker.revision! }, digest, found);
+      : this.#vote({ index: marker.index, id: MARKER_ID_PREFIX + marker.revision! }, digest, found);
     this.#inBackground(done);
     return { index: marker.index, found, done };
   }
@@ -120,11 +120,11 @@ export class Comparer {
     const { keys, store, id } = this.#parts;
     if (!store.hasDigest) return { ...(await store.capture()), verdict: Promise.resolve({}) };
     for (let extraLead = 0; (await this.#listVoters()).size > 0;) {
-      const ballot = { index: (await this.#predictEnd()) + extraLead, id: id + keys.log.connection.newId() };
-      await keys.write(BALLOT_KEY, ballot, STALL_MS);
-      const capture = await this.#captureAt(ballot.index);
+      const comparison = { index: (await this.#predictEnd()) + extraLead, id: id + keys.log.connection.newId() };
+      await keys.write(KEY.compareOrder, comparison, STALL_MS);
+      const capture = await this.#captureAt(comparison.index);
       if (capture === "lags") return null;
-      if (typeof capture === "object") return { ...capture, verdict: this.#judge(ballot, capture.digest!) };
+      if (typeof capture === "object") return { ...capture, verdict: this.#judge(comparison, capture.digest!) };
       extraLead = capture === "passed" ? 2 * extraLead + 1 : 0;
     }
     const capture = await store.capture();
@@ -150,7 +150,7 @@ export class Comparer {
   async #captureAt(index: number): Promise<Capture | "passed" | "short" | "lags"> {
     const { keys, store, stops } = this.#parts;
     const { clock } = keys.log.connection;
-    const endMs = clock.nowMs() + SAVING_MS.value / 3;
+    const endMs = clock.nowMs() + waitMs("capture");
     const reached = new AbortController();
     let capturing = null as Promise<Capture | null> | null;
     let isWanted = true;
@@ -180,21 +180,21 @@ export class Comparer {
     }
   }
 
-  /** @param ballot - null if no other replica runs. */
-  async #judge(ballot: Ballot | null, taking: Promise<string>): Promise<Awaited<Candidate["verdict"]>> {
+  /** @param comparison - null if no other replica runs. */
+  async #judge(comparison: Comparison | null, taking: Promise<string>): Promise<Awaited<Candidate["verdict"]>> {
     const { keys, store } = this.#parts;
-    const tally = ballot === null ? null : await this.#vote(ballot, taking);
+    const tally = comparison === null ? null : await this.#vote(comparison, taking);
     const digest = fingerprintOf(await taking, store.digestVersion);
     const waysOut = "Move the wrong store aside, and start with an empty one. Or seed from the right one";
     if (tally?.isUpheld === false) {
       const others = tally.differing.map(({ owner }) => owner).join(", ");
       throw new Error(
-        `its digest at entry ${ballot!.index} differs from that of ${others}, so the log is not trimmed. ${waysOut}`,
+        `its digest at entry ${comparison!.index} differs from that of ${others}, so the log is not trimmed. ${waysOut}`,
       );
     }
     if (tally === null || tally.agreeing.length < 2) {
       if (tally?.wasMissed === true) {
-        if (++this.#missedBallots < MISSED_BALLOTS_MAX) return null;
+        if (++this.#missedComparisons < MISSED_COMPARISONS_MAX) return null;
         throw new Error("the other replicas keep learning too late at which entry to compare");
       }
       const dispute = await readDispute(keys);
@@ -203,12 +203,12 @@ export class Comparer {
           `digests have differed at entry ${dispute.index}, and no second replica confirms this one. ${waysOut}`,
         );
     }
-    this.#missedBallots = 0;
-    return ballot === null ? { digest } : { digest, ballot };
+    this.#missedComparisons = 0;
+    return comparison === null ? { digest } : { digest, ballot: comparison };
   }
 
   async #vote(
-    ballot: Ballot,
+    comparison: Comparison,
     taking: Promise<string>,
     found: MarkerComparison["found"] = { latest: null },
   ): Promise<Tally & { readonly wasMissed: boolean }> {
@@ -217,15 +217,15 @@ export class Comparer {
     const beganMs = clock.nowMs();
     const digest = fingerprintOf(await taking, store.digestVersion);
     // The others need about as long for their digests.
-    const endMs = clock.nowMs() + 2 * (clock.nowMs() - beganMs) + SAVING_MS.value / 6;
-    await this.#cast(ballot, digest);
+    const endMs = clock.nowMs() + 2 * (clock.nowMs() - beganMs) + waitMs("votes");
+    await this.#cast(comparison, digest);
     const voters = await this.#listVoters();
     for (let pauseMs = POLL_MS.first; ; pauseMs = nextBackoffMs(pauseMs, POLL_MS.max)) {
-      const votes = await keys.list<Vote>(votesOf(ballot));
+      const votes = await keys.list<Vote>(votesOf(comparison));
       const tally = countVotes(votes.values(), digest);
       const silent = [...voters].filter(([other]) => !votes.has(other));
       found.latest = {
-        index: ballot.index,
+        index: comparison.index,
         agreeing: tally.agreeing.filter((vote) => vote !== votes.get(id)).map(({ owner }) => owner),
         differing: tally.differing.map(({ owner }) => owner),
         silent: silent.map(([, { owner }]) => owner),
@@ -235,14 +235,14 @@ export class Comparer {
         !this.#silent.has(`${other} ${index}`);
       if (clock.nowMs() >= endMs || !silent.some(isAwaited)) {
         this.#silent = new Set(silent.map(([other, { index }]) => `${other} ${index}`));
-        await this.#conclude(ballot, tally);
+        await this.#conclude(comparison, tally);
         return { ...tally, wasMissed: [...votes.values()].some((vote) => vote.digest === null) };
       }
       await keys.pause(pauseMs);
     }
   }
 
-  async #conclude({ index }: Ballot, { agreeing, differing, isUpheld, isOutvoted }: Tally): Promise<void> {
+  async #conclude({ index }: Comparison, { agreeing, differing, isUpheld, isOutvoted }: Tally): Promise<void> {
     const { keys, store, warn } = this.#parts;
     if (isOutvoted && !this.isOutvoted)
       warn(
@@ -254,11 +254,11 @@ export class Comparer {
     else if (voters > 1) await settleDispute(keys, index, voters);
   }
 
-  #cast(ballot: Ballot, digest: string | null): Promise<void> {
+  #cast(comparison: Comparison, digest: string | null): Promise<void> {
     const { keys, id } = this.#parts;
     // The votes on a snapshot must last as long as it does. A later trim deletes them.
-    const ttlMs = ballot.id.startsWith(MARKER_BALLOT) ? DAY_MS : 0;
-    return keys.write(votesOf(ballot) + id, { owner: keys.log.connection.owner, digest } satisfies Vote, ttlMs);
+    const ttlMs = comparison.id.startsWith(MARKER_ID_PREFIX) ? DAY_MS : 0;
+    return keys.write(votesOf(comparison) + id, { owner: keys.log.connection.owner, digest } satisfies Vote, ttlMs);
   }
 
   /** Returns the other replicas that can vote, by their ids. */

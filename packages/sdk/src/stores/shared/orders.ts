@@ -1,5 +1,6 @@
 import { forwardAbort } from "@quorate/base";
-import { logWaitsOut } from "./failures.ts";
+import { logWaitsOut } from "../../logs/failures.ts";
+import { watchedSpan } from "./key-names.ts";
 import type { StoreKeys } from "./store-keys.ts";
 
 const OUTAGE_PAUSE_MS = 100;
@@ -11,7 +12,7 @@ export async function watchOrders(keys: StoreKeys, reread: () => Promise<void>):
     const round = new AbortController();
     const disconnect = forwardAbort([signal], round);
     try {
-      const watch = keyspace.watch({ from: `${prefix}manifest`, end: `${prefix}p` }, { signal: round.signal });
+      const watch = keyspace.watch(watchedSpan(prefix), { signal: round.signal });
       await watch.started();
       await reread();
       for await (const { kind } of watch) if (kind !== "progress") await reread();

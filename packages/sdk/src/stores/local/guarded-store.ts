@@ -7,8 +7,8 @@ import {
   positionOfPlace,
   type StoredEntry,
   toLogEntry,
-} from "./entries.ts";
-import type { ReplicatedStore, StoreSnapshot } from "./store-types.ts";
+} from "../../logs/entries.ts";
+import type { ReplicatedStore, StoreSnapshot } from "../shared/store-types.ts";
 
 const CHUNK_BYTES = new Knob("logs.chunkBytes", 256 << 10);
 const utf8Encoder = new TextEncoder();

@@ -2,12 +2,12 @@
 import { argument, asWrite, QuorateError } from "@quorate/base";
 import { CALL_OPTIONS } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
-import type { Appender } from "./appender.ts";
-import { GuardedStore } from "./guarded-store.ts";
+import { type AppenderOf, cacheAppenders, LOG_NAME_RULE, logMethods } from "../logs/log-methods.ts";
+import { type LogConnection, StoredLog } from "../logs/stored-log.ts";
+import { GuardedStore } from "./local/guarded-store.ts";
 import { seedStore } from "./seed.ts";
-import { STORE_NAME_RULE } from "./store-keys.ts";
+import { STORE_NAME_RULE } from "./shared/store-keys.ts";
 import { type AppendEntry, RunningReplica } from "./store-replica.ts";
-import { type LogConnection, StoredLog } from "./stored-log.ts";
 
 const OPTIONS = argument.options(CALL_OPTIONS);
 const OPTIONAL_METHOD = argument.optional(argument.callback);
@@ -53,18 +53,20 @@ const REPLICA_ARGUMENTS = {
   close: null,
 };
 
-export function storeMethods(
-  connection: LogConnection,
-  logName: argument.ArgumentRule,
-  appenderOf: (log: StoredLog) => Appender,
-): Pick<Quorate, "replicate" | "seed"> {
+/** They share their appenders, so the calls of a replica keep their order with the appends of its connection. */
+export function logAndStoreMethods(connection: LogConnection): Pick<Quorate, "log" | "replicate" | "seed"> {
+  const appenderOf = cacheAppenders();
+  return { ...logMethods(connection, appenderOf), ...storeMethods(connection, appenderOf) };
+}
+
+function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Quorate, "replicate" | "seed"> {
   const appendTo =
     (log: StoredLog): AppendEntry =>
     (entry, options) =>
       appenderOf(log).append(entry, options);
   return {
     async replicate(name, store, options = {}) {
-      argument.checkArguments("replicate", { name: logName, ...REPLICATE_ARGUMENTS }, [name, store, options]);
+      argument.checkArguments("replicate", { name: LOG_NAME_RULE, ...REPLICATE_ARGUMENTS }, [name, store, options]);
       if ((store.save === undefined) !== (store.load === undefined))
         throw badStore('a store needs both "save" and "load", or neither.');
       const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
@@ -91,7 +93,7 @@ export function storeMethods(
       };
     },
     async seed(name, store, options = {}) {
-      argument.checkArguments("seed", { name: logName, ...SEED_ARGUMENTS }, [name, store, options]);
+      argument.checkArguments("seed", { name: LOG_NAME_RULE, ...SEED_ARGUMENTS }, [name, store, options]);
       const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
       await guarded.open();
       try {

@@ -1,13 +1,11 @@
 import { backoffMs, reasonOf } from "@quorate/base";
+import type { StoredEntry } from "../../logs/entries.ts";
+import { isOutOfSpace } from "../../logs/failures.ts";
+import { ENTRY_OVERHEAD_BYTES } from "../../logs/follow.ts";
+import { indexOf, type Snapshot } from "../shared/manifest.ts";
+import { waitMs } from "../shared/waits.ts";
 import type { Comparer, ComparerParts } from "./comparer.ts";
-import type { StoredEntry } from "./entries.ts";
-import { isOutOfSpace } from "./failures.ts";
-import { ENTRY_OVERHEAD_BYTES } from "./follow.ts";
-import { indexOf, type Snapshot } from "./manifest.ts";
 import { Snapshots, type SnapshotWriter } from "./snapshots.ts";
-import { SAVING_MS } from "./store-keys.ts";
-
-export const SAVE_ORDER_KEY = "order/save";
 
 /** An operator asks for a snapshot that has the entry `index`. */
 export interface SaveOrder {
@@ -90,12 +88,12 @@ export class SnapshotKeeper {
         const isDone = await this.#snapshots.save(this.#writer);
         this.#failures = 0;
         this.#reportAbsentStore();
-        if (!isDone || this.#snapshots.isHeldBack) await keys.pause(SAVING_MS.value / 10);
+        if (!isDone || this.#snapshots.isHeldBack) await keys.pause(waitMs("saveRetry"));
       } catch (error) {
         if (keys.signal.aborted) return;
         warnOfWrite("could not save a snapshot, and tries again later", error);
         if (isOutOfSpace(error)) await this.#makeSpace();
-        await keys.pause(backoffMs(SAVING_MS.value, this.#failures++, RETRY_MS_MAX));
+        await keys.pause(backoffMs(waitMs("saveBackoff"), this.#failures++, RETRY_MS_MAX));
       }
     }
   }

@@ -2,17 +2,19 @@
 import { argument, QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import { spanOfPrefix } from "@quorate/ranges";
-import { type Place, positionOfPlace } from "./entries.ts";
-import { storedLogOf } from "./log-methods.ts";
-import { findDecisionUpTo, findSeed, indexOf, readManifest, replaceManifest, withDecision } from "./manifest.ts";
-import { isMarker } from "./markers.ts";
-import { readOrigin } from "./origin.ts";
-import { listStores, unregister } from "./retention.ts";
-import { type Halt, listReports, readHalt, type ReplicaReport } from "./roster.ts";
-import { SAVE_ORDER_KEY, type SaveOrder } from "./snapshot-keeper.ts";
-import { STALL_MS, STORE_NAME_RULE, StoreKeys } from "./store-keys.ts";
-import type { ReplicatedLog } from "./types.ts";
-import { readDispute } from "./votes.ts";
+import { type Place, positionOfPlace } from "../logs/entries.ts";
+import { storedLogOf } from "../logs/log-methods.ts";
+import { readOrigin } from "../logs/origin.ts";
+import type { ReplicatedLog } from "../logs/types.ts";
+import { KEY } from "./shared/key-names.ts";
+import { findDecisionUpTo, findSeed, indexOf, readManifest, replaceManifest, withDecision } from "./shared/manifest.ts";
+import { isMarker } from "./shared/markers.ts";
+import { listStores, unregister } from "./shared/retention.ts";
+import { type Halt, listReports, readHalt, type ReplicaReport } from "./shared/roster.ts";
+import { STORE_NAME_RULE, StoreKeys } from "./shared/store-keys.ts";
+import { readDispute } from "./shared/votes.ts";
+import { STALL_MS } from "./shared/waits.ts";
+import type { SaveOrder } from "./snapshots/snapshot-keeper.ts";
 
 export interface StoreStatus {
   /** Empty for the default store. */
@@ -72,10 +74,10 @@ export class StoreOperator {
     const order: SaveOrder = { id: newId(), index: (await this.#findEnd()).index };
     if (order.index === 0) throw refusal(`the log of ${keys.title} is empty, so there is nothing to save`);
     await this.#requireWriter();
-    await keys.write(SAVE_ORDER_KEY, order, STALL_MS);
+    await keys.write(KEY.saveOrder, order, STALL_MS);
     for (; clock.nowMs() < endMs; await keys.pause(POLL_MS)) {
       // The snapshot of a later order will do as well.
-      const { id } = (await keys.read<SaveOrder>(SAVE_ORDER_KEY)) ?? order;
+      const { id } = (await keys.read<SaveOrder>(KEY.saveOrder)) ?? order;
       const { order: done, snapshots } = await readManifest(keys);
       if (done === order.id || done === id) return { index: indexOf(snapshots[0]), bytes: snapshots[0]!.bytes };
       await this.#requireWriter("unknown");
@@ -133,9 +135,9 @@ export class StoreOperator {
     const emptied = { ...manifest, number: manifest.number + 1, writer: "", snapshots: [] };
     if (!(await replaceManifest(keys, manifest, emptied)))
       throw refusal(`a replica of ${keys.title} is saving. Stop it first`);
-    for (const key of ["dispute", "halt"]) await keys.remove(key);
+    for (const key of [KEY.dispute, KEY.halt]) await keys.remove(key);
     const isForgotten = async (): Promise<boolean> => (await readManifest(keys)).number === emptied.number;
-    for (const prefix of ["chunk/", "vote/"]) await keys.removeSpan(spanOfPrefix(prefix), isForgotten);
+    for (const prefix of [KEY.chunks, KEY.votes]) await keys.removeSpan(spanOfPrefix(prefix), isForgotten);
     await unregister(keys);
   }
 

@@ -1,6 +1,7 @@
 /** The key that lists the snapshots of a store, and the decisions of its operators (log rules 11 and 18). */
 import { QuorateError } from "@quorate/base";
-import { padded, parsePlace } from "./entries.ts";
+import { padded, parsePlace } from "../../logs/entries.ts";
+import { KEY } from "./key-names.ts";
 import type { StoreKeys } from "./store-keys.ts";
 
 export interface Snapshot {
@@ -13,12 +14,12 @@ export interface Snapshot {
   readonly checksum: number;
   /** The writer's; see `fingerprintOf`. */
   readonly digest?: string;
-  /** Where the other replicas vote on that digest. */
-  readonly ballot?: Ballot;
+  /** Where the other replicas vote on that digest. The name is part of the stored format. */
+  readonly ballot?: Comparison;
 }
 
-/** One comparison of the replicas. */
-export interface Ballot {
+/** The entry at which the replicas take their digests, and the id under which they vote. */
+export interface Comparison {
   readonly index: number;
   readonly id: string;
 }
@@ -49,14 +50,14 @@ export const NO_MANIFEST: Manifest = { version: 1, number: 0, writer: "", snapsh
 const WITH_DECISIONS = 2;
 
 export async function readManifest(keys: StoreKeys): Promise<Manifest> {
-  const manifest = (await keys.read<Manifest>("manifest")) ?? NO_MANIFEST;
+  const manifest = (await keys.read<Manifest>(KEY.manifest)) ?? NO_MANIFEST;
   if (manifest.version <= WITH_DECISIONS) return manifest;
   const message = `The snapshots of ${keys.title} have format ${manifest.version}. Upgrade Quorate in this program.`;
   throw new QuorateError("LOG_NEWER", "not-applied", message);
 }
 
 export function replaceManifest(keys: StoreKeys, old: Manifest, next: Manifest): Promise<boolean> {
-  return keys.swap("manifest", old === NO_MANIFEST ? null : JSON.stringify(old), JSON.stringify(next));
+  return keys.swap(KEY.manifest, old === NO_MANIFEST ? null : JSON.stringify(old), JSON.stringify(next));
 }
 
 /** It takes the place of any later decisions, which no store may have reached. */
@@ -80,5 +81,5 @@ export function indexOf(named: { readonly position: string } | undefined): numbe
 }
 
 export function chunksOf({ number, writer }: Pick<Snapshot, "number" | "writer">): string {
-  return `chunk/${padded(number)}/${writer}/`;
+  return `${KEY.chunks}${padded(number)}/${writer}/`;
 }

@@ -9,14 +9,14 @@
 import { type Code, hasCode, QuorateError, reasonOf, warn } from "@quorate/base";
 import { limitWait, shareTimeLimit } from "@quorate/client";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
-import { encodeLogValue, type Place } from "./entries.ts";
-import { withOutcome } from "./failures.ts";
-import type { GuardedStore } from "./guarded-store.ts";
-import { encodeMarker } from "./markers.ts";
+import { encodeLogValue, type Place } from "../logs/entries.ts";
+import { withOutcome } from "../logs/failures.ts";
+import type { StoredLog } from "../logs/stored-log.ts";
+import type { GuardedStore } from "./local/guarded-store.ts";
+import { encodeMarker } from "./shared/markers.ts";
+import { StoreKeys } from "./shared/store-keys.ts";
+import type { ReplicateOptions, StoreComparison } from "./shared/store-types.ts";
 import { type FeederListener, StoreFeeder } from "./store-feeder.ts";
-import { StoreKeys } from "./store-keys.ts";
-import type { ReplicateOptions, StoreComparison } from "./store-types.ts";
-import type { StoredLog } from "./stored-log.ts";
 
 export type AppendEntry = (entry: Uint8Array, options: CallOptions) => Promise<number>;
 

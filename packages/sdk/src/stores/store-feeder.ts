@@ -12,21 +12,23 @@
  * - An outage never ends it. Once the replica has ended, no further batch begins.
  */
 import { hasCode, lacksRight, QuorateError, reasonOf } from "@quorate/base";
-import { BALLOT_KEY, Comparer, type ComparerParts, type MarkerComparison } from "./comparer.ts";
-import { LOG_START, type Place, type StoredEntry } from "./entries.ts";
-import { followLog } from "./follow.ts";
-import type { GuardedStore } from "./guarded-store.ts";
-import { type Ballot, findSeed, indexOf } from "./manifest.ts";
-import { isMarker, readMarker } from "./markers.ts";
-import { watchOrders } from "./orders.ts";
-import { register } from "./retention.ts";
-import { findRefusal, type Halt, readHalt, type ReplicaReport, Reporter } from "./roster.ts";
-import { SAVE_ORDER_KEY, type SaveOrder, SnapshotKeeper } from "./snapshot-keeper.ts";
-import { SnapshotLoader } from "./snapshot-loader.ts";
-import { Stops } from "./stops.ts";
-import { SAVING_MS, type StoreKeys } from "./store-keys.ts";
-import { StoreLineage } from "./store-lineage.ts";
-import type { ReplicateOptions } from "./store-types.ts";
+import { LOG_START, type Place, type StoredEntry } from "../logs/entries.ts";
+import { followLog } from "../logs/follow.ts";
+import type { GuardedStore } from "./local/guarded-store.ts";
+import { Stops } from "./local/stops.ts";
+import { StoreLineage } from "./local/store-lineage.ts";
+import { KEY } from "./shared/key-names.ts";
+import { type Comparison, findSeed, indexOf } from "./shared/manifest.ts";
+import { isMarker, readMarker } from "./shared/markers.ts";
+import { watchOrders } from "./shared/orders.ts";
+import { register } from "./shared/retention.ts";
+import { findRefusal, type Halt, readHalt, type ReplicaReport, Reporter } from "./shared/roster.ts";
+import type { StoreKeys } from "./shared/store-keys.ts";
+import type { ReplicateOptions } from "./shared/store-types.ts";
+import { waitMs } from "./shared/waits.ts";
+import { Comparer, type ComparerParts, type MarkerComparison } from "./snapshots/comparer.ts";
+import { type SaveOrder, SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
+import { SnapshotLoader } from "./snapshots/snapshot-loader.ts";
 
 /** What a feeder tells its replica. */
 export interface FeederListener<Result> {
@@ -130,7 +132,7 @@ export class StoreFeeder<Command, Result> {
   }
 
   async #registerLater(): Promise<void> {
-    do await this.#keys.pause(SAVING_MS.value / 3);
+    do await this.#keys.pause(waitMs("registerRetry"));
     while (!this.#keys.signal.aborted && (await findRefusal(this.#register())) !== null);
   }
 
@@ -144,12 +146,12 @@ export class StoreFeeder<Command, Result> {
   }
 
   async #readOrders(): Promise<void> {
-    const [ballot, order] = await Promise.all([
-      this.#keys.read<Ballot>(BALLOT_KEY),
-      this.#keys.read<SaveOrder>(SAVE_ORDER_KEY),
+    const [comparison, order] = await Promise.all([
+      this.#keys.read<Comparison>(KEY.compareOrder),
+      this.#keys.read<SaveOrder>(KEY.saveOrder),
     ]);
     if (this.#reporter.refusal?.code !== "DENIED") {
-      if (ballot !== null) this.#comparer.hear(ballot, !this.#hasHeardOrders);
+      if (comparison !== null) this.#comparer.hear(comparison, !this.#hasHeardOrders);
       this.#keeper.hear(order);
     }
     this.#hasHeardOrders = true;

@@ -7,8 +7,10 @@
  */
 import { lacksRight, QuorateError } from "@quorate/base";
 import { countReplacements } from "@quorate/kv";
-import { type Lineage, parseLineage, parsePlace, type Place, positionOfPlace } from "./entries.ts";
-import { areOfOneEra, wasInLog } from "./history.ts";
+import { type Lineage, parseLineage, parsePlace, type Place, positionOfPlace } from "../../logs/entries.ts";
+import { lineageAt, offerOrigin, type Origin, otherLogError, readOrigin } from "../../logs/origin.ts";
+import { areOfOneEra, wasInLog } from "../shared/history.ts";
+import { KEY } from "../shared/key-names.ts";
 import {
   findDecisionUpTo,
   findSeed,
@@ -17,9 +19,9 @@ import {
   NO_MANIFEST,
   readManifest,
   replaceManifest,
-} from "./manifest.ts";
-import { lineageAt, offerOrigin, type Origin, otherLogError, readOrigin } from "./origin.ts";
-import { SAVING_MS, type StoreKeys } from "./store-keys.ts";
+} from "../shared/manifest.ts";
+import type { StoreKeys } from "../shared/store-keys.ts";
+import { waitMs } from "../shared/waits.ts";
 
 const WAYS_OUT =
   "The store is unchanged. Move it aside, and start with an empty one. Or make it the state of all replicas, with seed and replace: true.";
@@ -126,8 +128,8 @@ export class StoreLineage {
 
   /** Returns whether the seed that `writer` has announced at the entry `index` takes effect. It ends one whose writer is gone. */
   async awaitSeed(index: number, writer: string): Promise<boolean> {
-    for (const keys = this.#keys; ; await keys.pause(SAVING_MS.value / 100)) {
-      const isAlive = (await keys.readText("saving")) === writer;
+    for (const keys = this.#keys; ; await keys.pause(waitMs("seedPoll"))) {
+      const isAlive = (await keys.readText(KEY.saving)) === writer;
       await this.refresh();
       const { manifest } = this;
       if (indexOf(findSeed(manifest)) >= index) return true;

@@ -1,15 +1,12 @@
-import { type ArgumentRule, Knob } from "@quorate/base";
+import type { ArgumentRule } from "@quorate/base";
 import { pause } from "@quorate/client";
-import { type Keyspace, tenantsClient } from "@quorate/kv";
+import type { Keyspace } from "@quorate/kv";
 import type { Span } from "@quorate/ranges";
-import { type Persist, persistUntil } from "./failures.ts";
-import type { StoredLog } from "./stored-log.ts";
+import { type Persist, persistUntil } from "../../logs/failures.ts";
+import { storesKeyspaceOf } from "../../logs/origin.ts";
+import type { StoredLog } from "../../logs/stored-log.ts";
+import { LOG_KEY } from "./key-names.ts";
 
-/** The lifetime of the key `saving`. The other waits of a store are multiples of it. */
-export const SAVING_MS: Knob = new Knob("logs.savingMs", 30_000);
-/** A stream that stands still for this long no longer holds up the other replicas. */
-export const STALL_MS = 600_000;
-export const DAY_MS = 86_400_000;
 const DELETED_KEYS_MAX = 16;
 
 export const STORE_NAME_RULE: ArgumentRule = (value) =>
@@ -30,8 +27,8 @@ export class StoreKeys {
     this.name = name;
     this.signal = signal;
     this.persist = persist ?? persistUntil(log.connection.clock, signal);
-    this.keyspace = tenantsClient(log.connection.router, log.keys.name).at("snapshots");
-    this.prefix = name === "" ? "" : `store/${name}/`;
+    this.keyspace = storesKeyspaceOf(log);
+    this.prefix = name === "" ? "" : `${LOG_KEY.namedStores}${name}/`;
   }
 
   /** The keys of the whole log have no prefix, like those of its default store. */

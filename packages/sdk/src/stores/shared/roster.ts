@@ -1,7 +1,9 @@
 /** The reports by which the replicas of a store know of each other. Each is a key that expires. */
 import { forwardAbort, QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
-import { DAY_MS, SAVING_MS, StoreKeys } from "./store-keys.ts";
+import { KEY } from "./key-names.ts";
+import { StoreKeys } from "./store-keys.ts";
+import { DAY_MS, waitMs } from "./waits.ts";
 
 export interface ReplicaReport {
   readonly owner: string;
@@ -31,11 +33,11 @@ const MESSAGE_LENGTH_MAX = 1_000;
 
 /** By the id of each replica. */
 export function listReports(keys: StoreKeys): Promise<Map<string, ReplicaReport>> {
-  return keys.list<ReplicaReport>("replica/");
+  return keys.list<ReplicaReport>(KEY.reports);
 }
 
 export function readHalt(keys: StoreKeys): Promise<Halt | null> {
-  return keys.read<Halt>("halt");
+  return keys.read<Halt>(KEY.halt);
 }
 
 /** Keeps the report of one replica up to date. Nothing that it fails to write is needed for safety. */
@@ -70,9 +72,9 @@ export class Reporter {
   async run(): Promise<void> {
     const { signal, log } = this.#keys;
     while (!signal.aborted) {
-      await this.#keys.pause(this.refusal === null ? SAVING_MS.value / 30 : SAVING_MS.value);
+      await this.#keys.pause(waitMs(this.refusal === null ? "reportGap" : "reportRenewal"));
       const disconnect = forwardAbort([signal], this.#changed);
-      await pause(log.connection.clock, SAVING_MS.value, this.#changed.signal);
+      await pause(log.connection.clock, waitMs("reportRenewal"), this.#changed.signal);
       disconnect();
       this.#changed = new AbortController();
       if (!signal.aborted) await this.flush();
@@ -83,7 +85,7 @@ export class Reporter {
   async noteHalt(halt: Omit<Halt, "owner">): Promise<void> {
     const { owner } = this.#keys.log.connection;
     const message = halt.message.slice(0, MESSAGE_LENGTH_MAX);
-    await findRefusal(this.#lastKeys.write("halt", { ...halt, owner, message }, DAY_MS));
+    await findRefusal(this.#lastKeys.write(KEY.halt, { ...halt, owner, message }, DAY_MS));
   }
 
   /** Must be called when the replica has ended. A halted one stays visible until its report expires. */
@@ -91,7 +93,7 @@ export class Reporter {
     if (this.#lastWrite === null || this.refusal?.code === "DENIED") return;
     await this.#lastWrite;
     const report = { ...this.#describe(), state: "halted", holds: null } as const;
-    await findRefusal(hasHalted ? this.#write(this.#lastKeys, report) : this.#lastKeys.remove(`replica/${this.id}`));
+    await findRefusal(hasHalted ? this.#write(this.#lastKeys, report) : this.#lastKeys.remove(KEY.reports + this.id));
   }
 
   get #lastKeys(): StoreKeys {
@@ -100,7 +102,7 @@ export class Reporter {
   }
 
   #write(keys: StoreKeys, report: ReplicaReport): Promise<void> {
-    return keys.write(`replica/${this.id}`, report, 3 * SAVING_MS.value);
+    return keys.write(KEY.reports + this.id, report, waitMs("reportLifetime"));
   }
 }
 

@@ -1,12 +1,13 @@
 /** The digests that the replicas of a store have taken at one entry, and what follows from them (log rule 17). */
-import { hashText } from "../hash-text.ts";
-import { padded } from "./entries.ts";
-import type { Ballot, Snapshot } from "./manifest.ts";
+import { hashText } from "../../hash-text.ts";
+import { padded } from "../../logs/entries.ts";
+import { KEY } from "./key-names.ts";
+import type { Comparison, Snapshot } from "./manifest.ts";
 import type { StoreKeys } from "./store-keys.ts";
 
 export interface Vote {
   readonly owner: string;
-  /** See `fingerprintOf`. Null if the replica had passed the entry when it learned of the ballot. */
+  /** See `fingerprintOf`. Null if the replica had passed the entry when it learned of the comparison. */
   readonly digest: string | null;
 }
 
@@ -36,8 +37,8 @@ export function versionOf(fingerprint: string): number {
   return Number.parseInt(fingerprint, 10);
 }
 
-export function votesOf({ index, id }: Ballot): string {
-  return `vote/${padded(index)}/${id}/`;
+export function votesOf({ index, id }: Comparison): string {
+  return `${KEY.votes}${padded(index)}/${id}/`;
 }
 
 /** Counts the votes whose digest has the version of `digest`. */
@@ -55,23 +56,23 @@ export function countVotes(votes: Iterable<Vote>, digest: string): Tally {
 }
 
 /** A slow replica may vote after a snapshot was published. */
-export async function isDisputed(keys: StoreKeys, { ballot, digest }: Snapshot): Promise<boolean> {
-  if (ballot === undefined || digest === undefined) return false;
-  return !countVotes((await keys.list<Vote>(votesOf(ballot))).values(), digest).isUpheld;
+export async function isDisputed(keys: StoreKeys, { ballot: comparison, digest }: Snapshot): Promise<boolean> {
+  if (comparison === undefined || digest === undefined) return false;
+  return !countVotes((await keys.list<Vote>(votesOf(comparison))).values(), digest).isUpheld;
 }
 
 export function readDispute(keys: StoreKeys): Promise<Dispute | null> {
-  return keys.read<Dispute>("dispute");
+  return keys.read<Dispute>(KEY.dispute);
 }
 
 export async function openDispute(keys: StoreKeys, dispute: Dispute): Promise<void> {
   const { voters = 0 } = (await readDispute(keys)) ?? {};
-  await keys.write("dispute", { ...dispute, voters: Math.max(voters, dispute.voters) });
+  await keys.write(KEY.dispute, { ...dispute, voters: Math.max(voters, dispute.voters) });
 }
 
 /** Must be called when `voters` replicas agree at the entry `index`, and none differs. */
 export async function settleDispute(keys: StoreKeys, index: number, voters: number): Promise<void> {
   const dispute = await readDispute(keys);
   if (dispute !== null && dispute.index <= index && dispute.voters <= voters)
-    await keys.swap("dispute", JSON.stringify(dispute), null);
+    await keys.swap(KEY.dispute, JSON.stringify(dispute), null);
 }

@@ -11,21 +11,22 @@
  * - Without `replace`, no command precedes the marker, so none is dropped.
  */
 import { QuorateError, reasonOf } from "@quorate/base";
-import type { Candidate } from "./comparer.ts";
-import { LOG_START, parseLineage, type Place, type StoredEntry } from "./entries.ts";
-import { withOutcome } from "./failures.ts";
-import type { GuardedStore } from "./guarded-store.ts";
-import { findDecisionUpTo, findSeed } from "./manifest.ts";
-import { encodeMarker, isMarker, readMarker } from "./markers.ts";
-import { register } from "./retention.ts";
-import { findRefusal } from "./roster.ts";
-import { Snapshots } from "./snapshots.ts";
-import { SAVING_MS, StoreKeys } from "./store-keys.ts";
-import { StoreLineage } from "./store-lineage.ts";
+import { LOG_START, parseLineage, type Place, type StoredEntry } from "../logs/entries.ts";
+import { withOutcome } from "../logs/failures.ts";
+import { PAGE_ENTRIES, type StoredLog } from "../logs/stored-log.ts";
+import type { GuardedStore } from "./local/guarded-store.ts";
+import { StoreLineage } from "./local/store-lineage.ts";
+import { findDecisionUpTo, findSeed } from "./shared/manifest.ts";
+import { encodeMarker, isMarker, readMarker } from "./shared/markers.ts";
+import { register } from "./shared/retention.ts";
+import { findRefusal } from "./shared/roster.ts";
+import { StoreKeys } from "./shared/store-keys.ts";
+import type { SeedOptions } from "./shared/store-types.ts";
+import { fingerprintOf, settleDispute } from "./shared/votes.ts";
+import { waitMs } from "./shared/waits.ts";
+import type { Candidate } from "./snapshots/comparer.ts";
+import { Snapshots } from "./snapshots/snapshots.ts";
 import type { AppendEntry } from "./store-replica.ts";
-import type { SeedOptions } from "./store-types.ts";
-import { PAGE_ENTRIES, type StoredLog } from "./stored-log.ts";
-import { fingerprintOf, settleDispute } from "./votes.ts";
 
 export async function seedStore<Command, Result>(
   log: StoredLog,
@@ -70,7 +71,7 @@ class Seed<Command, Result> {
     await lineage.ensureOrigin();
     await register(keys, undefined);
     const [snapshots, from] = [new Snapshots(keys), store.position];
-    while (!(await snapshots.seed(from, (writer) => this.#capture(writer)))) await keys.pause(SAVING_MS.value / 30);
+    while (!(await snapshots.seed(from, (writer) => this.#capture(writer)))) await keys.pause(waitMs("seedRetry"));
     await settleDispute(keys, Infinity, Infinity);
   }
 

@@ -5,7 +5,8 @@
  * _eras_ without such a jump. A lost entry has the index of a later era, but a revision of an earlier one.
  */
 import { REVISION_JUMP } from "@quorate/machine";
-import type { Place } from "./entries.ts";
+import type { Place } from "../../logs/entries.ts";
+import { LOG_KEY } from "./key-names.ts";
 import type { StoreKeys } from "./store-keys.ts";
 
 /** A restore raises the revision to the time in microseconds, so this tells apart restores that are a second apart. */
@@ -23,7 +24,7 @@ export function areOfOneEra(one: Place, other: Place): boolean {
 
 /** Must be called before the entries below `kept` are trimmed. */
 export async function recordHistory({ log, ofLog, persist }: StoreKeys, kept: Place): Promise<void> {
-  const stored = await ofLog.readText("history");
+  const stored = await ofLog.readText(LOG_KEY.history);
   const first = await persist((options) => log.first(options));
   if (first.index === 0 || first.index >= kept.index) return;
   if ((await persist((options) => log.find(kept, options))) === null) return;
@@ -37,13 +38,13 @@ export async function recordHistory({ log, ofLog, persist }: StoreKeys, kept: Pl
   const earlier = (JSON.parse(stored ?? "[]") as Era[]).filter(([[index]]) => index < first.index);
   const eras = join([...earlier, ...(await findEras(pointOf(first), pointOf(kept)))]);
   // If another writer was quicker, a few entries may stay unrecorded. Those are judged more strictly.
-  await ofLog.swap("history", stored, JSON.stringify(eras.slice(-ERAS_MAX)));
+  await ofLog.swap(LOG_KEY.history, stored, JSON.stringify(eras.slice(-ERAS_MAX)));
 }
 
 /** Whether the log has had the entry at `place`, which is trimmed. In doubt, it has not. */
 export async function wasInLog({ log, ofLog, persist }: StoreKeys, place: Place): Promise<boolean> {
   const first = await persist((options) => log.first(options));
-  const eras = (await ofLog.read<Era[]>("history")) ?? [];
+  const eras = (await ofLog.read<Era[]>(LOG_KEY.history)) ?? [];
   const [[index, low], [, high]] = eras.find(([, [last]]) => last >= place.index) ?? eraOf(pointOf(first));
   // Nobody has recorded this entry, so only the next known one can vouch for it.
   if (index > place.index) return Math.abs(place.revision! - low) < REVISION_JUMP / 2;

@@ -1,5 +1,5 @@
 /** The entries of a log that stores do not get. They share one tag, because replicas of 0.5.0 pass over only that. */
-import { encodeLogValue, type StoredEntry, toLogEntry } from "./entries.ts";
+import { encodeLogValue, type StoredEntry, toLogEntry } from "../../logs/entries.ts";
 
 const TAG = "compare";
 

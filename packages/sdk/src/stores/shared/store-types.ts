@@ -1,6 +1,6 @@
 import type { AsyncClosable, Uninferred } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
-import type { LogEntry } from "./types.ts";
+import type { LogEntry } from "../../logs/types.ts";
 
 /** The bytes of a snapshot, for instance a readable stream. Text is encoded as UTF-8. */
 export type StoreSnapshot = Uint8Array | string | Iterable<Uint8Array | string> | AsyncIterable<Uint8Array | string>;

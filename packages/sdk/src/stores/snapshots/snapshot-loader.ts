@@ -7,14 +7,14 @@
  * 4. It checks the digest, and holds the entries until the replica has caught up.
  */
 import { QuorateError } from "@quorate/base";
+import { parsePlace, type Place, positionOfPlace } from "../../logs/entries.ts";
+import type { StoreLineage } from "../local/store-lineage.ts";
+import { chunksOf, indexOf, type Snapshot } from "../shared/manifest.ts";
+import { findRefusal, type ReplicaReport, type Reporter } from "../shared/roster.ts";
+import { isDisputed, openDispute } from "../shared/votes.ts";
+import { STALL_MS } from "../shared/waits.ts";
 import type { Comparer, ComparerParts } from "./comparer.ts";
-import { parsePlace, type Place, positionOfPlace } from "./entries.ts";
-import { chunksOf, indexOf, type Snapshot } from "./manifest.ts";
-import { findRefusal, type ReplicaReport, type Reporter } from "./roster.ts";
 import { BrokenSnapshot, Snapshots } from "./snapshots.ts";
-import { STALL_MS } from "./store-keys.ts";
-import type { StoreLineage } from "./store-lineage.ts";
-import { isDisputed, openDispute } from "./votes.ts";
 
 /** A hold may come too late for one snapshot. */
 const REPLACED_MAX = 2;

@@ -1,0 +1,31 @@
+/** The keys that replicas share (docs/internals/protocol-logs.md). A name that ends with a slash is a prefix. */
+import { type Span, spanOfPrefix } from "@quorate/ranges";
+import { ORIGIN_KEY } from "../../logs/origin.ts";
+
+/** Each store has these, after its prefix. */
+export const KEY = {
+  chunks: "chunk/",
+  digests: "digest/",
+  dispute: "dispute",
+  halt: "halt",
+  manifest: "manifest",
+  compareOrder: "order/compare",
+  saveOrder: "order/save",
+  reports: "replica/",
+  saving: "saving",
+  votes: "vote/",
+} as const;
+
+/** The log has these once, besides its origin. */
+export const LOG_KEY = {
+  history: "history",
+  namedStores: "store/",
+  registrations: "stores/",
+} as const;
+
+const WATCHED = [KEY.manifest, KEY.compareOrder, KEY.saveOrder, ORIGIN_KEY].sort();
+
+/** Covers the keys whose changes a replica must notice. A key that changes often must not sort between them. */
+export function watchedSpan(prefix: string): Span {
+  return { from: prefix + WATCHED[0]!, end: spanOfPrefix(prefix + WATCHED.at(-1)!).end };
+}

@@ -1,0 +1,36 @@
+/** The times that the replicas of a store wait. One knob scales them, so that simulated runs keep their proportions. */
+import { Knob } from "@quorate/base";
+
+const SAVING_MS = new Knob("logs.savingMs", 30_000);
+
+/** At the default of the knob. */
+const WAITS_MS = {
+  /** The key `saving` expires after this, unless its writer renews it. */
+  savingLifetime: 30_000,
+  savingRenewal: 10_000,
+  /** After another writer was in the way, or a joining replica has held back a trim. */
+  saveRetry: 3_000,
+  /** The first pause after a snapshot has failed. */
+  saveBackoff: 30_000,
+  /** A writer that does not reach the entry of its comparison within this leaves the snapshot to another. */
+  capture: 10_000,
+  /** For the votes of the other replicas, besides the time that their digests take. */
+  votes: 5_000,
+  /** The shortest and the longest time between two reports of a replica. */
+  reportGap: 1_000,
+  reportRenewal: 30_000,
+  reportLifetime: 90_000,
+  registerRetry: 10_000,
+  /** A seed waits for another writer. */
+  seedRetry: 1_000,
+  /** A replica waits at the marker of a seed. */
+  seedPoll: 300,
+} as const;
+
+/** A stream that stands still for this long no longer holds up the other replicas. */
+export const STALL_MS = 600_000;
+export const DAY_MS = 86_400_000;
+
+export function waitMs(name: keyof typeof WAITS_MS): number {
+  return (SAVING_MS.value * WAITS_MS[name]) / WAITS_MS.savingLifetime;
+}
