@@ -350,6 +350,11 @@ function topFolder(file: string): string {
   return slash < 0 ? "" : file.slice(0, slash);
 }
 
+/** The other folders of `sdk` have no order, and get -1. */
+function storeLayerOf(file: string): number {
+  return ["logs", "stores/shared", "stores/local", "stores/snapshots", "stores"].indexOf(posix.dirname(file));
+}
+
 function layerOf(roomName: string, file: string): string {
   const subfolder = file.split("/").slice(0, 2).join("/");
   return subfolder in (folderArrows[roomName] ?? {}) ? subfolder : topFolder(file);
@@ -419,6 +424,8 @@ function refusalInside(roomName: string, file: string, specifier: string): strin
     return isEntry && roomName === "log" && to === "node" ? "only its own entry leads to node/" : null;
   }
   if ((islands[roomName] ?? []).includes(from)) return `${from}/ stands alone, and ${target} lies outside it`;
+  if (roomName === "sdk" && storeLayerOf(file) >= 0 && storeLayerOf(target) > storeLayerOf(file))
+    return `${target} lies in a layer above ${file}`;
   const arrows = folderArrows[roomName];
   if (arrows === undefined) return null;
   if (target === "index.ts") return "the face of a package is not imported from inside it";

@@ -15,6 +15,7 @@ import { hasCode, lacksRight, QuorateError, reasonOf } from "@quorate/base";
 import { LOG_START, type Place, type StoredEntry } from "../logs/entries.ts";
 import { followLog } from "../logs/follow.ts";
 import type { GuardedStore } from "./local/guarded-store.ts";
+import { must, ReplicaState } from "./local/replica-state.ts";
 import { Stops } from "./local/stops.ts";
 import { StoreLineage } from "./local/store-lineage.ts";
 import { KEY } from "./shared/key-names.ts";
@@ -43,6 +44,7 @@ export interface FeederListener<Result> {
 }
 
 export class StoreFeeder<Command, Result> {
+  readonly state: ReplicaState;
   /** Unlike the place of the store, this passes markers too. */
   place: Place;
   /** The index of the last snapshot that was loaded. */
@@ -52,7 +54,7 @@ export class StoreFeeder<Command, Result> {
   readonly #store: GuardedStore<Command, Result>;
   readonly #listener: FeederListener<Result>;
   readonly #trims: boolean | undefined;
-  readonly #stops = new Stops();
+  readonly #stops: Stops;
   readonly #lineage: StoreLineage;
   readonly #reporter: Reporter;
   readonly #comparer: Comparer;
@@ -71,7 +73,10 @@ export class StoreFeeder<Command, Result> {
     listener: FeederListener<Result>,
     { snapshotBytes, trim }: ReplicateOptions,
   ) {
+    this.state = new ReplicaState(keys.signal);
+    store.obey(this.state);
     this.place = store.place;
+    this.#stops = new Stops(this.state);
     this.#keys = keys;
     this.#store = store;
     this.#listener = listener;
@@ -81,6 +86,7 @@ export class StoreFeeder<Command, Result> {
     const parts: ComparerParts = {
       keys,
       store,
+      state: this.state,
       stops: this.#stops,
       id: this.#reporter.id,
       warn: (what) => listener.warn(what),
@@ -108,7 +114,7 @@ export class StoreFeeder<Command, Result> {
       this.#listener.failed(signal.aborted ? error : await this.#noteHalt(error));
     }
     await Promise.all([...background, this.#keeper.saving]);
-    await Promise.all([this.#store.close(), this.#reporter.leave(!hasCode(signal.reason, "CLOSED"))]);
+    await Promise.all([this.#store.close(), this.#reporter.leave(this.state.current === "halted")]);
   }
 
   /** Returns why the store is not registered, such as a full disk. */
@@ -127,6 +133,7 @@ export class StoreFeeder<Command, Result> {
         `could not register its store, so others may trim the entries that it needs: ${refusal.message}`,
       );
     await this.#reporter.flush();
+    this.state.enter("following");
     this.#listener.started();
     return refusal;
   }
@@ -188,11 +195,16 @@ export class StoreFeeder<Command, Result> {
 
   async #isSeededAt(entry: StoredEntry): Promise<boolean> {
     const marker = readMarker(entry);
-    return marker?.store === this.#keys.name && this.#lineage.awaitSeed(entry.index, marker.seed);
+    if (marker?.store !== this.#keys.name) return false;
+    this.state.enter("awaiting-seed");
+    const isSeeded = await this.#lineage.awaitSeed(entry.index, marker.seed);
+    if (!isSeeded) this.state.enter("following");
+    return isSeeded;
   }
 
   async #take(batch: readonly StoredEntry[]): Promise<void> {
     const [first, last] = [batch[0]!, batch.at(-1)!];
+    must(first.index === this.place.index + 1, "a replica takes the entries of its log without a gap");
     // Otherwise the next position would claim a decision that the store has passed without obeying it.
     this.#lineage.requireCurrent(this.#store.position);
     const isSkipped = this.#lineage.isSkipped(first);
@@ -212,13 +224,15 @@ export class StoreFeeder<Command, Result> {
 
   /** Returns false if no snapshot is ahead. It throws instead if only a snapshot can give the store its state. */
   async #load(): Promise<boolean> {
-    this.#stops.pass(null);
+    this.state.enter("loading");
+    this.#stops.endDue();
     const isLoaded = await this.#loader.load(this.place);
     if (!isLoaded && this.#lineage.isSuperseded(this.#store.position)) {
       const why = this.#store.hasSnapshots ? "no snapshot of it is whole. Repeat the seed" : 'this store has no "load"';
       const message = `The replicas of ${this.#keys.title} were seeded at entry ${indexOf(findSeed(this.#lineage.manifest))}, but ${why}.`;
       throw new QuorateError("HALTED", "not-applied", message, { index: this.place.index });
     }
+    this.state.enter("following");
     if (isLoaded) this.loadedTo = this.#store.place.index;
     this.#stops.pass(isLoaded ? this.loadedTo : this.place.index);
     if (isLoaded) this.#advance([this.#store.place]);
@@ -257,7 +271,7 @@ export class StoreFeeder<Command, Result> {
     const { position, hasSnapshots, hasDigest, digestVersion } = this.#store;
     return {
       owner: this.#keys.log.connection.owner,
-      state: this.#stops.passed === null ? "loading" : this.#comparer.isOutvoted ? "outvoted" : "following",
+      state: this.state.current === "loading" ? "loading" : this.#comparer.isOutvoted ? "outvoted" : "following",
       index: this.place.index,
       position,
       hasSnapshots,

@@ -43,7 +43,6 @@ export class RunningReplica<Command, Result> {
   /** The open barriers. Each learns of every batch. */
   readonly #barriers = new Set<(entries: readonly Place[]) => void>();
   #endStart!: () => void;
-  #hasStarted = false;
   #startWaits = 0;
 
   /** @param store - must be open. */
@@ -87,7 +86,7 @@ export class RunningReplica<Command, Result> {
   async barrier(options: CallOptions = {}): Promise<void> {
     this.ended.throwIfAborted();
     const remaining = this.#limitTime(options);
-    if (!this.#hasStarted) await this.#awaitStart(remaining());
+    if (this.#isChecking) await this.#awaitStart(remaining());
     const before = this.#place;
     let end: Place | null = null;
     // After a restore, the store may pass the index of the end with entries that the log has lost.
@@ -111,7 +110,7 @@ export class RunningReplica<Command, Result> {
   async compare(options: CallOptions = {}): Promise<StoreComparison & void> {
     if (!this.#hasDigest) throw new QuorateError("BAD_OPTION", "not-applied", 'compare: the store has no "digest".');
     const remaining = this.#limitTime(options);
-    if (!this.#hasStarted) await this.#awaitStart(remaining());
+    if (this.#isChecking) await this.#awaitStart(remaining());
     let index = await this.#appendAndWait(encodeMarker(null), { ...options, ...remaining() });
     // The store may have passed the marker within a snapshot.
     while ((this.#feeder.lastComparison?.index ?? 0) < index)
@@ -144,9 +143,13 @@ export class RunningReplica<Command, Result> {
     return this.#feeder.place;
   }
 
+  get #isChecking(): boolean {
+    return this.#feeder.state.current === "checking";
+  }
+
   /** An empty store has no position to check. Later calls must not overtake those that still wait. */
   get #mustAwaitStart(): boolean {
-    return this.#startWaits > 0 || (!this.#hasStarted && this.#place.index > 0);
+    return this.#startWaits > 0 || (this.#isChecking && this.#place.index > 0);
   }
 
   /** The store may belong to another cluster, which is then the one that its callers mean. */
@@ -203,10 +206,7 @@ export class RunningReplica<Command, Result> {
 
   #listen(): FeederListener<Result> {
     return {
-      started: () => {
-        this.#hasStarted = true;
-        this.#endStart();
-      },
+      started: () => this.#endStart(),
       applied: (entries, results) => {
         for (const [offset, { tag }] of entries.entries()) {
           this.#calls.get(tag)?.resolve(results[offset] as Result);

@@ -9,6 +9,7 @@ import {
   toLogEntry,
 } from "../../logs/entries.ts";
 import type { ReplicatedStore, StoreSnapshot } from "../shared/store-types.ts";
+import { must, type ReplicaState } from "./replica-state.ts";
 
 const CHUNK_BYTES = new Knob("logs.chunkBytes", 256 << 10);
 const utf8Encoder = new TextEncoder();
@@ -36,6 +37,8 @@ export class GuardedStore<Command, Result> {
   readonly #store: ReplicatedStore<Command, Result>;
   #lastTurn: Promise<unknown> = Promise.resolve();
   #failure: QuorateError | null = null;
+  /** Null for the store of a seed. */
+  #state: ReplicaState | null = null;
 
   constructor(name: string, store: ReplicatedStore<Command, Result>) {
     this.#name = name;
@@ -47,6 +50,11 @@ export class GuardedStore<Command, Result> {
 
   get place(): Place {
     return parsePlace(this.position);
+  }
+
+  /** Lets `apply` and `load` assert that the state of the replica allows them. */
+  obey(state: ReplicaState): void {
+    this.#state = state;
   }
 
   async open(): Promise<void> {
@@ -67,6 +75,8 @@ export class GuardedStore<Command, Result> {
   }
 
   apply(stored: readonly StoredEntry[], lineageAt: (index: number) => Lineage | null): Promise<readonly Result[]> {
+    this.#state?.assertMayApply();
+    must(stored[0]!.index > this.place.index, "a store gets each command once");
     const entries = stored.map((entry) => toLogEntry<Command>(entry, lineageAt(entry.index)));
     const { index: last, position } = entries.at(-1)!;
     const apply = async (): Promise<readonly Result[]> => {
@@ -83,6 +93,7 @@ export class GuardedStore<Command, Result> {
 
   /** If the stream throws, this throws the same error, and the store is as it was. */
   async load(position: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    this.#state?.assertMayOverwrite(this.position);
     let interruption = null as { readonly error: unknown } | null;
     let unreadBytes = bytes;
     let hasReturned = false;

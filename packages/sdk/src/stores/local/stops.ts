@@ -1,5 +1,7 @@
-/** `met`: the store has been given exactly the entries up to the stop. `loading`: it is being replaced. */
-export type StopEnd = "met" | "passed" | "loading";
+import type { ReplicaState } from "./replica-state.ts";
+
+/** `met`: the store has been given exactly the entries up to the stop. `dropped`: it is being replaced or closed. */
+export type StopEnd = "met" | "passed" | "dropped";
 
 interface Stop {
   readonly index: number;
@@ -11,9 +13,14 @@ interface Stop {
  * take turns, so one that is called when a stop is met sees the state at that entry.
  */
 export class Stops {
-  /** The last entry that the store has been given, or that is not for it; null while the store is being replaced. */
-  passed: number | null = null;
+  /** The last entry that the store has been given, or that is not for it. */
+  passed = 0;
+  readonly #state: ReplicaState;
   readonly #stops = new Set<Stop>();
+
+  constructor(state: ReplicaState) {
+    this.#state = state;
+  }
 
   get next(): number {
     let next = Infinity;
@@ -25,16 +32,23 @@ export class Stops {
   add(index: number, run: Stop["run"]): () => void {
     const stop = { index, run };
     this.#stops.add(stop);
-    this.pass(this.passed);
+    this.endDue();
     return () => void this.#stops.delete(stop);
   }
 
-  pass(index: number | null): void {
+  pass(index: number): void {
     this.passed = index;
+    this.endDue();
+  }
+
+  /** Must also be called when the replica begins to load. */
+  endDue(): void {
+    const { isOnLog } = this.#state;
     for (const stop of this.#stops) {
-      if (index !== null && stop.index > index) continue;
+      if (isOnLog && stop.index > this.passed) continue;
       this.#stops.delete(stop);
-      stop.run(index === null ? "loading" : index === stop.index ? "met" : "passed");
+      if (isOnLog) stop.run(this.passed === stop.index ? "met" : "passed");
+      else stop.run("dropped");
     }
   }
 }

@@ -15,6 +15,7 @@ import { nextBackoffMs } from "@quorate/base";
 import { pause } from "@quorate/client";
 import { type Place, positionOfPlace } from "../../logs/entries.ts";
 import type { Capture, GuardedStore } from "../local/guarded-store.ts";
+import type { ReplicaState } from "../local/replica-state.ts";
 import type { Stops } from "../local/stops.ts";
 import { KEY } from "../shared/key-names.ts";
 import type { Comparison, Snapshot } from "../shared/manifest.ts";
@@ -58,6 +59,7 @@ export interface MarkerComparison {
 export interface ComparerParts {
   readonly keys: StoreKeys;
   readonly store: GuardedStore<never, unknown>;
+  readonly state: ReplicaState;
   readonly stops: Stops;
   /** That of this replica's report. */
   readonly id: string;
@@ -66,9 +68,8 @@ export interface ComparerParts {
 }
 
 export class Comparer {
-  /** Until a later comparison says otherwise, or the store is replaced. */
-  isOutvoted = false;
   readonly #parts: ComparerParts;
+  #isOutvoted = false;
   /** The ids and indexes of the replicas that gave no vote last time. They may be dead, so only progress earns them a wait. */
   #silent = new Set<string>();
   #heardId = "";
@@ -79,6 +80,15 @@ export class Comparer {
     this.#parts = parts;
   }
 
+  /** Until a later comparison says otherwise, or the store is replaced. */
+  get isOutvoted(): boolean {
+    return this.#isOutvoted;
+  }
+
+  noteLoaded(): void {
+    this.#isOutvoted = false;
+  }
+
   /** @param isOld - whether the comparison may be older than this replica, whose store may then have voted already. */
   hear(comparison: Comparison, isOld: boolean): void {
     const { store, stops, id } = this.#parts;
@@ -86,7 +96,7 @@ export class Comparer {
     this.#heardId = comparison.id;
     // The log has stopped short of a higher comparison. A lower one still needs the late vote of a replica that lags.
     if (this.#lastStop.index >= comparison.index) this.#lastStop.cancel();
-    if (isOld && comparison.index <= (stops.passed ?? 0)) return;
+    if (isOld && comparison.index <= stops.passed) return;
     const cancel = stops.add(comparison.index, (end) => {
       if (end === "met") this.#inBackground(this.#vote(comparison, store.digest()));
       if (end === "passed") this.#inBackground(this.#cast(comparison, null));
@@ -244,11 +254,11 @@ export class Comparer {
 
   async #conclude({ index }: Comparison, { agreeing, differing, isUpheld, isOutvoted }: Tally): Promise<void> {
     const { keys, store, warn } = this.#parts;
-    if (isOutvoted && !this.isOutvoted)
+    if (isOutvoted && !this.#isOutvoted)
       warn(
         `is outvoted at entry ${index}: most replicas have other data. It saves no snapshots. Move its store aside, and start with an empty one.`,
       );
-    if (isOutvoted || (isUpheld && agreeing.length > 1)) this.isOutvoted = isOutvoted;
+    if (isOutvoted || (isUpheld && agreeing.length > 1)) this.#isOutvoted = isOutvoted;
     const voters = agreeing.length + differing.length;
     if (differing.length > 0) await openDispute(keys, { index, digestVersion: store.digestVersion, voters });
     else if (voters > 1) await settleDispute(keys, index, voters);

@@ -63,8 +63,8 @@ export class SnapshotKeeper {
   }
 
   get #isOrdered(): boolean {
-    const { store, stops } = this.#parts;
-    if (this.#order === null || this.#order.id === this.#doneOrderId || stops.passed === null) return false;
+    const { store, state, stops } = this.#parts;
+    if (this.#order === null || this.#order.id === this.#doneOrderId || !state.isOnLog) return false;
     return stops.passed >= this.#order.index && store.place.index >= Math.max(1, this.#newest.index);
   }
 

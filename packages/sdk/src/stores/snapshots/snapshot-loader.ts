@@ -46,18 +46,19 @@ export class SnapshotLoader {
   get holds(): ReplicaReport["holds"] {
     if (this.#hold === null) return null;
     const { snapshot, caughtUpAt, progressMs } = this.#hold;
-    const hasCaughtUp = caughtUpAt !== null && (this.#parts.stops.passed ?? 0) >= caughtUpAt;
+    const hasCaughtUp = caughtUpAt !== null && this.#parts.stops.passed >= caughtUpAt;
     if (hasCaughtUp || this.#nowMs - progressMs > STALL_MS) return null;
     return { number: caughtUpAt === null ? snapshot.number : 0, position: snapshot.position };
   }
 
   /** Loads the newest snapshot that is whole and ahead of `place`. Returns false if there is none. */
   async load(place: Place): Promise<boolean> {
-    const { keys, store, warn } = this.#parts;
+    const { keys, store, state, warn } = this.#parts;
     if (!store.hasSnapshots) return false;
     const tried = new Set<string>();
     for (let replaced = 0; ;) {
       await this.#lineage.check(store.position);
+      state.noteChecked(store.position);
       const snapshot = this.#lineage.manifest.snapshots.find(({ writer }) => !tried.has(writer));
       if (snapshot === undefined || indexOf(snapshot) <= place.index) return false;
       tried.add(snapshot.writer);
@@ -111,7 +112,7 @@ export class SnapshotLoader {
     if ((await persist((options) => log.find(target, options))) === null)
       throw new BrokenSnapshot(`the log does not have the entry ${snapshot.position}`);
     await store.load(position, snapshot.bytes, this.#read(hold));
-    this.#comparer.isOutvoted = false;
+    this.#comparer.noteLoaded();
     await this.#requireDigestOf(snapshot);
     // The load may have outlasted a restore, and barriers are about to rely on it.
     const change = await persist((options) => log.explain(target, options));
