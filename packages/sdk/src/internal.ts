@@ -84,3 +84,4 @@ export type { ReplicatedStore, ReplicateOptions, StoreReplica } from "./stores/s
 export { POSITION_RULE } from "./logs/entries.ts";
 export { StoreOperator, type StoreStatus } from "./stores/store-operator.ts";
 export { WATCH_QUERY } from "./watch-query.ts";
+export { findParts } from "./connection-parts.ts";

@@ -22,12 +22,19 @@ const LOCAL_TABLES = ["dbstat", "sqlite_stmt", "sqlite_dbpage", ...INTERNAL_PRAG
 const LOCAL_FUNCTIONS = ["fts3_tokenizer", "fts5_source_id", "icu_load_collation"];
 const REFUSED_IN_LISTS: readonly number[] = [ACTION.savepoint, ACTION.analyze, ACTION.createVirtualTable];
 const WRITES: readonly number[] = [ACTION.insert, ACTION.update, ACTION.delete];
+const READS: readonly number[] = [ACTION.read, ACTION.select, ACTION.recursive, ACTION.function, ACTION.savepoint];
 
 export class CallAuthorizer {
   /** Whether the last statement may change the schema or the statistics of the query planner. */
   changesSchema = false;
   /** The tables into which the last statement may have inserted. */
   readonly insertedTables: Set<string> = new Set();
+  /** Whether any statement of the command may have changed the database. */
+  mayHaveWritten = false;
+  /** A script may have BEGIN and COMMIT, which have no effect. */
+  isInScript = false;
+  /** Whether the script is between these two. */
+  isAfterBegin = false;
   #command: SqlCommand | null = null;
   /** Otherwise the store runs its own statements, which may do anything. */
   #isGuarding = false;
@@ -44,6 +51,8 @@ export class CallAuthorizer {
   /** @param command - null for a list of statements. */
   begin(command: SqlCommand | null): void {
     this.#command = command;
+    this.mayHaveWritten = false;
+    this.isAfterBegin = false;
   }
 
   /** Compiles the next statement of the command. Returns null if there is none. */
@@ -73,12 +82,15 @@ export class CallAuthorizer {
   #decide(action: number, given: string, second: string | null, schema: string | null): number {
     const [first, other] = [given.toLowerCase(), second?.toLowerCase() ?? ""];
     if (this.#command === null && REFUSED_IN_LISTS.includes(action)) return this.#deny("");
+    const isReadingPragma = action === ACTION.pragma && (second === null || SCHEMA_PRAGMAS.includes(first));
+    this.mayHaveWritten ||= !isReadingPragma && !READS.includes(action);
     switch (action) {
       case ACTION.pragma:
         return this.#decidePragma(first, second);
       case ACTION.transaction:
-        if (typeof this.#command?.sql === "string" && first !== "rollback") return VERDICT.ignore;
-        return this.#deny(given, "Each call is one transaction");
+        if (!this.isInScript || first === "rollback") return this.#deny(given, "Each call is one transaction");
+        this.isAfterBegin = first === "begin";
+        return VERDICT.ignore;
       case ACTION.attach:
         return this.#deny("ATTACH");
       case ACTION.function:

@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { types } from "node:util";
 import { argument } from "@quorate/base";
+import { requireNoNeedOfKeys, requirePairedBegins, requirePairedSavepoints } from "./outline.ts";
 import { VALUES_MAX } from "./statements.ts";
 import type { SqlCommand, SqlCommandOptions, SqlInput, SqlStatement, SqlValue, SqlValues } from "./types.ts";
 
@@ -49,6 +50,10 @@ export function sqlCommand(statements: readonly SqlStatement[], options: SqlComm
 }
 
 export function makeCommand(sql: SqlCommand["sql"], { idempotencyKey, foreignKeys }: SqlCommandOptions): SqlCommand {
+  const texts = typeof sql === "string" ? [sql] : sql.map(([text]) => text);
+  if (typeof sql === "string") requirePairedBegins(sql);
+  requirePairedSavepoints(texts);
+  if (foreignKeys === false) requireNoNeedOfKeys(texts.join("\n;"), false);
   return {
     sqlite: 1,
     dateMs: Date.now(),

@@ -1,12 +1,26 @@
 /** `replicateSqlite`: the methods that users call, which check their arguments. */
-import { argument, QuorateError } from "@quorate/base";
-import { CALL_OPTIONS, callOptionsOf } from "@quorate/machine";
-import type { Quorate, ReplicateOptions } from "@quorate/sdk";
-import { COMMAND_OPTIONS, makeCommand, SQL_RULE, STATEMENTS_RULE, toStoredValues, VALUES_RULE } from "./command.ts";
-import { extendedCodeOf, isFaultOfStatement, primaryCodeOf, RESULT } from "./driver.ts";
+import { argument } from "@quorate/base";
+import { createNodeClock } from "@quorate/log/node";
+import { CALL_OPTIONS, defaultTimeoutOf } from "@quorate/machine";
+import { findParts, type Quorate, type ReplicateOptions, type StoreReplica } from "@quorate/sdk";
+import { COMMAND_OPTIONS, SQL_RULE, STATEMENTS_RULE, toStoredValues, VALUES_RULE } from "./command.ts";
+import { Coordinator } from "./coordinator.ts";
+import { toUserError } from "./errors.ts";
+import { migrate, MIGRATIONS_RULE } from "./migrate.ts";
 import { namesOf, prepareOne, readArrays, toArguments, toRows } from "./statements.ts";
 import { FILE_RULE, FileKeeper } from "./store.ts";
-import type { ReplicatedSqlite, SqlCallOptions, SqlCommand, SqlRows, SqlRunResult, SqlValues } from "./types.ts";
+import { Turns } from "./turns.ts";
+import type {
+  SqlCallOptions,
+  SqlCommandResult,
+  SqliteDatabase,
+  SqlRows,
+  SqlRunResult,
+  SqlStatement,
+  SqlTransaction,
+  SqlTransactionOptions,
+  SqlValues,
+} from "./types.ts";
 
 const ARGUMENTS = {
   q: argument.fields({ replicate: argument.callback }),
@@ -15,9 +29,14 @@ const ARGUMENTS = {
   options: argument.optional(argument.fields({ onWarning: argument.optional(argument.callback) })),
 };
 const OPTIONS = argument.exactOptions({ ...CALL_OPTIONS, ...COMMAND_OPTIONS });
+const LIST_ARGUMENTS = { statements: STATEMENTS_RULE, options: OPTIONS };
+const FUNCTION_ARGUMENTS = {
+  work: argument.callback,
+  options: argument.exactOptions({ ...CALL_OPTIONS, ...COMMAND_OPTIONS, retry: argument.flag }),
+};
 const METHOD_ARGUMENTS = {
   run: { sql: SQL_RULE, values: VALUES_RULE, options: OPTIONS },
-  transaction: { statements: STATEMENTS_RULE, options: OPTIONS },
+  migrate: { migrations: MIGRATIONS_RULE, options: argument.exactOptions(CALL_OPTIONS) },
   exec: { script: SQL_RULE, options: OPTIONS },
   read: { sql: SQL_RULE, values: VALUES_RULE, options: argument.exactOptions(CALL_OPTIONS) },
   readLocal: { sql: SQL_RULE, values: VALUES_RULE },
@@ -40,14 +59,23 @@ export async function replicateSqlite(
   name: string,
   file: string,
   options: ReplicateOptions = {},
-): Promise<ReplicatedSqlite> {
+): Promise<SqliteDatabase> {
   argument.checkArguments("replicateSqlite", ARGUMENTS, [q, name, file, options]);
   const keeper = new FileKeeper(file, options);
-  const replica = await q.replicate(name, keeper.store, options);
-  async function call(sql: SqlCommand["sql"], given: SqlCallOptions = {}): Promise<SqlRunResult[]> {
-    const { results, error, sqliteCode } = await replica.call(makeCommand(sql, given), callOptionsOf(given));
-    if (error !== undefined) throw new QuorateError("REFUSED", "not-applied", error, { sqliteCode: sqliteCode! });
-    return results!;
+  // `q` may be a wrapper that has only `replicate`.
+  const clock = findParts(q as Quorate)?.clock ?? createNodeClock();
+  const defaultTimeoutMs = defaultTimeoutOf((q as Quorate).client);
+  const turns = new Turns(clock, (command) => replica.call(command));
+  keeper.onApplied = (entries, results) => turns.observe(entries, results);
+  const replica: StoreReplica<unknown, SqlCommandResult> = await q.replicate(name, keeper.store, options);
+  const coordinator = new Coordinator({ replica, clock, defaultTimeoutMs, turns, file: () => keeper.file });
+  async function transaction(
+    work: readonly SqlStatement[] | ((tx: SqlTransaction) => unknown),
+    given?: SqlTransactionOptions,
+  ): Promise<unknown> {
+    const isFunction = typeof work === "function";
+    argument.checkArguments("db.transaction", isFunction ? FUNCTION_ARGUMENTS : LIST_ARGUMENTS, [work, given]);
+    return isFunction ? coordinator.transact(work, given) : coordinator.write(work, given);
   }
   function readLocal<Row>(sql: string, values: SqlValues = []): SqlRows<Row> {
     replica.ended.throwIfAborted();
@@ -56,14 +84,14 @@ export async function replicateSqlite(
       const arrays = readArrays(statement, toArguments(toStoredValues(values)));
       return toRows(namesOf(statement), arrays) as SqlRows<Row>;
     } catch (error) {
-      throw toReadError(error);
+      throw toUserError(error);
     }
   }
-  const methods: Pick<ReplicatedSqlite, keyof typeof METHOD_ARGUMENTS> = {
+  const methods: Pick<SqliteDatabase, keyof typeof METHOD_ARGUMENTS> = {
     run: async <Row>(sql: string, values: SqlValues = [], given?: SqlCallOptions) =>
-      (await call([[sql, values]], given))[0] as SqlRunResult<Row>,
-    transaction: call,
-    exec: async (script, given) => void (await call(script, given)),
+      (await coordinator.write([[sql, values]], given))[0] as SqlRunResult<Row>,
+    migrate: (migrations, given) => migrate(db, migrations, given),
+    exec: async (script, given) => void (await coordinator.write(script, given)),
     async read(sql, values = [], given = {}) {
       // The caller may change its values during the wait.
       const stored = toStoredValues(values);
@@ -71,26 +99,13 @@ export async function replicateSqlite(
       return readLocal(sql, stored);
     },
     readLocal,
-    close: () => replica.close(),
+    close: () => coordinator.close(),
   };
-  return {
+  const db: SqliteDatabase = {
     ...argument.withCheckedArguments("db", methods, METHOD_ARGUMENTS, ["readLocal"]),
+    transaction: transaction as SqliteDatabase["transaction"],
     replica,
-    [Symbol.asyncDispose]: () => replica.close(),
+    [Symbol.asyncDispose]: () => coordinator.close(),
   };
-}
-
-function toReadError(error: unknown): unknown {
-  if (error instanceof QuorateError) return error;
-  const isWrite = primaryCodeOf(error) === RESULT.readOnly;
-  const message = isWrite ? "A read cannot change the database. Use run." : (error as Error).message;
-  const code = isWrite || isFaultOfStatement(error) ? "REFUSED" : "MACHINE_FAULT";
-  return new QuorateError(
-    code,
-    "not-applied",
-    message,
-    { sqliteCode: extendedCodeOf(error) || RESULT.error },
-    null,
-    error,
-  );
+  return db;
 }

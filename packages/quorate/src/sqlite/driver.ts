@@ -35,6 +35,7 @@ export const ACTION = {
   insert: 18,
   pragma: 19,
   read: 20,
+  select: 21,
   transaction: 22,
   update: 23,
   attach: 24,
@@ -42,6 +43,7 @@ export const ACTION = {
   createVirtualTable: 29,
   function: 31,
   savepoint: 32,
+  recursive: 33,
 } as const;
 export const VERDICT = { allow: 0, deny: 1, ignore: 2 } as const;
 export const RESULT = {
@@ -58,6 +60,8 @@ export const RESULT = {
   range: 25,
   notADatabase: 26,
   corruptVirtualTable: 267,
+  busySnapshot: 517,
+  foreignKey: 787,
 } as const;
 
 /** An error of a statement that this module finds, and not SQLite. */
@@ -92,6 +96,7 @@ export function primaryCodeOf(error: unknown): number {
 
 /** Whether the statement or its values are at fault, so that every replica gets this error. */
 export function isFaultOfStatement(error: unknown): boolean {
+  if (error instanceof Refusal) return true;
   const { error: general, locked, tooBig, constraint, mismatch, auth, range } = RESULT;
   const codes: readonly number[] = [general, locked, tooBig, constraint, mismatch, auth, range];
   // FTS5 reports corruption if a statement deletes what its index does not have.

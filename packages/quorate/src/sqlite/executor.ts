@@ -6,13 +6,26 @@
  * 3. Time and randomness come from the command (`functions.ts`). What only this replica knows is refused (`authorizer.ts`).
  * 4. If it may have drawn a random rowid, it runs twice, and is refused unless both runs agree.
  *
+ * Between commands, the draft of an interactive transaction may be open on this connection, under the same rules.
+ *
  * Invariants:
+ * - A draft is never committed. It is rolled back before anything else uses the connection.
  * - An error is a result only if every replica gets it. Any other error is thrown, and halts this replica.
  * - No local read uses this connection.
  */
 import { argument } from "@quorate/base";
 import { CallAuthorizer, OWN_TABLES } from "./authorizer.ts";
 import { COMMAND_OPTIONS, SEED_BYTES, SQL_RULE, STATEMENTS_RULE } from "./command.ts";
+import {
+  COMMIT_FIELDS,
+  type CommitCommand,
+  Conflict,
+  type Draft,
+  OutcomeHash,
+  type Step,
+  type StepOutcome,
+  stepsOf,
+} from "./draft.ts";
 import {
   type Connection,
   exact,
@@ -28,17 +41,22 @@ import { CallFunctions } from "./functions.ts";
 import { limitValues, prepareListed } from "./list-command.ts";
 import { PurityCheck, requirePurity } from "./purity.ts";
 import { RowidWatch } from "./rowids.ts";
-import { namesOf, narrow, prepareNext, prepareOne, readArrays, toArguments, toRows } from "./statements.ts";
+import { namesOf, narrow, prepareNext, prepareOne, readArrays, toArguments, toRunResult } from "./statements.ts";
 import { CREATE_CALLS, type StatementResult, StoredResults } from "./stored-results.ts";
+import { isTurnCommand } from "./turns.ts";
 import type { SqlCommand, SqlCommandResult, SqlListCommand } from "./types.ts";
 
-const COMMAND_RULE = argument.exactFields({
+const COMMAND_FIELDS: argument.Signature = {
   sqlite: argument.wholeNumber(1, 1),
   dateMs: argument.wholeNumber(0, Date.UTC(10_000, 0) - 1),
   seed: (seed) => (seed instanceof Uint8Array && seed.length === SEED_BYTES ? "" : `${SEED_BYTES} bytes`),
   sql: argument.anyOf(SQL_RULE, STATEMENTS_RULE),
   ...Object.fromEntries(Object.entries(COMMAND_OPTIONS).map(([name, rule]) => [name, argument.optional(rule)])),
-});
+};
+const COMMAND_RULE = argument.exactFields(COMMAND_FIELDS);
+const COMMIT_RULE = argument.exactFields({ ...COMMAND_FIELDS, sql: STATEMENTS_RULE, ...COMMIT_FIELDS });
+
+const RANDOM_ROWID = "a table has the largest rowid, so SQLite would pick a random one. Give each new row its rowid";
 
 /** The authorizer is not asked about the target of a foreign key, or the new name of a table. */
 const FIND_INTRUDER = `SELECT name FROM sqlite_schema AS s WHERE lower(name) = 'quorate_calls' AND sql <> ?
@@ -57,6 +75,11 @@ export class Executor {
   readonly #own: Readonly<Record<"begin" | "commit" | "setPosition" | "resetChanges" | "counters", Statement>>;
   #rowidTrace = "";
   #hasChangedSchema = false;
+  /** A statement with OR FAIL keeps some of its changes, and a function may catch its error. */
+  #checkFailedStatement: (() => void) | null = null;
+  #draft: Draft | null = null;
+  /** The position of an entry that has changed no data, and was passed while a draft was open. */
+  #unsavedPosition: string | null = null;
 
   /** @param native - a second connection, to any database. */
   constructor(db: Connection, native: Connection) {
@@ -84,13 +107,23 @@ export class Executor {
 
   apply(value: unknown, position: string): SqlCommandResult {
     const version = (value as Partial<SqlCommand> | null | undefined)?.sqlite as unknown;
-    if (typeof version === "number" && version > 1)
-      throw new Error(`the command has format ${version}, and this release knows only format 1. Upgrade Quorate`);
-    const command = version === 1 ? (value as SqlCommand) : null;
+    if (typeof version === "number" && version > 2)
+      throw new Error(
+        `the command has format ${version}, and this release knows only formats 1 and 2. Upgrade Quorate`,
+      );
+    if (isTurnCommand(value)) {
+      this.#unsavedPosition = position;
+      if (this.#draft === null) this.settle();
+      return { rows: [], results: [] };
+    }
+    this.#unsavedPosition = null;
+    this.dropDraft();
+    const command = version === 1 || version === 2 ? (value as SqlCommand | CommitCommand) : null;
     try {
       if (command === null) return this.#transact(null, position, () => this.#runList(value as SqlListCommand));
-      const expected = COMMAND_RULE(command);
+      const expected = command.sqlite === 1 ? COMMAND_RULE(command) : COMMIT_RULE(command);
       if (expected !== "") throw new Refusal(`the command is not ${expected}. Make it with sqlCommand`);
+      if (command.sqlite === 2) return this.#commit(command, position);
       return this.#transact(command, position, () => this.#runCommand(command));
     } catch (error) {
       if (!isFaultOfStatement(error)) throw error;
@@ -100,6 +133,112 @@ export class Executor {
         ? { error: message }
         : { error: message, sqliteCode: extendedCodeOf(error) || RESULT.error };
     }
+  }
+
+  get openDraft(): Draft | null {
+    return this.#draft;
+  }
+
+  /** Leaves the connection without a transaction, and the file with its latest position. */
+  settle(): void {
+    this.dropDraft();
+    if (this.#unsavedPosition !== null) this.setPosition(this.#unsavedPosition);
+    this.#unsavedPosition = null;
+  }
+
+  dropDraft(): void {
+    if (this.#draft === null) return;
+    this.#end();
+    if (this.#draft.header.foreignKeys === false) this.#setForeignKeys("ON");
+    this.#draft = null;
+  }
+
+  /** Returns what an earlier transaction with the key of `draft` has stored. */
+  findFirstValue(draft: Draft): Uint8Array | null {
+    try {
+      return (this.#beginDraft(draft)?.[0]![1][0]![0] ?? null) as Uint8Array | null;
+    } finally {
+      this.dropDraft();
+    }
+  }
+
+  /** Opens `draft`, on the data as they are now. Throws a `Conflict` if its steps no longer give the same results. */
+  resume(draft: Draft): void {
+    if (this.#draft === draft) return;
+    try {
+      if (this.#beginDraft(draft) !== null) throw new Conflict();
+      draft.replayedCount += draft.steps.length;
+      this.#replay(draft.steps, draft.outcomes.digest());
+    } catch (error) {
+      this.dropDraft();
+      throw error;
+    }
+  }
+
+  /** Adds a step to `draft`. If this throws, the draft cannot go on. */
+  extend(draft: Draft, step: Step): StepOutcome {
+    this.resume(draft);
+    try {
+      const traceLength = this.#rowidTrace.length;
+      const outcome = this.#runStep(step, draft.outcomes);
+      draft.steps.push(step);
+      draft.mayHaveWritten ||= this.#authorizer.mayHaveWritten;
+      if (this.#rowidTrace.length > traceLength) {
+        this.dropDraft();
+        this.resume(draft);
+      }
+      return outcome;
+    } catch (error) {
+      this.dropDraft();
+      throw error instanceof Conflict ? new Refusal(RANDOM_ROWID) : error;
+    }
+  }
+
+  /** Returns the first result for the key of `draft`. */
+  #beginDraft(draft: Draft): StatementResult[] | null {
+    this.dropDraft();
+    this.#draft = draft;
+    if (draft.header.foreignKeys === false) this.#setForeignKeys("OFF");
+    this.#begin(draft.header, "");
+    return this.#results.find({ ...draft.header, sql: null });
+  }
+
+  #commit(command: CommitCommand, position: string): SqlCommandResult {
+    const header: SqlCommand = { ...command, sqlite: 1 };
+    return this.#transact(header, position, () => {
+      const stored = this.#results.once({ ...header, sql: null }, () => {
+        this.#replay(stepsOf(command), command.expected);
+        return [[["value"], [[command.value ?? null]], 0, 0]];
+      });
+      return { rows: [], results: stored.map(toRunResult) };
+    });
+  }
+
+  #replay(steps: readonly Step[], expected: string): void {
+    const outcomes = new OutcomeHash();
+    try {
+      for (const step of steps) this.#runStep(step, outcomes);
+    } catch (error) {
+      // No step has ended the transaction when the function ran it.
+      throw isFaultOfStatement(error) ? new Conflict() : error;
+    }
+    if (outcomes.digest() !== expected) throw new Conflict();
+  }
+
+  #runStep([sql, values]: Step, outcomes: OutcomeHash): StepOutcome {
+    const traceLength = this.#rowidTrace.length;
+    let outcome: StepOutcome;
+    try {
+      outcome = values === null ? [[], this.#runScript(sql), 0, 0] : this.#runOne(sql, toArguments(values));
+    } catch (error) {
+      // SQLite would undo neither a statement that is refused after its run, nor what follows the BEGIN of a script.
+      const isFatal = error instanceof Refusal || this.#authorizer.isAfterBegin || !this.#db.isTransaction;
+      if (isFatal || !isFaultOfStatement(error)) throw error;
+      this.#checkFailedStatement?.();
+      outcome = error as Error;
+    }
+    outcomes.add(outcome, this.#rowidTrace.slice(traceLength));
+    return outcome;
   }
 
   #transact(command: SqlCommand | null, position: string, run: () => SqlCommandResult): SqlCommandResult {
@@ -114,10 +253,7 @@ export class Executor {
       let result = this.#tellFullDiskApart(attempt);
       const trace = this.#rowidTrace;
       if (trace !== "") result = attempt();
-      if (trace !== this.#rowidTrace)
-        throw new Refusal(
-          "a table has the largest rowid, so SQLite would pick a random one. Give each new row its rowid",
-        );
+      if (trace !== this.#rowidTrace) throw new Refusal(RANDOM_ROWID);
       this.#own.commit.run();
       return result;
     } finally {
@@ -178,6 +314,7 @@ export class Executor {
   }
 
   #runList(statements: SqlListCommand): SqlCommandResult {
+    this.#authorizer.isInScript = false;
     const rows = statements.map(([sql, ...values]) =>
       this.#runStatement(
         () => prepareListed(this.#db, sql),
@@ -194,15 +331,12 @@ export class Executor {
         ? this.#runScript(sql)
         : sql.map(([text, values]) => this.#runOne(text, toArguments(values))),
     );
-    const results = stored.map(([names, arrays, changes, lastInsertRowid]) => ({
-      ...toRows(names, arrays),
-      changes,
-      lastInsertRowid,
-    }));
+    const results = stored.map(toRunResult);
     return { rows: results.at(-1)?.rows ?? [], results };
   }
 
   #runOne(sql: string, values: readonly unknown[]): StatementResult {
+    this.#authorizer.isInScript = false;
     const [arrays, names] = this.#runStatement(
       () => prepareOne(this.#db, sql),
       (statement) => [readArrays(statement, values), namesOf(statement)] as const,
@@ -214,6 +348,7 @@ export class Executor {
   }
 
   #runScript(script: string): [] {
+    this.#authorizer.isInScript = true;
     for (let rest = script; ;) {
       const length = this.#runStatement(
         () => prepareNext(this.#db, rest),
@@ -230,17 +365,23 @@ export class Executor {
   /** Returns null if `prepare` finds no statement. */
   #runStatement<T>(prepare: () => Statement | null, run: (statement: Statement) => T): T | null {
     const authorizer = this.#authorizer;
+    this.#checkFailedStatement = null;
     const statement = authorizer.prepare(prepare);
     if (statement === null) return null;
     const { changesSchema } = authorizer;
     this.#hasChangedSchema ||= changesSchema;
     // Such a statement cannot be compiled again after it has run.
     const pure = changesSchema ? this.#purity.findPure(statement.sourceSQL) : null;
+    const checkEffects = (): void => {
+      const impure = this.#functions.takeImpure();
+      if (impure.length > 0) requirePurity(pure ?? this.#purity.findPure(statement.sourceSQL), impure);
+      if (changesSchema) this.#forgetSchema();
+      this.#rowidTrace += this.#rowids.trace(authorizer.insertedTables);
+    };
+    this.#checkFailedStatement = checkEffects;
     const result = authorizer.guard(() => run(statement));
-    const impure = this.#functions.takeImpure();
-    if (impure.length > 0) requirePurity(pure ?? this.#purity.findPure(statement.sourceSQL), impure);
-    if (changesSchema) this.#forgetSchema();
-    this.#rowidTrace += this.#rowids.trace(authorizer.insertedTables);
+    this.#checkFailedStatement = null;
+    checkEffects();
     return result;
   }
 

@@ -11,6 +11,7 @@ import { pathToFileURL } from "node:url";
 import type { LogEntry } from "@quorate/sdk";
 import { SCHEMA_PRAGMAS } from "./authorizer.ts";
 import { digestOf } from "./digest.ts";
+import type { Draft } from "./draft.ts";
 import { ACTION, type Connection, openConnection, primaryCodeOf, RESULT, valueOf, VERDICT } from "./driver.ts";
 import { Executor } from "./executor.ts";
 import { type Checkpoint, readPages } from "./pages.ts";
@@ -69,13 +70,27 @@ export class DatabaseFile {
   }
 
   apply(entries: readonly LogEntry[]): SqlCommandResult[] {
-    return this.#write((executor) =>
+    return this.#useWriter((executor) =>
       entries.map(({ value, position }) => {
         const result = executor.apply(value, position);
         this.position = position;
         return result;
       }),
     );
+  }
+
+  get openDraft(): Draft | null {
+    return this.#executor?.openDraft ?? null;
+  }
+
+  /** For drafts, which change nothing in the file, so their errors do not cost it its seal. */
+  speculate<T>(run: (executor: Executor) => T): T {
+    if (this.#executor === null) this.adopt();
+    return run(this.#executor!);
+  }
+
+  dropDraft(draft: Draft): void {
+    if (this.#writer.isOpen && this.openDraft === draft) this.#executor!.dropDraft();
   }
 
   setPosition(position: string): void {
@@ -116,6 +131,7 @@ export class DatabaseFile {
 
   /** Closing deletes the WAL, but would hide a failed checkpoint. */
   emptyWal(): void {
+    this.#executor?.settle();
     this.#closeOthers();
     const busy = valueOf(this.#writer, "PRAGMA wal_checkpoint(TRUNCATE)");
     if (busy !== 0) throw new Error(`another connection of this process reads ${this.#path}. Close it`);
@@ -152,8 +168,15 @@ export class DatabaseFile {
     return walBytes > 0 || seal.checksum !== checksumOf(this.#descriptor);
   }
 
-  /** After an error, the file gets no seal: its disk may be full. */
   #write<T>(run: (executor: Executor) => T): T {
+    return this.#useWriter((executor) => {
+      executor.settle();
+      return run(executor);
+    });
+  }
+
+  /** A draft may still be open. After an error, the file gets no seal: its disk may be full. */
+  #useWriter<T>(run: (executor: Executor) => T): T {
     this.#needsSeal = false;
     if (this.#noteForeignWrite())
       throw new Error(`another connection has written to ${this.#path}. Start the replica again to rebuild it`);

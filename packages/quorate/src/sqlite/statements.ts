@@ -1,6 +1,7 @@
 /** Prepares and runs the statements of users. Only SQLite's parser decides where a statement ends. */
 import { type Connection, exact, Refusal, RESULT, type Statement } from "./driver.ts";
-import type { SqlRows, SqlValue, SqlValues } from "./types.ts";
+import type { StatementResult } from "./stored-results.ts";
+import type { SqlRows, SqlRunResult, SqlValue, SqlValues } from "./types.ts";
 
 export const VALUES_MAX = 32_766;
 /** Node copies all the text that it is given, so a long script is parsed through a window of this many characters. */
@@ -62,6 +63,10 @@ export function namesOf(statement: Statement): string[] {
 
 export function toRows(names: readonly string[], arrays: SqlValue[][]): SqlRows {
   return { rows: arrays.map((row) => Object.fromEntries(names.map((name, index) => [name, row[index]!]))), arrays };
+}
+
+export function toRunResult([names, arrays, changes, lastInsertRowid]: StatementResult): SqlRunResult {
+  return { ...toRows(names, arrays), changes, lastInsertRowid };
 }
 
 export function narrow<Value extends SqlValue>(value: Value): Value | number {

@@ -8,13 +8,14 @@ import { existsSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { argument, QuorateError, reasonOf, warn } from "@quorate/base";
+import type { LogEntry } from "@quorate/sdk";
 import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "./command.ts";
 import { DIGEST_VERSION } from "./digest.ts";
 import { type Connection, requireDriver } from "./driver.ts";
 import { DatabaseFile } from "./file.ts";
 import { removeSeal, sealPathOf, syncFolderOf } from "./seal.ts";
 import { narrow, prepareOne, toArguments } from "./statements.ts";
-import type { SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "./types.ts";
+import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "./types.ts";
 
 export const FILE_RULE: argument.ArgumentRule = (file) =>
   typeof file === "string" && file !== "" && file !== ":memory:" ? "" : "the path of a file";
@@ -42,7 +43,11 @@ export class FileKeeper {
   readonly store: SqliteStore = {
     open: () => this.#open(),
     close: () => this.#close(),
-    apply: (entries) => this.#takeOver().apply(entries),
+    apply: (entries) => {
+      const results = this.#takeOver().apply(entries);
+      this.onApplied?.(entries, results);
+      return results;
+    },
     save: () => this.#takeOver().save(),
     load: (stream) => this.#load(stream),
     digest: async () => this.#takeOver().digest(),
@@ -55,6 +60,7 @@ export class FileKeeper {
     setPosition: (position) => this.#setPosition(position),
     query: (sql, ...values) => this.#query(sql, values),
   };
+  onApplied: ((entries: readonly LogEntry[], results: readonly SqlCommandResult[]) => void) | null = null;
   readonly #name: string;
   readonly #warn: (message: string) => void;
   /** Without symbolic links. */
@@ -69,7 +75,11 @@ export class FileKeeper {
   }
 
   get reader(): Connection {
-    if (!this.#opened.hasChanged) return this.#opened.reader;
+    return this.file.reader;
+  }
+
+  get file(): DatabaseFile {
+    if (!this.#opened.hasChanged) return this.#opened;
     const message = `${this.#name} has changed while it was closed, and is not rebuilt yet. Await a barrier first.`;
     throw new QuorateError("TOO_STALE", "not-applied", message);
   }

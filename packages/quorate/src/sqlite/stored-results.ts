@@ -21,6 +21,9 @@ export type StatementResult = [
   lastInsertRowid: number | bigint,
 ];
 
+/** The statements of a function may differ from run to run, so its `sql` is null. */
+type KeyedCall = Omit<SqlCommand, "sql"> & { readonly sql: SqlCommand["sql"] | null };
+
 export class StoredResults {
   readonly #db: Connection;
   readonly #statements = new Map<string, Statement>();
@@ -30,31 +33,45 @@ export class StoredResults {
   }
 
   /** Returns the first result for the key of `command`, or else that of `run`. */
-  once(command: SqlCommand, run: () => StatementResult[]): StatementResult[] {
-    const { idempotencyKey: key, dateMs, sql, foreignKeys = true } = command;
+  once(command: KeyedCall, run: () => StatementResult[]): StatementResult[] {
+    const { idempotencyKey: key, dateMs } = command;
     if (key === undefined) return run();
+    const first = this.find(command);
+    if (first !== null) return first;
+    const results = run();
+    this.#prepare("INSERT INTO quorate_calls VALUES (NULL, ?, ?, ?, ?)").run(
+      key,
+      dateMs,
+      hashOf(command),
+      encode(results),
+    );
+    this.#prepare(EXPIRE).run(dateMs);
+    return results;
+  }
+
+  find(command: KeyedCall): StatementResult[] | null {
+    const key = command.idempotencyKey;
+    if (key === undefined) return null;
     // The first key creates the table, so that it appears at the same entry on all replicas, whatever their age.
     if (this.#prepare("SELECT 1 FROM pragma_table_info('quorate_calls')").get() === undefined)
       this.#db.exec(CREATE_CALLS);
-    const request = createHash("sha256")
-      .update(encodeCbor([sql, foreignKeys]))
-      .digest();
     const first = this.#prepare("SELECT request, result FROM quorate_calls WHERE key = ?").get(key);
-    if (first !== undefined) {
-      if (request.equals(first["request"] as Uint8Array))
-        return decodeCbor(first["result"] as Uint8Array) as StatementResult[];
-      throw new Refusal(`the idempotency key ${JSON.stringify(key)} was used for another call. Give each call its own`);
-    }
-    const results = run();
-    this.#prepare("INSERT INTO quorate_calls VALUES (NULL, ?, ?, ?, ?)").run(key, dateMs, request, encode(results));
-    this.#prepare(EXPIRE).run(dateMs);
-    return results;
+    if (first === undefined) return null;
+    if (hashOf(command).equals(first["request"] as Uint8Array))
+      return decodeCbor(first["result"] as Uint8Array) as StatementResult[];
+    throw new Refusal(`the idempotency key ${JSON.stringify(key)} was used for another call. Give each call its own`);
   }
 
   #prepare(sql: string): Statement {
     if (!this.#statements.has(sql)) this.#statements.set(sql, this.#db.prepare(sql));
     return this.#statements.get(sql)!;
   }
+}
+
+function hashOf({ sql, foreignKeys = true }: KeyedCall): Buffer {
+  return createHash("sha256")
+    .update(encodeCbor([sql, foreignKeys]))
+    .digest();
 }
 
 function encode(results: readonly StatementResult[]): Uint8Array {

@@ -92,3 +92,35 @@ export interface ReplicatedSqlite extends AsyncClosable {
   readLocal<Row = SqlRow>(sql: string, values?: SqlValues): SqlRows<Row>;
   close(): Promise<void>;
 }
+
+/** The statements of one interactive transaction. They see each other's changes. */
+export interface SqlTransaction {
+  run<Row = SqlRow>(sql: string, values?: SqlValues): Promise<SqlRunResult<Row>>;
+  /** The same as `run`, so that a helper can take either a database or a transaction. */
+  read<Row = SqlRow>(sql: string, values?: SqlValues): Promise<SqlRows<Row>>;
+  exec(script: string): Promise<void>;
+}
+
+export interface SqlTransactionOptions extends SqlCallOptions {
+  /** Limits the whole transaction, including its function. 0 means no limit. The default is a minute. */
+  readonly timeoutMs?: number;
+  /** With false, it takes the lock first, and runs the function once. A conflict is `REFUSED`, with the `sqliteCode` 517. */
+  readonly retry?: boolean;
+}
+
+export interface SqlMigration {
+  /** The table `quorate_migrations` records it. */
+  readonly name: string;
+  /** A script, or the function of a transaction. */
+  readonly up: string | ((tx: SqlTransaction) => unknown);
+}
+
+/** What `replicateSqlite` returns. */
+export interface SqliteDatabase extends ReplicatedSqlite {
+  /** Runs `work` as one strictly serializable transaction, and returns its result. After a conflict, `work` runs again. */
+  transaction<T>(work: (tx: SqlTransaction) => T | PromiseLike<T>, options?: SqlTransactionOptions): Promise<T>;
+  /** Runs all statements or none, and returns a result for each. */
+  transaction(statements: readonly SqlStatement[], options?: SqlCallOptions): Promise<SqlRunResult[]>;
+  /** Runs the migrations that no process has run yet, in order, each as one transaction. Returns their names. */
+  migrate(migrations: readonly SqlMigration[], options?: CallOptions): Promise<string[]>;
+}
