@@ -3,7 +3,7 @@
  *
  * - `app/`: the clients of deployed rooms, tables and queues.
  * - `logs/`: logs.
- * - `stores/`: the replicas of stores, in layers: the keys that they have `shared`, the `local` store, and `snapshots`.
+ * - `stores/`: the replicas of stores, in layers: the keys that they have `shared`, the `local` store, `snapshots` and `versions`.
  * - `transactions/`: `atomic` and `transact`.
  * - `recipes/`, `actors/`, `registers/`: what clients build on keys and locks.
  *
@@ -81,6 +81,7 @@ export { JobKeys, jobName, QUEUES_PREFIX } from "./recipes/job-keys.ts";
 export { type Job, jobQueue } from "./recipes/index.ts";
 export type { LogEntry, ReplicatedLog } from "./logs/types.ts";
 export type { ReplicatedStore, ReplicateOptions, StoreReplica } from "./stores/shared/store-types.ts";
+export { type Doubt, STORE_VERSIONS, type StoreVersions, type Suspicion } from "./stores/shared/store-versions.ts";
 export { POSITION_RULE } from "./logs/entries.ts";
 export { StoreOperator, type StoreStatus } from "./stores/store-operator.ts";
 export { WATCH_QUERY } from "./watch-query.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { STORE_VERSIONS } from "@quorate/sdk";
 import { sqlCommand } from "quorate/sqlite";
 import { assertCoverage, seededRandom } from "../../seeded-random.ts";
 import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
@@ -62,12 +63,27 @@ function drawStatement(random: () => number) {
   ])();
 }
 
+/** Each option comes with each kind of statement, so also with those that fail. Some calls repeat an earlier key. */
+function drawCalls(random: () => number, count: number) {
+  const calls = [];
+  while (calls.length < count) {
+    const statements = Array.from({ length: 1 + Math.floor(random() * 3) }, () => drawStatement(random));
+    const options = {
+      ...(random() < 0.25 && { foreignKeys: false }),
+      ...(random() < 0.3 && { idempotencyKey: `key ${calls.length}` }),
+    };
+    const earlier = random() < 0.3 ? calls[Math.floor(random() * calls.length)] : undefined;
+    calls.push(earlier?.options.idempotencyKey === undefined ? { statements, options } : earlier);
+  }
+  return calls;
+}
+
 const narrow = (value) => (typeof value === "bigint" && Number.isSafeInteger(Number(value)) ? Number(value) : value);
 
 /** A new connection for each transaction, with nothing of Quorate. */
-function runPlain(file: string, statements) {
+function runPlain(file: string, { statements, options: { foreignKeys = true } }) {
   using db = new DatabaseSync(file, { readBigInts: true, returnArrays: true });
-  db.exec("PRAGMA synchronous = OFF; BEGIN");
+  db.exec(`PRAGMA synchronous = OFF; PRAGMA foreign_keys = ${foreignKeys}; BEGIN`);
   try {
     const results = statements.map(([sql, values = []]) => {
       const rows = db.prepare(sql).all(...(Array.isArray(values) ? values : [values]));
@@ -91,25 +107,35 @@ test(
     const answers = new Set<string>();
     for (let round = 0; round < 6; round++) {
       const random = seededRandom(round);
-      const drawCall = () => Array.from({ length: 1 + Math.floor(random() * 3) }, () => drawStatement(random));
       const readAll = ["t", "u", "w", "f"].map((table) => [`SELECT * FROM ${table}`]);
-      const calls = [SCHEMA.map((sql) => [sql]), ...Array.from({ length: 200 }, drawCall), readAll];
-      const commands = calls.map((statements) => sqlCommand(statements));
+      const calls = [
+        { statements: SCHEMA.map((sql) => [sql]), options: {} },
+        ...drawCalls(random, 200),
+        { statements: readAll, options: {} },
+      ];
+      const firstAnswers = new Map();
+      const commands = calls.map(({ statements, options }) => sqlCommand(statements, options));
       const steady = open(`steady-${round}.db`);
       const results = steady.batch(...commands);
       for (const [index, { error, results: each }] of results.entries()) {
         const answer = error ?? each.map(({ arrays, changes, lastInsertRowid }) => [arrays, changes, lastInsertRowid]);
+        const { statements, options } = calls[index];
         assert.deepEqual(
           answer,
-          runPlain(`${open.folder}/plain-${round}.db`, calls[index]),
-          `${calls[index].join("; ")}`,
+          firstAnswers.get(options.idempotencyKey) ?? runPlain(`${open.folder}/plain-${round}.db`, calls[index]),
+          `${statements.join("; ")} with ${JSON.stringify(options)}`,
         );
+        if (firstAnswers.has(options.idempotencyKey)) answers.add("repeated");
+        if (error !== undefined) answers.add(`failed with ${Object.keys(options).join(" and ")}`);
+        else if (options.idempotencyKey !== undefined) firstAnswers.set(options.idempotencyKey, answer);
         answers.add(error?.split(":")[0] ?? "done");
       }
 
       let restless = open(`restless-${round}.db`);
       for (let done = 0; done < commands.length;) {
         const batch = commands.slice(done, done + 1 + Math.floor(random() * 8));
+        for (const engine of ["SQLite 3.40.0", "SQLite 3.99.0"])
+          assert.doesNotMatch(restless[STORE_VERSIONS].rehearse(batch[0], engine)?.reason ?? "", /not be analysed/u);
         assert.deepEqual(restless.batch(...batch), results.slice(done, (done += batch.length)));
         restless.query("SELECT random(), date('now'), count(*) FROM f('fox')");
         const event = random();
@@ -125,7 +151,16 @@ test(
       }
       assert.equal(await restless.digest(), await steady.digest());
     }
-    const expected = ["done", "no", "UNIQUE constraint failed", "FOREIGN KEY constraint failed"];
+    const expected = [
+      "done",
+      "no",
+      "UNIQUE constraint failed",
+      "FOREIGN KEY constraint failed",
+      "repeated",
+      "failed with foreignKeys",
+      "failed with idempotencyKey",
+      "failed with foreignKeys and idempotencyKey",
+    ];
     assertCoverage(
       expected.every((answer) => answers.has(answer)),
       [...answers].join(),

@@ -45,6 +45,8 @@ import { namesOf, narrow, prepareNext, prepareOne, readArrays, toArguments, toRu
 import { CREATE_CALLS, type StatementResult, StoredResults } from "./stored-results.ts";
 import { isTurnCommand } from "./turns.ts";
 import type { SqlCommand, SqlCommandResult, SqlListCommand } from "./types.ts";
+import { FORMAT_MAX } from "./versions/formats.ts";
+import type { Observer } from "./versions/rehearsal.ts";
 
 const COMMAND_FIELDS: argument.Signature = {
   sqlite: argument.wholeNumber(1, 1),
@@ -73,6 +75,8 @@ export class Executor {
   readonly #rowids: RowidWatch;
   readonly #results: StoredResults;
   readonly #own: Readonly<Record<"begin" | "commit" | "setPosition" | "resetChanges" | "counters", Statement>>;
+  /** While there is one, nothing is committed. */
+  #observer: Observer | null = null;
   #rowidTrace = "";
   #hasChangedSchema = false;
   /** A statement with OR FAIL keeps some of its changes, and a function may catch its error. */
@@ -105,9 +109,23 @@ export class Executor {
     this.#own.setPosition.run(position);
   }
 
+  get hasUsedZone(): boolean {
+    return this.#functions.hasUsedZone;
+  }
+
+  /** Runs a command, and rolls it back. */
+  rehearse(value: unknown, presentPosition: string, observer: Observer): void {
+    this.#observer = observer;
+    try {
+      this.apply(value, presentPosition);
+    } finally {
+      this.#observer = null;
+    }
+  }
+
   apply(value: unknown, position: string): SqlCommandResult {
     const version = (value as Partial<SqlCommand> | null | undefined)?.sqlite as unknown;
-    if (typeof version === "number" && version > 2)
+    if (typeof version === "number" && version > FORMAT_MAX)
       throw new Error(
         `the command has format ${version}, and this release knows only formats 1 and 2. Upgrade Quorate`,
       );
@@ -127,6 +145,7 @@ export class Executor {
       return this.#transact(command, position, () => this.#runCommand(command));
     } catch (error) {
       if (!isFaultOfStatement(error)) throw error;
+      this.#observer?.failed(error as Error);
       this.setPosition(position);
       const { message } = error as Error;
       return command === null
@@ -231,6 +250,7 @@ export class Executor {
     try {
       outcome = values === null ? [[], this.#runScript(sql), 0, 0] : this.#runOne(sql, toArguments(values));
     } catch (error) {
+this.#observer?.failed(error as Error);
       // SQLite would undo neither a statement that is refused after its run, nor what follows the BEGIN of a script.
       const isFatal = error instanceof Refusal || this.#authorizer.isAfterBegin || !this.#db.isTransaction;
       if (isFatal || !isFaultOfStatement(error)) throw error;
@@ -254,7 +274,7 @@ export class Executor {
       const trace = this.#rowidTrace;
       if (trace !== "") result = attempt();
       if (trace !== this.#rowidTrace) throw new Refusal(RANDOM_ROWID);
-      this.#own.commit.run();
+      if (this.#observer === null) this.#own.commit.run();
       return result;
     } finally {
       this.#end();
@@ -319,6 +339,7 @@ export class Executor {
       this.#runStatement(
         () => prepareListed(this.#db, sql),
         (statement) => statement.all(...limitValues(values)),
+        values,
       ),
     );
     return { rows: rows.at(-1) ?? [] };
@@ -340,6 +361,7 @@ export class Executor {
     const [arrays, names] = this.#runStatement(
       () => prepareOne(this.#db, sql),
       (statement) => [readArrays(statement, values), namesOf(statement)] as const,
+      values,
     )!;
     if (names.join() === EXPLAIN_COLUMNS)
       throw new Refusal("EXPLAIN is not allowed in a call. Use a read", RESULT.auth);
@@ -363,12 +385,17 @@ export class Executor {
   }
 
   /** Returns null if `prepare` finds no statement. */
-  #runStatement<T>(prepare: () => Statement | null, run: (statement: Statement) => T): T | null {
+  #runStatement<T>(
+    prepare: () => Statement | null,
+    run: (statement: Statement) => T,
+    values: readonly unknown[] = [],
+  ): T | null {
     const authorizer = this.#authorizer;
     this.#checkFailedStatement = null;
     const statement = authorizer.prepare(prepare);
     if (statement === null) return null;
     const { changesSchema } = authorizer;
+    this.#observer?.prepared(statement.sourceSQL, values, () => this.#purity.explain(statement.sourceSQL));
     this.#hasChangedSchema ||= changesSchema;
     // Such a statement cannot be compiled again after it has run.
     const pure = changesSchema ? this.#purity.findPure(statement.sourceSQL) : null;

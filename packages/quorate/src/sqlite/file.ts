@@ -6,9 +6,9 @@
  * - The descriptor is closed last, because closing any descriptor of a file drops the POSIX locks of the process.
  * - A seal is written only for a file that nobody else has changed.
  */
-import { closeSync, openSync, statSync } from "node:fs";
+import { closeSync, existsSync, openSync, statSync } from "node:fs";
 import { pathToFileURL } from "node:url";
-import type { LogEntry } from "@quorate/sdk";
+import type { Doubt, LogEntry } from "@quorate/sdk";
 import { SCHEMA_PRAGMAS } from "./authorizer.ts";
 import { digestOf } from "./digest.ts";
 import type { Draft } from "./draft.ts";
@@ -16,7 +16,12 @@ import { ACTION, type Connection, openConnection, primaryCodeOf, RESULT, valueOf
 import { Executor } from "./executor.ts";
 import { type Checkpoint, readPages } from "./pages.ts";
 import { checksumOf, readSeal, removeSeal, writeSeal } from "./seal.ts";
+import { isTurnCommand } from "./turns.ts";
 import type { SqlCommandResult } from "./types.ts";
+import { isFromOtherVersion, recordVersion } from "./versions/engine.ts";
+import { findChangedMeaning } from "./versions/formats.ts";
+import { Rehearsal } from "./versions/rehearsal.ts";
+import { Suspicions } from "./versions/suspicions.ts";
 
 const READ_PRAGMAS = [...SCHEMA_PRAGMAS, "table_list", "integrity_check"];
 const REFUSED_IN_READS: readonly number[] = [ACTION.transaction, ACTION.savepoint, ACTION.attach];
@@ -25,6 +30,7 @@ export class DatabaseFile {
   position = "";
   /** Whether the file differs from its seal. Such a file may only be closed. */
   readonly hasChanged: boolean;
+  readonly suspicions: Suspicions = new Suspicions();
   readonly #path: string;
   readonly #writer: Connection;
   readonly #descriptor: number;
@@ -74,6 +80,8 @@ export class DatabaseFile {
       entries.map(({ value, position }) => {
         const result = executor.apply(value, position);
         this.position = position;
+        const reason = findChangedMeaning(value, result, executor.hasUsedZone);
+        if (reason !== null) this.suspicions.raise({ kind: "old-command", reason, position });
         return result;
       }),
     );
@@ -95,7 +103,15 @@ export class DatabaseFile {
 
   setPosition(position: string): void {
     this.#write((executor) => executor.setPosition(position));
+    // A seed defines the data of all replicas.
+    this.suspicions.take();
     this.position = position;
+  }
+
+  rehearse(command: unknown, callersEngine: string): Doubt | null {
+    const rehearsal = new Rehearsal(this.#writer, callersEngine);
+    if (rehearsal.isNeeded && !isTurnCommand(command)) this.#write((executor) => executor.rehearse(command, this.position, rehearsal));
+    return rehearsal.doubt;
   }
 
   /** Makes the file ready for writes, and lets it be sealed at its close. */
@@ -141,7 +157,11 @@ export class DatabaseFile {
   seal(): void {
     if (!this.#needsSeal || this.position === "" || this.#noteForeignWrite()) return;
     this.emptyWal();
-    writeSeal(this.#path, { position: this.position, checksum: checksumOf(this.#descriptor) });
+    writeSeal(this.#path, {
+      position: this.position,
+      checksum: checksumOf(this.#descriptor),
+      note: this.suspicions.note,
+    });
   }
 
   close(): void {
@@ -153,6 +173,7 @@ export class DatabaseFile {
   /** Takes the lock, and reads the position. Returns whether the file differs from its seal. */
   #inspect(): boolean {
     const seal = readSeal(this.#path);
+    const hadWal = existsSync(`${this.#path}-wal`);
     try {
       if (valueOf(this.#writer, "SELECT 1 FROM sqlite_schema WHERE name = 'quorate_position'") !== undefined)
         this.position = String(valueOf(this.#writer, "SELECT position FROM quorate_position") ?? "");
@@ -163,7 +184,14 @@ export class DatabaseFile {
     }
     this.#dataVersion = valueOf(this.#writer, "PRAGMA data_version");
     this.#needsSeal = seal === null;
-    if (seal?.position !== this.position) return false;
+    if (this.position !== "" && isFromOtherVersion(this.#descriptor)) this.suspicions.raise({ kind: "other-engine" });
+    if (seal?.position !== this.position) {
+      // A replica leaves a seal if it closes, and a WAL if it is killed.
+      const isTouched = this.position !== "" && !hadWal && valueOf(this.#writer, "PRAGMA journal_mode") === "wal";
+      this.suspicions.restore(isTouched ? "touched" : "unverified", this.#path);
+      return false;
+    }
+    this.suspicions.restore(seal.note ?? "", this.#path);
     const walBytes = statSync(`${this.#path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
     return walBytes > 0 || seal.checksum !== checksumOf(this.#descriptor);
   }
@@ -201,6 +229,7 @@ export class DatabaseFile {
     const mode = valueOf(this.#writer, "PRAGMA journal_mode = WAL");
     if (mode !== "wal") throw new Error(`SQLite cannot keep a WAL for ${this.#path}. Use a local file system`);
     this.#writer.exec("PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 8000000");
+    if (isFromOtherVersion(this.#descriptor)) recordVersion(this.#writer);
     const native = openConnection(":memory:");
     this.#others.add(native);
     return new Executor(this.#writer, native);

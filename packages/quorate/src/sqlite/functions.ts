@@ -27,6 +27,8 @@ const NOW = /^(?:now|(subsec(?:ond)?))(?:\0|$)/i;
 const ZONE = /^(?:localtime|utc)(?:\0|$)/i;
 
 export class CallFunctions {
+  /** Whether the command has named the local time zone. */
+  hasUsedZone = false;
   readonly #native: Connection;
   readonly #nativeStatements = new Map<string, Statement>();
   readonly #impure = new Set<DateFunction>();
@@ -66,6 +68,7 @@ export class CallFunctions {
   begin(command: SqlCommand | null): void {
     this.#command = command;
     this.#random = null;
+    this.hasUsedZone = false;
     this.#impure.clear();
   }
 
@@ -84,6 +87,7 @@ export class CallFunctions {
       const word = pattern.exec(textOf(value));
       if (word === null) continue;
       this.#impure.add(name);
+      this.hasUsedZone ||= pattern === ZONE;
       values[index] = pattern === NOW ? this.#now() : "+0 seconds";
       if (word[1] !== undefined && name !== "timediff") values.push("subsec");
     }

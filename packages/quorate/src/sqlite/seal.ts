@@ -20,19 +20,21 @@ export interface Seal {
   /** A file with another position is another copy, such as a backup, about which the seal says nothing. */
   readonly position: string;
   readonly checksum: string;
+  /** See `Suspicions`. Older releases neither write nor read it. */
+  readonly note?: string;
 }
 
 export const sealPathOf = (path: string): string => `${path}.checksum`;
 
 export function readSeal(path: string): Seal | null {
   if (!existsSync(sealPathOf(path))) return null;
-  const [checksum = "", position = ""] = readFileSync(sealPathOf(path), "utf8").split("\n");
-  return { position, checksum };
+  const [checksum = "", position = "", note = ""] = readFileSync(sealPathOf(path), "utf8").split("\n");
+  return { position, checksum, note };
 }
 
-export function writeSeal(path: string, { position, checksum }: Seal): void {
+export function writeSeal(path: string, { position, checksum, note = "" }: Seal): void {
   const draft = `${sealPathOf(path)}.new`;
-  writeFileSync(draft, `${checksum}\n${position}\n`, { flush: true });
+  writeFileSync(draft, `${checksum}\n${position}\n${note}\n`, { flush: true });
   renameSync(draft, sealPathOf(path));
 }
 

@@ -8,7 +8,7 @@ import { existsSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { argument, QuorateError, reasonOf, warn } from "@quorate/base";
-import type { LogEntry } from "@quorate/sdk";
+import { type LogEntry, STORE_VERSIONS, type StoreVersions, type Suspicion } from "@quorate/sdk";
 import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "./command.ts";
 import { DIGEST_VERSION } from "./digest.ts";
 import { type Connection, requireDriver } from "./driver.ts";
@@ -16,6 +16,8 @@ import { DatabaseFile } from "./file.ts";
 import { removeSeal, sealPathOf, syncFolderOf } from "./seal.ts";
 import { narrow, prepareOne, toArguments } from "./statements.ts";
 import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "./types.ts";
+import { ownEngine } from "./versions/engine.ts";
+import { FENCE, FORMAT_MAX, formatOf } from "./versions/formats.ts";
 
 export const FILE_RULE: argument.ArgumentRule = (file) =>
   typeof file === "string" && file !== "" && file !== ":memory:" ? "" : "the path of a file";
@@ -72,6 +74,16 @@ export class FileKeeper {
     requireDriver();
     this.#name = name;
     this.#warn = onWarning;
+    const versions: StoreVersions = {
+      engine: ownEngine(),
+      format: FORMAT_MAX,
+      fence: FENCE,
+      formatOf,
+      rehearse: (command, engine) => this.#takeOver().rehearse(command, engine),
+      takeSuspicions: () => this.#takeSuspicions(),
+      clearSuspicions: () => this.#file?.suspicions.clearTaken(),
+    };
+    Object.assign(this.store, { [STORE_VERSIONS]: versions });
   }
 
   get reader(): Connection {
@@ -161,6 +173,9 @@ export class FileKeeper {
       renameSync(incoming, this.#path);
       syncFolderOf(this.#path);
     }).adopt();
+    // The replica checks the digest of a snapshot, but not what it replays afterwards.
+    this.#opened.suspicions.take();
+    this.#opened.suspicions.raise({ kind: "unverified" });
   }
 
   /** If this fails, the store is closed. */
@@ -178,8 +193,17 @@ export class FileKeeper {
   /** A seed would otherwise publish an empty database in place of the file that its caller means. */
   #setPosition(position: string): void {
     if (!this.#hadChanged) return this.#opened.setPosition(position);
+    throw new Error(this.#explainChange());
+  }
+
+  #takeSuspicions(): Suspicion[] {
+    const { hasChanged, suspicions } = this.#opened;
+    return hasChanged ? [{ kind: "changed", reason: this.#explainChange() }] : suspicions.take();
+  }
+
+  #explainChange(): string {
     const advice = this.#opened.hasChanged ? `delete ${sealPathOf(this.#path)}` : "give it back its name";
-    throw new Error(`${this.#path} has changed since its replica was closed. To seed from it as it is, ${advice}`);
+    return `${this.#path} has changed since its replica was closed. To seed from it as it is, ${advice}`;
   }
 
   #query(sql: string, given: readonly unknown[]): SqlRow[] {

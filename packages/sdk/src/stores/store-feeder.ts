@@ -5,7 +5,7 @@
  * 2. It registers the store, and begins to report, and to watch for orders.
  * 3. A store that is empty, or that a seed has superseded, loads the newest snapshot.
  * 4. It follows the log from the position of the store, and gives it each batch. A batch ends where a digest is due.
- * 5. If the next entry was trimmed, or announces a seed, the store loads a snapshot, and it follows from there.
+ * 5. If the next entry was trimmed, announces a seed, or needs another engine, the store loads a snapshot, and it follows from there.
  *
  * Invariants:
  * - The store gets each command once and in order, be it by `apply` or within a snapshot, unless an operator has skipped it.
@@ -30,6 +30,8 @@ import { waitMs } from "./shared/waits.ts";
 import { Comparer, type ComparerParts, type MarkerComparison } from "./snapshots/comparer.ts";
 import { type SaveOrder, SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import { SnapshotLoader } from "./snapshots/snapshot-loader.ts";
+import { Auditor } from "./versions/auditor.ts";
+import { Handover } from "./versions/handover.ts";
 
 /** What a feeder tells its replica. */
 export interface FeederListener<Result> {
@@ -60,6 +62,8 @@ export class StoreFeeder<Command, Result> {
   readonly #comparer: Comparer;
   readonly #keeper: SnapshotKeeper;
   readonly #loader: SnapshotLoader;
+  readonly #auditor: Auditor;
+  readonly #handover: Handover;
   /** Where a store had failed before this replica started. */
   #halt: Halt | null = null;
   /** The store may have voted at the markers up to this entry before. */
@@ -95,6 +99,8 @@ export class StoreFeeder<Command, Result> {
     this.#comparer = new Comparer(parts);
     this.#keeper = new SnapshotKeeper(parts, this.#comparer, snapshotBytes);
     this.#loader = new SnapshotLoader(parts, this.#lineage, this.#comparer, this.#reporter);
+    this.#auditor = new Auditor(parts, this.#comparer, this.#keeper);
+    this.#handover = new Handover(parts, this.#reporter, this.#auditor);
   }
 
   /** Resolves when the replica has ended, and its store is closed. Only closing the store can make it reject. */
@@ -109,6 +115,8 @@ export class StoreFeeder<Command, Result> {
       spawn(this.#reporter.run());
       if (this.place.index === 0) await this.#load();
       spawn(watchOrders(this.#keys, () => this.#readOrders()));
+      this.#auditor.noteApplied([]);
+      spawn(this.#auditor.run(() => this.#reporter.refusal === null));
       while (!signal.aborted) await this.#follow();
     } catch (error) {
       this.#listener.failed(signal.aborted ? error : await this.#noteHalt(error));
@@ -153,13 +161,17 @@ export class StoreFeeder<Command, Result> {
   }
 
   async #readOrders(): Promise<void> {
-    const [comparison, order] = await Promise.all([
+    const [comparison, order, audit, need] = await Promise.all([
       this.#keys.read<Comparison>(KEY.compareOrder),
       this.#keys.read<SaveOrder>(KEY.saveOrder),
+      this.#keys.read<Comparison>(KEY.auditOrder),
+      this.#store.versions && this.#keys.read<number>(KEY.needOrder),
     ]);
     if (this.#reporter.refusal?.code !== "DENIED") {
       if (comparison !== null) this.#comparer.hear(comparison, !this.#hasHeardOrders);
       this.#keeper.hear(order);
+      this.#keeper.need("others", need ?? 0);
+      this.#auditor.hear(audit, !this.#hasHeardOrders);
     }
     this.#hasHeardOrders = true;
     await this.#lineage.refresh();
@@ -174,6 +186,8 @@ export class StoreFeeder<Command, Result> {
         for (let rest = entries; rest.length > 0 && !signal.aborted;) {
           const batch = rest.slice(0, this.#countBatch(rest));
           if (isMarker(batch[0]!) && (await this.#isSeededAt(batch[0]!))) return void (await this.#load());
+          const isForeign = this.#store.isForeign(batch[0]!) && !this.#lineage.isSkipped(batch[0]!);
+          if (isForeign && (await this.#handover.replaces(batch[0]!))) return void (await this.#load());
           await this.#take(batch);
           rest = rest.slice(batch.length);
         }
@@ -187,7 +201,10 @@ export class StoreFeeder<Command, Result> {
   #countBatch(entries: readonly StoredEntry[]): number {
     const { first = 0, last = 0 } = this.#halt ?? {};
     const goesAlone = (entry: StoredEntry): boolean =>
-      isMarker(entry) || this.#lineage.isSkipped(entry) || (entry.index >= first && entry.index <= last);
+      isMarker(entry) ||
+      this.#lineage.isSkipped(entry) ||
+      this.#store.isForeign(entry) ||
+      (entry.index >= first && entry.index <= last);
     const stop = this.#stops.next;
     const count = entries.findIndex((entry) => goesAlone(entry) || entry.index > stop);
     return count < 0 ? entries.length : Math.max(1, count);
@@ -218,6 +235,7 @@ export class StoreFeeder<Command, Result> {
       this.#lineage.requireCurrent(this.#store.position);
       this.#listener.applied(batch, results);
       this.#keeper.noteApplied(batch);
+      this.#auditor.noteApplied(batch);
     }
     this.#advance(batch);
   }
@@ -268,7 +286,7 @@ export class StoreFeeder<Command, Result> {
   }
 
   #describe(): ReplicaReport {
-    const { position, hasSnapshots, hasDigest, digestVersion } = this.#store;
+    const { position, hasSnapshots, hasDigest, digestVersion, versions } = this.#store;
     return {
       owner: this.#keys.log.connection.owner,
       state: this.state.current === "loading" ? "loading" : this.#comparer.isOutvoted ? "outvoted" : "following",
@@ -277,6 +295,10 @@ export class StoreFeeder<Command, Result> {
       hasSnapshots,
       digestVersion: hasDigest ? digestVersion : null,
       holds: this.#loader.holds,
+      audits: true,
+      awaitsSnapshot: this.state.current === "awaiting-snapshot",
+      engine: versions?.engine,
+      format: versions?.format,
     };
   }
 }

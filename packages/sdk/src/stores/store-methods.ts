@@ -100,6 +100,9 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
         const isEmpty =
           store.hasUnreplicatedData !== undefined && !guarded.hasUnreplicatedData && guarded.place.index === 0;
         if (isEmpty && options.replace === true) {
+          for (const suspicion of guarded.versions?.takeSuspicions() ?? [])
+            if (suspicion.kind === "changed")
+              throw new QuorateError("BAD_OPTION", "not-applied", `seed: ${suspicion.reason}`);
           const message = `seed: the store for ${JSON.stringify(name)} is empty, and would erase the data of all replicas. Check its path.`;
           throw new QuorateError("BAD_OPTION", "not-applied", message);
         }

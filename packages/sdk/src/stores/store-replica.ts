@@ -16,7 +16,9 @@ import type { GuardedStore } from "./local/guarded-store.ts";
 import { encodeMarker } from "./shared/markers.ts";
 import { StoreKeys } from "./shared/store-keys.ts";
 import type { ReplicateOptions, StoreComparison } from "./shared/store-types.ts";
+import { type StoreVersions, tagOfCall } from "./shared/store-versions.ts";
 import { type FeederListener, StoreFeeder } from "./store-feeder.ts";
+import { CallGate } from "./versions/call-gate.ts";
 
 export type AppendEntry = (entry: Uint8Array, options: CallOptions) => Promise<number>;
 
@@ -34,6 +36,8 @@ export class RunningReplica<Command, Result> {
   readonly #title: string;
   readonly #append: AppendEntry;
   readonly #hasDigest: boolean;
+  readonly #versions: StoreVersions | null;
+  readonly #gate: CallGate | null;
   readonly #feeder: StoreFeeder<Command, Result>;
   readonly #warn: (what: string) => void;
   readonly #running: Promise<void>;
@@ -54,6 +58,14 @@ export class RunningReplica<Command, Result> {
     this.#title = keys.title;
     this.#append = append;
     this.#hasDigest = store.hasDigest;
+    this.#versions = store.versions;
+    this.#gate =
+      store.versions &&
+      new CallGate(keys, store.versions, {
+        append: (entry, limits) => this.#appendAndWait(entry, limits),
+        barrier: (limits) => this.barrier(limits),
+        awaitsSnapshot: () => this.#feeder.state.current === "awaiting-snapshot",
+      });
     this.started = new Promise((resolve) => (this.#endStart = resolve));
     this.#warn = (what) => {
       try {
@@ -70,10 +82,10 @@ export class RunningReplica<Command, Result> {
   }
 
   async call(command: Command, options: CallOptions = {}): Promise<Result> {
-    const tag = this.#log.connection.newId();
+    const tag = tagOfCall(this.#log.connection.newId(), this.#versions);
     const applied = new Promise<Result>((resolve, reject) => this.#calls.set(tag, { resolve, reject }));
     try {
-      const passed = this.#appendAndWait(encodeLogValue(command, tag), options);
+      const passed = this.#send(command, encodeLogValue(command, tag), options);
       return await Promise.race([
         applied,
         passed.then((index) => (this.#calls.has(tag) ? this.#failPassed(index) : applied)),
@@ -167,6 +179,12 @@ export class RunningReplica<Command, Result> {
 
   #limitTime(options: CallOptions): () => CallOptions {
     return shareTimeLimit(this.#log.connection.clock, callOptionsOf(options), this.#log.connection.defaultTimeoutMs);
+  }
+
+  #send(command: Command, entry: Uint8Array, options: CallOptions): Promise<number> {
+    if (this.#gate === null) return this.#appendAndWait(entry, options);
+    const remaining = this.#limitTime(options);
+    return this.#gate.pass(command, remaining, () => this.#appendAndWait(entry, { ...options, ...remaining() }));
   }
 
   async #appendAndWait(entry: Uint8Array, options: CallOptions): Promise<number> {

@@ -9,6 +9,7 @@ import {
   toLogEntry,
 } from "../../logs/entries.ts";
 import type { ReplicatedStore, StoreSnapshot } from "../shared/store-types.ts";
+import { type Doubt, engineOf, type StoreVersions, versionsOf } from "../shared/store-versions.ts";
 import { must, type ReplicaState } from "./replica-state.ts";
 
 const CHUNK_BYTES = new Knob("logs.chunkBytes", 256 << 10);
@@ -33,6 +34,7 @@ export class GuardedStore<Command, Result> {
   readonly hasSnapshots: boolean;
   readonly hasDigest: boolean;
   readonly digestVersion: number;
+  readonly versions: StoreVersions | null;
   readonly #name: string;
   readonly #store: ReplicatedStore<Command, Result>;
   #lastTurn: Promise<unknown> = Promise.resolve();
@@ -46,6 +48,7 @@ export class GuardedStore<Command, Result> {
     this.hasSnapshots = store.save !== undefined;
     this.hasDigest = store.digest !== undefined || store.beginDigest !== undefined;
     this.digestVersion = store.digestVersion ?? 0;
+    this.versions = versionsOf(store);
   }
 
   get place(): Place {
@@ -89,6 +92,18 @@ export class GuardedStore<Command, Result> {
       return (results ?? []) as readonly Result[];
     };
     return this.#orHalt("apply", apply, { first: stored[0]!.index, last });
+  }
+
+  /** Whether the caller of `entry` has named another engine than that of this store. */
+  isForeign(entry: StoredEntry): boolean {
+    return this.versions !== null && (engineOf(entry) ?? this.versions.engine) !== this.versions.engine;
+  }
+
+  /** @param entry - must be the next one, and foreign. */
+  rehearse(entry: StoredEntry): Promise<Doubt | null> {
+    const { index, value } = toLogEntry(entry, null);
+    const rehearse = async (): Promise<Doubt | null> => this.versions!.rehearse(value, engineOf(entry)!);
+    return this.#orHalt("apply", rehearse, { first: index, last: index });
   }
 
   /** If the stream throws, this throws the same error, and the store is as it was. */

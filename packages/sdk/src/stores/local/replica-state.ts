@@ -4,8 +4,9 @@
  * | state | the replica | next |
  * | --- | --- | --- |
  * | `checking` | checks the position of its store, and registers it | `following` |
- * | `following` | gives the entries of the log to its store | `loading`, `awaiting-seed` |
+ * | `following` | gives the entries of the log to its store | `loading`, `awaiting-seed`, `awaiting-snapshot` |
  * | `awaiting-seed` | stands before the marker of a seed | `loading`; `following` if the seed is cancelled |
+ * | `awaiting-snapshot` | stands before a command that its engine may misread | `loading`; `following` if nobody has its result |
  * | `loading` | looks for a snapshot, and replaces its store by it | `following` |
  * | `halted`, `closed` | has ended, through an error or `close`. Every other state leads here. | |
  *
@@ -17,11 +18,12 @@
  */
 import { hasCode } from "@quorate/base";
 
-type RunningState = "checking" | "following" | "awaiting-seed" | "loading";
+type RunningState = "checking" | "following" | "awaiting-seed" | "awaiting-snapshot" | "loading";
 
 const TRANSITIONS: Readonly<Record<RunningState, readonly RunningState[]>> = {
   checking: ["following"],
-  following: ["loading", "awaiting-seed"],
+  following: ["loading", "awaiting-seed", "awaiting-snapshot"],
+  "awaiting-snapshot": ["loading", "following"],
   "awaiting-seed": ["loading", "following"],
   loading: ["following"],
 };
@@ -49,7 +51,7 @@ export class ReplicaState {
 
   /** Whether the store stands at an entry of the log, so that its digest or its snapshot may be taken. */
   get isOnLog(): boolean {
-    return this.current === "following" || this.current === "awaiting-seed";
+    return this.current === "following" || this.current === "awaiting-seed" || this.current === "awaiting-snapshot";
   }
 
   /** Throws the reason of the end, if the replica has ended. */

@@ -7,9 +7,12 @@ export const KEY = {
   chunks: "chunk/",
   digests: "digest/",
   dispute: "dispute",
+  fence: "fence",
   halt: "halt",
   manifest: "manifest",
+  auditOrder: "order/audit",
   compareOrder: "order/compare",
+  needOrder: "order/need",
   saveOrder: "order/save",
   reports: "replica/",
   saving: "saving",
@@ -23,7 +26,7 @@ export const LOG_KEY = {
   registrations: "stores/",
 } as const;
 
-const WATCHED = [KEY.manifest, KEY.compareOrder, KEY.saveOrder, ORIGIN_KEY].sort();
+const WATCHED = [KEY.manifest, KEY.auditOrder, KEY.compareOrder, KEY.needOrder, KEY.saveOrder, ORIGIN_KEY].sort();
 
 /** Covers the keys whose changes a replica must notice. A key that changes often must not sort between them. */
 export function watchedSpan(prefix: string): Span {

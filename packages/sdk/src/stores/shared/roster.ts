@@ -16,6 +16,13 @@ export interface ReplicaReport {
   readonly digestVersion: number | null;
   /** The snapshot that it loads, or after which it catches up (log rule 12). `number` is 0 once the chunks may go. */
   readonly holds: { readonly number: number; readonly position: string } | null;
+  /** Whether it takes part in audits, unlike a replica of 0.6.0. */
+  readonly audits?: boolean;
+  /** Whether it stands still after `index`, until it has a snapshot (log rule 23). */
+  readonly awaitsSnapshot?: boolean;
+  /** See `StoreVersions`. */
+  readonly engine?: string | undefined;
+  readonly format?: number | undefined;
 }
 
 /** The last failure of `apply`. */

@@ -25,6 +25,9 @@ const WAITS_MS = {
   seedRetry: 1_000,
   /** A replica waits at the marker of a seed. */
   seedPoll: 300,
+  /** A replica waits for one that can give it a snapshot in place of an entry. */
+  handover: 10_000,
+  handoverPoll: 200,
 } as const;
 
 /** A stream that stands still for this long no longer holds up the other replicas. */

@@ -35,6 +35,7 @@ import {
 } from "../shared/votes.ts";
 import { DAY_MS, STALL_MS, waitMs } from "../shared/waits.ts";
 
+export const AUDIT_ID_PREFIX = "audit-";
 const MARKER_ID_PREFIX = "marker-";
 /** The growth of the log is measured for this long, and a comparison lies ten times as far ahead. */
 const SAMPLE_MS = 50;
@@ -98,7 +99,7 @@ export class Comparer {
     if (this.#lastStop.index >= comparison.index) this.#lastStop.cancel();
     if (isOld && comparison.index <= stops.passed) return;
     const cancel = stops.add(comparison.index, (end) => {
-      if (end === "met") this.#inBackground(this.#vote(comparison, store.digest()));
+      if (end === "met") this.#inBackground(this.vote(comparison, store.digest()));
       if (end === "passed") this.#inBackground(this.#cast(comparison, null));
     });
     this.#lastStop = { index: comparison.index, cancel };
@@ -120,7 +121,7 @@ export class Comparer {
     });
     const done = isOld
       ? digest
-      : this.#vote({ index: marker.index, id: MARKER_ID_PREFIX + marker.revision! }, digest, found);
+      : this.vote({ index: marker.index, id: MARKER_ID_PREFIX + marker.revision! }, digest, found);
     this.#inBackground(done);
     return { index: marker.index, found, done };
   }
@@ -129,8 +130,8 @@ export class Comparer {
   async capture(): Promise<Candidate | null> {
     const { keys, store, id } = this.#parts;
     if (!store.hasDigest) return { ...(await store.capture()), verdict: Promise.resolve({}) };
-    for (let extraLead = 0; (await this.#listVoters()).size > 0;) {
-      const comparison = { index: (await this.#predictEnd()) + extraLead, id: id + keys.log.connection.newId() };
+    for (let extraLead = 0; (await this.listVoters()).size > 0;) {
+      const comparison = { index: (await this.predictEnd()) + extraLead, id: id + keys.log.connection.newId() };
       await keys.write(KEY.compareOrder, comparison, STALL_MS);
       const capture = await this.#captureAt(comparison.index);
       if (capture === "lags") return null;
@@ -148,17 +149,19 @@ export class Comparer {
     return fingerprintOf(await store.digest(), store.digestVersion) === digest;
   }
 
-  async #predictEnd(): Promise<number> {
-    const { keys } = this.#parts;
+  /** Returns an entry that this replica will reach, and that the others are unlikely to have passed. */
+  async predictEnd(): Promise<number> {
+    const { keys, state, stops } = this.#parts;
+    if (state.current === "awaiting-snapshot") return stops.passed;
     const before = await keys.persist((options) => keys.log.end(options));
     await keys.pause(SAMPLE_MS);
     const { index } = await keys.persist((options) => keys.log.end(options));
     return index + LEAD_FACTOR * Math.max(0, index - before.index);
   }
 
-  /** `short`: the log has not grown that far. `lags`: this replica must leave the snapshot to a quicker one. */
+  /** `short`: the log or this replica stops before the entry. `lags`: this replica must leave the snapshot to a quicker one. */
   async #captureAt(index: number): Promise<Capture | "passed" | "short" | "lags"> {
-    const { keys, store, stops } = this.#parts;
+    const { keys, store, state, stops } = this.#parts;
     const { clock } = keys.log.connection;
     const endMs = clock.nowMs() + waitMs("capture");
     const reached = new AbortController();
@@ -178,7 +181,7 @@ export class Comparer {
         await pause(clock, 2 * LEAD_FACTOR * SAMPLE_MS, reached.signal);
         const end = reached.signal.aborted ? null : await keys.persist((options) => keys.log.end(options));
         if (reached.signal.aborted) return (await capturing) ?? "passed";
-        if (end!.index < index) return "short";
+        if (end!.index < index || state.current === "awaiting-snapshot") return "short";
         if (clock.nowMs() >= endMs) return "lags";
       }
     } catch (error) {
@@ -193,7 +196,7 @@ export class Comparer {
   /** @param comparison - null if no other replica runs. */
   async #judge(comparison: Comparison | null, taking: Promise<string>): Promise<Awaited<Candidate["verdict"]>> {
     const { keys, store } = this.#parts;
-    const tally = comparison === null ? null : await this.#vote(comparison, taking);
+    const tally = comparison === null ? null : await this.vote(comparison, taking);
     const digest = fingerprintOf(await taking, store.digestVersion);
     const waysOut = "Move the wrong store aside, and start with an empty one. Or seed from the right one";
     if (tally?.isUpheld === false) {
@@ -217,7 +220,8 @@ export class Comparer {
     return comparison === null ? { digest } : { digest, ballot: comparison };
   }
 
-  async #vote(
+  /** Casts the digest, awaits the other votes, and acts on them. */
+  async vote(
     comparison: Comparison,
     taking: Promise<string>,
     found: MarkerComparison["found"] = { latest: null },
@@ -229,7 +233,7 @@ export class Comparer {
     // The others need about as long for their digests.
     const endMs = clock.nowMs() + 2 * (clock.nowMs() - beganMs) + waitMs("votes");
     await this.#cast(comparison, digest);
-    const voters = await this.#listVoters();
+    const voters = await this.listVoters();
     for (let pauseMs = POLL_MS.first; ; pauseMs = nextBackoffMs(pauseMs, POLL_MS.max)) {
       const votes = await keys.list<Vote>(votesOf(comparison));
       const tally = countVotes(votes.values(), digest);
@@ -241,8 +245,8 @@ export class Comparer {
         silent: silent.map(([, { owner }]) => owner),
         isOutvoted: tally.isOutvoted,
       };
-      const isAwaited = ([other, { index }]: [string, ReplicaReport]): boolean =>
-        !this.#silent.has(`${other} ${index}`);
+      const isAwaited = ([other, { index, awaitsSnapshot = false }]: [string, ReplicaReport]): boolean =>
+        !(awaitsSnapshot && index < comparison.index) && !this.#silent.has(`${other} ${index}`);
       if (clock.nowMs() >= endMs || !silent.some(isAwaited)) {
         this.#silent = new Set(silent.map(([other, { index }]) => `${other} ${index}`));
         await this.#conclude(comparison, tally);
@@ -267,12 +271,12 @@ export class Comparer {
   #cast(comparison: Comparison, digest: string | null): Promise<void> {
     const { keys, id } = this.#parts;
     // The votes on a snapshot must last as long as it does. A later trim deletes them.
-    const ttlMs = comparison.id.startsWith(MARKER_ID_PREFIX) ? DAY_MS : 0;
+    const ttlMs = [MARKER_ID_PREFIX, AUDIT_ID_PREFIX].some((prefix) => comparison.id.startsWith(prefix)) ? DAY_MS : 0;
     return keys.write(votesOf(comparison) + id, { owner: keys.log.connection.owner, digest } satisfies Vote, ttlMs);
   }
 
   /** Returns the other replicas that can vote, by their ids. */
-  async #listVoters(): Promise<Map<string, ReplicaReport>> {
+  async listVoters(): Promise<Map<string, ReplicaReport>> {
     const { keys, store, id } = this.#parts;
     const mayVote = ([other, { state, digestVersion }]: [string, ReplicaReport]): boolean =>
       other !== id && digestVersion === store.digestVersion && state !== "halted" && state !== "loading";

@@ -30,6 +30,8 @@ export class SnapshotKeeper {
   #seen = { count: 0, bytes: 0 };
   #order: SaveOrder | null = null;
   #doneOrderId: string | undefined;
+  /** The entries that a snapshot should have, so that another engine need not replay them (log rules 23 and 25). */
+  readonly #needs = { own: 0, others: 0 };
   #failures = 0;
   #reportedAbsent: string | null = null;
 
@@ -50,6 +52,11 @@ export class SnapshotKeeper {
     this.saveIfDue();
   }
 
+  need(whose: "own" | "others", index: number): void {
+    this.#needs[whose] = index;
+    this.saveIfDue();
+  }
+
   saveIfDue(): void {
     if (this.saving === null && this.#isDue) this.saving = this.#saveWhileDue().finally(() => (this.saving = null));
   }
@@ -59,7 +66,13 @@ export class SnapshotKeeper {
     if (!store.hasSnapshots || this.#comparer.isOutvoted) return false;
     // A process that restarts often sees only some of the entries, so their mean size stands for the others.
     const bytes = ((store.place.index - this.#newest.index) * this.#seen.bytes) / this.#seen.count;
-    return bytes > Math.max(this.#bytesMin, this.#newest.bytes) || this.#isOrdered;
+    return bytes > Math.max(this.#bytesMin, this.#newest.bytes) || this.#isOrdered || this.#isNeeded;
+  }
+
+  get #isNeeded(): boolean {
+    const { store, state } = this.#parts;
+    const isOpen = (index: number): boolean => index > this.#newest.index && index <= store.place.index;
+    return state.isOnLog && Object.values(this.#needs).some(isOpen);
   }
 
   get #isOrdered(): boolean {

@@ -1,0 +1,34 @@
+/** The version of SQLite in this process, and the one that has last written a file. */
+import { readSync } from "node:fs";
+import { type Connection, openConnection, valueOf } from "../driver.ts";
+
+const WRITER_VERSION_OFFSET = 96;
+
+let own: string | undefined;
+
+/** `process.versions` may name another version, if Node uses the system's library. ICU changes `lower` and LIKE. */
+export function ownEngine(): string {
+  if (own !== undefined) return own;
+  const db = openConnection(":memory:");
+  const build = valueOf(db, "SELECT sqlite_compileoption_used('ENABLE_ICU')") === 1 ? "+ICU" : "";
+  own = `SQLite ${String(valueOf(db, "SELECT sqlite_version()"))}${build}`;
+  db.close();
+  return own;
+}
+
+/** As SQLite writes it: 3_053_001 for 3.53.1. */
+export function versionOf(engine: string): number {
+  const [major = 0, minor = 0, patch = 0] = (engine.match(/\d+/gu) ?? []).map(Number);
+  return major * 1_000_000 + minor * 1000 + patch;
+}
+
+export function isFromOtherVersion(descriptor: number): boolean {
+  const field = Buffer.alloc(4);
+  readSync(descriptor, field, 0, field.length, WRITER_VERSION_OFFSET);
+  return field.readUInt32BE() !== versionOf(ownEngine());
+}
+
+/** In WAL mode, SQLite records its version only when the first page changes. */
+export function recordVersion(db: Connection): void {
+  db.exec(`PRAGMA user_version = ${Number(valueOf(db, "PRAGMA user_version"))}`);
+}

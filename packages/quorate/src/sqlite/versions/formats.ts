@@ -1,0 +1,32 @@
+/** The formats of commands, and how lists differ from those of 0.5.0 (log rules 22 and 25). */
+import type { SqlCommandResult, SqlListCommand } from "../types.ts";
+import { quoteStart } from "./rehearsal.ts";
+
+export const FORMAT_MAX = 2;
+
+/**
+ * The store of 0.5.0 takes an exhausted AUTOINCREMENT for a full disk, so it rolls back and halts. Later releases
+ * already refuse the first statement.
+ */
+export const FENCE: SqlListCommand = [
+  ['SELECT sqlite_source_id() AS "This entry halts replicas of 0.5.0. Move them to quorate/sqlite."'],
+  ["CREATE TABLE quorate_fence (id INTEGER PRIMARY KEY AUTOINCREMENT)"],
+  ["INSERT INTO quorate_fence VALUES (9223372036854775807), (NULL)"],
+];
+
+/** 0.5.0 ran such statements, with the clock, the random numbers and the build of each replica. */
+const NEW_REFUSALS = /is not allowed (?:in a plain list|in a call|to use a table)|has the largest rowid/u;
+
+export function formatOf(command: unknown): number | null {
+  if (Array.isArray(command)) return 0;
+  const format = (command as { sqlite?: unknown } | null | undefined)?.sqlite;
+  return typeof format === "number" ? format : null;
+}
+
+/** Returns why 0.5.0 may have given a command another result; null if it has not. */
+export function findChangedMeaning(command: unknown, { error }: SqlCommandResult, usedZone: boolean): string | null {
+  const isRefused = NEW_REFUSALS.test(error ?? "");
+  if (!Array.isArray(command) || !(isRefused || usedZone)) return null;
+  const sql = quoteStart(command.map((statement) => (Array.isArray(statement) ? String(statement[0]) : "")).join("; "));
+  return isRefused ? `${sql} is refused (${error!})` : `${sql} takes UTC for the local time zone`;
+}

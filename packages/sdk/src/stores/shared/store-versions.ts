@@ -1,0 +1,50 @@
+/** What a built-in store tells its replica, if its commands depend on the version that runs them (log rules 22 to 25). */
+import type { StoredEntry } from "../../logs/entries.ts";
+
+/** A symbol cannot collide with a member of a user's store, and survives `{ ...store }`. */
+export const STORE_VERSIONS: unique symbol = Symbol.for("quorate.storeVersions");
+
+export interface StoreVersions {
+  /** Names the program that runs the commands, and its version, in ASCII. */
+  readonly engine: string;
+  /** The highest format of commands that this store knows. */
+  readonly format: number;
+  /** A command of format 0 that halts the replicas which know no other format, and changes nothing on the others. */
+  readonly fence: unknown;
+  /** Returns null for a value that is not a command. */
+  formatOf(command: unknown): number | null;
+  /** Finds out whether the next command may mean something else to `engine`. It changes nothing. */
+  rehearse(command: unknown, engine: string): Doubt | null;
+  /** Returns those that have arisen since the last time. */
+  takeSuspicions(): readonly Suspicion[];
+  /** An audit has refuted all that were taken. Otherwise the store raises one again at its next start. */
+  clearSuspicions(): void;
+}
+
+export interface Doubt {
+  /** `too-old`: this engine may not understand the command. `differs`: it may give another result. */
+  readonly kind: "too-old" | "differs";
+  readonly reason: string;
+}
+
+/** A reason to think that a store may differ from its replicas. */
+export type Suspicion =
+  | { readonly kind: "unverified" | "other-engine" }
+  /** `touched`: another program may have changed it. `changed`: one has, so the store counts as empty. */
+  | { readonly kind: "touched" | "changed"; readonly reason: string }
+  | { readonly kind: "old-command"; readonly reason: string; readonly position: string };
+
+const ENGINE_SEPARATOR = "~";
+
+export function versionsOf(store: object): StoreVersions | null {
+  return (store as { [STORE_VERSIONS]?: StoreVersions })[STORE_VERSIONS] ?? null;
+}
+
+export function tagOfCall(id: string, versions: StoreVersions | null): string {
+  return versions === null ? id : id + ENGINE_SEPARATOR + versions.engine;
+}
+
+/** Returns the engine of the entry's caller; null if it has named none. */
+export function engineOf({ tag }: StoredEntry): string | null {
+  return tag.split(ENGINE_SEPARATOR)[1] ?? null;
+}

@@ -1,0 +1,156 @@
+/**
+ * Decides when the replicas compare their digests without a snapshot (log rules 24 and 25).
+ *
+ * Any replica may order an audit, and then hears of it like the others. The order expires after an hour, so that
+ * processes with shorter lives are audited too.
+ *
+ * Invariant: a suspicion ends only when a digest that was taken after it has met that of another replica.
+ */
+import { backoffMs } from "@quorate/base";
+import { parsePlace, type StoredEntry } from "../../logs/entries.ts";
+import { KEY } from "../shared/key-names.ts";
+import type { Comparison } from "../shared/manifest.ts";
+import { engineOf } from "../shared/store-versions.ts";
+import { AUDIT_ID_PREFIX, type Comparer, type ComparerParts } from "../snapshots/comparer.ts";
+import type { SnapshotKeeper } from "../snapshots/snapshot-keeper.ts";
+
+const PERIOD_MS = { suspect: 1_000, mixed: 60_000, look: 600_000, routine: 3_600_000 };
+/** After a digest, a replica orders no audit for this many times as long. */
+const REST_FACTOR = 20;
+const NAMED_COMMANDS_MAX = 10;
+
+export class Auditor {
+  readonly #parts: ComparerParts;
+  readonly #comparer: Comparer;
+  readonly #keeper: SnapshotKeeper;
+  readonly #suspicions = { raised: 0, cleared: 0, attempts: 0 };
+  /** The last audit of which this replica has heard. */
+  #heard = { id: "", index: 0, cancel: (): void => undefined };
+  #votingCount = 0;
+  #lastLookMs: number;
+  #restsUntilMs = -Infinity;
+  #hasAppliedForeign = false;
+  #hasWarned = false;
+  #oldCommandCount = 0;
+
+  constructor(parts: ComparerParts, comparer: Comparer, keeper: SnapshotKeeper) {
+    this.#parts = parts;
+    this.#comparer = comparer;
+    this.#keeper = keeper;
+    this.#lastLookMs = this.#nowMs;
+  }
+
+  suspect(): void {
+    this.#suspicions.raised += 1;
+  }
+
+  /** Must be called at the start, and after each batch. */
+  noteApplied(batch: readonly StoredEntry[]): void {
+    const { store, warn } = this.#parts;
+    if (store.versions === null) return;
+    this.#hasAppliedForeign ||= batch.some((entry) => store.isForeign(entry));
+    for (const suspicion of store.versions.takeSuspicions()) {
+      if (suspicion.kind === "old-command") {
+        const { index } = parsePlace(suspicion.position);
+        // A caller that names its engine has seen today's result.
+        if (!batch.some((entry) => entry.index === index && engineOf(entry) === null)) continue;
+        this.#nameOldCommand(index, suspicion.reason);
+      }
+      if (suspicion.kind === "touched") warn(`will compare its data with the other replicas: ${suspicion.reason}.`);
+      if (suspicion.kind === "other-engine") this.#keeper.need("own", store.place.index);
+      this.suspect();
+    }
+  }
+
+  /** @param isOld - whether the audit may be older than this replica, whose store may then have voted already. */
+  hear(audit: Comparison | null, isOld: boolean): void {
+    const { store, stops } = this.#parts;
+    if (audit === null || audit.id === this.#heard.id || !store.hasDigest) return;
+    if (this.#heard.index >= audit.index) this.#heard.cancel();
+    this.#heard = { ...audit, cancel: () => undefined };
+    if (isOld && audit.index <= stops.passed) return;
+    this.#heard.cancel = stops.add(audit.index, (end) => {
+      if (end === "met") this.#vote(audit).catch((error: unknown) => this.#warnOfFailure(error));
+      else this.suspect();
+    });
+  }
+
+  /** Resolves when the replica has ended. */
+  async run(mayWrite: () => boolean): Promise<void> {
+    const { keys, store } = this.#parts;
+    while (store.hasDigest && !keys.signal.aborted) {
+      await keys.pause(store.versions === null ? PERIOD_MS.look : PERIOD_MS.suspect);
+      const { attempts } = this.#suspicions;
+      const gapMs = this.#isSuspect ? backoffMs(PERIOD_MS.suspect / 2, attempts, PERIOD_MS.mixed) : PERIOD_MS.mixed;
+      const isEarly = this.#nowMs < Math.max(this.#lastLookMs + gapMs, this.#restsUntilMs);
+      if (isEarly || this.#votingCount > 0 || keys.signal.aborted || !mayWrite()) continue;
+      this.#lastLookMs = this.#nowMs;
+      if (this.#isSuspect) this.#suspicions.attempts += 1;
+      await this.#orderIfDue().catch((error: unknown) => this.#warnOfFailure(error));
+    }
+  }
+
+  get #isSuspect(): boolean {
+    return this.#suspicions.raised > this.#suspicions.cleared;
+  }
+
+  async #orderIfDue(): Promise<void> {
+    const { keys, store, stops } = this.#parts;
+    const heard = this.#heard;
+    const last = await keys.readText(KEY.auditOrder);
+    const others = [...(await this.#comparer.listVoters()).values()].filter(({ audits }) => audits);
+    const isMixed = this.#hasAppliedForeign || others.some(({ engine }) => engine !== store.versions?.engine);
+    const isDue = last === null || this.#isSuspect || (isMixed && stops.passed !== heard.index);
+    if (!isDue || others.length === 0 || store.place.index === 0) return;
+    const end = await keys.persist((options) => keys.log.end(options));
+    // This replica lags, and will still vote in the last audit.
+    if (stops.passed < heard.index && heard.index <= end.index) return;
+    const audit = { index: await this.#comparer.predictEnd(), id: AUDIT_ID_PREFIX + keys.log.connection.newId() };
+    if (heard !== this.#heard) return;
+    // The log may stop short of the entry, or the others may miss it.
+    this.suspect();
+    await keys.swap(KEY.auditOrder, last, JSON.stringify(audit), PERIOD_MS.routine);
+  }
+
+  async #vote(audit: Comparison): Promise<void> {
+    const { store, warn } = this.#parts;
+    const [{ raised }, beganMs] = [this.#suspicions, this.#nowMs];
+    const digest = store.digest().finally(() => {
+      this.#restsUntilMs = this.#nowMs + REST_FACTOR * (this.#nowMs - beganMs);
+    });
+    this.#lastLookMs = beganMs;
+    this.#hasAppliedForeign = false;
+    this.#votingCount += 1;
+    const { agreeing, differing, isOutvoted } = await this.#comparer
+      .vote(audit, digest)
+      .finally(() => (this.#votingCount -= 1));
+    if (agreeing.length + differing.length < 2) return;
+    Object.assign(this.#suspicions, { cleared: raised, attempts: 0 });
+    if (differing.length === 0 && !this.#isSuspect) store.versions?.clearSuspicions();
+    // The comparer warns a replica that is outvoted.
+    if (differing.length > 0 && !isOutvoted && !this.#hasWarned)
+      warn(
+        `differs from the one in ${differing.map(({ owner }) => owner).join(", ")} at entry ${audit.index}. ` +
+          "Move the wrong store aside, and start with an empty one. Or seed from the right one.",
+      );
+    this.#hasWarned = differing.length > 0;
+  }
+
+  #nameOldCommand(index: number, reason: string): void {
+    if (++this.#oldCommandCount > NAMED_COMMANDS_MAX) return;
+    this.#parts.warn(
+      `may have replayed entry ${index} differently than Quorate 0.5.0 ran it: ${reason}. ` +
+        "It will compare its data with the other replicas. If they differ, seed from one that ran the entry." +
+        (this.#oldCommandCount === NAMED_COMMANDS_MAX ? " It names no further entries." : ""),
+    );
+  }
+
+  #warnOfFailure(error: unknown): void {
+    const { keys, warnOfWrite } = this.#parts;
+    if (!keys.signal.aborted) warnOfWrite("could not compare itself with the others", error);
+  }
+
+  get #nowMs(): number {
+    return this.#parts.keys.log.connection.clock.nowMs();
+  }
+}

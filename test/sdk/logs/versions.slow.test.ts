@@ -1,0 +1,136 @@
+/** Replicas of different versions (log rules 22 to 25). */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { STORE_VERSIONS, StoreOperator } from "@quorate/sdk";
+import { startCluster } from "../../cluster/virtual-cluster.ts";
+import { assertCoverage, seededRandom } from "../../seeded-random.ts";
+import { listStore } from "./list-store.ts";
+
+/** A command that begins with "float" leaves the version that has run it. "syntax" needs version 2. */
+function versioned(version: number, disk?, suspicions = []) {
+  const store = listStore(disk);
+  const run = (value) => (String(value).startsWith("float") ? `${value} by ${version}` : value);
+  return {
+    ...store,
+    apply: (entries) => store.apply(entries.map((entry) => ({ ...entry, value: run(entry.value) }))),
+    [STORE_VERSIONS]: {
+      engine: `version ${version}`,
+      format: version,
+      formatOf: (command) => command?.format ?? 1,
+      rehearse(command) {
+        if (command === "syntax" && version < 2) return { kind: "too-old", reason: "it is new" };
+        return run(command) === command ? null : { kind: "differs", reason: "it prints" };
+      },
+      takeSuspicions: () => suspicions.splice(0),
+      clearSuspicions: () => undefined,
+    },
+  };
+}
+
+const PATIENT = { timeoutMs: 100_000 };
+
+async function start(t, options = {}) {
+  const cluster = await startCluster(t, { nodes: 1, groups: 1, ...options });
+  const [log, warnings] = [cluster.connect().log("db"), []];
+  async function open(store, limits = {}) {
+    const onWarning = (text: string) => warnings.push(text);
+    return { ...(await cluster.connect().replicate("db", store, { onWarning, ...limits })), disk: store.disk };
+  }
+  return { world: cluster.world, log, warnings, open, operator: new StoreOperator(log, undefined, {}) };
+}
+
+test("a new format is refused until the last old replica has stopped", async (t) => {
+  const { open } = await start(t);
+  const [old, fresh] = [await open(listStore()), await open(versioned(2))];
+  await old.barrier();
+  const refusal = { code: "REFUSED", outcome: "not-applied", detail: { cause: "old-replica" } };
+  await Promise.all([assert.rejects(fresh.call({ format: 2 }), refusal), fresh.call("a")]);
+  await old.close();
+  await Promise.all([fresh.call({ format: 2 }), fresh.call("b")]);
+  assert.deepEqual(fresh.disk.list, ["a", { format: 2 }, "b"]);
+});
+
+test("a replica that is too old hands over its results, halts, and resumes after its upgrade", async (t) => {
+  const { open } = await start(t);
+  const [old, fresh] = [await open(versioned(1)), await open(versioned(2))];
+  for (const { call } of [old, fresh]) await call("a");
+  await Promise.all([old.call("float"), fresh.call("syntax", PATIENT)]);
+  await assert.rejects(old.barrier(PATIENT), { code: "HALTED", message: /with version 2 or later/u });
+  const upgraded = await open(versioned(2, old.disk));
+  for (const { barrier, disk } of [fresh, upgraded]) {
+    await barrier(PATIENT);
+    assert.deepEqual(disk.list, ["a", "a", "float by 1", "syntax"]);
+  }
+});
+
+test("a doubtful command that nobody has applied does not block an upgrade", async (t) => {
+  const { open, warnings } = await start(t);
+  const old = await open({ ...versioned(1), apply: () => assert.fail("killed") });
+  await assert.rejects(old.call("float"), { code: "HALTED" });
+  const upgraded = await open(versioned(2, old.disk));
+  await upgraded.barrier(PATIENT);
+  assert.deepEqual(upgraded.disk.list, ["float by 2"]);
+  assert.match(warnings.at(-1), /no replica is known to have/u);
+});
+
+test("replicas that have come to differ notice it without a snapshot or a call", async (t) => {
+  const { world, open, warnings } = await start(t, { limitMs: 700_000 });
+  const replicas = [await open(listStore()), await open(listStore())];
+  await replicas[0].call("a");
+  replicas[0].disk.list[0] = "rotten";
+  await world.sleep(610_000);
+  assert.equal(warnings.filter((text) => text.includes("differs from")).length, 2);
+});
+
+test("random upgrades, with joins amid trims, give each call the meaning of its caller", async (t) => {
+  let joinsAmidTrims = 0;
+  for (let round = 0; round < 3; round++) {
+    const random = seededRandom(round);
+    const { world, log, open, warnings } = await start(t, { seed: round });
+    const options = { snapshotBytes: round % 2 === 0 ? 100 : 1e9 };
+    const findFirst = async () => (await log.read({ limit: 1 }))[0]?.index;
+    const expected: string[] = [];
+    let upgrading = Promise.resolve();
+    async function work(replica, version: number) {
+      for (let left = 3 + random() * 10; left > 0; left--) {
+        const command = `${random() < 0.2 ? "float" : "plain"} ${expected.length}`;
+        expected.push(command.startsWith("float") ? `${command} by ${version}` : command);
+        await replica.call(command, PATIENT).catch((error) => assert.equal(error.code, "RESULT_LOST", error));
+        await world.sleep(random() * 500);
+      }
+    }
+    async function live() {
+      let replica = await open(versioned(1), options);
+      await work(replica, 1);
+      await (upgrading = upgrading.then(async () => {
+        await replica.close();
+        replica = await open(versioned(2, replica.disk, [{ kind: "other-engine" }]), options);
+        return replica.barrier(PATIENT);
+      }));
+      await work(replica, 2);
+      return replica;
+    }
+    async function join() {
+      await world.sleep(random() * 8000);
+      const [first, store] = [await findFirst(), versioned(2)];
+      const load = (stream) => world.sleep(random() * 2000).then(() => store.load(stream));
+      const replica = await open({ ...store, load }, options);
+      await replica.barrier(PATIENT);
+      if ((await findFirst()) > first) joinsAmidTrims += 1;
+      return replica;
+    }
+    const replicas = await Promise.all([live(), live(), live(), join(), join()]);
+    for (const { barrier, disk } of replicas) {
+      await barrier(PATIENT);
+      assert.deepEqual(disk.list.toSorted(), expected.toSorted(), `round ${round}: ${warnings.join("\n")}`);
+      assert.deepEqual(disk.list, replicas[0].disk.list);
+    }
+    assert.deepEqual(
+      warnings.filter((text) => !text.includes("awaits a snapshot")),
+      [],
+    );
+    await Promise.all(replicas.map(({ close }) => close()));
+    await world.close();
+  }
+  assertCoverage(joinsAmidTrims > 0, "a trim during a join");
+});
