@@ -26,6 +26,13 @@ const STORIES = {
     hasPosition: flag,
     races: racesAtWrites(fc.constantFrom("dies", "dies", "waits"), 7, 30, 2),
   }),
+  goBack: story(5, {
+    laterCount: fc.constantFrom(0, 0, 2),
+    trims: fc.constantFrom(false, false, true),
+    laterWrites: fc.constantFrom(null, null, "keep", "discard"),
+    races: racesAtWrites(fc.constantFrom(1, 2), 4, 30, 2),
+  }),
+  failAlone: story(2, { isDiskFull: flag }),
   restore: story(2, { seedsFromLater: flag, newCount: fc.nat(3) }),
 };
 
@@ -50,6 +57,8 @@ testModel("no mistake of an operator gives a store wrong data, or overwrites one
     "snapshot is disputed",
     "seed is abandoned",
     "seed takes effect",
+    "seed is refused for later writes",
+    "seed goes back",
   ],
   limits: { "logs.savingMs": [3_000, 3_000, 3_000, 3_000], "logs.chunkBytes": [32] },
   start,

@@ -83,6 +83,7 @@ export type { LogEntry, ReplicatedLog } from "./logs/types.ts";
 export type { ReplicatedStore, ReplicateOptions, StoreReplica } from "./stores/shared/store-types.ts";
 export { type Doubt, STORE_VERSIONS, type StoreVersions, type Suspicion } from "./stores/shared/store-versions.ts";
 export { POSITION_RULE } from "./logs/entries.ts";
+export type { Standstill } from "./stores/standstill.ts";
 export { StoreOperator, type StoreStatus } from "./stores/store-operator.ts";
 export { WATCH_QUERY } from "./watch-query.ts";
 export { findParts } from "./connection-parts.ts";

@@ -19,6 +19,7 @@ const writerToken = await addToken(
   ...["sales", "odd", "db", "sum"].flatMap((log) => ["--write-log", log]),
 );
 const readerToken = await addToken("reader", "--read-log", "db");
+const adminToken = await addToken("admin", "--admin");
 const endpoint = `127.0.0.1:${(await freePorts(1))[0]}`;
 const node = await createNode({ cluster: "logs", id: 1, data: join(folder, "1"), peers: { 1: endpoint }, tokens });
 const writer = connect({ endpoints: [endpoint], token: writerToken });
@@ -150,6 +151,11 @@ test("the commands in the guide to stores show replicas, save a snapshot, skip a
   await Promise.all(Array.from({ length: 616 }, () => first.call(1)));
   await assert.rejects(first.call("bad"), { message: /quorate store skip sum 617$/u });
   await first.close();
+  assert.match(
+    (await quorate(["status"], { ...env, QUORATE_TOKEN: adminToken })).stderr,
+    /has halted .* quorate store status sum/u,
+  );
+  assert.match((await run("trim", "sum", "--before", "9")).stderr, /belongs to a store/u);
   assert.match((await store("status", "sum")).stdout, /failed at entry 617.* halted +616@\S+ +1\n/su);
   assert.match((await store("snapshot", "sum")).stderr, /no replica .* can save a snapshot/u);
   assert.match((await store("skip", "sum", "616")).stderr, /has got past entry 616/u);

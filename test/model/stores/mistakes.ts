@@ -159,8 +159,10 @@ export class Mistakes {
       await halting.close();
       assert.deepEqual([error.code, error.detail.first, error.detail.last], ["HALTED", index, index]);
     });
+    if (hasTolerant && !this.#run.hasFaults)
+      await assert.rejects(this.#operator.skip(index, false), { code: "REFUSED", message: /stopped replica/u });
     // The report of a replica outlasts it if a fault delays its farewell.
-    await eventually(this.#run, () => assert.doesNotReject(this.#operator.skip(index, false)), 120_000);
+    await eventually(this.#run, () => assert.doesNotReject(this.#operator.skip(index, hasTolerant)), 120_000);
     await this.#write(1);
     const replicas = [await this.#start({ client, disk, prepare }), await this.#start({ prepare })];
     for (const replica of replicas) await this.#requireTruth(replica);
@@ -183,7 +185,8 @@ export class Mistakes {
     let die!: () => void;
     const dead = new Promise<void>((resolve) => (die = resolve));
     const acts = { dies: () => void (seeder.process.isAlive && (seeder.process.end(), die())), waits: () => undefined };
-    const seed = () => Promise.race([seeder.seed(this.#log, listStore(disk), { replace: isUsed }), dead]);
+    const options = isUsed ? { replace: true, laterWrites: isContinued ? "keep" : "discard" } : {};
+    const seed = () => Promise.race([seeder.seed(this.#log, listStore(disk), options), dead]);
     const bound = bindActs(races, (act: keyof typeof acts) => acts[act]());
     await amid(this.#run, seeder, bound, seed);
     await running.barrier(PATIENT);
@@ -214,11 +217,71 @@ export class Mistakes {
     for (const disk of [earlier, later]) await this.#requireRefusal(disk);
     const [source, other] = seedsFromLater ? [later, earlier] : [earlier, later];
     await assert.rejects(client.seed(this.#log, listStore(source)), { code: "REFUSED", outcome: "not-applied" });
-    await client.seed(this.#log, listStore(source), { replace: true });
+    const seed = (choice = {}) => client.seed(this.#log, listStore(source), { replace: true, ...choice });
+    for (const choice of newCount > 0 ? [{}, { laterWrites: "keep" }] : [])
+      await assert.rejects(seed(choice), { code: "REFUSED", detail: { laterWrites: newCount } });
+    await seed(newCount > 0 ? { laterWrites: "discard" } : {});
     this.#truth = [...source.list];
     await this.#write(1);
     for (const disk of [kept, source]) await this.#requireTruth(await this.#start({ client, disk }));
     await (seedsFromLater ? this.#requireTruth(await this.#start({ disk: other })) : this.#requireRefusal(other));
+  }
+
+  /** A seed from an old copy neither replays nor drops a write unasked, even one that arrives during the seed. */
+  async goBack({ client }: Caller, { laterCount, trims, laterWrites, races }): Promise<void> {
+    const running = await this.#start(trims ? {} : { snapshotBytes: 1e9 });
+    await this.#write(2);
+    await this.#requireTruth(running);
+    const [copy, before] = [structuredClone(running.store.disk), structuredClone(running.store.disk)];
+    await this.#write(laterCount);
+    if (trims) await this.#outrun(running);
+    const lackedAtFirst = this.#truth.length - before.list.length;
+    let refusal = null;
+    const options = { replace: true, ...(laterWrites === null ? {} : { laterWrites }) };
+    const seed = () => client.seed(this.#log, listStore(copy), options).catch((error) => (refusal = error));
+    await amid(
+      this.#run,
+      client,
+      bindActs(races, (count: number) => this.#write(count)),
+      seed,
+    );
+    if (refusal !== null) {
+      assert.deepEqual([refusal.code, refusal.outcome], ["REFUSED", "not-applied"], refusal);
+      assert.ok(laterWrites === null || (laterWrites === "keep" && trims), refusal);
+      assert.ok(refusal.detail.laterWrites >= Math.max(1, lackedAtFirst));
+      assert.ok(refusal.detail.laterWrites <= this.#truth.length - before.list.length);
+      this.#run.hit("seed is refused for later writes");
+    } else if (laterWrites === "discard") {
+      const kept = await this.#client
+        .log(this.#log)
+        .read({ ...PATIENT, after: (await this.#describe()).seededAt, limit: 100 });
+      this.#truth = [...before.list, ...kept.map(({ value }) => value).filter((value) => typeof value === "number")];
+      this.#run.hit("seed goes back");
+    }
+    if (laterWrites !== "keep" || refusal !== null) assert.deepEqual(copy.list, before.list);
+    await this.#write(1);
+    for (const replica of [running, await this.#start()]) await this.#requireTruth(replica);
+  }
+
+  /** A command that fails on one replica is not skipped unasked, if its disk is full or a dead replica has applied it. */
+  async failAlone({ client }: Caller, { isDiskFull }): Promise<void> {
+    await this.#write(1);
+    if (!isDiskFull) {
+      const dying = this.#run.connect();
+      await (await dying.replicate(this.#log, listStore())).barrier(PATIENT);
+      const keys = this.#client.tenants(`log.${this.#log}`).at("snapshots");
+      await eventually(this.#run, async () => assert.notEqual(await keys.get("reached", PATIENT), null));
+      dying.process.end();
+      await eventually(this.#run, async () => assert.deepEqual((await this.#describe()).replicas, []), 120_000);
+    }
+    const cause = Object.assign(new Error("a write has failed"), isDiskFull ? { code: "ENOSPC" } : {});
+    const prepare = (store) => void (store.beforeApply = () => Promise.reject(new Error("cannot apply", { cause })));
+    const halting = await this.#start({ client, prepare });
+    await assert.rejects(halting.barrier(PATIENT), { code: "HALTED" });
+    await halting.close();
+    if (isDiskFull || !this.#run.hasFaults) assert.doesNotMatch(halting.ended.reason.message, /store skip/u);
+    await assert.rejects(this.#operator.skip(1, false), { code: "REFUSED", message: /--force/u });
+    await this.#requireTruth(await this.#start({ client }));
   }
 
   get #operator(): StoreOperator {

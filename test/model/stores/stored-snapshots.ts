@@ -87,7 +87,7 @@ export class StoredSnapshots {
       assert.ok((log.last - listed[0]!.index) * ENTRY_BYTES.min <= this.#dueBytes, "a snapshot is due");
       for await (const { key } of this.keys.scan({ prefix: "" }, { keysOnly: true }))
         assert.ok(
-          /^(?:manifest|digest|origin|history|stores|order|replica|vote|halt)/u.test(key) ||
+          /^(?:manifest|digest|origin|history|stores|order|reached|replica|vote|halt)/u.test(key) ||
             listed.some(({ prefix }) => key.startsWith(prefix)),
           key,
         );

@@ -148,7 +148,7 @@ test("two unfinished seeds do not turn a store into a replica", async (t) => {
   const [{ call }, disk] = [await open(), diskOf(["foreign"])];
   for (const method of ["save", "setPosition"]) {
     await call(method);
-    await assert.rejects(q.seed("db", failing(disk, method), { replace: true }), /ENOSPC/u);
+    await assert.rejects(q.seed("db", failing(disk, method), { replace: true, laterWrites: "discard" }), /ENOSPC/u);
   }
   await assert.rejects((await open(listStore(disk))).barrier(), { code: "LOG_CHANGED" });
 });
@@ -185,4 +185,68 @@ test("after a store is forgotten, its files go on, and a new replica does not se
   await operator.forget(true);
   await assert.rejects((await open()).barrier(), { code: "HALTED", message: /Repeat the seed/u });
   assert.equal(await (await open(listStore(disk))).call("a"), 2);
+});
+
+test("a repeated seed gives a forgotten store a snapshot again, with its later writes", async (t) => {
+  const { q, log, operator, readAnew } = await start(t);
+  const disk = diskOf(["existing"]);
+  await q.seed("db", listStore(disk));
+  await log.append("later");
+  await operator.forget(true);
+  await q.seed("db", listStore(disk));
+  assert.deepEqual(await readAnew(), ["existing", "later"]);
+});
+
+test("the store of an unfinished seed is told to repeat it, which works", async (t) => {
+  const { q, open, readAnew } = await start(t);
+  const disk = diskOf(["only copy"]);
+  await assert.rejects(q.seed("db", failing(disk, "save")), /ENOSPC/u);
+  await assert.rejects((await open(listStore(disk))).barrier(), /only copy of its data. Call seed/u);
+  await q.seed("db", listStore(disk));
+  assert.deepEqual(await readAnew(), ["only copy"]);
+});
+
+test("a seed from a replica that has missed another seed does not undo it unasked", async (t) => {
+  const { q, open } = await start(t);
+  const { call, close, store } = await open();
+  await call("a").then(close);
+  await q.seed("db", listStore(diskOf(["imported"])), { replace: true, laterWrites: "discard" });
+  await assert.rejects(q.seed("db", store, { replace: true }), { code: "REFUSED", detail: { laterWrites: 1 } });
+  await assert.rejects(q.seed("db", store, { laterWrites: "discard" }), { code: "BAD_OPTION" });
+});
+
+test("a replica warns of a seed for a store of another name", async (t) => {
+  const { q, open, warnings } = await start(t);
+  await q.seed("db", listStore(diskOf(["existing"])));
+  await (await open(listStore(), { name: "web-2" })).barrier();
+  assert.match(warnings.join(), /does not get the seed at entry 1, which is for the store without a name/u);
+});
+
+test("a halted replica stays listed after its report has expired, until one takes its place", async (t) => {
+  const { world, log, open, operator } = await start(t);
+  const [restarted, , healthy] = [await open(picky()), await open(picky()), await open()];
+  await restarted.call("a");
+  await world.sleep(100);
+  await log.append("poison");
+  await world.sleep(100_000);
+  await healthy.close();
+  for (const { disk, left } of [
+    { disk: healthy.store.disk, left: 2 },
+    { disk: restarted.store.disk, left: 1 },
+    { disk: diskOf(), left: 0 },
+  ]) {
+    await (await open(listStore(disk))).barrier();
+    assert.equal((await operator.listHalted()).length, left);
+  }
+});
+
+test("the operator finds a command that never ends, and none while a replica makes progress", async (t) => {
+  const { world, log, open, operator } = await start(t);
+  const { call, store } = await open();
+  await call("a");
+  assert.equal(await operator.findStandstill("", 1), null);
+  stall(store);
+  await log.append("endless");
+  await world.sleep(2_000);
+  assert.deepEqual(await operator.findStandstill("", 2), { after: 1, commands: [{ index: 2, value: "endless" }] });
 });

@@ -85,7 +85,7 @@ test("a seed that catches up across a skip gets the same positions as a replica"
   const entries = await log.read();
   await new StoreOperator(log, undefined, {}).skip(3, true);
   const [replayed, seeding] = [await replay(), recordingStore(disk)];
-  await q.seed("db", seeding, { replace: true });
+  await q.seed("db", seeding, { replace: true, laterWrites: "keep" });
   assert.deepEqual(seeding.seen, replayed.seen.slice(1));
   assert.deepEqual(await log.read({ limit: 4 }), entries);
 });

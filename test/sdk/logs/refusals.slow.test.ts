@@ -114,7 +114,7 @@ test("appends, snapshots and trims work in a log of version 6, which lacks their
 });
 
 test("a group without space for a third snapshot gives up the oldest, and a full one still takes a trim", async (t) => {
-  t.after(lowerKnobs({ "keyspace.storeBytesMax": 47_000, "logs.savingMs": 1_000 }));
+  t.after(lowerKnobs({ "keyspace.storeBytesMax": 48_000, "logs.savingMs": 1_000 }));
   const { world, q, log } = await start(t);
   const warnings = [];
   const store = { ...listStore(), save: () => store.disk.position.padEnd(10_000) };

@@ -6,9 +6,11 @@ import type { Command } from "commander";
 import { endpointOf, parseNodeIds } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "../shared/options.ts";
 import { printJson, printMessage, printTable } from "../shared/output.ts";
+import { describeHaltedStores } from "./halted-stores.ts";
 import { explainLostVotes, explainMissingLeader, explainNonMembers, type NodeAnswer } from "./quorum.ts";
 import { showBytes } from "../shared/units.ts";
 
+const TIMEOUT_MS = 1_500;
 const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;
 
 /**
@@ -16,7 +18,14 @@ const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision
  */
 export function addStatus(program: Command, withCommon: (command: Command) => Command): void {
   withCommon(program.command("status")).action(async (options: CommonOptions) => {
-    const answers = await withCluster(options, ({ client }) => askAll(client, options));
+    const { answers, haltedStores } = await withCluster(options, async (quorate) => {
+      const all = await askAll(quorate.client, options);
+      const readsLogs = !options.json && explainMissingLeader(all) === "";
+      return {
+        answers: all,
+        haltedStores: readsLogs ? await describeHaltedStores(quorate, options.timeout ?? TIMEOUT_MS) : [],
+      };
+    });
     if (options.json) printJson(answers);
     else {
       const rows = answers.map((answer) => [
@@ -31,6 +40,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...unreachableIn(answers),
         ...differencesIn(answers),
         ...haltsIn(answers),
+        ...haltedStores,
         ...groupProblemsIn(answers),
         ...rangeProblemsIn(answers),
         ...backgroundProblemsIn(answers),
@@ -62,7 +72,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
  * @throws QuorateError `NO_REPLICA` if no node answers.
  */
 export async function askAll(client: Client, options: CommonOptions): Promise<readonly NodeAnswer[]> {
-  const { timeout: timeoutMs = 1_500 } = options;
+  const { timeout: timeoutMs = TIMEOUT_MS } = options;
   const endpoints = options.endpoints.map((address) => endpointOf(address));
   const nodes = new NodeAccess(client);
   const ask = async (endpoint: string): Promise<NodeAnswer> => {

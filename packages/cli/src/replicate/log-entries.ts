@@ -111,8 +111,8 @@ function trim(
 ): Promise<void> {
   return withCluster(options, async (quorate) => {
     const log = quorate.log(name);
-    if (!options.force && (await new StoreOperator(log, undefined, timeoutOf(options)).hasSnapshots())) {
-      const message = `the log ${JSON.stringify(name)} belongs to a store, which trims it itself. New replicas need the entries after its snapshot. To trim it anyway, add --force`;
+    if (!options.force && (await new StoreOperator(log, undefined, timeoutOf(options)).hasStores())) {
+      const message = `the log ${JSON.stringify(name)} belongs to a store. Its new replicas need the entries after its snapshot, or all if it has none. To trim it anyway, add --force`;
       throw new QuorateError("REFUSED", "not-applied", message);
     }
     await log.trim(options.before, timeoutOf(options));

@@ -1,6 +1,7 @@
+import { inspect } from "node:util";
 import type { Command } from "commander";
 
-import { StoreOperator, type StoreStatus } from "@quorate/sdk";
+import { type Standstill, StoreOperator, type StoreStatus } from "@quorate/sdk";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "../shared/options.ts";
 import { print, printJson, printRow, printTable } from "../shared/output.ts";
 import { showBytes } from "../shared/units.ts";
@@ -12,6 +13,7 @@ interface StoreOptions extends CommonOptions {
 
 /** An upload may take minutes. */
 const SNAPSHOT_WAIT_MS = 600_000;
+const COMMAND_LENGTH_MAX = 300;
 
 /** Adds the commands for the stores of `q.replicate`. */
 export function addStore(program: Command, withCommon: (command: Command) => Command): void {
@@ -24,7 +26,7 @@ export function addStore(program: Command, withCommon: (command: Command) => Com
   add("snapshot <log>", "let a replica save a snapshot now, and wait for it").action(saveSnapshot);
   add("skip <log>", "let all replicas pass over a command that halts them")
     .argument("<index>", "its entry in the log", wholeNumber(1, Number.MAX_SAFE_INTEGER))
-    .option("--force", "skip it although no replica has named that entry", false)
+    .option("--force", "skip it without evidence that it halts every replica", false)
     .action(skip);
   add("forget <log>", "delete the snapshots of a store that is gone for good, and keep no entries for it")
     .option("--force", "forget it although it has snapshots", false)
@@ -40,14 +42,46 @@ function operate<T>(
 }
 
 async function showStatus(log: string, options: CommonOptions): Promise<void> {
-  const status = await operate(log, options, (operator) => operator.status());
+  const status = await operate(log, options, async (operator) => {
+    const { first, last, stores } = await operator.status();
+    const watched = stores.map(async (store) => ({
+      ...store,
+      standstill: await operator.findStandstill(store.name, last),
+    }));
+    return { first, last, stores: await Promise.all(watched) };
+  });
   if (options.json) return printJson({ log, ...status });
   print(status.last === 0 ? "the log is empty" : `the log has the entries ${status.first} to ${status.last}`);
   if (status.stores.length === 0) print("no store follows it");
-  for (const store of status.stores) printStore(store);
+  for (const store of status.stores) {
+    printStore(store);
+    if (store.standstill !== null && store.halted.length === 0) printStandstill(store.standstill);
+  }
 }
 
-function printStore({ name, trims, snapshots, replicas, seededAt, skipped, disputedAt, halt }: StoreStatus): void {
+function printStandstill({ after, commands }: Standstill): void {
+  print(`no replica has reported an entry after ${after}. If their processes run, a later command may block them:`);
+  for (const { index, value } of commands) printRow(`entry ${index}: ${showCommand(value)}`);
+  if (commands.length > 1) print("to find it, restart a blocked process. That command then comes first in this list");
+}
+
+/** The date and the seed of a SQLite command would crowd out its statements. */
+function showCommand(value: unknown): string {
+  const shown = typeof value === "object" && value !== null && "sql" in value ? value.sql : value;
+  return inspect(shown, { breakLength: Infinity, compact: true }).slice(0, COMMAND_LENGTH_MAX);
+}
+
+function printStore({
+  name,
+  trims,
+  snapshots,
+  replicas,
+  seededAt,
+  skipped,
+  disputedAt,
+  halt,
+  halted,
+}: StoreStatus): void {
   const saved = snapshots.map(({ index, bytes }) => `entry ${index} (${showBytes(bytes)})`).join(" and ");
   print("");
   print(
@@ -58,7 +92,9 @@ function printStore({ name, trims, snapshots, replicas, seededAt, skipped, dispu
   if (skipped.length > 0) print(`skipped entries: ${skipped.join(", ")}`);
   if (disputedAt !== null)
     print(`digests have differed at entry ${disputedAt}, so a snapshot needs two replicas that agree`);
-  if (halt !== null) printRow(`${halt.owner}: ${halt.message}`);
+  // Replicas of 0.6.0 leave only `halt`.
+  const failures = halted.length === 0 && halt !== null ? [halt] : halted;
+  for (const { owner, message } of failures) printRow(`${owner}: ${message}`);
   if (replicas.length === 0) return print("no replica runs that may write");
   printTable(
     ["replica", "state", "position", "lag"],

@@ -3,6 +3,7 @@ import { argument } from "@quorate/base";
 import { createNodeClock } from "@quorate/log/node";
 import { CALL_OPTIONS, defaultTimeoutOf } from "@quorate/machine";
 import { findParts, type Quorate, type ReplicateOptions, type StoreReplica } from "@quorate/sdk";
+import { writeBackup } from "./backup.ts";
 import { COMMAND_OPTIONS, SQL_RULE, STATEMENTS_RULE, toStoredValues, VALUES_RULE } from "./command.ts";
 import { Coordinator } from "./coordinator.ts";
 import { toUserError } from "./errors.ts";
@@ -40,6 +41,7 @@ const METHOD_ARGUMENTS = {
   exec: { script: SQL_RULE, options: OPTIONS },
   read: { sql: SQL_RULE, values: VALUES_RULE, options: argument.exactOptions(CALL_OPTIONS) },
   readLocal: { sql: SQL_RULE, values: VALUES_RULE },
+  backup: { path: FILE_RULE, options: argument.exactOptions(CALL_OPTIONS) },
   close: null,
 };
 
@@ -99,6 +101,10 @@ export async function replicateSqlite(
       return readLocal(sql, stored);
     },
     readLocal,
+    async backup(path, given = {}) {
+      await replica.barrier(given);
+      await writeBackup(keeper.store.save, path);
+    },
     close: () => coordinator.close(),
   };
   const db: SqliteDatabase = {

@@ -41,6 +41,7 @@ import { CallFunctions } from "./functions.ts";
 import { limitValues, prepareListed } from "./list-command.ts";
 import { PurityCheck, requirePurity } from "./purity.ts";
 import { RowidWatch } from "./rowids.ts";
+import type { SlowCommands } from "./slow-commands.ts";
 import { namesOf, narrow, prepareNext, prepareOne, readArrays, toArguments, toRunResult } from "./statements.ts";
 import { CREATE_CALLS, type StatementResult, StoredResults } from "./stored-results.ts";
 import { isTurnCommand } from "./turns.ts";
@@ -69,6 +70,7 @@ const EXPLAIN_COLUMNS = "addr,opcode,p1,p2,p3,p4,p5,comment";
 
 export class Executor {
   readonly #db: Connection;
+  readonly #slow: SlowCommands;
   readonly #authorizer: CallAuthorizer;
   readonly #functions: CallFunctions;
   readonly #purity: PurityCheck;
@@ -86,7 +88,8 @@ export class Executor {
   #unsavedPosition: string | null = null;
 
   /** @param native - a second connection, to any database. */
-  constructor(db: Connection, native: Connection) {
+  constructor(db: Connection, native: Connection, slow: SlowCommands) {
+    this.#slow = slow;
     this.#db = db;
     this.#functions = new CallFunctions(db, native);
     this.#authorizer = new CallAuthorizer(db);
@@ -406,7 +409,7 @@ this.#observer?.failed(error as Error);
       this.#rowidTrace += this.#rowids.trace(authorizer.insertedTables);
     };
     this.#checkFailedStatement = checkEffects;
-    const result = authorizer.guard(() => run(statement));
+    const result = this.#slow.timeStatement(statement.sourceSQL, () => authorizer.guard(() => run(statement)));
     this.#checkFailedStatement = null;
     checkEffects();
     return result;

@@ -16,6 +16,7 @@ import { ACTION, type Connection, openConnection, primaryCodeOf, RESULT, valueOf
 import { Executor } from "./executor.ts";
 import { type Checkpoint, readPages } from "./pages.ts";
 import { checksumOf, readSeal, removeSeal, writeSeal } from "./seal.ts";
+import type { SlowCommands } from "./slow-commands.ts";
 import { isTurnCommand } from "./turns.ts";
 import type { SqlCommandResult } from "./types.ts";
 import { isFromOtherVersion, recordVersion } from "./versions/engine.ts";
@@ -32,6 +33,7 @@ export class DatabaseFile {
   readonly hasChanged: boolean;
   readonly suspicions: Suspicions = new Suspicions();
   readonly #path: string;
+  readonly #slow: SlowCommands;
   readonly #writer: Connection;
   readonly #descriptor: number;
   /** All connections but the writer. */
@@ -45,7 +47,8 @@ export class DatabaseFile {
   #needsSeal = false;
 
   /** No other store of this process may have the file open. */
-  constructor(path: string) {
+  constructor(path: string, slow: SlowCommands) {
+    this.#slow = slow;
     this.#path = path;
     this.#writer = connectTo(path);
     let descriptor;
@@ -58,6 +61,11 @@ export class DatabaseFile {
       if (primaryCodeOf(error) !== RESULT.busy) throw error;
       throw new Error(`${path} is locked. Stop the other process that uses it`, { cause: error });
     }
+  }
+
+  /** If this process has dropped its lock, another program takes itself for the last user, and deletes the WAL. */
+  get hasLostWal(): boolean {
+    return this.#executor !== null && !existsSync(`${this.#path}-wal`) && existsSync(this.#path);
   }
 
   get hasTables(): boolean {
@@ -78,7 +86,7 @@ export class DatabaseFile {
   apply(entries: readonly LogEntry[]): SqlCommandResult[] {
     return this.#useWriter((executor) =>
       entries.map(({ value, position }) => {
-        const result = executor.apply(value, position);
+        const result = this.#slow.timeCommand(position, () => executor.apply(value, position));
         this.position = position;
         const reason = findChangedMeaning(value, result, executor.hasUsedZone);
         if (reason !== null) this.suspicions.raise({ kind: "old-command", reason, position });
@@ -232,7 +240,7 @@ export class DatabaseFile {
     if (isFromOtherVersion(this.#descriptor)) recordVersion(this.#writer);
     const native = openConnection(":memory:");
     this.#others.add(native);
-    return new Executor(this.#writer, native);
+    return new Executor(this.#writer, native, this.#slow);
   }
 
   #connectReader(): Connection {

@@ -13,7 +13,9 @@ import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "./command.ts";
 import { DIGEST_VERSION } from "./digest.ts";
 import { type Connection, requireDriver } from "./driver.ts";
 import { DatabaseFile } from "./file.ts";
+import { copyDatabase, makeScratchFolder } from "./scratch-copy.ts";
 import { removeSeal, sealPathOf, syncFolderOf } from "./seal.ts";
+import { SlowCommands } from "./slow-commands.ts";
 import { narrow, prepareOne, toArguments } from "./statements.ts";
 import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "./types.ts";
 import { ownEngine } from "./versions/engine.ts";
@@ -46,10 +48,11 @@ export class FileKeeper {
     open: () => this.#open(),
     close: () => this.#close(),
     apply: (entries) => {
-      const results = this.#takeOver().apply(entries);
+      const results = blameThisReplica(() => this.#takeOver().apply(entries));
       this.onApplied?.(entries, results);
       return results;
     },
+    batchEntriesMax: 1,
     save: () => this.#takeOver().save(),
     load: (stream) => this.#load(stream),
     digest: async () => this.#takeOver().digest(),
@@ -60,15 +63,18 @@ export class FileKeeper {
     digestVersion: DIGEST_VERSION,
     hasUnreplicatedData: () => !this.#opened.hasChanged && this.#opened.position === "" && this.#opened.hasTables,
     setPosition: (position) => this.#setPosition(position),
+    useScratchCopy: () => this.#useScratchCopy(),
     query: (sql, ...values) => this.#query(sql, values),
   };
   onApplied: ((entries: readonly LogEntry[], results: readonly SqlCommandResult[]) => void) | null = null;
   readonly #name: string;
   readonly #warn: (message: string) => void;
+  readonly #slow: SlowCommands;
   /** Without symbolic links. */
   #path = "";
   #file: DatabaseFile | null = null;
   #hadChanged = false;
+  #scratchFolder: string | null = null;
 
   constructor(name: string, { onWarning = (message) => warn(new Error(message)) }: SqliteStoreOptions) {
     requireDriver();
@@ -84,6 +90,7 @@ export class FileKeeper {
       clearSuspicions: () => this.#file?.suspicions.clearTaken(),
     };
     Object.assign(this.store, { [STORE_VERSIONS]: versions });
+    this.#slow = new SlowCommands(onWarning);
   }
 
   get reader(): Connection {
@@ -91,6 +98,7 @@ export class FileKeeper {
   }
 
   get file(): DatabaseFile {
+    if (this.#opened.hasLostWal) this.#regainLock();
     if (!this.#opened.hasChanged) return this.#opened;
     const message = `${this.#name} has changed while it was closed, and is not rebuilt yet. Await a barrier first.`;
     throw new QuorateError("TOO_STALE", "not-applied", message);
@@ -109,7 +117,7 @@ export class FileKeeper {
     const name = this.#name;
     const path = existsSync(name) ? realpathSync(name) : join(realpathSync(dirname(name)), basename(name));
     if (openPaths.has(path)) throw new Error(`${path} is locked. Close the other replica of this process that uses it`);
-    const file = new DatabaseFile(path);
+    const file = new DatabaseFile(path, this.#slow);
     [this.#path, this.#file, this.#hadChanged] = [path, file, file.hasChanged];
     openPaths.add(path);
     try {
@@ -127,12 +135,21 @@ export class FileKeeper {
   }
 
   #close(): void {
+    try {
+      this.#closeFile();
+    } finally {
+      if (this.#scratchFolder !== null) rmSync(this.#scratchFolder, { recursive: true, force: true });
+      this.#scratchFolder = null;
+    }
+  }
+
+  #closeFile(): void {
     const file = this.#file;
     if (file === null) return;
     this.#file = null;
     openPaths.delete(this.#path);
     try {
-      if (existsSync(this.#path)) file.seal();
+      if (this.#scratchFolder === null && existsSync(this.#path)) file.seal();
     } catch (error) {
       this.#warn(`${this.#path} got no checksum, so its next start cannot check it: ${reasonOf(error)}`);
     } finally {
@@ -140,8 +157,28 @@ export class FileKeeper {
     }
   }
 
+  #useScratchCopy(): void {
+    // `setPosition` refuses a file that has changed.
+    if (this.#hadChanged || this.#scratchFolder !== null) return;
+    this.#replace(() => {
+      this.#scratchFolder = makeScratchFolder(this.#path);
+      this.#path = copyDatabase(this.#path, this.#scratchFolder);
+    });
+  }
+
+  /** SQLite still has the deleted WAL open, but a crash during its checkpoint would damage the file. */
+  #regainLock(): void {
+    this.#opened.emptyWal();
+    this.#replace(() => undefined);
+    this.#warn(
+      `Another program has opened ${this.#path}, because this process had dropped its lock, as copying the file does. ` +
+        "Use backup for copies. If that program has written to the file, stop this replica, and move the file aside.",
+    );
+  }
+
   /** Returns the file, after it has replaced a changed one by an empty one. */
   #takeOver(): DatabaseFile {
+    if (this.#opened.hasLostWal) this.#regainLock();
     if (!this.#opened.hasChanged) return this.#opened;
     const path = this.#path;
     const aside = `${path}.changed-${new Date().toISOString().replaceAll(":", "")}`;
@@ -185,7 +222,7 @@ export class FileKeeper {
     openPaths.delete(this.#path);
     old.close();
     moveFiles();
-    this.#file = new DatabaseFile(this.#path);
+    this.#file = new DatabaseFile(this.#path, this.#slow);
     openPaths.add(this.#path);
     return this.#file;
   }
@@ -214,5 +251,14 @@ export class FileKeeper {
     const rows = statement.all(toStoredValues(named), ...toArguments(toStoredValues(listed as SqlValues)));
     for (const row of rows) for (const [name, value] of Object.entries(row)) row[name] = narrow(value);
     return rows;
+  }
+}
+
+/** An error that every replica would get is a result. So no exception is a reason to skip the command. */
+function blameThisReplica<T>(apply: () => T): T {
+  try {
+    return apply();
+  } catch (error) {
+    throw Object.assign(error as Error, { isLocalFault: true });
   }
 }

@@ -57,7 +57,7 @@ export interface SqlCommandResult {
 }
 
 export interface SqliteStoreOptions {
-  /** Learns that the file has changed while it was closed, or got no checksum. The default is a warning of the process. */
+  /** Learns that the file has changed while it was closed, got no checksum, or that a command was slow. The default is a warning of the process. */
   readonly onWarning?: (message: string) => void;
 }
 
@@ -123,4 +123,6 @@ export interface SqliteDatabase extends ReplicatedSqlite {
   transaction(statements: readonly SqlStatement[], options?: SqlCallOptions): Promise<SqlRunResult[]>;
   /** Runs the migrations that no process has run yet, in order, each as one transaction. Returns their names. */
   migrate(migrations: readonly SqlMigration[], options?: CallOptions): Promise<string[]>;
+  /** Writes a compact copy with every call that has returned. `path` must be new. The options limit only the wait for those calls. */
+  backup(path: string, options?: CallOptions): Promise<void>;
 }

@@ -15,15 +15,17 @@ import { hasCode, lacksRight, QuorateError, reasonOf } from "@quorate/base";
 import { LOG_START, type Place, type StoredEntry } from "../logs/entries.ts";
 import { followLog } from "../logs/follow.ts";
 import type { GuardedStore } from "./local/guarded-store.ts";
+import { Pacer } from "./local/pacer.ts";
 import { must, ReplicaState } from "./local/replica-state.ts";
 import { Stops } from "./local/stops.ts";
 import { StoreLineage } from "./local/store-lineage.ts";
+import { type Halt, noteFailedApply, noteHalted, readHalt, succeedHalted } from "./shared/halts.ts";
 import { KEY } from "./shared/key-names.ts";
 import { type Comparison, findSeed, indexOf } from "./shared/manifest.ts";
 import { isMarker, readMarker } from "./shared/markers.ts";
 import { watchOrders } from "./shared/orders.ts";
 import { register } from "./shared/retention.ts";
-import { findRefusal, type Halt, readHalt, type ReplicaReport, Reporter } from "./shared/roster.ts";
+import { findRefusal, type ReplicaReport, Reporter } from "./shared/roster.ts";
 import type { StoreKeys } from "./shared/store-keys.ts";
 import type { ReplicateOptions } from "./shared/store-types.ts";
 import { waitMs } from "./shared/waits.ts";
@@ -119,10 +121,21 @@ export class StoreFeeder<Command, Result> {
       spawn(this.#auditor.run(() => this.#reporter.refusal === null));
       while (!signal.aborted) await this.#follow();
     } catch (error) {
-      this.#listener.failed(signal.aborted ? error : await this.#noteHalt(error));
+      // The replica ends only after the note, so that its next start finds it.
+      this.#listener.failed(signal.aborted ? error : await noteFailedApply(this.#keys, error));
     }
     await Promise.all([...background, this.#keeper.saving]);
-    await Promise.all([this.#store.close(), this.#reporter.leave(this.state.current === "halted")]);
+    await Promise.all([this.#store.close(), this.#leave()]);
+  }
+
+  async #leave(): Promise<void> {
+    const reporter = this.#reporter;
+    const hasHalted = this.state.current === "halted";
+    const noting =
+      hasHalted && reporter.hasJoined
+        ? noteHalted(this.#keys, reporter.id, this.#store.place.index)
+        : Promise.resolve();
+    await Promise.all([reporter.leave(hasHalted), noting]);
   }
 
   /** Returns why the store is not registered, such as a full disk. */
@@ -140,7 +153,7 @@ export class StoreFeeder<Command, Result> {
       this.#listener.warn(
         `could not register its store, so others may trim the entries that it needs: ${refusal.message}`,
       );
-    await this.#reporter.flush();
+    await Promise.all([this.#reporter.flush(), findRefusal(succeedHalted(this.#keys, store.place.index))]);
     this.state.enter("following");
     this.#listener.started();
     return refusal;
@@ -183,13 +196,16 @@ export class StoreFeeder<Command, Result> {
     try {
       for await (const entries of followLog(log, this.place, signal)) {
         await this.#lineage.confirmOrigin();
-        for (let rest = entries; rest.length > 0 && !signal.aborted;) {
-          const batch = rest.slice(0, this.#countBatch(rest));
+        const pacer = new Pacer(log.connection.clock);
+        for (let taken = 0; taken < entries.length && !signal.aborted;) {
+          const next = entries.slice(taken, taken + this.#store.batchEntriesMax);
+          const batch = next.slice(0, this.#countBatch(next));
           if (isMarker(batch[0]!) && (await this.#isSeededAt(batch[0]!))) return void (await this.#load());
           const isForeign = this.#store.isForeign(batch[0]!) && !this.#lineage.isSkipped(batch[0]!);
           if (isForeign && (await this.#handover.replaces(batch[0]!))) return void (await this.#load());
           await this.#take(batch);
-          rest = rest.slice(batch.length);
+          taken += batch.length;
+          if (taken < entries.length && pacer.isDue) await pacer.yield();
         }
       }
     } catch (error) {
@@ -212,7 +228,14 @@ export class StoreFeeder<Command, Result> {
 
   async #isSeededAt(entry: StoredEntry): Promise<boolean> {
     const marker = readMarker(entry);
-    if (marker?.store !== this.#keys.name) return false;
+    if (marker === null) return false;
+    if (marker.store !== this.#keys.name) {
+      const other = marker.store === "" ? "the store without a name" : `the store "${marker.store}"`;
+      this.#listener.warn(
+        `does not get the seed at entry ${entry.index}, which is for ${other}. If it is meant to have the same data, give it the same option name, and an empty store.`,
+      );
+      return false;
+    }
     this.state.enter("awaiting-seed");
     const isSeeded = await this.#lineage.awaitSeed(entry.index, marker.seed);
     if (!isSeeded) this.state.enter("following");
@@ -246,8 +269,10 @@ export class StoreFeeder<Command, Result> {
     this.#stops.endDue();
     const isLoaded = await this.#loader.load(this.place);
     if (!isLoaded && this.#lineage.isSuperseded(this.#store.position)) {
-      const why = this.#store.hasSnapshots ? "no snapshot of it is whole. Repeat the seed" : 'this store has no "load"';
-      const message = `The replicas of ${this.#keys.title} were seeded at entry ${indexOf(findSeed(this.#lineage.manifest))}, but ${why}.`;
+      const why = this.#store.hasSnapshots
+        ? `no snapshot of it is whole. Repeat the seed with replace: true. Or, while a replica with the data runs: ${this.#keys.command("snapshot")}`
+        : 'this store has no "load".';
+      const message = `The replicas of ${this.#keys.title} were seeded at entry ${indexOf(findSeed(this.#lineage.manifest))}, but ${why}`;
       throw new QuorateError("HALTED", "not-applied", message, { index: this.place.index });
     }
     this.state.enter("following");
@@ -262,19 +287,6 @@ export class StoreFeeder<Command, Result> {
     this.#listener.advanced(places);
     this.#reporter.noteChange();
     this.#keeper.saveIfDue();
-  }
-
-  /** Returns the error with advice. The replica ends only afterwards, so that its next start finds the note. */
-  async #noteHalt(error: unknown): Promise<unknown> {
-    if (!(error instanceof QuorateError) || error.code !== "HALTED") return error;
-    const { first, last } = error.detail;
-    if (typeof first !== "number" || typeof last !== "number") return error;
-    await this.#reporter.noteHalt({ first, last, message: error.message });
-    const advice =
-      first === last
-        ? `If that command halts every replica, correct the store, or run: ${this.#keys.command("skip", String(first))}`
-        : "At its next start, a replica that may write applies these entries one by one.";
-    return new QuorateError("HALTED", "not-applied", `${error.message}. ${advice}`, error.detail, null, error.cause);
   }
 
   /** A replica may be meant only to read, so a missing right is reported once. */

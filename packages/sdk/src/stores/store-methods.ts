@@ -21,6 +21,8 @@ const STORE_FIELDS = {
   beginDigest: OPTIONAL_METHOD,
   digestVersion: argument.optional(argument.wholeNumber(0)),
   hasUnreplicatedData: OPTIONAL_METHOD,
+  useScratchCopy: OPTIONAL_METHOD,
+  batchEntriesMax: argument.optional(argument.wholeNumber(1)),
 };
 const REPLICATE_ARGUMENTS = {
   store: argument.fields(STORE_FIELDS),
@@ -38,7 +40,12 @@ const SEED_ARGUMENTS = {
     load: argument.callback,
     setPosition: argument.callback,
   }),
-  options: argument.exactOptions({ name: STORE_NAME_RULE, replace: argument.flag, signal: argument.abortSignal }),
+  options: argument.exactOptions({
+    name: STORE_NAME_RULE,
+    replace: argument.flag,
+    laterWrites: (choice) => (choice === "keep" || choice === "discard" ? "" : '"keep" or "discard"'),
+    signal: argument.abortSignal,
+  }),
 };
 const REPLICA_ARGUMENTS = {
   call: asWrite({
@@ -94,6 +101,8 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
     },
     async seed(name, store, options = {}) {
       argument.checkArguments("seed", { name: LOG_NAME_RULE, ...SEED_ARGUMENTS }, [name, store, options]);
+      if (options.laterWrites !== undefined && options.replace !== true)
+        throw new QuorateError("BAD_OPTION", "not-applied", "seed: the option laterWrites needs replace: true.");
       const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
       await guarded.open();
       try {

@@ -6,15 +6,18 @@ import { type Place, positionOfPlace } from "../logs/entries.ts";
 import { storedLogOf } from "../logs/log-methods.ts";
 import { readOrigin } from "../logs/origin.ts";
 import type { ReplicatedLog } from "../logs/types.ts";
+import { forgetHalts, type Halt, type HaltedReplica, listHalted, readHalt } from "./shared/halts.ts";
 import { KEY } from "./shared/key-names.ts";
 import { findDecisionUpTo, findSeed, indexOf, readManifest, replaceManifest, withDecision } from "./shared/manifest.ts";
 import { isMarker } from "./shared/markers.ts";
+import { readProgress } from "./shared/progress.ts";
 import { listStores, unregister } from "./shared/retention.ts";
-import { type Halt, listReports, readHalt, type ReplicaReport } from "./shared/roster.ts";
+import { listReports, type ReplicaReport } from "./shared/roster.ts";
 import { STORE_NAME_RULE, StoreKeys } from "./shared/store-keys.ts";
 import { readDispute } from "./shared/votes.ts";
 import { STALL_MS } from "./shared/waits.ts";
 import type { SaveOrder } from "./snapshots/snapshot-keeper.ts";
+import { findStandstill, type Standstill } from "./standstill.ts";
 
 export interface StoreStatus {
   /** Empty for the default store. */
@@ -32,6 +35,7 @@ export interface StoreStatus {
   readonly disputedAt: number | null;
   /** The last failure of a store, unless a replica has got past it. */
   readonly halt: Halt | null;
+  readonly halted: readonly HaltedReplica[];
 }
 
 const POLL_MS = 100;
@@ -59,11 +63,18 @@ export class StoreOperator {
     return { first, last, stores: await Promise.all(described) };
   }
 
-  /** Whether any store of the log has begun a snapshot. */
-  async hasSnapshots(): Promise<boolean> {
-    const names = [...(await listStores(this.#keys)).keys()];
-    const manifests = await Promise.all(names.map((name) => readManifest(this.#keys.of(name))));
-    return manifests.some(({ writer, snapshots }) => writer !== "" || snapshots.length > 0);
+  async hasStores(): Promise<boolean> {
+    return (await listStores(this.#keys)).size > 0;
+  }
+
+  /** Those of all stores of the log. It takes one read. */
+  async listHalted(): Promise<HaltedReplica[]> {
+    return [...(await listHalted(this.#keys)).values()];
+  }
+
+  /** Watches the replicas of the store `name` for up to a few seconds, unless one has the entry `last`. */
+  findStandstill(name: string, last: number): Promise<Standstill | null> {
+    return findStandstill(this.#keys.of(name), last);
   }
 
   /** Lets a replica save a snapshot with all present entries, and returns it. It waits while such a replica runs. */
@@ -89,7 +100,7 @@ export class StoreOperator {
   /**
    * Lets all replicas pass over the command at `index` (log rule 18). It may be repeated.
    *
-   * @param isForced - whether to do so although no replica has named that entry.
+   * @param isForced - whether to do so without evidence that the command halts every replica.
    */
   async skip(index: number, isForced: boolean): Promise<void> {
     const keys = this.#keys;
@@ -107,11 +118,7 @@ export class StoreOperator {
         throw refusal(
           `a replica of ${keys.title} has got past entry ${index}, so skipping it would make the replicas differ`,
         );
-      const halt = await readHalt(keys);
-      if (!isForced && (halt?.first !== index || halt.last !== index))
-        throw refusal(
-          `no replica of ${keys.title} has failed at exactly entry ${index}. Start one again, so that it names the entry. If the command ends or blocks its process instead, add --force`,
-        );
+      if (!isForced) await this.#requireHaltsAll(index);
       if (await replaceManifest(keys, manifest, withDecision(manifest, { kind: "skip", position }))) return;
     }
   }
@@ -135,10 +142,28 @@ export class StoreOperator {
     const emptied = { ...manifest, number: manifest.number + 1, writer: "", snapshots: [] };
     if (!(await replaceManifest(keys, manifest, emptied)))
       throw refusal(`a replica of ${keys.title} is saving. Stop it first`);
-    for (const key of [KEY.dispute, KEY.halt]) await keys.remove(key);
+    for (const key of [KEY.dispute, KEY.reached]) await keys.remove(key);
+    await forgetHalts(keys);
     const isForgotten = async (): Promise<boolean> => (await readManifest(keys)).number === emptied.number;
     for (const prefix of [KEY.chunks, KEY.votes]) await keys.removeSpan(spanOfPrefix(prefix), isForgotten);
     await unregister(keys);
+  }
+
+  async #requireHaltsAll(index: number): Promise<void> {
+    const keys = this.#keys;
+    if ((await readProgress(keys)) >= index)
+      throw refusal(
+        `a stopped replica of ${keys.title} has applied entry ${index}, and may have acknowledged it. Correct the replicas that fail. To lose that write, and give up the store of the stopped replica, add --force`,
+      );
+    const halt = await readHalt(keys);
+    if (halt?.first !== index || halt.last !== index)
+      throw refusal(
+        `no replica of ${keys.title} has failed at exactly entry ${index}. Start one again, so that it names the entry. If the command ends or blocks its process instead, add --force`,
+      );
+    if (halt.isLocalFault === true)
+      throw refusal(
+        `the replica in ${halt.owner} has failed at entry ${index} for a reason of its own, such as a full disk. Remove that, and start it again. If no machine can apply the command, add --force`,
+      );
   }
 
   async #requireKnown(): Promise<void> {
@@ -161,11 +186,12 @@ export class StoreOperator {
 }
 
 async function describe(keys: StoreKeys, last: number): Promise<Omit<StoreStatus, "name" | "trims">> {
-  const [manifest, reports, dispute, halt] = await Promise.all([
+  const [manifest, reports, dispute, halt, halted] = await Promise.all([
     readManifest(keys),
     listReports(keys),
     readDispute(keys),
     readHalt(keys),
+    listHalted(keys),
   ]);
   const replicas = [...reports.values()].map(({ owner, state, index, position }) => {
     return { owner, state, index, position, lag: Math.max(0, last - index) };
@@ -178,6 +204,7 @@ async function describe(keys: StoreKeys, last: number): Promise<Omit<StoreStatus
     skipped: (manifest.decisions ?? []).filter(({ kind }) => kind === "skip").map(indexOf),
     disputedAt: dispute?.index ?? null,
     halt: halt !== null && (halt.last > passedTo || replicas.some(({ state }) => state === "halted")) ? halt : null,
+    halted: [...halted.values()].filter(({ store }) => store === keys.name),
   };
 }
 

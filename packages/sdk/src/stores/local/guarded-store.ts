@@ -35,6 +35,7 @@ export class GuardedStore<Command, Result> {
   readonly hasDigest: boolean;
   readonly digestVersion: number;
   readonly versions: StoreVersions | null;
+  readonly batchEntriesMax: number;
   readonly #name: string;
   readonly #store: ReplicatedStore<Command, Result>;
   #lastTurn: Promise<unknown> = Promise.resolve();
@@ -49,6 +50,7 @@ export class GuardedStore<Command, Result> {
     this.hasDigest = store.digest !== undefined || store.beginDigest !== undefined;
     this.digestVersion = store.digestVersion ?? 0;
     this.versions = versionsOf(store);
+    this.batchEntriesMax = store.batchEntriesMax ?? Infinity;
   }
 
   get place(): Place {
@@ -152,6 +154,10 @@ export class GuardedStore<Command, Result> {
       await this.#store.setPosition!(position);
       this.position = position;
     });
+  }
+
+  async useScratchCopy(): Promise<void> {
+    await this.#inTurn(async () => this.#store.useScratchCopy?.());
   }
 
   capture(): Promise<Capture> {

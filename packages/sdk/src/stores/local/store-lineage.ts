@@ -108,21 +108,27 @@ export class StoreLineage {
     this.#requireOwn(position);
     const [obeyed, decided] = [parseLineage(position)?.decision ?? 0, findDecisionUpTo(this.manifest, index)];
     if (obeyed === decided) return;
-    const why =
-      obeyed < decided
-        ? `The store has applied entry ${decided} as it stands, but an operator has skipped it, or seeded the replicas there.`
-        : `The store has followed a skip or seed at entry ${obeyed} that the cluster has lost, or that was never finished.`;
-    throw this.#lost(why, { index: Math.max(obeyed, decided) });
+    if (obeyed < decided) {
+      const why = `The store has applied entry ${decided} as it stands, but an operator has skipped it, or seeded the replicas there.`;
+      throw this.#lost(why, { index: decided });
+    }
+    const message =
+      `The store has followed a skip or seed at entry ${obeyed} that the cluster has lost, or that was never finished. ` +
+      "It is unchanged, and may have the only copy of its data. Call seed with this store, and then replicate it.";
+    throw new QuorateError("LOG_CHANGED", "not-applied", message, { index: obeyed });
+  }
+
+  /** Whether `position` names another log, or another store. */
+  isForeign(position: string): boolean {
+    const lineage = parseLineage(position);
+    return lineage !== null && (lineage.origin !== this.origin?.id || lineage.store !== this.#keys.name);
   }
 
   /** Whether the entries after `position` continue the state of its store, even if that has begun a seed in vain. */
   async isContinued(position: string): Promise<boolean> {
-    const { log, persist, name } = this.#keys;
-    const [place, { origin = this.origin?.id, store = name } = {}] = [
-      parsePlace(position),
-      parseLineage(position) ?? undefined,
-    ];
-    if (place.index === 0 || origin !== this.origin?.id || store !== name || this.isSuperseded(position)) return false;
+    const { log, persist } = this.#keys;
+    const place = parsePlace(position);
+    if (place.index === 0 || this.isForeign(position) || this.isSuperseded(position)) return false;
     return (await persist((options) => log.explain(place, options))) === null;
   }
 

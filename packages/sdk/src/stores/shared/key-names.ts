@@ -14,6 +14,7 @@ export const KEY = {
   compareOrder: "order/compare",
   needOrder: "order/need",
   saveOrder: "order/save",
+  reached: "reached",
   reports: "replica/",
   saving: "saving",
   votes: "vote/",
@@ -21,6 +22,7 @@ export const KEY = {
 
 /** The log has these once, besides its origin. */
 export const LOG_KEY = {
+  haltedReplicas: "halted/",
   history: "history",
   namedStores: "store/",
   registrations: "stores/",

@@ -1,6 +1,6 @@
 /** The key that lists the snapshots of a store, and the decisions of its operators (log rules 11 and 18). */
 import { QuorateError } from "@quorate/base";
-import { padded, parsePlace } from "../../logs/entries.ts";
+import { padded, parseLineage, parsePlace } from "../../logs/entries.ts";
 import { KEY } from "./key-names.ts";
 import type { StoreKeys } from "./store-keys.ts";
 
@@ -75,6 +75,13 @@ export function withDecision(manifest: Manifest, decision: Decision): Manifest {
 /** Returns the index of the last decision up to the entry `index`; 0 if there is none. */
 export function findDecisionUpTo({ decisions = [] }: Manifest, index: number): number {
   return indexOf(decisions.findLast((decision) => indexOf(decision) <= index));
+}
+
+/** A replica may have passed an entry before it learned of a decision, or may not have reached the seed. */
+export function hasObeyed(manifest: Manifest, position: string): boolean {
+  const { index } = parsePlace(position);
+  const obeyed = parseLineage(position)?.decision ?? 0;
+  return index >= indexOf(findSeed(manifest)) && obeyed === findDecisionUpTo(manifest, index);
 }
 
 /** Returns the last one. */

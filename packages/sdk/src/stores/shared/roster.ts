@@ -2,8 +2,9 @@
 import { forwardAbort, QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
 import { KEY } from "./key-names.ts";
-import { StoreKeys } from "./store-keys.ts";
-import { DAY_MS, waitMs } from "./waits.ts";
+import { recordProgress } from "./progress.ts";
+import type { StoreKeys } from "./store-keys.ts";
+import { waitMs } from "./waits.ts";
 
 export interface ReplicaReport {
   readonly owner: string;
@@ -25,26 +26,9 @@ export interface ReplicaReport {
   readonly format?: number | undefined;
 }
 
-/** The last failure of `apply`. */
-export interface Halt {
-  readonly owner: string;
-  /** The entries of its batch. */
-  readonly first: number;
-  readonly last: number;
-  readonly message: string;
-}
-
-/** A replica that ends does not wait longer for the cluster. Its report then expires. */
-const LAST_WORDS_MS = 1_000;
-const MESSAGE_LENGTH_MAX = 1_000;
-
 /** By the id of each replica. */
 export function listReports(keys: StoreKeys): Promise<Map<string, ReplicaReport>> {
   return keys.list<ReplicaReport>(KEY.reports);
-}
-
-export function readHalt(keys: StoreKeys): Promise<Halt | null> {
-  return keys.read<Halt>(KEY.halt);
 }
 
 /** Keeps the report of one replica up to date. Nothing that it fails to write is needed for safety. */
@@ -56,11 +40,17 @@ export class Reporter {
   readonly #describe: () => ReplicaReport;
   #changed = new AbortController();
   #lastWrite: Promise<void> | null = null;
+  #recordedPosition = "";
 
   constructor(keys: StoreKeys, describe: () => ReplicaReport) {
     this.id = keys.log.connection.newId();
     this.#keys = keys;
     this.#describe = describe;
+  }
+
+  /** False for a replica that has not passed its check, or may only read. */
+  get hasJoined(): boolean {
+    return this.#lastWrite !== null && this.refusal?.code !== "DENIED";
   }
 
   noteChange(): void {
@@ -71,6 +61,7 @@ export class Reporter {
   flush(): Promise<void> {
     this.#lastWrite = (this.#lastWrite ?? Promise.resolve()).then(async () => {
       this.refusal = await findRefusal(this.#write(this.#keys, this.#describe()));
+      if (this.refusal === null) await this.#recordProgress(this.#keys);
     });
     return this.#lastWrite;
   }
@@ -88,24 +79,20 @@ export class Reporter {
     }
   }
 
-  /** Tells the next start of any replica where a store has failed. */
-  async noteHalt(halt: Omit<Halt, "owner">): Promise<void> {
-    const { owner } = this.#keys.log.connection;
-    const message = halt.message.slice(0, MESSAGE_LENGTH_MAX);
-    await findRefusal(this.#lastKeys.write(KEY.halt, { ...halt, owner, message }, DAY_MS));
-  }
-
   /** Must be called when the replica has ended. A halted one stays visible until its report expires. */
   async leave(hasHalted: boolean): Promise<void> {
-    if (this.#lastWrite === null || this.refusal?.code === "DENIED") return;
+    if (!this.hasJoined) return;
     await this.#lastWrite;
+    const keys = this.#keys.forLastWords;
     const report = { ...this.#describe(), state: "halted", holds: null } as const;
-    await findRefusal(hasHalted ? this.#write(this.#lastKeys, report) : this.#lastKeys.remove(KEY.reports + this.id));
+    const farewell = hasHalted ? this.#write(keys, report) : keys.remove(KEY.reports + this.id);
+    await Promise.all([findRefusal(farewell), this.#recordProgress(keys)]);
   }
 
-  get #lastKeys(): StoreKeys {
-    const { log, name, signal } = this.#keys;
-    return new StoreKeys(log, name, signal, (request) => request({ timeoutMs: LAST_WORDS_MS }));
+  async #recordProgress(keys: StoreKeys): Promise<void> {
+    const { position } = this.#describe();
+    if (position === this.#recordedPosition) return;
+    if ((await findRefusal(recordProgress(keys, position))) === null) this.#recordedPosition = position;
   }
 
   #write(keys: StoreKeys, report: ReplicaReport): Promise<void> {

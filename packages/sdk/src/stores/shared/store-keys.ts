@@ -8,6 +8,7 @@ import type { StoredLog } from "../../logs/stored-log.ts";
 import { LOG_KEY } from "./key-names.ts";
 
 const DELETED_KEYS_MAX = 16;
+const LAST_WORDS_MS = 1_000;
 
 export const STORE_NAME_RULE: ArgumentRule = (value) =>
   typeof value === "string" && /^[\w-]{1,40}$/u.test(value) ? "" : 'a name of 1 to 40 letters, digits, "_" or "-"';
@@ -34,6 +35,11 @@ export class StoreKeys {
   /** The keys of the whole log have no prefix, like those of its default store. */
   get ofLog(): StoreKeys {
     return this.of("");
+  }
+
+  /** For a replica that ends: its requests ignore the signal, and do not wait out an outage. */
+  get forLastWords(): StoreKeys {
+    return new StoreKeys(this.log, this.name, this.signal, (request) => request({ timeoutMs: LAST_WORDS_MS }));
   }
 
   /** As in "a replica of …". */

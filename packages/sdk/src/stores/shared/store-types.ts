@@ -34,6 +34,10 @@ export interface ReplicatedStore<Command = unknown, Result = unknown> {
   /** Saves a position without changing the data. Only `seed` calls it, with one string. */
   // oxlint-disable-next-line typescript/no-explicit-any -- A store that is never seeded may have a helper of this name.
   setPosition?(position: any, ...unused: any[]): unknown;
+  /** Lets all methods work on a temporary copy until `close`. A `seed` with `replace` then leaves the store unchanged. */
+  useScratchCopy?(): unknown;
+  /** Limits the entries of one `apply`. Other work of the process can run between two batches. */
+  readonly batchEntriesMax?: number;
 }
 
 export interface ReplicateOptions {
@@ -52,6 +56,11 @@ export interface SeedOptions {
   readonly name?: string;
   /** Allows it to replace the state that the replicas have. */
   readonly replace?: boolean;
+  /**
+   * With `replace`: what becomes of the writes in the log that the store lacks. `keep` applies them to its data, and
+   * `discard` goes back to its data. If there are such writes, `seed` fails without this option.
+   */
+  readonly laterWrites?: "keep" | "discard";
   /** It waits out outages until this aborts. */
   readonly signal?: AbortSignal;
 }

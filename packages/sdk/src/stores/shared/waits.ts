@@ -20,6 +20,8 @@ const WAITS_MS = {
   reportGap: 1_000,
   reportRenewal: 30_000,
   reportLifetime: 90_000,
+  /** Replicas that report no progress for this long, although commands wait, seem to be blocked. */
+  standstill: 3_000,
   registerRetry: 10_000,
   /** A seed waits for another writer. */
   seedRetry: 1_000,

@@ -15,15 +15,15 @@
 import { crc32c, warn } from "@quorate/base";
 import { limitWait, pause } from "@quorate/client";
 import { spanOfPrefix } from "@quorate/ranges";
-import { padded, parseLineage, parsePlace, positionOfPlace } from "../../logs/entries.ts";
+import { padded, parsePlace, positionOfPlace } from "../../logs/entries.ts";
 import { isOutOfSpace, isTooLarge } from "../../logs/failures.ts";
 import type { Capture } from "../local/guarded-store.ts";
 import { recordHistory } from "../shared/history.ts";
 import { KEY } from "../shared/key-names.ts";
 import {
   chunksOf,
-  findDecisionUpTo,
   findSeed,
+  hasObeyed,
   indexOf,
   type Manifest,
   readManifest,
@@ -276,11 +276,4 @@ export class Snapshots {
     });
     await keys.persist((options) => keys.log.deleteBefore(kept, options, isCurrent));
   }
-}
-
-/** A replica may have passed an entry before it learned of a decision, or may not have reached the seed. */
-function hasObeyed(manifest: Manifest, position: string): boolean {
-  const { index } = parsePlace(position);
-  const obeyed = parseLineage(position)?.decision ?? 0;
-  return index >= indexOf(findSeed(manifest)) && obeyed === findDecisionUpTo(manifest, index);
 }
