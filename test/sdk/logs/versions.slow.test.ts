@@ -63,6 +63,36 @@ test("a replica that is too old hands over its results, halts, and resumes after
   }
 });
 
+test("a new replica halts while only a stopped one has a result, and loads it after that one's upgrade", async (t) => {
+  const { world, open, operator } = await start(t);
+  const old = await open(versioned(1));
+  await old.call("float");
+  await old.close();
+  await assert.rejects((await open(versioned(2))).barrier(PATIENT), { code: "HALTED", message: /Start one that has/u });
+  const upgraded = await open(versioned(2, old.disk, [{ kind: "other-engine" }]));
+  await world.until(async () => (await operator.status()).stores[0].snapshots.length > 0);
+  await upgraded.close();
+  const fresh = await open(versioned(2));
+  await fresh.barrier();
+  assert.deepEqual(fresh.disk.list, ["float by 1"]);
+});
+
+test("a writer that closes amid its upload does not delay the snapshot that a replica awaits", async (t) => {
+  const { world, open } = await start(t);
+  let isSaving = false;
+  async function* save() {
+    isSaving = true;
+    await world.sleep(500);
+    yield "late";
+  }
+  const closing = await open({ ...versioned(1), save }, { snapshotBytes: 1 });
+  await closing.call("float");
+  await world.until(() => isSaving);
+  await closing.close();
+  await open(versioned(2, closing.disk));
+  await (await open(versioned(2))).barrier({ timeoutMs: 10_000 });
+});
+
 test("a doubtful command that nobody has applied does not block an upgrade", async (t) => {
   const { open, warnings } = await start(t);
   const old = await open({ ...versioned(1), apply: () => assert.fail("killed") });

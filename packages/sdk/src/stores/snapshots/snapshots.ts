@@ -32,7 +32,7 @@ import {
   withDecision,
 } from "../shared/manifest.ts";
 import { findRetention } from "../shared/retention.ts";
-import { listReports } from "../shared/roster.ts";
+import { findRefusal, listReports } from "../shared/roster.ts";
 import type { StoreKeys } from "../shared/store-keys.ts";
 import { isDisputed } from "../shared/votes.ts";
 import { STALL_MS, waitMs } from "../shared/waits.ts";
@@ -130,7 +130,9 @@ export class Snapshots {
       await pause(this.#keys.log.connection.clock, waitMs("savingRenewal"), done);
       if (!done.aborted) await this.#keys.swap(KEY.saving, writer, writer, waitMs("savingLifetime"));
     }
-    await this.#keys.swap(KEY.saving, writer, null);
+    // Another replica may stand still until the next snapshot, so a writer that closes must not leave the key to expire.
+    if (this.#keys.signal.aborted) await findRefusal(this.#keys.forLastWords.swap(KEY.saving, writer, null));
+    else await this.#keys.swap(KEY.saving, writer, null);
   }
 
   async #saveAs(writer: string, source: SnapshotWriter): Promise<boolean> {

@@ -11,6 +11,7 @@ import { QuorateError } from "@quorate/base";
 import type { StoredEntry } from "../../logs/entries.ts";
 import { KEY } from "../shared/key-names.ts";
 import { indexOf, readManifest } from "../shared/manifest.ts";
+import { readProgress } from "../shared/progress.ts";
 import { findRefusal, listReports, type ReplicaReport, type Reporter } from "../shared/roster.ts";
 import { type Doubt, engineOf } from "../shared/store-versions.ts";
 import { STALL_MS, waitMs } from "../shared/waits.ts";
@@ -70,8 +71,8 @@ export class Handover {
       if (clock.nowMs() - sawUploadMs > (refusal === null ? STALL_MS : waitMs("handover")))
         throw this.#halt(entry, doubt, `Start it again after: ${keys.command("snapshot")}`);
     }
-    const others = await this.#listOthers();
-    if (!others.some((report) => report.index >= entry.index || maySupply(report, entry))) return false;
+    const mayHaveResult = (report: ReplicaReport): boolean => report.index >= entry.index || maySupply(report, entry);
+    if (!(await this.#listOthers()).some(mayHaveResult) && (await readProgress(keys)) < entry.index) return false;
     const advice = `No running replica can give it a snapshot. Start one that has applied the entry, or any with ${engineOf(entry)!}. Then start this one again`;
     throw this.#halt(entry, doubt, advice);
   }
