@@ -16,7 +16,7 @@ grow: the cost of growing from three nodes to six
     [--mebibytes N] [--value-bytes N] [--folder PATH]
 logs: appends to a log against puts
     [--rounds N] [--seconds N] [--value-bytes N] [--folder PATH]
-store: the restarts and snapshots of a replicated SQLite
+store: the transactions, restarts and snapshots of a replicated SQLite
     [--megabytes N] [--rounds N] [--folder PATH]
 window: slots a second by window and round trip
     [--value-bytes N]

@@ -6,16 +6,18 @@ import { connect, type Quorate, startTestCluster } from "quorate";
 import { Load } from "../../packages/cli/src/tools/bench/load.ts";
 import { roundToHundredths } from "../idle-cost.ts";
 import { median } from "../median.ts";
+import { measureContendedRow } from "./contended-row.ts";
 
 interface Figures {
   readonly ms: number;
 }
 
-/** Measures quorate/sqlite: its restart after a kill, and the saving and loading of its snapshot. */
+/** Measures quorate/sqlite: a contended row, its restart after a kill, and the saving and loading of its snapshot. */
 export async function measureStore(folder: string, megabytes: number, rounds: number): Promise<object> {
   await using cluster = await startTestCluster({ folder, groups: 1 });
   await using q = connect(cluster.endpoints);
   const { endpoints } = cluster;
+  const contendedRow = await measureContendedRow(endpoints, cluster.folder, rounds);
   const small = { endpoints, log: "small", file: join(cluster.folder, "small.db"), megabytes: 1 };
   const large = { endpoints, log: "large", file: join(cluster.folder, "large.db"), megabytes };
   await runReplica("fill", small);
@@ -27,6 +29,7 @@ export async function measureStore(folder: string, megabytes: number, rounds: nu
     largeMs.push((await runReplica("restart", large)).ms);
   }
   return {
+    contendedRow,
     restart: { smallMs, largeMs, ratio: roundToHundredths(median(largeMs) / median(smallMs)) },
     save: await withBystander(q, () => runReplica("save", large)),
     load: await withBystander(q, () => runReplica("load", { ...large, file: join(cluster.folder, "new.db") })),

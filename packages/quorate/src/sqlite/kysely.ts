@@ -34,6 +34,8 @@ interface BaseDialect {
   createIntrospector(kysely: unknown): { getTables(options?: unknown): Promise<{ readonly name: string }[]> };
 }
 
+/** The migrator begins with this query, which shows the name of its table. */
+const READ_RECORDS = /^select "name", "timestamp" from (".+")$/u;
 const ROLLBACK = Symbol("rollback");
 
 /**
@@ -77,7 +79,7 @@ export function kyselyDialect<Dialect extends object>(
     createAdapter: () =>
       Object.defineProperties(base.createAdapter(), {
         supportsMultipleConnections: { value: true },
-        acquireMigrationLock: onConnection((connection) => connection.begin({ isMigration: true })),
+        acquireMigrationLock: onConnection((connection) => connection.beginMigration()),
         releaseMigrationLock: onConnection((connection) => connection.endMigration()),
       }),
     createIntrospector(kysely: unknown) {
@@ -97,13 +99,25 @@ class KyselyConnection {
   #ended: Promise<void> = Promise.resolve();
   /** The transactions of a migration are savepoints. */
   #nestedCount = 0;
+  /** Set while the migrator runs. */
+  #migration: { table: string | undefined } | null = null;
 
   constructor(db: SqliteDatabase, coordinator: Coordinator) {
     this.#db = db;
     this.#coordinator = coordinator;
   }
 
-  async executeQuery({ sql, parameters }: Query): Promise<QueryResult> {
+  async executeQuery(query: Query): Promise<QueryResult> {
+    const result = await this.#execute(query);
+    if (this.#migration === null) return result;
+    const table = (this.#migration.table ??= READ_RECORDS.exec(query.sql)?.[1]);
+    const isRecord = ["insert into", "delete from"].some((verb) => query.sql.startsWith(`${verb} ${table} `));
+    if (isRecord && this.#nestedCount === 0)
+      await this.#open!.tx.exec("RELEASE quorate_recorded; SAVEPOINT quorate_recorded");
+    return result;
+  }
+
+  async #execute({ sql, parameters }: Query): Promise<QueryResult> {
     const tx = this.#open?.tx;
     if (isQuery(sql)) return { rows: withBuffers((await (tx ?? this.#db).read(sql, parameters)).rows) };
     argument.checkArguments("a query of Kysely", { sql: SQL_RULE, values: VALUES_RULE }, [sql, parameters]);
@@ -158,15 +172,30 @@ class KyselyConnection {
     await Promise.allSettled([this.#ended]);
   }
 
+  async beginMigration(): Promise<void> {
+    await this.begin({ isMigration: true });
+    this.#migration = { table: undefined };
+    await this.#open!.tx.run("SAVEPOINT quorate_recorded");
+  }
+
+  /** Kysely does not say whether a migration has failed. If one has, its statements are those after the last record. */
   async endMigration(): Promise<void> {
-    if (this.#nestedCount === 0) return this.commit();
+    const [knowsRecords, isNested] = [this.#migration?.table !== undefined, this.#nestedCount > 0];
+    this.#migration = null;
     this.#nestedCount = 0;
-    await this.rollback();
-    throw new QuorateError(
-      "REFUSED",
-      "not-applied",
-      "A migration has left a transaction open. Commit it, or roll it back.",
-    );
+    try {
+      if (isNested)
+        throw new QuorateError(
+          "REFUSED",
+          "not-applied",
+          "A migration has left a transaction open. Commit it, or roll it back.",
+        );
+      if (knowsRecords) await this.#open!.tx.run("ROLLBACK TO quorate_recorded");
+    } catch (error) {
+      await this.rollback();
+      throw error;
+    }
+    await this.commit();
   }
 }
 
