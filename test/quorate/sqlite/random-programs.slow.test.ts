@@ -4,6 +4,7 @@ import { STORE_VERSIONS } from "@quorate/sdk";
 import { sqlCommand } from "quorate/sqlite";
 import { assertCoverage, seededRandom } from "../../seeded-random.ts";
 import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { startReplicas } from "./virtual-replicas.ts";
 
 const VALUES = [
   null,
@@ -165,5 +166,71 @@ test(
       expected.every((answer) => answers.has(answer)),
       [...answers].join(),
     );
+  },
+);
+
+/** Like a function that catches every error. Returns the answers, or the error that has ended the transaction. */
+function runPlainCatching(file: string, statements, foreignKeys: boolean) {
+  using db = new DatabaseSync(file, { readBigInts: true, returnArrays: true });
+  db.exec(`PRAGMA synchronous = OFF; PRAGMA foreign_keys = ${foreignKeys}; BEGIN`);
+  const answers = [];
+  for (const [sql, values = []] of [...statements, ["COMMIT"]]) {
+    try {
+      answers.push(
+        db
+          .prepare(sql)
+          .all(...(Array.isArray(values) ? values : [values]))
+          .map((row) => row.map(narrow)),
+      );
+    } catch (error) {
+      if (sql === "COMMIT" || !db.isTransaction) return error.message;
+      answers.push(error.message);
+    }
+  }
+  return answers.slice(0, -1);
+}
+
+test(
+  "random functions that are interrupted and catch errors give the answers of plain SQLite",
+  NEEDS_SQLITE,
+  async (t) => {
+    const { replicas, open } = await startReplicas(t, SCHEMA.join(";"));
+    const file = `${storesOf(t).folder}/plain.db`;
+    runPlainCatching(
+      file,
+      SCHEMA.map((sql) => [sql]),
+      true,
+    );
+    const random = seededRandom(1);
+    const draw = () =>
+      random() < 0.2
+        ? [`${["SAVEPOINT", "ROLLBACK TO", "RELEASE"][Math.floor(3 * random())]} s`]
+        : drawStatement(random);
+    for (let round = 0; round < 150; round++) {
+      const at = round % 3;
+      if (random() < 0.1) replicas[at] = await replicas[at].close().then(() => open(replicas[at].name));
+      const statements = Array.from({ length: 8 }, draw);
+      const options = {
+        retry: false,
+        foreignKeys: random() < 0.8,
+        ...(random() < 0.3 && { idempotencyKey: `${round}` }),
+      };
+      async function work(tx) {
+        const answers = [];
+        for (const [sql, values] of statements) {
+          if (random() < 0.2) await replicas[at].run("SELECT random()");
+          answers.push(
+            await tx.run(sql, values).then(
+              ({ arrays }) => arrays,
+              ({ message }) => message,
+            ),
+          );
+        }
+        return answers;
+      }
+      const answer = await replicas[at].transaction(work, options).catch(({ message }) => message);
+      assert.deepEqual(answer, runPlainCatching(file, statements, options.foreignKeys), statements.join("; "));
+    }
+    assert.equal((await replicas[0].replica.compare()).agreeing.length, 2);
   },
 );

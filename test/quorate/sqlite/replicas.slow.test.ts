@@ -22,14 +22,16 @@ test("the manual's programs print what they say, and replicas of a seeded file a
   }
   await assert.rejects(start("music.db"), { code: "BAD_OPTION", message: /call seed/u });
 
-  const [first, seeding, appending, drizzle] = examplesOf("guide/sqlite.md");
+  const [first, seeding, appending, selling] = examplesOf("guide/sqlite.md");
+  const [drizzle, kysely] = examplesOf("guide/sqlite-orms.md");
   assert.ok(seeding.trim().split("\n").length <= 10);
-  const both = `import { sqlCommand } from "quorate/sqlite";\n${first}${appending}
+  const both = `import { sqlCommand } from "quorate/sqlite";\n${first}${appending}${selling}
     console.log((await db.read("SELECT count(*) FROM seats")).arrays);`;
   for (const [program, expected] of [
-    [both, "UNIQUE constraint failed: seats.seat\n[ { seat: 'A1' } ]\n[ [ 2 ] ]\n"],
+    [both, "UNIQUE constraint failed: seats.seat\n[ { seat: 'A1' } ]\n[ [ 3 ] ]\n"],
     [seeding, "[ { tracks: 1 } ]\n"],
-    [drizzle, "{ id: 2, name: 'Ben' }\n"],
+    [drizzle, "{ id: 1, name: 'Ann' }\n"],
+    [kysely, "[ { name: 'Ann' } ]\n"],
   ]) {
     const { code, stdout, stderr } = await runExample(folder.path, program, cluster.endpoints);
     assert.deepEqual({ code, stdout }, { code: 0, stdout: expected }, stderr);

@@ -233,3 +233,25 @@ test("each migration runs once and entirely, and keeps foreign keys whole", NEED
   assert.deepEqual(await db.migrate([...list, { name: "next", up: "DELETE FROM accounts" }]), ["next"]);
   assert.deepEqual(await notes(db), []);
 });
+
+test("a transaction goes on after its replica has loaded a snapshot", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db, other],
+    world,
+  } = await startReplicas(t, BANK, {}, { snapshotBytes: 1 });
+  const log = other.client.log("db");
+  await db.transaction(
+    async (tx) => {
+      await deposit(tx);
+      const heal = world.isolate(db.client);
+      const { index } = await log.end();
+      while ((await log.read())[0].index <= index + 1)
+        await other.run("SELECT ?", ["x".repeat(50_000)]).then(() => world.sleep(5000));
+      heal();
+      assert.equal(await balance(db), 0);
+      await deposit(tx);
+    },
+    { timeoutMs: 0 },
+  );
+  assert.deepEqual([await balance(db), await balance(other)], [2, 2]);
+});
