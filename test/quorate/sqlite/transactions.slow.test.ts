@@ -255,3 +255,37 @@ test("a transaction goes on after its replica has loaded a snapshot", NEEDS_SQLI
   );
   assert.deepEqual([await balance(db), await balance(other)], [2, 2]);
 });
+
+test("a commit without an answer has an unknown outcome, and its key settles it", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db, other],
+    world,
+    cluster,
+  } = await startReplicas(t, BANK);
+  await db.transaction(deposit);
+  const options = { idempotencyKey: "k", timeoutMs: 1000 };
+  const deafen = async () => void world.cut(cluster.nodes, db.client, { isOneWay: true });
+  await assert.rejects(
+    db.transaction((tx) => deposit(tx, deafen), options),
+    { code: "DEADLINE", outcome: "unknown" },
+  );
+  assert.deepEqual([await other.transaction(deposit, options), await balance(other)], [2, 2]);
+});
+
+test("the holder keeps its turn through a stall of all replicas", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db, other],
+    world,
+  } = await startReplicas(t, BANK);
+  let waiting;
+  async function stall() {
+    waiting = other.transaction(deposit, { retry: false });
+    await world.sleep(100);
+    for (const { client } of [db, other]) client.process.stop();
+    await world.sleep(4000);
+    other.client.process.resume();
+    await world.sleep(500);
+    db.client.process.resume();
+  }
+  assert.deepEqual([await db.transaction((tx) => deposit(tx, stall), { retry: false }), await waiting], [1, 2]);
+});

@@ -24,6 +24,8 @@ import type { SqlCommandResult, SqlTransaction, SqlTransactionOptions } from "./
 
 /** A function that hangs must not keep its turn for ever. */
 const TIMEOUT_MS = 60_000;
+/** A process cannot renew its claim during a statement, and those of migrations are often slow. */
+const MIGRATION_LEASE_MS = 15_000;
 
 export interface TransactionPlan extends SqlTransactionOptions {
   readonly isMigration?: boolean;
@@ -174,7 +176,10 @@ export class Transaction {
   async #awaitTurn(): Promise<void> {
     this.#stop.signal.throwIfAborted();
     if (!this.#mayClaim || this.hasClaim) return;
-    const turn = (this.#turn = this.#host.turns.claim(false));
+    const turn = (this.#turn = this.#host.turns.claim(
+      false,
+      this.#plan.isMigration === true ? MIGRATION_LEASE_MS : undefined,
+    ));
     try {
       await this.#request(turn.granted);
     } catch (error) {

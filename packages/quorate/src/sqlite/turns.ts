@@ -22,7 +22,7 @@ const RENEWAL_MS = LEASE_MS / 4;
 /** It changes no data. A new claim has the ticket 0. This is a stored format. */
 export interface TurnCommand {
   readonly sqlite: 2;
-  readonly claims: readonly (readonly [id: string, isShared: boolean, ticket: number])[];
+  readonly claims: readonly (readonly [id: string, isShared: boolean, ticket: number, leaseMs: number])[];
   readonly release?: string;
 }
 
@@ -38,6 +38,7 @@ export interface Turn {
 interface QueuedClaim {
   readonly isShared: boolean;
   readonly ticket: number;
+  readonly leaseMs: number;
   readonly heardAtMs: number;
 }
 
@@ -54,6 +55,8 @@ export class Turns {
   readonly #own = new Map<string, { readonly turn: Turn; grant(): void; fail(error: unknown): void }>();
   /** Releases that are on their way to the log. */
   readonly #releases = new Set<Promise<void>>();
+  #renewalDueMs = Infinity;
+  #blockedMs = 0;
   #cancelRenewal: (() => void) | null = null;
 
   constructor(clock: Clock, send: (command: TurnCommand) => Promise<unknown>) {
@@ -71,7 +74,7 @@ export class Turns {
     return this.#own.size + this.#releases.size > 0;
   }
 
-  claim(isShared: boolean): Turn {
+  claim(isShared: boolean, leaseMs: number = LEASE_MS): Turn {
     const id = randomBytes(9).toString("base64");
     let grant!: () => void;
     let fail!: (error: unknown) => void;
@@ -79,7 +82,7 @@ export class Turns {
     const turn: Turn = { id, granted, isCommitting: false, release: () => this.#release(id) };
     this.#own.set(id, { turn, grant, fail });
     const append = (): void =>
-      void this.#send({ sqlite: 2, claims: [[id, isShared, 0]] }).catch((error: unknown) => {
+      void this.#send({ sqlite: 2, claims: [[id, isShared, 0, leaseMs]] }).catch((error: unknown) => {
         // A claim that this replica has passed within a snapshot has no ticket here.
         if (hasCode(error, "RESULT_LOST") && this.#own.has(id)) append();
         else fail(error);
@@ -117,14 +120,15 @@ export class Turns {
 
   #enqueue({ claims }: TurnCommand, index: number): void {
     const isInOrder = claims.every(([id, , ticket]) => (this.#queue.get(id)?.ticket ?? 0) === ticket);
-    const heardAtMs = this.#clock.nowMs();
-    for (const [id, isShared, ticket] of claims) this.#queue.set(id, { isShared, ticket: ticket || index, heardAtMs });
+    const heardAtMs = this.#awakeMs();
+    for (const [id, isShared, ticket, leaseMs] of claims)
+      this.#queue.set(id, { isShared, ticket: ticket || index, leaseMs, heardAtMs });
     if (!isInOrder) this.#queue = new Map([...this.#queue].sort(([, a], [, b]) => a.ticket - b.ticket));
   }
 
   *#liveClaims(): Generator<[string, QueuedClaim]> {
     for (const [id, claim] of this.#queue) {
-      if (this.#own.has(id) || this.#clock.nowMs() < claim.heardAtMs + LEASE_MS) yield [id, claim];
+      if (this.#own.has(id) || this.#awakeMs() < claim.heardAtMs + claim.leaseMs) yield [id, claim];
       else this.#queue.delete(id);
     }
   }
@@ -139,12 +143,14 @@ export class Turns {
   }
 
   #scheduleRenewal(): void {
-    this.#cancelRenewal ??= this.#clock.after(RENEWAL_MS, () => {
-      this.#cancelRenewal = null;
+    if (this.#cancelRenewal !== null) return;
+    this.#renewalDueMs = this.#clock.nowMs() + RENEWAL_MS;
+    this.#cancelRenewal = this.#clock.after(RENEWAL_MS, () => {
+      this.#stopRenewal();
       this.#scheduleRenewal();
       const claims = [...this.#queue]
         .filter(([id]) => this.#own.get(id)?.turn.isCommitting === false)
-        .map(([id, { isShared, ticket }]) => [id, isShared, ticket] as const);
+        .map(([id, { isShared, ticket, leaseMs }]) => [id, isShared, ticket, leaseMs] as const);
       // Applying this entry also drops the claims that have expired.
       if (claims.length > 0) void this.#advise({ sqlite: 2, claims });
     });
@@ -159,7 +165,17 @@ export class Turns {
 
   #forget(id: string): void {
     this.#own.delete(id);
-    if (this.#own.size > 0) return;
+    if (this.#own.size === 0) this.#stopRenewal();
+  }
+
+  /** Stands still while the renewal is overdue. A slow command blocks all replicas, and must not expire their claims. */
+  #awakeMs(): number {
+    return Math.min(this.#clock.nowMs(), this.#renewalDueMs) - this.#blockedMs;
+  }
+
+  #stopRenewal(): void {
+    this.#blockedMs += Math.max(0, this.#clock.nowMs() - this.#renewalDueMs);
+    this.#renewalDueMs = Infinity;
     this.#cancelRenewal?.();
     this.#cancelRenewal = null;
   }
