@@ -252,10 +252,7 @@ export class Mistakes {
       assert.ok(refusal.detail.laterWrites <= this.#truth.length - before.list.length);
       this.#run.hit("seed is refused for later writes");
     } else if (laterWrites === "discard") {
-      const kept = await this.#client
-        .log(this.#log)
-        .read({ ...PATIENT, after: (await this.#describe()).seededAt, limit: 100 });
-      this.#truth = [...before.list, ...kept.map(({ value }) => value).filter((value) => typeof value === "number")];
+      this.#truth = [...before.list, ...(await this.#readWrites((await this.#describe()).seededAt))];
       this.#run.hit("seed goes back");
     }
     if (laterWrites !== "keep" || refusal !== null) assert.deepEqual(copy.list, before.list);
@@ -337,6 +334,12 @@ export class Mistakes {
       },
       120_000,
     );
+  }
+
+  async #readWrites(after: number): Promise<unknown[]> {
+    const page = await this.#client.log(this.#log).read({ ...PATIENT, after });
+    const writes = page.map(({ value }) => value).filter((value) => typeof value === "number");
+    return page.length === 0 ? [] : [...writes, ...(await this.#readWrites(page.at(-1).index))];
   }
 
   async #readFirst(): Promise<number> {

@@ -93,6 +93,19 @@ test("a writer that closes amid its upload does not delay the snapshot that a re
   await (await open(versioned(2))).barrier({ timeoutMs: 10_000 });
 });
 
+test("a seed does not keep a later write that its version may misread", async (t) => {
+  const q = (await startCluster(t, { nodes: 1, groups: 1 })).connect();
+  const store = versioned(1);
+  const { call } = await q.replicate("db", store);
+  await call("a");
+  const copy = structuredClone(store.disk);
+  await call("float");
+  const seed = (version: number) => q.seed("db", versioned(version, copy), { replace: true, laterWrites: "keep" });
+  await assert.rejects(seed(2), { code: "REFUSED", message: /in a process with version 1/u });
+  await seed(1);
+  assert.deepEqual(copy.list, ["a", "float by 1"]);
+});
+
 test("a doubtful command that nobody has applied does not block an upgrade", async (t) => {
   const { open, warnings } = await start(t);
   const old = await open({ ...versioned(1), apply: () => assert.fail("killed") });

@@ -85,7 +85,7 @@ export class FileKeeper {
       format: FORMAT_MAX,
       fence: FENCE,
       formatOf,
-      rehearse: (command, engine) => this.#takeOver().rehearse(command, engine),
+      rehearse: (command, engine) => blameThisReplica(() => this.#takeOver().rehearse(command, engine)),
       takeSuspicions: () => this.#takeSuspicions(),
       clearSuspicions: () => this.#file?.suspicions.clearTaken(),
     };

@@ -12,7 +12,7 @@
  * - A command that the store lacks is neither applied nor dropped, unless the caller has chosen that.
  */
 import { QuorateError, reasonOf } from "@quorate/base";
-import { LOG_START, parseLineage, type Place } from "../logs/entries.ts";
+import { LOG_START, parseLineage, type Place, type StoredEntry } from "../logs/entries.ts";
 import { withOutcome } from "../logs/failures.ts";
 import type { StoredLog } from "../logs/stored-log.ts";
 import type { GuardedStore } from "./local/guarded-store.ts";
@@ -26,6 +26,7 @@ import { listStores, register } from "./shared/retention.ts";
 import { findRefusal } from "./shared/roster.ts";
 import { StoreKeys } from "./shared/store-keys.ts";
 import type { SeedOptions } from "./shared/store-types.ts";
+import { engineOf } from "./shared/store-versions.ts";
 import { fingerprintOf, readDispute, settleDispute } from "./shared/votes.ts";
 import { waitMs } from "./shared/waits.ts";
 import type { Candidate } from "./snapshots/comparer.ts";
@@ -136,14 +137,24 @@ class Seed<Command, Result> {
     // A store that is not yet a replica must not pass for one, if this seed is never finished either.
     const own = parseLineage(store.position);
     const isReplica = own === null || own.decision === findDecisionUpTo(lineage.manifest, store.place.index);
+    const batchEntriesMax = store.versions === null ? store.batchEntriesMax : 1;
     const pacer = new Pacer(keys.log.connection.clock);
     for await (const entries of readEntries(keys, store.place, last)) {
       const commands = entries.filter((entry) => !isMarker(entry) && !lineage.isSkipped(entry));
       while (commands.length > 0) {
-        await store.apply(commands.splice(0, store.batchEntriesMax), isReplica ? lineage.at : () => own);
+        await this.#requireSameMeaning(commands[0]!);
+        await store.apply(commands.splice(0, batchEntriesMax), isReplica ? lineage.at : () => own);
         if (pacer.isDue) await pacer.yield();
       }
     }
+  }
+
+  /** Otherwise all replicas would get another result than the one that the caller has seen. */
+  async #requireSameMeaning(entry: StoredEntry): Promise<void> {
+    const doubt = this.#store.isForeign(entry) ? await this.#store.rehearse(entry) : null;
+    if (doubt === null) return;
+    const message = `seed: entry ${entry.index} may have another result in this process: ${doubt.reason}. Seed from a store that has that entry, or in a process with ${engineOf(entry)!}.`;
+    throw new QuorateError("REFUSED", "not-applied", message, { index: entry.index });
   }
 
   /** A repeated append may leave several markers. The first one counts, because the replicas wait there. */
