@@ -42,13 +42,7 @@ export function keyed(...parts: readonly (number | string)[]): number {
  * kept, and `samples` random outcomes that depend on `seed`.
  */
 export function powerLosses(disk: MemoryDisk, seed: number, samples: number): readonly PowerLoss[] {
-  const pending: UnsyncedChange[] = [];
-  disk
-    .copy(() => undefined)
-    .crash((one) => {
-      pending.push(one);
-      return 0;
-    });
+  const pending = pendingChangesOf(disk);
   for (const choices of [BEGINNINGS, MARKED]) {
     const ways = combinations(pending, choices);
     if (ways !== null) return ways;
@@ -63,6 +57,30 @@ export function powerLosses(disk: MemoryDisk, seed: number, samples: number): re
     };
   });
   return [() => 0, () => SECTOR_BYTES, ...sampled];
+}
+
+/**
+ * For writes of whole blocks, which have too many sectors to try all combinations: each sector is in turn the only one that
+ * is lost, the only one that is kept, and the one at which the write is torn.
+ */
+export function lossesAtEachSector(disk: MemoryDisk): readonly PowerLoss[] {
+  const names = pendingChangesOf(disk).map(nameOf);
+  return names.flatMap((name, place): PowerLoss[] => [
+    (one) => (nameOf(one) === name ? 0 : SECTOR_BYTES),
+    (one) => (nameOf(one) === name ? SECTOR_BYTES : 0),
+    (one) => (SECTOR_BYTES / 2) * (1 + Math.sign(place - names.indexOf(nameOf(one)))),
+  ]);
+}
+
+function pendingChangesOf(disk: MemoryDisk): readonly UnsyncedChange[] {
+  const pending: UnsyncedChange[] = [];
+  disk
+    .copy(() => undefined)
+    .crash((one) => {
+      pending.push(one);
+      return 0;
+    });
+  return pending;
 }
 
 /**

@@ -7,8 +7,9 @@ import { SNAPSHOT_DEFAULTS } from "../../../packages/log/src/store/limits.ts";
 import { openSnapshots, type Snapshots } from "../../../packages/log/src/store/snapshots.ts";
 import type { Recovery } from "../../../packages/log/src/wal/recovered.ts";
 import { recover } from "../../../packages/log/src/wal/recovery.ts";
+import { sampleRows } from "../../abridged.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
-import { keyed, powerLosses } from "../power-losses.ts";
+import { keyed, powerLosses, lossesAtEachSector } from "../power-losses.ts";
 import { Turns } from "../turns.ts";
 
 const WATCHED = 1;
@@ -163,14 +164,13 @@ interface Watch {
  * Runs a cluster. At each disk operation of one node it copies the disk, cuts the copy's power in
  * many ways, and throws if the result contradicts a claim.
  */
-function watch(syncs: boolean): Watch {
+function watch(syncs: boolean, walLimits = {}): Watch {
   const cluster = new MemoryCluster({
     seed: 3,
     leaseMs: 50,
     syncs,
     limits: { checkpointEntries: 12, batchBytesMax: 1_024, commandBytesMax: 1_024, batchCommandsMax: 4 },
-    // With small sectors, a write has few enough outcomes to try them all.
-    walLimits: { physicalSectorBytes: 512, segmentBytes: 8 * 1024, unitBytesMax: 8 * 1024, sealMs: 20 },
+    walLimits: { segmentBytes: 8 * 1024, unitBytesMax: 8 * 1024, sealMs: 20, ...walLimits },
   });
   const claims = new Claims();
   const node = cluster.node(WATCHED);
@@ -178,7 +178,8 @@ function watch(syncs: boolean): Watch {
   let ways = 0;
   const look = (what: string): void => {
     operations += 1;
-    for (const [way, decide] of powerLosses(node.disk, operations, SAMPLES).entries()) {
+    const losses = [...powerLosses(node.disk, operations, SAMPLES), ...sampleRows(lossesAtEachSector(node.disk), 4)];
+    for (const [way, decide] of losses.entries()) {
       const story = `operation ${operations} (${what}), way ${way}`;
       implies(recovered(node.disk, decide, story), claims, story);
       ways += 1;
@@ -212,14 +213,18 @@ function watch(syncs: boolean): Watch {
   return { claims, operations, ways, checkpointTo: node.replica?.status().checkpointTo ?? 0 };
 }
 
-test("at every operation that a node issues to its disk, whatever a power loss leaves implies every message that had left (M1)", () => {
-  const { claims, operations, ways, checkpointTo } = watch(true);
-  assert.ok(operations > 150 && ways > 3_000, `${operations} operations, ${ways} ways`);
-  assert.ok(claims.votes.size > 20, `${claims.votes.size} votes were spoken for`);
-  assert.ok(claims.promised > 0 && claims.unit > 50 && claims.leaseMs > 0 && claims.identity === "formed");
-  assert.ok(checkpointTo > 50, `the last checkpoint covers slot ${checkpointTo}`);
-});
+for (const { sectors, walLimits } of [
+  { sectors: "default", walLimits: {} },
+  { sectors: "small", walLimits: { physicalSectorBytes: 512 } },
+])
+  test(`at every operation that a node issues to its disk, whatever a power loss leaves implies every message that had left (M1), with ${sectors} sectors`, () => {
+    const { claims, operations, ways, checkpointTo } = watch(true, walLimits);
+    assert.ok(operations > 150 && ways > 3_000, `${operations} operations, ${ways} ways`);
+    assert.ok(claims.votes.size > 20, `${claims.votes.size} votes were spoken for`);
+    assert.ok(claims.promised > 0 && claims.unit > 50 && claims.leaseMs > 0 && claims.identity === "formed");
+    assert.ok(checkpointTo > 50, `the last checkpoint covers slot ${checkpointTo}`);
+  });
 
 test("on a disk whose sync does nothing, the same finds a message that the disk does not imply", () => {
-  assert.throws(() => watch(false), /told|spoken|granted|identity|synced cannot be read/);
+  assert.throws(() => watch(false, { physicalSectorBytes: 512 }), /told|spoken|granted|identity|synced cannot be read/);
 });
