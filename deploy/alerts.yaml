@@ -30,7 +30,7 @@ groups:
       - alert: QuorateDiskIsFull
         expr: quorate_disk_full == 1
         annotations:
-          summary: The node refuses writes until its disk has space.
+          summary: The node refuses writes until its disk has space. "quorate status" says how much is missing.
       - alert: QuorateDiskHasDamage
         expr: quorate_damaged_blocks_total > 0
         annotations:

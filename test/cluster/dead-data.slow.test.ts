@@ -117,7 +117,7 @@ test("a delete with a limit takes more large values than one command may read", 
 
 for (const { groups, diskBytes } of [
   { groups: 4, diskBytes: 2_048 * KIB },
-  { groups: 1, diskBytes: 1_900 * KIB },
+  { groups: 1, diskBytes: 1_800 * KIB },
 ])
   test(`a disk that ${groups} groups have filled takes writes again once half of the data is deleted`, async (t) => {
     const { world, node, q } = await start(t, 256 * KIB, { groups });
@@ -135,7 +135,6 @@ for (const { groups, diskBytes } of [
       [count, refusals] = (await put(count)) ? [count + 1, 0] : [count, refusals + 1];
       if (refusals > 0) await world.sleep(5_000);
     }
-    // What is left of the log has only a few dozen blocks, so the deletes must share them.
-    await Promise.all(Array.from({ length: Math.ceil(count / 2) }, (_, index) => tenant(index).delete("key")));
+    for (let index = 0; index < count / 2; index++) await tenant(index).delete("key");
     for (let index = 0; index < count / 4; index++) await world.until(() => put(index), 35_000);
   });

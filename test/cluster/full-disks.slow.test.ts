@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { adviseOnFullDisk } from "@quorate/client";
 import { callEffects, freezeGroups, listEffects } from "@quorate/cluster";
 import { inboxes, sales } from "./rooms/shop.ts";
 import { blobs, keysIn } from "./transactions/accounts.ts";
 import { startCluster, type VirtualCluster } from "./virtual-cluster.ts";
 
-/** A full disk leaves half a segment to deletes, and each write takes 4 KiB of it. */
-const SEGMENT_BYTES = 768 * 1024;
+const SEGMENT_BYTES = 256 * 1024;
 const TEXT = "x".repeat(20_000);
 
 const codeOf = (call: Promise<unknown>): Promise<string> =>
@@ -19,7 +19,6 @@ async function start(t: TestContext) {
   const cluster = await startCluster(t, {
     machines: [blobs, sales, inboxes],
     groups: 3,
-    limits: { segmentBytes: SEGMENT_BYTES },
     limitMs: 600_000,
   });
   const q = cluster.connect();
@@ -118,11 +117,36 @@ test("deleting the data of one group makes space for another", async (t) => {
   await rooms[0]!.call(TEXT);
 });
 
-test("no write fails while a full leader delays its handover because one follower has little space", async (t) => {
+test("a full leader hands over without a failed write or a lost lock, although one follower has little space", async (t) => {
   const { cluster, q } = await start(t);
   const leader = await cluster.leader();
   const follower = cluster.nodes.find((node) => node !== leader)!;
+  const held = await cluster.connect({ sessionTtlMs: 2_000 }).lock.acquire("job");
   leader.disk.fill({ freeBytes: 0, copiesOnWrite: false });
   follower.disk.fill({ freeBytes: 2 * SEGMENT_BYTES, copiesOnWrite: false });
   for (let key = 0; (await cluster.leader()) === leader; key++) await q.kv.put(`key ${key}`, TEXT);
+  await cluster.world.sleep(3_000);
+  assert.equal(held.state, "held");
+});
+
+test("if another program has taken the space for checkpoints, the status asks for enough space, and not for deletes", async (t) => {
+  const { cluster, world, q } = await start(t);
+  for (let key = 0; key < 40; key++) await q.kv.put(`old ${key}`, TEXT);
+  await fill(cluster);
+  for (const { assembled, disk } of cluster.nodes) {
+    assert.match(adviseOnFullDisk(assembled.status()), /^add \d+ KiB of free space/u);
+    disk.memory.bytesMax += assembled.status().diskBytesToAdd;
+  }
+  await world.until(() => cluster.nodes.every((node) => !node.isDiskFull), 10_000);
+  await cluster.connect().kv.put("new", TEXT);
+});
+
+test("a node that is down does not count as one with space", async (t) => {
+  const { cluster, world } = await start(t);
+  const [down, small] = cluster.others(await cluster.leader());
+  down.kill();
+  await world.sleep(3_000);
+  await fill(cluster, 2, (id) => (id === small.id ? 4 * SEGMENT_BYTES : Infinity));
+  await world.sleep(10_000);
+  assert.match(adviseOnFullDisk(small.assembled.status()), /^delete \d+ KiB/u);
 });

@@ -78,12 +78,13 @@ test("if not even a session can be stored, a new client reads DISK_FULL", async 
   assert.equal(await codeOf(cluster.connect().kv.delete("key", { timeoutMs: 2_000 })), "DISK_FULL");
 });
 
-test("when data fills all disks, the leader stays, says so, and takes deletes until writes resume", async (context) => {
+test("when data fills all disks, leaders and locks stay, and deletes are taken until writes resume", async (context) => {
   const cluster = await startOnDisks(context, 6 * MIB);
   const q = cluster.connect();
   const room = q.keyed(notes).at("a");
   await room.call("some text");
   for (const key of ["a", "z"]) await q.keyspace("files").put(key, "1");
+  const held = await q.lock.acquire("job");
   const codes = new Set<string>();
   let keys = 0;
   // A checkpoint may free some segments after the first refusals.
@@ -96,12 +97,11 @@ test("when data fills all disks, the leader stays, says so, and takes deletes un
   assert.deepEqual([...codes], ["", "DISK_FULL"]);
   const ballots = (): number[] => cluster.nodes.map((node) => node.replica()!.state().ballot);
   const before = ballots();
-  await cluster.world.sleep(10_000);
-  const chosenTo = (): number => cluster.nodes[0]!.replica()!.state().chosenTo;
-  const chosenAtRest = chosenTo();
-  await cluster.world.sleep(20_000);
+  await cluster.world.sleep(30_000);
   assert.deepEqual(ballots(), before, "the leadership stays");
-  assert.equal(chosenTo(), chosenAtRest, "idle nodes leave the rest of the log to deletes");
+  assert.equal(held.state, "held");
+  await held.release();
+  assert.deepEqual((await q.lock.list({ prefix: "job" })).locks, []);
 
   const operator = cluster.connect();
   assert.equal(await codeOf(operator.kv.put("small", "1")), "DISK_FULL");

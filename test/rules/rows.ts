@@ -30,16 +30,6 @@ export const ROWS: readonly Removal[] = [
     "one?.chain ?? []",
     "one ?? []",
   ]),
-  removal(54, "a growing group uses up the reserve", "test/log/rows/reserve.test.ts", [
-    "log/src/store/reserves.ts",
-    "Math.max(replacedBytes, fitsBytes)",
-    "Math.max(spaceBytes, fitsBytes)",
-  ]),
-  removal(54, "the log takes the space that a failed checkpoint needs", DEAD_DATA, [
-    "log/src/store/reserves.ts",
-    "if (bytes > 0) this.#neededBytes",
-    "if (bytes < 0) this.#neededBytes",
-  ]),
   removal(54, "dead data is no reason for a checkpoint", DEAD_DATA, [
     "log/src/host/upkeep/plan.ts",
     "storedBytes > factor * liveBytes",

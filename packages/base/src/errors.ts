@@ -242,8 +242,8 @@ const MEANINGS: { readonly [C in Code]: Explanation } = {
     "Call again later, with fewer requests at the same time. If results wait to be released, release them first.",
   ],
   DISK_FULL: [
-    "The node's disk has no space for more log.",
-    "Free space on that disk, or delete data. The node then accepts writes again by itself. Reads always work.",
+    "Too few nodes have disk space for more data.",
+    "`quorate status` says how much data to delete, or space to add. Writes then resume by themselves. Reads always work.",
   ],
   MEMORY_FULL: [
     "The command needs memory, and the memory of a node is full. Or it would read too much from disk at once.",

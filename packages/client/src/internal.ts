@@ -29,3 +29,4 @@ export { type Place, RequestQueue } from "./requests/request-queue.ts";
 export { createHostedClient } from "./client.ts";
 export { createMainCaller } from "./client-core.ts";
 export type { FollowPage } from "./client-options.ts";
+export { adviseOnFullDisk } from "./connections/full-disk-advice.ts";

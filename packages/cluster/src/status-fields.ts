@@ -1,6 +1,6 @@
 import { nameNodes, RELEASE } from "@quorate/base";
 import type { ReplicaReport, StatusFields } from "@quorate/client";
-import type { Host, HostStatus, PendingUpgrade, Replica } from "@quorate/log";
+import { type Host, type HostStatus, type PendingUpgrade, type Replica } from "@quorate/log";
 import type { SupportedMachine } from "@quorate/machine";
 import { findGroupsLackingVoters } from "@quorate/placement";
 import { joinNodeIds } from "@quorate/sdk";
@@ -37,6 +37,7 @@ export function statusFields(
     logDiskBytes: hostStatus?.walBytes ?? 0,
     ...dataFields(hostStatus?.data),
     diskFull: hostStatus?.diskFull === true ? 1 : 0,
+    ...shortageFields(hostStatus?.diskShortage),
     ...(hostStatus?.groupsPausedForMemory === undefined
       ? {}
       : { groupsPausedForMemory: hostStatus.groupsPausedForMemory }),
@@ -104,4 +105,12 @@ function supportedVersions({ name, versionMin, versionMax }: SupportedMachine): 
 function describeUpgrade({ versions, lacking }: PendingUpgrade): string {
   if (lacking.length === 0) return `${versions} can be activated`;
   return `${versions} waits for ${nameNodes(lacking)} to run a release that supports it`;
+}
+
+function shortageFields(
+  shortage: HostStatus["diskShortage"],
+): Pick<ReplicaReport, "diskBytesToAdd" | "diskBytesToDelete"> {
+  if (shortage === undefined) return {};
+  const { bytesToAdd, bytesToDelete } = shortage;
+  return { diskBytesToAdd: bytesToAdd, ...(bytesToDelete === null ? {} : { diskBytesToDelete: bytesToDelete }) };
 }

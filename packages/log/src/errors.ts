@@ -89,7 +89,7 @@ export function writesPaused(group: number, request: RequestId): QuorateError {
   return new QuorateError(
     "DISK_FULL",
     "not-applied",
-    `group ${group} refuses writes, because its disk has no space for another log segment. Free some disk space, or delete data; writes resume by themselves`,
+    `group ${group} refuses writes, because too few of its nodes have disk space. "quorate status" says how much data to delete, or space to add; writes then resume by themselves`,
     { group },
     request,
   );

@@ -1,3 +1,4 @@
+import { adviseOnFullDisk } from "@quorate/client";
 import type { ReplicaReport } from "@quorate/sdk/browser";
 import { parseNodeIds } from "@quorate/sdk";
 import type { ObservedCluster } from "./observed.ts";
@@ -88,8 +89,7 @@ function adviceFor(
 
 function findProblems(id: number, report: Readonly<Record<string, string | number | undefined>>): readonly string[] {
   const problems: string[] = [];
-  if (report["diskFull"] === 1)
-    problems.push(`Node ${id}: the disk is full. Free some space; writes resume by themselves.`);
+  if (report["diskFull"] === 1) problems.push(`Node ${id}: the disk is full: ${adviseOnFullDisk(report)}.`);
   if (report["diskStalled"] === 1) problems.push(`Node ${id}: the disk completes no writes. Check or replace it.`);
   if (report["avoidsLeading"]) problems.push(`Node ${id} avoids leading, because ${report["avoidsLeading"]}.`);
   if (report["memory"] === "low") problems.push(`Node ${id}: memory is running low.`);

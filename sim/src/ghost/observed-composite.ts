@@ -140,6 +140,10 @@ export class ObservedComposite implements Required<Composite> {
     return this.inner.freesSpace?.(request, machine, command) ?? false;
   }
 
+  weighReducers(): number {
+    return this.inner.weighReducers?.() ?? 0;
+  }
+
   listHistories(): readonly MachineHistory[] {
     return this.inner.listHistories?.() ?? [];
   }

@@ -429,9 +429,10 @@ test("the shared reserve lets checkpoints succeed on a full disk", () => {
   const cluster = new ColdCluster({ nodes: 1 });
   const { disk } = cluster.node(1);
   assert.ok(disk.paths().includes("snapshot/shared.space"));
-  disk.bytesMax = disk.bytesUsed;
   for (const index of [1, 2, 3]) {
+    disk.bytesMax = Infinity;
     cluster.put(index, "changed");
+    disk.bytesMax = disk.bytesUsed;
     const replica = cluster.keyed.get(1)!;
     const { appliedTo, revision } = replica.state();
     replica.snapshot(0, 0, revision, () => undefined);

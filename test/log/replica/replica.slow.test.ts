@@ -270,7 +270,7 @@ describe("a replicated log of three nodes", () => {
     const cluster = started({ nodes: 1, walLimits: { segmentBytes: 512 * 1024 } });
     const client = cluster.client().open();
     const { disk } = cluster.node(1);
-    disk.bytesMax = disk.bytesUsed;
+    disk.bytesMax = disk.bytesUsed + 1024 * 1024;
     const long = "x".repeat(30_000);
     const outcomes = Array.from({ length: 120 }, () => {
       cluster.time.run(5);

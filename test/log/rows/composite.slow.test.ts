@@ -73,7 +73,7 @@ class ColdReplica {
   checkpoint(hasSpareMemory = false, meanwhile = (): unknown => undefined): void {
     const capture = this.#store.capture(head(++this.#slot), hasSpareMemory);
     meanwhile();
-    this.folder.turns.finish((done) => capture.save({ isStopping: false, isDiskFull: false, check() {} }, done));
+    this.folder.turns.finish((done) => capture.save({ isStopping: false, check() {} }, done));
   }
 
   detach(): void {

@@ -107,7 +107,7 @@ export class Tables {
     };
     return (isStopping: boolean, done: (error: QuorateError | null) => void): void => {
       const base = this.files?.snapshot ?? null;
-      const rows = { tables, base, isStopping, isDiskFull: false, onSaved };
+      const rows = { tables, base, isStopping, onSaved };
       this.folder.snapshots.write(head(slot), Object.assign(new TextImage(slot, 20), { rows }), done);
     };
   }

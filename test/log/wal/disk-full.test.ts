@@ -112,6 +112,8 @@ test("a full log tries again to create a segment after it has removed one of ano
     limits: SMALL,
     spares: [],
     numberLast: 1,
+    usedCount: 1,
+    mayGrow: () => true,
     onReady: () => undefined,
     onFailed: (error) => assert.fail(error),
   });
@@ -144,4 +146,26 @@ test("an entry that no segment can take is refused at once", () => {
   const log = new Process();
   assert.throws(() => log.write(1, accepted(1, B1, "x".repeat(SMALL.segmentBytes))), { code: "TOO_LARGE" });
   assert.equal(log.write(1, accepted(1, B1)), 1);
+});
+
+test("a rationed log gives back its reused segments, and grows only to record a trim", () => {
+  const log = new Process();
+  const { wal } = log.opened;
+  const countSegments = (): number => (log.turns.run(), wal.bytes / SMALL.segmentBytes);
+  for (let slot = 1; slot <= 40; slot++) log.write(1, accepted(slot, B1, "f".repeat(700)));
+  wal.group(1).trim(40, FORMED);
+  assert.ok(countSegments() > 3);
+  while (countSegments() > 3) wal.allowGrowth(false);
+
+  let slot = 40;
+  while (log.write(1, accepted(slot + 1, B1, "f".repeat(700))) > 0) slot++;
+  let ballot = B2;
+  while (log.write(2, promised(ballot)) > 0) ballot += 1_024;
+  assert.deepEqual([countSegments(), wal.isDiskFull, wal.hasFailedWrite], [3, true, false]);
+
+  wal.group(1).trim(slot, FORMED);
+  log.turns.run();
+  assert.equal(wal.isDiskFull, false);
+  const { groups, faults } = log.crash(LOSE_ALL).opened;
+  assert.deepEqual([groups.get(1).durable.base, groups.get(2).durable.promised, faults], [slot, ballot, []]);
 });

@@ -35,6 +35,7 @@ function setUp({ sectors = 15, spares = 2, isDiskFull = false } = {}) {
   const supply = {
     spares,
     isDiskFull,
+    demand: () => undefined,
     nextSegment(mayUseReserve) {
       if (supply.spares < (mayUseReserve ? 1 : 2)) return null;
       supply.spares--;

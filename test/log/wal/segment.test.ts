@@ -16,6 +16,8 @@ function setUp(spares = 1) {
     limits: SMALL,
     spares: Array.from({ length: spares }, () => ({})),
     numberLast: 8,
+    usedCount: 2,
+    mayGrow: () => true,
     isDamaged: () => false,
     onReady: () => events.push(supply.isDiskFull ? "full" : "ready"),
     onFailed: () => events.push("failed"),

@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/base";
-import { type Client, LEFT_BEHIND } from "@quorate/client";
+import { adviseOnFullDisk, type Client, LEFT_BEHIND } from "@quorate/client";
 import { isLeftBehind, NodeAccess, requireOneCluster } from "@quorate/cluster";
 import type { Command } from "commander";
 
@@ -236,18 +236,22 @@ function unresolvedPeersIn(answers: readonly NodeAnswer[]): readonly string[] {
 }
 
 function diskProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
-  return answers.flatMap(({ node, diskFull, diskStalled, checkpointError = "", damagedPlaces = 0, damage }) => [
-    ...(diskFull === 1 ? [`the disk of node ${node} is full: free some space, or delete data`] : []),
-    ...(diskStalled === 1
-      ? [`the disk of node ${node} has completed no write for more than 5 s, so its groups lack a copy. Check the disk`]
-      : []),
-    ...(checkpointError === "" ? [] : [`node ${node} cannot save a checkpoint: ${checkpointError}`]),
-    ...(damagedPlaces === 0
-      ? []
-      : [
-          `node ${node} has found damage since its start (places: ${damagedPlaces}), first in ${damage}. Check its disk`,
-        ]),
-  ]);
+  return answers.flatMap(
+    ({ node, diskFull, diskStalled, checkpointError = "", damagedPlaces = 0, damage, ...rest }) => [
+      ...(diskFull === 1 ? [`the disk of node ${node} is full: ${adviseOnFullDisk(rest)}`] : []),
+      ...(diskStalled === 1
+        ? [
+            `the disk of node ${node} has completed no write for more than 5 s, so its groups lack a copy. Check the disk`,
+          ]
+        : []),
+      ...(checkpointError === "" ? [] : [`node ${node} cannot save a checkpoint: ${checkpointError}`]),
+      ...(damagedPlaces === 0
+        ? []
+        : [
+            `node ${node} has found damage since its start (places: ${damagedPlaces}), first in ${damage}. Check its disk`,
+          ]),
+    ],
+  );
 }
 
 function slowNodesIn(answers: readonly NodeAnswer[]): readonly string[] {

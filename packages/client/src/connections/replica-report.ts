@@ -34,6 +34,10 @@ export interface ReplicaReport {
   readonly checkpointBytes?: number;
   /** 1 while writes wait for disk space; else 0. */
   readonly diskFull: number;
+  /** While the disk is full: this much more free space ends that. */
+  readonly diskBytesToAdd?: number;
+  /** So does deleting this much data; 0 if checkpoints are about to free enough. Absent if deletes may not help. */
+  readonly diskBytesToDelete?: number;
   /** 1 if the disk has work, and has completed no write for 5 s; otherwise absent. */
   readonly diskStalled?: number;
   /** Why the node leaves leading to its peers; absent if it does not. */

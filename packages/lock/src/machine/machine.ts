@@ -135,6 +135,11 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     this.#audit = [...state.audit];
   }
 
+  /** Sessions outlive a full disk, so a refused release would leave its lock held. */
+  freesSpace({ kind }: LockCommand): boolean {
+    return kind !== "acquire" && kind !== "proclaim";
+  }
+
   apply(command: LockCommand, at: At): LockResult {
     switch (command.kind) {
       case "acquire":

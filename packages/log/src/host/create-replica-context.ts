@@ -58,7 +58,7 @@ export function createReplicaContext(
     isStopping: () => options.isStopping?.() === true,
     mayRegainVotes: options.mayRegainVotes,
     queuedBytes: (node) => transport.queuedBytes(node),
-    isDiskFull: () => wal.isDiskFull,
+    isDiskFull: () => context.space.isFull,
     isLogNearlyFull: () => wal.isNearlyFull,
     hasWriteBacklog: () => wal.hasWriteBacklog,
     directory,
@@ -88,7 +88,7 @@ function createRetention(
     logBytes: () => wal.bytes,
     store,
     totalSnapshotBytes: context.wholeSnapshotBytes,
-    isDiskFull: () => wal.isDiskFull || context.space.isLogTooLong,
+    isDiskFull: () => wal.isDiskFull || context.space.isFull || context.space.account.needsCheckpoints,
     awaitedMembers: () => (context.pressure().mayHoldEntries && !wal.hasDamagedSegment ? otherMembers() : []),
   });
 }

@@ -190,6 +190,7 @@ export class DataFolder {
       mayRetry: (): boolean => this.#onClosed === null && !this.#isClaimLost,
       onFailed: this.#onFailed,
       scheduleWrite: this.#scheduleWrite,
+      isRationed: true,
     };
     openWal(options, (error, log) => {
       if (error === null) this.#log = log;

@@ -71,7 +71,7 @@ export class Groups {
 
   constructor(context: GroupsContext) {
     this.#context = context;
-    this.#checkpointQueue = new CheckpointQueue(context.wakeGroup, () => context.folder.log.wal.isDiskFull);
+    this.#checkpointQueue = new CheckpointQueue(context.wakeGroup, () => context.space.isTight);
     context.folder.rulings.onDurable = context.wakeGroup;
     this.#leaving = new LeavingGroups({ ...context, isEnded: () => context.stopError() !== null });
   }

@@ -47,6 +47,11 @@ export interface HostStatus {
   /** Bytes that the log takes on disk, without preallocated space. */
   readonly walBytesWritten: number;
   readonly diskFull: boolean;
+  /**
+   * Present while the disk is full. Either of the two ends that. `bytesToDelete` is null if the node lacks the space to
+   * drop deleted data, and 0 if its checkpoints are about to free enough.
+   */
+  readonly diskShortage?: { readonly bytesToDelete: number | null; readonly bytesToAdd: number };
   /** Whether a replica has records that are not durable yet, although the disk has space. */
   readonly waitsForDisk?: boolean;
   /** The sum of the notable delays of the host's timer, during which the event loop was busy or did not run. */

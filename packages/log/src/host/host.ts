@@ -22,6 +22,9 @@ import { type Clock, QuorateError } from "@quorate/base";
 import type { Composite } from "@quorate/machine";
 import { InvariantError, must, type Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
+import { MeteredDisk } from "../disk/metered-disk.ts";
+import { SNAPSHOT_FOLDER } from "../format/snapshot-format.ts";
+import { WAL_FOLDER } from "../wal/format.ts";
 import { RetryingDisk } from "../disk/retrying-disk.ts";
 import { assertionFailed, closed, oldCopy } from "../errors.ts";
 import { CallbackQueue } from "../replica/context/callback-queue.ts";
@@ -86,6 +89,7 @@ class RunningHost implements Host {
   readonly #counters = new Counters();
   readonly #directory: PeerDirectory;
   readonly #pendingGroups = new PendingGroups();
+  readonly #meter: MeteredDisk;
   readonly #disk: RetryingDisk;
   readonly #folder: DataFolder;
   /** `null` until the data folder is open. */
@@ -101,7 +105,8 @@ class RunningHost implements Host {
   #hasGroupsToOpen = false;
 
   constructor(given: HostOptions) {
-    this.#disk = new RetryingDisk(given.disk, given.clock);
+    this.#meter = new MeteredDisk(given.disk, [WAL_FOLDER, SNAPSHOT_FOLDER]);
+    this.#disk = new RetryingDisk(this.#meter, given.clock);
     const options = { ...given, disk: this.#disk };
     this.#options = options;
     this.#clock = options.clock;
@@ -154,7 +159,8 @@ class RunningHost implements Host {
       walUnit: wal?.unit ?? 0,
       walBytes: wal?.bytes ?? 0,
       walBytesWritten: wal?.bytesWritten ?? 0,
-      diskFull: wal?.isDiskFull ?? false,
+      diskFull: this.#isDiskFull(),
+      ...(parts?.space.isFull === true ? { diskShortage: parts.space.shortage } : {}),
       waitsForDisk: !this.#isDiskFull() && [...this.#replicas()].some((one) => one.waitsForDisk),
       pausedMs: this.#schedule.alarm.pausedMs,
       longestPauseMs: this.#schedule.alarm.findLongestPauseMs(nowMs),
@@ -258,6 +264,7 @@ class RunningHost implements Host {
   #createParts(folder: OpenedFolder): HostParts {
     return createHostParts(folder, {
       options: this.#options,
+      meter: this.#meter,
       life: this.#life,
       schedule: this.#schedule,
       pendingGroups: this.#pendingGroups,
@@ -287,16 +294,11 @@ class RunningHost implements Host {
     this.#schedule.wake();
   };
 
-  #checkSpace({ space, upkeep, folder }: HostParts): void {
+  #checkSpace({ space, upkeep }: HostParts): void {
     this.#hasSpaceChanged = false;
     space.reschedule();
     upkeep.noteSpace();
-    if (this.#isSpaceUnannounced(space, folder)) this.#mustAnnounce = true;
-  }
-
-  #isSpaceUnannounced(space: DiskSpace, { log: { wal } }: OpenedFolder): boolean {
-    const { diskFull, diskLow = false, logExhausted = false } = this.#directory.ownAnnouncement;
-    return diskFull !== wal.isDiskFull || diskLow !== space.isLow || logExhausted !== wal.isExhausted;
+    if (!space.isAnnouncedIn(this.#directory.ownAnnouncement)) this.#mustAnnounce = true;
   }
 
   #checkMemory(nowMs: number): void {
@@ -335,6 +337,7 @@ class RunningHost implements Host {
   #work(parts: HostParts, nowMs: number): void {
     const { nodeWatch } = parts;
     const stalledMs = this.#schedule.measureStall(nowMs);
+    if (nowMs >= parts.space.outdatedMs) parts.space.rebalance(nowMs);
     if (this.#hasSpaceChanged) this.#checkSpace(parts);
     if (nowMs >= this.#nextMemoryCheckMs) this.#checkMemory(nowMs);
     for (const part of parts.dueParts) if (nowMs >= part.dueMs && this.#state === "running") part.turn(nowMs);
@@ -353,10 +356,8 @@ class RunningHost implements Host {
   }
 
   /** Asks what production never asks, so that a simulation shows a lost wake-up as a failure, and not as a delay. */
-  #assertNothingSkipped({ groups, folder, waves }: HostParts, nowMs: number): void {
-    const { diskFull, logExhausted = false } = this.#directory.ownAnnouncement;
-    const { wal } = folder.log;
-    const isAnnounced = diskFull === wal.isDiskFull && logExhausted === wal.isExhausted;
+  #assertNothingSkipped({ groups, space, waves }: HostParts, nowMs: number): void {
+    const isAnnounced = space.isAnnouncedIn(this.#directory.ownAnnouncement);
     must(isAnnounced || this.#hasSpaceChanged, "the log reports each change of its space");
     for (const [group, replica] of groups.replicas)
       if (waves.dueMs === Infinity && !this.#schedule.visitsSoon(group, nowMs))
@@ -412,8 +413,7 @@ class RunningHost implements Host {
     const hasChanged = this.#directory.setOwnAnnouncement({
       ...createAnnouncement(this.#pendingGroups.machines, limits, walLimits, this.#isDiskFull(), this.#isMemoryFull),
       calmHeartbeatMs: calmHeartbeatMsOf(protocol),
-      ...(this.#parts!.space.isLow ? { diskLow: true } : {}),
-      ...(this.#parts!.folder.log.wal.isExhausted ? { logExhausted: true } : {}),
+      ...this.#parts!.space.flags,
       ...(nodeJs === undefined ? {} : { nodeJs }),
       ...(number === 0 ? {} : { timeline: { number, id, isOpen } }),
       ...(this.#parts!.formation.isSettled ? { clusterId: this.#parts!.fence.clusterId } : {}),
@@ -425,7 +425,7 @@ class RunningHost implements Host {
   }
 
   #isDiskFull(): boolean {
-    return this.#folder.log?.wal.isDiskFull ?? false;
+    return this.#parts?.space.isFull ?? false;
   }
 
   #sender(): Sender {
@@ -527,6 +527,7 @@ interface HostParts extends SnapshotTransfers {
 /** What the parts need from their host. */
 interface HostPartsContext {
   readonly options: HostOptions;
+  readonly meter: MeteredDisk;
   readonly life: number;
   readonly schedule: TurnSchedule;
   readonly pendingGroups: PendingGroups;
@@ -550,11 +551,11 @@ interface HostPartsContext {
 /** Creates the parts of a host and connects them. */
 function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostParts {
   const { options, schedule, pendingGroups, stopError } = context;
-  const { wal } = folder.log;
+  const [{ wal }, { snapshots }] = [folder.log, folder];
   const wakeForSlot = (group: number): void => schedule.wakeForSlot(group);
   const waves = new Waves(wal, wakeForSlot, () => schedule.wakeAfterTick());
   const replicas = (): Iterable<GroupReplica> => groups.replicas.values();
-  const space: DiskSpace = new DiskSpace(options, wal, replicas, context.noteSpace);
+  const space: DiskSpace = new DiskSpace({ ...context, wal, snapshots, replicas: () => groups.replicas });
   const blocks = new BlockReader(options.disk, options.clock, options.blockReadsMax ?? 2, options.openRowFilesMax);
   const shared = {
     waves,

@@ -110,6 +110,11 @@ export class GroupReplica implements Replica {
     return this.#refusal === null ? (this.#parts.applier.composite.listHistories?.() ?? []) : [];
   }
 
+  /** Whether its last checkpoint has found no disk space. */
+  get lacksCheckpointSpace(): boolean {
+    return this.isServing && this.#parts.checkpoints.error?.code === "DISK_FULL";
+  }
+
   get store(): GroupStore {
     return this.#context.store;
   }
@@ -378,7 +383,8 @@ export class GroupReplica implements Replica {
 
   /** Notes that a peer offers or sends a snapshot of this size. Returns whether this replica may take it now. */
   hearSnapshot(bytes: number): boolean {
-    return !this.isInstalling && this.#parts.memoryPause.hearSnapshot(bytes);
+    const { shortcut, memoryPause } = this.#parts;
+    return !this.isInstalling && shortcut.hearSnapshot(bytes) && memoryPause.allowsSnapshot(bytes);
   }
 
   /** Installs a snapshot that was received completely and is durable on this disk. */

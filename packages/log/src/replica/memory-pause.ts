@@ -5,11 +5,9 @@ import type { Checkpoints } from "./checkpoints/checkpoints.ts";
 import type { ReplicaContext } from "./context/replica-context.ts";
 import type { EngineView } from "./engine/engine-view.ts";
 import { findNeededFullMember } from "./requests/full-memory.ts";
+import type { Shortcut } from "./shortcut.ts";
 
 const HANDOVER_RETRY_MS = 1_000;
-/** Each request makes the leader write a snapshot. So the pause between two grows with its size. */
-const ASK_MS_MIN = 5_000;
-const ASKED_BYTES_PER_MS = 4 << 10;
 /** The old and the new state are in memory together, so the new one may have only this share of the old one's size. */
 const SNAPSHOT_SHARE_MAX = 1 / 4;
 
@@ -21,6 +19,7 @@ export interface MemoryPauseParts {
   readonly applier: Applier;
   readonly queue: ApplyQueue;
   readonly checkpoints: Checkpoints;
+  readonly shortcut: Shortcut;
 }
 
 /**
@@ -33,8 +32,6 @@ export class MemoryPause {
   #isBehind = false;
   #handOverAtMs = 0;
   #handOverCount = 0;
-  #askedMs = -Infinity;
-  #offeredBytes = 0;
 
   constructor(parts: MemoryPauseParts) {
     this.#parts = parts;
@@ -66,26 +63,18 @@ export class MemoryPause {
     [...successors.slice(first), ...successors.slice(0, first)].some(({ node }) => engine.transferTo(node) === null);
   }
 
-  /**
-   * Replaces a request for entries to `to`. If the state itself fills the memory, only a smaller one ends the pause,
-   * and the entries would lead there through every peak. So the replica asks for the size of a new snapshot.
-   */
+  /** Replaces a request for entries to `to`. */
   fallBehind(to: readonly number[], nowMs: number): void {
-    const { context, engine, applier, checkpoints } = this.#parts;
-    const slot = engine.missingTo ?? 0;
+    const { context, applier, checkpoints, shortcut } = this.#parts;
     this.#isBehind = true;
-    if (slot === 0 || context.store.rows !== null || context.snapshotReceiver.isReceiving(context.group)) return;
-    if (nowMs - this.#askedMs < Math.max(ASK_MS_MIN, this.#offeredBytes / ASKED_BYTES_PER_MS)) return;
-    this.#askedMs = nowMs;
+    if (context.store.rows !== null || !shortcut.ask(to, nowMs)) return;
     // Its own snapshot is the measure of its state.
     if (checkpoints.savedTo < applier.appliedTo) checkpoints.request(applier.appliedTo, "memory");
-    context.send(context.sender(), to, { kind: "snapshot-wanted", slot, position: 0 });
   }
 
-  /** Notes the size of a peer's snapshot, and returns whether the memory allows it. */
-  hearSnapshot(bytes: number): boolean {
+  /** Whether the memory allows a peer's snapshot of this size. */
+  allowsSnapshot(bytes: number): boolean {
     const { context, queue } = this.#parts;
-    this.#offeredBytes = bytes;
     // Rows stay on disk. And the entries that a halted replica cannot apply may be what fills the memory.
     if (context.store.rows !== null || queue.next !== undefined) return true;
     return bytes <= SNAPSHOT_SHARE_MAX * context.store.bytes || !this.isOn;

@@ -22,6 +22,7 @@ import { NodeReports } from "./context/heard-nodes.ts";
 import { Inbox } from "./engine/inbox.ts";
 import { LogClock } from "./context/log-clock.ts";
 import { MembershipHistory } from "./engine/membership-history.ts";
+import { Shortcut } from "./shortcut.ts";
 import { MemoryPause } from "./memory-pause.ts";
 import { OutputDispatcher } from "./engine/output-dispatcher.ts";
 import { PendingRequests } from "./requests/pending-requests.ts";
@@ -54,6 +55,7 @@ export interface ReplicaParts {
   readonly entrySupplier: EntrySupplier;
   readonly fullDisk: FullDiskPolicy;
   readonly memoryPause: MemoryPause;
+  readonly shortcut: Shortcut;
   readonly upgrades: Upgrades;
   readonly digests: Digests;
   readonly digestExchange: DigestExchange;
@@ -106,7 +108,8 @@ export function createReplicaParts(
   const reads = createReads(context, view, applier, () => parts);
   const upgrades = createUpgrades(context, view, applier, () => repair);
   const snapshotRequests = new SnapshotRequests(context);
-  const fullDisk = new FullDiskPolicy({ group, node, engine, directory, isDiskFull: context.isDiskFull });
+  const { heardNodes, isDiskFull } = context;
+  const fullDisk = new FullDiskPolicy({ group, node, engine, directory, heardNodes, isDiskFull });
   const intake = createIntake(context, engine, () => parts);
   const inbox = new Inbox(context, intake, counters);
   const admission = new Admission(context, view, batcher, fullDisk, applier);
@@ -121,8 +124,9 @@ export function createReplicaParts(
   const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
   const entrySupplier = createEntrySupplier(context, { view, membershipHistory, applier, checkpoints, counters });
   const rounds = new EngineRounds(withSharedShape({ ...shared, queue, logClock, entrySupplier, upgrades, counters }));
-  const memoryPause = new MemoryPause({ context, engine, view, applier, queue, checkpoints });
-  const serving = { admission, rounds, entrySupplier, fullDisk, memoryPause, upgrades };
+  const shortcut = new Shortcut(context, engine);
+  const memoryPause = new MemoryPause({ context, engine, view, applier, queue, checkpoints, shortcut });
+  const serving = { admission, rounds, entrySupplier, fullDisk, memoryPause, shortcut, upgrades };
   const parts: ReplicaParts = withSharedShape({
     ...stateParts,
     ...serving,
@@ -142,7 +146,7 @@ function createSend(
   parts: () => ReplicaParts,
 ): (from: Sender, to: readonly number[], message: Message) => void {
   return (from, to, message) => {
-    const { view, repair, watches, memoryPause } = parts();
+    const { view, repair, watches, memoryPause, shortcut, applier } = parts();
     // A pre-vote with ballot 0 only asks whether this node was removed.
     if (message.kind === "pre-vote" && message.ballot !== 0 && !repair.mayCampaign(context.clock.nowMs())) return;
     if (message.kind === "pre-vote" && (context.isStopping() || (message.ballot !== 0 && memoryPause.isOn))) return;
@@ -150,6 +154,7 @@ function createSend(
     if (message.kind === "resign" && view.membership.members.standby !== undefined) view.successor = message.successor;
     if (message.kind !== "fetch") return context.send(from, to, message);
     watches.noteMissingSlot(message.slotFrom, context.clock.nowMs());
+    shortcut.askIfDiskIsTooSmall(to, context.clock.nowMs(), applier.appliedTo);
     if (memoryPause.isOn) memoryPause.fallBehind(to, context.clock.nowMs());
     else intake.sendFetch(context.clock.nowMs(), () => context.send(from, to, message));
   };

@@ -36,13 +36,21 @@ export class DeadData {
   }
 
   /** @param composite - must have rows. */
-  measure(composite: Composite, snapshot: Snapshot): SpaceUse {
+  measure(composite: Composite, snapshot: Snapshot | null): SpaceUse {
     let storedBytes = 0;
-    for (const { parts } of snapshot.files) for (const part of parts) storedBytes += storedBytesOf(part);
-    return { storedBytes, liveBytes: this.measureLive(composite) };
+    for (const { parts } of snapshot?.files ?? []) for (const part of parts) storedBytes += storedBytesOf(part);
+    return { storedBytes, liveBytes: this.#measureLive(composite) };
   }
 
-  measureLive(composite: Composite): number {
+  /** Estimates by how much a full checkpoint would exceed `snapshot`. */
+  measureGrowth(composite: Composite, snapshot: Snapshot | null): number {
+    const { storedBytes, liveBytes } = this.measure(composite, snapshot);
+    // The live bytes of a cold table count its unchanged rows in memory twice.
+    const changedBytes = composite.rows!.tables.reduce((sum, table) => sum + table.changedBytes, 0);
+    return Math.min(liveBytes - storedBytes, changedBytes + historyBytesOf(composite));
+  }
+
+  #measureLive(composite: Composite): number {
     const imageBytes = this.#otherImageBytes + historyBytesOf(composite);
     return Math.ceil(composite.rows!.tables.reduce((sum, table) => sum + this.#liveBytesOf(table), imageBytes));
   }

@@ -97,6 +97,8 @@ export class GroupStore {
   /** The snapshot that the tables read from. It need not be the newest: that may have come from a peer. */
   #files: SnapshotRows | null = null;
   #pin: Pin | undefined;
+  /** The weight of the state in the newest snapshot. */
+  #savedWeight = 0;
   /** Null unless a replica runs. */
   #listener: DamageListener | null = null;
 
@@ -128,9 +130,16 @@ export class GroupStore {
     return this.#deadData.measure(this.#composite!, snapshot);
   }
 
-  /** An estimate of what a full checkpoint would write, also before the first one. The state must have `rows`. */
-  get liveBytes(): number {
-    return this.#deadData.measureLive(this.#composite!);
+  /** Roughly how much the state has grown since its newest snapshot. No step may be running, or have torn the state. */
+  get unsavedBytes(): number {
+    const composite = this.#composite!;
+    if (this.rows === null) return weightOf(composite) - this.#savedWeight;
+    return this.#deadData.measureGrowth(composite, this.#node.snapshots.newest(this.#group));
+  }
+
+  /** See `Snapshots.refusedBytes`. */
+  refusedBytes(appliedTo: number): number {
+    return this.#node.snapshots.refusedBytes(this.#group, appliedTo);
   }
 
   /** The tables of the state; null if it stays in memory. */
@@ -190,6 +199,7 @@ export class GroupStore {
       }
       this.durableTo = Math.max(this.durableTo, head.slot);
       this.#deadData.calibrate(composite)(snapshot);
+      this.#savedWeight = weightOf(composite);
       done({ kind: "restored", head, composite, files, release });
     };
     snapshots.read(this.#group, (chunk) => image.push(chunk), onRead, leavesRows);
@@ -237,6 +247,7 @@ export class GroupStore {
   capture(head: SnapshotHead, mayDetach: boolean = false): Capture {
     const { rows } = this;
     const { image, imageFor } = rows === null ? captureImage(this.#composite!) : this.#captureRows(rows, mayDetach);
+    const weight = weightOf(this.#composite!);
     let isUsed = false;
     const markUsed = (): void => {
       must(!isUsed, "a capture is saved or released only once");
@@ -247,7 +258,10 @@ export class GroupStore {
       save: (options, done) => {
         markUsed();
         this.#node.snapshots.write(head, imageFor(options), (error) => {
-          if (error === null) this.durableTo = Math.max(this.durableTo, head.slot);
+          if (error === null) {
+            this.durableTo = Math.max(this.durableTo, head.slot);
+            this.#savedWeight = weight;
+          }
           done(error, undefined);
           this.backups.settle(head.slot);
         });
@@ -266,7 +280,6 @@ export class GroupStore {
     if (isComplete && this.#files !== null) this.#readFrom(null);
     const isCurrent = (): boolean => this.rows === rows && capture.isCurrent();
     const calibrate = this.#deadData.calibrate(this.#composite!);
-    const { liveBytes } = this;
     const onSaved = (snapshot: Snapshot): void => {
       calibrate(snapshot);
       if (!isCurrent()) return;
@@ -281,7 +294,7 @@ export class GroupStore {
         if (!isCurrent() && (base !== null || !isComplete)) throw stateReplaced(this.#group);
         check();
       };
-      return { ...image, check: checkBase, givesWay, rows: { ...options, tables, base, liveBytes, onSaved } };
+      return { ...image, check: checkBase, givesWay, rows: { ...options, tables, base, onSaved } };
     };
     return { image, imageFor };
   }
@@ -377,6 +390,10 @@ export class GroupStore {
 interface Frozen {
   readonly image: Image;
   imageFor(options: SaveOptions): CheckpointImage;
+}
+
+function weightOf(composite: Composite): number {
+  return composite.weighReducers?.() ?? 0;
 }
 
 function captureImage(composite: Composite): Frozen {

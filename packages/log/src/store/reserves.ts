@@ -1,6 +1,6 @@
 import type { Disk, Done } from "../disk/disk.ts";
 import type { Snapshot } from "./snapshot-chain.ts";
-import { SnapshotReserve } from "./snapshot-reserve.ts";
+import { RESERVE_FACTOR, SnapshotReserve } from "./snapshot-reserve.ts";
 
 /** A group may grow by this factor before its next full checkpoint, after which the shared reserve follows. */
 const GROWTH_FACTOR = 4 / 3;
@@ -8,8 +8,37 @@ const GROWTH_FACTOR = 4 / 3;
 const REGROWTH_FACTOR = 1.125;
 /** Files grow and shrink with each merge. To follow them closely, the reserve would be written again each time. */
 const SHRINK_FACTOR = 3 / 4;
-/** An urgent checkpoint leaves space for this share of the largest snapshot. */
-const URGENTLY_KEPT_SHARE = 1 / 2;
+
+/** What the node's account of its disk means for snapshots (rule 65). See `SpaceAccount`. */
+export interface SnapshotSpace {
+  readonly isTight: boolean;
+  readonly checkpointsFit: boolean;
+  /** How large a snapshot may become beside others of these sizes. */
+  snapshotBytesMax(otherBytes: readonly number[]): number;
+  /** False for the snapshot of a group that is new here, and would overdraw the disk. */
+  admits(group: number, bytes: number): boolean;
+}
+
+export const UNMEASURED_SPACE: SnapshotSpace = {
+  isTight: false,
+  checkpointsFit: false,
+  snapshotBytesMax: () => Infinity,
+  admits: () => true,
+};
+
+type SnapshotSize = Pick<Snapshot, "hasRows" | "bytes">;
+
+/** Returns the size of all reserves for these snapshots. */
+export function reservedBytesFor(snapshots: readonly SnapshotSize[]): number {
+  const ownBytes = snapshots.reduce((sum, { hasRows, bytes }) => sum + (hasRows ? 0 : bytes), 0);
+  return RESERVE_FACTOR * (ownBytes + sharedBytesFor(snapshots));
+}
+
+function sharedBytesFor(snapshots: readonly SnapshotSize[]): number {
+  const sizes = sizesOf(snapshots);
+  const totalBytes = sizes.reduce((sum, size) => sum + size, 0);
+  return Math.min(totalBytes, Math.ceil(GROWTH_FACTOR * Math.max(0, ...sizes)));
+}
 
 /** The reserve that a new file takes its space from. Call `end` once the file is complete or discarded. */
 export interface Loan {
@@ -18,11 +47,11 @@ export interface Loan {
 }
 
 /**
- * The disk space that is set aside for checkpoints. On a full disk, only a checkpoint can make the log shorter, so it
- * must not need new space.
+ * The disk space that is set aside for checkpoints. Only a checkpoint can make the log shorter, so another program
+ * must not take its space.
  *
  * A group of format 1 has a reserve of its own. Those of format 2 share one, because one for each would double the size
- * of the data. It is used only while the disk is full.
+ * of the data. It is used only while space is tight.
  */
 export class Reserves {
   readonly own: SnapshotReserve;
@@ -32,8 +61,6 @@ export class Reserves {
   #sharedUsers = 0;
   /** The size that the last attempt has asked for; 0 if the shared reserve may have changed since. */
   #askedBytes = 0;
-  /** By group: the size of a state whose checkpoint has found no space. */
-  readonly #neededBytes = new Map<number, number>();
 
   constructor(disk: Disk, chunkBytes: number) {
     this.#disk = disk;
@@ -54,29 +81,11 @@ export class Reserves {
     return { reserve: this.#shared, end: () => void this.#sharedUsers-- };
   }
 
-  /**
-   * Returns `SnapshotContent.bytesMax` for a checkpoint with rows. If snapshots could outgrow the reserve, or use it up,
-   * none could drop deleted data afterwards. So one that grows must leave space for the largest (rule 54).
-   *
-   * @param base - the files that stay below the new one.
-   */
-  limitGrowth(
-    group: number,
-    base: Snapshot | null,
-    newest: readonly Snapshot[],
-    isUrgent: boolean,
-  ): (takenBytes: number) => number {
-    const share = isUrgent ? URGENTLY_KEPT_SHARE : 1;
-    const baseBytes = base?.bytes ?? 0;
-    const replacedBytes = (newest.find(({ head }) => head.group === group)?.bytes ?? 0) - baseBytes;
-    const otherBytes = Math.max(0, ...sizesOf(newest.filter(({ head }) => head.group !== group)));
-    let freeBytes = Infinity;
-    this.#disk.measureFree?.((bytes) => (freeBytes = bytes));
-    return (takenBytes) => {
-      const spaceBytes = (takenBytes || this.#shared.extendedBytes) + freeBytes + replacedBytes;
-      const fitsBytes = Math.min(spaceBytes - share * otherBytes, (spaceBytes - share * baseBytes) / (1 + share));
-      return Math.max(replacedBytes, fitsBytes);
-    };
+  /** Frees all reserves but that of `loan`, for a checkpoint of `group` that needs their space too. */
+  releaseOthers(loan: Loan, group: number, done: () => void): void {
+    const usesOwn = loan.reserve === this.own;
+    this.#askedBytes = 0;
+    this.own.release(usesOwn ? group : 0, () => (usesOwn ? this.#shared.release(0, done) : done()));
   }
 
   /** Keeps the file of `old` as a reserve, or removes it. `newest` is the snapshot that has replaced it. */
@@ -99,14 +108,8 @@ export class Reserves {
    * @param newest - returns the newest snapshot of each group.
    */
   renew(saved: Snapshot, newest: () => readonly Snapshot[], done: () => void): void {
-    if (saved.hasRows) this.fitShared(newest, done);
-    else this.own.extend(saved.head.group, saved.bytes, () => this.fitShared(newest, done));
-  }
-
-  /** The log of a group without a checkpoint would take all free space, so the reserve must get it first. 0 ends that. */
-  noteNeed(group: number, bytes: number): void {
-    if (bytes > 0) this.#neededBytes.set(group, bytes);
-    else this.#neededBytes.delete(group);
+    if (saved.hasRows) this.#fitShared(newest, done);
+    else this.own.extend(saved.head.group, saved.bytes, () => this.#fitShared(newest, done));
   }
 
   /**
@@ -114,17 +117,12 @@ export class Reserves {
    *
    * @param freeBytes - undefined until it is measured.
    */
-  fitShared(newest: () => readonly Snapshot[], done: () => void, freeBytes?: number): void {
-    const sizes = [...sizesOf(newest()), ...this.#neededBytes.values()];
-    const largestBytes = Math.max(0, ...sizes);
-    const bytes = Math.min(
-      sizes.reduce((sum, size) => sum + size, 0),
-      Math.ceil(GROWTH_FACTOR * largestBytes),
-    );
+  #fitShared(newest: () => readonly Snapshot[], done: () => void, freeBytes?: number): void {
+    const bytes = sharedBytesFor(newest());
     if (this.#sharedUsers > 0) return done();
     if (bytes <= REGROWTH_FACTOR * this.#askedBytes && bytes >= SHRINK_FACTOR * this.#askedBytes) {
       if (this.#shared.extendedBytes >= this.#askedBytes || this.#disk.measureFree === undefined) return done();
-      if (freeBytes === undefined) return this.#disk.measureFree((free) => this.fitShared(newest, done, free));
+      if (freeBytes === undefined) return this.#disk.measureFree((free) => this.#fitShared(newest, done, free));
       if (freeBytes < GROWTH_FACTOR * bytes) return done();
     }
     this.#askedBytes = bytes;
@@ -132,13 +130,12 @@ export class Reserves {
     const onExtended = (): void => {
       this.#sharedUsers--;
       // Other checkpoints may have ended meanwhile.
-      this.fitShared(newest, done, 0);
+      this.#fitShared(newest, done, 0);
     };
-    // What it gives back goes to the log, which fills it with new writes.
-    this.#shared.extend(0, bytes, onExtended, largestBytes);
+    this.#shared.extend(0, bytes, onExtended);
   }
 }
 
-function sizesOf(snapshots: readonly Snapshot[]): readonly number[] {
+function sizesOf(snapshots: readonly SnapshotSize[]): readonly number[] {
   return snapshots.map(({ hasRows, bytes }) => (hasRows ? bytes : 0));
 }

@@ -23,8 +23,8 @@ export interface SnapshotContent<T> {
   readonly check?: (() => void) | undefined;
   /** By default, `writes` reads from the same disk. */
   readonly read?: ReadFile;
-  /** Gets the size of the reserve that the file has taken. A larger file fails with `DISK_FULL`. */
-  readonly bytesMax?: ((takenBytes: number) => number) | undefined;
+  /** A larger file fails with `DISK_FULL`. */
+  readonly bytesMax?: number;
   release(): void;
 }
 
@@ -87,7 +87,7 @@ export function writeSnapshotFile<T>(
           const buffers = chunks.flat();
           chunks = [];
           const end = buffers.reduce((at, bytes) => at + bytes.length, position);
-          if (end > (content.bytesMax?.(reservedBytes) ?? Infinity)) return abort(reserveNeeded(path));
+          if (end > (content.bytesMax ?? Infinity)) return abort(reserveNeeded(path));
           const proceed = (error: QuorateError | null): void => {
             if (error !== null) abort(error);
             else if (last === null) pace.rest(() => next(end));
@@ -103,8 +103,8 @@ export function writeSnapshotFile<T>(
   });
 }
 
-function reserveNeeded(path: string): QuorateError {
-  const message = `${path} would take the disk space that is reserved for freeing space. Delete data, or free some space`;
+export function reserveNeeded(path: string): QuorateError {
+  const message = `${path} would leave too little disk space for later checkpoints. "quorate status" says how much is missing`;
   return new QuorateError("DISK_FULL", "not-applied", message, { file: path });
 }
 

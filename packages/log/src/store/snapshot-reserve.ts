@@ -1,10 +1,10 @@
 import type { QuorateError } from "@quorate/base";
-import { must } from "@quorate/paxos";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
+import { runInOrder } from "../disk/in-turn.ts";
 import { SNAPSHOT_FOLDER } from "../format/snapshot-format.ts";
 
 /** Ratio of a group's reserved space to the size of its newest snapshot. */
-const RESERVE_FACTOR = 1.125;
+export const RESERVE_FACTOR = 1.125;
 
 const RESERVE_SUFFIX = ".space";
 
@@ -30,7 +30,7 @@ export class SnapshotReserve {
   /** The groups whose file is out of `#paths`, but keeps its name, because `extend` works on it. */
   readonly #extending = new Set<number>();
   /**
-   * The groups whose file is being renamed, each with the work that waits for that. Operations on one name may complete
+   * The groups whose file is being renamed or removed, each with the work that waits for that. Operations on one name may complete
    * in any order, so a second one could give the same file to two writers, or list one that is gone.
    */
   readonly #renaming = new Map<number, (() => void)[]>();
@@ -128,13 +128,11 @@ export class SnapshotReserve {
    * Reserves more space than the newest snapshot takes, because the next one may be larger. If there
    * is not even space for another snapshot of the same size, changes nothing: the log needs the rest
    * of the disk. Nobody can use the reserved space meanwhile.
-   *
-   * @param keptBytes - up to this size, it keeps what it gets in any case.
    */
-  extend(user: number, snapshotBytes: number, onEnded: () => void, keptBytes: number = 0): void {
+  extend(user: number, snapshotBytes: number, onEnded: () => void): void {
     const group = this.#ownerOf(user);
     const waiting = this.#renaming.get(group);
-    if (waiting !== undefined) return void waiting.push(() => this.extend(user, snapshotBytes, onEnded, keptBytes));
+    if (waiting !== undefined) return void waiting.push(() => this.extend(user, snapshotBytes, onEnded));
     const path = reservePath(group);
     const reservedPath = this.#paths.get(group);
     // There was no space to rename the file, so there is none to extend it.
@@ -146,7 +144,7 @@ export class SnapshotReserve {
       onEnded();
     };
     const onOpened: Done<DiskFile> = (error, file) => {
-      if (error === null) return this.#fill(group, file, snapshotBytes, keptBytes, done);
+      if (error === null) return this.#fill(group, file, snapshotBytes, done);
       if (reservedPath !== undefined) this.#paths.set(group, path);
       else this.extendedBytes = 0;
       done();
@@ -155,10 +153,30 @@ export class SnapshotReserve {
     else this.#disk.open(path, onOpened);
   }
 
+  /** Removes the unused files of all groups but `keptGroup`. One that cannot be removed stays reserved. */
+  release(keptGroup: number, done: () => void): void {
+    const remove = (group: number, next: Done): void => {
+      const path = this.#paths.get(group);
+      if (path === undefined || group === keptGroup) return next(null, undefined);
+      this.#paths.delete(group);
+      const onRemoved: Done = (error) => {
+        if (error === null) this.extendedBytes = 0;
+        else if (hasChangedNothing(error)) this.#paths.set(group, path);
+        next(null, undefined);
+      };
+      this.#changeName(group, (end) => this.#disk.remove(path, end), onRemoved);
+    };
+    runInOrder([...this.#paths.keys()], remove, done);
+  }
+
   #rename(group: number, from: string, to: string, done: Done): void {
+    this.#changeName(group, (end) => this.#disk.rename(from, to, end), done);
+  }
+
+  #changeName(group: number, begin: (end: Done) => void, done: Done): void {
     const waiting: (() => void)[] = [];
     this.#renaming.set(group, waiting);
-    this.#disk.rename(from, to, (error) => {
+    begin((error) => {
       this.#renaming.delete(group);
       done(error, undefined);
       for (const run of waiting) run();
@@ -169,8 +187,7 @@ export class SnapshotReserve {
     return this.#isShared ? ALL_GROUPS : group;
   }
 
-  #fill(group: number, file: DiskFile, snapshotBytes: number, keptBytes: number, done: () => void): void {
-    must(Number.isInteger(keptBytes), "a file is cut to whole bytes");
+  #fill(group: number, file: DiskFile, snapshotBytes: number, done: () => void): void {
     const bytesBefore = file.bytes;
     const bytesWanted = Math.ceil(snapshotBytes * RESERVE_FACTOR);
     const cutTo = (bytes: number): void => this.discard(file, (this.extendedBytes = bytes), done);
@@ -187,7 +204,7 @@ export class SnapshotReserve {
       file.write(file.bytes, [new Uint8Array(bytesMissing)], (error) => {
         if (error === null) next();
         else if (error.code === "DISK_FULL" && file.bytes >= snapshotBytes) end();
-        else cutTo(Math.max(bytesBefore, Math.min(file.bytes, keptBytes)));
+        else cutTo(bytesBefore);
       });
     };
     // After deletions, the previous snapshot has space that the log may need.

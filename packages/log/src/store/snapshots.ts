@@ -16,9 +16,9 @@ import type { WalFault } from "../wal/recovered.ts";
 import { BackupReader } from "./backup-reader.ts";
 import { findDamage } from "./damage.ts";
 import type { SnapshotLimits } from "./limits.ts";
-import { Reserves } from "./reserves.ts";
+import { Reserves, type SnapshotSpace, UNMEASURED_SPACE } from "./reserves.ts";
 import { type Pin, type PinPurpose, Snapshot } from "./snapshot-chain.ts";
-import { readCompleteFile, readOpenFile, writeSnapshotFile } from "./snapshot-file.ts";
+import { readCompleteFile, readOpenFile, reserveNeeded, writeSnapshotFile } from "./snapshot-file.ts";
 import { groupOfFile, parseReserveName, type SnapshotReserve } from "./snapshot-reserve.ts";
 import { WritePace } from "./write-pace.ts";
 
@@ -43,17 +43,20 @@ export interface SnapshotBytes {
   readonly bytes: Uint8Array;
 }
 
-/** What decides which files a checkpoint merges, and whether it gets the shared reserve. */
+export interface OfferedSnapshot {
+  readonly group: number;
+  readonly slot: number;
+  readonly bytesTotal: number;
+}
+
+/** What decides which files a checkpoint merges. */
 export interface MergeOptions {
   /** Merges as little as possible. */
   readonly isStopping: boolean;
-  readonly isDiskFull: boolean;
   /** Reads no file, for a state whose files are damaged. */
   readonly mergesNothing?: boolean;
   /** Merges all files, if there is space. */
   readonly dropsDeadData?: boolean;
-  /** Lets it use up more of the shared reserve. */
-  readonly isUrgent?: boolean;
 }
 
 /** The rows that an image leaves out. */
@@ -61,8 +64,6 @@ export interface RowsToSave extends MergeOptions {
   readonly tables: readonly FrozenTable[];
   /** The snapshot that has all other rows; null if `tables` have all. */
   readonly base: Snapshot | null;
-  /** See `SpaceUse`. */
-  readonly liveBytes?: number;
   /** Called when the snapshot is durable, before older files are removed. */
   onSaved(snapshot: Snapshot): void;
 }
@@ -141,6 +142,7 @@ export class Snapshots {
   readonly faults: WalFault[] = [];
   /** The size of all files that `write` has completed. */
   writtenBytes = 0;
+  space: SnapshotSpace = UNMEASURED_SPACE;
   readonly #options: SnapshotsOptions;
   /** Snapshots by group, in ascending order of slots. The last one is the newest. Each has a file of its own. */
   readonly #snapshots = new Map<number, Snapshot[]>();
@@ -152,6 +154,8 @@ export class Snapshots {
   readonly #reserves: Reserves;
   /** By group: how many checkpoints in a row have found the disk full. */
   readonly #shortages = new Map<number, number>();
+  /** By group: the last snapshot that a peer has offered, if it was too large. */
+  readonly #refused = new Map<number, OfferedSnapshot>();
 
   constructor(options: SnapshotsOptions) {
     this.#options = options;
@@ -187,6 +191,17 @@ export class Snapshots {
     let bytes = 0;
     for (const snapshots of this.#snapshots.values()) bytes += snapshots.at(-1)?.bytes ?? 0;
     return bytes;
+  }
+
+  /** Whether a backup or a transfer keeps files that a newer snapshot has replaced. */
+  get hasOlderFiles(): boolean {
+    return [...this.#snapshots.values()].some((all) => all.length > (all.at(-1)?.files.length ?? 0));
+  }
+
+  /** The size of the snapshot that a replica needs after `appliedTo`, if it did not fit; otherwise 0. */
+  refusedBytes(group: number, appliedTo: number): number {
+    const offer = this.#refused.get(group);
+    return offer !== undefined && offer.slot > appliedTo ? offer.bytesTotal : 0;
   }
 
   /**
@@ -258,9 +273,6 @@ export class Snapshots {
     this.#claimedPaths.add(path);
     this.#writeFile(head, image, (error, snapshot) => {
       this.#claimedPaths.delete(path);
-      const neededBytes = error?.code === "DISK_FULL" ? (image.rows?.liveBytes ?? 0) : 0;
-      this.#reserves.noteNeed(group, neededBytes);
-      if (neededBytes > 0) return this.#reserves.fitShared(this.#listNewest, () => end(error));
       if (error !== null) return end(error);
       const { previous } = snapshot;
       // A pin keeps a file on the disk, but damage may have taken it out of use during the write.
@@ -277,7 +289,11 @@ export class Snapshots {
   }
 
   #cleanUpAfter(saved: Snapshot, done: () => void): void {
-    this.removeOlder(() => this.#reserves.renew(saved, this.#listNewest, () => done()));
+    this.removeOlder(() => {
+      // Another group's checkpoint waits for the space.
+      if (this.#shortages.size > 0 && this.space.checkpointsFit) done();
+      else this.#reserves.renew(saved, this.#listNewest, () => done());
+    });
   }
 
   /**
@@ -303,12 +319,13 @@ export class Snapshots {
     };
     runReads(chooseGuesses(mend, cluster), read, (guessError, choices) => {
       if (guessError !== null) return end(guessError);
-      const loan = this.#reserves.borrow(group, this.#shortages.has(group));
+      const loan = this.#reserves.borrow(group, this.#shortages.has(group) || this.space.isTight);
       const writes = writeMended(mend, choices, cluster, limits.chunkBytes);
       const content = { group, writes, read, release: (): void => undefined };
       writeSnapshotFile(disk, path, content, new WritePace(limits.chunkBytes), loan.reserve, (error, written) => {
         loan.end();
         if (error?.code === "DISK_FULL") this.#shortages.set(group, 1);
+        else this.#shortages.delete(group);
         if (error !== null) return end(error);
         const all = this.#snapshots.get(group) ?? [];
         must(!all.some(({ previous }) => previous === snapshot), "no snapshot builds on one that is mended");
@@ -334,11 +351,11 @@ export class Snapshots {
     const { disk, cluster, limits, logBytes, clock } = this.#options;
     const [{ group, slot }, { rows, check }] = [head, image];
     const path = snapshotPath(group, slot);
-    const shortages = rows === undefined ? 0 : (this.#shortages.get(group) ?? 0) + Number(rows.isDiskFull);
+    const shortages = rows === undefined ? 0 : (this.#shortages.get(group) ?? 0);
     const merge = rows === undefined ? null : selectMerged(rows, shortages);
     const pin = rows?.base?.pin("merge");
-    const loan = this.#reserves.borrow(group, shortages > 0);
-    const bytesMax = rows && this.#reserves.limitGrowth(group, merge!.kept, this.#listNewest(), rows.isUrgent === true);
+    const loan = this.#reserves.borrow(group, shortages > 0 || (rows !== undefined && this.space.isTight));
+    const bytesMax = this.#findBytesMax(group) - (merge?.kept?.bytes ?? 0);
     const writes = encodeSnapshot(cluster, head, image, merge, limits.chunkBytes);
     const content = { group, writes, check, bytesMax, release: () => image.release() };
     writeSnapshotFile(
@@ -352,12 +369,21 @@ export class Snapshots {
         loan.end();
         if (error?.code === "DISK_FULL") this.#shortages.set(group, (this.#shortages.get(group) ?? 0) + 1);
         else this.#shortages.delete(group);
-        if (error !== null) return done(error, undefined as never);
+        const fail = (): void => done(error, undefined as never);
+        if (error?.code === "DISK_FULL" && this.space.checkpointsFit)
+          return this.#reserves.releaseOthers(loan, group, fail);
+        if (error !== null) return fail();
         const { bytes, value: parts } = written;
         this.writtenBytes += bytes;
         done(null, new Snapshot({ path, bytes, head, parts }, merge?.kept ?? null));
       },
     );
+  }
+
+  /** A snapshot that is no larger than the one that it replaces is always allowed. */
+  #findBytesMax(group: number): number {
+    const others = this.#listNewest().filter(({ head }) => head.group !== group);
+    return Math.max(this.fileBytes(group), this.space.snapshotBytesMax(others.map(({ bytes }) => bytes)));
   }
 
   /**
@@ -436,7 +462,13 @@ export class Snapshots {
    *
    * @param lacksSpace - lets a group with rows take the shared reserve instead. The next checkpoint renews it.
    */
-  createReceived(path: string, group: number, lacksSpace: boolean, done: Done<DiskFile>): void {
+  createReceived(path: string, offer: OfferedSnapshot, lacksSpace: boolean, done: Done<DiskFile>): void {
+    const { group, bytesTotal } = offer;
+    if (bytesTotal > this.#findBytesMax(group) || !this.space.admits(group, bytesTotal)) {
+      this.#refused.set(group, offer);
+      return this.#later(() => done(reserveNeeded(path), undefined as never));
+    }
+    this.#refused.delete(group);
     const loan = this.#reserves.borrow(group, lacksSpace && this.newest(group)?.hasRows === true);
     loan.reserve.createFile(path, group, (error, file) => {
       loan.end();
@@ -472,6 +504,7 @@ export class Snapshots {
             this.#claimedPaths.delete(finalPath);
             if (renameError !== null) return this.reserve.recycle(path, () => done(renameError, undefined as never));
             this.#add(snapshot);
+            this.#shortages.delete(group);
             // Do not reserve space for the next snapshot yet: the replica must install this one soon,
             // because its peers keep the entries after it only for some seconds.
             this.removeOlder(() => done(null, head));
@@ -485,7 +518,8 @@ export class Snapshots {
   remove(group: number, done: Done): void {
     this.#snapshots.delete(group);
     this.reserve.forget(group);
-    this.#reserves.noteNeed(group, 0);
+    this.#refused.delete(group);
+    this.#shortages.delete(group);
     this.#options.disk.list(SNAPSHOT_FOLDER, (error, names) => {
       if (error !== null) return done(error, undefined);
       const paths = names.filter((name) => groupOfFile(name) === group).map((name) => `${SNAPSHOT_FOLDER}/${name}`);

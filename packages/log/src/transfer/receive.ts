@@ -249,7 +249,8 @@ class Receiver implements SnapshotReceiver {
     const { snapshots } = this.#options;
     const lacksSpace = this.#groupsWithoutSpace.delete(group);
     const createPartialFile = (): void => {
-      snapshots.createReceived(snapshotPath(group, slot) + PARTIAL_SUFFIX, group, lacksSpace, (error, file) => {
+      const path = snapshotPath(group, slot) + PARTIAL_SUFFIX;
+      snapshots.createReceived(path, { group, slot, bytesTotal }, lacksSpace, (error, file) => {
         if (error !== null) return this.#end(incoming, error);
         incoming.file = file;
         incoming.reservedBytes = file.bytes;

@@ -135,10 +135,12 @@ export interface Announcement {
   readonly settings: Readonly<Record<string, number>>;
   /** Every address that the node knows, including its own. */
   readonly addresses: readonly NodeAddress[];
-  /** Whether the node's disk has no space for new entries. */
+  /** Whether the node's disk has no space for more data. */
   readonly diskFull: boolean;
-  /** Set if the disk will be full after two more log segments. */
+  /** Set if the disk may be full after two more log segments. */
   readonly diskLow?: true;
+  /** Set if the disk is full, but checkpoints will regain what the log writes. Releases before 0.7.0 never set it. */
+  readonly regainsLog?: true;
   /** Set if the log has no space even for commands that free some. */
   readonly logExhausted?: true;
   /** Present while the node has no memory for more state. */

@@ -303,6 +303,7 @@ export class GroupCommit {
       this.#fillNextUnit();
       if (this.#offsets.length > 0) return true;
       next = supply.nextSegment(true);
+      if (next === null && this.#waiting.some(({ makesSpace }) => makesSpace)) supply.demand();
     }
     if (next === null) return false;
     this.#continueIn(next);
@@ -445,7 +446,7 @@ export class GroupCommit {
     if (this.#bytesLeftAt(this.#position) <= 0) {
       const next = this.#options.supply.nextSegment(this.#onOldestRecorded.length > 0);
       if (next === null) {
-        if (this.#onOldestRecorded.length > 0) return;
+        if (this.#onOldestRecorded.length > 0) return this.#options.supply.demand();
         this.#isLastUnitSeal = true;
         return sealed();
       }

@@ -99,10 +99,12 @@ export interface Wal {
    * Returns false if no write is in progress.
    */
   afterWrite(written: () => void): boolean;
-  /**
-   * Whether appends wait for disk space. They resume by themselves once a segment can be created.
-   */
+  /** Says whether the log may take space for more than three segments. If not, it also gives up those kept for reuse. */
+  allowGrowth(isAllowed: boolean): void;
+  /** Whether the log has no space for its next segment. Entries that need it wait until there is some. */
   readonly isDiskFull: boolean;
+  /** Whether that is because the disk has refused a write, and not because of `allowGrowth`. */
+  readonly hasFailedWrite: boolean;
   /**
    * Whether the disk is full and less than half a segment is left. That part must be kept for the
    * election of a new leader, and for entries that the new leader proposes again.

@@ -72,6 +72,9 @@ export const UNFINISHED_SUFFIX = ".new";
  */
 const SPARE_SEGMENTS = 2;
 
+/** The current segment and the spare ones. With these, the log can go round for as long as checkpoints free it. */
+export const SEGMENTS_MIN: number = 1 + SPARE_SEGMENTS;
+
 /** Options of {@link SegmentSupply}. */
 export interface SegmentSupplyOptions {
   readonly disk: Disk;
@@ -80,10 +83,14 @@ export interface SegmentSupplyOptions {
   readonly limits: WalLimits;
   /** Existing unused segments, in ascending order. */
   readonly spares: readonly Segment[];
+  /** How many segments are in use. */
+  readonly usedCount: number;
   /** Number of the last existing segment. */
   readonly numberLast: number;
   /** Whether the file of a segment may have a bad block, so that it must not be reused. */
   readonly isDamaged: (segment: number) => boolean;
+  /** Whether the log may take more disk space. */
+  readonly mayGrow: () => boolean;
   /** Called when a segment was created, and when the disk is too full to create one. */
   readonly onReady: () => void;
   /** Called when `isDiskFull` or `spares` may have changed. */
@@ -100,10 +107,13 @@ export class SegmentSupply {
   readonly #options: SegmentSupplyOptions;
   readonly #spares: Segment[];
   #numberLast: number;
+  #usedCount: number;
   /** The segment that waits to be reused or removed; `null` if there is none. */
   #segmentToRecycle: { readonly segment: Segment; readonly done: Done } | null = null;
   #isCreating = false;
-  #isDiskFull = false;
+  #isDemanded = false;
+  /** Why a spare segment is missing: the node needs the space for checkpoints, or the disk has refused it. */
+  #shortage: "none" | "rationed" | "failed" = "none";
   #isClosed = false;
   #isAbandoned = false;
   #cancelRetry: () => void = () => undefined;
@@ -114,11 +124,16 @@ export class SegmentSupply {
     this.#options = options;
     this.#spares = [...options.spares];
     this.#numberLast = options.numberLast;
+    this.#usedCount = options.usedCount;
   }
 
-  /** Whether spare segments are missing, and the last attempt to create one failed because the disk is full. */
+  /** Whether spare segments are missing for lack of space. */
   get isDiskFull(): boolean {
-    return this.#isDiskFull;
+    return this.#shortage !== "none";
+  }
+
+  get hasFailedWrite(): boolean {
+    return this.#shortage === "failed";
   }
 
   /** Whether a segment is ready besides the reserve. */
@@ -141,6 +156,7 @@ export class SegmentSupply {
       return null;
     }
     const segment = this.#spares.shift()!;
+    this.#usedCount += 1;
     this.createSpares();
     return segment;
   }
@@ -152,6 +168,7 @@ export class SegmentSupply {
    */
   recycle(segment: Segment, done: Done): void {
     this.#segmentToRecycle = { segment, done };
+    this.#usedCount -= 1;
     this.createSpares();
   }
 
@@ -168,7 +185,8 @@ export class SegmentSupply {
       const { segment, done } = this.#segmentToRecycle;
       this.#segmentToRecycle = null;
       const isReusable = segment.bytes === limits.segmentBytes && !this.#options.isDamaged(segment.number);
-      if (this.#spares.length >= SPARE_SEGMENTS + limits.recycledMax || !isReusable) {
+      const sparesMax = SPARE_SEGMENTS + (this.#options.mayGrow() ? limits.recycledMax : 0);
+      if (this.#spares.length >= sparesMax || !isReusable) {
         disk.remove(segmentPath(segment.number), (error) => {
           done(error, undefined);
           // If the disk was full, no retry is scheduled yet.
@@ -186,14 +204,48 @@ export class SegmentSupply {
     }
     if (this.#spares.length >= SPARE_SEGMENTS) return;
     this.#cancelRetry();
-    this.#isCreating = true;
-    // The attempt takes a while to fail. Meanwhile, new entries would use up the current segment.
-    disk.measureFree?.((bytes) => {
-      if (bytes < limits.segmentBytes && this.#numberLast < number) this.#isDiskFull = true;
+    const hasMinimum = this.#usedCount + this.#spares.length >= SEGMENTS_MIN;
+    if (hasMinimum && !this.#isDemanded && !this.#options.mayGrow()) return this.#ration();
+    if (this.#shortage === "rationed" && !this.#isDemanded) {
+      this.#shortage = "none";
       this.#options.onSpaceChanged?.();
-    });
+    }
+    this.#isCreating = true;
     createSegment(disk, cluster, number, limits.segmentBytes, this.#mayContinue, (error, made) => {
       this.#finishCreatingSpare(number, error, made);
+    });
+  }
+
+  /** Creates one segment beyond the ration, for records that free the log. Elections may have used up the reserve. */
+  demand(): void {
+    if (this.#isDemanded) return;
+    this.#isDemanded = true;
+    this.createSpares();
+  }
+
+  #ration(): void {
+    if (this.#shortage === "rationed") return;
+    this.#shortage = "rationed";
+    this.#options.onSpaceChanged?.();
+    this.#options.onReady();
+  }
+
+  /** Gives the space of one reused segment back, unless it is needed as a spare. The last one goes, which leaves no gap. */
+  removeSurplus(): void {
+    if (this.#isCreating || this.#isClosed || this.#spares.length <= SPARE_SEGMENTS) return;
+    const { number, file } = this.#spares.pop()!;
+    this.#isCreating = true;
+    this.#numberLast = number - 1;
+    const end: Done = (error) => {
+      this.#isCreating = false;
+      if (this.#isClosed) return this.#onIdle();
+      if (error !== null) return this.#options.onFailed(error);
+      this.#options.onSpaceChanged?.();
+      this.createSpares();
+    };
+    file.close((error) => {
+      if (error !== null) end(error, undefined);
+      else if (this.#mayContinue()) this.#options.disk.remove(segmentPath(number), end);
     });
   }
 
@@ -204,6 +256,7 @@ export class SegmentSupply {
     if (error === null) {
       this.#numberLast = number;
       this.#spares.push(segment);
+      this.#isDemanded = false;
     }
     if (this.#isClosed) {
       this.#onIdle();
@@ -211,7 +264,7 @@ export class SegmentSupply {
     }
     this.#options.onSpaceChanged?.();
     if (error === null) {
-      this.#isDiskFull = false;
+      this.#shortage = "none";
       this.createSpares();
       this.#options.onReady();
       return;
@@ -221,7 +274,7 @@ export class SegmentSupply {
       return;
     }
     // With enough spares, no further attempt would ever end that state.
-    this.#isDiskFull = this.#spares.length < SPARE_SEGMENTS;
+    this.#shortage = this.#spares.length < SPARE_SEGMENTS ? "failed" : "none";
     if (this.#segmentToRecycle !== null) {
       this.createSpares();
       return;

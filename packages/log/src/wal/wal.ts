@@ -29,6 +29,8 @@ export interface WalOptions extends RetryOptions {
    * accepts no more records and reports nothing more as durable.
    */
   readonly onFailed: (error: QuorateError) => void;
+  /** Whether the log waits for `Wal.allowGrowth` before it takes more than its minimum. */
+  readonly isRationed?: boolean;
   /** See `GroupCommitOptions`. */
   readonly scheduleWrite?: ((write: () => void) => void) | undefined;
 }
@@ -139,6 +141,7 @@ class SharedWal implements Wal {
   readonly #ends: Map<number, number>;
   /** This segment is damaged, so it must go, and all older ones before it. */
   #retiredTo = 0;
+  #mayGrow: boolean;
   #isClosed = false;
   /** Callback of the `close` in progress; `null` if there is none. */
   #onClosed: Done | null = null;
@@ -149,6 +152,7 @@ class SharedWal implements Wal {
     const onSpaceChanged = (): void => this.onSpaceChanged();
     this.#options = options;
     this.#recovery = recovery;
+    this.#mayGrow = options.isRationed !== true;
     this.#ends = new Map(recovery.ends);
     this.#segments = new OpenSegments(recovery.segments);
     this.#cache = new EntryCache(limits.cacheBytesMax);
@@ -159,8 +163,10 @@ class SharedWal implements Wal {
       cluster,
       limits,
       spares: recovery.spares,
+      usedCount: recovery.segments.length,
       numberLast: recovery.spares.at(-1)?.number ?? current.number,
       isDamaged: (segment) => segment <= this.#retiredTo || this.#wasDamagedAtStart(segment),
+      mayGrow: () => this.#mayGrow,
       onReady: () => this.#commit.segmentSupplyChanged(),
       onSpaceChanged,
       onFailed,
@@ -275,6 +281,17 @@ class SharedWal implements Wal {
 
   get isDiskFull(): boolean {
     return this.#supply.isDiskFull || this.#commit.waitsForSpace;
+  }
+
+  get hasFailedWrite(): boolean {
+    return this.#supply.hasFailedWrite || this.#commit.waitsForSpace;
+  }
+
+  allowGrowth(isAllowed: boolean): void {
+    const wasAllowed = this.#mayGrow;
+    this.#mayGrow = isAllowed;
+    if (!isAllowed) this.#supply.removeSurplus();
+    else if (!wasAllowed) this.#supply.createSpares();
   }
 
   get isNearlyFull(): boolean {

@@ -255,6 +255,10 @@ class ComposedMachine implements Composite {
     }
   }
 
+  weighReducers(): number {
+    return this.#activeMachines.all.reduce((sum, { machine }) => sum + (machine.reducerWeight ?? 0), 0);
+  }
+
   listHistories(): readonly MachineHistory[] {
     return this.#activeMachines.all.flatMap(({ definition: { name, codecs }, machine }) => {
       try {

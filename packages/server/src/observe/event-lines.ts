@@ -60,7 +60,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
     text: ({ peer, why }) => `cannot connect to node ${peer}: ${why}. Check --peers and the DNS records`,
   },
   "disk-slow": { level: "warn", text: ({ ms }) => `the disk took ${ms} ms for one write to the log` },
-  "disk-full": { level: "error", text: () => "the disk is full: free some space, writes then resume by themselves" },
+  "disk-full": { level: "error", text: () => 'the disk is full: "quorate status" says how much space is missing' },
   "disk-has-space": { level: "info", text: () => "the disk has space again" },
   "memory-low": {
     level: "warn",

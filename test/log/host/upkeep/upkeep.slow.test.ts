@@ -143,7 +143,13 @@ function createUpkeep({ bytes = 2_000, isDiskFull = false, snapshotBytes = 0, li
   const upkeep = new Upkeep({
     options: { clock, limits: { ...LOG_LIMITS, logBytesMax: 1_000 }, walLimits: { segmentBytes: 1_000 } },
     wal,
-    space: {},
+    space: {
+      account: {},
+      isLogTooLong: isDiskFull,
+      get isFull() {
+        return wal.isDiskFull;
+      },
+    },
     nodeStore: {
       snapshots: { totalBytes: snapshotBytes, removeOlder: () => undefined },
       blocks: { bytes: 0, limitTo: () => undefined },
@@ -169,7 +175,7 @@ test("the log is too long if it exceeds both its target and the snapshots, or if
     { bytes: 1_001, actions: ["log-size"] },
     { bytes: 2_000, snapshotBytes: 2_000, actions: [] },
     { bytes: 2_001, snapshotBytes: 2_000, actions: ["log-size"] },
-    { bytes: 10, isDiskFull: true, actions: ["log-size"] },
+    { bytes: 10, isDiskFull: true, actions: ["disk-full", "log-size"] },
   ])
     assert.deepEqual(createUpkeep(setup).actionsIn(1), actions, JSON.stringify(setup));
 });

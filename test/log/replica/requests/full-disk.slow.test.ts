@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
-import { initialMembers } from "@quorate/log";
 import { FullDiskPolicy } from "../../../../packages/log/src/replica/requests/full-disk.ts";
 import { PeerDirectory } from "../../../../packages/log/src/replica/context/peer-directory.ts";
 import { type ClusterOptions, MemoryCluster } from "../../memory-cluster.ts";
@@ -100,6 +99,8 @@ test("a node whose log is nearly full rarely asks for entries that it cannot sto
   cluster.settle();
 });
 
+const heardNodes = { all: () => [1, 2, 3, 4, 5].map((node) => ({ from: senderOf(node), isAlive: true })) };
+
 test("a leader with a full disk tries all voters in turn, because the first ones may lag too much to take over", () => {
   const successors: number[] = [];
   const transferTo = (node: number): null => {
@@ -111,15 +112,16 @@ test("a leader with a full disk tries all voters in turn, because the first ones
     node: 3,
     engine: { avoidLeading: () => undefined, transferTo },
     directory: new PeerDirectory(1),
+    heardNodes,
     isDiskFull: () => true,
   });
-  for (let second = 1; second <= 6; second++) fullDisk.turn(second * 1_000, true, initialMembers([1, 2, 3, 4, 5]));
+  for (let second = 1; second <= 6; second++) fullDisk.turn(second * 1_000, true, membersOf([1, 2, 3, 4, 5]));
   assert.deepEqual(successors, [1, 2, 4, 5, 1, 2]);
 });
 
 test("a write that comes before the leader could hand over is sent to another node, not refused for good", () => {
   const request = { session: 1, number: 1 };
-  const members = initialMembers([1, 2, 3]);
+  const members = membersOf([1, 2, 3]);
   const engine = { avoidLeading: () => undefined, transferTo: () => ({ why: "it does not answer" }) };
   const directory = new PeerDirectory(1);
   const fullDisk = new FullDiskPolicy({
@@ -127,6 +129,7 @@ test("a write that comes before the leader could hand over is sent to another no
     node: 1,
     engine,
     directory,
+    heardNodes,
     isDiskFull: () => true,
   });
   assert.equal(fullDisk.findRefusal(members, request)?.code, "NO_LEADER");
@@ -144,7 +147,14 @@ function startPolicy(fullNodes: number[]) {
     avoidLeading: (avoids: boolean) => calls.of(avoids ? "avoids" : "may lead")(),
     transferTo: (node: number) => (world.isRefused ? { why: "it lags" } : (calls.of("to")(node), null)),
   };
-  const policy = new FullDiskPolicy({ group: 1, node: 1, engine, directory, isDiskFull: () => world.isFull });
+  const policy = new FullDiskPolicy({
+    group: 1,
+    node: 1,
+    engine,
+    directory,
+    heardNodes,
+    isDiskFull: () => world.isFull,
+  });
   const members = membersOf([1, 2, 3]);
   const turn = (nowMs: number, isLeader = true) => (
     policy.turn(nowMs, isLeader, members),
@@ -202,23 +212,3 @@ test("writes go on as long as a quorum has space, and go to a voter that has", (
     ],
   ]);
 });
-
-for (const { lowNodes, code } of [
-  { lowNodes: [2, 3], code: "DISK_FULL" },
-  { lowNodes: [3], code: "NO_LEADER" },
-]) {
-  test(`a leader with a full disk at first stays if ${lowNodes.length} of 2 others will soon be full too`, () => {
-    const successors: number[] = [];
-    const directory = new PeerDirectory(1);
-    for (const node of [2, 3]) directory.receive(senderOf(node), announcementOf({ diskLow: lowNodes.includes(node) }));
-    const engine = { avoidLeading: () => undefined, transferTo: (node: number) => (successors.push(node), null) };
-    const policy = new FullDiskPolicy({ group: 1, node: 1, engine, directory, isDiskFull: () => true });
-    const members = membersOf([1, 2, 3]);
-    for (const nowMs of [0, 1_000, 2_000]) {
-      policy.turn(nowMs, true, members);
-      assert.deepEqual([successors, policy.findRefusal(members, { session: 1, number: 1 })?.code], [[], code]);
-    }
-    policy.turn(3_000, true, members);
-    assert.deepEqual(successors, [2]);
-  });
-}

@@ -44,6 +44,8 @@ export interface NodeFacts {
   readonly memory: MemoryFacts;
   /** The size of the newest snapshots of all groups. */
   readonly diskBytes: number;
+  /** See `SpaceAccount`. */
+  readonly deadBytesMax: number;
   /** Whether hardly anything was applied for some seconds. */
   readonly isQuiet: boolean;
   /** The sum of `Engine.aheadBytes` over all groups. */
@@ -88,7 +90,7 @@ export interface GroupFacts {
  * When a rule is checked. Gathering the facts of thousands of groups all the time would keep an idle node busy.
  *
  * - `long-log`: every `tickMs` while the log is too long or damaged, with the groups that need its oldest segment.
- * - `full-disk`: every few seconds while the disk is full, with all groups.
+ * - `full-disk`: while the disk is full or its account needs checkpoints, with all groups.
  * - `second`: once a second, with all groups.
  * - `memory`: after each round of eviction, with the groups that serve and have rows.
  */
@@ -114,7 +116,7 @@ const RULES: readonly Rule[] = [
     // Deleted data leaves the disk only with the next snapshot of its group, which may need no old segment.
     why: "disk-full",
     on: "full-disk",
-    choose: (groups) => groups,
+    choose: (groups) => groups.filter((one) => !one.isWriting),
   },
   {
     // A delete writes little, so no other rule notices it (rule 54). This one must come first: its checkpoint is full.
@@ -266,7 +268,8 @@ function pinsOldestSegment({ coveredTo, pinnedSlot, appliedTo }: GroupFacts): bo
   return coveredTo < pinnedSlot && pinnedSlot <= appliedTo;
 }
 
-function hasDeadData({ storedBytes, liveBytes, isWriting }: GroupFacts, { isQuiet }: NodeFacts): boolean {
+function hasDeadData({ storedBytes, liveBytes, isWriting }: GroupFacts, { isQuiet, deadBytesMax }: NodeFacts): boolean {
+  if (!isWriting && storedBytes - liveBytes > deadBytesMax) return true;
   const factor = isQuiet ? STORED_FACTOR.quiet : STORED_FACTOR.busy;
   return !isWriting && storedBytes > factor * liveBytes && storedBytes - liveBytes >= DEAD_BYTES_MIN.value;
 }

@@ -27,8 +27,9 @@ import {
 const ROUND_MS = 100;
 const CALM_ROUND_MS_PER_GROUP = 0.5;
 const SECOND_MS = 1_000;
-/** While the disk is full, all groups that have changed take a checkpoint this often. */
-const FULL_CHECKPOINT_MS = 5_000;
+/** While the disk is full, all groups that have changed take a checkpoint this often. Large ones wait longer. */
+const FULL_CHECKPOINT_MS = { min: 5_000, max: 60_000 };
+const FULL_CHECKPOINT_BYTES_PER_MS = 64 << 10;
 /** A node asks for entries at most this often. */
 const ENTRY_REQUEST_MS = 10_000;
 /** A node is quiet once the entries to replay have grown by at most so many bytes in several seconds in a row. */
@@ -68,7 +69,7 @@ export interface UpkeepContext {
     readonly onHistoryTooLarge?: ShortenHistory;
   };
   readonly wal: Wal;
-  readonly space: Pick<DiskSpace, "isLogTooLong">;
+  readonly space: Pick<DiskSpace, "isLogTooLong" | "isFull" | "account">;
   readonly nodeStore: NodeStore;
   readonly replicas: ReadonlyMap<number, GroupReplica>;
   wakeAll(): void;
@@ -102,6 +103,7 @@ export class Upkeep {
   #nextSweepMs = -Infinity;
   #nextEntryRequestMs = -Infinity;
   #fullCheckpointMs = Infinity;
+  #lastFullCheckpointMs = -Infinity;
   #lastReplayBytes = 0;
   #lastChangeCount = 0;
   #quietSeconds = 0;
@@ -157,11 +159,21 @@ export class Upkeep {
     this.dueMs = Math.min(this.#fullCheckpointMs, this.#nextLogCheckMs, this.#nextSecondMs, roundMs);
   }
 
+  /** Deleted and overwritten data counts until its group has taken a checkpoint, even if no segment waits for that. */
   #checkFullDisk(nowMs: number): void {
-    const { wal, replicas } = this.#context;
-    this.#fullCheckpointMs = wal.isDiskFull ? Math.min(this.#fullCheckpointMs, nowMs + FULL_CHECKPOINT_MS) : Infinity;
-    if (nowMs < this.#fullCheckpointMs) return;
+    const { space, replicas, nodeStore, options } = this.#context;
+    const isUrgent = space.account.needsCheckpoints && !space.isLogTooLong;
     this.#fullCheckpointMs = Infinity;
+    if (!isUrgent && !space.isFull) return;
+    const restMs = nodeStore.snapshots.totalBytes / FULL_CHECKPOINT_BYTES_PER_MS;
+    const pauseMs = Math.min(
+      FULL_CHECKPOINT_MS.max,
+      restMs + (isUrgent ? options.limits.tickMs : FULL_CHECKPOINT_MS.min),
+    );
+    const isDue = nowMs >= this.#lastFullCheckpointMs + pauseMs;
+    if (isDue) this.#lastFullCheckpointMs = nowMs;
+    this.#fullCheckpointMs = this.#lastFullCheckpointMs + pauseMs;
+    if (!isDue) return;
     this.#request(
       "full-disk",
       Array.from(replicas.values(), (replica) => factsOf(replica)),
@@ -172,7 +184,7 @@ export class Upkeep {
     const { options, wal, space, replicas } = this.#context;
     // With a target below the cost, a large state would be written again and again to remove a little of the log.
     const isOverTarget = wal.bytes > options.limits.logBytesMax && wal.bytes > this.checkpointCost;
-    const mustShrink = isOverTarget || wal.isDiskFull || space.isLogTooLong || wal.hasDamagedSegment;
+    const mustShrink = isOverTarget || space.isLogTooLong || wal.hasDamagedSegment;
     this.#nextLogCheckMs = mustShrink ? nowMs + options.limits.tickMs : Infinity;
     if (!mustShrink) return this.#oldestSegment.logIsShort(nowMs);
     const pinningGroups = wal.findPinningGroups();
@@ -268,6 +280,7 @@ export class Upkeep {
       limits: options.limits,
       memory: this.#memory,
       diskBytes: nodeStore.snapshots.totalBytes,
+      deadBytesMax: this.#context.space.account.deadBytesMax,
       isQuiet: this.#quietSeconds >= QUIET_SECONDS,
       aheadBytes: this.#aheadBytes,
       extraLogBytes: wal.bytesWritten - 2 * options.walLimits.segmentBytes,

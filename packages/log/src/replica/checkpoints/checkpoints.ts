@@ -46,9 +46,6 @@ interface CapturedState {
   readonly formats: string;
 }
 
-/** A log with this many times the bytes of the live data has much that was deleted or replaced. */
-const DEAD_LOG_FACTOR = 1.5;
-
 /** A routine checkpoint gives way to calls until the log behind it has reached this share of a limit. */
 const GIVE_WAY_SHARE = 1 / 8;
 
@@ -260,10 +257,9 @@ export class Checkpoints {
     const reason = this.error === null ? this.#findReason() : "retry";
     this.#parts.counters.add(`checkpoints-for-${reason}`);
     this.#wasRoutine = isRoutine(reason);
-    const isForBackup = this.#pending.frozen !== null;
     const state = this.#pending.frozen ?? this.#begin(head, true);
     this.#pending.frozen = null;
-    this.#write(state, isForBackup, (error) => this.#parts.inbox.add(() => this.#handleSaved(head, error)));
+    this.#write(state, (error) => this.#parts.inbox.add(() => this.#handleSaved(head, error)));
   }
 
   /** Makes the present state the next checkpoint, and returns its slot; null if that is not possible now. */
@@ -298,7 +294,7 @@ export class Checkpoints {
     if (head === null) mend(findAbort, end);
     else {
       context.observer?.checkpointing(head, applier.composite);
-      const options = { isStopping: true, isDiskFull: context.isDiskFull(), mergesNothing: true, check: ignore };
+      const options = { isStopping: true, mergesNothing: true, check: ignore };
       store.capture(head).save(options, (error) => {
         // The older snapshot can be mended all the same.
         counters.add(error === null ? "checkpoints" : `checkpoint-failed-${error.code}`);
@@ -377,7 +373,7 @@ export class Checkpoints {
     if (this.#operation.kind === "installing") return done();
     const head = this.#isWorthSaving(applier.appliedTo - savedTo) ? this.#createHead() : null;
     if (head === null) return done();
-    this.#write(this.#capture(head), true, (error) => {
+    this.#write(this.#capture(head), (error) => {
       this.#noteResult(error);
       done();
     });
@@ -394,10 +390,9 @@ export class Checkpoints {
     return entries > 0 && hasUpgraded;
   }
 
-  /** @param isAwaited - whether a backup or a stop needs it. */
-  #write({ capture, formats }: CapturedState, isAwaited: boolean, done: (error: QuorateError | null) => void): void {
+  #write({ capture, formats }: CapturedState, done: (error: QuorateError | null) => void): void {
     const { context } = this.#parts;
-    const { group, clock, log, retention, snapshotReceiver, checkpointQueue, isDiskFull, directory } = context;
+    const { group, clock, log, retention, snapshotReceiver, checkpointQueue } = context;
     const { slot, membership } = capture.head;
     const check = (): void => {
       if (clock.nowMs() >= this.#abortAtMs) throw checkpointAborted(group);
@@ -411,10 +406,7 @@ export class Checkpoints {
     log.vouchFor(Math.max(this.chosenAbove, this.#skippedSlot) + 1, slot);
     const options = {
       isStopping: this.#abortAtMs < Infinity,
-      isDiskFull: isDiskFull(),
       dropsDeadData: this.#pending.dropsDeadData,
-      // An exhausted log takes no more deletes until it is trimmed.
-      isUrgent: isAwaited || directory.ownAnnouncement.logExhausted === true || this.#relievesFullDisk,
     };
     capture.save({ ...options, check, givesWay: this.#givesWay }, (error) => {
       // Only now: even after a power loss, there must be a complete snapshot, and the log must have every entry above it.
@@ -513,12 +505,6 @@ export class Checkpoints {
     // `checkpointRetryMs`. The log keeps its entries until a checkpoint succeeds.
     counters.add(`checkpoint-failed-${error.code}`);
     applier.entriesSinceCheckpoint += context.limits.checkpointEntries;
-  }
-
-  /** Whether the disk is full, and a checkpoint frees clearly more of the log than all live data of the group takes. */
-  get #relievesFullDisk(): boolean {
-    const { log, store, isDiskFull } = this.#parts.context;
-    return isDiskFull() && store.rows !== null && log.liveBytes > DEAD_LOG_FACTOR * store.liveBytes;
   }
 
   #noteResult(error: QuorateError | null): void {

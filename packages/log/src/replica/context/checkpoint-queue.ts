@@ -11,11 +11,11 @@ export class CheckpointQueue {
   /** The waiting groups, in the order in which they arrived. */
   readonly #waiting = new Set<number>();
   readonly #wakeGroup: (group: number) => void;
-  readonly #isDiskFull: () => boolean;
+  readonly #isSpaceTight: () => boolean;
 
   /** @param wakeGroup - makes sure that the host soon runs a turn of a group. */
-  constructor(wakeGroup: (group: number) => void, isDiskFull: () => boolean = () => false) {
-    this.#isDiskFull = isDiskFull;
+  constructor(wakeGroup: (group: number) => void, isSpaceTight: () => boolean = () => false) {
+    this.#isSpaceTight = isSpaceTight;
     this.#wakeGroup = wakeGroup;
   }
 
@@ -50,7 +50,7 @@ export class CheckpointQueue {
   #findNext(): readonly number[] {
     const next: number[] = [];
     // The shared reserve has space for one.
-    const runningMax = this.#isDiskFull() ? 1 : RUNNING_MAX;
+    const runningMax = this.#isSpaceTight() ? 1 : RUNNING_MAX;
     for (const group of this.#waiting) {
       if (this.#running.size + next.length >= runningMax) break;
       next.push(group);

@@ -66,6 +66,11 @@ export class PeerDirectory {
     return true;
   }
 
+  /** Whether this node's log takes no entries, and its own checkpoints may never change that. */
+  get isOwnDiskStuck(): boolean {
+    return this.#ownAnnouncement.logExhausted === true && this.#ownAnnouncement.regainsLog !== true;
+  }
+
   receive(from: Sender, announcement: Announcement): void {
     this.#peers.set(from.node, { from, announcement });
     this.#summarizeAnnouncements();

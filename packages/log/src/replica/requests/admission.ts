@@ -1,5 +1,5 @@
 import type { QuorateError, RequestId } from "@quorate/base";
-import { DATE_MACHINE, MACHINE_ADDRESS_LENGTH_MAX } from "@quorate/machine";
+import { DATE_MACHINE, MACHINE_ADDRESS_LENGTH_MAX, SESSION_MACHINE } from "@quorate/machine";
 import { malformed, noLeader, overloaded, tooLarge } from "../../errors.ts";
 import type { Applier } from "../apply/applier.ts";
 import type { Batcher } from "./batcher.ts";
@@ -71,11 +71,12 @@ export class Admission {
 
   /**
    * Slows the batches while space is low. When the disks become full, checks the waiting commands again,
-   * because they could fill the rest of the log. Call in each turn.
+   * because they could exceed the margin. Call in each turn.
    */
   followSpace(requests: PendingRequests): void {
     const { members } = this.#view.membership;
     this.#batcher.mustSaveSpace = this.#fullDisk.isSpaceLow(members);
+    this.#batcher.isOverdrawn = this.#fullDisk.isOverdrawn(members);
     const lackedSpace = this.#lackedSpace;
     this.#lackedSpace = this.#fullDisk.lacksQuorum(members);
     if (lackedSpace || !this.#lackedSpace) return;
@@ -87,16 +88,26 @@ export class Admission {
     }
   }
 
-  /** A full log still has up to half a segment for commands that free space. */
+  /** Full disks still take the commands that add no data, because checkpoints regain the log (rule 65). */
   #findSpaceRefusal(request: RequestId, machine: string, command: Uint8Array): QuorateError | null {
-    const refusal = this.#fullDisk.findRefusal(this.#view.membership.members, request);
-    if (refusal?.code !== "DISK_FULL" || !this.#fullDisk.hasReserve(this.#view.membership.members)) return refusal;
-    if (machine !== DATE_MACHINE)
-      return this.#applier.composite.freesSpace?.(request, machine, command) === true ? null : refusal;
+    const { members } = this.#view.membership;
+    const refusal = this.#fullDisk.findRefusal(members, request);
+    if (refusal?.code !== "DISK_FULL") return refusal;
+    const isOverdrawn = this.#fullDisk.isOverdrawn(members);
+    const hasLogSpace = this.#fullDisk.hasLogSpace(members);
+    if (isOverdrawn && !hasLogSpace) return refusal;
+    const isUpkeep = !isOverdrawn && (machine === SESSION_MACHINE || machine === DATE_MACHINE);
+    if (!isUpkeep && !this.#helpsToFreeSpace(request, machine, command)) return refusal;
+    // The client repeats the command until the checkpoints have freed a segment.
+    return hasLogSpace ? null : noLeader(this.#context.group, 0, "not-applied", request);
+  }
+
+  #helpsToFreeSpace(request: RequestId, machine: string, command: Uint8Array): boolean {
+    if (machine !== DATE_MACHINE) return this.#applier.composite.freesSpace?.(request, machine, command) === true;
     const nowMs = this.#context.clock.nowMs();
-    if (nowMs - this.#dateAdmittedMs < FULL_DISK_DATE_MS) return refusal;
+    if (nowMs - this.#dateAdmittedMs < FULL_DISK_DATE_MS) return false;
     this.#dateAdmittedMs = nowMs;
-    return null;
+    return true;
   }
 
   /** Refuses a command that exceeds the `commandBytesMax` of any member. */

@@ -42,6 +42,12 @@ interface UndecidedBatch {
  */
 const CLOCK_STEP_PAUSE_MS = 10;
 
+/** While disks are overdrawn, timers must use up neither the log nor the space for snapshots. But expiries may free some. */
+const OVERDRAWN_CLOCK_STEP_PAUSE_MS = 60_000;
+
+/** While disk space is low, a batch of several commands has at most this share of the largest entry. */
+export const LOW_SPACE_BATCH_SHARE: number = 1 / 16;
+
 /** If the followers have chosen all batches, commands wait at most this long for the disk of the leader. */
 const OWN_DISK_WAIT_MS = 10;
 
@@ -94,9 +100,11 @@ export class Batcher {
   mustWaitForDisk = false;
   /**
    * Whether the disks of a quorum will soon be full. Then only one small batch is undecided at a time.
-   * More would use up the space that a full log keeps for commands that free some.
+   * More would exceed the margin that a node keeps for them (rule 65).
    */
   mustSaveSpace = false;
+  /** Whether every quorum has a disk that has used up this margin. */
+  isOverdrawn = false;
 
   constructor(limits: LogLimits, clock: Pick<Clock, "nowMs">, notes: BatchNotes = NO_NOTES) {
     this.gate = new CommandGate(limits, clock, (pending) => {
@@ -298,6 +306,7 @@ export class Batcher {
 
   /** Returns the log time of the next clock step. */
   #earliestClockStepMs(dueMs: number): number {
+    if (this.isOverdrawn) return Math.max(dueMs, this.#clockStepMs + OVERDRAWN_CLOCK_STEP_PAUSE_MS);
     return dueMs > this.#clockStepMs ? dueMs : this.#clockStepMs + CLOCK_STEP_PAUSE_MS;
   }
 
@@ -342,7 +351,8 @@ export class Batcher {
       if (requests.length >= this.#limits.batchCommandsMax) break;
       if (requests.length > 0 && bytes + pending.command.length > this.#limits.batchBytesMax) break;
       const batchBytes = batchBytesAtMost(bytes + pending.command.length, requests.length + 1);
-      if (requests.length > 0 && batchBytes > this.entryBytesMax / (this.mustSaveSpace ? 16 : 1)) break;
+      if (requests.length > 0 && batchBytes > this.entryBytesMax * (this.mustSaveSpace ? LOW_SPACE_BATCH_SHARE : 1))
+        break;
       bytes += pending.command.length;
       // Skip commands that were settled while they waited: the log already contained another copy.
       (pending.isSettled ? skipped : requests).push(pending);

@@ -1,3 +1,4 @@
+import { weighIfSealed } from "../state/state-rules.ts";
 import { cbor, cborWithMaps, checkNull, type RequiresEncodable, requireSynchronous } from "@quorate/base";
 import type { At, Image, MachineContext, StateMachine, Watcher } from "../../contract/state-machine.ts";
 import type { TimedState } from "../logic/timed-states.ts";
@@ -116,6 +117,11 @@ class ReducerMachine<State, Command, Result, Query, Answer>
 
   get stateIdentity(): unknown {
     return this.#current.state;
+  }
+
+  /** See `ExtendedMachine`. */
+  get reducerWeight(): number {
+    return weighIfSealed(this.#current.state);
   }
 
   shareState(): State {

@@ -63,6 +63,11 @@ export function encodeState(state: unknown, prepare: PrepareMap = prepareMap): U
   return hasChunks(state) ? encodeChunked(state) : encodeSealed(state, prepare);
 }
 
+/** Like `weighState`, but in constant time: a state of the old rules counts as 0. */
+export function weighIfSealed(state: unknown): number {
+  return isObject(state) && !isSealed(state) ? 0 : weightOf(state);
+}
+
 /** Returns the rough size of a state of either rules, in bytes. */
 export function weighState(state: unknown): number {
   return isObject(state) && !isSealed(state) ? encodeState(state).length : weightOf(state);
