@@ -1,4 +1,5 @@
 import { BEHIND } from "./behind.ts";
+import { SPACE } from "./space.ts";
 import { BIRTH } from "./birth.ts";
 import { DAMAGE } from "./damage.ts";
 import { ENGINE } from "./engine.ts";
@@ -19,6 +20,7 @@ export const REMOVALS: readonly Removal[] = [
   ...ROWS,
   ...STANDBY,
   ...BIRTH,
+  ...SPACE,
   ...DAMAGE,
   ...BEHIND,
   ...GUARANTEES,
