@@ -6,6 +6,7 @@ import { STORE_VERSIONS, StoreOperator } from "@quorate/sdk";
 import { sqlCommand, sqliteStore } from "quorate/sqlite";
 import { startCluster } from "../../cluster/virtual-cluster.ts";
 import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
 const [ANCIENT, FUTURE] = ["SQLite 3.40.0", "SQLite 3.99.0"];
 const SCHEMA = `CREATE TABLE t (id INTEGER PRIMARY KEY, price REAL, label TEXT, count INT, loose, doc JSON);
@@ -169,4 +170,44 @@ test("lists that 0.5.0 ran differently are named, and one fence precedes newer c
   );
   using plain = new DatabaseSync(":memory:");
   assert.throws(() => fence.map(([sql]) => plain.exec(sql)), { errcode: 13 }, "the store of 0.5.0 halts at this code");
+});
+
+const COUNTER = "CREATE TABLE t (n); INSERT INTO t VALUES (0)";
+
+/** Plays an engine with a difference that no list has: it takes 'quirk' for another string. */
+function withQuirk(store) {
+  const versions = store[STORE_VERSIONS];
+  const misread = (command) =>
+    command.steps ? { ...command, sql: command.sql.map(([sql]) => [sql.replace("quirk", "other")]) } : command;
+  return {
+    ...store,
+    apply: (entries) => store.apply(entries.map((entry) => ({ ...entry, value: misread(entry.value) }))),
+    [STORE_VERSIONS]: {
+      ...versions,
+      engine: `patched ${versions.engine}`,
+      rehearse: (command, engine) => versions.rehearse(misread(command), engine),
+    },
+  };
+}
+
+test("a commit that conflicts only on another engine is not lost there", NEEDS_SQLITE, async (t) => {
+  const { replicas, open } = await startReplicas(t, COUNTER);
+  const other = await open("d", withQuirk);
+  await other.replica.barrier();
+  await replicas[0].transaction((tx) => tx.run("UPDATE t SET n = 1 RETURNING 'quirk' AS word"));
+  assert.equal(await firstValue(other, "SELECT n FROM t"), 1);
+});
+
+test("real conflicts between engines need no snapshot", NEEDS_SQLITE, async (t) => {
+  const { replicas, open, warnings } = await startReplicas(t, COUNTER);
+  const all = [...replicas, await open("d", withQuirk), await open("e", withQuirk)];
+  let attempts = 0;
+  async function add(tx) {
+    attempts += 1;
+    await tx.run("UPDATE t SET n = ?", [(await firstValue(tx, "SELECT n FROM t")) + 1]);
+  }
+  for (let round = 0; round < 4; round++) await Promise.all(all.map((db) => db.transaction(add)));
+  for (const db of all) assert.equal(await firstValue(db, "SELECT n FROM t"), 20);
+  assert.ok(attempts > 20);
+  assert.deepEqual(warnings, []);
 });

@@ -11,7 +11,7 @@ export async function startReplicas(t, schema: string, clusterOptions = {}, repl
   const folder = mkdtempSync(join(tmpdir(), "quorate-sqlite-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const warnings: string[] = [];
-  async function open(name: string) {
+  async function open(name: string, wrap = (store) => store) {
     const client = cluster.connect();
     const replicate = (log, store, options) => {
       t.after(store.close);
@@ -24,7 +24,7 @@ export async function startReplicas(t, schema: string, clusterOptions = {}, repl
         const digest = world.frozen(store.beginDigest());
         return () => digest;
       };
-      return client.replicate(log, { ...store, load, beginDigest }, options);
+      return client.replicate(log, wrap({ ...store, load, beginDigest }), options);
     };
     const options = { onWarning: (text) => warnings.push(text), ...replicaOptions };
     const db = await replicateSqlite({ ...client, replicate }, "db", join(folder, name), options);

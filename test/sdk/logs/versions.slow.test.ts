@@ -21,6 +21,7 @@ function versioned(version: number, disk?, suspicions = []) {
         if (command === "syntax" && version < 2) return { kind: "too-old", reason: "it is new" };
         return run(command) === command ? null : { kind: "differs", reason: "it prints" };
       },
+      isConflict: () => false,
       takeSuspicions: () => suspicions.splice(0),
       clearSuspicions: () => undefined,
     },

@@ -20,7 +20,7 @@ import type { SlowCommands } from "./slow-commands.ts";
 import { isTurnCommand } from "./turns.ts";
 import type { SqlCommandResult } from "./types.ts";
 import { isFromOtherVersion, recordVersion } from "./versions/engine.ts";
-import { findChangedMeaning } from "./versions/formats.ts";
+import { findChangedMeaning, formatOf } from "./versions/formats.ts";
 import { Rehearsal } from "./versions/rehearsal.ts";
 import { Suspicions } from "./versions/suspicions.ts";
 
@@ -118,7 +118,8 @@ export class DatabaseFile {
 
   rehearse(command: unknown, callersEngine: string): Doubt | null {
     const rehearsal = new Rehearsal(this.#writer, callersEngine);
-    if (rehearsal.isNeeded && !isTurnCommand(command)) this.#write((executor) => executor.rehearse(command, this.position, rehearsal));
+    if ((rehearsal.isNeeded || formatOf(command) === 2) && !isTurnCommand(command))
+      this.#write((executor) => executor.rehearse(command, this.position, rehearsal));
     return rehearsal.doubt;
   }
 

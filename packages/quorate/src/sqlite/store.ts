@@ -11,7 +11,7 @@ import { argument, QuorateError, reasonOf, warn } from "@quorate/base";
 import { type LogEntry, STORE_VERSIONS, type StoreVersions, type Suspicion } from "@quorate/sdk";
 import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "./command.ts";
 import { DIGEST_VERSION } from "./digest.ts";
-import { type Connection, requireDriver } from "./driver.ts";
+import { type Connection, requireDriver, RESULT } from "./driver.ts";
 import { DatabaseFile } from "./file.ts";
 import { copyDatabase, makeScratchFolder } from "./scratch-copy.ts";
 import { removeSeal, sealPathOf, syncFolderOf } from "./seal.ts";
@@ -86,6 +86,7 @@ export class FileKeeper {
       fence: FENCE,
       formatOf,
       rehearse: (command, engine) => blameThisReplica(() => this.#takeOver().rehearse(command, engine)),
+      isConflict: (result) => (result as SqlCommandResult | undefined)?.sqliteCode === RESULT.busySnapshot,
       takeSuspicions: () => this.#takeSuspicions(),
       clearSuspicions: () => this.#file?.suspicions.clearTaken(),
     };

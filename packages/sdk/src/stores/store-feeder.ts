@@ -34,6 +34,7 @@ import { type SaveOrder, SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import { SnapshotLoader } from "./snapshots/snapshot-loader.ts";
 import { Auditor } from "./versions/auditor.ts";
 import { Handover } from "./versions/handover.ts";
+import { Verdicts } from "./versions/verdicts.ts";
 
 /** What a feeder tells its replica. */
 export interface FeederListener<Result> {
@@ -66,6 +67,7 @@ export class StoreFeeder<Command, Result> {
   readonly #loader: SnapshotLoader;
   readonly #auditor: Auditor;
   readonly #handover: Handover;
+  readonly #verdicts: Verdicts;
   /** Where a store had failed before this replica started. */
   #halt: Halt | null = null;
   /** The store may have voted at the markers up to this entry before. */
@@ -102,7 +104,8 @@ export class StoreFeeder<Command, Result> {
     this.#keeper = new SnapshotKeeper(parts, this.#comparer, snapshotBytes);
     this.#loader = new SnapshotLoader(parts, this.#lineage, this.#comparer, this.#reporter);
     this.#auditor = new Auditor(parts, this.#comparer, this.#keeper);
-    this.#handover = new Handover(parts, this.#reporter, this.#auditor);
+    this.#verdicts = new Verdicts(parts, this.#reporter);
+    this.#handover = new Handover(parts, this.#reporter, this.#auditor, this.#verdicts);
   }
 
   /** Resolves when the replica has ended, and its store is closed. Only closing the store can make it reject. */
@@ -259,6 +262,7 @@ export class StoreFeeder<Command, Result> {
       this.#listener.applied(batch, results);
       this.#keeper.noteApplied(batch);
       this.#auditor.noteApplied(batch);
+      this.#verdicts.noteApplied(batch, results);
     }
     this.#advance(batch);
   }
@@ -309,6 +313,7 @@ export class StoreFeeder<Command, Result> {
       holds: this.#loader.holds,
       audits: true,
       awaitsSnapshot: this.state.current === "awaiting-snapshot",
+      conflicts: this.#verdicts.conflicts,
       engine: versions?.engine,
       format: versions?.format,
     };

@@ -6,6 +6,7 @@
  */
 import { reasonOf } from "@quorate/base";
 import type { Doubt } from "@quorate/sdk";
+import { Conflict } from "../draft.ts";
 import { type Connection, primaryCodeOf, Refusal, RESULT } from "../driver.ts";
 import type { Instruction } from "../purity.ts";
 import { ownEngine, versionOf } from "./engine.ts";
@@ -57,6 +58,8 @@ export class Rehearsal implements Observer {
   }
 
   failed(error: Error): void {
+    if (error instanceof Conflict)
+      this.doubt ??= { kind: "conflict", reason: "the transaction gives other results here than its caller saw" };
     const isRejected = primaryCodeOf(error) === RESULT.error && !(error instanceof Refusal);
     if (this.#isOlder && isRejected && !COMMON_ERRORS.test(error.message))
       this.doubt = { kind: "too-old", reason: `this Node may be too old for the SQL (${error.message})` };

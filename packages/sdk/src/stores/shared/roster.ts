@@ -21,6 +21,8 @@ export interface ReplicaReport {
   readonly audits?: boolean;
   /** Whether it stands still after `index`, until it has a snapshot (log rule 23). */
   readonly awaitsSnapshot?: boolean;
+  /** The latest entries that it has rejected as conflicts (log rule 23). */
+  readonly conflicts?: readonly number[];
   /** See `StoreVersions`. */
   readonly engine?: string | undefined;
   readonly format?: number | undefined;
@@ -39,6 +41,7 @@ export class Reporter {
   readonly #keys: StoreKeys;
   readonly #describe: () => ReplicaReport;
   #changed = new AbortController();
+  #hurried = new AbortController();
   #lastWrite: Promise<void> | null = null;
   #recordedPosition = "";
 
@@ -57,6 +60,11 @@ export class Reporter {
     if (!this.#changed.signal.aborted) this.#changed.abort(null);
   }
 
+  /** Ends the gap before the next report, for which another replica may be waiting. */
+  hurry(): void {
+    if (this.refusal === null) this.#hurried.abort(null);
+  }
+
   /** Reports now, after any report that is under way. */
   flush(): Promise<void> {
     this.#lastWrite = (this.#lastWrite ?? Promise.resolve()).then(async () => {
@@ -69,11 +77,15 @@ export class Reporter {
   /** Reports changes, by default once a second at most, until the replica ends. */
   async run(): Promise<void> {
     const { signal, log } = this.#keys;
-    while (!signal.aborted) {
-      await this.#keys.pause(waitMs(this.refusal === null ? "reportGap" : "reportRenewal"));
-      const disconnect = forwardAbort([signal], this.#changed);
-      await pause(log.connection.clock, waitMs("reportRenewal"), this.#changed.signal);
+    const pauseUnless = async (event: AbortController, delayMs: number): Promise<void> => {
+      const disconnect = forwardAbort([signal], event);
+      await pause(log.connection.clock, delayMs, event.signal);
       disconnect();
+    };
+    while (!signal.aborted) {
+      await pauseUnless(this.#hurried, waitMs(this.refusal === null ? "reportGap" : "reportRenewal"));
+      await pauseUnless(this.#changed, waitMs("reportRenewal"));
+      this.#hurried = new AbortController();
       this.#changed = new AbortController();
       if (!signal.aborted) await this.flush();
     }

@@ -15,6 +15,8 @@ export interface StoreVersions {
   formatOf(command: unknown): number | null;
   /** Finds out whether the next command may mean something else to `engine`. It changes nothing. */
   rehearse(command: unknown, engine: string): Doubt | null;
+  /** Whether a command was rejected because it has not given the results that its caller saw. */
+  isConflict(result: unknown): boolean;
   /** Returns those that have arisen since the last time. */
   takeSuspicions(): readonly Suspicion[];
   /** An audit has refuted all that were taken. Otherwise the store raises one again at its next start. */
@@ -22,8 +24,11 @@ export interface StoreVersions {
 }
 
 export interface Doubt {
-  /** `too-old`: this engine may not understand the command. `differs`: it may give another result. */
-  readonly kind: "too-old" | "differs";
+  /**
+   * `too-old`: this engine may not understand the command. `differs`: it may give another result.
+   * `conflict`: it rejects the command, and the cause may be the engine instead of another write.
+   */
+  readonly kind: "too-old" | "differs" | "conflict";
   readonly reason: string;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Decides what a replica does with the call of another engine (log rule 23).
  *
- * 1. The store rehearses the command. Without a doubt, it applies it.
+ * 1. The store rehearses the command. It applies it if it has no doubt, or only a conflict that another replica confirms.
  * 2. Otherwise the replica stands still before the entry. It still saves snapshots for those that wait at earlier ones.
  * 3. If it may be too old, it halts once no other engine is behind it. If its result may differ, it awaits a snapshot.
  *
@@ -17,27 +17,31 @@ import { type Doubt, engineOf } from "../shared/store-versions.ts";
 import { STALL_MS, waitMs } from "../shared/waits.ts";
 import type { ComparerParts } from "../snapshots/comparer.ts";
 import type { Auditor } from "./auditor.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 export class Handover {
   readonly #parts: ComparerParts;
   readonly #reporter: Reporter;
   readonly #auditor: Auditor;
+  readonly #verdicts: Verdicts;
   /** The writer of the last snapshot that was awaited. If the replica waits again, it could not load that one. */
   #triedWriter = "";
   #hasWarned = false;
 
-  constructor(parts: ComparerParts, reporter: Reporter, auditor: Auditor) {
+  constructor(parts: ComparerParts, reporter: Reporter, auditor: Auditor, verdicts: Verdicts) {
     this.#parts = parts;
     this.#reporter = reporter;
     this.#auditor = auditor;
+    this.#verdicts = verdicts;
   }
 
   /** Resolves with true once there is a snapshot that must take the place of the entry, and with false to apply it. */
   async replaces(entry: StoredEntry): Promise<boolean> {
     const { keys, store, state, warn } = this.#parts;
     const doubt = await store.rehearse(entry);
+    const isConfirmed = doubt?.kind === "conflict" && (await this.#verdicts.confirmConflict(entry));
     keys.signal.throwIfAborted();
-    if (doubt === null) return false;
+    if (doubt === null || isConfirmed) return false;
     state.enter("awaiting-snapshot");
     await this.#reporter.flush();
     if (doubt.kind === "too-old") {
