@@ -13,11 +13,17 @@ const SCHEMA = `CREATE TABLE t (id INTEGER PRIMARY KEY, price REAL, label TEXT, 
   INSERT INTO t VALUES (1, 1.1, 'a', 1, 0.5, '{}'); CREATE INDEX by_loose ON t (loose);
   CREATE TABLE strict (price REAL, label TEXT) STRICT; CREATE TABLE keyed (a, b PRIMARY KEY) WITHOUT ROWID;
   INSERT INTO keyed VALUES (0.5, 'b'); CREATE TABLE derived (a, b AS (a || '') STORED);
+  CREATE TABLE decimals (amount TEXT, whole TEXT); INSERT INTO decimals VALUES ('1.1', '1');
   CREATE TABLE watched (shown, hidden); CREATE VIRTUAL TABLE search USING fts5 (words);
   CREATE TRIGGER watch AFTER INSERT ON watched BEGIN INSERT INTO t (label) VALUES (new.shown); END`;
 const PRINTING = [
   ["UPDATE t SET label = 'net ' || (price / 1.19)"],
   ["UPDATE t SET label = price"],
+  ["UPDATE decimals SET amount = amount * 3"],
+  ["UPDATE decimals SET whole = whole + ?", ["0.2"]],
+  ["UPDATE decimals SET whole = whole - '0.2'"],
+  ["UPDATE t SET label = (SELECT sum(amount) FROM decimals)"],
+  ["UPDATE t SET label = replace(label, ',', '.') * 3"],
   ["UPDATE t SET doc = json_object('total', ? * 3)", [1.1]],
   ["UPDATE t SET doc = json_set(doc, '$.a', count, '$.b', ?)", [1.1]],
   ["UPDATE t SET label = CASE WHEN count THEN price ELSE 'none' END"],
@@ -37,6 +43,7 @@ const PRINTING = [
   ["INSERT INTO search VALUES (0.1)"],
 ];
 const PORTABLE = [
+  ["UPDATE decimals SET whole = whole + ?, amount = ?", ["1", "0.1"]],
   ["INSERT INTO t (price, label, count) VALUES (?, ?, ?) RETURNING *", [19.99, "b", 3]],
   ["INSERT INTO t (price, label) VALUES (:price, :label)", { label: "b", price: 19.99 }],
   ["INSERT INTO t (price, label) VALUES (?, ?), (?, datetime('now'))", [0.1, 7, 0.2]],
@@ -54,6 +61,7 @@ const PORTABLE = [
   ["ALTER TABLE t RENAME label TO name"],
   ["DROP TABLE strict"],
   ["INSERT INTO t (id) VALUES (1)"],
+  ["DELETE FROM search WHERE words MATCH ?", ["it's"]],
   ["INSERT INTO missing VALUES (1)"],
 ];
 
@@ -64,7 +72,8 @@ test(
     const store = storesOf(t)("a.db");
     assert.equal(store.script(SCHEMA).error, undefined);
     const before = await store.digest();
-    const other = store.column("SELECT 1.1 * 3 || ''")[0] === "3.3" ? FUTURE : ANCIENT;
+    const version = store.column("SELECT 1.1 * 3 || ''")[0] === "3.3" ? FUTURE : ANCIENT;
+    const other = store[STORE_VERSIONS].engine.replace(/^[^+]*/u, version);
     const doubtOf = (statement) => store[STORE_VERSIONS].rehearse(sqlCommand([statement]), other);
     assert.deepEqual(
       PRINTING.filter((statement) => !doubtOf(statement)?.reason.includes("float into text")),
@@ -83,10 +92,22 @@ test("new SQL is doubted by whichever side of the upgrade the replica is on", NE
   const kindOf = (sql: string, engine: string) => store[STORE_VERSIONS].rehearse(sqlCommand([[sql]]), engine)?.kind;
   for (const sql of ["MERGE INTO t", "SELECT future(1)", "SELECT * FROM json_future('1')"])
     assert.deepEqual([kindOf(sql, FUTURE), kindOf(sql, ANCIENT)], ["too-old", undefined], sql);
+  assert.equal(kindOf("DELETE FROM search WHERE words MATCH 'typed by a user?'", FUTURE), undefined);
   for (const sql of ["ALTER TABLE t ALTER price SET NOT NULL", "SELECT json_array_insert('[]', '$[0]', 1)"]) {
     const kind = kindOf(sql, ANCIENT);
     assert.equal(kind, store.call(sql).error === undefined ? "differs" : undefined, sql);
   }
+});
+
+test("the functions that ICU changes are doubted if only one build has it", NEEDS_SQLITE, (t) => {
+  const store = storesOf(t)("a.db");
+  store.script(SCHEMA);
+  const { engine, rehearse } = store[STORE_VERSIONS];
+  const other = engine.endsWith("+ICU") ? engine.replace("+ICU", "") : `${engine}+ICU`;
+  const kindOf = (value: string) => rehearse(sqlCommand([[`UPDATE t SET label = ${value}`]]), other)?.kind;
+  for (const value of ["lower(label)", "upper(label, 'tr')", "label LIKE 'é'", "label REGEXP 'a'"])
+    assert.equal(kindOf(value), "differs", value);
+  assert.equal(kindOf("trim(label)"), undefined);
 });
 
 test("a file is suspected after a change of version, and without a checksum until it is cleared", NEEDS_SQLITE, (t) => {

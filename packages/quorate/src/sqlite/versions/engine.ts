@@ -16,6 +16,10 @@ export function ownEngine(): string {
   return own;
 }
 
+export function hasIcu(engine: string): boolean {
+  return engine.endsWith("+ICU");
+}
+
 /** As SQLite writes it: 3_053_001 for 3.53.1. */
 export function versionOf(engine: string): number {
   const [major = 0, minor = 0, patch = 0] = (engine.match(/\d+/gu) ?? []).map(Number);

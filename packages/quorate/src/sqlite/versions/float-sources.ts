@@ -2,7 +2,7 @@
 import { isNamed } from "../command.ts";
 import { type Connection, quoteName, valueOf } from "../driver.ts";
 import type { Instruction } from "../purity.ts";
-import { findPrinted } from "./printed-floats.ts";
+import { findPrinted, type Source, spellsFloat } from "./printed-floats.ts";
 
 /** All versions print whole numbers below this alike. */
 const PLAIN_LIMIT = 1e15;
@@ -28,11 +28,14 @@ export function mayPrintFloat(
 ): boolean {
   const textOffsetsOf = (table: string): number[] =>
     columnsOf(db, table).flatMap(({ type }, offset) => (TEXT_TYPE.test(type) ? [offset] : []));
-  return [...findPrinted(program, textOffsetsOf)].some((source) => {
+  function mayBeFloat(source: Source, isParsed: boolean): boolean {
     if (source.kind === "float") return true;
-    if (source.kind === "column") return mayStoreFloat(db, source.rootPage, source.offset);
-    return findBound(sql, values, source.number).some(isFloat);
-  });
+    if (source.kind === "text") return isParsed;
+    if (source.kind === "parsed") return mayBeFloat(source.origin, true);
+    if (source.kind === "column") return mayStoreFloat(db, source.rootPage, source.offset, isParsed);
+    return findBound(sql, values, source.number).some((value) => isFloat(value) || (isParsed && spellsFloat(value)));
+  }
+  return [...findPrinted(program, textOffsetsOf)].some((source) => mayBeFloat(source, false));
 }
 
 /** Returns the values that a parameter may have. SQLite numbers the names in the order of their first use. */
@@ -54,7 +57,7 @@ function columnsOf(db: Connection, table: string): Column[] {
   return db.prepare("SELECT name, type FROM pragma_table_xinfo(?) ORDER BY hidden = 2, cid").all<Column>(table);
 }
 
-function mayStoreFloat(db: Connection, rootPage: number, offset: number): boolean {
+function mayStoreFloat(db: Connection, rootPage: number, offset: number, isParsed: boolean): boolean {
   const tree = db
     .prepare("SELECT name, tbl_name AS owner FROM sqlite_schema WHERE rootpage = ?")
     .get<{ name: string; owner: string }>(rootPage);
@@ -65,8 +68,8 @@ function mayStoreFloat(db: Connection, rootPage: number, offset: number): boolea
   const column = indexed === undefined ? columns[offset] : columns.find(({ name }) => name === indexed["name"]);
   // An index also has the rowid, as column -1, and expressions.
   if (column === undefined) return indexed?.["cid"] !== -1;
-  if (TEXT_TYPE.test(column.type)) return false;
-  const rows = `SELECT ${quoteName(column.name)} AS v FROM ${quoteName(tree.owner)} LIMIT ${SCANNED_ROWS_MAX}`;
+  if (!isParsed && TEXT_TYPE.test(column.type)) return false;
+  const rows = `SELECT ${quoteName(column.name)}${isParsed ? " + 0" : ""} AS v FROM ${quoteName(tree.owner)} LIMIT ${SCANNED_ROWS_MAX}`;
   const hasFloat = `max(typeof(v) = 'real' AND (v <> round(v) OR abs(v + 0.0) >= ${PLAIN_LIMIT}))`;
   const mayHaveMore = FLOATLESS_TYPE.test(column.type) ? "false" : `count(*) = ${SCANNED_ROWS_MAX}`;
   return valueOf(db, `SELECT ${hasFloat} OR ${mayHaveMore} FROM (${rows})`) === 1;

@@ -7,9 +7,14 @@
  */
 import type { Instruction } from "../purity.ts";
 
-/** Where a value comes from. `float` is a constant or computed one. */
+/**
+ * Where a value comes from. `float` is a constant or computed one, and `text` may spell one.
+ * Arithmetic has taken a `parsed` value for a number, so it may be a float even if its origin has only text.
+ */
 export type Source =
   | { readonly kind: "float" }
+  | { readonly kind: "text" }
+  | { readonly kind: "parsed"; readonly origin: Source }
   | { readonly kind: "parameter"; readonly number: number }
   | { readonly kind: "column"; readonly rootPage: number; readonly offset: number };
 
@@ -22,6 +27,10 @@ const FLOATING = words(`avg total round julianday json_extract jsonb_extract ->>
   percentile percentile_cont percentile_disc acos acosh asin asinh atan atan2 atanh cos cosh degrees exp ln log log10 log2
   mod pi pow power radians sin sinh sqrt tan tanh`);
 const NEUTRAL = words("count typeof sign date time datetime strftime timediff unixepoch randomblob zeroblob char");
+/** These pass their argument on as a number. */
+const PARSING = words("abs sum ceil ceiling floor trunc");
+/** The results of these may spell a float. */
+const EDITING = words("replace substr substring trim ltrim rtrim printf format concat concat_ws ->");
 
 const COMPARISONS = words("Eq Ne Lt Le Gt Ge");
 /** These write something other than a float to the register `p2`. */
@@ -31,6 +40,7 @@ const STRAIGHT = words(`Variable Real Column VColumn Param Copy SCopy Move Add S
   Cast Affinity TypeCheck MakeRecord Function PureFunc AggStep OpenRead OpenWrite Insert IdxInsert IdxDelete Delete`);
 const AFFINITY = { text: 0x42, integer: 0x44, mask: 0x47 };
 const FLOAT: readonly Source[] = [{ kind: "float" }];
+const TEXT: readonly Source[] = [{ kind: "text" }];
 
 /** The statement, or one of its triggers. Each has its own registers and cursors. */
 interface Frame {
@@ -52,6 +62,7 @@ class Flow {
   readonly #hasSubseconds: boolean;
   readonly #printed = new Set<Source>();
   readonly #sources = new Map<Instruction, Source>();
+  readonly #parsed = new Map<Source, Source>();
   /** The registers that the present basic block has written. */
   readonly #block = new Map<number, readonly Source[]>();
   /** The registers that the frame has written so far in this pass. */
@@ -123,20 +134,24 @@ class Flow {
         return this.#write(p3, this.#readColumn(instruction));
       case "Param":
         return this.#write(p2, this.#readFromCallers(p1));
+      case "String8":
+        return this.#write(p2, spellsFloat(instruction.p4) ? TEXT : []);
       case "Real":
         return this.#write(p2, FLOAT);
       case "RealAffinity":
         return this.#write(p1, FLOAT);
       case "Cast":
-        return this.#write(p1, p2 <= AFFINITY.text || p2 === AFFINITY.integer ? [] : FLOAT);
+        if (p2 <= AFFINITY.text) return;
+        return this.#write(p1, p2 === AFFINITY.integer ? [] : FLOAT);
       case "VColumn":
       case "Divide":
         return this.#write(p3, FLOAT);
       case "Add":
       case "Subtract":
       case "Multiply":
-        return this.#write(p3, this.#read([p1, p2]));
+        return this.#write(p3, this.#parse(this.#read([p1, p2])));
       case "Concat":
+        return this.#write(p3, TEXT);
       case "Remainder":
         return this.#write(p3, []);
       case "AggValue":
@@ -155,7 +170,17 @@ class Flow {
     const name = functionOf(instruction);
     if (name === null) return;
     if (FLOATING.has(name) || (name === "unixepoch" && this.#hasSubseconds)) this.#write(p3, FLOAT);
+    else if (EDITING.has(name)) this.#write(p3, TEXT);
+    else if (PARSING.has(name)) this.#write(p3, this.#parse(this.#readArguments(instruction)));
     else this.#write(p3, PASSING.has(name) ? this.#readArguments(instruction) : []);
+  }
+
+  #parse(sources: readonly Source[]): Source[] {
+    return sources.map((origin) => {
+      if (origin.kind === "parsed") return origin;
+      if (!this.#parsed.has(origin)) this.#parsed.set(origin, { kind: "parsed", origin });
+      return this.#parsed.get(origin)!;
+    });
   }
 
   #readColumn(instruction: Instruction): readonly Source[] {
@@ -204,6 +229,11 @@ class Flow {
     sets.set(key, set);
     this.#hasGrown ||= set.size > size;
   }
+}
+
+/** Arithmetic reads the number at the start of a text. */
+export function spellsFloat(value: unknown): boolean {
+  return typeof value === "string" && /^\s*[+-]?(?:\d*\.\d|\d+\.?e|\d{16})/iu.test(value);
 }
 
 /** Returns the name of the SQL function that an instruction calls; null for any other instruction. */

@@ -9,7 +9,7 @@ import type { Doubt } from "@quorate/sdk";
 import { Conflict } from "../draft.ts";
 import { type Connection, primaryCodeOf, Refusal, RESULT } from "../driver.ts";
 import type { Instruction } from "../purity.ts";
-import { ownEngine, versionOf } from "./engine.ts";
+import { hasIcu, ownEngine, versionOf } from "./engine.ts";
 import { mayPrintFloat } from "./float-sources.ts";
 import { functionOf } from "./printed-floats.ts";
 
@@ -21,10 +21,11 @@ const ADDITIONS: readonly { readonly since: number; readonly pattern: RegExp }[]
   { since: 3_053_000, pattern: /\bjsonb?_array_insert ?\(|^reindex expressions\b/iu },
   { since: 3_053_000, pattern: /^alter table .*\b(?:alter|(?:add|drop) (?:constraint|check))\b/iu },
 ];
+const ICU_FUNCTIONS = new Set(["lower", "upper", "like", "regexp"]);
 const QUOTES_AND_COMMENTS = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*|\/\*[^]*?\*\//gu;
 /** These follow from the schema or the data, whatever the version. A missing table may be a built-in one. */
 const COMMON_ERRORS =
-  /^no such (?:column|index|view|trigger|savepoint|table(?!: (?:jsonb?|pragma|sqlite)_))|already exists$|^duplicate column|has no column named|^malformed JSON|^integer overflow|values (?:were supplied|for \d+ columns)$/u;
+  /^no such (?:column|index|view|trigger|savepoint|table(?!: (?:jsonb?|pragma|sqlite)_))|already exists$|^duplicate column|has no column named|^malformed JSON|^fts5: syntax error|^unterminated string|^ambiguous column|^integer overflow|values (?:were supplied|for \d+ columns)$/u;
 
 /** Watches the statements of a rehearsal. */
 export interface Observer {
@@ -37,6 +38,7 @@ export class Rehearsal implements Observer {
   readonly #db: Connection;
   readonly #isOlder: boolean;
   readonly #printsDifferently: boolean;
+  readonly #differsInIcu: boolean;
   readonly #additions: readonly RegExp[];
 
   constructor(db: Connection, callersEngine: string) {
@@ -44,15 +46,20 @@ export class Rehearsal implements Observer {
     this.#db = db;
     this.#isOlder = own < callers;
     this.#printsDifferently = own < LONG_FLOATS_SINCE !== callers < LONG_FLOATS_SINCE;
+    this.#differsInIcu = hasIcu(ownEngine()) !== hasIcu(callersEngine);
     this.#additions = ADDITIONS.filter(({ since }) => callers < since && since <= own).map(({ pattern }) => pattern);
   }
 
   get isNeeded(): boolean {
-    return this.#isOlder || this.#printsDifferently || this.#additions.length > 0;
+    return this.#isOlder || this.#hasKnownDifferences;
+  }
+
+  get #hasKnownDifferences(): boolean {
+    return this.#differsInIcu || this.#printsDifferently || this.#additions.length > 0;
   }
 
   prepared(sql: string, values: readonly unknown[], explain: () => readonly Instruction[]): void {
-    if (this.doubt !== null || (!this.#printsDifferently && this.#additions.length === 0)) return;
+    if (this.doubt !== null || !this.#hasKnownDifferences) return;
     const difference = this.#findDifference(sql, values, explain);
     if (difference !== null) this.doubt = { kind: "differs", reason: `${quoteStart(sql)} ${difference}` };
   }
@@ -61,7 +68,9 @@ export class Rehearsal implements Observer {
     if (error instanceof Conflict)
       this.doubt ??= { kind: "conflict", reason: "the transaction gives other results here than its caller saw" };
     const isRejected = primaryCodeOf(error) === RESULT.error && !(error instanceof Refusal);
-    if (this.#isOlder && isRejected && !COMMON_ERRORS.test(error.message))
+    if (this.#differsInIcu && isRejected && /\bfunction:? (?:regexp|lower|upper)\b/iu.test(error.message))
+      this.doubt ??= { kind: "differs", reason: `only one of them has ICU (${error.message})` };
+    else if (this.#isOlder && isRejected && !COMMON_ERRORS.test(error.message))
       this.doubt = { kind: "too-old", reason: `this Node may be too old for the SQL (${error.message})` };
   }
 
@@ -74,6 +83,8 @@ export class Rehearsal implements Observer {
         return "uses SQL that the older one lacks";
       // Its bytecode edits only the text of the schema.
       if (/^ ?alter /iu.test(bare)) return null;
+      if (this.#differsInIcu && program.some((each) => ICU_FUNCTIONS.has(functionOf(each) ?? "")))
+        return "uses a function that ICU changes, which only one of them has";
       if (this.#printsDifferently && mayPrintFloat(this.#db, bare, program, values))
         return "may turn a float into text, which they do differently";
       return null;
