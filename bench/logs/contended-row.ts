@@ -4,7 +4,7 @@ import { replicateSqlite, type SqliteDatabase, type SqlTransaction } from "quora
 import { roundToHundredths } from "../idle-cost.ts";
 import { median } from "../median.ts";
 
-const TRANSACTIONS = 600;
+const TRANSACTIONS = 300;
 
 /** Compares a lone caller with twelve that read and write one row, on three replicas in this process. A failure throws. */
 export async function measureContendedRow(

@@ -95,3 +95,13 @@ test("Kysely's migrator keeps the migrations before a failed one, and nothing of
   assert.ifError((await migrators[0].migrateDown()).error);
   assert.equal(await firstValue(replicas[0], READ), 2);
 });
+
+test("a failed batch within a transaction of Drizzle undoes no concurrent statement", NEEDS_SQLITE, async (t) => {
+  const [db] = (await startReplicas(t, SCHEMA)).replicas;
+  const orm = openDrizzle(db, drizzle);
+  const batch = (...texts) => orm.batch(texts.map((text) => orm.run(text)));
+  await orm.transaction((tx) =>
+    Promise.allSettled([batch(ADD), batch(ADD, "SELECT nothing_"), tx.run(ADD), orm.transaction(() => tx.run(ADD))]),
+  );
+  assert.equal(await firstValue(db, READ), 3);
+});

@@ -289,3 +289,17 @@ test("the holder keeps its turn through a stall of all replicas", NEEDS_SQLITE, 
   }
   assert.deepEqual([await db.transaction((tx) => deposit(tx, stall), { retry: false }), await waiting], [1, 2]);
 });
+
+test(
+  "a function that conflicts with its own write through db is refused at its second run",
+  NEEDS_SQLITE,
+  async (t) => {
+    const [db] = (await startReplicas(t, BANK)).replicas;
+    for (const helper of [() => db.run(ADD), () => db.transaction(deposit)])
+      await assert.rejects(
+        db.transaction((tx) => deposit(tx, helper)),
+        /Write through tx/u,
+      );
+    assert.equal(await balance(db), 4);
+  },
+);

@@ -5,7 +5,7 @@ import type { StoreReplica } from "@quorate/sdk";
 import { makeCommand } from "./command.ts";
 import { requireResults } from "./errors.ts";
 import type { DatabaseFile } from "./file.ts";
-import { isWithinTurn, Transaction, type TransactionHost, type TransactionPlan } from "./transaction.ts";
+import { isWithinTurn, noteWrite, Transaction, type TransactionHost, type TransactionPlan } from "./transaction.ts";
 import type { Turns } from "./turns.ts";
 import type {
   ReplicatedSqlite,
@@ -62,6 +62,7 @@ export class Coordinator {
     alwaysClaims: boolean = false,
   ): Promise<SqlRunResult[]> {
     const [command, options] = [makeCommand(sql, given), callOptionsOf(given)];
+    noteWrite(this.#host);
     const send = async (limits: typeof options): Promise<SqlRunResult[]> => {
       if (this.#endReason !== null) throw this.#endReason;
       return requireResults(await this.#replica.call(command, limits));

@@ -33,7 +33,9 @@ interface Session {
 
 /** As on a file, the ORM itself and its prepared queries join the transaction from whose function they are used. */
 interface Scope {
-  tx: SqlTransaction | null;
+  readonly attempt: { tx: SqlTransaction | null };
+  /** Statements and savepoints of one scope run in turn, or a rollback would undo the work of a sibling. */
+  idle: Promise<void>;
 }
 
 /** The rows of each result, as objects. */
@@ -61,13 +63,14 @@ export function openDrizzle<Orm extends object>(
   argument.checkArguments("openDrizzle", { create: argument.callback }, [create]);
   const scopes = new AsyncLocalStorage<Scope>();
   const query: DrizzleQuery = async (sql, params, method) => {
-    const target = scopes.getStore()?.tx ?? db;
-    return shape(await (isQuery(sql) ? target.read(sql, params) : target.run(sql, params)), method);
+    const tx = scopes.getStore()?.attempt.tx;
+    if (tx) return shape(await inTurn(scopes.getStore()!, () => tx.run(sql, params)), method);
+    return shape(await (isQuery(sql) ? db.read(sql, params) : db.run(sql, params)), method);
   };
   const orm = create(query, async (batch) => {
-    const tx = scopes.getStore()?.tx;
+    const tx = scopes.getStore()?.attempt.tx;
     const results = await (tx
-      ? inSavepoint(tx, () => Promise.all(batch.map(({ sql, params }) => tx.run(sql, params))))
+      ? inSavepoint(scopes.getStore()!, () => Promise.all(batch.map(({ sql, params }) => tx.run(sql, params))))
       : db.transaction(batch.map(({ sql, params }) => [sql, params] as const)));
     return results.map((result, index) => shape(result, batch[index]!.method));
   });
@@ -84,31 +87,36 @@ export function openDrizzle<Orm extends object>(
 
 function replaceTransactions(db: SqliteDatabase, session: Session, scopes: AsyncLocalStorage<Scope>): void {
   const { transaction } = session;
-  function runOn(tx: SqlTransaction, work: (tx: unknown) => unknown): Promise<unknown> {
+  function runOn(attempt: Scope["attempt"], work: (tx: unknown) => unknown): Promise<unknown> {
+    const tx = attempt.tx!;
+    const scope: Scope = { attempt, idle: Promise.resolve() };
+    const innermost = (): Scope => (scopes.getStore()?.attempt === attempt ? scopes.getStore()! : scope);
     const own = Object.create(session) as Session;
     // Drizzle's own BEGIN, COMMIT and ROLLBACK go nowhere. Those of the function are refused.
     let isWorking = false;
     own.client = async (sql, params, method) =>
       !isWorking && ["begin", "commit", "rollback"].includes(sql)
         ? { rows: [] }
-        : shape(await tx.run(sql, params), method);
+        : shape(await inTurn(innermost(), () => tx.run(sql, params)), method);
     return transaction.call(own, async (handle) => {
       isWorking = true;
       try {
-        return await work(handle);
+        // A query that the function returns runs only when it is awaited, which must be within the scope.
+        return await scopes.run(scope, async () => await work(handle));
       } finally {
+        await scope.idle;
         isWorking = false;
       }
     });
   }
   session.transaction = async (work, { behavior = "deferred" } = {}) => {
-    const outer = scopes.getStore()?.tx;
-    if (outer) return inSavepoint(outer, () => runOn(outer, work));
-    let settled = null as Scope | null;
+    const outer = scopes.getStore();
+    if (outer?.attempt.tx) return inSavepoint(outer, () => runOn(outer.attempt, work));
+    let settled = null as Scope["attempt"] | null;
     const attempt = (tx: SqlTransaction): Promise<unknown> => {
-      const scope = { tx };
+      const current = { tx };
       settled = null;
-      return scopes.run(scope, runOn, tx, work).finally(() => (settled = scope));
+      return runOn(current, work).finally(() => (settled = current));
     };
     try {
       return await db.transaction(attempt, { retry: behavior === "deferred" });
@@ -119,16 +127,25 @@ function replaceTransactions(db: SqliteDatabase, session: Session, scopes: Async
   };
 }
 
-async function inSavepoint<T>(tx: SqlTransaction, work: () => Promise<T>): Promise<T> {
-  await tx.run("SAVEPOINT quorate_nested");
-  try {
-    return await work();
-  } catch (error) {
-    await tx.run("ROLLBACK TO quorate_nested");
-    throw error;
-  } finally {
-    await tx.run("RELEASE quorate_nested");
-  }
+function inTurn<T>(scope: Scope, work: () => Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    scope.idle = scope.idle.then(work).then(resolve, reject);
+  });
+}
+
+function inSavepoint<T>(scope: Scope, work: () => Promise<T>): Promise<T> {
+  const tx = scope.attempt.tx!;
+  return inTurn(scope, async () => {
+    await tx.run("SAVEPOINT quorate_nested");
+    try {
+      return await work();
+    } catch (error) {
+      await tx.run("ROLLBACK TO quorate_nested");
+      throw error;
+    } finally {
+      await tx.run("RELEASE quorate_nested");
+    }
+  });
 }
 
 /** For SQL without a schema, Drizzle's drivers for files return objects, and its proxy driver would return arrays. */

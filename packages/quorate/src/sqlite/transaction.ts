@@ -51,7 +51,13 @@ export function isWithinTurn(host: TransactionHost): boolean {
   return enclosing.getStore()?.some((outer) => host.running.has(outer) && outer.hasClaim) ?? false;
 }
 
+export function noteWrite(host: TransactionHost): void {
+  for (const outer of enclosing.getStore() ?? []) if (host.running.has(outer)) outer.hasWrittenOutside = true;
+}
+
 export class Transaction {
+  /** Whether this run of the function has written through `db`. It may then conflict with itself at every run. */
+  hasWrittenOutside = false;
   readonly #host: TransactionHost;
   readonly #plan: TransactionPlan;
   readonly #stop = new AbortController();
@@ -82,13 +88,15 @@ export class Transaction {
     try {
       if (!retry || isMigration || host.long.size > 0) await this.#awaitTurn();
       if (!this.hasClaim) await this.#request(host.barrier(this.#requestOptions));
-      for (;;) {
+      for (let isRepeat = false; ; isRepeat = true) {
+        this.hasWrittenOutside = false;
         const attempt = this.#newAttempt();
         try {
           return await this.#finish(attempt, work);
         } catch (error) {
           if (!attempt.isStale) throw error;
           if (!retry) throw toUserError(new Conflict());
+          if (isRepeat && this.hasWrittenOutside) throw selfConflict();
         }
         await this.#awaitTurn();
       }
@@ -158,6 +166,7 @@ export class Transaction {
 
   async #commit(command: CommitCommand): Promise<SqlCommandResult> {
     this.#stop.signal.throwIfAborted();
+    noteWrite(this.#host);
     const turn = this.#turn;
     if (turn !== null) turn.isCommitting = true;
     try {
@@ -209,6 +218,12 @@ export class Transaction {
       work.finally(() => signal.removeEventListener("abort", abort)).then(resolve, reject);
     });
   }
+}
+
+function selfConflict(): QuorateError {
+  const message =
+    "The transaction has conflicted again, and its function writes through db. Those writes are outside the transaction, and were committed at each run. Write through tx.";
+  return new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.error });
 }
 
 function restate(error: QuorateError, outcome: Outcome, what: string): QuorateError {
