@@ -10,8 +10,8 @@ import type {
   DeployedOptions,
   SimulationOptions,
 } from "./application/options.ts";
-import { withHiddenTrace, withStatesAsD5 } from "./application/report.ts";
-import { checkOptions, simulateApplication } from "./application/simulate-application.ts";
+import { withHiddenTrace, withStatesAsD5 } from "./application/search/report.ts";
+import { checkOptions, simulateApplication } from "./application/search/simulate-application.ts";
 import { keepTraps } from "./world/traps.ts";
 
 // Libraries store `Date.now` or `Math.random` when they are loaded, which is before any run.

@@ -263,6 +263,17 @@ function above(base: readonly string[], arrows: Record<string, readonly string[]
   return Object.fromEntries(Object.entries(arrows).map(([folder, lower]) => [folder, [...base, ...lower]]));
 }
 
+const APPLICATION_LAYERS = [
+  "platform",
+  "modules",
+  "story",
+  "faults",
+  "clients",
+  "processes",
+  "run",
+  "search",
+  "legacy",
+];
 const CLIENT_LAYERS = ["retry", "connections", "routing", "requests", "sessions", "watches", "groups"];
 
 /**
@@ -305,7 +316,9 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
   // The folders form layers. Each may import only those above it in this list.
   sim: layers(
     ...["facts", "ghost", "invariants", "world", "model", "clients", "faults", "scenarios"],
-    ...["run", "shrink", "report", "application", "campaign", "mutants", ""],
+    ...["run", "shrink", "report", "application"],
+    ...APPLICATION_LAYERS.map((folder) => `application/${folder}`),
+    ...["campaign", "mutants", ""],
   ),
 };
 

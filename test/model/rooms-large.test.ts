@@ -4,7 +4,7 @@ import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import { routingKeyOfRoom } from "@quorate/ranges";
 import fc from "fast-check";
-import { loadModule } from "../../sim/src/application/deploys.ts";
+import { loadModule } from "../../sim/src/application/run/deploys.ts";
 import { simulatedRunners } from "../../sim/src/world/runners.ts";
 import type { Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

@@ -13,7 +13,7 @@ import { runOnce } from "../../run/run.ts";
 import type { FailingCase } from "../../shrink/attempts.ts";
 import { withVirtualPlatform } from "../platform/platform.ts";
 import { cpuSeconds, printToStderr } from "../platform/real-process.ts";
-import { addCounts, zeroCounts } from "../report.ts";
+import { addCounts, zeroCounts } from "../search/report.ts";
 import { MACHINE_DEFAULTS, type SimulateOptions, type SimulateResult } from "./machine-options.ts";
 import { ModelProgram } from "./model-program.ts";
 

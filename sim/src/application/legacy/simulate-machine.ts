@@ -13,8 +13,8 @@ import { requireSameMachines } from "../../report/replay-repro.ts";
 import type { Repro } from "../../report/repro.ts";
 import { type AnyOptions, APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
 import { printToStderr } from "../platform/real-process.ts";
-import { summarize } from "../report.ts";
-import { replayApplication, searchApplication, type WholeResult } from "../simulate-application.ts";
+import { summarize } from "../search/report.ts";
+import { replayApplication, searchApplication, type WholeResult } from "../search/simulate-application.ts";
 import { replayInModels, searchInModels } from "./in-models.ts";
 import { MACHINE_DEFAULTS, type SimulateOptions, type SimulateResult } from "./machine-options.ts";
 

@@ -16,7 +16,7 @@ import { extname } from "node:path";
 import { compileFunction } from "node:vm";
 import { reasonOf } from "@quorate/base";
 import type { findEsbuild } from "@quorate/server/find-esbuild";
-import { nameCompiledFile } from "./source-maps.ts";
+import { nameCompiledFile } from "../platform/source-maps.ts";
 
 /** The variables through which compiled code reaches its loader. */
 export const IMPORT_META = "$importMeta";

@@ -1,7 +1,7 @@
 /** Finds the line of the user's code that has called into Quorate. */
 import { basename } from "node:path";
 import type { PlatformFunction } from "../../world/traps.ts";
-import { withSourcePlaces } from "../modules/source-maps.ts";
+import { withSourcePlaces } from "./source-maps.ts";
 
 export interface CallSite {
   /** Such as `shop.test.ts:12`; empty if the stack has no code of the user. */

@@ -11,18 +11,18 @@
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import type { AimedFault, ProcessTools } from "../options.ts";
 import { findCallSite } from "../platform/call-site.ts";
-import type { ClientStage } from "../stage.ts";
-import type { StepCounter } from "../steps.ts";
-import { COUNTED_OF_HOSTS, showSeconds } from "../story.ts";
-import type { UserClient } from "../user-client.ts";
-import { showResult } from "../watched-calls.ts";
+import type { ClientStage } from "../clients/stage.ts";
+import type { StepCounter } from "../clients/steps.ts";
+import { COUNTED_OF_HOSTS, showSeconds } from "../story/story.ts";
+import type { UserClient } from "../clients/user-client.ts";
+import { showResult } from "../story/watched-calls.ts";
 import { copy, copyArgument } from "./copy.ts";
-import { Disk } from "./disk.ts";
-import type { HostAim, HostStep } from "./host-aim.ts";
-import type { HostFaults } from "./host-faults.ts";
-import type { Links } from "./links.ts";
+import { Disk } from "../faults/disk.ts";
+import type { HostAim, HostStep } from "../faults/host-aim.ts";
+import type { HostFaults } from "../faults/host-faults.ts";
+import type { Links } from "../faults/links.ts";
 import { topicOf } from "./topic.ts";
-import type { Message } from "./traffic.ts";
+import type { Message } from "../story/traffic.ts";
 
 /** A longer fault extends the load, so that the others take over and the protocol goes on afterwards. */
 const LONG_MS = 1_000;

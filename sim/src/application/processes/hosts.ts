@@ -1,13 +1,13 @@
 /** The machines of the option `processes` in one run, with the network between them. */
 import type { ApplicationFault, ProcessTools } from "../options.ts";
-import type { ClientStage } from "../stage.ts";
-import type { UserClient } from "../user-client.ts";
-import { HostAim } from "./host-aim.ts";
-import { HostFaults } from "./host-faults.ts";
+import type { ClientStage } from "../clients/stage.ts";
+import type { UserClient } from "../clients/user-client.ts";
+import { HostAim } from "../faults/host-aim.ts";
+import { HostFaults } from "../faults/host-faults.ts";
 import { Host, type HostSurroundings } from "./host.ts";
-import { Links } from "./links.ts";
-import { drawMix } from "./mix.ts";
-import { Roles } from "./roles.ts";
+import { Links } from "../faults/links.ts";
+import { drawMix } from "../faults/mix.ts";
+import { Roles } from "../faults/roles.ts";
 
 export class Hosts implements HostSurroundings {
   readonly stage: ClientStage;

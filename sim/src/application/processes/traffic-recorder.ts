@@ -1,8 +1,8 @@
 /** Puts the messages and disk operations of processes into the trace, and those that tell something new into the story. */
 import type { TraceEvent, TraceKind } from "../../report/trace/trace.ts";
-import type { Story } from "../story.ts";
-import { showResult } from "../watched-calls.ts";
-import type { Message, TrafficObserver } from "./traffic.ts";
+import type { Story } from "../story/story.ts";
+import { showResult } from "../story/watched-calls.ts";
+import type { Message, TrafficObserver } from "../story/traffic.ts";
 
 /** Calls, and the frames between nodes, have lower ids. */
 const FIRST_ID = 2 ** 30;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { mainOfModule } from "../../../../sim/src/application/modules/process-module.ts";
-import { withSourcePlaces } from "../../../../sim/src/application/modules/source-maps.ts";
+import { withSourcePlaces } from "../../../../sim/src/application/platform/source-maps.ts";
 import { Sources } from "../../../../sim/src/application/modules/sources.ts";
 import { writeProject } from "./project.ts";
 

@@ -1,0 +1,129 @@
+/**
+ * The phases of one run:
+ * 1. The nodes start, and `begin` runs.
+ * 2. Clients and processes run under faults, until the load ends.
+ * 3. All faults end, and all clients and processes return.
+ * 4. `settleSeconds` pass, and effects are delivered.
+ * 5. The invariants run.
+ */
+import { Draws } from "../../clients/draws.ts";
+import { eventually } from "../../facts/patience.ts";
+import type { ScenarioRun } from "../../scenarios/scenario.ts";
+import { AFTERMATH_MS, type Aim } from "../faults/aim.ts";
+import { DueTimes } from "../faults/due-times.ts";
+import { Leaks } from "../clients/leaks.ts";
+import { Lives } from "./lives.ts";
+import { Nodes } from "./nodes.ts";
+import type { AnyOptions, ApplicationRun } from "../options.ts";
+import { ShortHistory } from "../faults/short-history.ts";
+import { StepWaits } from "../faults/step-waits.ts";
+import { Story } from "../story/story.ts";
+import type { ClientStage } from "../clients/stage.ts";
+import { Ttls } from "../faults/ttls.ts";
+import { UserClient } from "../clients/user-client.ts";
+
+export const LOAD_SECONDS = 4;
+
+export class Application {
+  readonly story: Story;
+  readonly draws: Draws;
+  readonly nodes: Nodes;
+  readonly lives: Lives;
+  readonly leaks: Leaks;
+  readonly ttls: Ttls;
+  lastInvariant = -1;
+  loadBeganMs: number = -Infinity;
+  readonly #run: ScenarioRun;
+  readonly #options: AnyOptions;
+  readonly #stage: ClientStage;
+  readonly #plannedLoadMs: number;
+
+  constructor(run: ScenarioRun, options: AnyOptions, replay: ApplicationRun, aim: Aim) {
+    const { seconds = LOAD_SECONDS } = options;
+    const { world } = run;
+    this.#run = run;
+    this.#options = options;
+    this.#plannedLoadMs = replay.loadMs ?? 1000 * seconds;
+    this.story = new Story(world);
+    this.draws = new Draws(replay.draws);
+    const dueTimes = new DueTimes(() => this.#stage);
+    this.nodes = new Nodes(run, options, aim, this.story, (id, dateMs) => dueTimes.noteDate(id, dateMs));
+    this.leaks = new Leaks(this.story);
+    this.ttls = new Ttls(world.time);
+    this.#stage = {
+      run,
+      aim,
+      cluster: this.nodes.cluster,
+      story: this.story,
+      draws: this.draws,
+      machines: this.nodes.cluster.shownMachines,
+      keptCalls: replay.calls === null ? null : new Set(replay.calls),
+      leaks: this.leaks,
+      ttls: this.ttls,
+      dueTimes,
+      nextNodes: new Map(),
+      waits: new StepWaits(),
+      history: new ShortHistory(this.nodes.cluster, this.story, aim.hasShortHistory),
+      activeFaults: 0,
+      isLoaded: () => world.nowMs < this.loadBeganMs + this.loadMs,
+      mayDrawFaults: () => world.nowMs < this.loadBeganMs + this.#plannedLoadMs + aim.busyMs,
+    };
+    this.lives = new Lives(this.#stage, options, replay.aimed === null);
+  }
+
+  /** The load outlasts each long fault, so that the other clients take over. */
+  get loadMs(): number {
+    const { busyMs } = this.#stage.aim;
+    return this.#plannedLoadMs + (busyMs === 0 ? 0 : busyMs + AFTERMATH_MS);
+  }
+
+  async run(): Promise<void> {
+    const { begin, invariants = [], settleSeconds = 5 } = this.#options;
+    const first = await this.nodes.start(() => new UserClient(this.#stage, "begin", 0, null));
+    await first.perform((...values) => begin?.(...values));
+    await this.#load();
+    await this.nodes.upgrade?.awaitActivation(this.nodes.cluster);
+    await this.#run.world.sleep(1000 * settleSeconds);
+    await this.nodes.awaitEffects();
+    this.nodes.judgeReplicas();
+    for (const invariant of invariants) {
+      this.lastInvariant += 1;
+      const judge = new UserClient(this.#stage, `invariant ${this.lastInvariant + 1}`, 0, null);
+      const witness = await this.#stage.history.judge(() => judge.perform(invariant));
+      if (witness !== null && witness !== undefined) this.#run.fail("U1", describeWitness(witness));
+    }
+    // An unhandled rejection of the last invariant comes to light before the next step.
+    await this.#run.world.sleep(0);
+  }
+
+  /** Runs the clients and processes under faults, and waits until both have ended. */
+  async #load(): Promise<void> {
+    const { processes, seconds = LOAD_SECONDS } = this.#options;
+    const { world } = this.#run;
+    const { lives, nodes } = this;
+    this.loadBeganMs = world.nowMs;
+    lives.start();
+    this.#stage.dueTimes.start();
+    this.#announceEnd();
+    await nodes.disturb(Math.min(1000 * seconds, this.#plannedLoadMs), 1000 * seconds);
+    // A process serves on after it has returned.
+    while (this.#stage.isLoaded() && (processes !== undefined || lives.running.size > 0)) await world.sleep(100);
+    await nodes.awaitRecovery();
+    await eventually(world, "K1", () => lives.findStuck());
+    await world.until(() => this.#stage.activeFaults === 0);
+    await nodes.awaitRecovery();
+  }
+
+  /** Long faults move the end of the load while this waits for it, but never to less than `AFTERMATH_MS` from now. */
+  #announceEnd(): void {
+    const { time } = this.#run.world;
+    const nextMs = Math.min(this.loadBeganMs + this.loadMs, time.nowMs + AFTERMATH_MS);
+    if (this.#stage.isLoaded()) time.at(nextMs, () => this.#announceEnd());
+    else for (const life of this.lives.all) life.endLoad();
+  }
+}
+
+function describeWitness(witness: unknown): string {
+  if (typeof witness !== "boolean") return String(witness);
+  return `an invariant has returned ${witness}. Return null if it holds, and otherwise a text that describes the violation`;
+}

@@ -1,0 +1,97 @@
+/** Starts each entry of the options `clients` and `processes`, and starts it again whenever it is killed. */
+import { drawDowntimeMs } from "../faults/aim.ts";
+import type { AnyOptions } from "../options.ts";
+import { Hosts } from "../processes/hosts.ts";
+import { StepCounter } from "../clients/steps.ts";
+import { COUNTED } from "../story/story.ts";
+import type { ClientStage } from "../clients/stage.ts";
+import { UserClient } from "../clients/user-client.ts";
+
+const RESTART_MS = 1;
+
+/** One entry of `clients` or `processes`. */
+interface Program {
+  /** Null for a client, whose lives are named by their numbers. */
+  readonly name: string | null;
+  readonly steps: StepCounter;
+  /** Prepares a life, and returns the function that runs the user's code in it. */
+  readonly boot: (life: UserClient) => () => Promise<void>;
+}
+
+export class Lives {
+  readonly all: UserClient[] = [];
+  /** The lives that have not returned, and the dead ones whose successors have yet to start. */
+  readonly running: Set<UserClient> = new Set();
+  readonly #stage: ClientStage;
+  readonly #hosts: Hosts;
+  readonly #programs: readonly Program[];
+
+  /** @param drawsFaults - false in a replay, which lists its faults. */
+  constructor(stage: ClientStage, { clients = [], processes = {}, faults }: AnyOptions, drawsFaults: boolean) {
+    const hosts = new Hosts(stage, processes, faults, drawsFaults);
+    this.#stage = stage;
+    this.#hosts = hosts;
+    this.#programs = [
+      ...clients.map((client) => ({ name: null, boot: (life: UserClient) => () => life.perform(client) })),
+      ...Object.entries(processes).map(([name, main]) => ({
+        name,
+        boot(life: UserClient) {
+          const parts = hosts.boot(name, life);
+          return () => life.serve((tools) => main({ ...tools, ...parts }));
+        },
+      })),
+    ].map((program, index) => ({ ...program, steps: new StepCounter(index) }));
+  }
+
+  start(): void {
+    // The first step of a process may cause a fault that hits all others.
+    const starts = this.#programs.map((program, index) => this.#createLife(program, index + 1));
+    for (const [index, start] of starts.entries()) {
+      const delayMs = this.#programs[index]!.name === null ? 0 : this.#hosts.aim.startDelayMs(index);
+      if (delayMs === 0) start();
+      else this.#stage.cluster.time.after(delayMs, start);
+    }
+  }
+
+  /** Names a life that keeps the run from ending. */
+  findStuck(): string | undefined {
+    const [stuck] = this.running;
+    if (stuck === undefined) return undefined;
+    const isProcess = this.#programs.some(({ name }) => name === stuck.name);
+    const hint = isProcess ? ". A server should return, because its listener and its timers go on" : "";
+    return `${stuck.name} has not returned after isLoaded() became false${hint}`;
+  }
+
+  /** Returns the function that starts it. */
+  #createLife(program: Program, number: number): () => void {
+    const { cluster, story, run } = this.#stage;
+    const isClient = program.name === null;
+    const life = new UserClient(this.#stage, program.name ?? `client ${number}`, number, program.steps);
+    const { machine } = life;
+    cluster.clients[program.steps.client] = machine;
+    this.all.push(life);
+    this.running.add(life);
+    machine.replace = (downMs = drawDowntimeMs(run.random(`downtime of ${number}`))) => {
+      if ((isClient && !this.running.has(life)) || !machine.process.isAlive) return;
+      this.running.add(life);
+      machine.process.end();
+      cluster.observer.processDied(machine.address);
+      story.count(COUNTED.kills);
+      // The code of the old process first runs up to its next wait.
+      cluster.time.after(Math.max(downMs, RESTART_MS), () => {
+        const next = number + this.#programs.length;
+        this.running.delete(life);
+        if (isClient) story.add("note", `client ${next}`, `starts in place of client ${number}`);
+        else {
+          cluster.observer.processStarted(machine.address, 2);
+          story.add("note", life.name, "starts again").isNotable = true;
+        }
+        this.#createLife(program, next)();
+      });
+    };
+    const main = program.boot(life);
+    return () => {
+      if (machine.process.isAlive) run.spawn(main().then(() => machine.process.isAlive && this.running.delete(life)));
+    };
+  }
+}

@@ -1,0 +1,145 @@
+/** Simulates one run of an application, and gathers what reports, shrinking and replays need of it. */
+import type { Draw } from "../../clients/draws.ts";
+import type { RunConfig } from "../../facts/config.ts";
+import type { Fault, FaultKind } from "../../facts/fault.ts";
+import { keepFaults, scheduleOf } from "../../faults/schedule.ts";
+import { configOf } from "../../faults/swarm.ts";
+import { Random } from "../../scenarios/random.ts";
+import { runScenario, type ScenarioRun } from "../../scenarios/scenario.ts";
+import type { RunResult } from "../../world/run-result.ts";
+import { Aim } from "../faults/aim.ts";
+import { Application, LOAD_SECONDS } from "./application.ts";
+import {
+  type AimedFault,
+  type AnyOptions,
+  APPLICATION_FAULTS,
+  type ApplicationFault,
+  type ApplicationRun,
+} from "../options.ts";
+import { withVirtualPlatform } from "../platform/platform.ts";
+import { SHORT_HISTORY_LIMITS } from "../faults/short-history.ts";
+import type { StoryRecorder } from "./story-recorder.ts";
+import type { Story, StoryEvent } from "../story/story.ts";
+
+/** The faults whose names differ from their kinds. */
+const KINDS: Partial<Record<ApplicationFault, FaultKind>> = { "client-kill": "client-death", move: "workload" };
+
+/** These are only ever aimed at a step of a client. */
+const UNSCHEDULED: readonly ApplicationFault[] = [
+  "lost-reply",
+  "lost-request",
+  "time-jump",
+  "duplicate",
+  "overload",
+  "slow-read",
+  "lagging-node",
+  "conflict",
+  "compaction",
+];
+
+/** Of the faults for clients, only these need no nodes. */
+const WITHOUT_NODES: readonly ApplicationFault[] = ["client-stop", "client-kill", "wall-jump"];
+
+export interface RunOutcome extends Omit<RunResult, "calls"> {
+  /** Repeats this run, and lists exactly the faults that have struck. */
+  readonly replay: ApplicationRun & {
+    readonly faults: readonly number[];
+    readonly aimed: readonly AimedFault[];
+    readonly loadMs: number;
+  };
+  readonly story: Pick<Story, "events" | "counts" | "sentCalls" | "tally">;
+  /** When each aimed fault has struck, from the start of the load. */
+  readonly aimedAtMs: readonly number[];
+  readonly draws: readonly Draw[];
+  readonly warnings: readonly string[];
+  /** About the first real file that the run has written. */
+  readonly fileWarning: string | null;
+  /** The calls whose TTLs a skip of time has ended. */
+  readonly skippedTtls: readonly string[];
+  readonly config: RunConfig;
+  readonly schedule: readonly Fault[];
+  /** The index of the application's invariant that ran last; −1 if the run ended before them. */
+  readonly lastInvariant: number;
+}
+
+export interface RunExtras {
+  readonly recorder?: StoryRecorder;
+  /** The run ends without a verdict at this virtual time. */
+  readonly limitMs?: number;
+}
+
+export async function runApplication(
+  options: AnyOptions,
+  replay: ApplicationRun,
+  extras: RunExtras = {},
+): Promise<RunOutcome> {
+  const { faults: names = APPLICATION_FAULTS, seconds = LOAD_SECONDS } = options;
+  const { seed, faults, nodes = options.nodes ?? 3 } = replay;
+  const aim = new Aim(replay, nodes > 0 ? options.faults : names.filter((name) => WITHOUT_NODES.includes(name)));
+  const random = new Random(seed, "faults");
+  const kinds = random
+    .some(names.filter((name) => !UNSCHEDULED.includes(name)))
+    .map((name) => KINDS[name] ?? (name as FaultKind));
+  const hasSchedule = nodes > 0 && (aim.hasSchedule || faults !== null);
+  const drawn = hasSchedule ? scheduleOf(seed, kinds, seconds, random.pick([250, 500, 1000])) : [];
+  const numbers = drawn.map((_, index) => index + 1).filter((number) => faults?.includes(number) ?? true);
+  const schedule = keepFaults(drawn, numbers);
+  const drawnConfig = configOf(seed, { seconds: 1, nodes: 3, without: [], plant: "none" });
+  const config = {
+    ...drawnConfig,
+    nodes,
+    kinds,
+    valueBytes: 0,
+    wire: true,
+    ...(aim.hasShortHistory && { lowLimits: { ...drawnConfig.lowLimits, ...SHORT_HISTORY_LIMITS } }),
+  };
+  const plan = { scenario: "application", workloads: [], turn: seed };
+  let application!: Application;
+  const run = (scenarioRun: ScenarioRun): Promise<void> => {
+    application = new Application(scenarioRun, options, replay, aim);
+    extras.recorder?.follow(application.story, application.lives.all);
+    return Promise.race([
+      application.run(),
+      ...(extras.limitMs === undefined ? [] : [scenarioRun.world.sleep(extras.limitMs)]),
+    ]);
+  };
+  const observers = extras.recorder === undefined ? [] : [extras.recorder];
+  let fileWarning: string | null = null;
+  const result = await withVirtualPlatform(
+    () => runScenario({ run }, { ...config, plan }, seed, schedule, observers),
+    (warning) => (fileWarning = warning),
+  );
+  const { story, draws, lastInvariant, loadMs } = application;
+  const { upgrade, deploys } = application.nodes;
+  const lines = [...result.faultLines!.values(), ...(upgrade?.lines ?? []), ...(deploys?.lines ?? [])];
+  const events = [...lines.map(eventOfFaultLine), ...story.events].sort((one, other) => one.atMs - other.atMs);
+  return {
+    ...result,
+    replay: {
+      ...replay,
+      faults: [...result.faultLines!.keys()].map((index) => numbers[index]!),
+      aimed: [...aim.struck.keys()],
+      loadMs,
+    },
+    story: { events, counts: story.counts, sentCalls: story.sentCalls, tally: story.tally },
+    aimedAtMs: [...aim.struck.values()].map((atMs) => Math.ceil(atMs - application.loadBeganMs)),
+    draws: draws.all,
+    warnings: [...(deploys?.warnings ?? []), ...application.leaks.warnings],
+    fileWarning,
+    skippedTtls: application.ttls.listEndedBySkips(),
+    config,
+    schedule,
+    lastInvariant,
+  };
+}
+
+/** Such a line begins with its time in seconds. */
+function eventOfFaultLine(line: string): StoryEvent {
+  return {
+    kind: "fault",
+    atMs: 1000 * Number.parseFloat(line),
+    who: "",
+    what: line.slice(line.indexOf(": ") + 2),
+    line: "",
+  };
+}

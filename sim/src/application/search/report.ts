@@ -1,0 +1,118 @@
+/** The failure and the summary that a simulation returns. */
+import { INVARIANTS } from "../../facts/catalogue.ts";
+import { ORIGIN } from "../../report/origin.ts";
+import type { Failure } from "../../report/write-failure.ts";
+import type { CallTally } from "../story/call-tally.ts";
+import type { AnyOptions, ApplicationFailure, ReportOptions } from "../options.ts";
+import { withoutOwnFrames } from "../platform/call-site.ts";
+import { runApplication, type RunOutcome } from "../run/run.ts";
+import { StoryRecorder } from "../run/story-recorder.ts";
+import { COUNTED, COUNTED_OF_HOSTS, showEvent, type StoryEvent, tellBriefly } from "../story/story.ts";
+
+/** `writeFailure` takes it. */
+export type WholeFailure = Failure & ApplicationFailure;
+
+/** Repeats a failed run for its trace. */
+export async function describeFailure(
+  options: AnyOptions,
+  outcome: RunOutcome,
+  shrinkLog: readonly string[],
+): Promise<WholeFailure> {
+  const { hash, config, schedule } = outcome;
+  // A replay fits only if the clients make all of its calls, and shrinking may have kept some that they no longer reach.
+  const calls = outcome.replay.calls?.filter((id) => outcome.story.sentCalls.includes(id)) ?? null;
+  const replay = { ...outcome.replay, calls, ...ORIGIN };
+  const { invariant, atMs } = outcome.violation!;
+  const witness = withoutOwnFrames(outcome.violation!.witness);
+  const recorder = new StoryRecorder();
+  const repeated = await runApplication(options, replay, { recorder });
+  // Only a recorded run tells of messages and disks.
+  const { story } =
+    options.processes !== undefined && repeated.hash === hash && invariant !== "L1" ? repeated : outcome;
+  const linesOf = (wanted: StoryEvent["kind"]): string[] =>
+    story.events.filter(({ kind }) => kind === wanted).map(showEvent);
+  const lines = [
+    `${invariant} in seed ${replay.seed}: ${witness}`,
+    ...tellBriefly(story.events, witness).map((line) => `  ${line}`),
+  ];
+  if (outcome.skippedTtls.length > 0)
+    lines.push(
+      `A skip of time has ended the TTL of ${outcome.skippedTtls.join(", and of ")}.`,
+      'If your check relies on such a key, allow for its expiry, or leave "time-jump" out of the option faults.',
+    );
+  if (repeated.violation === null && invariant !== "L1" && invariant !== "U13")
+    lines.push("This run does not fail each time. Reset all variables in begin.");
+  const faults = linesOf("fault");
+  const saved: Omit<Failure, "invariant" | "witness"> = {
+    format: 2,
+    ...ORIGIN,
+    machines: (options.machines ?? []).map(({ name }) => name),
+    sentence: INVARIANTS[invariant],
+    seed: replay.seed,
+    faultList: faults,
+    whyNecessary: [],
+    trace: recorder.traceOf({ ...repeated, violation: { invariant, witness, atMs } }),
+    atMs,
+    hash,
+    shrinkLog,
+    config,
+    schedule,
+  };
+  return { invariant, witness, calls: linesOf("call"), faults, text: lines.join("\n"), replay, ...saved };
+}
+
+/** With `machines` or `app`, users know replicas that differ as D5, whether in their results or only in their states. */
+export function withStatesAsD5(failure: WholeFailure): WholeFailure {
+  if (failure.invariant !== "D3") return failure;
+  return { ...failure, invariant: "D5", text: failure.text.replace("D3", "D5") };
+}
+
+/** Hides what only `writeFailure` needs, so that a failed assertion does not print the whole trace. */
+export function withHiddenTrace(failure: WholeFailure): ApplicationFailure {
+  const shown: readonly string[] = ["invariant", "witness", "calls", "faults", "text", "replay"];
+  for (const name of Object.keys(failure)) Object.defineProperty(failure, name, { enumerable: shown.includes(name) });
+  return failure;
+}
+
+export function zeroCounts(options: ReportOptions & Pick<AnyOptions, "nodes" | "processes">): Record<string, number> {
+  const { conditions = [], nodes, processes } = options;
+  // In the older form, which has no processes, `nodes: 0` lets the seed decide.
+  const isProtocol = nodes === 0 && processes !== undefined;
+  const names = isProtocol
+    ? [...Object.values(COUNTED_OF_HOSTS), COUNTED.kills, COUNTED.pauses]
+    : Object.values(COUNTED);
+  return Object.fromEntries([...names, ...conditions].map((name) => [name, 0]));
+}
+
+export function addCounts(counts: Record<string, number>, more: ReadonlyMap<string, number>): void {
+  for (const [name, count] of more) counts[name] = (counts[name] ?? 0) + count;
+}
+
+/** Says what the runs without a failure have shown, and what they have not. */
+export function summarize(
+  runs: number,
+  counts: Readonly<Record<string, number>>,
+  tally?: CallTally,
+  hasClients: boolean = true,
+): string {
+  const unanswered = tally?.listUnanswered() ?? [];
+  const {
+    [COUNTED.calls]: calls,
+    [COUNTED.successes]: successes,
+    [COUNTED.locksHeld]: locksHeld,
+    ...conditions
+  } = counts;
+  // The keys of `counts` say "clients" for processes too.
+  const show = (name: string): string =>
+    hasClients || (name !== COUNTED.kills && name !== COUNTED.pauses) ? name : name.replace("clients", "processes");
+  const met = Object.entries(conditions).filter(([, count]) => count > 0);
+  const missed = Object.keys(conditions)
+    .filter((name) => conditions[name] === 0)
+    .map((name) => (name === COUNTED.locksLost && locksHeld === 0 ? `${name} (it took none)` : show(name)));
+  return [
+    `simulate: no failure in ${runs} ${runs === 1 ? "run" : "runs"} ${calls === undefined ? "without nodes" : `with ${calls} calls, of which ${successes} succeeded`}`,
+    ...(met.length === 0 ? [] : [`  ${met.map(([name, count]) => `${show(name)}: ${count}`).join(", ")}`]),
+    ...(unanswered.length === 0 ? [] : [`  These calls never reached their machine: ${unanswered.join(", ")}`]),
+    ...(missed.length === 0 ? [] : [`  Your code never met: ${missed.join(", ")}`]),
+  ].join("\n");
+}

@@ -1,0 +1,186 @@
+/**
+ * Makes a failed run smaller, as long as the same check fails. A run costs far more than a case of fast-check, so the
+ * steps that make runs cheaper come first:
+ *
+ * 1. It tries one node, and a short load without faults. It finds the aimed fault after which the run is doomed, and
+ *    tries that one alone, near the start.
+ * 2. It drops ever smaller groups of faults, and halves the load.
+ * 3. It leaves out ever smaller groups of calls.
+ * 4. It shrinks the drawn values, the latest first.
+ *
+ * It repeats steps 2 to 4 until nothing changes, or its CPU time is used up.
+ */
+import { UNSHRUNK } from "../../clients/draws.ts";
+import { AFTERMATH_MS } from "../faults/aim.ts";
+import { LEFT_OUT } from "../clients/call-steps.ts";
+import type { AimedFault, AnyOptions, ApplicationRun } from "../options.ts";
+import { cpuSeconds, printToStderr } from "../platform/real-process.ts";
+import { runApplication, type RunOutcome } from "../run/run.ts";
+import { COUNTED } from "../story/story.ts";
+
+const SHRINK_SECONDS = 15;
+const PROGRESS_SECONDS = 3;
+const SHORT_LOAD_MS = 1_000;
+const MOVED_FAULTS_MAX = 3;
+/** A smaller run that takes this much longer is stuck, as a client is that retries a call which was left out. */
+const OVERTIME_MS = 8_000;
+
+export class Shrinker {
+  best: RunOutcome;
+  readonly #options: AnyOptions;
+  readonly #first: RunOutcome;
+  readonly #print: (text: string) => void;
+  readonly #endSeconds: number;
+  #progressSeconds = cpuSeconds() + PROGRESS_SECONDS;
+  #runs = 0;
+
+  constructor(options: AnyOptions, failed: RunOutcome) {
+    this.best = failed;
+    this.#options = options;
+    this.#first = failed;
+    this.#print = options.print ?? printToStderr;
+    this.#endSeconds = cpuSeconds() + (options.shrinkSeconds ?? SHRINK_SECONDS);
+  }
+
+  /** Such as `faults: 12 → 1`. */
+  get log(): readonly string[] {
+    const count = (wanted: string, { story }: RunOutcome): number =>
+      story.events.filter(({ kind }) => kind === wanted).length;
+    return ["fault", "call"].map((kind) => `${kind}s: ${count(kind, this.#first)} → ${count(kind, this.best)}`);
+  }
+
+  async shrink(): Promise<void> {
+    await this.#tryShortRuns();
+    for (let before = null; before !== this.best && this.#hasTime;) {
+      before = this.best;
+      await this.#reduce(
+        () => this.best.replay.faults,
+        (faults) => ({ faults }),
+      );
+      await this.#reduce(
+        () => this.best.replay.aimed,
+        (aimed) => ({ aimed }),
+      );
+      await this.#shortenLoad();
+      await this.#tryOneNode({});
+      await this.#reduce(
+        () => this.best.story.sentCalls,
+        (calls) => ({ calls }),
+      );
+      await this.#shrinkDraws();
+    }
+    if (!this.#hasTime && this.#runs > 0)
+      this.#print(
+        `simulate: shrinking has used up its time (${this.log.join(", ")}). The option shrinkSeconds gives it more.`,
+      );
+  }
+
+  get #hasTime(): boolean {
+    return cpuSeconds() < this.#endSeconds;
+  }
+
+  async #tryShortRuns(): Promise<void> {
+    const shortMs = Math.min(this.best.replay.loadMs, SHORT_LOAD_MS);
+    if (await this.#tryOneNode({ faults: [], aimed: [], loadMs: shortMs })) return;
+    await this.#tryOneNode({ faults: [] });
+    await this.#dropLastFaults();
+    const { replay, aimedAtMs } = this.best;
+    for (const [index, fault] of [...replay.aimed.entries()].toReversed().slice(0, MOVED_FAULTS_MAX)) {
+      const alone = (count: number, atMs: number): Promise<boolean> =>
+        this.#adopt({ faults: [], aimed: [{ ...fault, count }], loadMs: Math.min(replay.loadMs, endOf(fault, atMs)) });
+      if (await alone(Math.min(fault.count, 2), shortMs)) return;
+      if (fault.count > 2 && (await alone(fault.count, aimedAtMs[index]!))) return;
+    }
+  }
+
+  /** One node cannot differ from another, or survive the loss of its disk. */
+  async #tryOneNode(change: Partial<ApplicationRun>): Promise<boolean> {
+    const { faults } = { ...this.best.replay, ...change };
+    const isOfClients = ["U1", "X1", "X3"].includes(this.#first.violation!.invariant);
+    return isOfClients && faults?.length === 0 && this.best.config.nodes > 1 && this.#adopt({ ...change, nodes: 1 });
+  }
+
+  /** A binary search. It is reliable, because a run stays the same up to the first fault that is dropped. */
+  async #dropLastFaults(): Promise<void> {
+    const { replay, aimedAtMs, lastInvariant } = this.best;
+    for (let [tooFew, enough] = [0, replay.aimed.length]; enough - tooFew > 1 && lastInvariant >= 0;) {
+      const aimed = replay.aimed.slice(0, Math.floor((tooFew + enough) / 2));
+      const loadMs = Math.min(replay.loadMs, Math.max(...aimed.map((fault, index) => endOf(fault, aimedAtMs[index]!))));
+      if (await this.#adopt({ aimed, loadMs })) enough = aimed.length;
+      else tooFew = aimed.length;
+    }
+  }
+
+  async #reduce<T>(list: () => readonly T[], change: (kept: readonly T[]) => Partial<ApplicationRun>): Promise<void> {
+    for (let size = list().length; size > 0; size = size === 1 ? 0 : Math.ceil(Math.min(size, list().length) / 2)) {
+      // From the end, because later calls depend on earlier ones.
+      for (let end = list().length; end > 0 && this.#hasTime; end = Math.min(end - size, list().length))
+        await this.#adopt(change(list().filter((_, index) => index < end - size || index >= end)));
+    }
+  }
+
+  async #shortenLoad(): Promise<void> {
+    // Any other failure has ended its run by itself.
+    if (this.best.lastInvariant < 0) return;
+    // Without time for any work, a check of liveness would fail for a correct protocol too.
+    const leastMs = this.#options.processes === undefined ? 0 : SHORT_LOAD_MS;
+    // Only recipes go on with their calls when those of the user are left out.
+    if (
+      this.best.replay.calls !== null &&
+      this.best.story.counts.get(COUNTED.calls) === this.best.story.sentCalls.length
+    )
+      return;
+    for (let tooShortMs = leastMs; this.best.replay.loadMs - tooShortMs > Math.max(50, tooShortMs / 8);) {
+      const loadMs = Math.ceil((tooShortMs + this.best.replay.loadMs) / 2);
+      if (!(await this.#adopt({ loadMs }))) tooShortMs = loadMs;
+    }
+  }
+
+  async #shrinkDraws(): Promise<void> {
+    for (const { id, at } of this.best.draws.filter(({ isUsed }) => isUsed).toReversed()) {
+      for (let child = 0; this.#hasTime; child++) {
+        const { draws } = this.best.replay;
+        const path = `${draws?.[id] ?? UNSHRUNK}:${child}`;
+        if (at(path).length === 0) break;
+        if (await this.#adopt({ draws: { ...draws, [id]: path } })) child = -1;
+      }
+    }
+  }
+
+  async #adopt(change: Partial<ApplicationRun>): Promise<boolean> {
+    if (!this.#hasTime) return false;
+    const outcome = await runApplication(
+      this.#options,
+      { ...this.best.replay, ...change },
+      { limitMs: this.best.simulatedMs + OVERTIME_MS },
+    );
+    const isSame = signatureOf(outcome) === signatureOf(this.#first);
+    this.#runs += 1;
+    if (isSame) this.best = outcome;
+    if (cpuSeconds() >= this.#progressSeconds) {
+      this.#progressSeconds = cpuSeconds() + PROGRESS_SECONDS;
+      this.#print(
+        `simulate: shrinking the failure of seed ${outcome.replay.seed}, run ${this.#runs} (${this.log.join(", ")})`,
+      );
+    }
+    return isSame;
+  }
+}
+
+/** A call that is left out can itself make a client throw or hang, which is another failure. */
+export function isCausedByLeftOutCall({ violation, story }: RunOutcome): boolean {
+  if (violation === null) return false;
+  const isStuck = violation.invariant === "K1" && story.events.at(-1)?.kind === "left-out";
+  return isStuck || violation.witness.includes(LEFT_OUT);
+}
+
+function signatureOf(outcome: RunOutcome): string {
+  const { violation, lastInvariant } = outcome;
+  if (violation === null || isCausedByLeftOutCall(outcome)) return "";
+  const { invariant, witness } = violation;
+  return `${invariant} ${lastInvariant} ${invariant === "X1" ? witness.split(":")[0] : ""}`;
+}
+
+function endOf({ kind, ms }: AimedFault, atMs: number): number {
+  return atMs + AFTERMATH_MS + (kind === "wrong-clock" || kind === "clock-offset" || kind === "time-jump" ? 0 : ms);
+}

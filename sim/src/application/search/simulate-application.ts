@@ -1,0 +1,232 @@
+import { argument, QuorateError } from "@quorate/base";
+import type { Repro } from "../../report/repro.ts";
+import { Aim } from "../faults/aim.ts";
+import { CallTally } from "../story/call-tally.ts";
+import { loadModule } from "../run/deploys.ts";
+import { type AnyOptions, APPLICATION_FAULTS, type ApplicationResult, type ApplicationRun } from "../options.ts";
+import { printToStderr } from "../platform/real-process.ts";
+import { HOST_FAULTS } from "../faults/mix.ts";
+import { repeatSavedRun } from "./replay.ts";
+import { addCounts, describeFailure, summarize, type WholeFailure, zeroCounts } from "./report.ts";
+import { runApplication, type RunOutcome } from "../run/run.ts";
+import { Shrinker } from "./shrink.ts";
+import { COUNTED_IF_USED, showEvent } from "../story/story.ts";
+
+const isMachine = (value: unknown): boolean =>
+  typeof (value as { readonly create?: unknown } | null)?.create === "function";
+const machines = argument.listOf((value) => (isMachine(value) ? "" : "a state machine"));
+const seconds: argument.ArgumentRule = (value) =>
+  typeof value === "number" && value >= 0 && value <= 200 ? "" : "a number from 0 to 200";
+
+/** A test runner may have another class `URL`. */
+const mainOrModule: argument.ArgumentRule = (value) =>
+  typeof value === "function" || typeof (value as Partial<URL> | null | undefined)?.href === "string"
+    ? ""
+    : "a function or the URL of a module";
+const processes: argument.ArgumentRule = (value) => {
+  const names = Object.keys(value ?? {});
+  if (names.length === 0) return "an object with at least one process";
+  return argument.fields(Object.fromEntries(names.map((name) => [name, mainOrModule])))(value);
+};
+
+const ARGUMENTS = {
+  options: argument.options({
+    machines,
+    machine: () => "absent, because machines or app is given",
+    next: machines,
+    app: argument.fields({}),
+    deploys: argument.listOf(argument.fields({})),
+    begin: argument.callback,
+    clients: argument.listOf(argument.callback),
+    processes,
+    invariants: argument.listOf(argument.callback),
+    faults: argument.listOf(argument.oneOf(...APPLICATION_FAULTS)),
+    seed: argument.wholeNumber(0),
+    seeds: argument.wholeNumber(1),
+    seconds,
+    settleSeconds: seconds,
+    nodes: argument.wholeNumber(0, 9),
+    conditions: argument.listOf(argument.text(1)),
+    shrinkSeconds: (value) => (typeof value === "number" && value >= 0 ? "" : "a number of 0 or more"),
+    print: argument.callback,
+    replay: (value) =>
+      typeof (value as { readonly seed?: unknown } | null)?.seed === "number" ? "" : "the replay of a failure",
+  }),
+};
+
+const SEEDS = 20;
+/**
+ * Without nodes, runs are far cheaper, and bugs need rarer coincidences. So the default search goes on for this many events,
+ * which take 30 to 60 CPU seconds. A limit in seconds would give each machine another result.
+ */
+const EVENTS_WITHOUT_NODES = 2_500_000;
+/** Setting up a run costs as much as this many events. */
+const SETUP_EVENTS = 300;
+/** Every 25th run, beginning with the first, is repeated to check that it is deterministic. */
+const REPEAT_EVERY = 25;
+/** Each seed may find the same mistake at another index. */
+const WARNINGS_MAX = 10;
+/** Stands for all warnings about files, among those that were printed. */
+const ANY_FILE = "file";
+
+export function checkOptions(options: AnyOptions): void {
+  argument.checkArguments("simulate", ARGUMENTS, [options]);
+  if (options.clients === undefined && options.processes === undefined)
+    throw new QuorateError(
+      "BAD_OPTION",
+      "not-applied",
+      "simulate: clients is missing. Pass clients, processes or both.",
+    );
+  if (options.nodes === 0) checkWithoutNodes(options);
+  if (options.deploys !== undefined && options.app === undefined)
+    throw new QuorateError("BAD_OPTION", "not-applied", "simulate: deploys needs app, the first release.");
+  // A mistake in a release is the caller's, and no finding of a run.
+  for (const module of options.app === undefined ? [] : [options.app, ...(options.deploys ?? [])]) loadModule(module);
+  const { machines: first = [], next = first } = options;
+  const dropped = first.find(({ name }) => !next.some((machine) => machine.name === name));
+  if (dropped !== undefined) {
+    const message = `simulate: next lacks the machine "${dropped.name}". List all machines, also those that do not change.`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
+}
+
+function checkWithoutNodes(options: AnyOptions): void {
+  const needsNodes = (["machines", "next", "app"] as const).find((name) => options[name] !== undefined);
+  if (needsNodes !== undefined)
+    throw new QuorateError("BAD_OPTION", "not-applied", `simulate: ${needsNodes} needs Quorate, but nodes is 0.`);
+  const { faults = [] } = options;
+  if (faults.length > 0 && !faults.some((name) => HOST_FAULTS.includes(name))) {
+    const message = `simulate: with nodes: 0, none of these faults can strike. Choose from ${HOST_FAULTS.join(", ")}.`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
+}
+
+export interface WholeResult extends ApplicationResult {
+  readonly failure: WholeFailure | null;
+  readonly tally: CallTally;
+}
+
+/** Repeats the option `replay`, or searches for a failure. Prints the summary if there is none. */
+export async function simulateApplication(options: AnyOptions): Promise<WholeResult> {
+  const { replay, print = printToStderr } = options;
+  const replayed = replay === undefined ? null : await replayApplication(options, replay);
+  const result = replayed ?? (await searchUnderClusterFaults(options, await searchApplication(options)));
+  if (result.failure === null)
+    print(summarize(result.runs, result.counts, result.tally, options.clients !== undefined));
+  return result;
+}
+
+/** Returns null if the replay has shown nothing, so that a search must take its place. */
+export async function replayApplication(
+  options: AnyOptions,
+  saved: ApplicationRun | Repro,
+): Promise<WholeResult | null> {
+  const repeated = await repeatSavedRun(options, saved);
+  if (repeated === null) return null;
+  const { run, outcome } = repeated;
+  const counts = zeroCounts(options);
+  addCounts(counts, outcome.story.counts);
+  printWarnings(options, outcome, new Set());
+  const { tally } = outcome.story;
+  const failed =
+    outcome.violation === null
+      ? (judgeTally(options, tally, outcome) ?? compareRuns(outcome, await runApplication(options, run)))
+      : outcome;
+  const failure = failed && (await describeFailure(options, failed, new Shrinker(options, failed).log));
+  return { runs: 1, simulatedSeconds: outcome.simulatedMs / 1000, counts, tally, failure };
+}
+
+/** Simulates one seed after the other, and shrinks the first failure. */
+export async function searchApplication(options: AnyOptions): Promise<WholeResult> {
+  const { seed = 1, seeds = SEEDS } = options;
+  let eventsLeft = options.nodes === 0 && options.seeds === undefined ? EVENTS_WITHOUT_NODES : 0;
+  const result = { runs: 0, simulatedSeconds: 0, counts: zeroCounts(options), tally: new CallTally() };
+  const warned = new Set<string>();
+  while (result.runs < seeds || eventsLeft > 0) {
+    const run = { seed: seed + result.runs, faults: null, calls: null, aimed: null };
+    const outcome = await runApplication(options, run);
+    printWarnings(options, outcome, warned);
+    result.runs += 1;
+    eventsLeft -= SETUP_EVENTS + outcome.events;
+    result.simulatedSeconds += outcome.simulatedMs / 1000;
+    addCounts(result.counts, outcome.story.counts);
+    result.tally.add(outcome.story.tally);
+    const judged = await judgeSkippedInvariants(options, run, outcome);
+    if (judged.violation !== null) return { ...result, failure: await shrinkFailure(options, judged) };
+    const differing =
+      result.runs % REPEAT_EVERY === 1 ? compareRuns(outcome, await runApplication(options, run)) : null;
+    const failed = differing ?? (result.runs === seeds ? judgeTally(options, result.tally, outcome) : null);
+    if (failed !== null) return { ...result, failure: await describeFailure(options, failed, []) };
+  }
+  return { ...result, failure: null };
+}
+
+/**
+ * By default, most seeds have only aimed faults, because other faults would hide their harm. But the user's machines and
+ * rooms must also survive power losses, failing disks and moves. So these seeds run once more, with only such faults.
+ */
+async function searchUnderClusterFaults(options: AnyOptions, before: WholeResult): Promise<WholeResult> {
+  const { seed = 1, machines, app, seconds } = options;
+  if (before.failure !== null || seconds === 0 || (machines === undefined && app === undefined)) return before;
+  let { simulatedSeconds } = before;
+  for (let index = 0; index < before.runs; index++) {
+    const run = { seed: seed + index, faults: null, calls: null, aimed: [] };
+    if (new Aim(run, options.faults).hasSchedule) continue;
+    const scheduled = { ...run, hasSchedule: true };
+    const outcome = await judgeSkippedInvariants(options, scheduled, await runApplication(options, scheduled));
+    simulatedSeconds += outcome.simulatedMs / 1000;
+    if (outcome.violation !== null)
+      return { ...before, simulatedSeconds, failure: await shrinkFailure(options, outcome) };
+  }
+  return { ...before, simulatedSeconds };
+}
+
+/** Repeats a passed run without compaction, if that fault has kept an invariant from judging it. */
+async function judgeSkippedInvariants(
+  options: AnyOptions,
+  run: ApplicationRun,
+  outcome: RunOutcome,
+): Promise<RunOutcome> {
+  const skipped = outcome.story.counts.get(COUNTED_IF_USED.invariantsSkipped) ?? 0;
+  if (outcome.violation !== null || skipped === 0) return outcome;
+  return runApplication(options, { ...run, keepsHistory: true });
+}
+
+async function shrinkFailure(options: AnyOptions, failed: RunOutcome): Promise<WholeFailure> {
+  const shrinker = new Shrinker(options, failed);
+  await shrinker.shrink();
+  return describeFailure(options, shrinker.best, shrinker.log);
+}
+
+function printWarnings(
+  { print = printToStderr }: AnyOptions,
+  { warnings, fileWarning }: RunOutcome,
+  warned: Set<string>,
+): void {
+  // Each run may write to another file.
+  if (fileWarning !== null && !warned.has(ANY_FILE)) {
+    print(`simulate: warning: ${fileWarning}`);
+    warned.add(ANY_FILE);
+  }
+  for (const warning of warnings) {
+    if (!warned.has(warning) && warned.size < WARNINGS_MAX) print(`simulate: warning: ${warning}`);
+    warned.add(warning);
+  }
+}
+
+/** Returns `last` with a violation if nothing was tested. A script without random faults may expect only errors. */
+function judgeTally({ faults }: AnyOptions, tally: CallTally, last: RunOutcome): RunOutcome | null {
+  const witness = faults?.length === 0 ? null : tally.describeTotalMiss();
+  if (witness === null) return null;
+  return { ...last, story: { ...last.story, events: [] }, violation: { invariant: "U13", witness, atMs: 0 } };
+}
+
+/** Returns `first` with a violation if its repetition differs. */
+function compareRuns(first: RunOutcome, second: RunOutcome): RunOutcome | null {
+  const [before, after] = [first, second].map(({ story }) => story.events.map(showEvent)) as [string[], string[]];
+  const index = before.findIndex((line, place) => line !== after[place]);
+  if (index < 0 && first.hash === second.hash && second.violation === null) return null;
+  const difference = index < 0 ? "" : `\n  first: ${before[index]}\n  then:  ${after[index] ?? "nothing"}`;
+  const witness = `the same seed gave two different runs. Reset all variables in begin, and import quorate/sim before any library that stores Date.now or Math.random. A Date constructor that was stored outside of the run reads the real clock.${difference}`;
+  return { ...first, story: { ...first.story, events: [] }, violation: { invariant: "L1", witness, atMs: 0 } };
+}

@@ -1,0 +1,199 @@
+/**
+ * Wraps a connection, so that the simulator sees each call that the user's code makes.
+ *
+ * A proxy follows a chain such as `q.room(accounts).at("ann").add(5)`, and keeps its text. A method that returns a
+ * promise is a call. Any other that returns an object with methods continues the chain. So new parts of the client are
+ * watched without a change here.
+ */
+import { showData } from "@quorate/base";
+import { KvEntry } from "@quorate/kv";
+import { HeldLock } from "@quorate/lock";
+import { type Caller, type MachineDefinition, machineNameOf, type Reply, type Shape } from "@quorate/machine";
+import { type Quorate, WATCH_QUERY } from "@quorate/sdk";
+import { showMessage } from "../../facts/show-message.ts";
+import { callWithinBudget } from "../platform/busy-loops.ts";
+import { type CallSite, findCallSite } from "../platform/call-site.ts";
+
+/** One call, as its watcher sees it. */
+export interface WatchedCall {
+  /** Such as `kv.put("a", "1")`. */
+  readonly text: string;
+  /** The same without values, such as `kv.put`. */
+  readonly shape: string;
+  readonly site: CallSite;
+  readonly values: readonly unknown[];
+  /** Whether it sends a command, and returns once that is answered. */
+  readonly isWrite: boolean;
+  /** Whether it is known to return a promise, so that shrinking may fail it unsent. */
+  readonly isOptional: boolean;
+  readonly show: (result: unknown) => string;
+}
+
+/** Makes a call, by default with the arguments that the user has passed. */
+export type Invoke = (values?: readonly unknown[]) => unknown;
+
+export interface CallWatcher {
+  /** Runs a call that may be synchronous, and returns what the user's code gets. */
+  run(call: WatchedCall, invoke: Invoke): unknown;
+  /** Runs a function that the user has passed to a call. */
+  runCallback(call: WatchedCall, values: readonly unknown[], invoke: () => unknown): Promise<unknown>;
+}
+
+interface Chain {
+  text: string;
+  readonly shape: string;
+  /** Those of the room that the chain names. */
+  readonly roomMethods: readonly string[];
+}
+
+type Method = (...values: unknown[]) => unknown;
+
+const WRITES = new Set(
+  "add append call cancel commit compareAndSet delete deleteRange increment insert nextNumber put touch transact trim update".split(
+    " ",
+  ),
+);
+const OTHER_CALLS = new Set("acquire barrier count get range read tryAcquire withLock".split(" "));
+const TAKES_CALLBACK = new Set(["schedule", "transact", "withLock", "work"]);
+const TAKES_DEFINITION = new Set(["actor", "keyed", "machine", "queue", "room", "table"]);
+const CALLER_METHODS = ["call", "read", "watch", "settle", "session"] as const;
+export const UUID: RegExp = /([\da-f]{8})(?:-[\da-f]{4}){3}-[\da-f]{12}/gu;
+const VALUE_LENGTH_MAX = 110;
+
+export class WatchedCalls {
+  readonly #watcher: CallWatcher;
+  readonly #machines: readonly MachineDefinition<Shape>[];
+  readonly #chains = new WeakMap<object, Chain>();
+
+  constructor(watcher: CallWatcher, machines: readonly MachineDefinition<Shape>[]) {
+    this.#watcher = watcher;
+    this.#machines = machines;
+  }
+
+  /** The result is a `Caller` too, which the option `machine` has promised. */
+  wrap(quorate: Quorate): Quorate & Caller {
+    const root = (text: string): Chain => ({ text, shape: text, roomMethods: [] });
+    const { client } = quorate;
+    const caller = Object.fromEntries(CALLER_METHODS.map((name) => [name, client[name].bind(client)]));
+    const parts = {
+      kv: this.#follow(quorate.kv, root("kv")),
+      lock: this.#follow(quorate.lock, root("lock")),
+      groups: client.groups,
+    };
+    return this.#follow({ ...quorate, ...(caller as unknown as Caller), ...parts }, root(""));
+  }
+
+  #follow<T extends object>(target: T, chain: Chain): T {
+    if (Object.isFrozen(target)) return target;
+    const proxy: T = new Proxy(target, {
+      get: (_target, property) => {
+        const member = Reflect.get(target, property) as Method;
+        const name = property === WATCH_QUERY ? "watchQuery" : property;
+        if (typeof member !== "function" || name === "constructor") return member;
+        if (name === Symbol.asyncIterator) return () => this.#follow(member.call(target) as object, chain);
+        if (typeof name === "symbol" || name === "return") return member.bind(target);
+        const method: Method = (...values) => {
+          const next = this.#extend(chain, name, values);
+          const call = this.#describe(next, name, values, findCallSite(method));
+          const result = callWithinBudget(call, () =>
+            this.#watcher.run(call, (given = values) => member.apply(target, this.#withCallbacks(call, name, given))),
+          );
+          // A builder returns itself.
+          if (result !== target) return this.#followResult(result, next);
+          chain.text = next.text;
+          return proxy;
+        };
+        return method;
+      },
+    });
+    this.#chains.set(proxy, chain);
+    return proxy;
+  }
+
+  #followResult(result: unknown, chain: Chain): unknown {
+    if (result instanceof Promise)
+      return chain.shape === "replicate"
+        ? result.then((replica: object) => this.#follow(replica, { ...chain, text: "replica" }))
+        : result;
+    return typeof result === "object" && result !== null && !Array.isArray(result)
+      ? this.#follow(result, chain)
+      : result;
+  }
+
+  #extend({ text, shape, roomMethods }: Chain, name: string, values: readonly unknown[]): Chain {
+    const join = (start: string, rest: string): string => (start === "" ? rest : `${start}.${rest}`);
+    if (TAKES_DEFINITION.has(name) && (shape === "" || shape === "tx")) {
+      const { name: own = name, methods = {} } = (values[0] ?? {}) as {
+        readonly name?: string;
+        readonly methods?: object;
+      };
+      return { text: join(text, own), shape: join(shape, own), roomMethods: Object.keys(methods) };
+    }
+    const shown = (name === "replicate" || name === "seed" ? values.slice(0, 1) : values)
+      .map((value) => this.#show(value))
+      .filter((each) => each !== "");
+    return { text: join(text, `${name}(${shown.join(", ")})`), shape: join(shape, name), roomMethods };
+  }
+
+  #describe(
+    { text, shape, roomMethods }: Chain,
+    name: string,
+    values: readonly unknown[],
+    site: CallSite,
+  ): WatchedCall {
+    const isBuffered = shape.startsWith("tx.") || shape === "atomic.call";
+    const isWrite = !isBuffered && (WRITES.has(name) || (shape.includes(".at.") && roomMethods.includes(name)));
+    const isOptional = (isWrite || (!isBuffered && OTHER_CALLS.has(name))) && !site.isIndirect;
+    const call = { text, shape, site, values, isWrite, isOptional, show: name === "next" ? showYielded : showResult };
+    if (shape !== "call" && shape !== "read") return call;
+    const [address, bytes] = values as [string, Uint8Array];
+    const [sent, got] = shape === "call" ? (["command", "result"] as const) : (["query", "answer"] as const);
+    return {
+      ...call,
+      text: `${machineNameOf(address)}.${shape}(${showMessage(this.#machines, address, sent, bytes)})`,
+      isOptional: true,
+      show: (reply) => showMessage(this.#machines, address, got, (reply as Reply).bytes),
+    };
+  }
+
+  #withCallbacks(call: WatchedCall, name: string, values: readonly unknown[]): unknown[] {
+    return values.map((value) => {
+      if (typeof value !== "function" || !TAKES_CALLBACK.has(name)) return value;
+      // A transaction notices a missing `await` by the moment at which its function returns.
+      if (name === "transact")
+        return (tx: object) => (value as Method)(this.#follow(tx, { text: "tx", shape: "tx", roomMethods: [] }));
+      return (...given: unknown[]) => this.#watcher.runCallback(call, given, () => (value as Method)(...given));
+    });
+  }
+
+  #show(value: unknown): string {
+    if (typeof value === "function") return "…";
+    return value === undefined ? "" : (this.#chains.get(value as object)?.text ?? showResult(value));
+  }
+}
+
+function showYielded(step: unknown): string {
+  const { done, value } = step as IteratorResult<unknown, unknown>;
+  return done === true ? "done" : showResult(value);
+}
+
+export function showResult(value: unknown): string {
+  return value === undefined ? "done" : showData(simplify(value, 0), VALUE_LENGTH_MAX);
+}
+
+/** Leaves out the bookkeeping of keys, locks and operations. */
+function simplify(value: unknown, depth: number): unknown {
+  if (value instanceof KvEntry) return depth === 0 ? value.value : { [value.key]: value.value };
+  if (typeof value === "string") return value.replace(UUID, "$1…");
+  if (value instanceof HeldLock) return { token: value.token };
+  if (value instanceof AbortSignal || typeof value === "function") return "…";
+  if (typeof value !== "object" || value === null || depth > 3) return value;
+  if (Array.isArray(value)) return value.slice(0, 20).map((each) => simplify(each, depth + 1));
+  if (Object.getPrototypeOf(value) !== Object.prototype) return value;
+  const only = Object.keys(value).join();
+  if (only === "command" || only === "compare") return simplify(Object.values(value)[0], depth);
+  const fields = Object.entries(value).filter(
+    ([name, field]) => field || !["previous", "found", "flags", "ttlMs", "end"].includes(name),
+  );
+  return Object.fromEntries(fields.map(([name, field]) => [name, simplify(field, depth + 1)]));
+}
