@@ -110,6 +110,18 @@ test("the functions that ICU changes are doubted if only one build has it", NEED
   assert.equal(kindOf("trim(label)"), undefined);
 });
 
+test("a date modifier is doubted if only one version knows it, wherever it comes from", NEEDS_SQLITE, (t) => {
+  const store = storesOf(t)("a.db");
+  store.script("CREATE TABLE bills (term, due); INSERT INTO bills VALUES ('', '')");
+  const other = store.column("SELECT date('now', 'end of month')")[0] === null ? FUTURE : ANCIENT;
+  function kindOf(term: string) {
+    store.call("UPDATE bills SET term = ?", [term]);
+    return store[STORE_VERSIONS].rehearse(sqlCommand([["UPDATE bills SET due = date('now', term)"]]), other)?.kind;
+  }
+  for (const term of ["end of month", "weekday -1"]) assert.equal(kindOf(term), "differs", term);
+  for (const term of ["start of month", "weekday 1"]) assert.equal(kindOf(term), undefined, term);
+});
+
 test("a file is suspected after a change of version, and without a checksum until it is cleared", NEEDS_SQLITE, (t) => {
   const store = storesOf(t)("a.db");
   const versions = store[STORE_VERSIONS];

@@ -92,6 +92,7 @@ export class Executor {
     this.#slow = slow;
     this.#db = db;
     this.#functions = new CallFunctions(db, native);
+    this.#functions.onDateCall = (values) => this.#observer?.calledDateFunction(values);
     this.#authorizer = new CallAuthorizer(db);
     this.#rowids = new RowidWatch(db);
     this.#results = new StoredResults(db);
@@ -253,7 +254,7 @@ export class Executor {
     try {
       outcome = values === null ? [[], this.#runScript(sql), 0, 0] : this.#runOne(sql, toArguments(values));
     } catch (error) {
-this.#observer?.failed(error as Error);
+      this.#observer?.failed(error as Error);
       // SQLite would undo neither a statement that is refused after its run, nor what follows the BEGIN of a script.
       const isFatal = error instanceof Refusal || this.#authorizer.isAfterBegin || !this.#db.isTransaction;
       if (isFatal || !isFaultOfStatement(error)) throw error;

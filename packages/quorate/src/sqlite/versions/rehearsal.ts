@@ -21,6 +21,11 @@ const ADDITIONS: readonly { readonly since: number; readonly pattern: RegExp }[]
   { since: 3_053_000, pattern: /\bjsonb?_array_insert ?\(|^reindex expressions\b/iu },
   { since: 3_053_000, pattern: /^alter table .*\b(?:alter|(?:add|drop) (?:constraint|check))\b/iu },
 ];
+/** These change a result without an error, so both sides need them. Each pattern is tried on the arguments of date functions. */
+const DATE_CHANGES: typeof ADDITIONS = [
+  { since: LONG_FLOATS_SINCE, pattern: /%J/u },
+  { since: 3_054_000, pattern: /^(?:end of |weekday\s+-)/iu },
+];
 const ICU_FUNCTIONS = new Set(["lower", "upper", "like", "regexp"]);
 const QUOTES_AND_COMMENTS = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*|\/\*[^]*?\*\//gu;
 /** These follow from the schema or the data, whatever the version. A missing table may be a built-in one. */
@@ -30,6 +35,7 @@ const COMMON_ERRORS =
 /** Watches the statements of a rehearsal. */
 export interface Observer {
   prepared(sql: string, values: readonly unknown[], explain: () => readonly Instruction[]): void;
+  calledDateFunction(values: readonly unknown[]): void;
   failed(error: Error): void;
 }
 
@@ -39,6 +45,7 @@ export class Rehearsal implements Observer {
   readonly #isOlder: boolean;
   readonly #printsDifferently: boolean;
   readonly #differsInIcu: boolean;
+  readonly #dateChanges: typeof DATE_CHANGES;
   readonly #additions: readonly RegExp[];
 
   constructor(db: Connection, callersEngine: string) {
@@ -47,21 +54,28 @@ export class Rehearsal implements Observer {
     this.#isOlder = own < callers;
     this.#printsDifferently = own < LONG_FLOATS_SINCE !== callers < LONG_FLOATS_SINCE;
     this.#differsInIcu = hasIcu(ownEngine()) !== hasIcu(callersEngine);
+    this.#dateChanges = DATE_CHANGES.filter(({ since }) => own < since !== callers < since);
     this.#additions = ADDITIONS.filter(({ since }) => callers < since && since <= own).map(({ pattern }) => pattern);
   }
 
   get isNeeded(): boolean {
-    return this.#isOlder || this.#hasKnownDifferences;
+    return this.#isOlder || this.#dateChanges.length > 0 || this.#needsBytecode;
   }
 
-  get #hasKnownDifferences(): boolean {
+  get #needsBytecode(): boolean {
     return this.#differsInIcu || this.#printsDifferently || this.#additions.length > 0;
   }
 
   prepared(sql: string, values: readonly unknown[], explain: () => readonly Instruction[]): void {
-    if (this.doubt !== null || !this.#hasKnownDifferences) return;
+    if (this.doubt !== null || !this.#needsBytecode) return;
     const difference = this.#findDifference(sql, values, explain);
     if (difference !== null) this.doubt = { kind: "differs", reason: `${quoteStart(sql)} ${difference}` };
+  }
+
+  calledDateFunction(values: readonly unknown[]): void {
+    for (const value of values)
+      if (typeof value === "string" && this.#dateChanges.some(({ pattern }) => pattern.test(value)))
+        this.doubt ??= { kind: "differs", reason: `their date functions differ for ${quoteStart(value)}` };
   }
 
   failed(error: Error): void {
