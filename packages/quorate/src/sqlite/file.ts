@@ -12,7 +12,16 @@ import type { Doubt, LogEntry } from "@quorate/sdk";
 import { SCHEMA_PRAGMAS } from "./authorizer.ts";
 import { digestOf } from "./digest.ts";
 import type { Draft } from "./draft.ts";
-import { ACTION, type Connection, openConnection, primaryCodeOf, RESULT, valueOf, VERDICT } from "./driver.ts";
+import {
+  ACTION,
+  type Connection,
+  openConnection,
+  primaryCodeOf,
+  RESULT,
+  type Statement,
+  valueOf,
+  VERDICT,
+} from "./driver.ts";
 import { Executor } from "./executor.ts";
 import { type Checkpoint, readPages } from "./pages.ts";
 import { checksumOf, readSeal, removeSeal, writeSeal } from "./seal.ts";
@@ -44,6 +53,7 @@ export class DatabaseFile {
   #viewCount = 0;
   /** SQLite changes it when another connection writes. */
   #dataVersion: unknown;
+  #dataVersionQuery: Statement | null = null;
   #needsSeal = false;
 
   /** No other store of this process may have the file open. */
@@ -191,7 +201,7 @@ export class DatabaseFile {
       if (seal !== null && (code === RESULT.corrupt || code === RESULT.notADatabase)) return true;
       throw error;
     }
-    this.#dataVersion = valueOf(this.#writer, "PRAGMA data_version");
+    this.#dataVersion = this.#readDataVersion();
     this.#needsSeal = seal === null;
     if (this.position !== "" && isFromOtherVersion(this.#descriptor)) this.suspicions.raise({ kind: "other-engine" });
     if (seal?.position !== this.position) {
@@ -222,15 +232,20 @@ export class DatabaseFile {
       this.#needsSeal = true;
       return result;
     } finally {
-      this.#dataVersion = valueOf(this.#writer, "PRAGMA data_version");
+      this.#dataVersion = this.#readDataVersion();
     }
   }
 
   /** The lock does not keep out the connections of this process. A seal that cannot match makes the next start rebuild. */
   #noteForeignWrite(): boolean {
-    if (valueOf(this.#writer, "PRAGMA data_version") === this.#dataVersion) return false;
+    if (this.#readDataVersion() === this.#dataVersion) return false;
     writeSeal(this.#path, { position: this.position, checksum: "another connection has written" });
     return true;
+  }
+
+  #readDataVersion(): unknown {
+    this.#dataVersionQuery ??= this.#writer.prepare("PRAGMA data_version");
+    return this.#dataVersionQuery.get()!["data_version"];
   }
 
   #beginWriting(): Executor {

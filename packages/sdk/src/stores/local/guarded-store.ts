@@ -38,6 +38,8 @@ export class GuardedStore<Command, Result> {
   readonly batchEntriesMax: number;
   readonly #name: string;
   readonly #store: ReplicatedStore<Command, Result>;
+  /** Each batch asks for the place several times, and may have only one entry. */
+  #parsed = { position: "", place: parsePlace("") };
   #lastTurn: Promise<unknown> = Promise.resolve();
   #failure: QuorateError | null = null;
   /** Null for the store of a seed. */
@@ -54,7 +56,9 @@ export class GuardedStore<Command, Result> {
   }
 
   get place(): Place {
-    return parsePlace(this.position);
+    const { position } = this;
+    if (this.#parsed.position !== position) this.#parsed = { position, place: parsePlace(position) };
+    return this.#parsed.place;
   }
 
   /** Lets `apply` and `load` assert that the state of the replica allows them. */

@@ -164,6 +164,7 @@ export class StoreLineage {
   /** Whether the store that the last seed came from had passed `position`, so that replacing this one loses no write. */
   #isWithinSeed(position: string): boolean {
     const from = findSeed(this.manifest)?.from ?? "";
+    if (from === "") return false;
     const [own, seed] = [parsePlace(position), parsePlace(from)];
     const [ownLineage, seedLineage] = [parseLineage(position), parseLineage(from)];
     // A position without an origin may be that of any log.
