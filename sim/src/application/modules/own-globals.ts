@@ -5,11 +5,44 @@ const EMITTER_METHODS = Object.getOwnPropertyNames(EventEmitter.prototype).filte
   (name) => name !== "constructor" && typeof Reflect.get(EventEmitter.prototype, name) === "function",
 );
 
-/** Returns the variables that hide the real globals from the modules of a life. */
-export function createOwnGlobals(): Record<string, unknown> {
-  const globals = Object.create(null) as Record<string, unknown>;
-  const global = overlay(globalThis, globals);
-  return Object.assign(globals, { globalThis: global, global, process: createOwnProcess() });
+/** The globals that hot code uses, and that only the life itself replaces while it lasts. */
+export const BUILT_IN_GLOBALS: ReadonlySet<string> = new Set(
+  `Array ArrayBuffer Atomics BigInt BigInt64Array BigUint64Array Boolean Buffer DataView Date Error Float32Array
+  Float64Array Function Int16Array Int32Array Int8Array JSON Map Math Number Object Promise Proxy RangeError Reflect
+  RegExp Set String Symbol SyntaxError TextDecoder TextEncoder TypeError URL Uint16Array Uint32Array Uint8Array
+  Uint8ClampedArray WeakMap WeakRef WeakSet clearInterval clearTimeout console decodeURI decodeURIComponent encodeURI
+  encodeURIComponent global globalThis isFinite isNaN parseFloat parseInt process setInterval setTimeout`.split(/\s+/u),
+);
+
+export class OwnGlobals {
+  /** The variables that hide the real ones. */
+  readonly own = Object.create(null) as Record<string, unknown>;
+  /** The `globalThis` of the life. */
+  readonly view: object;
+  readonly #followers: (() => void)[] = [];
+
+  /** @param getBuiltinModule - returns the life's view of a module of Node. */
+  constructor(getBuiltinModule: (name: string) => unknown) {
+    this.view = overlay(globalThis, this.own, (name) => {
+      if (BUILT_IN_GLOBALS.has(String(name))) for (const refresh of this.#followers) refresh();
+    });
+    const process = Object.assign(createOwnProcess(), { getBuiltinModule });
+    Object.assign(this.own, { globalThis: this.view, global: this.view, process });
+  }
+
+  /** Calls `refresh` now, and whenever the life replaces a built-in global. */
+  follow(refresh: () => void): void {
+    this.#followers.push(refresh);
+    refresh();
+  }
+
+  /** Returns the object that an assignment to the bare `name` changes. A variable of the test stays shared. */
+  holderOf(name: string, isStrict: boolean): object {
+    if (name in this.own || BUILT_IN_GLOBALS.has(name)) return this.view;
+    if (name in globalThis) return globalThis;
+    if (isStrict) throw new ReferenceError(`${name} is not defined`);
+    return this.view;
+  }
 }
 
 /** A listener on the real process would keep all modules of its life in memory, and run when the tests end. */
@@ -28,11 +61,17 @@ function createOwnProcess(): object {
 }
 
 /** Returns a view of `shared` whose changes go to `own`. */
-export function overlay(shared: object, own: object): object {
+export function overlay(shared: object, own: object, onChange?: (name: PropertyKey) => void): object {
+  const changed = (name: PropertyKey, isDone: boolean): boolean => {
+    onChange?.(name);
+    return isDone;
+  };
   const holderOf = (name: PropertyKey): object => (name in own ? own : shared);
   return new Proxy(own, {
     get: (_own, name) => Reflect.get(holderOf(name), name) as unknown,
-    set: (_own, name, value) => Reflect.set(own, name, value),
+    set: (_own, name, value) => changed(name, Reflect.set(own, name, value)),
+    defineProperty: (_own, name, descriptor) => changed(name, Reflect.defineProperty(own, name, descriptor)),
+    deleteProperty: (_own, name) => changed(name, Reflect.deleteProperty(own, name)),
     has: (_own, name) => name in own || name in shared,
     ownKeys: () => [...new Set([...Reflect.ownKeys(shared), ...Reflect.ownKeys(own)])],
     getPrototypeOf: () => Reflect.getPrototypeOf(shared),

@@ -8,42 +8,44 @@
  * - A file has at most one instance in a life, however it is imported.
  * - Nothing outside of the life refers to a registry, so the garbage collector frees it with the run.
  */
-import { createRequire } from "node:module";
-import { dirname, isAbsolute, join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { type CommonJsFile, DYNAMIC_IMPORT, type EsFile, IMPORT_META, type SourceFile } from "./compile.ts";
-import { createOwnGlobals, overlay } from "./own-globals.ts";
+import { isBuiltin } from "node:module";
+import { dirname, isAbsolute } from "node:path";
+import { pathToFileURL } from "node:url";
+import { CommonJs } from "./commonjs.ts";
+import type { EsFile, Getter, Loader, SourceFile } from "./compile.ts";
+import type { Imported } from "./declarations.ts";
+import { OwnGlobals } from "./own-globals.ts";
 import type { Source, Sources } from "./sources.ts";
 
 type Exports = Record<string, unknown>;
 
+interface Binding {
+  readonly get: Getter;
+  /** Whether its value can no longer change. */
+  readonly isFinal: boolean;
+}
+
 interface EsInstance {
-  readonly file: EsFile;
-  readonly namespace: Exports;
   readonly body: Generator | AsyncGenerator;
-  /** The modules that it imports, in the order of `file.imports`. */
+  /** By the names of its exported variables. */
+  readonly getters: ReadonlyMap<string, Getter>;
   readonly imported: readonly Source[];
-  hasBegun: boolean;
+  state: "linked" | "running" | "done";
   /** Set while it waits for a top-level await, its own or that of an import. */
   pending?: Promise<void> | undefined;
   failure?: { readonly error: unknown };
 }
 
-interface CommonJsModule {
-  exports: unknown;
-  loaded: boolean;
-  readonly require: NodeJS.Require;
-}
-
 export class Registry {
   readonly #sources: Sources;
-  readonly #globals = createOwnGlobals();
+  readonly #globals = new OwnGlobals((name) => (isBuiltin(name) ? this.#require(name, process.execPath) : undefined));
+  readonly #commonJs: CommonJs;
   readonly #instances = new Map<EsFile, EsInstance>();
-  /** This is `require.cache`, from which a program may delete. */
-  readonly #cache = Object.create(null) as Record<string, CommonJsModule>;
+  readonly #namespaces = new Map<EsFile, Exports>();
 
   constructor(sources: Sources) {
     this.#sources = sources;
+    this.#commonJs = new CommonJs(sources, (specifier, importer) => this.#require(specifier, importer));
   }
 
   /** Evaluates a module, and resolves to its namespace. */
@@ -58,58 +60,43 @@ export class Registry {
   #link(file: EsFile): EsInstance {
     const known = this.#instances.get(file);
     if (known !== undefined) return known;
-    const { path, imports, hasNodeInterop } = file;
-    const imported = imports.map(({ specifier }) => this.#sources.find(specifier, path, "import"));
-    // TypeScript that is compiled to CommonJS uses these beside `import`.
-    const module = this.#createModule(path);
-    const scope = this.#createScope(file, {
-      module,
-      require: module.require,
-      __filename: path,
-      __dirname: dirname(path),
-    });
-    for (const [index, { bindings }] of imports.entries()) {
-      for (const [local, name] of bindings)
-        Object.defineProperty(scope, local, { get: this.#getterOf(imported[index]!, name, hasNodeInterop) });
-    }
-    const namespace = Object.create(null, { [Symbol.toStringTag]: { value: "Module" } }) as Exports;
-    const body = file.bind(
-      this.#globals,
-      scope,
-    )((getters) => {
-      for (const [name, get] of Object.entries(getters))
-        Object.defineProperty(namespace, name, { get, enumerable: true });
+    const { path } = file;
+    const imported = [...file.specifiers].map((specifier) => this.#sources.find(specifier, path, "import"));
+    const module = this.#commonJs.createModule(path);
+    const start = file.bind(this.#createLoader(file), module.require, module, path, dirname(path));
+    let getters!: EsInstance["getters"];
+    let bindImports!: (getters: readonly Getter[]) => void;
+    const body = start((exported, bind) => {
+      getters = new Map(exported);
+      bindImports = bind;
     });
     void body.next();
-    const instance = { file, namespace, body, imported, hasBegun: false };
+    const instance: EsInstance = { body, getters, imported, state: "linked" };
     this.#instances.set(file, instance);
-    for (const source of imported) if (source.format === "module") this.#link(source);
-    this.#exportAll(instance);
+    try {
+      for (const source of imported) if (source.format === "module") this.#link(source);
+      bindImports([...file.imports.values()].map((each) => this.#follow(file, each).get));
+    } catch (error) {
+      instance.failure = { error };
+      throw error;
+    }
     return instance;
   }
 
-  /** Performs each `export *`. It runs again before the body, because only then are the names of CommonJS known. */
-  #exportAll({ file, namespace, imported }: EsInstance): void {
-    for (const source of imported.filter((_, index) => file.imports[index]!.exportsAll)) {
-      const exports = Object(this.#exportsOf(source)) as Exports;
-      for (const name of Object.keys(exports)) {
-        if (name !== "default" && !(name in namespace))
-          Object.defineProperty(namespace, name, { get: () => exports[name], enumerable: true });
-      }
-    }
-  }
-
   /** Returns a promise only if a top-level await is not over yet. */
-  #evaluate(source: Source): Promise<void> | undefined {
-    if (source.format === "commonjs") this.#runCommonJs(source);
+  #evaluate(source: Source, importer?: string): Promise<void> | undefined {
+    if (source.format === "commonjs") this.#commonJs.run(source, this.#createLoader(source), importer);
     if (source.format !== "module") return undefined;
     const instance = this.#link(source);
     if (instance.failure !== undefined) throw instance.failure.error;
-    if (instance.hasBegun) return instance.pending;
-    instance.hasBegun = true;
-    const run = (): unknown => {
-      this.#exportAll(instance);
-      return instance.body.next();
+    if (instance.state !== "linked") return instance.pending;
+    instance.state = "running";
+    const run = (): unknown => instance.body.next();
+    const finish = (): void => {
+      instance.state = "done";
+      instance.pending = undefined;
+      // A cycle has used the namespace, perhaps before the names of `export *` were known.
+      if (this.#namespaces.has(source)) this.#fill(this.#namespaces.get(source)!, source, true);
     };
     const fail = (error: unknown): never => {
       instance.failure = { error };
@@ -119,109 +106,99 @@ export class Registry {
       const waits = instance.imported.flatMap((each) => this.#evaluate(each) ?? []);
       const result = waits.length === 0 ? run() : Promise.all(waits).then(run);
       if (waits.length > 0 || source.hasTopLevelAwait)
-        instance.pending = (result as Promise<unknown>).then(() => (instance.pending = undefined), fail);
+        instance.pending = (result as Promise<unknown>).then(finish, fail);
+      else finish();
     } catch (error) {
       fail(error);
     }
     return instance.pending;
   }
 
-  #runCommonJs(file: CommonJsFile): void {
-    const { path } = file;
-    if (path in this.#cache) return;
-    const module = this.#createModule(path);
-    this.#cache[path] = module;
-    try {
-      const body = file.bind(this.#globals, this.#createScope(file, {}));
-      body.call(module.exports, module.exports, module.require, module, path, dirname(path));
-      module.loaded = true;
-    } finally {
-      if (!module.loaded) Reflect.deleteProperty(this.#cache, path);
-    }
-  }
-
   #require(specifier: string, importer: string): unknown {
     const source = this.#sources.find(specifier, importer, "require");
-    if (this.#evaluate(source) !== undefined) {
+    if (this.#evaluate(source, importer) !== undefined) {
       const error = new Error(`${importer} cannot require ${source.path}, which has a top-level await. Use import().`);
       throw Object.assign(error, { code: "ERR_REQUIRE_ASYNC_MODULE" });
     }
     if (source.format !== "module") return this.#exportsOf(source);
-    const { namespace } = this.#link(source);
+    const namespace = this.#namespaceOf(source, true);
     if ("module.exports" in namespace) return namespace["module.exports"];
-    return "__esModule" in namespace ? namespace : Object.defineProperty(namespace, "__esModule", { value: true });
+    const needsMark = "default" in namespace && !("__esModule" in namespace);
+    return needsMark ? Object.defineProperty(namespace, "__esModule", { value: true }) : namespace;
   }
 
+  /** For a source that is not an ES module. */
   #exportsOf(source: Source): unknown {
-    if (source.format === "module") return this.#link(source).namespace;
-    if (source.format === "commonjs") return this.#cache[source.path]?.exports;
-    if (source.path === "node:process") return this.#globals["process"];
-    if (source.path !== "node:module") return source.exports;
-    const createOwnRequire = (from: string | URL): NodeJS.Require => {
-      const path = String(from).startsWith("file:") ? fileURLToPath(String(from)) : String(from);
-      return this.#createRequire(/[\\/]$/u.test(path) ? join(path, "index.js") : path);
-    };
-    return overlay(source.exports as object, Object.assign(Object.create(null), { createRequire: createOwnRequire }));
+    if (source.format !== "shared") return this.#commonJs.cache[source.path]?.exports;
+    if (source.path === "node:process") return this.#globals.own["process"];
+    return source.path === "node:module" ? this.#commonJs.moduleClass : source.exports;
   }
 
-  #getterOf(source: Source, name: string, hasNodeInterop: boolean): () => unknown {
-    if (name === "*") {
-      let namespace: Exports | undefined;
-      return () => (namespace ??= this.#namespaceOf(source, hasNodeInterop));
+  #follow({ path, hasNodeInterop }: EsFile, { specifier, name }: Imported): Binding {
+    const source = this.#sources.find(specifier, path, "import");
+    if (name !== null) return this.#bindingOf(source, name, hasNodeInterop);
+    let namespace: Exports | undefined;
+    return { get: () => (namespace ??= this.#namespaceOf(source, hasNodeInterop)), isFinal: false };
+  }
+
+  #bindingOf(source: Source, name: string, hasNodeInterop: boolean): Binding {
+    if (source.format !== "module") return { get: this.#propertyOf(source, name, hasNodeInterop), isFinal: false };
+    const { owners, others } = this.#sources.exportTableOf(source);
+    const owner = owners.get(name);
+    if (owner === undefined) {
+      let holder: Exports | undefined;
+      const find = (): Exports | undefined =>
+        others
+          .map((other) => Object(this.#exportsOf(other)) as Exports)
+          .find((exports) => Object.hasOwn(exports, name));
+      return { get: () => (holder ??= find())?.[name], isFinal: false };
     }
+    const local = owner.exports.get(name)!;
+    if (typeof local !== "string") return this.#follow(owner, local);
+    const { getters, state } = this.#link(owner);
+    return { get: getters.get(local)!, isFinal: state === "done" && !owner.reassigned.has(local) };
+  }
+
+  #propertyOf(source: Source, name: string, hasNodeInterop: boolean): Getter {
+    let module: { readonly exports: unknown } | undefined =
+      source.format === "shared" ? { exports: this.#exportsOf(source) } : undefined;
     return () => {
-      const exports = this.#exportsOf(source) as Exports | undefined;
-      const isWhole = name === "default" && source.format !== "module" && (hasNodeInterop || !exports?.["__esModule"]);
-      return isWhole ? exports : exports?.[name];
+      const exports = (module ??= this.#commonJs.cache[source.path])?.exports as Exports | undefined;
+      return name === "default" && (hasNodeInterop || !exports?.["__esModule"]) ? exports : exports?.[name];
     };
   }
 
   #namespaceOf(source: Source, hasNodeInterop: boolean): Exports {
-    if (source.format === "module") return this.#link(source).namespace;
-    const namespace = Object.create(null) as Exports;
-    for (const name of new Set([...Object.keys(Object(this.#exportsOf(source))), "default"]))
-      Object.defineProperty(namespace, name, { get: this.#getterOf(source, name, hasNodeInterop), enumerable: true });
+    if (source.format === "module" && this.#namespaces.has(source)) return this.#namespaces.get(source)!;
+    // `Object.create(null)` would be a slow dictionary.
+    const namespace = Object.setPrototypeOf({}, null) as Exports;
+    Object.defineProperty(namespace, Symbol.toStringTag, { value: "Module" });
+    if (source.format === "module") this.#namespaces.set(source, namespace);
+    this.#fill(namespace, source, hasNodeInterop);
     return namespace;
   }
 
-  #createScope({ path, hasNodeInterop }: SourceFile, variables: Exports): object {
-    const urlOf = (found: string): string => (isAbsolute(found) ? pathToFileURL(found).href : found);
-    let meta: object | undefined;
-    const createMeta = (): object => ({
-      url: urlOf(path),
-      filename: path,
-      dirname: dirname(path),
-      main: false,
-      resolve: (specifier: string) =>
-        specifier.startsWith(".")
-          ? new URL(specifier, urlOf(path)).href
-          : urlOf(this.#sources.resolve(specifier, path, "import")),
-    });
-    return Object.create(
-      null,
-      Object.getOwnPropertyDescriptors({
-        ...variables,
-        get [IMPORT_META]() {
-          return (meta ??= createMeta());
-        },
-        [DYNAMIC_IMPORT]: async ([specifier]: readonly unknown[]) =>
-          this.import(this.#sources.find(String(specifier), path, "import"), hasNodeInterop),
-      }),
-    ) as object;
+  #fill(namespace: Exports, source: Source, hasNodeInterop: boolean): void {
+    const table = source.format === "module" ? this.#sources.exportTableOf(source) : null;
+    const properties = (table?.others ?? [source]).flatMap((each) => Object.keys(Object(this.#exportsOf(each))));
+    const names = [...(table?.owners.keys() ?? ["default"]), ...properties.filter((name) => name !== "default")];
+    for (const name of names.sort()) {
+      if (name in namespace) continue;
+      const { get, isFinal } = this.#bindingOf(source, name, hasNodeInterop);
+      Object.defineProperty(namespace, name, isFinal ? { value: get(), enumerable: true } : { get, enumerable: true });
+    }
   }
 
-  #createModule(path: string): CommonJsModule {
-    const module = { id: path, filename: path, path: dirname(path), children: [], paths: [] };
-    // Without a parent, an older program takes itself for the main module.
-    return { ...module, parent: {}, exports: {}, loaded: false, require: this.#createRequire(path) } as CommonJsModule;
-  }
-
-  #createRequire(path: string): NodeJS.Require {
-    const resolve = (specifier: string, options?: { paths?: string[] }): string => {
-      const found = options === undefined ? this.#sources.resolve(specifier, path, "require") : "";
-      return isAbsolute(found) ? found : createRequire(path).resolve(specifier, options);
+  #createLoader({ format, path, url, hasNodeInterop }: SourceFile): Loader {
+    const resolve = (specifier: string): string => {
+      if (/^[./]/u.test(specifier) || URL.canParse(specifier)) return new URL(specifier, url).href;
+      const found = this.#sources.resolve(specifier, path, "import");
+      return isAbsolute(found) ? pathToFileURL(found).href : found;
     };
-    const require = (specifier: string): unknown => this.#require(specifier, path);
-    return Object.assign(require, { resolve, cache: this.#cache, extensions: {} }) as unknown as NodeJS.Require;
+    return {
+      globals: this.#globals,
+      meta: format === "module" ? { url, filename: path, dirname: dirname(path), main: false, resolve } : null,
+      import: async (specifier) => this.import(this.#sources.find(String(specifier), path, "import"), hasNodeInterop),
+    };
   }
 }

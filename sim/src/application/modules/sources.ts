@@ -2,11 +2,11 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
-import { dirname, join } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { QuorateError, reasonOf } from "@quorate/base";
 import { findEsbuild } from "@quorate/server/find-esbuild";
-import { compileFile, type Esbuild, type EsFile, firstMistakeOf, type SourceFile } from "./compile.ts";
+import { compileDataUrl, compileFile, type Esbuild, type EsFile, firstMistakeOf, type SourceFile } from "./compile.ts";
 import { type ImportKind, resolveImport } from "./resolve.ts";
 
 /** A module that the processes share with the test: one of Node, `quorate`, or a native addon. */
@@ -18,13 +18,22 @@ interface SharedModule {
 
 export type Source = SourceFile | SharedModule;
 
+/** All that an ES module exports, also by `export *`. */
+interface ExportTable {
+  /** By name: the module whose own statement exports it. */
+  readonly owners: Map<string, EsFile>;
+  /** The targets of `export *` that are not ES modules. Their names are unknown until they have run. */
+  readonly others: Source[];
+}
+
 export class Sources {
   /** Reading and compiling happen outside of the run that first needs a file, so that this run is like any other. */
   readonly #outsideOfRuns = AsyncLocalStorage.snapshot();
   readonly #warn: (text: string) => void;
   readonly #byPath = new Map<string, Source>();
   /** A failure is kept too, because each life tries the same optional dependencies. */
-  readonly #byImport = new Map<string, string | { readonly error: unknown }>();
+  readonly #byImport = new Map<string, Record<ImportKind, Map<string, string | { readonly error: unknown }>>>();
+  readonly #exportTables = new Map<EsFile, ExportTable>();
   readonly #checked = new Set<Source>();
   /** By folder: the `type` of its package. */
   readonly #packageTypes = new Map<string, unknown>();
@@ -63,15 +72,16 @@ export class Sources {
   /** Returns a real path, or the name of a module of Node or Quorate. */
   resolve(specifier: string, importer: string, kind: ImportKind): string {
     if (isQuorate(specifier)) return specifier;
-    const key = `${kind}\0${importer}\0${specifier}`;
-    let found = this.#byImport.get(key);
+    if (!this.#byImport.has(importer)) this.#byImport.set(importer, { import: new Map(), require: new Map() });
+    const known = this.#byImport.get(importer)![kind];
+    let found = known.get(specifier);
     if (found === undefined) {
       try {
         found = this.#outsideOfRuns(() => resolveImport(this.#esbuild!, specifier, importer, kind));
       } catch (error) {
         found = { error };
       }
-      this.#byImport.set(key, found);
+      known.set(specifier, found);
     }
     if (typeof found !== "string") throw found.error;
     return found;
@@ -79,6 +89,24 @@ export class Sources {
 
   find(specifier: string, importer: string, kind: ImportKind): Source {
     return this.#load(this.resolve(specifier, importer, kind), importer);
+  }
+
+  exportTableOf(file: EsFile): ExportTable {
+    let table = this.#exportTables.get(file);
+    if (table !== undefined) return table;
+    table = { owners: new Map(), others: [] };
+    const reached = new Set([file]);
+    for (const owner of reached) {
+      for (const name of owner.exports.keys())
+        if (!table.owners.has(name) && (name !== "default" || owner === file)) table.owners.set(name, owner);
+      for (const specifier of owner.stars) {
+        const target = this.find(specifier, owner.path, "import");
+        if (target.format === "module") reached.add(target);
+        else table.others.push(target);
+      }
+    }
+    this.#exportTables.set(file, table);
+    return table;
   }
 
   #load(path: string, importer: string): Source {
@@ -92,7 +120,7 @@ export class Sources {
   }
 
   #share(path: string, importer: string): SharedModule {
-    const require = createRequire(importer);
+    const require = createRequire(resolve(importer));
     if (isQuorate(path) && (require("quorate") as { QuorateError: unknown }).QuorateError !== QuorateError) {
       const other = require.resolve("quorate");
       throw new Error(`${importer} imports ${other}, but the test uses another copy of Quorate. Install only one.`);
@@ -103,7 +131,10 @@ export class Sources {
   }
 
   #compile(path: string): SourceFile {
+    // Each query names another instance of an ES module.
+    if (path.startsWith("file:")) return { ...this.#compile(fileURLToPath(path)), url: path };
     try {
+      if (path.startsWith("data:")) return compileDataUrl(this.#esbuild!, path);
       return compileFile(this.#esbuild!, path, this.#isDeclaredModule(path));
     } catch (cause) {
       const { text, location } = firstMistakeOf(cause);
@@ -122,7 +153,8 @@ export class Sources {
       const manifest = join(folder, "package.json");
       if (existsSync(manifest))
         this.#packageTypes.set(folder, (JSON.parse(readFileSync(manifest, "utf8")) as { type?: unknown }).type);
-      else if (folder !== dirname(folder)) this.#packageTypes.set(folder, this.#packageTypeOf(dirname(folder)));
+      else if (folder !== dirname(folder) && basename(folder) !== "node_modules")
+        this.#packageTypes.set(folder, this.#packageTypeOf(dirname(folder)));
     }
     return this.#packageTypes.get(folder);
   }
@@ -132,26 +164,24 @@ export class Sources {
     this.#checked.add(source);
     // TypeScript may export a type again without saying that it is one.
     const exported = new Set(source.exports.values());
-    for (const { specifier, bindings } of source.imports) {
-      const target = this.find(specifier, source.path, "import");
-      this.#checkImports(target);
-      for (const [local, name] of bindings) {
-        if (name !== "*" && !exported.has(local) && !this.#mayExport(target, name, new Set()))
-          throw new SyntaxError(`${source.path} imports "${name}" from "${specifier}", which has no such export.`);
-      }
+    for (const specifier of source.specifiers) this.#checkImports(this.find(specifier, source.path, "import"));
+    for (const imported of source.imports.values()) {
+      const { specifier, name } = imported;
+      if (
+        name !== null &&
+        !exported.has(imported) &&
+        !this.#mayExport(this.find(specifier, source.path, "import"), name)
+      )
+        throw new SyntaxError(`${source.path} imports "${name}" from "${specifier}", which has no such export.`);
     }
   }
 
   /** The exports of CommonJS are unknown until it has run. */
-  #mayExport(source: Source, name: string, visited: Set<EsFile>): boolean {
+  #mayExport(source: Source, name: string): boolean {
     if (source.format === "shared") return name === "default" || name in Object(source.exports);
-    if (source.format === "commonjs" || source.exports.has(name)) return true;
-    if (name === "default" || visited.has(source)) return false;
-    visited.add(source);
-    return source.imports.some(
-      ({ specifier, exportsAll }) =>
-        exportsAll && this.#mayExport(this.find(specifier, source.path, "import"), name, visited),
-    );
+    if (source.format === "commonjs") return true;
+    const { owners, others } = this.exportTableOf(source);
+    return owners.has(name) || (name !== "default" && others.some((other) => this.#mayExport(other, name)));
   }
 }
 

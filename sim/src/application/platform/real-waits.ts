@@ -10,6 +10,7 @@
  */
 import { AsyncResource } from "node:async_hooks";
 import { tracingChannel } from "node:diagnostics_channel";
+import fs from "node:fs";
 import { MessagePort } from "node:worker_threads";
 import { findCallSite, findDistantCallSite } from "./call-site.ts";
 import {
@@ -112,6 +113,7 @@ export function listWaitPatches(): readonly Patch[] {
     { target: subtle, names: subtleMethods, handle: awaitComputation },
     { target: WebAssembly, names: ["compile", "compileStreaming"], handle: awaitComputation },
     { target: WebAssembly, names: ["instantiate", "instantiateStreaming"], handle: awaitComputation },
+    { target: fs, names: ["close"], handle: closeFile },
     { target: MessagePort.prototype, names: ["postMessage"], handle: postMessage },
     { target: vitest?.resolvingModules, names: ["add"], handle: awaitVitest },
   ];
@@ -123,6 +125,19 @@ function awaitComputation({ context: { process }, proceed }: PatchedCall): unkno
   const release = holdTime("a computation");
   work.then(release, release);
   return new Promise((resolve) => deliverLater(process, () => resolve(work)));
+}
+
+/** Libraries read a file synchronously, and close it in the background. */
+function closeFile({ context: { process }, values: [file, callback], proceed }: PatchedCall): unknown {
+  if (process === undefined) return proceed();
+  if (typeof callback !== "function") return fs.closeSync(file as number);
+  let failure: unknown = null;
+  try {
+    fs.closeSync(file as number);
+  } catch (error) {
+    failure = error;
+  }
+  return deliverLater(process, () => void (callback as Method)(failure));
 }
 
 function postMessage({ context, proceed }: PatchedCall): unknown {

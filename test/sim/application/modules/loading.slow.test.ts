@@ -72,6 +72,46 @@ const AS_IN_NODE: Readonly<Record<string, Files>> = {
     "node_modules/dual/a.mjs": `export default "imported";`,
     "node_modules/dual/b.js": `module.exports = "required";`,
   },
+  "a package needs neither a main file nor its ending": {
+    "main.mjs": `import a from "a"; import b from "b"; import c from "c"; export default (tell) => tell([a, b, c]);`,
+    "node_modules/a/package.json": "{}",
+    "node_modules/a/index.js": `module.exports = [module.paths, require("module").Module === module.constructor];`,
+    "node_modules/b/package.json": `{ "main": "./lib" }`,
+    "node_modules/b/lib/index.js": "module.exports = 2;",
+    "node_modules/c/package.json": `{ "exports": { "module-sync": "./c.mjs" } }`,
+    "node_modules/c/c.mjs": "export default [typeof require, typeof module];",
+  },
+  "each kind of declaration hides an import, and only in its scope": {
+    "main.mjs": `import { count as a } from "./counter.mjs"; const seen = [{ a }, { a: 1 }.a, { [a]: 1 }];
+      { let a = 1; seen.push(a); } for (const a of [2]) seen.push(a); try { throw [3]; } catch ([a]) { seen.push(a); }
+      switch (a) { case 0: const a = 4; seen.push(a); } a: for (;;) break a; { seen.push(a()); function a() { return 5; } }
+      seen.push(((b = a) => { { var a = 6; } return [a, b]; })(), (({ b = a, ...c }) => b)({}), (function a() { return typeof a; })());
+      seen.push(class a { static a = typeof a; }.a, class { static { var a = 7; } static b = a; }.b, a);
+      export default (tell) => tell(seen);`,
+    "counter.mjs": COUNTER,
+  },
+  "imports are called, constructed and exported in any syntax": {
+    "main.mjs": `let seen = []
+      import A, * as all from "./a.mjs"
+      [1].map(String)
+      import b, { self } from "./b.mjs"; import c from "./c.mjs"
+      self()
+      try { ({ c } = {}) } catch (error) { seen.push(error.name) }
+      export default (tell) => tell([seen, new A().x, new all.default().x, A.name, b.name, b(), self(), self\`\`, c, { ...all, default: 0 }])`,
+    "a.mjs": "export default class { x = 1 }\n[1].map(String); export const { y, z: [w = 2] } = { y: 1, z: [] }",
+    "b.mjs": "export default function /* ( */ (\nx = 3) { return x }export function self() { return this }",
+    "c.mjs": "export default (1, 2)",
+  },
+  "a query names another instance, and a URL may hold the code": {
+    "main.mjs": `import { add } from "./counter.mjs"; import { count } from "./counter.mjs?2";
+      import text from "data:text/javascript,export { sep as default } from 'node:path'"; export default (tell) => tell([add(), count, text]);`,
+    "counter.mjs": COUNTER,
+  },
+  "a variable that is not declared throws, unless with or eval supplies it": {
+    "main.cjs": `const seen = [typeof absent]; with ({ absent: 1 }) seen.push(absent); (function () { eval("var absent = 2"); seen.push(absent); })();
+      for (const use of [() => absent, () => { "use strict"; absent = 1; }]) try { use(); } catch (error) { seen.push(String(error)); }
+      module.exports = (tell) => tell(seen);`,
+  },
   "text that looks like an import stays text": {
     "main.mjs":
       'const text = `\nimport a from "b";\nexport {\n  c\n};\nimport("d") import.meta`; export default (tell) => tell([text, String.raw`\\n\nexport {};`, { import: (x) => x }.import(1)]);',
@@ -145,6 +185,14 @@ test("a life has its own globals, environment and listeners, and sees the global
   assert.deepEqual(database, ["row", "row"]);
   assert.ok(!("starts" in globalThis) && !("QUORATE_STARTS" in process.env));
   assert.equal(process.listenerCount("SIGTERM"), listeners);
+});
+
+test("a built-in global that a life replaces changes for all its modules, and for nobody else", async (t) => {
+  const files = {
+    "main.cjs": `const seen = [parseInt("1")]; require("./polyfill.cjs"); module.exports = (tell) => tell([...seen, parseInt(), isNaN()]);`,
+    "polyfill.cjs": "globalThis.parseInt = () => 2; isNaN = () => 3;",
+  };
+  await assertLives(t, files, [1, 2, 3]);
 });
 
 test("a native addon is shared with a warning", async (t) => {

@@ -81,6 +81,21 @@ test("an error names its line, and a value from the module's own fast-check shri
   assert.match(failure!.witness, /^Error: drew 10\n.*worker\.ts:6:13\)$/u);
 });
 
+test("a process imports the libraries of a web service", async (t) => {
+  const seen = share(t, new Set<string>());
+  const worker = writeProject(t, {
+    "worker.mjs": `import express from "express"; import fastify from "fastify"; import axios from "axios";
+      import { WebSocketServer } from "ws"; import { decode, encode } from "cbor-x";
+      export default async () => {
+        express().use(express.json()); new WebSocketServer({ noServer: true }); await fastify().get("/", () => 1).ready();
+        shared.add(decode(encode(axios.getUri({ url: "/pay", params: { id: 1 } }))));
+      };`,
+  });
+  const { failure } = await simulate({ ...CALM, nodes: 0, processes: { worker } });
+  assert.equal(failure, null, failure?.text);
+  assert.deepEqual([...seen], ["/pay?id=1"]);
+});
+
 test("the modules of past runs are freed while the simulation goes on", async (t) => {
   const lives = share(t, [] as WeakRef<object>[]);
   const worker = writeProject(t, {

@@ -1,0 +1,93 @@
+/** What CommonJS sees of its loader in one life: `module`, `require` and `node:module`. */
+import Module, { createRequire } from "node:module";
+import { dirname, isAbsolute, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { CommonJsFile, Loader } from "./compile.ts";
+import type { Sources } from "./sources.ts";
+
+type Load = (specifier: string, importer: string) => unknown;
+
+interface ModuleInternals {
+  readonly _extensions?: object;
+  _nodeModulePaths(folder: string): string[];
+}
+
+const internals = Module as unknown as ModuleInternals;
+
+export class CommonJs {
+  /** This is `require.cache`, from which a program may delete. */
+  readonly cache = Object.create(null) as Record<string, Module>;
+  /** This is `node:module`. The hooks that a library puts on it reach neither the test nor the next life. */
+  readonly moduleClass: typeof Module;
+  readonly #extensions = { ...internals._extensions };
+  readonly #sources: Sources;
+  readonly #load: Load;
+  /** Without a parent, an older program takes itself for the main module. */
+  readonly #root: Module;
+
+  constructor(sources: Sources, load: Load) {
+    this.#sources = sources;
+    this.#load = load;
+    this.moduleClass = this.#createModuleClass();
+    this.#root = this.createModule(join(process.cwd(), "simulation"));
+  }
+
+  run({ path, bind }: CommonJsFile, loader: Loader, importer: string = ""): void {
+    if (path in this.cache) return;
+    const parent = this.cache[importer] ?? this.#root;
+    const module = this.createModule(path, parent);
+    this.cache[path] = module;
+    try {
+      bind(loader).call(module.exports, module.exports, module.require, module, path, module.path);
+      module.loaded = true;
+      parent.children.push(module);
+    } finally {
+      if (!module.loaded) Reflect.deleteProperty(this.cache, path);
+    }
+  }
+
+  createModule(path: string, parent: Module = this.#root): Module {
+    const names = { id: path, filename: path, path: dirname(path) };
+    const state = { parent, children: [], exports: {}, loaded: false, require: this.#createRequire(path) };
+    return Object.assign(Object.create(this.moduleClass.prototype) as Module, names, state);
+  }
+
+  #createRequire(path: string): NodeJS.Require {
+    const resolve = (specifier: string, options?: { paths?: string[] }): string => {
+      const found = options === undefined ? this.#sources.resolve(specifier, path, "require") : "";
+      return isAbsolute(found) ? found : createRequire(path).resolve(specifier, options);
+    };
+    resolve.paths = (specifier: string): string[] | null => createRequire(path).resolve.paths(specifier);
+    const require = (specifier: string): unknown => this.#load(specifier, path);
+    return Object.assign(require, { resolve, cache: this.cache, extensions: this.#extensions }) as NodeJS.Require;
+  }
+
+  #createModuleClass(): typeof Module {
+    class OwnModule extends Module {}
+    const define = (target: object, name: string, value: unknown): void =>
+      void Object.defineProperty(target, name, { value, configurable: true, enumerable: true, writable: true });
+    const createOwnRequire = (from: string | URL): NodeJS.Require => {
+      const path = String(from).startsWith("file:") ? fileURLToPath(String(from)) : String(from);
+      return this.#createRequire(/[\\/]$/u.test(path) ? join(path, "index.js") : path);
+    };
+    const own = {
+      Module: OwnModule,
+      createRequire: createOwnRequire,
+      _cache: this.cache,
+      _extensions: this.#extensions,
+    };
+    for (const [name, value] of [...Object.entries(Module), ...Object.entries(own)])
+      if (name !== "prototype") define(OwnModule, name, value);
+    define(OwnModule.prototype, "parent", undefined);
+    // Few modules read their search paths.
+    Object.defineProperty(OwnModule.prototype, "paths", {
+      get(this: Module): string[] {
+        return (this.paths = internals._nodeModulePaths(this.path));
+      },
+      set(this: Module, paths: string[]) {
+        define(this, "paths", paths);
+      },
+    });
+    return OwnModule;
+  }
+}
