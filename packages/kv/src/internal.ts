@@ -9,6 +9,7 @@ export * from "./etcd/messages.ts";
 export { arrange, countEntryBytes } from "./etcd/select.ts";
 export { kvCodecs } from "./machine/codecs.ts";
 export { FLAG_COUNT_ONLY, FLAG_KEYS_ONLY, FLAG_NO_DELETES, FLAG_NO_PUTS, FLAG_PREVIOUS } from "./machine/command.ts";
+export { FLAG_DESCENDING, FLAG_EPHEMERAL, FLAG_KEEP_LIFETIME } from "./machine/command.ts";
 export { NO_VALUE } from "./machine/key-state.ts";
 export { isInBounds, toBounds } from "./machine/range.ts";
 export { etcdAddressOf, KV_VERSION, toPlainCommand } from "./store-machine.ts";

@@ -169,6 +169,8 @@ export interface ApplicationRun {
   readonly loadMs?: number;
   /** The number of nodes, if shrinking has changed that. */
   readonly nodes?: number;
+  /** The seed and the option `faults` of the run, if shrinking has found the same failure there with fewer faults. */
+  readonly substitute?: { readonly seed: number; readonly faults: readonly ApplicationFault[] };
   /** How each drawn value has shrunk. */
   readonly draws?: Readonly<Record<string, string>>;
 }

@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type fc from "fast-check";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
-import { Draws } from "./draws.ts";
+import { type Draw, Draws } from "./draws.ts";
 
 /** Faults that a test causes itself. They strike whatever the option `faults` says. */
 export interface ScriptedFaults {
@@ -56,6 +56,7 @@ export function createClientTools(
   seed: number,
   tools: Omit<ClientTools, "random" | "draw">,
   draws: Draws = new Draws(),
+  onDraw?: (draw: Draw) => void,
 ): ClientTools {
   const { number } = tools;
   let lastDraw = 0;
@@ -64,7 +65,9 @@ export function createClientTools(
     random: (what) => keyedFraction(seed, Purpose.program, number, what),
     draw: <T>(arbitrary: fc.Arbitrary<T>, given?: number): T => {
       const what = given ?? --lastDraw;
-      return draws.draw(arbitrary, keyedBits(seed, Purpose.program, number, what, 1) | 0, number, what);
+      const draw = draws.draw(arbitrary, keyedBits(seed, Purpose.program, number, what, 1) | 0, number, what);
+      onDraw?.(draw);
+      return draw.value;
     },
   };
 }

@@ -44,5 +44,10 @@ export function resultOf({ hash, time, violation, coverage }: VirtualWorld): Run
 }
 
 export function describeError(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+  // A library often wraps the error whose line matters. The set ends a cycle of causes.
+  const chain = new Set([error]);
+  for (const each of chain) if (each instanceof Error && each.cause instanceof Error) chain.add(each.cause);
+  return Array.from(chain, (each) => (each instanceof Error ? (each.stack ?? each.message) : String(each))).join(
+    "\ncaused by ",
+  );
 }

@@ -131,7 +131,7 @@ test("a drawn value shrinks, and the failure is saved with its picture and repla
   const { failure } = await runAlone(client, { shrinkSeconds: Infinity });
   assert.match(
     failure.text,
-    /^U1 in seed 1: 0,0,0\n.* client 1: kv\.put\("list", "0,0,0"\) → .*\(\S+\.test\.ts(?:\.mjs)?:\d+\)$/u,
+    /^U1 in seed 1: 0,0,0\n.* client 1 draws \[0,0,0\].*\n.* client 1: kv\.put\("list", "0,0,0"\) → .*\(\S+\.test\.ts(?:\.mjs)?:\d+\)$/u,
   );
   const folder = mkdtempSync(join(tmpdir(), "quorate-failure-"));
   t.after(() => rmSync(folder, { recursive: true }));

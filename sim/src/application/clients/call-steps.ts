@@ -9,7 +9,7 @@ import type { Steps } from "./steps.ts";
 import { COUNTED } from "../story/story.ts";
 import type { CallFault } from "../faults/strike-step.ts";
 import type { ClientStage } from "./stage.ts";
-import { type CallWatcher, type Invoke, showResult, type WatchedCall } from "../story/watched-calls.ts";
+import { type CallWatcher, type Invoke, type WatchedCall } from "../story/watched-calls.ts";
 
 /** Time must pass, or a client that retries at once would never end. */
 const LEFT_OUT_MS = 10;
@@ -37,6 +37,10 @@ export class CallSteps implements CallWatcher {
     this.#number = number;
   }
 
+  show(value: unknown): string {
+    return this.#stage.story.show(value);
+  }
+
   run(call: WatchedCall, original: Invoke): unknown {
     const { story, keptCalls, draws } = this.#stage;
     // The calls of a client keep their order.
@@ -62,8 +66,7 @@ export class CallSteps implements CallWatcher {
     const { shape, site } = call;
     const place = this.#steps.counter.next(`function of ${shape}`, site);
     if (first instanceof HeldLock) this.#watchLock(first, true);
-    else
-      this.#stage.story.add("note", this.#name, `runs the function of ${shape} with ${showResult(first)}`, site.line);
+    else this.#stage.story.add("note", this.#name, `runs the function of ${shape} with ${this.show(first)}`, site.line);
     if (shape.endsWith(".work")) noteJob(this.#stage.story, first);
     const noteEnd = shape === "schedule" ? this.#stage.dueTimes.noteRun(this.#machine, call) : undefined;
     this.#steps.holdings += 1;

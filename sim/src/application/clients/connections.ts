@@ -90,6 +90,7 @@ export class Connections {
     const { line } = findCallSite();
     const { process, name } = this.#machine;
     return {
+      show: (value) => this.#watcher.show(value),
       runCallback: (...values) => this.#watcher.runCallback(...values),
       run: (call, invoke) => {
         const hasEnded = this.#isClosed || !process.isAlive || run.isOver;

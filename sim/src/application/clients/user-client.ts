@@ -14,11 +14,13 @@ import type { ClientStage } from "./stage.ts";
 import { type StepCounter, Steps } from "./steps.ts";
 import { COUNTED } from "../story/story.ts";
 import { findFollower } from "../faults/strike-step.ts";
+import { tellDraw } from "../story/tell-draw.ts";
 import { type CallWatcher, WatchedCalls } from "../story/watched-calls.ts";
 
 /** For `begin` and the invariants. */
-function withoutSteps({ history, ttls }: Stage): CallWatcher {
+function withoutSteps({ history, ttls, story }: Stage): CallWatcher {
   return {
+    show: (value) => story.show(value),
     run(call, invoke) {
       history.checkCallOfInvariant(call);
       ttls.noteCall(call);
@@ -150,6 +152,7 @@ export class UserClient {
         faults: scriptedFaults(this.#stage, this.machine),
       },
       draws,
+      (draw) => tellDraw(story, this.name, draw),
     );
     return { ...tools, signal: this.#load.signal };
   }

@@ -58,16 +58,21 @@ function findWithin(framesMax: number, callee: PlatformFunction): CallSite {
   return site;
 }
 
-/** Leaves only the user's frames in the text of an error, if it has any. */
+/** Leaves only the frames of the user and of libraries in the text of an error, if it has any of the user. */
 export function withoutOwnFrames(stack: string): string {
   const lines = withSourcePlaces(stack).split("\n");
-  const isShown = (line: string): boolean => !/^\s+at /u.test(line) || isUsersFrame(line);
+  const isShown = (line: string): boolean => !/^\s+at /u.test(line) || (isForeignFrame(line) && !TOOLING.test(line));
   return (lines.some(isUsersFrame) ? lines.filter(isShown) : lines).join("\n");
 }
 
 function isUsersFrame(text: string): boolean {
+  return isForeignFrame(text) && !FRAME.exec(text)![1]!.includes("node_modules");
+}
+
+/** Whether it belongs to neither Node nor Quorate. */
+function isForeignFrame(text: string): boolean {
   const file = FRAME.exec(text)?.[1];
-  if (file === undefined || file.startsWith("node:") || file.includes("node_modules")) return false;
+  if (file === undefined || file.startsWith("node:")) return false;
   ownRoot ??= OWN_FOLDER.exec(FRAME.exec(captureStack(1, captureStack).split("\n")[1] ?? "")?.[1] ?? "")?.[1] ?? "";
   return !(file.startsWith(ownRoot) && /^[\\/](?:dist|packages|sim)[\\/]/u.test(file.slice(ownRoot.length)));
 }

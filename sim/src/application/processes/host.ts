@@ -15,7 +15,6 @@ import type { ClientStage } from "../clients/stage.ts";
 import type { StepCounter } from "../clients/steps.ts";
 import { COUNTED_OF_HOSTS, showSeconds } from "../story/story.ts";
 import type { UserClient } from "../clients/user-client.ts";
-import { showResult } from "../story/watched-calls.ts";
 import { copy, copyArgument } from "./copy.ts";
 import { Disk } from "../faults/disk.ts";
 import type { HostAim, HostStep } from "../faults/host-aim.ts";
@@ -126,7 +125,7 @@ export class Host {
     const isCut = link.cuts > 0 || fault?.kind === "lost-message";
     const tell = (count: string, what: (text: string) => string): void => {
       story.count(count);
-      story.add("fault", this.name, what(`${showResult(message.value)} to ${message.to}`));
+      story.add("fault", this.name, what(`${story.show(message.value)} to ${message.to}`));
     };
     cluster.hash.addText(step.site);
     cluster.hash.add(arrivalMs);
@@ -211,7 +210,7 @@ export class Host {
       if (!life.machine.process.isAlive) return;
       let ms = aim.latencyMs(step, stage.isLoaded());
       if (fault?.kind === "slow-disk") {
-        story.add("fault", this.name, `needs ${showSeconds(fault.ms)} more to sync ${showResult(record)}`);
+        story.add("fault", this.name, `needs ${showSeconds(fault.ms)} more to sync ${story.show(record)}`);
         faults.last((ms += fault.ms));
       }
       cluster.hash.addText(step.site);

@@ -1,7 +1,7 @@
-/** Puts the messages and disk operations of processes into the trace, and those that tell something new into the story. */
+/** Puts the messages and disk operations of processes into the trace and the story. */
+import { isDeepStrictEqual } from "node:util";
 import type { TraceEvent, TraceKind } from "../../report/trace/trace.ts";
 import type { Story } from "../story/story.ts";
-import { showResult } from "../story/watched-calls.ts";
 import type { Message, TrafficObserver } from "../story/traffic.ts";
 
 /** Calls, and the frames between nodes, have lower ids. */
@@ -16,6 +16,9 @@ export class TrafficRecorder implements TrafficObserver {
   readonly #ids = new Map<Message, number>();
   /** By link and topic. */
   readonly #lastReceived = new Map<string, Message>();
+  readonly #sentAtMs = new Map<Message, number>();
+  /** By link: the highest id that has arrived. */
+  readonly #newestIds = new Map<string, number>();
   #writes = 0;
 
   constructor(story: Story, laneOf: (name: string) => number, add: AddToTrace) {
@@ -26,6 +29,7 @@ export class TrafficRecorder implements TrafficObserver {
 
   sent(message: Message): void {
     this.#ids.set(message, FIRST_ID + this.#ids.size);
+    this.#sentAtMs.set(message, this.#story.nowMs);
     this.#addMessage("send", message, message.from, message.to, "to");
   }
 
@@ -33,12 +37,23 @@ export class TrafficRecorder implements TrafficObserver {
     const { from, to, topic, value } = message;
     const key = JSON.stringify([from, to, topic]);
     const last = this.#lastReceived.get(key);
-    const text = showResult(value);
+    const text = this.#story.show(value);
     this.#lastReceived.set(key, message);
     this.#addMessage("arrive", message, to, from, "from");
+    const remark = last === message ? " again" : this.#noteOrder(message);
+    const event = this.#story.add("traffic", to, `gets ${text} from ${from}${remark}`);
     // Heartbeats would crowd out everything else.
-    if (last !== undefined && last !== message && showResult(last.value) === text) return;
-    this.#story.add("traffic", to, `gets ${text} from ${from}${last === message ? " again" : ""}`);
+    event.isRoutine = last !== undefined && remark === "" && isDeepStrictEqual(last.value, value);
+  }
+
+  /** Ordinary latency reorders messages too, and no fault tells of that. Returns the remark for an overtaken message. */
+  #noteOrder(message: Message): string {
+    const link = JSON.stringify([message.from, message.to]);
+    const id = this.#ids.get(message)!;
+    if (id < (this.#newestIds.get(link) ?? 0))
+      return `, sent at ${(this.#sentAtMs.get(message)! / 1000).toFixed(3)} s and overtaken`;
+    this.#newestIds.set(link, id);
+    return "";
   }
 
   lost(message: Message): void {
@@ -49,22 +64,24 @@ export class TrafficRecorder implements TrafficObserver {
     if (records.length === 0) return;
     const count = records.length === 1 ? "its only record," : `${records.length} records, the last of which is`;
     this.#add("role", this.#laneOf(name), { text: "reads its disk" });
-    this.#story.add("traffic", name, `reads ${count} ${showResult(records.at(-1))}`);
+    this.#story.add("traffic", name, `reads ${count} ${this.#story.show(records.at(-1))}`);
   }
 
   /** The picture shows a write as a box, as it does a call. */
   appended(name: string, record: unknown): () => void {
-    const text = showResult(record);
+    const text = this.#story.show(record);
     const write = { id: FIRST_ID + this.#writes++, what: "write" };
     this.#add("call", this.#laneOf(name), { ...write, text: `writes ${text}` });
+    const start = this.#story.add("traffic", name, `starts to write ${text}`);
     return () => {
+      start.isRoutine = true;
       this.#add("answer", this.#laneOf(name), { ...write, text: "synced" });
       this.#story.add("traffic", name, `has synced ${text}`);
     };
   }
 
   #addMessage(kind: TraceKind, message: Message, name: string, peer: string, direction: string): void {
-    const text = `${direction} ${peer}: ${showResult(message.value)}`;
+    const text = `${direction} ${peer}: ${this.#story.show(message.value)}`;
     this.#add(kind, this.#laneOf(name), {
       id: this.#ids.get(message)!,
       peer: this.#laneOf(peer),

@@ -2,16 +2,24 @@ import { TraceRecorder } from "../../report/trace-recorder.ts";
 import type { Trace, TraceEvent, TraceKind } from "../../report/trace/trace.ts";
 import type { RunResult } from "../../world/run-result.ts";
 import { TrafficRecorder } from "../processes/traffic-recorder.ts";
+import type { Clues } from "../story/clues.ts";
 import type { Story, StoryEvent } from "../story/story.ts";
 import type { UserClient } from "../clients/user-client.ts";
 
 /** Records the trace of a run, with the calls and faults of its story in the lanes of the user's clients. */
 export class StoryRecorder extends TraceRecorder {
   #clients: readonly UserClient[] = [];
+  readonly #clues: Clues;
+
+  constructor(clues: Clues) {
+    super();
+    this.#clues = clues;
+  }
 
   follow(story: Story, clients: readonly UserClient[]): void {
     const ids = new Map<StoryEvent, number>();
     this.#clients = clients;
+    story.clues = this.#clues;
     story.traffic = new TrafficRecorder(
       story,
       (name) => this.#laneOf(name)!,
@@ -20,7 +28,7 @@ export class StoryRecorder extends TraceRecorder {
     story.onEvent = (event) => {
       const { kind, who, what, line, result } = event;
       const lane = this.#laneOf(who);
-      if (lane === undefined || kind === "left-out" || kind === "traffic") return;
+      if (lane === undefined || kind === "left-out" || kind === "traffic" || kind === "draw") return;
       const text = result ?? (line === "" ? what : `${what} (${line})`);
       if (kind !== "call") return this.add("role", lane, { text });
       if (result === undefined) ids.set(event, ids.size + 1);

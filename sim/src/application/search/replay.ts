@@ -10,7 +10,8 @@ import { describeInexactReplay, describeOtherOrigin } from "../../report/origin.
 import type { Repro } from "../../report/repro.ts";
 import type { AnyOptions, ApplicationRun } from "../options.ts";
 import { printToStderr } from "../platform/real-process.ts";
-import { runApplication, type RunOutcome } from "../run/run.ts";
+import type { RunOutcome } from "../run/run.ts";
+import { runSaved } from "./run-saved.ts";
 import { isCausedByLeftOutCall } from "./shrink.ts";
 
 type SavedRun = ApplicationRun | (Repro & { readonly replay?: ApplicationRun });
@@ -24,7 +25,7 @@ interface Repeated {
 export async function repeatSavedRun(options: AnyOptions, saved: SavedRun): Promise<Repeated | null> {
   const { print = printToStderr } = options;
   const run = findRun(saved);
-  let outcome = await runApplication(options, run);
+  let outcome = await runSaved(options, run);
   if (outcome.violation !== null && "hash" in saved && saved.hash === outcome.hash) return { run, outcome };
   const reason = describeOtherOrigin(run) ?? describeMisfit(run, outcome);
   if (reason === null) {
@@ -32,12 +33,12 @@ export async function repeatSavedRun(options: AnyOptions, saved: SavedRun): Prom
       return { run, outcome };
     // A wrong fix may do its harm in a new call, which the saved run does not know.
     const whole = { ...run, calls: null };
-    return { run: whole, outcome: await runApplication(options, whole) };
+    return { run: whole, outcome: await runSaved(options, whole) };
   }
   // The run has left out the calls that it does not know, which can make correct code fail.
   const knowsNoCall = run.calls !== null && run.calls.length > 0 && outcome.story.sentCalls.length === 0;
   if (outcome.violation !== null && (knowsNoCall || isCausedByLeftOutCall(outcome)))
-    outcome = await runApplication(options, { ...run, calls: null });
+    outcome = await runSaved(options, { ...run, calls: null });
   print(`simulate: ${describeInexactReplay(reason, outcome.violation !== null)}`);
   return outcome.violation === null ? null : { run, outcome };
 }

@@ -5,9 +5,12 @@ import type { Failure } from "../../report/write-failure.ts";
 import type { CallTally } from "../story/call-tally.ts";
 import type { AnyOptions, ApplicationFailure, ReportOptions } from "../options.ts";
 import { withoutOwnFrames } from "../platform/call-site.ts";
-import { runApplication, type RunOutcome } from "../run/run.ts";
+import type { RunOutcome } from "../run/run.ts";
+import { runSaved } from "./run-saved.ts";
 import { StoryRecorder } from "../run/story-recorder.ts";
-import { COUNTED, COUNTED_OF_HOSTS, showEvent, type StoryEvent, tellBriefly } from "../story/story.ts";
+import { COUNTED, COUNTED_OF_HOSTS, showEvent, type StoryEvent } from "../story/story.ts";
+import { findClues } from "../story/clues.ts";
+import { tellBriefly } from "../story/tell-briefly.ts";
 
 /** `writeFailure` takes it. */
 export type WholeFailure = Failure & ApplicationFailure;
@@ -24,17 +27,21 @@ export async function describeFailure(
   const replay = { ...outcome.replay, calls, ...ORIGIN };
   const { invariant, atMs } = outcome.violation!;
   const witness = withoutOwnFrames(outcome.violation!.witness);
-  const recorder = new StoryRecorder();
-  const repeated = await runApplication(options, replay, { recorder });
-  // Only a recorded run tells of messages and disks.
-  const { story } =
-    options.processes !== undefined && repeated.hash === hash && invariant !== "L1" ? repeated : outcome;
+  const clues = findClues(witness, Object.keys(options.processes ?? {}));
+  const recorder = new StoryRecorder(clues);
+  const repeated = await runSaved(options, replay, { recorder });
+  // Only a recorded run tells of messages, disks and draws.
+  const { story } = repeated.hash === hash && invariant !== "L1" && invariant !== "U13" ? repeated : outcome;
   const linesOf = (wanted: StoryEvent["kind"]): string[] =>
     story.events.filter(({ kind }) => kind === wanted).map(showEvent);
   const lines = [
     `${invariant} in seed ${replay.seed}: ${witness}`,
-    ...tellBriefly(story.events, witness).map((line) => `  ${line}`),
+    ...tellBriefly(story.events, clues.ids).map((line) => `  ${line}`),
   ];
+  if (replay.substitute !== undefined)
+    lines.push(
+      `Shrinking has found this simpler run with seed: ${replay.substitute.seed}, faults: ${JSON.stringify(replay.substitute.faults)}.`,
+    );
   if (outcome.skippedTtls.length > 0)
     lines.push(
       `A skip of time has ended the TTL of ${outcome.skippedTtls.join(", and of ")}.`,

@@ -4,87 +4,75 @@
  *
  * 1. It tries one node, and a short load without faults. It finds the aimed fault after which the run is doomed, and
  *    tries that one alone, near the start.
- * 2. It drops ever smaller groups of faults, and halves the load.
- * 3. It leaves out ever smaller groups of calls.
+ * 2. It drops whole kinds of fault, then ever smaller groups of faults, and halves the load.
+ * 3. It leaves out ever smaller groups of calls, unless `fc.commands` makes them.
  * 4. It shrinks the drawn values, the latest first.
  *
  * It repeats steps 2 to 4 until nothing changes, or its CPU time is used up.
  */
-import { UNSHRUNK } from "../../clients/draws.ts";
 import { AFTERMATH_MS } from "../faults/aim.ts";
 import { LEFT_OUT } from "../clients/call-steps.ts";
 import type { AimedFault, AnyOptions, ApplicationRun } from "../options.ts";
-import { cpuSeconds, printToStderr } from "../platform/real-process.ts";
-import { runApplication, type RunOutcome } from "../run/run.ts";
+import type { RunOutcome } from "../run/run.ts";
+import type { ShrinkBudget } from "./shrink-budget.ts";
 import { COUNTED } from "../story/story.ts";
 
-const SHRINK_SECONDS = 15;
-const PROGRESS_SECONDS = 3;
 const SHORT_LOAD_MS = 1_000;
 const MOVED_FAULTS_MAX = 3;
 /** A smaller run that takes this much longer is stuck, as a client is that retries a call which was left out. */
 const OVERTIME_MS = 8_000;
 
 export class Shrinker {
-  best: RunOutcome;
+  #best: RunOutcome;
   readonly #options: AnyOptions;
   readonly #first: RunOutcome;
-  readonly #print: (text: string) => void;
-  readonly #endSeconds: number;
-  #progressSeconds = cpuSeconds() + PROGRESS_SECONDS;
-  #runs = 0;
+  readonly #budget: ShrinkBudget;
+  readonly #mayGoOn: (best: RunOutcome) => boolean;
 
-  constructor(options: AnyOptions, failed: RunOutcome) {
-    this.best = failed;
+  constructor(options: AnyOptions, failed: RunOutcome, budget: ShrinkBudget, mayGoOn: (best: RunOutcome) => boolean) {
+    this.#best = failed;
     this.#options = options;
     this.#first = failed;
-    this.#print = options.print ?? printToStderr;
-    this.#endSeconds = cpuSeconds() + (options.shrinkSeconds ?? SHRINK_SECONDS);
+    this.#budget = budget;
+    this.#mayGoOn = mayGoOn;
   }
 
-  /** Such as `faults: 12 → 1`. */
-  get log(): readonly string[] {
-    const count = (wanted: string, { story }: RunOutcome): number =>
-      story.events.filter(({ kind }) => kind === wanted).length;
-    return ["fault", "call"].map((kind) => `${kind}s: ${count(kind, this.#first)} → ${count(kind, this.best)}`);
-  }
-
-  async shrink(): Promise<void> {
+  async shrink(): Promise<RunOutcome> {
     await this.#tryShortRuns();
-    for (let before = null; before !== this.best && this.#hasTime;) {
-      before = this.best;
+    for (let before = null; before !== this.#best && this.#hasTime;) {
+      before = this.#best;
       await this.#reduce(
-        () => this.best.replay.faults,
+        () => this.#best.replay.faults,
         (faults) => ({ faults }),
       );
+      await this.#dropKinds();
       await this.#reduce(
-        () => this.best.replay.aimed,
+        () => this.#best.replay.aimed,
         (aimed) => ({ aimed }),
       );
       await this.#shortenLoad();
       await this.#tryOneNode({});
-      await this.#reduce(
-        () => this.best.story.sentCalls,
-        (calls) => ({ calls }),
-      );
+      // A command whose call fails would break its model, and so hide the real failure.
+      if (!this.#best.draws.some(({ hasCommands }) => hasCommands))
+        await this.#reduce(
+          () => this.#best.story.sentCalls,
+          (calls) => ({ calls }),
+        );
       await this.#shrinkDraws();
     }
-    if (!this.#hasTime && this.#runs > 0)
-      this.#print(
-        `simulate: shrinking has used up its time (${this.log.join(", ")}). The option shrinkSeconds gives it more.`,
-      );
+    return this.#best;
   }
 
   get #hasTime(): boolean {
-    return cpuSeconds() < this.#endSeconds;
+    return this.#mayGoOn(this.#best);
   }
 
   async #tryShortRuns(): Promise<void> {
-    const shortMs = Math.min(this.best.replay.loadMs, SHORT_LOAD_MS);
+    const shortMs = Math.min(this.#best.replay.loadMs, SHORT_LOAD_MS);
     if (await this.#tryOneNode({ faults: [], aimed: [], loadMs: shortMs })) return;
     await this.#tryOneNode({ faults: [] });
     await this.#dropLastFaults();
-    const { replay, aimedAtMs } = this.best;
+    const { replay, aimedAtMs } = this.#best;
     for (const [index, fault] of [...replay.aimed.entries()].toReversed().slice(0, MOVED_FAULTS_MAX)) {
       const alone = (count: number, atMs: number): Promise<boolean> =>
         this.#adopt({ faults: [], aimed: [{ ...fault, count }], loadMs: Math.min(replay.loadMs, endOf(fault, atMs)) });
@@ -95,19 +83,31 @@ export class Shrinker {
 
   /** One node cannot differ from another, or survive the loss of its disk. */
   async #tryOneNode(change: Partial<ApplicationRun>): Promise<boolean> {
-    const { faults } = { ...this.best.replay, ...change };
+    const { faults } = { ...this.#best.replay, ...change };
     const isOfClients = ["U1", "X1", "X3"].includes(this.#first.violation!.invariant);
-    return isOfClients && faults?.length === 0 && this.best.config.nodes > 1 && this.#adopt({ ...change, nodes: 1 });
+    return isOfClients && faults?.length === 0 && this.#best.config.nodes > 1 && this.#adopt({ ...change, nodes: 1 });
   }
 
   /** A binary search. It is reliable, because a run stays the same up to the first fault that is dropped. */
   async #dropLastFaults(): Promise<void> {
-    const { replay, aimedAtMs, lastInvariant } = this.best;
+    const { replay, aimedAtMs, lastInvariant } = this.#best;
     for (let [tooFew, enough] = [0, replay.aimed.length]; enough - tooFew > 1 && lastInvariant >= 0;) {
       const aimed = replay.aimed.slice(0, Math.floor((tooFew + enough) / 2));
       const loadMs = Math.min(replay.loadMs, Math.max(...aimed.map((fault, index) => endOf(fault, aimedAtMs[index]!))));
       if (await this.#adopt({ aimed, loadMs })) enough = aimed.length;
       else tooFew = aimed.length;
+    }
+  }
+
+  /** Tries each kind alone, and then all but that one. */
+  async #dropKinds(): Promise<void> {
+    for (const keepsIt of [true, false]) {
+      for (const kind of new Set(this.#best.replay.aimed.map((fault) => fault.kind))) {
+        const all = this.#best.replay.aimed;
+        const aimed = all.filter((fault) => (fault.kind === kind) === keepsIt);
+        // `#reduce` tries no fault at all, and drops single ones.
+        if (aimed.length > 0 && aimed.length < all.length - 1) await this.#adopt({ aimed });
+      }
     }
   }
 
@@ -121,48 +121,44 @@ export class Shrinker {
 
   async #shortenLoad(): Promise<void> {
     // Any other failure has ended its run by itself.
-    if (this.best.lastInvariant < 0) return;
+    if (this.#best.lastInvariant < 0) return;
     // Without time for any work, a check of liveness would fail for a correct protocol too.
     const leastMs = this.#options.processes === undefined ? 0 : SHORT_LOAD_MS;
     // Only recipes go on with their calls when those of the user are left out.
     if (
-      this.best.replay.calls !== null &&
-      this.best.story.counts.get(COUNTED.calls) === this.best.story.sentCalls.length
+      this.#best.replay.calls !== null &&
+      this.#best.story.counts.get(COUNTED.calls) === this.#best.story.sentCalls.length
     )
       return;
-    for (let tooShortMs = leastMs; this.best.replay.loadMs - tooShortMs > Math.max(50, tooShortMs / 8);) {
-      const loadMs = Math.ceil((tooShortMs + this.best.replay.loadMs) / 2);
+    for (let tooShortMs = leastMs; this.#best.replay.loadMs - tooShortMs > Math.max(50, tooShortMs / 8);) {
+      const loadMs = Math.ceil((tooShortMs + this.#best.replay.loadMs) / 2);
       if (!(await this.#adopt({ loadMs }))) tooShortMs = loadMs;
     }
   }
 
   async #shrinkDraws(): Promise<void> {
-    for (const { id, at } of this.best.draws.filter(({ isUsed }) => isUsed).toReversed()) {
+    for (let index = this.#best.draws.length - 1; index >= 0; index--) {
       for (let child = 0; this.#hasTime; child++) {
-        const { draws } = this.best.replay;
-        const path = `${draws?.[id] ?? UNSHRUNK}:${child}`;
-        if (at(path).length === 0) break;
-        if (await this.#adopt({ draws: { ...draws, [id]: path } })) child = -1;
+        const draw = this.#best.draws[index];
+        const path = draw?.isUsed === true ? draw.pathOfShrink(child) : undefined;
+        if (draw === undefined || path === undefined) break;
+        const { draws } = this.#best.replay;
+        // Draws from different arbitraries can share an id, and must not undo each other's shrinking.
+        if (path.split(":").length <= (draws?.[draw.id]?.split(":").length ?? 0)) break;
+        if (await this.#adopt({ draws: { ...draws, [draw.id]: path } })) child = -1;
       }
     }
   }
 
   async #adopt(change: Partial<ApplicationRun>): Promise<boolean> {
     if (!this.#hasTime) return false;
-    const outcome = await runApplication(
-      this.#options,
-      { ...this.best.replay, ...change },
-      { limitMs: this.best.simulatedMs + OVERTIME_MS },
+    const outcome = await this.#budget.run(
+      { ...this.#best.replay, ...change },
+      { limitMs: this.#best.simulatedMs + OVERTIME_MS },
     );
     const isSame = signatureOf(outcome) === signatureOf(this.#first);
-    this.#runs += 1;
-    if (isSame) this.best = outcome;
-    if (cpuSeconds() >= this.#progressSeconds) {
-      this.#progressSeconds = cpuSeconds() + PROGRESS_SECONDS;
-      this.#print(
-        `simulate: shrinking the failure of seed ${outcome.replay.seed}, run ${this.#runs} (${this.log.join(", ")})`,
-      );
-    }
+    if (isSame) this.#best = outcome;
+    this.#budget.noteProgress(this.#best);
     return isSame;
   }
 }
@@ -174,7 +170,7 @@ export function isCausedByLeftOutCall({ violation, story }: RunOutcome): boolean
   return isStuck || violation.witness.includes(LEFT_OUT);
 }
 
-function signatureOf(outcome: RunOutcome): string {
+export function signatureOf(outcome: RunOutcome): string {
   const { violation, lastInvariant } = outcome;
   if (violation === null || isCausedByLeftOutCall(outcome)) return "";
   const { invariant, witness } = violation;

@@ -9,7 +9,9 @@ import { HOST_FAULTS } from "../faults/mix.ts";
 import { repeatSavedRun } from "./replay.ts";
 import { addCounts, describeFailure, summarize, type WholeFailure, zeroCounts } from "./report.ts";
 import { runApplication, type RunOutcome } from "../run/run.ts";
-import { Shrinker } from "./shrink.ts";
+import { shrinkAcrossSeeds } from "./fewer-kinds.ts";
+import { runSaved } from "./run-saved.ts";
+import { listGains, SETUP_EVENTS } from "./shrink-budget.ts";
 import { COUNTED_IF_USED, showEvent } from "../story/story.ts";
 
 const isMachine = (value: unknown): boolean =>
@@ -60,8 +62,6 @@ const SEEDS = 20;
  * which take 30 to 60 CPU seconds. A limit in seconds would give each machine another result.
  */
 const EVENTS_WITHOUT_NODES = 2_500_000;
-/** Setting up a run costs as much as this many events. */
-const SETUP_EVENTS = 300;
 /** Every 25th run, beginning with the first, is repeated to check that it is deterministic. */
 const REPEAT_EVERY = 25;
 /** Each seed may find the same mistake at another index. */
@@ -130,9 +130,9 @@ export async function replayApplication(
   const { tally } = outcome.story;
   const failed =
     outcome.violation === null
-      ? (judgeTally(options, tally, outcome) ?? compareRuns(outcome, await runApplication(options, run)))
+      ? (judgeTally(options, tally, outcome) ?? compareRuns(outcome, await runSaved(options, run)))
       : outcome;
-  const failure = failed && (await describeFailure(options, failed, new Shrinker(options, failed).log));
+  const failure = failed && (await describeFailure(options, failed, listGains(failed, failed)));
   return { runs: 1, simulatedSeconds: outcome.simulatedMs / 1000, counts, tally, failure };
 }
 
@@ -193,9 +193,8 @@ async function judgeSkippedInvariants(
 }
 
 async function shrinkFailure(options: AnyOptions, failed: RunOutcome): Promise<WholeFailure> {
-  const shrinker = new Shrinker(options, failed);
-  await shrinker.shrink();
-  return describeFailure(options, shrinker.best, shrinker.log);
+  const best = await shrinkAcrossSeeds(options, failed);
+  return describeFailure(options, best, listGains(failed, best));
 }
 
 function printWarnings(

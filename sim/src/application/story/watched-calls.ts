@@ -5,14 +5,12 @@
  * promise is a call. Any other that returns an object with methods continues the chain. So new parts of the client are
  * watched without a change here.
  */
-import { showData } from "@quorate/base";
-import { KvEntry } from "@quorate/kv";
-import { HeldLock } from "@quorate/lock";
 import { type Caller, type MachineDefinition, machineNameOf, type Reply, type Shape } from "@quorate/machine";
 import { type Quorate, WATCH_QUERY } from "@quorate/sdk";
 import { showMessage } from "../../facts/show-message.ts";
 import { callWithinBudget } from "../platform/busy-loops.ts";
 import { type CallSite, findCallSite } from "../platform/call-site.ts";
+import { showTransactionPart } from "./show-transaction.ts";
 
 /** One call, as its watcher sees it. */
 export interface WatchedCall {
@@ -33,6 +31,8 @@ export interface WatchedCall {
 export type Invoke = (values?: readonly unknown[]) => unknown;
 
 export interface CallWatcher {
+  /** Formats an argument or a result. */
+  show(value: unknown): string;
   /** Runs a call that may be synchronous, and returns what the user's code gets. */
   run(call: WatchedCall, invoke: Invoke): unknown;
   /** Runs a function that the user has passed to a call. */
@@ -56,9 +56,8 @@ const WRITES = new Set(
 const OTHER_CALLS = new Set("acquire barrier count get range read tryAcquire withLock".split(" "));
 const TAKES_CALLBACK = new Set(["schedule", "transact", "withLock", "work"]);
 const TAKES_DEFINITION = new Set(["actor", "keyed", "machine", "queue", "room", "table"]);
+const TAKES_TRANSACTION_PARTS = /(?:^|\.)transaction\.(?:when|do|otherwise)$/u;
 const CALLER_METHODS = ["call", "read", "watch", "settle", "session"] as const;
-export const UUID: RegExp = /([\da-f]{8})(?:-[\da-f]{4}){3}-[\da-f]{12}/gu;
-const VALUE_LENGTH_MAX = 110;
 
 export class WatchedCalls {
   readonly #watcher: CallWatcher;
@@ -129,8 +128,10 @@ export class WatchedCalls {
       };
       return { text: join(text, own), shape: join(shape, own), roomMethods: Object.keys(methods) };
     }
+    const show = (value: unknown): string => this.#show(value);
+    const takesParts = TAKES_TRANSACTION_PARTS.test(join(shape, name));
     const shown = (name === "replicate" || name === "seed" ? values.slice(0, 1) : values)
-      .map((value) => this.#show(value))
+      .map((value) => (takesParts ? showTransactionPart(value, show) : show(value)))
       .filter((each) => each !== "");
     return { text: join(text, `${name}(${shown.join(", ")})`), shape: join(shape, name), roomMethods };
   }
@@ -144,7 +145,8 @@ export class WatchedCalls {
     const isBuffered = shape.startsWith("tx.") || shape === "atomic.call";
     const isWrite = !isBuffered && (WRITES.has(name) || (shape.includes(".at.") && roomMethods.includes(name)));
     const isOptional = (isWrite || (!isBuffered && OTHER_CALLS.has(name))) && !site.isIndirect;
-    const call = { text, shape, site, values, isWrite, isOptional, show: name === "next" ? showYielded : showResult };
+    const show = (result: unknown): string => this.#watcher.show(name === "next" ? yieldedBy(result) : result);
+    const call = { text, shape, site, values, isWrite, isOptional, show };
     if (shape !== "call" && shape !== "read") return call;
     const [address, bytes] = values as [string, Uint8Array];
     const [sent, got] = shape === "call" ? (["command", "result"] as const) : (["query", "answer"] as const);
@@ -168,32 +170,11 @@ export class WatchedCalls {
 
   #show(value: unknown): string {
     if (typeof value === "function") return "…";
-    return value === undefined ? "" : (this.#chains.get(value as object)?.text ?? showResult(value));
+    return value === undefined ? "" : (this.#chains.get(value as object)?.text ?? this.#watcher.show(value));
   }
 }
 
-function showYielded(step: unknown): string {
+function yieldedBy(step: unknown): unknown {
   const { done, value } = step as IteratorResult<unknown, unknown>;
-  return done === true ? "done" : showResult(value);
-}
-
-export function showResult(value: unknown): string {
-  return value === undefined ? "done" : showData(simplify(value, 0), VALUE_LENGTH_MAX);
-}
-
-/** Leaves out the bookkeeping of keys, locks and operations. */
-function simplify(value: unknown, depth: number): unknown {
-  if (value instanceof KvEntry) return depth === 0 ? value.value : { [value.key]: value.value };
-  if (typeof value === "string") return value.replace(UUID, "$1…");
-  if (value instanceof HeldLock) return { token: value.token };
-  if (value instanceof AbortSignal || typeof value === "function") return "…";
-  if (typeof value !== "object" || value === null || depth > 3) return value;
-  if (Array.isArray(value)) return value.slice(0, 20).map((each) => simplify(each, depth + 1));
-  if (Object.getPrototypeOf(value) !== Object.prototype) return value;
-  const only = Object.keys(value).join();
-  if (only === "command" || only === "compare") return simplify(Object.values(value)[0], depth);
-  const fields = Object.entries(value).filter(
-    ([name, field]) => field || !["previous", "found", "flags", "ttlMs", "end"].includes(name),
-  );
-  return Object.fromEntries(fields.map(([name, field]) => [name, simplify(field, depth + 1)]));
+  return done === true ? undefined : value;
 }

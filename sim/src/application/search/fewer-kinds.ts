@@ -1,0 +1,61 @@
+/**
+ * Shrinks a failure, also across seeds.
+ *
+ * In a protocol with timers, each fault shifts all that follows. So most faults of a run can be needed for its timing,
+ * although they are not the cause. If many remain:
+ * 1. Other seeds run, each with only one kind of fault, or with the kinds that have remained.
+ * 2. A run that fails in the same words is shrunk, and becomes the substitute if it then has fewer faults.
+ *
+ * The work is bounded by `shrinkSeconds`, and by the number of faults that it could save.
+ */
+import { type AnyOptions, APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
+import { HOST_FAULTS } from "../faults/mix.ts";
+import type { RunOutcome } from "../run/run.ts";
+import { countFaults, ShrinkBudget } from "./shrink-budget.ts";
+import { Shrinker, signatureOf } from "./shrink.ts";
+
+/** A reader can follow this many faults. */
+const FEW_FAULTS = 3;
+/** For each further fault, the other seeds get this many events, which take about a CPU second. */
+const EVENTS_PER_FAULT = 60_000;
+/** Shares of `shrinkSeconds`: for the first seed, for each other failure, and for all but the final shrinking. */
+const SHARES = { firstSeed: 0.3, candidate: 0.1, search: 0.85 };
+
+export async function shrinkAcrossSeeds(options: AnyOptions, failed: RunOutcome): Promise<RunOutcome> {
+  const budget = new ShrinkBudget(options, failed);
+  const shrink = (outcome: RunOutcome, untilShare: number): Promise<RunOutcome> =>
+    new Shrinker(options, outcome, budget, (best) => budget.hasTime(hasMany(best) ? untilShare : 1)).shrink();
+  // Clients shrink well within their seed, and their runs are expensive. So other seeds get only the time that is left.
+  let best = await shrink(failed, options.processes === undefined ? 1 : SHARES.firstSeed);
+  const { seed } = failed.replay;
+  const lists = listFewerKinds(options);
+  const firstEvents = budget.events;
+  const mayGoOn = (): boolean =>
+    budget.hasTime(SHARES.search) && budget.events - firstEvents < EVENTS_PER_FAULT * (countFaults(best) - FEW_FAULTS);
+  for (let turn = 0; lists.length > 0 && mayGoOn(); turn++) {
+    const substitute = { seed: seed + 1 + Math.floor(turn / lists.length), faults: lists[turn % lists.length]! };
+    const found = await budget.run({ seed, faults: null, calls: null, aimed: null, substitute });
+    if (signatureOf(found) !== signatureOf(failed) || wordingOf(found, options) !== wordingOf(best, options)) continue;
+    const shrunk = await shrink(found, budget.usedShare + SHARES.candidate);
+    if (countFaults(shrunk) < countFaults(best) && wordingOf(shrunk, options) === wordingOf(best, options))
+      best = shrunk;
+  }
+  if (hasMany(best)) best = await shrink(best, 1);
+  budget.tellIfUsedUp(best);
+  return best;
+}
+
+function hasMany(outcome: RunOutcome): boolean {
+  return countFaults(outcome) > FEW_FAULTS;
+}
+
+function listFewerKinds({ nodes, faults }: AnyOptions): ApplicationFault[][] {
+  return (faults ?? (nodes === 0 ? HOST_FAULTS : APPLICATION_FAULTS)).map((name) => [name]);
+}
+
+/** Returns the words of a violation without its values. All calls of `violated` have one signature, but may mean other bugs. */
+function wordingOf({ violation }: RunOutcome, { processes = {} }: AnyOptions): string {
+  const [firstLine] = violation!.witness.split("\n");
+  const words = firstLine!.replaceAll(/"[^"]*"|\B'[^']*'|\[.*\]|\{.*\}/gu, " ").match(/[\p{L}\p{N}_-]+/gu) ?? [];
+  return words.filter((word) => !/\d/u.test(word) && !Object.hasOwn(processes, word)).join(" ");
+}
