@@ -32,4 +32,17 @@ const check = (waitMs: fc.Arbitrary<number>, numRuns: number): Promise<void> =>
 test("whatever has filled the disks, deleting what the status asks for lets writes resume", () =>
   check(fc.integer({ min: 0, max: 3 * MINUTE_MS }), IS_ABRIDGED ? 4 : 20));
 
-releaseTest("that also holds after a wait of up to a day", () => check(fc.integer({ min: 0, max: DAY_MS }), 2));
+test("a burst that the leader could propose at once does not overdraw an empty disk", () =>
+  tell({
+    seed: 324_091,
+    diskBytes: [3_702_393],
+    groups: 2,
+    isCold: false,
+    kinds: ["kv"],
+    valueBytes: 46_555,
+    writers: 40,
+    traffic: [],
+    waitMs: 0,
+  }));
+
+releaseTest("the same holds after a wait of up to a day", () => check(fc.integer({ min: 0, max: DAY_MS }), 2));

@@ -173,5 +173,11 @@ async function operate(application: Application, { valueBytes, diskBytes }: Stor
   for (const number of stored.splice(0)) await application.write(operator, number, null);
   const hasCaughtUp = (node: VirtualNode): boolean =>
     nodes.every((other) => node.replica()!.state().appliedTo >= other.replica()!.state().appliedTo);
-  await world.until(() => nodes.every((node) => !node.isDiskFull && hasCaughtUp(node)), 3 * RESUME_MS);
+  // The histories that fit on the larger disks may still be too much for the smallest. That of a keyspace expires.
+  await operator.kv.compact((await operator.kv.status()).revision);
+  const endMs = world.nowMs + 15 * RESUME_MS;
+  while (!nodes.every((node) => !node.isDiskFull && hasCaughtUp(node))) {
+    assert.ok(world.nowMs < endMs, "a node has not recovered, although all data is deleted");
+    await world.sleep(1_100);
+  }
 }

@@ -137,7 +137,7 @@ export interface Announcement {
   readonly addresses: readonly NodeAddress[];
   /** Whether the node's disk has no space for more data. */
   readonly diskFull: boolean;
-  /** Set if the disk may be full after two more log segments. */
+  /** Set if the disk may be full once the batches on their way have arrived. */
   readonly diskLow?: true;
   /** Set if the disk is full, but checkpoints will regain what the log writes. Releases before 0.7.0 never set it. */
   readonly regainsLog?: true;

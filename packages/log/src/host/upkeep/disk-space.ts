@@ -1,4 +1,5 @@
 import type { Capacity, MeteredDisk } from "../../disk/metered-disk.ts";
+import type { LogLimits } from "../../limits.ts";
 import type { GroupReplica } from "../../replica/group-replica.ts";
 import { LOW_SPACE_BATCH_SHARE } from "../../replica/requests/batcher.ts";
 import type { SnapshotSpace } from "../../store/reserves.ts";
@@ -24,7 +25,7 @@ interface DiskSpaceContext {
   /** See `HostOptions`. */
   readonly options: {
     readonly id: number;
-    readonly limits: { readonly tickMs: number; readonly commandBytesMax: number };
+    readonly limits: LogLimits;
     readonly walLimits: WalLimits;
     readonly onHistoryTooLong?: ShortenHistory;
   };
@@ -172,12 +173,14 @@ export class DiskSpace implements SnapshotSpace {
   #balance(groups: readonly GroupSpace[], hasFailedWrite: boolean): SpaceAccount {
     const { limits, walLimits } = this.#context.options;
     const { bytes, bytesWritten } = this.#context.wal;
+    const undecidedBytesMax = limits.batchesUndecidedMax * Math.max(limits.batchBytesMax, limits.commandBytesMax);
     return balance({
       capacityBytes: this.#capacityBytes,
       logBytes: bytes,
       oldLogBytes: bytesWritten - (bytesWritten % walLimits.segmentBytes),
       segmentBytes: walLimits.segmentBytes,
       batchBytesMax: Math.max(limits.commandBytesMax, LOW_SPACE_BATCH_SHARE * entryBytesMax(walLimits)),
+      unwrittenBytesMax: Math.min(walLimits.unwrittenBytesMax, groups.length * undecidedBytesMax),
       groups,
       hasFailedWrite,
     });

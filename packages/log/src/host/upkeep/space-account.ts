@@ -41,6 +41,8 @@ export interface SpaceFacts {
   readonly segmentBytes: number;
   /** The largest batch that a leader proposes while space is low. */
   readonly batchBytesMax: number;
+  /** How much may have been proposed and not be in the log yet, while space is not low. */
+  readonly unwrittenBytesMax: number;
   readonly groups: readonly GroupSpace[];
   /** Whether the log or a checkpoint has found no space, or nothing frees the log. That outweighs the figures, which know no quota. */
   readonly hasFailedWrite: boolean;
@@ -93,7 +95,7 @@ export function balance(facts: SpaceFacts): SpaceAccount {
     slackBytes,
     isTight: hasFailedWrite || slackBytes < 2 * next.largest,
     needsCheckpoints: regainableBytes > Math.max(slackBytes, marginBytes / 4),
-    isLow: hasFailedWrite || slackBytes < COPIES * OPEN_SEGMENTS * segmentBytes,
+    isLow: hasFailedWrite || slackBytes < COPIES * (OPEN_SEGMENTS * segmentBytes + facts.unwrittenBytesMax),
     mayAddSegment: slackBytes >= OPEN_SEGMENTS * segmentBytes,
     isFull: hasFailedWrite || slackBytes < 0,
     isOverdrawn: !canShrink || lastingBytes < -marginBytes,
