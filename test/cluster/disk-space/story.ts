@@ -108,7 +108,7 @@ class Application {
 function assertRewritable({ id, replicas, disk }: VirtualNode): void {
   const sizes = replicas.map((replica) => replica.state().snapshotBytes);
   const neededBytes = sizes.reduce((sum, bytes) => sum + bytes, Math.max(...sizes) + 3 * SEGMENT_BYTES);
-  assert.ok(neededBytes <= disk.memory.bytesMax, `node ${id} could not rewrite its snapshots of ${sizes} bytes`);
+  assert.ok(neededBytes <= disk.memory.bytesMax, `node ${id} could not rewrite its snapshots of ${sizes.join()} bytes`);
 }
 
 function describe({ id, running, replicas, disk: { memory } }: VirtualNode): string {
@@ -116,7 +116,7 @@ function describe({ id, running, replicas, disk: { memory } }: VirtualNode): str
     .paths()
     .map((path) => `${path.replace(/0{4,}/u, "")} ${Math.round(memory.bytes(path).length / KIB)}`);
   const slots = replicas.map((replica) => `${replica.state().checkpointTo}/${replica.state().appliedTo}`);
-  return `node ${id}: ${JSON.stringify(running?.node.host?.status().diskShortage)}; saved/applied: ${slots}; KiB: ${files.join(", ")}`;
+  return `node ${id}: ${JSON.stringify(running?.node.host?.status().diskShortage)}; saved/applied: ${slots.join()}; KiB: ${files.join(", ")}`;
 }
 
 export async function tell(story: Story): Promise<void> {

@@ -277,7 +277,7 @@ test("the holder keeps its turn through a stall of all replicas", NEEDS_SQLITE, 
     replicas: [db, other],
     world,
   } = await startReplicas(t, BANK);
-  let waiting;
+  let waiting!: Promise<number>;
   async function stall() {
     waiting = other.transaction(deposit, { retry: false });
     await world.sleep(100);

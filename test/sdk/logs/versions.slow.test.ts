@@ -174,7 +174,7 @@ test("random upgrades, with joins amid trims, give each call the meaning of its 
       [],
     );
     await Promise.all(replicas.map(({ close }) => close()));
-    await world.close();
+    world.close();
   }
   assertCoverage(joinsAmidTrims > 0, "a trim during a join");
 });

@@ -35,7 +35,11 @@ export async function writeBackup(save: () => Iterable<Uint8Array>, name: string
     const [exitCode] = (await once(worker, "exit")) as [number];
     if (exitCode !== 0) throw new Error(`its thread has ended with the code ${exitCode}`);
     const file = await open(target, "r+");
-    await file.sync().finally(() => file.close());
+    try {
+      await file.sync();
+    } finally {
+      await file.close();
+    }
     requireUnused(path);
     removeSeal(path);
     renameSync(target, path);
