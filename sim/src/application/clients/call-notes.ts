@@ -1,17 +1,17 @@
-/** Tells the parts of a run what they need to know of a client's call: the aim, the counts, the tally and the leaks. */
+/** Tells the parts of a run what they need to know of a client's call: the habits, the counts, the tally and the leaks. */
 import { QuorateError } from "@quorate/base";
 import { HeldLock } from "@quorate/lock";
 import type { ClientMachine } from "../../world/virtual-world.ts";
-import type { Aim } from "../faults/aim.ts";
 import { findLifetimesMs, hasTimeLimit, needsHistory, readsStale, watchesKeys } from "../story/call-hints.ts";
-import { type Stage, TOO_BUSY } from "../faults/client-faults.ts";
+import { TOO_BUSY } from "../faults/client-faults.ts";
+import type { Stage } from "../faults/stage.ts";
 import type { ClientStep } from "../faults/client-step.ts";
 import type { DueTimes } from "../faults/due-times.ts";
 import type { Leaks } from "./leaks.ts";
 import { COUNTED, COUNTED_IF_USED, type Story, type StoryEvent } from "../story/story.ts";
 import type { WatchedCall } from "../story/watched-calls.ts";
 
-type NotingStage = Stage & { readonly aim: Aim; readonly leaks: Leaks; readonly dueTimes: DueTimes };
+type NotingStage = Stage & { readonly leaks: Leaks; readonly dueTimes: DueTimes };
 
 const COUNTED_CODES: Readonly<Record<string, string>> = {
   OVERLOADED: COUNTED_IF_USED.overloads,
@@ -26,12 +26,12 @@ export function noteCall(
   client: number,
   call: WatchedCall,
 ): readonly unknown[] {
-  const { aim, story, leaks, history } = stage;
-  for (const ms of findLifetimesMs(call, machine.process.clock.wallMs())) aim.noteLifetime(ms);
-  if (needsHistory(call)) aim.noteHistoryUse(client);
+  const { habits, story, leaks, history } = stage;
+  for (const ms of findLifetimesMs(call, machine.process.clock.wallMs())) habits.noteLifetime(ms);
+  if (needsHistory(call)) habits.historyUsers.add(client);
   if (watchesKeys(call)) story.expect(COUNTED_IF_USED.compacted);
   if (call.shape.endsWith(".work")) story.expect(COUNTED_IF_USED.repeatedJobs);
-  if (readsStale(call)) aim.sequels.staleReaders.add(client);
+  if (readsStale(call)) habits.staleReaders.add(client);
   leaks.noteCall(machine, call);
   stage.ttls.noteCall(call);
   stage.dueTimes.noteCall(machine, call);

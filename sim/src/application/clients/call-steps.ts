@@ -7,7 +7,7 @@ import { describeBeginning, noteCall, noteError, noteJob, noteResult } from "./c
 import type { StepId } from "../faults/client-step.ts";
 import type { Steps } from "./steps.ts";
 import { COUNTED } from "../story/story.ts";
-import type { CallFault } from "../faults/strike-step.ts";
+import type { CallFault } from "../faults/kinds/kind.ts";
 import type { ClientStage } from "./stage.ts";
 import { type CallWatcher, type Invoke, type WatchedCall } from "../story/watched-calls.ts";
 
@@ -136,10 +136,10 @@ export class CallSteps implements CallWatcher {
 
   /** Without this, one lost reply could use up the whole load. Returns the function that ends the wait. */
   #countWait(): () => void {
-    const { aim, cluster } = this.#stage;
+    const { source, cluster } = this.#stage;
     const { clock } = this.#machine.process;
     const tick = (): void => {
-      if (this.#stage.mayDrawFaults()) aim.noteWait(Math.ceil(WAIT_TICK_MS / cluster.clients.length));
+      source.noteWait(Math.ceil(WAIT_TICK_MS / cluster.clients.length));
       cancel = clock.after(WAIT_TICK_MS, tick);
     };
     let cancel = clock.after(WAIT_TICK_MS, tick);

@@ -12,7 +12,8 @@ import type { CreateConnection } from "@quorate/server/portable";
 import { keyedSeed, Purpose } from "../../facts/keyed-random.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
-import type { Aim } from "../faults/aim.ts";
+import type { Habits } from "../faults/habits.ts";
+import type { RunPlan } from "../faults/plan.ts";
 import type { Story } from "../story/story.ts";
 import { type CallWatcher, WatchedCalls } from "../story/watched-calls.ts";
 import { findCallSite } from "../platform/call-site.ts";
@@ -23,7 +24,7 @@ type Route = Pick<ConnectOptions, "endpoints" | "staysAtOneNode">;
 interface ConnectionStage {
   readonly cluster: VirtualCluster;
   readonly story: Story;
-  readonly aim: Aim;
+  readonly habits: Habits;
   readonly machines: readonly MachineDefinition<Shape>[];
 }
 
@@ -32,7 +33,7 @@ export class Connections {
   readonly #stage: ConnectionStage;
   readonly #machine: VirtualClient;
   readonly #watcher: CallWatcher;
-  readonly #limits: Aim["limits"];
+  readonly #limits: RunPlan["limits"];
   readonly #route: Route;
   #isClosed = false;
 
@@ -40,7 +41,7 @@ export class Connections {
     stage: ConnectionStage,
     machine: VirtualClient,
     watcher: CallWatcher,
-    limits: Aim["limits"],
+    limits: RunPlan["limits"],
     route: Route,
   ) {
     this.#route = route;
@@ -52,14 +53,14 @@ export class Connections {
 
   /** Any endpoints lead to the simulated nodes. Those have no name to check, no tokens and no TLS. */
   open<T extends QuorateLite>(create: CreateConnection<T>, argument: ConnectArgument): T {
-    const { cluster, aim, story, machines } = this.#stage;
+    const { cluster, habits, story, machines } = this.#stage;
     const { world } = cluster;
     const machine = this.#machine;
     const { sessionTtlMs, ...limits } = this.#limits;
     const options = checkConnectOptions(argument, []);
     // A malformed address throws, as in production.
     for (const address of options.endpoints) clientEndpointOf(address, options);
-    aim.noteLifetime(Number(options.sessionTtlMs));
+    habits.noteLifetime(Number(options.sessionTtlMs));
     const ttlMs = options.sessionTtlMs ?? sessionTtlMs;
     const connection = create(
       {

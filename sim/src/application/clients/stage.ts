@@ -1,24 +1,17 @@
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { Draws } from "../../clients/draws.ts";
 import type { ScenarioRun } from "../../scenarios/scenario.ts";
-import type { VirtualNode } from "../../world/virtual-node.ts";
-import type { Aim } from "../faults/aim.ts";
-import type { Stage } from "../faults/client-faults.ts";
+import type { Stage } from "../faults/stage.ts";
 import type { DueTimes } from "../faults/due-times.ts";
 import type { Leaks } from "./leaks.ts";
 
 /** What all lives of one run share. */
 export interface ClientStage extends Stage {
   readonly run: ScenarioRun;
-  readonly aim: Aim;
   readonly draws: Draws;
   readonly leaks: Leaks;
   readonly dueTimes: DueTimes;
-  /** By client: the node at which its next life stays. */
-  readonly nextNodes: Map<number, VirtualNode>;
   readonly machines: readonly MachineDefinition<Shape>[];
   /** Null if no call is left out. */
   readonly keptCalls: ReadonlySet<string> | null;
-  isLoaded(): boolean;
-  mayDrawFaults(): boolean;
 }

@@ -3,7 +3,8 @@ import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import type { ClientStep, StepId } from "../faults/client-step.ts";
 import { type CallSite, findCallSite } from "../platform/call-site.ts";
-import { type CallFault, strikeAt } from "../faults/strike-step.ts";
+import type { CallFault } from "../faults/kinds/kind.ts";
+import { strikeAt } from "../faults/strike-step.ts";
 import type { ClientStage } from "./stage.ts";
 
 /** Numbers the steps of one entry of the options `clients` and `processes`, across its restarts. */

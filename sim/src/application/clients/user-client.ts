@@ -4,7 +4,8 @@ import { createClientTools } from "../../clients/client-tools.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import { CallSteps } from "./call-steps.ts";
-import { scriptedFaults, type Stage } from "../faults/client-faults.ts";
+import { scriptedFaults } from "../faults/client-faults.ts";
+import type { Stage } from "../faults/stage.ts";
 import type { LoadTools } from "../options.ts";
 import { mayGoOn } from "../platform/busy-loops.ts";
 import { findCallSite } from "../platform/call-site.ts";
@@ -13,7 +14,7 @@ import { enterPlatform } from "../platform/platform.ts";
 import type { ClientStage } from "./stage.ts";
 import { type StepCounter, Steps } from "./steps.ts";
 import { COUNTED } from "../story/story.ts";
-import { findFollower } from "../faults/strike-step.ts";
+import { findFollower } from "../faults/kinds/nodes.ts";
 import { tellDraw } from "../story/tell-draw.ts";
 import { type CallWatcher, WatchedCalls } from "../story/watched-calls.ts";
 
@@ -31,10 +32,14 @@ function withoutSteps({ history, ttls, story }: Stage): CallWatcher {
 }
 
 /** Returns the node at which a new life stays, if any. */
-function chooseNode({ aim, cluster, nextNodes }: ClientStage, client: number, number: number): VirtualNode | undefined {
+function chooseNode(
+  { plan, cluster, nextNodes }: ClientStage,
+  client: number,
+  number: number,
+): VirtualNode | undefined {
   const planned = nextNodes.get(client);
   nextNodes.delete(client);
-  return planned ?? (aim.usesFollowers ? findFollower(cluster, number) : undefined);
+  return planned ?? (plan.mode === "at-followers" ? findFollower(cluster, number) : undefined);
 }
 
 /** Stands for the connection in a simulation without nodes. */
@@ -60,8 +65,8 @@ export class UserClient {
   readonly #load = new AbortController();
 
   constructor(stage: ClientStage, name: string, number: number, counter: StepCounter | null) {
-    const { cluster, aim, run } = stage;
-    const { sessionTtlMs, ...limits } = counter === null ? {} : aim.limits;
+    const { cluster, plan, run } = stage;
+    const { sessionTtlMs, ...limits } = counter === null ? {} : plan.limits;
     const onWarning = (message: string): void => void stage.story.add("note", name, `warns: ${message.slice(0, 200)}`);
     const follower = counter === null ? undefined : chooseNode(stage, counter.client, number);
     const route =
@@ -85,7 +90,7 @@ export class UserClient {
     this.#number = number;
     this.#watcher = this.steps === null ? withoutSteps(stage) : new CallSteps(stage, this.steps, machine, name, number);
     const connections =
-      client && new Connections(stage, client, this.#watcher, counter === null ? {} : aim.limits, route);
+      client && new Connections(stage, client, this.#watcher, counter === null ? {} : plan.limits, route);
     this.#connections = connections;
     this.#enter = enterPlatform({
       clock: { ...machine.process.clock, after: (ms, then) => this.#after(ms, then) },
@@ -97,7 +102,7 @@ export class UserClient {
     });
     machine.process.within = this.#enter;
     machine.process.onReached = (moment) => moment === "session-lost" && stage.story.count(COUNTED.sessionsLost);
-    if (counter !== null && aim.latencyMs > 0) cluster.world.delay(machine, cluster.nodes, aim.latencyMs);
+    if (counter !== null && plan.latencyMs > 0) cluster.world.delay(machine, cluster.nodes, plan.latencyMs);
   }
 
   /** Runs a function of the user, and closes the connection after it. */

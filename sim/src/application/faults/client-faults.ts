@@ -3,15 +3,12 @@ import { argument, QuorateError } from "@quorate/base";
 import { isUrgent, SESSION_MACHINE } from "@quorate/machine";
 import type { ScriptedFaults } from "../../clients/client-tools.ts";
 import { pauseProcess } from "../../faults/crash.ts";
-import { once } from "../../faults/strike.ts";
-import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import { findCallSite } from "../platform/call-site.ts";
-import type { ShortHistory } from "./short-history.ts";
-import type { StepWaits } from "./step-waits.ts";
-import { COUNTED, COUNTED_IF_USED, showSeconds, type Story } from "../story/story.ts";
-import type { Ttls } from "./ttls.ts";
+import type { Cause } from "./ledger.ts";
+import type { Stage } from "./stage.ts";
+import { COUNTED, COUNTED_IF_USED, showSeconds } from "../story/story.ts";
 import type { Invoke } from "../story/watched-calls.ts";
 
 /** A request that is lost for longer gets through, so that a call without a time limit ends too. */
@@ -20,25 +17,16 @@ const LOSS_MS_MAX = 12_000;
 const LATE_MS = 80;
 export const TOO_BUSY = "The simulated cluster is too busy for this call.";
 
-/** What the clients of one run share. */
-export interface Stage {
-  readonly cluster: VirtualCluster;
-  readonly story: Story;
-  readonly waits: StepWaits;
-  readonly history: ShortHistory;
-  readonly ttls: Ttls;
-  /** The number of these faults that have not ended. */
-  activeFaults: number;
-}
-
 export class ClientFaults {
   readonly #stage: Stage;
   readonly #client: ClientMachine;
   readonly #line: string;
   readonly #when: string;
+  readonly #cause: Cause;
 
   /** `when` and `line` name the step of the client at which the fault strikes. */
-  constructor(stage: Stage, client: ClientMachine, when: string, line: string) {
+  constructor(stage: Stage, client: ClientMachine, when: string, line: string, cause: Cause = "aimed") {
+    this.#cause = cause;
     this.#stage = stage;
     this.#client = client;
     this.#when = when === "" ? "" : ` ${when}`;
@@ -164,6 +152,7 @@ export class ClientFaults {
       if (!writes.includes(write)) writes.push(write);
       if (write !== writes[skipped]) return false;
       if (copies.size === 0) {
+        if (this.#cause === "aimed" && this.#stage.ledger.isClosed) return false;
         this.#tell(
           part === "reply" ? "gets no reply to its request, which has arrived" : "loses its request on the way",
         );
@@ -223,13 +212,7 @@ export class ClientFaults {
 
   /** Returns the function that ends the fault early. */
   #endAfter(ms: number, undo: () => void): () => void {
-    this.#stage.activeFaults += 1;
-    const end = once(() => {
-      this.#stage.activeFaults -= 1;
-      undo();
-    });
-    this.#stage.cluster.time.after(ms, end);
-    return end;
+    return this.#stage.ledger.keepActive(ms, undo, this.#cause);
   }
 }
 
@@ -243,7 +226,7 @@ export function skipTime({ cluster, story, ttls }: Stage, ms: number): void {
 /** Returns `ClientTools.faults`. */
 export function scriptedFaults(stage: Stage, client: ClientMachine): ScriptedFaults {
   const { cluster } = stage;
-  const here = (): ClientFaults => new ClientFaults(stage, client, "", findCallSite().line);
+  const here = (): ClientFaults => new ClientFaults(stage, client, "", findCallSite().line, "scripted");
   const nextTurn = (): Promise<void> => new Promise((resolve) => void client.process.clock.after(0, resolve));
   const find = async (node: number | "leader"): Promise<VirtualNode> =>
     node === "leader" ? cluster.leader() : cluster.node(node);

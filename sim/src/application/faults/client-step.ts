@@ -17,3 +17,7 @@ export interface ClientStep {
 }
 
 export type StepId = Pick<ClientStep, "client" | "site" | "count">;
+
+export function placeWithKey({ place, key = "" }: ClientStep): string {
+  return `${place} with ${key}`;
+}

@@ -11,11 +11,11 @@
  */
 import { type Calendar, parseCalendar } from "@quorate/sdk";
 import { Random } from "../../scenarios/random.ts";
-import type { ScenarioRun } from "../../scenarios/scenario.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
-import type { Aim } from "./aim.ts";
 import { findCalendar, findDueDatesMs, hasIdempotencyKey } from "../story/call-hints.ts";
-import { skipTime, type Stage } from "./client-faults.ts";
+import { skipTime } from "./client-faults.ts";
+import { KINDS } from "./kinds/table.ts";
+import type { Stage } from "./stage.ts";
 import type { WatchedCall } from "../story/watched-calls.ts";
 
 const TICK_MS = 100;
@@ -32,15 +32,8 @@ const SKIPPED_MS_MAX = 10 * 3_600_000;
 const SKIPS_MAX = { calendars: 6, dates: 3 };
 const PERIODS = [1, 1, 1, 2, 3];
 
-interface SkippingStage extends Stage {
-  readonly run: ScenarioRun;
-  readonly aim: Aim;
-  isLoaded(): boolean;
-  mayDrawFaults(): boolean;
-}
-
 export class DueTimes {
-  readonly #getStage: () => SkippingStage;
+  readonly #getStage: () => Stage;
   readonly #calendars = new Map<string, (afterMs: number) => number>();
   /** By the room or the call that has set each. */
   readonly #datesMs = new Map<string, number>();
@@ -53,7 +46,7 @@ export class DueTimes {
   /** No skip happens before this time. */
   #quietUntilMs = 0;
 
-  constructor(getStage: () => SkippingStage) {
+  constructor(getStage: () => Stage) {
     this.#getStage = getStage;
   }
 
@@ -103,12 +96,12 @@ export class DueTimes {
 
   #tick(count: number): void {
     const stage = this.#getStage();
-    const { aim, cluster } = stage;
+    const { source, ledger, cluster } = stage;
     if (!stage.isLoaded()) return;
     cluster.time.after(TICK_MS, () => this.#tick(count + 1));
-    const fault = aim.chooseSkip(count, () => (stage.mayDrawFaults() ? this.#drawSkipMs(count) : 0));
+    const fault = source.atTick(count, () => this.#drawSkipMs(count));
     if (fault === undefined) return;
-    aim.struck.set(fault, cluster.time.nowMs);
+    ledger.noteStruck(fault, KINDS[fault.kind].atClients!);
     this.#skips += 1;
     this.#skippedMs += fault.ms;
     this.#quietUntilMs = cluster.time.nowMs + (this.#calendars.size > 0 ? PATIENCE_MS : GAP_MS);
@@ -117,11 +110,11 @@ export class DueTimes {
 
   /** Returns 0 for no skip. */
   #drawSkipMs(count: number): number {
-    const { aim, cluster, run } = this.#getStage();
+    const { source, ledger, cluster, plan } = this.#getStage();
     const { nowMs } = cluster.time;
     const hasCalendars = this.#calendars.size > 0;
     // A skip ends all sessions and calls, which hides other bugs. So some seeds have none.
-    if (hasCalendars ? run.seed % 4 === 0 : run.seed % 2 === 0 || this.#datesMs.size === 0) return 0;
+    if (hasCalendars ? plan.seed % 4 === 0 : plan.seed % 2 === 0 || this.#datesMs.size === 0) return 0;
     if (this.#skips >= (hasCalendars ? SKIPS_MAX.calendars : SKIPS_MAX.dates)) return 0;
     const dead = this.#runners.findIndex(({ process }) => !process.isAlive);
     if (dead >= 0) {
@@ -129,13 +122,13 @@ export class DueTimes {
       this.#quietUntilMs = nowMs + PATIENCE_MS;
     }
     if (this.#runners.length > 0 || nowMs < this.#quietUntilMs) {
-      if (hasCalendars) aim.noteWait(TICK_MS / 2);
+      if (hasCalendars) source.noteWait(TICK_MS / 2);
       return 0;
     }
-    const random = new Random(run.seed, `skip ${count}`);
+    const random = new Random(plan.seed, `skip ${count}`);
     const choices = this.#listSkipsMs(random.pick(PERIODS));
     if (choices.length === 0) return 0;
-    aim.busyMs += GAP_MS;
+    ledger.extendLoad(GAP_MS);
     return Math.ceil(random.pick(choices)) + LATE_MS;
   }
 

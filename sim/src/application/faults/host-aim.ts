@@ -13,7 +13,10 @@ import { hashText, keyedFraction, Purpose } from "../../facts/keyed-random.ts";
 import { Random } from "../../scenarios/random.ts";
 import type { AimedFault } from "../options.ts";
 import type { StepId } from "./client-step.ts";
-import { CRASHES, type Kind, type Mix, OF_MESSAGES, PARTITIONS } from "./mix.ts";
+import type { Kind } from "./kinds/kind.ts";
+import { drawLogUniform } from "./kinds/lengths.ts";
+import { KINDS } from "./kinds/table.ts";
+import type { Mix } from "./mix.ts";
 import type { Roles } from "./roles.ts";
 
 export interface HostStep extends StepId {
@@ -39,8 +42,8 @@ const Focus = { process: 0, minority: 1, message: 2 } as const;
 
 export class HostAim {
   readonly mix: Mix;
+  readonly roles: Roles;
   readonly #seed: number;
-  readonly #roles: Roles;
   /** By process and topic: when the step was last taken, and how often since the process was idle. */
   readonly #bursts: Map<string, { lastMs: number; count: number }>[] = [];
   /** By process and topic: the latest broadcast, and the number of messages in the one before. */
@@ -55,7 +58,7 @@ export class HostAim {
   constructor(seed: number, mix: Mix, roles: Roles) {
     this.mix = mix;
     this.#seed = seed;
-    this.#roles = roles;
+    this.roles = roles;
   }
 
   /** Returns the ordinary time of a message or a sync. Both are fast once the load has ended. */
@@ -79,20 +82,20 @@ export class HostAim {
     const { client, site, count, moment, name, peer } = step;
     const { sequelKinds, sequelRate, thinKinds, movesPartition, scaleMs } = this.mix;
     const random = new Random(this.#seed + 2 ** 32 * (client + 64 * count), site);
-    if (moment === "send") this.#roles.noteSend(name, peer, nowMs);
+    if (moment === "send") this.roles.noteSend(name, peer, nowMs);
     const missesBroadcast = moment === "send" && this.#missesBroadcast(step, nowMs);
     const isSequel = this.#sequel?.name === name && this.#sequel.stepsLeft-- === 0;
     const ofProcess = isSequel ? random.pick(sequelKinds) : this.#drawForProcess(step, random, nowMs);
     const kind = ofProcess ?? (missesBroadcast ? random.pick(thinKinds) : this.#drawForOperation(step, random));
     if (kind === undefined) return undefined;
-    const healsOthers = movesPartition && PARTITIONS.includes(kind);
+    const healsOthers = movesPartition && isPartition(kind);
     const choice = 2 * random.below(2 ** 29) + Number(healsOthers);
     const fault = { client, site, count, kind, ms: Math.ceil(this.#drawMs(kind, random, isSequel)), choice };
     if (ofProcess === undefined) return fault;
     if (!isSequel && peer !== "" && sequelKinds.length > 0 && random.fraction() < sequelRate)
       this.#sequel = { name: peer, stepsLeft: 1 + random.below(3) };
-    if (healsOthers) this.#lasting = this.#lasting.filter((each) => !PARTITIONS.includes(each.fault.kind));
-    const lastsMs = kind === "wrong-clock" || kind === "time-jump" ? scaleMs / 4 : fault.ms;
+    if (healsOthers) this.#lasting = this.#lasting.filter((each) => !isPartition(each.fault.kind));
+    const lastsMs = KINDS[kind].lasts === "an-instant" ? scaleMs / 4 : fault.ms;
     this.#lasting.push({ fault, endMs: nowMs + lastsMs });
     return fault;
   }
@@ -101,25 +104,25 @@ export class HostAim {
     const { moment, topic, name } = step;
     const { processKinds, processRate, focus, payloadFocus, huntsLeaders, huntsReplies } = this.mix;
     if (processKinds.length === 0) return undefined;
-    if (huntsReplies && (moment !== "sent" || !this.#roles.mayBeReplica(name))) return undefined;
+    if (huntsReplies && (moment !== "sent" || !this.roles.mayBeReplica(name))) return undefined;
     // The message may promise what the disk does not have yet.
     const isExposed = moment === "sent" && step.hasUnsyncedWrites && processKinds.includes("power-cut");
     const share = isExposed ? 0.8 : topic.includes(" with ") ? payloadFocus : focus;
     if (!this.#isInFocus(topic, Focus.process, share)) return undefined;
     if (random.fraction() >= processRate * this.#noveltyOf(step, nowMs)) return undefined;
-    if (huntsLeaders && !this.#roles.leads(name, nowMs)) return undefined;
+    if (huntsLeaders && !this.roles.leads(name, nowMs)) return undefined;
     const kind = isExposed ? "power-cut" : random.pick(processKinds);
     // A partition matters only from the next send on.
-    if (PARTITIONS.includes(kind) && moment !== "send" && (moment !== "sent" || huntsLeaders)) return undefined;
+    if (isPartition(kind) && moment !== "send" && (moment !== "sent" || huntsLeaders)) return undefined;
     return this.#takeRation(kind, step, nowMs) ? kind : undefined;
   }
 
   #takeRation(kind: Kind, { client }: HostStep, nowMs: number): boolean {
     const { movesPartition, overlapMax, volley } = this.mix;
-    const healsOthers = movesPartition && PARTITIONS.includes(kind);
+    const healsOthers = movesPartition && isPartition(kind);
     this.#lasting = this.#lasting.filter(({ endMs }) => endMs > nowMs);
     if (this.#lasting.some(({ fault }) => fault.client === client)) return false;
-    const staying = this.#lasting.filter(({ fault }) => !(healsOthers && PARTITIONS.includes(fault.kind)));
+    const staying = this.#lasting.filter(({ fault }) => !(healsOthers && isPartition(fault.kind)));
     if (staying.length >= overlapMax || this.#refilledAtMs - nowMs > (volley - 1) * REFILL_MS) return false;
     this.#refilledAtMs = Math.max(this.#refilledAtMs, nowMs) + REFILL_MS;
     return true;
@@ -169,16 +172,25 @@ export class HostAim {
 
   #drawMs(kind: Kind, random: Random, isSequel: boolean): number {
     const { quickShare, linkMs, huntsLeaders, scaleMs } = this.mix;
-    const between = (least: number, most: number): number => least * (most / least) ** random.fraction();
-    const isOfOperation = OF_MESSAGES.includes(kind) || kind === "slow-disk";
-    if (kind === "lost-message" || (kind === "duplicate" && random.fraction() < 0.4)) return 0;
-    if (kind === "wrong-clock") return random.pick([-1, 1]) * between(100, 100_000);
-    if (CRASHES.includes(kind) && !isSequel && random.fraction() < quickShare) return 1;
-    if (isOfOperation && random.fraction() < 0.7) return linkMs * between(0.5, 4) + between(1, 150);
-    const usesTimer = this.#timersMs.length > 0 && random.fraction() < 0.3;
-    const ms = usesTimer ? random.pick(this.#timersMs) * between(0.7, 2.5) : scaleMs * between(0.4, 2.5);
+    const between = (least: number, most: number): number => drawLogUniform(random, least, most);
+    const scaledMs = (): number => {
+      const usesTimer = this.#timersMs.length > 0 && random.fraction() < 0.3;
+      return Math.min(
+        FAULT_MS_MAX,
+        usesTimer ? random.pick(this.#timersMs) * between(0.7, 2.5) : scaleMs * between(0.4, 2.5),
+      );
+    };
     // The others need time to elect another leader.
-    const leastMs = huntsLeaders && !isOfOperation ? Math.max(0, ...this.#timersMs) * between(0.7, 2) : 0;
-    return Math.min(FAULT_MS_MAX, Math.max(ms, leastMs));
+    const electionMs = (): number => (huntsLeaders ? Math.max(0, ...this.#timersMs) * between(0.7, 2) : 0);
+    const outageMs = (): number => Math.min(FAULT_MS_MAX, Math.max(scaledMs(), electionMs()));
+    return KINDS[kind].atProcesses!.drawMs(random, {
+      outageMs,
+      delayMs: () => (random.fraction() < 0.7 ? linkMs * between(0.5, 4) + between(1, 150) : scaledMs()),
+      downtimeMs: () => (!isSequel && random.fraction() < quickShare ? 1 : outageMs()),
+    });
   }
+}
+
+function isPartition(kind: Kind): boolean {
+  return KINDS[kind].atProcesses?.family === "partition";
 }

@@ -1,15 +1,18 @@
-/** The faults that hit a process, its disk or its links. Those of a single message or write are in `host.ts`. */
-import { once } from "../../faults/strike.ts";
+/** Lets faults strike at the steps of processes, and gives them the means to cut power and links. */
 import { Random } from "../../scenarios/random.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
-import { ClientFaults, type Stage } from "./client-faults.ts";
+import { ClientFaults } from "./client-faults.ts";
 import type { AimedFault } from "../options.ts";
-import { COUNTED_OF_HOSTS, showSeconds } from "../story/story.ts";
+import { COUNTED_OF_HOSTS } from "../story/story.ts";
 import type { Disk } from "./disk.ts";
+import type { HostStep } from "./host-aim.ts";
+import type { ProcessHit } from "./kinds/kind.ts";
+import { hitsOperation, KINDS } from "./kinds/table.ts";
 import type { Links, Pair } from "./links.ts";
 import type { Roles } from "./roles.ts";
+import type { Stage } from "./stage.ts";
 
-interface Target {
+export interface HostTarget {
   readonly name: string;
   readonly machine: ClientMachine;
   readonly disk: Disk;
@@ -17,7 +20,7 @@ interface Target {
 
 interface Targets {
   readonly stage: Stage;
-  readonly all: ReadonlyMap<string, Target>;
+  readonly all: ReadonlyMap<string, HostTarget>;
   readonly links: Links;
   readonly roles: Roles;
 }
@@ -31,62 +34,28 @@ export class HostFaults {
     this.#hosts = hosts;
   }
 
-  /** `when` and `line` name the step of `host` at which the fault strikes. */
-  strike(host: Target, { kind, ms, choice }: AimedFault, when: string, line: string): void {
-    const { stage, all, roles } = this.#hosts;
-    const random = new Random(choice, kind);
-    const tell = (what: string): void => void stage.story.add("fault", host.name, `${what} ${when}`, line);
-    const ofProcess = new ClientFaults(stage, host.machine, when, line);
-    // A replica that still reaches its clients goes on to take their writes, and to serve their reads.
-    const sparesClients = roles.replicas.length > 1 && roles.replicas.includes(host.name) && random.fraction() < 0.85;
-    const others = (sparesClients ? roles.replicas : [...all.keys()]).filter((name) => name !== host.name);
-    const healsOthers = choice % 2 === 1;
-    const time = showSeconds(ms);
-    if (kind === "crash") ofProcess.kill(ms);
-    else if (kind === "short-pause") ofProcess.pause(ms);
-    else if (kind === "wrong-clock") ofProcess.shiftClock(ms);
-    else if (kind === "time-jump") ofProcess.skipTime(ms);
-    else if (kind === "power-cut") tell(`loses power${this.#cutPower([host], ms, random)}`);
-    else if (kind === "blackout")
-      tell(`and all other processes lose power${this.#cutPower([...all.values()], ms, random)}`);
-    else if (others.length === 0) return;
-    else if (kind === "isolation") {
-      tell(`is cut off from ${others.join(", ")} for ${time}`);
-      this.#partition(bothWays([host.name], others), ms, healsOthers);
-    } else if (kind === "split") {
-      const far = random.some(others);
-      const near = others.filter((name) => !far.includes(name));
-      // Otherwise the partition is partial: the near processes reach both sides.
-      const side = random.fraction() < 0.7 ? near : [];
-      tell(
-        `is cut off from ${far.join(", ")}${side.length === 0 ? "" : `, together with ${side.join(", ")},`} for ${time}`,
-      );
-      this.#partition(bothWays([host.name, ...side], far), ms, healsOthers);
-    } else {
-      const far = random.fraction() < 0.5 ? others : random.some(others);
-      const isOutgoing = random.fraction() < 0.5;
-      const pairs = isOutgoing ? oneWay([host.name], far) : oneWay(far, [host.name]);
-      const messages = `its messages ${isOutgoing ? "to" : "from"} ${far.join(", ")}`;
-      tell(kind === "one-way" ? `loses ${messages} for ${time}` : `has ${messages} held up for ${time}`);
-      if (kind === "one-way") this.#partition(pairs, ms, healsOthers);
-      else this.#congest(pairs, ms);
-    }
+  /** The processes that a fault of another one may hit too. */
+  get targets(): readonly HostTarget[] {
+    return [...this.#hosts.all.values()];
   }
 
-  /** Keeps the calm time from beginning for `ms`. Returns the function that ends the fault early. */
-  last(ms: number, undo?: () => void): () => void {
+  /**
+   * Takes a step of a running process. Returns its fault if that hits only this message or write, which the caller then
+   * must pass to the fault's definition. `when` and `findLine` name the step in a report.
+   */
+  strikeAt(host: HostTarget, step: HostStep, when: string, findLine: () => string): AimedFault | undefined {
     const { stage } = this.#hosts;
-    stage.activeFaults += 1;
-    const end = once(() => {
-      stage.activeFaults -= 1;
-      undo?.();
-    });
-    stage.cluster.time.after(ms, end);
-    return end;
+    const fault = stage.isLoaded() ? stage.source.atProcess(step) : undefined;
+    if (fault === undefined) return undefined;
+    const definition = KINDS[fault.kind].atProcesses!;
+    stage.ledger.noteStruck(fault, definition);
+    if (hitsOperation(definition)) return fault;
+    definition.strike(this.#hitOf(host, fault, when, findLine()), fault);
+    return undefined;
   }
 
-  /** Returns the words for the lost writes. */
-  #cutPower(hosts: readonly Target[], ms: number, random: Random): string {
+  /** Returns the number of lost writes. */
+  cutPower(hosts: readonly HostTarget[], ms: number, random: Random): number {
     const { story } = this.#hosts.stage;
     let lost = 0;
     for (const { disk, machine } of hosts) {
@@ -95,12 +64,11 @@ export class HostFaults {
       disk.crash(kept);
       machine.replace!(ms);
     }
-    if (lost === 0) return "";
-    story.count(COUNTED_OF_HOSTS.writesLost);
-    return ` and ${lost} unsynced ${lost === 1 ? "write" : "writes"}`;
+    if (lost > 0) story.count(COUNTED_OF_HOSTS.writesLost);
+    return lost;
   }
 
-  #partition(pairs: readonly Pair[], ms: number, healsOthers: boolean): void {
+  partition(pairs: readonly Pair[], ms: number, healsOthers: boolean): void {
     const { links, stage } = this.#hosts;
     if (healsOthers) for (const heal of this.#heals.splice(0)) heal();
     const heal = links.cut(pairs);
@@ -112,7 +80,7 @@ export class HostFaults {
     stage.story.count(COUNTED_OF_HOSTS.partitions);
     const endMs = stage.cluster.time.nowMs + ms;
     this.#heals.push(
-      this.last(ms, () => {
+      stage.ledger.keepActive(ms, () => {
         heal();
         showCuts("linkHealed", 0);
         if (stage.cluster.time.nowMs < endMs)
@@ -121,21 +89,24 @@ export class HostFaults {
     );
   }
 
-  #congest(pairs: readonly Pair[], ms: number): void {
-    const { links } = this.#hosts;
+  congest(pairs: readonly Pair[], ms: number): void {
+    const { links, stage } = this.#hosts;
     for (const pair of pairs) links.enqueue(links.get(...pair), ms);
-    this.last(ms);
+    stage.ledger.keepActive(ms);
+  }
+
+  #hitOf(host: HostTarget, { kind, choice }: AimedFault, when: string, line: string): ProcessHit {
+    const { stage, all, roles } = this.#hosts;
+    const random = new Random(choice, kind);
+    const tell = (what: string): void => void stage.story.add("fault", host.name, `${what} ${when}`, line);
+    const faults = new ClientFaults(stage, host.machine, when, line);
+    // A replica that still reaches its clients goes on to take their writes, and to serve their reads.
+    const sparesClients = roles.replicas.length > 1 && roles.replicas.includes(host.name) && random.fraction() < 0.85;
+    const others = (sparesClients ? roles.replicas : [...all.keys()]).filter((name) => name !== host.name);
+    return { host, others, random, faults, hosts: this, tell };
   }
 
   #addressOf(name: string): number {
     return this.#hosts.all.get(name)!.machine.address;
   }
-}
-
-function oneWay(senders: readonly string[], receivers: readonly string[]): Pair[] {
-  return senders.flatMap((from) => receivers.map((to): Pair => [from, to]));
-}
-
-function bothWays(one: readonly string[], other: readonly string[]): Pair[] {
-  return [...oneWay(one, other), ...oneWay(other, one)];
 }

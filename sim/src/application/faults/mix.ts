@@ -3,34 +3,14 @@
  * seeds take turns among themes, and each draws a few kinds and its own rates from its theme.
  */
 import { Random } from "../../scenarios/random.ts";
-import type { AimedFault, ApplicationFault } from "../options.ts";
-
-export type Kind = AimedFault["kind"];
-
-/** For each kind, the entries of the option `faults` that allow it. */
-const NEEDS: Readonly<Partial<Record<Kind, readonly ApplicationFault[]>>> = {
-  "lost-message": ["loss"],
-  "late-message": ["slow-link"],
-  duplicate: ["duplicate"],
-  "slow-disk": ["disk-stall"],
-  crash: ["kill", "client-kill"],
-  "power-cut": ["power-loss"],
-  blackout: ["blackout"],
-  "short-pause": ["pause", "client-stop"],
-  isolation: ["isolate"],
-  split: ["split"],
-  "one-way": ["one-way"],
-  congestion: ["slow-link"],
-  "wrong-clock": ["wall-jump"],
-  "time-jump": ["time-jump"],
-};
+import { APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
+import type { Kind } from "./kinds/kind.ts";
+import { isAllowed, KINDS, listFamily } from "./kinds/table.ts";
 
 /** The entries of the option `faults` that hit processes. */
-export const HOST_FAULTS: readonly ApplicationFault[] = [...new Set(Object.values(NEEDS).flat())];
-export const OF_MESSAGES: readonly Kind[] = ["lost-message", "late-message", "duplicate"];
-export const PARTITIONS: readonly Kind[] = ["isolation", "split", "one-way"];
-export const CRASHES: readonly Kind[] = ["crash", "power-cut", "blackout"];
-const STALLS: readonly Kind[] = ["short-pause", "congestion", "wrong-clock", "time-jump"];
+export const HOST_FAULTS: readonly ApplicationFault[] = APPLICATION_FAULTS.filter((name) =>
+  Object.values(KINDS).some(({ atProcesses }) => isAllowed(atProcesses, [name])),
+);
 
 interface Settings {
   /** The chance that a step is hit by a fault of its process, if it is new work and its topic is in focus. */
@@ -140,14 +120,14 @@ const SUCCESSION: Theme = {
   diskMs: [1, 1, 5],
 };
 const PARTED: Theme = {
-  kinds: [...PARTITIONS, "short-pause"],
+  kinds: [...listFamily("partition"), "short-pause"],
   processRate: [0.15, 0.4, 0.8],
   huntsLeaders: [false, true, true],
   thinRate: [0, 0, 0.3, 0.8],
 };
-const CRASHED: Theme = { kinds: [...CRASHES, "power-cut", "isolation"], processRate: [0.1, 0.3, 0.6] };
+const CRASHED: Theme = { kinds: [...listFamily("crash"), "power-cut", "isolation"], processRate: [0.1, 0.3, 0.6] };
 const STALLED: Theme = {
-  kinds: STALLS,
+  kinds: listFamily("stall"),
   focus: [0.4, 0.8],
   sequelRate: [0],
   messageRate: [0, 0.1],
@@ -155,17 +135,19 @@ const STALLED: Theme = {
   scaleMs: [400, 1_200, 2_500, 4_000],
 };
 const MIXED: Theme = {
-  kinds: [...PARTITIONS, ...CRASHES, ...STALLS],
+  kinds: [...listFamily("partition"), ...listFamily("crash"), ...listFamily("stall")],
   processRate: [0.03, 0.1, 0.3],
   linkMs: [1, 5, 25, 60],
 };
 const THEMES = [SUCCESSION, AMNESIA, STALLED, MESSAGES, PARTED, CRASHED, SUCCESSION, AMNESIA, STALLED, MESSAGES, MIXED];
 
 /** @param allowed - the option `faults`. */
-export function drawMix(seed: number, allowed: readonly ApplicationFault[] = HOST_FAULTS): Mix {
+export function drawMix(seed: number, allowed: readonly ApplicationFault[]): Mix {
   const random = new Random(seed, "mix of the processes");
-  const allows = (kind: Kind): boolean => NEEDS[kind]!.some((name) => allowed.includes(name));
-  const themes = THEMES.filter((each) => [...each.kinds, ...(each === MESSAGES ? OF_MESSAGES : [])].some(allows));
+  const allows = (kind: Kind): boolean => isAllowed(KINDS[kind].atProcesses, allowed);
+  const themes = THEMES.filter((each) =>
+    [...each.kinds, ...(each === MESSAGES ? listFamily("message") : [])].some(allows),
+  );
   const { kinds, ...choices } = themes[seed % themes.length] ?? MIXED;
   const drawn = Object.entries({ ...USUAL, ...choices }).map(([name, values]) => [name, random.pick<unknown>(values)]);
   return {
@@ -175,7 +157,7 @@ export function drawMix(seed: number, allowed: readonly ApplicationFault[] = HOS
     ...(!allows("short-pause") && { stagger: 0 }),
     processKinds: random.some(kinds.filter(allows)),
     sequelKinds: (["isolation", "power-cut", "crash"] as const).filter(allows),
-    messageKinds: random.some(OF_MESSAGES.filter(allows)),
+    messageKinds: random.some(listFamily("message").filter(allows)),
     thinKinds: random.some((["lost-message", "late-message"] as const).filter(allows)),
   };
 }

@@ -9,7 +9,11 @@
  */
 import { Random } from "../../scenarios/random.ts";
 import type { ClientStep } from "./client-step.ts";
-import type { AimedFault, ApplicationFault } from "../options.ts";
+import type { AimedFault } from "../options.ts";
+import type { Habits } from "./habits.ts";
+import type { AtClients } from "./kinds/kind.ts";
+import { isAllowed, KINDS } from "./kinds/table.ts";
+import type { RunPlan } from "./plan.ts";
 
 /** A successor is hit within this time after the stale holder has woken. */
 const WAKE_MS = 400;
@@ -18,14 +22,15 @@ const POOL_KEYS_MIN = 5;
 
 type Sequel = "second-failover" | "pause-for-key" | "stale-restart";
 
-const SEQUELS_MAX: Readonly<Record<Sequel, number>> = { "second-failover": 2, "pause-for-key": 2, "stale-restart": 4 };
+const SEQUELS: Readonly<Record<Sequel, AtClients>> = {
+  "second-failover": { ...KINDS.crash.atClients!, chance: 0.7, most: 2 },
+  "pause-for-key": KINDS["pause-for-key"].atClients!,
+  "stale-restart": KINDS["stale-restart"].atClients!,
+};
 
 export class Sequels {
-  /** The clients that have read at the level `stale`. */
-  readonly staleReaders: Set<number> = new Set();
-  readonly #seed: number;
-  readonly #allows: (name: ApplicationFault) => boolean;
-  readonly #mayPinClients: boolean;
+  readonly #plan: RunPlan;
+  readonly #habits: Habits;
   readonly #drawn: Sequel[] = [];
   /** The first client that has used each key. */
   readonly #firstUsers = new Map<string, number>();
@@ -34,11 +39,9 @@ export class Sequels {
   #hasSharedKey = false;
   #staleHolder: { readonly client: number; readonly wakesAtMs: number } | null = null;
 
-  /** @param mayPinClients - whether a client may be tied to one node, which no other fault then stops for long. */
-  constructor(seed: number, allows: (name: ApplicationFault) => boolean, mayPinClients: boolean) {
-    this.#seed = seed;
-    this.#allows = allows;
-    this.#mayPinClients = mayPinClients;
+  constructor(plan: RunPlan, habits: Habits) {
+    this.#plan = plan;
+    this.#habits = habits;
   }
 
   /** Learns of a fault that outlasts the session of its client. */
@@ -52,18 +55,21 @@ export class Sequels {
   draw(step: ClientStep, nowMs: number, isCalm: boolean): Sequel | undefined {
     const continuesKey = this.#noteKey(step);
     const { client, site, count, begins } = step;
-    const happens = (sequel: Sequel, chance: number, ...needs: ApplicationFault[]): boolean =>
-      needs.every(this.#allows) &&
-      this.#drawn.filter((each) => each === sequel).length < SEQUELS_MAX[sequel] &&
-      new Random(this.#seed, `${sequel} ${client} ${site} ${count}`).fraction() < chance;
+    const { seed, names, mode } = this.#plan;
+    // In the other modes, a further fault could stop the only node of a client for long.
+    const mayPinClients = mode === "aimed";
+    const happens = (sequel: Sequel): boolean =>
+      isAllowed(SEQUELS[sequel], names) &&
+      this.#drawn.filter((each) => each === sequel).length < SEQUELS[sequel].most &&
+      new Random(seed, `${sequel} ${client} ${site} ${count}`).fraction() < SEQUELS[sequel].chance;
     let sequel: Sequel | undefined;
-    if (this.#isSuccessor(step, nowMs) && happens("second-failover", 0.7, "client-kill")) {
+    if (this.#isSuccessor(step, nowMs) && happens("second-failover")) {
       this.#staleHolder = null;
       sequel = "second-failover";
-    } else if (isCalm && continuesKey && this.#seed % 2 === 1 && happens("pause-for-key", 0.6, "client-stop")) {
+    } else if (isCalm && continuesKey && seed % 2 === 1 && happens("pause-for-key")) {
       sequel = "pause-for-key";
-    } else if (isCalm && begins !== "life" && this.#mayPinClients && this.staleReaders.has(client)) {
-      if (happens("stale-restart", 0.04, "lagging-node", "client-kill")) sequel = "stale-restart";
+    } else if (isCalm && begins !== "life" && mayPinClients && this.#habits.staleReaders.has(client)) {
+      if (happens("stale-restart")) sequel = "stale-restart";
     }
     if (sequel !== undefined) this.#drawn.push(sequel);
     return sequel;

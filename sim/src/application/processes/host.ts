@@ -13,19 +13,17 @@ import type { AimedFault, ProcessTools } from "../options.ts";
 import { findCallSite } from "../platform/call-site.ts";
 import type { ClientStage } from "../clients/stage.ts";
 import type { StepCounter } from "../clients/steps.ts";
-import { COUNTED_OF_HOSTS, showSeconds } from "../story/story.ts";
+import { COUNTED_OF_HOSTS } from "../story/story.ts";
 import type { UserClient } from "../clients/user-client.ts";
 import { copy, copyArgument } from "./copy.ts";
 import { Disk } from "../faults/disk.ts";
 import type { HostAim, HostStep } from "../faults/host-aim.ts";
 import type { HostFaults } from "../faults/host-faults.ts";
+import type { MessageHit } from "../faults/kinds/kind.ts";
+import { KINDS } from "../faults/kinds/table.ts";
 import type { Links } from "../faults/links.ts";
 import { topicOf } from "./topic.ts";
 import type { Message } from "../story/traffic.ts";
-
-/** A longer fault extends the load, so that the others take over and the protocol goes on afterwards. */
-const LONG_MS = 1_000;
-const EXTENDED_MS_MAX = 6_000;
 
 /** What the hosts of one run share. */
 export interface HostSurroundings {
@@ -34,10 +32,6 @@ export interface HostSurroundings {
   readonly links: Links;
   readonly aim: HostAim;
   readonly faults: HostFaults;
-  /** False in a replay, which lists its faults. */
-  readonly drawsFaults: boolean;
-  /** The time by which the faults of processes have extended the load. */
-  extendedMs: number;
 }
 
 /** What dies with a life. */
@@ -114,7 +108,7 @@ export class Host {
   }
 
   #transmit(message: Message, step: HostStep, fault: AimedFault | undefined): void {
-    const { stage, links, aim, faults, all } = this.#hosts;
+    const { stage, links, aim, all } = this.#hosts;
     const { story, cluster } = stage;
     const { time } = cluster;
     const receiver = all.get(message.to)!;
@@ -122,26 +116,27 @@ export class Host {
     const latencyMs = aim.latencyMs({ ...step, moment: "send" }, stage.isLoaded());
     const inOrderMs = links.enqueue(link, aim.mix.reorders && step.moment === "send" ? 0 : latencyMs);
     const arrivalMs = Math.max(inOrderMs, time.nowMs + latencyMs);
-    const isCut = link.cuts > 0 || fault?.kind === "lost-message";
-    const tell = (count: string, what: (text: string) => string): void => {
-      story.count(count);
-      story.add("fault", this.name, what(`${story.show(message.value)} to ${message.to}`));
-    };
+    const isCut = link.cuts > 0;
+    const arrive = (): void => receiver.#arrive(message, isCut);
+    const deliver = (): void => void time.at(arrivalMs, arrive);
     cluster.hash.addText(step.site);
     cluster.hash.add(arrivalMs);
     story.count(COUNTED_OF_HOSTS.messages);
     story.traffic?.sent(message);
-    if (fault?.kind === "lost-message") tell(COUNTED_OF_HOSTS.messagesLost, (text) => `loses its message ${text}`);
-    if (fault?.kind !== "late-message") time.at(arrivalMs, () => receiver.#arrive(message, isCut));
-    if (fault?.kind !== "late-message" && fault?.kind !== "duplicate") return;
-    const delay = `${fault.ms} ms`;
-    if (fault.kind === "duplicate")
-      tell(
-        COUNTED_OF_HOSTS.messagesDuplicated,
-        (text) => `has ${text} delivered twice${fault.ms === 0 ? "" : `, ${delay} apart`}`,
-      );
-    else tell(COUNTED_OF_HOSTS.messagesDelayed, (text) => `has ${text} delayed by ${delay}`);
-    faults.last(arrivalMs - time.nowMs + fault.ms, () => receiver.#arrive(message, isCut));
+    const definition = fault && KINDS[fault.kind].atProcesses;
+    // A pause may have held the message back until the recovery.
+    if (definition?.family !== "message" || stage.ledger.isClosed) return deliver();
+    const hit: MessageHit = {
+      text: `${story.show(message.value)} to ${message.to}`,
+      tell: (counted, what) => {
+        story.count(counted);
+        story.add("fault", this.name, what);
+      },
+      drop: () => time.at(arrivalMs, () => receiver.#arrive(message, true)),
+      deliver,
+      deliverLate: (ms) => stage.ledger.keepActive(arrivalMs - time.nowMs + ms, arrive),
+    };
+    definition.strike(hit, fault!);
   }
 
   /** A partition stops the messages that are sent while it lasts. Those on their way still arrive, as they may in a real one. */
@@ -200,7 +195,7 @@ export class Host {
   }
 
   #append(life: Life, given: unknown): Promise<void> {
-    const { stage, aim, faults } = this.#hosts;
+    const { stage, aim } = this.#hosts;
     const { story, cluster } = stage;
     const record = copyArgument("disk.append", given);
     const topic = topicOf(record);
@@ -209,9 +204,14 @@ export class Host {
     return new Promise((resolve) => {
       if (!life.machine.process.isAlive) return;
       let ms = aim.latencyMs(step, stage.isLoaded());
-      if (fault?.kind === "slow-disk") {
-        story.add("fault", this.name, `needs ${showSeconds(fault.ms)} more to sync ${story.show(record)}`);
-        faults.last((ms += fault.ms));
+      const definition = fault && KINDS[fault.kind].atProcesses;
+      if (definition?.family === "write") {
+        const tell = (what: string): void => void story.add("fault", this.name, what);
+        const delay = (moreMs: number): void => {
+          ms += moreMs;
+          stage.ledger.keepActive(ms);
+        };
+        definition.strike({ text: story.show(record), tell, delay }, fault!);
       }
       cluster.hash.addText(step.site);
       story.count(COUNTED_OF_HOSTS.writes);
@@ -256,28 +256,8 @@ export class Host {
    * @param line - by default, the caller's line in the user's code.
    */
   #take({ machine }: Life, step: HostStep, when: string, line?: string): AimedFault | undefined {
-    const hosts = this.#hosts;
-    const { stage } = hosts;
-    const { nowMs } = stage.cluster.time;
-    if (!machine.process.isRunning || !stage.isLoaded()) return undefined;
-    const fault = hosts.drawsFaults
-      ? stage.mayDrawFaults()
-        ? hosts.aim.draw(step, nowMs)
-        : undefined
-      : stage.aim.choose({ ...step, place: "", isHolder: false }, nowMs, false);
-    if (fault === undefined) return undefined;
-    stage.aim.struck.set(fault, nowMs);
-    if (["lost-message", "late-message", "duplicate", "slow-disk"].includes(fault.kind)) return fault;
-    if (
-      hosts.drawsFaults &&
-      fault.ms > LONG_MS &&
-      !["wrong-clock", "time-jump"].includes(fault.kind) &&
-      hosts.extendedMs < EXTENDED_MS_MAX
-    ) {
-      hosts.extendedMs += fault.ms;
-      stage.aim.busyMs += fault.ms;
-    }
-    hosts.faults.strike(this, fault, when, line ?? (stage.story.traffic === null ? "" : findCallSite().line));
-    return undefined;
+    const { stage, faults } = this.#hosts;
+    if (!machine.process.isRunning) return undefined;
+    return faults.strikeAt(this, step, when, () => line ?? (stage.story.traffic === null ? "" : findCallSite().line));
   }
 }

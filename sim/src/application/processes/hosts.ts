@@ -1,13 +1,12 @@
 /** The machines of the option `processes` in one run, with the network between them. */
-import type { ApplicationFault, ProcessTools } from "../options.ts";
+import type { ProcessTools } from "../options.ts";
 import type { ClientStage } from "../clients/stage.ts";
 import type { UserClient } from "../clients/user-client.ts";
-import { HostAim } from "../faults/host-aim.ts";
+import type { HostAim } from "../faults/host-aim.ts";
 import { HostFaults } from "../faults/host-faults.ts";
 import { Host, type HostSurroundings } from "./host.ts";
 import { Links } from "../faults/links.ts";
-import { drawMix } from "../faults/mix.ts";
-import { Roles } from "../faults/roles.ts";
+import type { Roles } from "../faults/roles.ts";
 
 export class Hosts implements HostSurroundings {
   readonly stage: ClientStage;
@@ -16,21 +15,12 @@ export class Hosts implements HostSurroundings {
   readonly roles: Roles;
   readonly aim: HostAim;
   readonly faults: HostFaults = new HostFaults(this);
-  readonly drawsFaults: boolean;
-  extendedMs = 0;
 
-  constructor(
-    stage: ClientStage,
-    mains: Readonly<Record<string, unknown>>,
-    allowed: readonly ApplicationFault[] | undefined,
-    drawsFaults: boolean,
-  ) {
-    const names = Object.keys(mains);
+  constructor(stage: ClientStage, names: readonly string[], aim: HostAim) {
     this.stage = stage;
-    this.roles = new Roles(mains);
+    this.roles = aim.roles;
     this.links = new Links(stage.cluster.time, names);
-    this.aim = new HostAim(stage.run.seed, drawMix(stage.run.seed, allowed), this.roles);
-    this.drawsFaults = drawsFaults;
+    this.aim = aim;
     this.all = new Map(names.map((name) => [name, new Host(this, name)]));
   }
 

@@ -9,7 +9,13 @@
 import { Draws } from "../../clients/draws.ts";
 import { eventually } from "../../facts/patience.ts";
 import type { ScenarioRun } from "../../scenarios/scenario.ts";
-import { AFTERMATH_MS, type Aim } from "../faults/aim.ts";
+import { Habits } from "../faults/habits.ts";
+import { HostAim } from "../faults/host-aim.ts";
+import { AFTERMATH_MS, FaultLedger } from "../faults/ledger.ts";
+import { drawMix } from "../faults/mix.ts";
+import { Roles } from "../faults/roles.ts";
+import { Drawn, Replayed } from "../faults/source.ts";
+import type { RunPlan } from "../faults/plan.ts";
 import { DueTimes } from "../faults/due-times.ts";
 import { Leaks } from "../clients/leaks.ts";
 import { Lives } from "./lives.ts";
@@ -22,8 +28,6 @@ import type { ClientStage } from "../clients/stage.ts";
 import { Ttls } from "../faults/ttls.ts";
 import { UserClient } from "../clients/user-client.ts";
 
-export const LOAD_SECONDS = 4;
-
 export class Application {
   readonly story: Story;
   readonly draws: Draws;
@@ -31,28 +35,33 @@ export class Application {
   readonly lives: Lives;
   readonly leaks: Leaks;
   readonly ttls: Ttls;
+  readonly ledger: FaultLedger;
   lastInvariant = -1;
-  loadBeganMs: number = -Infinity;
   readonly #run: ScenarioRun;
   readonly #options: AnyOptions;
   readonly #stage: ClientStage;
-  readonly #plannedLoadMs: number;
 
-  constructor(run: ScenarioRun, options: AnyOptions, replay: ApplicationRun, aim: Aim) {
-    const { seconds = LOAD_SECONDS } = options;
+  constructor(run: ScenarioRun, options: AnyOptions, replay: ApplicationRun, plan: RunPlan) {
     const { world } = run;
     this.#run = run;
     this.#options = options;
-    this.#plannedLoadMs = replay.loadMs ?? 1000 * seconds;
+    const ledger = new FaultLedger(plan, world.time);
+    const habits = new Habits(plan.lifetimeMs);
+    const hostAim = new HostAim(plan.seed, drawMix(plan.seed, plan.names), new Roles(options.processes ?? {}));
+    this.ledger = ledger;
     this.story = new Story(world);
     this.draws = new Draws(replay.draws);
     const dueTimes = new DueTimes(() => this.#stage);
-    this.nodes = new Nodes(run, options, aim, this.story, (id, dateMs) => dueTimes.noteDate(id, dateMs));
+    this.nodes = new Nodes(run, options, plan, this.story, (id, dateMs) => dueTimes.noteDate(id, dateMs));
     this.leaks = new Leaks(this.story);
     this.ttls = new Ttls(world.time);
     this.#stage = {
       run,
-      aim,
+      plan,
+      ledger,
+      habits,
+      source:
+        plan.replayed === null ? new Drawn({ plan, ledger, habits }, hostAim, world.time) : new Replayed(plan.replayed),
       cluster: this.nodes.cluster,
       story: this.story,
       draws: this.draws,
@@ -63,18 +72,10 @@ export class Application {
       dueTimes,
       nextNodes: new Map(),
       waits: new StepWaits(),
-      history: new ShortHistory(this.nodes.cluster, this.story, aim.hasShortHistory),
-      activeFaults: 0,
-      isLoaded: () => world.nowMs < this.loadBeganMs + this.loadMs,
-      mayDrawFaults: () => world.nowMs < this.loadBeganMs + this.#plannedLoadMs + aim.busyMs,
+      history: new ShortHistory(this.nodes.cluster, this.story, plan.hasShortHistory),
+      isLoaded: () => world.nowMs < ledger.loadEndMs,
     };
-    this.lives = new Lives(this.#stage, options, replay.aimed === null);
-  }
-
-  /** The load outlasts each long fault, so that the other clients take over. */
-  get loadMs(): number {
-    const { busyMs } = this.#stage.aim;
-    return this.#plannedLoadMs + (busyMs === 0 ? 0 : busyMs + AFTERMATH_MS);
+    this.lives = new Lives(this.#stage, options, hostAim);
   }
 
   async run(): Promise<void> {
@@ -86,6 +87,7 @@ export class Application {
     await this.#run.world.sleep(1000 * settleSeconds);
     await this.nodes.awaitEffects();
     this.nodes.judgeReplicas();
+    this.ledger.assertCalm();
     for (const invariant of invariants) {
       this.lastInvariant += 1;
       const judge = new UserClient(this.#stage, `invariant ${this.lastInvariant + 1}`, 0, null);
@@ -98,26 +100,28 @@ export class Application {
 
   /** Runs the clients and processes under faults, and waits until both have ended. */
   async #load(): Promise<void> {
-    const { processes, seconds = LOAD_SECONDS } = this.#options;
+    const { processes } = this.#options;
+    const { seconds, loadMs } = this.#stage.plan;
     const { world } = this.#run;
-    const { lives, nodes } = this;
-    this.loadBeganMs = world.nowMs;
+    const { lives, nodes, ledger } = this;
+    ledger.beginLoad();
     lives.start();
     this.#stage.dueTimes.start();
     this.#announceEnd();
-    await nodes.disturb(Math.min(1000 * seconds, this.#plannedLoadMs), 1000 * seconds);
+    await nodes.disturb(Math.min(1000 * seconds, loadMs), 1000 * seconds);
     // A process serves on after it has returned.
     while (this.#stage.isLoaded() && (processes !== undefined || lives.running.size > 0)) await world.sleep(100);
     await nodes.awaitRecovery();
     await eventually(world, "K1", () => lives.findStuck());
-    await world.until(() => this.#stage.activeFaults === 0);
+    ledger.close();
+    await world.until(() => !ledger.hasActiveFaults);
     await nodes.awaitRecovery();
   }
 
   /** Long faults move the end of the load while this waits for it, but never to less than `AFTERMATH_MS` from now. */
   #announceEnd(): void {
     const { time } = this.#run.world;
-    const nextMs = Math.min(this.loadBeganMs + this.loadMs, time.nowMs + AFTERMATH_MS);
+    const nextMs = Math.min(this.ledger.loadEndMs, time.nowMs + AFTERMATH_MS);
     if (this.#stage.isLoaded()) time.at(nextMs, () => this.#announceEnd());
     else for (const life of this.lives.all) life.endLoad();
   }

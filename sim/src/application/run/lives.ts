@@ -1,5 +1,6 @@
 /** Starts each entry of the options `clients` and `processes`, and starts it again whenever it is killed. */
-import { drawDowntimeMs } from "../faults/aim.ts";
+import type { HostAim } from "../faults/host-aim.ts";
+import { drawDowntimeMs } from "../faults/kinds/lengths.ts";
 import type { AnyOptions } from "../options.ts";
 import { Hosts } from "../processes/hosts.ts";
 import { StepCounter } from "../clients/steps.ts";
@@ -26,9 +27,8 @@ export class Lives {
   readonly #hosts: Hosts;
   readonly #programs: readonly Program[];
 
-  /** @param drawsFaults - false in a replay, which lists its faults. */
-  constructor(stage: ClientStage, { clients = [], processes = {}, faults }: AnyOptions, drawsFaults: boolean) {
-    const hosts = new Hosts(stage, processes, faults, drawsFaults);
+  constructor(stage: ClientStage, { clients = [], processes = {} }: AnyOptions, hostAim: HostAim) {
+    const hosts = new Hosts(stage, Object.keys(processes), hostAim);
     this.#stage = stage;
     this.#hosts = hosts;
     this.#programs = [

@@ -13,7 +13,7 @@ import { awaitRecovery } from "../../scenarios/recovery.ts";
 import type { ScenarioRun, Strike } from "../../scenarios/scenario.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import { CLIENT_ADDRESS_BASE } from "../../world/virtual-world.ts";
-import type { Aim } from "../faults/aim.ts";
+import type { RunPlan } from "../faults/plan.ts";
 import { Deploys, type DueDateListener } from "./deploys.ts";
 import type { AnyOptions } from "../options.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";
@@ -76,7 +76,7 @@ export class Nodes {
   readonly #run: ScenarioRun;
   readonly #keyedNames: readonly string[];
 
-  constructor(run: ScenarioRun, options: AnyOptions, aim: Aim, story: Story, onDueDate: DueDateListener) {
+  constructor(run: ScenarioRun, options: AnyOptions, plan: RunPlan, story: Story, onDueDate: DueDateListener) {
     const { app, deploys = [], next } = options;
     const { nodes } = run.config;
     this.deploys = app === undefined ? null : new Deploys(run, [app, ...deploys], onDueDate);
@@ -91,7 +91,7 @@ export class Nodes {
       machines,
       perNode: ({ id }) => this.upgrade?.optionsOf(id) ?? {},
       // A longer tick lets more deadlines share a turn, which makes a run cheaper.
-      limits: { checkpointEntries: aim.restartsNodes ? 12 : 1000, tickMs: 30 },
+      limits: { checkpointEntries: plan.restartsNodes ? 12 : 1000, tickMs: 30 },
       hooks: machineJudges(run, next ?? options.machines ?? []),
       repairAfterMs: 3_000,
       // Only machines of the user can make replicas differ.

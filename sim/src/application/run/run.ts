@@ -1,44 +1,19 @@
 /** Simulates one run of an application, and gathers what reports, shrinking and replays need of it. */
 import type { Draw } from "../../clients/draws.ts";
 import type { RunConfig } from "../../facts/config.ts";
-import type { Fault, FaultKind } from "../../facts/fault.ts";
+import type { Fault } from "../../facts/fault.ts";
 import { keepFaults, scheduleOf } from "../../faults/schedule.ts";
 import { configOf } from "../../faults/swarm.ts";
-import { Random } from "../../scenarios/random.ts";
 import { runScenario, type ScenarioRun } from "../../scenarios/scenario.ts";
 import type { RunResult } from "../../world/run-result.ts";
-import { Aim } from "../faults/aim.ts";
-import { Application, LOAD_SECONDS } from "./application.ts";
-import {
-  type AimedFault,
-  type AnyOptions,
-  APPLICATION_FAULTS,
-  type ApplicationFault,
-  type ApplicationRun,
-} from "../options.ts";
+import { NAMES } from "../faults/names.ts";
+import { hasSchedule, planRun } from "../faults/plan.ts";
+import { Application } from "./application.ts";
+import type { AimedFault, AnyOptions, ApplicationFault, ApplicationRun } from "../options.ts";
 import { withVirtualPlatform } from "../platform/platform.ts";
 import { SHORT_HISTORY_LIMITS } from "../faults/short-history.ts";
 import type { StoryRecorder } from "./story-recorder.ts";
 import type { Story, StoryEvent } from "../story/story.ts";
-
-/** The faults whose names differ from their kinds. */
-const KINDS: Partial<Record<ApplicationFault, FaultKind>> = { "client-kill": "client-death", move: "workload" };
-
-/** These are only ever aimed at a step of a client. */
-const UNSCHEDULED: readonly ApplicationFault[] = [
-  "lost-reply",
-  "lost-request",
-  "time-jump",
-  "duplicate",
-  "overload",
-  "slow-read",
-  "lagging-node",
-  "conflict",
-  "compaction",
-];
-
-/** Of the faults for clients, only these need no nodes. */
-const WITHOUT_NODES: readonly ApplicationFault[] = ["client-stop", "client-kill", "wall-jump"];
 
 export interface RunOutcome extends Omit<RunResult, "calls"> {
   /** Repeats this run, and lists exactly the faults that have struck. */
@@ -50,6 +25,8 @@ export interface RunOutcome extends Omit<RunResult, "calls"> {
   readonly story: Pick<Story, "events" | "counts" | "sentCalls" | "tally">;
   /** When each aimed fault has struck, from the start of the load. */
   readonly aimedAtMs: readonly number[];
+  /** The entries of the option `faults` under which a fault has struck. */
+  readonly struckNames: ReadonlySet<ApplicationFault>;
   readonly draws: readonly Draw[];
   readonly warnings: readonly string[];
   /** About the first real file that the run has written. */
@@ -73,15 +50,11 @@ export async function runApplication(
   replay: ApplicationRun,
   extras: RunExtras = {},
 ): Promise<RunOutcome> {
-  const { faults: names = APPLICATION_FAULTS, seconds = LOAD_SECONDS } = options;
-  const { seed, faults, nodes = options.nodes ?? 3 } = replay;
-  const aim = new Aim(replay, nodes > 0 ? options.faults : names.filter((name) => WITHOUT_NODES.includes(name)));
-  const random = new Random(seed, "faults");
-  const kinds = random
-    .some(names.filter((name) => !UNSCHEDULED.includes(name)))
-    .map((name) => KINDS[name] ?? (name as FaultKind));
-  const hasSchedule = nodes > 0 && (aim.hasSchedule || faults !== null);
-  const drawn = hasSchedule ? scheduleOf(seed, kinds, seconds, random.pick([250, 500, 1000])) : [];
+  const plan = planRun(replay, options);
+  const { seed, nodes, scheduledKinds: kinds } = plan;
+  const { faults } = replay;
+  const drawn =
+    hasSchedule(plan.mode) || (nodes > 0 && faults !== null) ? scheduleOf(seed, kinds, plan.seconds, plan.gapMs) : [];
   const numbers = drawn.map((_, index) => index + 1).filter((number) => faults?.includes(number) ?? true);
   const schedule = keepFaults(drawn, numbers);
   const drawnConfig = configOf(seed, { seconds: 1, nodes: 3, without: [], plant: "none" });
@@ -91,12 +64,12 @@ export async function runApplication(
     kinds,
     valueBytes: 0,
     wire: true,
-    ...(aim.hasShortHistory && { lowLimits: { ...drawnConfig.lowLimits, ...SHORT_HISTORY_LIMITS } }),
+    ...(plan.hasShortHistory && { lowLimits: { ...drawnConfig.lowLimits, ...SHORT_HISTORY_LIMITS } }),
   };
-  const plan = { scenario: "application", workloads: [], turn: seed };
+  const scenarioPlan = { scenario: "application", workloads: [], turn: seed };
   let application!: Application;
   const run = (scenarioRun: ScenarioRun): Promise<void> => {
-    application = new Application(scenarioRun, options, replay, aim);
+    application = new Application(scenarioRun, options, replay, plan);
     extras.recorder?.follow(application.story, application.lives.all);
     return Promise.race([
       application.run(),
@@ -106,23 +79,26 @@ export async function runApplication(
   const observers = extras.recorder === undefined ? [] : [extras.recorder];
   let fileWarning: string | null = null;
   const result = await withVirtualPlatform(
-    () => runScenario({ run }, { ...config, plan }, seed, schedule, observers),
+    () => runScenario({ run }, { ...config, plan: scenarioPlan }, seed, schedule, observers),
     (warning) => (fileWarning = warning),
   );
-  const { story, draws, lastInvariant, loadMs } = application;
+  const { story, draws, lastInvariant, ledger } = application;
   const { upgrade, deploys } = application.nodes;
   const lines = [...result.faultLines!.values(), ...(upgrade?.lines ?? []), ...(deploys?.lines ?? [])];
   const events = [...lines.map(eventOfFaultLine), ...story.events].sort((one, other) => one.atMs - other.atMs);
+  const struckKinds = [...result.faultLines!.keys()].map((index) => schedule[index]!.kind);
+  const scheduledNames = plan.names.filter((name) => struckKinds.some((kind) => kind === NAMES[name].scheduledAs));
   return {
     ...result,
     replay: {
       ...replay,
       faults: [...result.faultLines!.keys()].map((index) => numbers[index]!),
-      aimed: [...aim.struck.keys()],
-      loadMs,
+      aimed: ledger.struck.map(({ fault }) => fault),
+      loadMs: ledger.loadMs,
     },
     story: { events, counts: story.counts, sentCalls: story.sentCalls, tally: story.tally },
-    aimedAtMs: [...aim.struck.values()].map((atMs) => Math.ceil(atMs - application.loadBeganMs)),
+    aimedAtMs: ledger.struck.map(({ atMs }) => atMs),
+    struckNames: new Set([...scheduledNames, ...ledger.struck.flatMap(({ names }) => names)]),
     draws: draws.all,
     warnings: [...(deploys?.warnings ?? []), ...application.leaks.warnings],
     fileWarning,

@@ -10,7 +10,8 @@
  *
  * It repeats steps 2 to 4 until nothing changes, or its CPU time is used up.
  */
-import { AFTERMATH_MS } from "../faults/aim.ts";
+import { durationMsOf } from "../faults/kinds/table.ts";
+import { AFTERMATH_MS } from "../faults/ledger.ts";
 import { LEFT_OUT } from "../clients/call-steps.ts";
 import type { AimedFault, AnyOptions, ApplicationRun } from "../options.ts";
 import type { RunOutcome } from "../run/run.ts";
@@ -177,6 +178,6 @@ export function signatureOf(outcome: RunOutcome): string {
   return `${invariant} ${lastInvariant} ${invariant === "X1" ? witness.split(":")[0] : ""}`;
 }
 
-function endOf({ kind, ms }: AimedFault, atMs: number): number {
-  return atMs + AFTERMATH_MS + (kind === "wrong-clock" || kind === "clock-offset" || kind === "time-jump" ? 0 : ms);
+function endOf(fault: AimedFault, atMs: number): number {
+  return atMs + AFTERMATH_MS + durationMsOf(fault);
 }

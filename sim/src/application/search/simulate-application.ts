@@ -1,6 +1,6 @@
 import { argument, QuorateError } from "@quorate/base";
 import type { Repro } from "../../report/repro.ts";
-import { Aim } from "../faults/aim.ts";
+import { hasSchedule, planRun } from "../faults/plan.ts";
 import { CallTally } from "../story/call-tally.ts";
 import { loadModule } from "../run/deploys.ts";
 import { type AnyOptions, APPLICATION_FAULTS, type ApplicationResult, type ApplicationRun } from "../options.ts";
@@ -171,7 +171,8 @@ async function searchUnderClusterFaults(options: AnyOptions, before: WholeResult
   let { simulatedSeconds } = before;
   for (let index = 0; index < before.runs; index++) {
     const run = { seed: seed + index, faults: null, calls: null, aimed: [] };
-    if (new Aim(run, options.faults).hasSchedule) continue;
+    const { mode } = planRun(run, options);
+    if (hasSchedule(mode) || mode === "scripted") continue;
     const scheduled = { ...run, hasSchedule: true };
     const outcome = await judgeSkippedInvariants(options, scheduled, await runApplication(options, scheduled));
     simulatedSeconds += outcome.simulatedMs / 1000;

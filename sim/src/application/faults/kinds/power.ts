@@ -1,0 +1,68 @@
+/** The faults that end a life, or hit the disk of a process. */
+import { showSeconds } from "../../story/story.ts";
+import { TAKEOVER_MS } from "../habits.ts";
+import type { Kinds } from "./kind.ts";
+import { drawDowntimeMs } from "./lengths.ts";
+
+export const POWER: Kinds<"crash" | "power-cut" | "blackout" | "slow-disk"> = {
+  crash: {
+    lasts: "briefly",
+    atClients: {
+      allowedBy: ["client-kill"],
+      chance: 0.12,
+      most: 12,
+      extendsLoad: true,
+      drawMs(random, { habits, earlier }) {
+        const hasStayedAway = earlier.some(({ ms }) => ms > TAKEOVER_MS);
+        return random.below(8) === 0 && !hasStayedAway ? habits.takeoverMs : drawDowntimeMs(random);
+      },
+      strike: ({ faults }, { ms }) => faults.kill(ms),
+    },
+    atProcesses: {
+      allowedBy: ["kill", "client-kill"],
+      family: "crash",
+      drawMs: (_random, usual) => usual.downtimeMs(),
+      strike: ({ faults }, { ms }) => faults.kill(ms),
+    },
+  },
+  "power-cut": {
+    lasts: "briefly",
+    atProcesses: {
+      allowedBy: ["power-loss"],
+      family: "crash",
+      drawMs: (_random, usual) => usual.downtimeMs(),
+      strike({ hosts, host, random, tell }, { ms }) {
+        const lost = hosts.cutPower([host], ms, random);
+        tell(`loses power${showLostWrites(lost)}`);
+      },
+    },
+  },
+  blackout: {
+    lasts: "briefly",
+    atProcesses: {
+      allowedBy: ["blackout"],
+      family: "crash",
+      drawMs: (_random, usual) => usual.downtimeMs(),
+      strike({ hosts, random, tell }, { ms }) {
+        const lost = hosts.cutPower(hosts.targets, ms, random);
+        tell(`and all other processes lose power${showLostWrites(lost)}`);
+      },
+    },
+  },
+  "slow-disk": {
+    lasts: "briefly",
+    atProcesses: {
+      allowedBy: ["disk-stall"],
+      family: "write",
+      drawMs: (_random, usual) => usual.delayMs(),
+      strike({ text, tell, delay }, { ms }) {
+        tell(`needs ${showSeconds(ms)} more to sync ${text}`);
+        delay(ms);
+      },
+    },
+  },
+};
+
+function showLostWrites(count: number): string {
+  return count === 0 ? "" : ` and ${count} unsynced ${count === 1 ? "write" : "writes"}`;
+}

@@ -1,0 +1,122 @@
+/** Decides what sort of run a seed is. A replay stores no plan, because its fields give the same one again. */
+import type { FaultKind } from "../../facts/fault.ts";
+import { Random } from "../../scenarios/random.ts";
+import {
+  type AimedFault,
+  type AnyOptions,
+  APPLICATION_FAULTS,
+  type ApplicationFault,
+  type ApplicationRun,
+} from "../options.ts";
+import type { Kind } from "./kinds/kind.ts";
+import { isAllowed, KINDS } from "./kinds/table.ts";
+import { NAMES } from "./names.ts";
+
+const LOAD_SECONDS = 4;
+
+/**
+ * - `aimed`: faults strike at the steps of the user's code.
+ * - `at-followers`: the same, while the clients stay at followers, which may lag.
+ * - `mixed`: aimed faults, and those of the cluster at random times.
+ * - `scheduled`: the clients meet only those of the cluster.
+ * - `scripted`: only the faults that the user's code causes.
+ */
+type Mode = "aimed" | "at-followers" | "mixed" | "scheduled" | "scripted";
+
+interface Theme {
+  readonly kinds: readonly Kind[];
+  /** Whether the run also has faults of the cluster at random times. */
+  readonly hasSchedule?: true;
+}
+
+const THEMES: readonly Theme[] = [
+  { kinds: ["lost-reply", "refusal", "crash", "short-pause", "overload", "short-disconnect"], hasSchedule: true },
+  { kinds: ["long-pause", "wrong-clock", "compaction", "slow-read"] },
+  { kinds: ["lost-reply", "late-request", "restart", "conflict", "lag", "clock-offset"] },
+  { kinds: ["crash", "short-pause", "late-effects", "pause-for-steps", "compaction", "clock-offset"] },
+  { kinds: ["lost-request", "refusal", "cut-off", "time-jump", "overload", "slow-read", "clock-offset"] },
+  { kinds: ["pause-for-rival", "long-pause", "short-pause", "conflict"] },
+  { kinds: ["disconnect", "crash", "compaction", "clock-offset"], hasSchedule: true },
+  { kinds: ["pause-for-rival", "pause-for-steps", "lost-reply", "crash", "lag", "slow-read", "short-disconnect"] },
+];
+
+export interface RunPlan {
+  readonly seed: number;
+  readonly mode: Mode;
+  readonly nodes: number;
+  /** The option `faults`. */
+  readonly names: readonly ApplicationFault[];
+  /** The kinds that are drawn at the steps of clients. */
+  readonly kinds: readonly Kind[];
+  /** The aimed faults of a replay; null if the run draws them. */
+  readonly replayed: readonly AimedFault[] | null;
+  /** The faults of the cluster and the mean time between them, if the mode has a schedule. */
+  readonly scheduledKinds: readonly FaultKind[];
+  readonly gapMs: number;
+  /** The option `seconds`. */
+  readonly seconds: number;
+  /** The length of the load, before drawn faults extend it. */
+  readonly loadMs: number;
+  /** Empty if the clients have the lifetimes and deadlines of production. */
+  readonly limits: { readonly sessionTtlMs?: number; readonly timeoutMs?: number };
+  /** A long fault outlasts this, and each lifetime that the user's code names. */
+  readonly lifetimeMs: number;
+  /** The delay between a client and the nodes. It widens races, and makes a busy loop cheaper. */
+  readonly latencyMs: number;
+  /** Whether nodes may restart, which needs frequent snapshots. */
+  readonly restartsNodes: boolean;
+  /** Whether the cluster soon forgets its past. */
+  readonly hasShortHistory: boolean;
+}
+
+export function planRun(run: ApplicationRun, options: Pick<AnyOptions, "faults" | "nodes" | "seconds">): RunPlan {
+  const { faults: names = APPLICATION_FAULTS, seconds = LOAD_SECONDS } = options;
+  const { seed, aimed = [], nodes = options.nodes ?? 3, loadMs = 1000 * seconds } = run;
+  const ofClients = nodes > 0 ? names : names.filter((name) => NAMES[name].needs === "nothing");
+  const theme = chooseTheme(seed, ofClients);
+  const mode = chooseMode(run, options.faults ? { ...theme, hasSchedule: true } : theme, names, nodes);
+  const kinds = theme.kinds.filter((kind) => run.keepsHistory !== true || kind !== "compaction");
+  const ofSchedule = new Random(seed, "faults");
+  const ofLifetimes = new Random(seed, "lifetimes");
+  const limits = { sessionTtlMs: ofLifetimes.pick([600, 800, 1_000]), timeoutMs: ofLifetimes.pick([500, 800, 1_500]) };
+  const themeNames = kinds.flatMap((kind) => KINDS[kind].atClients!.allowedBy);
+  return {
+    seed,
+    mode,
+    nodes,
+    names,
+    kinds,
+    replayed: aimed,
+    scheduledKinds: ofSchedule.some(names.flatMap((name) => NAMES[name].scheduledAs ?? [])),
+    gapMs: ofSchedule.pick([250, 500, 1000]),
+    seconds,
+    loadMs,
+    limits: themeNames.some((name) => NAMES[name].shortensLimits) ? limits : {},
+    lifetimeMs: limits.sessionTtlMs,
+    latencyMs: ofClients.includes("client-slow") ? ofLifetimes.pick([3, 8, 15]) : 0,
+    restartsNodes: hasSchedule(mode) || mode === "scripted" || kinds.includes("restart"),
+    hasShortHistory: kinds.includes("compaction"),
+  };
+}
+
+export function hasSchedule(mode: Mode): boolean {
+  return mode === "mixed" || mode === "scheduled";
+}
+
+/** The themes that have an allowed kind take turns. */
+function chooseTheme(seed: number, names: readonly ApplicationFault[]): Theme {
+  const themes = THEMES.map((theme) => ({
+    ...theme,
+    kinds: theme.kinds.filter((kind) => isAllowed(KINDS[kind].atClients, names)),
+  })).filter(({ kinds }) => kinds.length > 0);
+  return themes[seed % themes.length] ?? { kinds: [], hasSchedule: true };
+}
+
+function chooseMode(run: ApplicationRun, theme: Theme, names: readonly ApplicationFault[], nodes: number): Mode {
+  const { aimed = [] } = run;
+  if (names.length === 0) return "scripted";
+  if (nodes === 0) return "aimed";
+  if (run.hasSchedule ?? theme.hasSchedule)
+    return theme.kinds.length === 0 || aimed?.length === 0 ? "scheduled" : "mixed";
+  return theme.kinds.includes("lag") ? "at-followers" : "aimed";
+}
