@@ -12,10 +12,12 @@ import type {
 } from "./application/options.ts";
 import { withHiddenTrace, withStatesAsD5 } from "./application/search/report.ts";
 import { checkOptions, simulateApplication } from "./application/search/simulate-application.ts";
+import { trackStatements } from "./application/platform/real-databases.ts";
 import { keepTraps } from "./world/traps.ts";
 
 // Libraries store `Date.now` or `Math.random` when they are loaded, which is before any run.
 keepTraps();
+trackStatements();
 
 /**
  * Runs your clients and machines on real nodes in virtual time, under faults. Clients and invariants get what

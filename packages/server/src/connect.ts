@@ -17,7 +17,7 @@ import { createExpiryDial } from "./security/expiry-dial.ts";
 import { readClientTls } from "./security/tls-folder.ts";
 import { type CreateConnection, findSimulation } from "./simulation.ts";
 
-export { refuseNodeInSimulation } from "./simulation.ts";
+export { findSimulation, refuseNodeInSimulation, type Simulation } from "./simulation.ts";
 
 /**
  * Returns a client of a cluster. The client connects when you first use it. From then on, it keeps

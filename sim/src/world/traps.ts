@@ -43,6 +43,8 @@ const TIMER_FUNCTIONS = [
   "clearInterval",
   "clearImmediate",
 ];
+/** These cannot make two runs differ, so they stay real where they have no stand-in. */
+const HARMLESS = /clear|^process\.(?:exit|abort|kill)$|^os\./u;
 const RANDOM_FUNCTIONS = ["getRandomValues", "randomUUID"];
 
 /** Returns the forbidden functions. Those that this platform lacks have no target. */
@@ -80,7 +82,7 @@ function listForbidden(): readonly Forbidden[] {
  */
 export function setTraps(find: FindStandIn = () => undefined): () => void {
   if (findStandIn !== null) return () => undefined;
-  const restores = installTraps();
+  const restores = installTraps(listForbidden());
   const restoreDate = trapDate(find);
   findStandIn = find;
   return () => {
@@ -93,7 +95,12 @@ export function setTraps(find: FindStandIn = () => undefined): () => void {
 
 /** Installs the traps for good, except that of the `Date` constructor. Between runs they call the original functions. */
 export function keepTraps(): void {
-  installTraps();
+  // A run does not trap these again, so a test's mock of one stays in force.
+  installTraps([
+    ...listForbidden(),
+    { target: globals["process"], object: "process", names: ["exit", "abort", "kill"] },
+    { target: findBuiltinModule("node:os"), object: "os", names: ["hostname"] },
+  ]);
 }
 
 /**
@@ -126,8 +133,8 @@ function trapDate(find: FindStandIn): () => void {
 }
 
 /** Traps each function that is not a trap yet. Returns the functions that restore them. */
-function installTraps(): (() => void)[] {
-  const restores = listForbidden().flatMap(({ target, object, names }) =>
+function installTraps(functions: readonly Forbidden[]): (() => void)[] {
+  const restores = functions.flatMap(({ target, object, names }) =>
     target === undefined
       ? []
       : names.flatMap((name) => setTrap(target, name, object === "" ? name : `${object}.${name}`)),
@@ -164,8 +171,7 @@ function setTrap(target: Target, name: string, displayName: string): (() => void
 function createTrap(original: PlatformFunction, name: string): object {
   const find = (): PlatformFunction => {
     if (findStandIn === null) return original;
-    // Stopping a real timer cannot change a run.
-    const standIn = findStandIn(name, original) ?? (name.includes("clear") ? original : undefined);
+    const standIn = findStandIn(name, original) ?? (HARMLESS.test(name) ? original : undefined);
     if (standIn !== undefined) return standIn;
     throw new Error(`${name} was called inside a simulated run: use the clock or the seed that was handed in`);
   };

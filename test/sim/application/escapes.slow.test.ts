@@ -229,3 +229,15 @@ test("a loop that takes no time is a failure with its line", async () => {
     assert.match(failure.witness, new RegExp(`^a client is in a loop that takes no time at ${OWN_LINE}`, "u"));
   }
 });
+
+test("a fake of fetch is called, but cannot pass a request on to a real server", async (t) => {
+  const server = net.createServer(() => assert.fail("a connection has arrived")).listen(0, "127.0.0.1");
+  t.after(() => server.close());
+  await once(server, "listening");
+  const real = fetch;
+  t.mock.method(globalThis, "fetch", async (url) => (url === "/pay" ? Response.json("paid") : real(url)));
+  const faked = await runAlone(async () => assert.equal(await (await fetch("/pay")).json(), "paid"));
+  assert.equal(faked.failure, null, faked.failure?.text);
+  const passed = await runAlone(() => fetch(`http://127.0.0.1:${server.address().port}`));
+  assert.equal(passed.failure?.invariant, "X1");
+});

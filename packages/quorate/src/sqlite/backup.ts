@@ -10,7 +10,9 @@ import { mkdtemp, open, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { Worker } from "node:worker_threads";
 import { QuorateError, reasonOf } from "@quorate/base";
+import { findSimulation } from "@quorate/server/connect";
 import { removeSeal, syncFolderOf } from "./seal.ts";
+import { placeDatabase, writeInRun } from "./simulated.ts";
 
 const COMPACT = `
   const { source, target } = process.getBuiltinModule("node:worker_threads").workerData;
@@ -22,8 +24,11 @@ const COMPACT = `
   }`;
 
 export async function writeBackup(save: () => Iterable<Uint8Array>, name: string): Promise<void> {
-  const path = resolve(name);
+  const simulation = findSimulation();
+  const path = simulation === undefined ? resolve(name) : placeDatabase(simulation, name);
   requireUnused(path);
+  // A run has no threads, so its copy is not compacted.
+  if (simulation !== undefined) return writeInRun(path, save());
   let folder: string | null = null;
   try {
     folder = await mkdtemp(`${path}.partial-`);

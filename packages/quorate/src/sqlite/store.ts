@@ -9,12 +9,14 @@ import { writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { argument, QuorateError, reasonOf, warn } from "@quorate/base";
 import { type LogEntry, STORE_VERSIONS, type StoreVersions, type Suspicion } from "@quorate/sdk";
+import { findSimulation } from "@quorate/server/connect";
 import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "./command.ts";
 import { DIGEST_VERSION } from "./digest.ts";
 import { type Connection, requireDriver, RESULT } from "./driver.ts";
 import { DatabaseFile } from "./file.ts";
 import { copyDatabase, makeScratchFolder } from "./scratch-copy.ts";
 import { removeSeal, sealPathOf, syncFolderOf } from "./seal.ts";
+import { placeDatabase, writeInRun } from "./simulated.ts";
 import { SlowCommands } from "./slow-commands.ts";
 import { narrow, prepareOne, toArguments } from "./statements.ts";
 import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "./types.ts";
@@ -115,7 +117,9 @@ export class FileKeeper {
   }
 
   #open(): string {
-    const name = this.#name;
+    const simulation = findSimulation();
+    const name = simulation === undefined ? this.#name : placeDatabase(simulation, this.#name);
+    simulation?.atEnd(() => this.#abandon());
     const path = existsSync(name) ? realpathSync(name) : join(realpathSync(dirname(name)), basename(name));
     if (openPaths.has(path)) throw new Error(`${path} is locked. Close the other replica of this process that uses it`);
     const file = new DatabaseFile(path, this.#slow);
@@ -142,6 +146,13 @@ export class FileKeeper {
       if (this.#scratchFolder !== null) rmSync(this.#scratchFolder, { recursive: true, force: true });
       this.#scratchFolder = null;
     }
+  }
+
+  /** Frees the file without a seal. */
+  #abandon(): void {
+    this.#file?.close();
+    this.#file = null;
+    openPaths.delete(this.#path);
   }
 
   #closeFile(): void {
@@ -196,7 +207,8 @@ export class FileKeeper {
     const file = this.#opened;
     const incoming = `${this.#path}.incoming`;
     try {
-      await writeFile(incoming, stream, { flush: true });
+      if (findSimulation() === undefined) await writeFile(incoming, stream, { flush: true });
+      else await writeInRun(incoming, stream);
     } catch (error) {
       rmSync(incoming, { force: true });
       throw error;

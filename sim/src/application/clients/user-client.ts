@@ -10,6 +10,8 @@ import type { LoadTools } from "../options.ts";
 import { mayGoOn } from "../platform/busy-loops.ts";
 import { findCallSite } from "../platform/call-site.ts";
 import { Connections } from "./connections.ts";
+import type { Identity } from "../platform/context.ts";
+import { isHalted } from "../platform/death.ts";
 import { enterPlatform } from "../platform/platform.ts";
 import type { ClientStage } from "./stage.ts";
 import { type StepCounter, Steps } from "./steps.ts";
@@ -64,7 +66,7 @@ export class UserClient {
   readonly #connections: Connections | null;
   readonly #load = new AbortController();
 
-  constructor(stage: ClientStage, name: string, number: number, counter: StepCounter | null) {
+  constructor(stage: ClientStage, name: string, number: number, counter: StepCounter | null, identity?: Identity) {
     const { cluster, plan, run } = stage;
     const { sessionTtlMs, ...limits } = counter === null ? {} : plan.limits;
     const onWarning = (message: string): void => void stage.story.add("note", name, `warns: ${message.slice(0, 200)}`);
@@ -98,6 +100,7 @@ export class UserClient {
       fail: (witness) => run.fail("X1", witness),
       isAlive: () => machine.process.isAlive,
       time: cluster.world.time,
+      ...(identity && { identity }),
       ...(connections && { connect: (create, given) => connections.open(create, given) }),
     });
     machine.process.within = this.#enter;
@@ -124,6 +127,8 @@ export class UserClient {
     try {
       return await this.#enter(async () => main(this.#createTools()));
     } catch (error) {
+      // A dead process is stopped by an exception, and never returns.
+      if (!this.machine.process.isAlive) return new Promise(() => undefined);
       const isAbort = signal.aborted && [error, (error as Error | null)?.cause].includes(signal.reason);
       if (isAbort && this.steps !== null) return undefined;
       throw error;
@@ -151,7 +156,9 @@ export class UserClient {
           story.beginRound(this.name);
           return mayGoOn("isLoaded") && this.#stage.isLoaded();
         },
-        violated: (witness) => run.fail("U1", witness),
+        violated: (witness) => {
+          if (!isHalted()) run.fail("U1", witness);
+        },
         hit: (condition) => story.count(condition),
         note: (text) => void (story.add("note", this.name, String(text), findCallSite().line).isOfUser = true),
         faults: scriptedFaults(this.#stage, this.machine),

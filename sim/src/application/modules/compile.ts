@@ -8,6 +8,7 @@ import { pathToFileURL } from "node:url";
 import vm from "node:vm";
 import { reasonOf } from "@quorate/base";
 import type { findEsbuild } from "@quorate/server/find-esbuild";
+import type { DeathGuard } from "../platform/death.ts";
 import { realProcess } from "../platform/real-process.ts";
 import { nameCompiledFile } from "../platform/source-maps.ts";
 import type { OwnGlobals } from "./own-globals.ts";
@@ -19,6 +20,7 @@ export type Getter = () => unknown;
 /** What compiled code gets from its life. */
 export interface Loader {
   readonly globals: OwnGlobals;
+  readonly guard: DeathGuard;
   readonly meta: object | null;
   readonly import: (specifier: unknown) => Promise<unknown>;
 }

@@ -57,6 +57,21 @@ function createOwnProcess(): object {
     };
   }
   own["env"] = { ...process.env };
+  let isExiting = false;
+  own["exitCode"] = undefined;
+  own["exit"] = (code: unknown = own["exitCode"]): never => {
+    own["exitCode"] = code;
+    if (!isExiting) {
+      isExiting = true;
+      events.emit("exit", code ?? 0);
+    }
+    return process.exit(own["exitCode"] as number | undefined);
+  };
+  own["kill"] = (pid: number, signal: string = "SIGTERM"): true => {
+    if (pid !== process.pid || events.listenerCount(signal) === 0) return process.kill(pid, signal);
+    setImmediate(() => events.emit(signal, signal));
+    return true;
+  };
   return ownProcess;
 }
 

@@ -1,5 +1,7 @@
 /** Finds where a file uses what it does not declare: global variables, imports, `import()` and `import.meta`. */
-import type { AnyNode, Class, Function as FunctionNode, Identifier, Program } from "acorn";
+import type { AnyNode, CallExpression, Class, Function as FunctionNode, Identifier, Program } from "acorn";
+
+const DEFERRING = new Set(["then", "catch", "finally", "nextTick", "queueMicrotask"]);
 
 /** `probe` is the operand of `typeof` or `delete`, which need not exist. `construct` begins the operand of `new`. */
 type Usage = "read" | "construct" | "probe" | "write";
@@ -16,6 +18,8 @@ export interface References {
   readonly free: readonly Reference[];
   /** Each `import()` and `import.meta`. */
   readonly ofLoader: readonly AnyNode[];
+  /** Where code goes on after an exception or a wait: each `try`, `await`, `for await`, and call that defers a function. */
+  readonly resumptions: readonly AnyNode[];
   /** The top-level variables, each with the position of a declaration. */
   readonly declared: readonly Identifier[];
   /** The top-level variables that are assigned after their declaration. */
@@ -56,8 +60,8 @@ export function findReferences(program: Program): References {
       free.push({ node, usage, isShorthand: walk.shorthands.has(node.start), isStrict: scope.isStrict });
     else if (owner === top && usage === "write") reassigned.add(node.name);
   }
-  const { ofLoader, declared, hasTopLevelAwait } = walk;
-  return { free, ofLoader, declared, reassigned, hasTopLevelAwait };
+  const { ofLoader, resumptions, declared, hasTopLevelAwait } = walk;
+  return { free, ofLoader, resumptions, declared, reassigned, hasTopLevelAwait };
 }
 
 function saysStrict(body: AnyNode): boolean {
@@ -65,10 +69,24 @@ function saysStrict(body: AnyNode): boolean {
   return body.body.some((each) => each.type === "ExpressionStatement" && each.directive === "use strict");
 }
 
+function isResumption(node: AnyNode): boolean {
+  if (node.type === "ForOfStatement") return node.await;
+  if (node.type !== "CallExpression") return node.type === "TryStatement" || node.type === "AwaitExpression";
+  return countCallbacks(node) > 0;
+}
+
+/** Returns how many of its first arguments a call defers, judged by the name of the function. */
+export function countCallbacks(node: CallExpression): number {
+  const called = node.callee.type === "MemberExpression" && !node.callee.computed ? node.callee.property : node.callee;
+  if (called.type !== "Identifier" || !DEFERRING.has(called.name)) return 0;
+  return called.name === "then" ? 2 : 1;
+}
+
 class Walk {
   readonly uses: { readonly node: Identifier; readonly usage: Usage; readonly scope: Scope }[] = [];
   readonly shorthands = new Set<number>();
   readonly ofLoader: AnyNode[] = [];
+  readonly resumptions: AnyNode[] = [];
   readonly declared: Identifier[] = [];
   hasTopLevelAwait = false;
   readonly #top: Scope;
@@ -80,6 +98,7 @@ class Walk {
   /** @param role - what happens to an identifier in this place: a usage, or its declaration in that scope. */
   visit(node: AnyNode | null | undefined, scope: Scope, role: Usage | Scope = "read"): void {
     if (node === null || node === undefined) return;
+    if (isResumption(node)) this.resumptions.push(node);
     switch (node.type) {
       case "Identifier":
         if (role === this.#top) this.declared.push(node);

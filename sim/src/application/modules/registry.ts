@@ -11,6 +11,7 @@
 import { isBuiltin } from "node:module";
 import { dirname, isAbsolute } from "node:path";
 import { pathToFileURL } from "node:url";
+import { DeathGuard } from "../platform/death.ts";
 import { CommonJs } from "./commonjs.ts";
 import type { EsFile, Getter, Loader, SourceFile } from "./compile.ts";
 import type { Imported } from "./declarations.ts";
@@ -39,6 +40,7 @@ interface EsInstance {
 export class Registry {
   readonly #sources: Sources;
   readonly #globals = new OwnGlobals((name) => (isBuiltin(name) ? this.#require(name, process.execPath) : undefined));
+  readonly #guard = new DeathGuard();
   readonly #commonJs: CommonJs;
   readonly #instances = new Map<EsFile, EsInstance>();
   readonly #namespaces = new Map<EsFile, Exports>();
@@ -197,6 +199,7 @@ export class Registry {
     };
     return {
       globals: this.#globals,
+      guard: this.#guard,
       meta: format === "module" ? { url, filename: path, dirname: dirname(path), main: false, resolve } : null,
       import: async (specifier) => this.import(this.#sources.find(String(specifier), path, "import"), hasNodeInterop),
     };

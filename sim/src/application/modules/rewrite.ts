@@ -4,17 +4,19 @@
  * - An imported variable becomes a call of the exporter's getter. So bindings are live, and cycles behave as in Node.
  * - A built-in global such as `Math` becomes a variable of the wrapper, which is refreshed if the life replaces it.
  * - Any other global becomes a call of a getter that prefers the life's own value.
+ * - Wherever code goes on after an exception or a wait, a guard halts it if its process is dead.
  * - CommonJS is then wrapped as Node wraps it. An ES module becomes a generator, whose first step hands out the getters
  *   of its exports, and whose second step runs it.
  */
-import { parse } from "acorn";
+import { type AnyNode, parse } from "acorn";
 import { Declarations, type Links } from "./declarations.ts";
 import { applyEdits, type Edit, type EditedCode } from "./edits.ts";
 import { BUILT_IN_GLOBALS } from "./own-globals.ts";
-import { findReferences, type Reference } from "./references.ts";
+import { countCallbacks, findReferences, type Reference } from "./references.ts";
 
 const LOADER = "$quorateLoader";
 const GLOBALS = `${LOADER}.globals`;
+const GUARD = `${LOADER}.guard`;
 const UNTOUCHED = ["arguments", "eval", "undefined", "NaN", "Infinity"];
 /** A hybrid is an ES module that may use `require`, as TypeScript does that is compiled to CommonJS. */
 const PARAMETERS = {
@@ -34,7 +36,7 @@ export interface ModuleShape extends Links {
 export function rewrite(text: string, dialect: Dialect): EditedCode & { readonly shape: ModuleShape } {
   const sourceType = dialect === "commonjs" ? "commonjs" : "module";
   const program = parse(text, { ecmaVersion: "latest", sourceType, preserveParens: true });
-  const { free, ofLoader, declared, reassigned, hasTopLevelAwait } = findReferences(program);
+  const { free, ofLoader, resumptions, declared, reassigned, hasTopLevelAwait } = findReferences(program);
   const { edits, specifiers, imports, exports, stars } = new Declarations(program, declared);
   const shape = { specifiers, imports, exports, stars, reassigned, hasTopLevelAwait };
   const given = new Set([...UNTOUCHED, ...PARAMETERS[dialect]]);
@@ -57,8 +59,30 @@ export function rewrite(text: string, dialect: Dialect): EditedCode & { readonly
   const head =
     dialect === "commonjs" ? "return function (exports, require, module, __filename, __dirname) {" : headOf(shape);
   const start = `(function (${[LOADER, ...PARAMETERS[dialect]].join()}) { ${declareGlobals([...globals])} ${head}`;
-  const { code, shifts } = applyEdits(text, [{ start: 0, end: 0, text: start }, ...edits]);
+  const { code, shifts } = applyEdits(text, [{ start: 0, end: 0, text: start }, ...listGuards(resumptions), ...edits]);
   return { code: `${code}\n} })`, shifts, shape };
+}
+
+/** `nodes` has the outer ones first. Where edits meet, inner guards close first, and outer ones open first. */
+function listGuards(nodes: readonly AnyNode[]): Edit[] {
+  const openings: Edit[] = [];
+  const closings: Edit[] = [];
+  const surround = ({ start, end }: AnyNode, before: string, after: string): void => {
+    openings.push({ start, end: start, text: before });
+    closings.push({ start: end, end, text: after });
+  };
+  // A library may evaluate the text of a function elsewhere.
+  const check = `{ if (typeof ${LOADER} === "object") ${GUARD}.pass();`;
+  for (const node of nodes) {
+    if (node.type === "TryStatement") {
+      for (const block of [node.handler?.body, node.finalizer]) if (block) surround(block, check, "}");
+    } else if (node.type === "CallExpression") {
+      for (const each of node.arguments.slice(0, countCallbacks(node)))
+        if (each.type !== "SpreadElement") surround(each, `${GUARD}.wrap(`, ")");
+    } else if (node.type === "ForOfStatement") surround(node.body, check, "}");
+    else surround(node, `${GUARD}.pass(`, ")");
+  }
+  return [...closings.reverse(), ...openings];
 }
 
 function replace({ node: { start, end, name }, isShorthand }: Reference, text: string): Edit {

@@ -5,6 +5,16 @@ import type { Simulation } from "@quorate/server/portable";
 import type { RunningTime } from "../../world/running-time.ts";
 import type { PlatformFunction } from "../../world/traps.ts";
 import { findCallSite, findDistantCallSite } from "./call-site.ts";
+import type { PrivateFiles } from "./private-files.ts";
+
+export interface Identity {
+  /** Counts from 1. Like the host name, it is the same in all lives. */
+  readonly host: number;
+  readonly hostname: string;
+  readonly pid: number;
+  /** Ends the life. */
+  readonly exit: (code: number) => void;
+}
 
 /** What the code of one simulated process gets in place of the platform. */
 export interface VirtualPlatform {
@@ -12,6 +22,8 @@ export interface VirtualPlatform {
   readonly random: () => number;
   readonly fail: (witness: string) => void;
   readonly isAlive: () => boolean;
+  /** Absent in `begin` and the invariants. */
+  readonly identity?: Identity;
   /** Without it, each real wait fails the run. */
   readonly time?: Pick<RunningTime, "hold" | "endTask" | "nowMs">;
   /** Without it, `connect()` fails the run. */
@@ -20,6 +32,9 @@ export interface VirtualPlatform {
 
 export interface RunScope {
   isOver: boolean;
+  /** Whether an exception has stopped a dead process. */
+  hasHalted: boolean;
+  readonly files: PrivateFiles;
   /** They run when the run ends. */
   readonly cleanups: Set<() => void>;
   /** Gets the warning about the first write to a real file, and is null afterwards. */

@@ -24,8 +24,12 @@ import {
   USE_A_FAKE,
   type VirtualPlatform,
 } from "./context.ts";
+import { isHalted } from "./death.ts";
+import { identityStandIns, realExitPatch, replacePid } from "./identity.ts";
 import { applyPatches } from "./patches.ts";
-import { listIoPatches } from "./real-io.ts";
+import { PrivateFiles } from "./private-files.ts";
+import { isRealFetch, listIoPatches } from "./real-io.ts";
+import { realTimers } from "./real-process.ts";
 import { holdDuringImports, listWaitPatches } from "./real-waits.ts";
 import { resourceHook } from "./resources.ts";
 import { strayErrorPatch } from "./stray-errors.ts";
@@ -36,6 +40,11 @@ const simulation: Simulation = {
     findProcess()?.connect?.(create, options) ??
     refuse("calls connect()", "Only the processes of a simulation with nodes can connect"),
   refuse,
+  placeFile(name, suffixes) {
+    const { run, process } = findContext() ?? refuse(`opens ${name} after its end`, "Await that work within the run");
+    return outsideOfRun(() => run.files.place(name, suffixes, process?.identity));
+  },
+  atEnd: (cleanUp) => void findContext()?.run.cleanups.add(cleanUp),
 };
 
 let lastTurn: Promise<unknown> = Promise.resolve();
@@ -44,15 +53,24 @@ export function withVirtualPlatform<T>(work: () => Promise<T>, warnOfFile: RunSc
   if (findContext() !== undefined)
     throw new QuorateError("BAD_OPTION", "not-applied", "simulate cannot be called within a simulated run.");
   const turn = lastTurn.then(async () => {
-    const run: RunScope = { isOver: false, cleanups: new Set(), warnOfFile };
+    const run: RunScope = {
+      isOver: false,
+      hasHalted: false,
+      files: new PrivateFiles(),
+      cleanups: new Set(),
+      warnOfFile,
+    };
     const restorePlatform = replacePlatform();
     try {
-      return await contexts.run({ run, standIns: {} }, work);
+      return await contexts.run({ run, standIns: identityStandIns(undefined) }, work);
     } finally {
+      // Node reports the rejections of a halt at the end of the task. They must not reach the test runner.
+      if (run.hasHalted) await new Promise((resolve) => realTimers.setImmediate(resolve));
       run.isOver = true;
       for (const cleanUp of run.cleanups) cleanUp();
       run.cleanups.clear();
       restorePlatform();
+      run.files.remove();
     }
   });
   // The caller gets the error.
@@ -64,7 +82,8 @@ function replacePlatform(): () => void {
   // This stays after the run, because code that the run has left behind may still call `connect()`.
   registerSimulator(() => contexts.getStore() && simulation);
   const undos = [
-    applyPatches([...listIoPatches(), ...listWaitPatches(), strayErrorPatch]),
+    applyPatches([...listIoPatches(), ...listWaitPatches(), strayErrorPatch, realExitPatch]),
+    replacePid(),
     setTraps(findStandIn),
     holdDuringImports(),
     () => resourceHook.disable(),
@@ -78,6 +97,8 @@ function replacePlatform(): () => void {
 function findStandIn(name: string, original: PlatformFunction): PlatformFunction | undefined {
   const context = findContext();
   if (context === undefined) return original;
+  // If a fake passes a request on, the real function or its socket is refused.
+  if (name === "fetch" && context.process !== undefined && !isRealFetch(original)) return original;
   // Loaders and the transports of loggers wait for real threads. To look at the stack of each timer would be too slow.
   const mayBeTooling = name === "setImmediate" || (name === "setTimeout" && context.releaseImport !== undefined);
   if (mayBeTooling && findCallSite().isTooling) return (...values) => outsideOfRun(() => original(...values));
@@ -106,13 +127,20 @@ export function enterPlatform(platform: VirtualPlatform): <T>(run: () => T) => T
     ...virtualTimers(clock.after),
     ...virtualClocks(clock),
     ...seededSources(random),
+    ...identityStandIns(platform.identity),
     fetch: () => refuse("calls fetch", USE_A_FAKE),
   };
   const context = { run: contexts.getStore()!.run, standIns, process };
   return (run) => {
     // Only at the end of a task have all ticks run, and does Node look for unhandled rejections.
     time?.endTask();
-    return contexts.run(context, run);
+    try {
+      return contexts.run(context, run);
+    } catch (error) {
+      if (!isHalted(process)) throw error;
+      // Only the steps of a process throw synchronously, and they have no result.
+      return undefined as never;
+    }
   };
 }
 

@@ -19,6 +19,7 @@ import { Worker } from "node:worker_threads";
 import { findDistantCallSite } from "./call-site.ts";
 import { describeEscape, outsideOfRun, refuse, reportEscape, USE_A_FAKE } from "./context.ts";
 import type { Method, Patch, PatchedCall } from "./patches.ts";
+import { listDatabaseGuards, noteWrite } from "./real-databases.ts";
 import { realProcess } from "./real-process.ts";
 import { holdTime } from "./real-waits.ts";
 
@@ -38,7 +39,7 @@ const CONSOLE_METHODS = "debug dir error info log table trace warn".split(" ");
 let lastingGuards: readonly Patch[] | undefined;
 
 export function listIoPatches(): readonly Patch[] {
-  lastingGuards ??= [...listNetworkGuards(), ...listProcessGuards(), ...listFileGuards()];
+  lastingGuards ??= [...listNetworkGuards(), ...listProcessGuards(), ...listFileGuards(), ...listDatabaseGuards()];
   return [
     // These come first, so that they keep the unguarded `write` of a socket.
     { target: process.stdout, names: ["write"], handle: writeOutput },
@@ -54,6 +55,12 @@ export function listIoPatches(): readonly Patch[] {
   ];
 }
 
+/** Only in Node do the guards of sockets stand behind a wrapper of `fetch`. Elsewhere, each function counts as real. */
+export function isRealFetch(fetch: object): boolean {
+  if ("bun" in realProcess.versions || "deno" in realProcess.versions) return true;
+  return Function.prototype.toString.call(fetch).includes("internal/deps/undici");
+}
+
 function listNetworkGuards(): Patch[] {
   const handle = (): never => refuse(USES_NETWORK, USE_A_FAKE);
   const dns = findBinding("cares_wrap");
@@ -62,7 +69,7 @@ function listNetworkGuards(): Patch[] {
   const { session, stream } = findHttp2Prototypes();
   return [
     { target: net.Socket.prototype, names: ["connect"], handle },
-    { target: net.Socket.prototype, names: ["write", "end"], handle: dropWrite("writes to a real socket or pipe") },
+    { target: net.Socket.prototype, names: ["write", "end"], handle: writeToSocket },
     { target: net.Server.prototype, names: ["listen"], handle },
     { target: dgram.Socket.prototype, names: ["bind", "connect", "send"], handle },
     { target: http.Agent.prototype, names: ["addRequest"], handle },
@@ -71,6 +78,12 @@ function listNetworkGuards(): Patch[] {
     { target: dns, names: ["getaddrinfo", "getnameinfo"], handle },
     { target: resolver, names: queries, handle },
   ];
+}
+
+/** A fake may extend `Socket`, but has no handle of the operating system. */
+function writeToSocket(call: PatchedCall): unknown {
+  const { _handle, connecting } = call.self as { readonly _handle: unknown; readonly connecting: boolean };
+  return _handle || connecting ? dropWrite("writes to a real socket or pipe")(call) : call.proceed();
 }
 
 function listProcessGuards(): Patch[] {
@@ -108,6 +121,8 @@ function listFileGuards(): Patch[] {
 
 function writeWithWarning({ context: { run }, proceed }: PatchedCall, file: unknown): unknown {
   const { warnOfFile } = run;
+  if (run.files.has(pathOf(file) ?? "")) return proceed();
+  if (typeof file === "string") noteWrite(file);
   if (warnOfFile !== null && !findDistantCallSite().isTooling) {
     const warning = describeEscape(`writes to the real file ${nameFile(file)}`, FILES_OUTLAST_RUNS);
     run.warnOfFile = null;
@@ -116,11 +131,16 @@ function writeWithWarning({ context: { run }, proceed }: PatchedCall, file: unkn
   return proceed();
 }
 
-/** Only Linux tells the path of a file descriptor. */
 function nameFile(file: unknown): string {
-  if (typeof file !== "number") return `"${String(file)}"`;
+  const path = pathOf(file);
+  return path === null ? `with the descriptor ${String(file)}` : `"${path}"`;
+}
+
+/** Only Linux tells the path of a file descriptor. */
+function pathOf(file: unknown): string | null {
+  if (typeof file !== "number") return String(file);
   const link = `/proc/self/fd/${file}`;
-  return fs.existsSync(link) ? `"${fs.readlinkSync(link)}"` : `with the descriptor ${file}`;
+  return fs.existsSync(link) ? fs.readlinkSync(link) : null;
 }
 
 function refuseIf(what: string, applies: (values: readonly unknown[]) => boolean = () => true): Patch["handle"] {

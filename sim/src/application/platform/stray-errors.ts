@@ -28,7 +28,7 @@ export const strayErrorPatch: Patch = {
     const origin = origins.get(error as object);
     const text =
       origin === undefined ? withoutOwnFrames(describeError(error)) : `${origin} failed with ${String(error)}`;
-    // The code of a killed process runs on up to its next wait.
+    // A dead process is stopped by an exception.
     if (process.isAlive()) process.fail(`${what} would end the process: ${text}`);
     return true;
   },

@@ -1,8 +1,8 @@
 /**
  * The machine of one process: its `net` and its `disk`, and the steps that they add to the process's code.
  *
- * A fault may strike in the middle of synchronous code, which cannot be stopped. So that code runs on to its next wait,
- * without effect if its process is dead, and with its sends held back if it is paused.
+ * A fault may strike in the middle of synchronous code. A send halts that code if its process is dead. A paused process
+ * runs on to its next wait, with its sends held back.
  *
  * Invariants:
  * - A message reaches only the life that exists when it arrives.
@@ -11,6 +11,7 @@
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import type { AimedFault, ProcessTools } from "../options.ts";
 import { findCallSite } from "../platform/call-site.ts";
+import { haltIfDead } from "../platform/death.ts";
 import type { ClientStage } from "../clients/stage.ts";
 import type { StepCounter } from "../clients/steps.ts";
 import { COUNTED_OF_HOSTS } from "../story/story.ts";
@@ -105,6 +106,7 @@ export class Host {
     const fault = this.#take(life, step, `before it sends ${topic} to ${to}`);
     this.#inTurn(life, () => this.#transmit({ from: this.name, to, topic, value }, step, fault), life.sends);
     this.#take(life, this.#stepOf(life, `sent ${topic}`, "sent", to), `right after it sends ${topic} to ${to}`);
+    haltIfDead();
   }
 
   #transmit(message: Message, step: HostStep, fault: AimedFault | undefined): void {
@@ -178,7 +180,10 @@ export class Host {
       story.count(COUNTED_OF_HOSTS.messagesReceived);
       story.traffic?.received(message);
       const result = life.listener!(copy(message.value), from);
-      if (result instanceof Promise) run.spawn(result);
+      const failIfAlive = (error: unknown): void => {
+        if (life.machine.process.isAlive) throw error;
+      };
+      if (result instanceof Promise) run.spawn(result.catch(failIfAlive));
     });
   }
 

@@ -2,6 +2,8 @@
 import type { HostAim } from "../faults/host-aim.ts";
 import { drawDowntimeMs } from "../faults/kinds/lengths.ts";
 import type { AnyOptions } from "../options.ts";
+import { findCallSite } from "../platform/call-site.ts";
+import { PID_BASE } from "../platform/identity.ts";
 import { Hosts } from "../processes/hosts.ts";
 import { StepCounter } from "../clients/steps.ts";
 import { COUNTED } from "../story/story.ts";
@@ -9,6 +11,7 @@ import type { ClientStage } from "../clients/stage.ts";
 import { UserClient } from "../clients/user-client.ts";
 
 const RESTART_MS = 1;
+const RESTART_AFTER_EXIT_MS = 1_000;
 
 /** One entry of `clients` or `processes`. */
 interface Program {
@@ -62,11 +65,30 @@ export class Lives {
     return `${stuck.name} has not returned after isLoaded() became false${hint}`;
   }
 
+  /** As under a supervisor, only a process that has failed starts again. */
+  #exit(life: UserClient, code: number): void {
+    const { cluster, story } = this.#stage;
+    const { machine } = life;
+    if (!machine.process.isAlive) return;
+    story.add("note", life.name, `exits with the code ${code}`, findCallSite().line).isNotable = true;
+    story.count(`exits with the code ${code}`);
+    if (code !== 0) machine.replace!(RESTART_AFTER_EXIT_MS);
+    if (!machine.process.isAlive) return;
+    machine.process.end();
+    cluster.observer.processDied(machine.address);
+    this.running.delete(life);
+  }
+
   /** Returns the function that starts it. */
   #createLife(program: Program, number: number): () => void {
     const { cluster, story, run } = this.#stage;
     const isClient = program.name === null;
-    const life = new UserClient(this.#stage, program.name ?? `client ${number}`, number, program.steps);
+    const life: UserClient = new UserClient(this.#stage, program.name ?? `client ${number}`, number, program.steps, {
+      host: program.steps.client + 1,
+      hostname: program.name?.toLowerCase().replace(/[^a-z0-9._-]+/gu, "-") ?? `client-${program.steps.client + 1}`,
+      pid: PID_BASE + number,
+      exit: (code) => this.#exit(life, code),
+    });
     const { machine } = life;
     cluster.clients[program.steps.client] = machine;
     this.all.push(life);

@@ -1,0 +1,54 @@
+/**
+ * Stops the code of a process that dies in the middle of it. JavaScript can do that only by an exception.
+ *
+ * In a module, the loader guards each place where the code could go on: `catch`, `finally`, `await` and the callbacks of
+ * promises. A function of the test has no such guards, and may catch the exception.
+ */
+import { findContext, findProcess, type VirtualPlatform } from "./context.ts";
+
+const halted = new WeakSet<VirtualPlatform>();
+const guarded = new WeakSet<VirtualPlatform>();
+
+/** The calling process must be dead. */
+export function halt(): never {
+  const { process, run } = findContext()!;
+  halted.add(process!);
+  run.hasHalted = true;
+  const error = new Error("This simulated process has ended. Do not handle this error: throw it again.");
+  throw Object.assign(error, { code: "PROCESS_ENDED" });
+}
+
+/** What such a process throws or claims is only an effect of its halt. */
+export function isHalted(process: VirtualPlatform | undefined = findProcess()): boolean {
+  return process !== undefined && halted.has(process);
+}
+
+/** Called after a step at which the caller may have died. It throws only once, or a retry loop would never end. */
+export function haltIfDead(): void {
+  const process = findProcess();
+  if (process === undefined || process.isAlive() || halted.has(process)) return;
+  // A request would fail, where it must stay pending for ever.
+  if (!guarded.has(process) && new Error().stack?.includes("at new Promise ")) return;
+  halt();
+}
+
+/** The guards in the modules of the calling process. Others, such as an invariant, may still call its functions. */
+export class DeathGuard {
+  readonly #process = findProcess();
+
+  constructor() {
+    if (this.#process !== undefined) guarded.add(this.#process);
+  }
+
+  pass<T>(value?: T): T | undefined {
+    if (this.#process?.isAlive() === false && findProcess() === this.#process) halt();
+    return value;
+  }
+
+  wrap<T>(callback: T): T {
+    if (typeof callback !== "function") return callback;
+    return new Proxy(callback, {
+      apply: (target, self, values) => Reflect.apply(this.pass(target)!, self, values) as unknown,
+    });
+  }
+}

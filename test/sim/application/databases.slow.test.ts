@@ -1,0 +1,99 @@
+import assert from "node:assert/strict";
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { QuorateError } from "quorate";
+import { simulate } from "quorate/sim";
+import { replicateSqlite, sqliteStore } from "quorate/sqlite";
+
+const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
+const { DatabaseSync } = process.getBuiltinModule("node:sqlite") ?? {};
+const skip = DatabaseSync?.prototype.setAuthorizer === undefined && "needs Node 24.10";
+const COUNT = "SELECT count(*) AS count FROM orders";
+
+function createShop(t) {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-databases-"));
+  const path = join(folder, "shop.db");
+  const real = new DatabaseSync(path);
+  t.after(() => (real.close(), rmSync(folder, { recursive: true })));
+  real.exec("CREATE TABLE orders (id); INSERT INTO orders VALUES (1)");
+  return { folder, path, real };
+}
+
+test("a write to a real database fails the run, and changes nothing", { skip }, async (t) => {
+  const { path, real } = createShop(t);
+  const prepared = real.prepare("DELETE FROM orders");
+  for (const write of [
+    () => new DatabaseSync(path).exec("DROP TABLE orders"),
+    () => real.prepare("DELETE FROM orders RETURNING id").all(),
+    () => prepared.run(),
+    () => new DatabaseSync(":memory:").exec(`ATTACH '${path}' AS shop; DELETE FROM shop.orders`),
+  ]) {
+    const { failure } = await simulate({ ...CALM, clients: [async () => void write()] });
+    assert.match(failure?.witness ?? "", /writes to the real database ".*shop\.db" at databases/u, String(write));
+  }
+  assert.equal(prepared.run().changes, 1);
+});
+
+test("a run may read a real database, and write to memory, to a new file and to a copy", { skip }, async (t) => {
+  const { folder, path, real } = createShop(t);
+  async function client() {
+    assert.equal(real.prepare(COUNT).get().count, 1);
+    for (const name of [":memory:", join(folder, "new.db"), join(folder, "copy.db")]) {
+      const db = new DatabaseSync(name);
+      db.exec("CREATE TABLE IF NOT EXISTS orders (id); INSERT INTO orders VALUES (2)");
+      db.close();
+    }
+  }
+  const begin = () => copyFileSync(path, join(folder, "copy.db"));
+  const { failure } = await simulate({ ...CALM, begin, clients: [client] });
+  assert.equal(failure, null, failure?.text);
+});
+
+test("replicas of SQLite have private files, which survive a crash but not the run", { skip }, async (t) => {
+  const { folder, path } = createShop(t);
+  const before = readFileSync(path);
+  const [printed, counts] = [[], []];
+  async function client(q, { number, faults }) {
+    const db = await replicateSqlite(q, "shop", join(folder, "replica.db"));
+    if (number === 3) assert.equal(db.readLocal("SELECT 1 FROM orders WHERE id = 101").rows.length, 1);
+    await db.transaction((tx) => tx.run("INSERT INTO orders VALUES (?)", [100 + number]));
+    if (number === 1) await faults.crash();
+    await db.backup(join(folder, "backup.db"));
+  }
+  async function countOrders(q) {
+    const db = await replicateSqlite(q, "shop", path);
+    counts.push((await db.read(COUNT)).rows[0].count);
+    return null;
+  }
+  const { failure } = await simulate({
+    ...CALM,
+    nodes: 1,
+    print: (text) => printed.push(text),
+    begin: async (q) => void (await q.seed("shop", sqliteStore(path))),
+    clients: [client, client],
+    invariants: [countOrders],
+  });
+  assert.equal(failure, null, failure?.text);
+  assert.deepEqual(counts, [4, 4]);
+  assert.doesNotMatch(printed.join(), /real file/u);
+  assert.deepEqual(readdirSync(folder), ["shop.db"]);
+  assert.deepEqual(readFileSync(path), before);
+});
+
+test("a correct program on SQLite passes under faults", { skip }, async (t) => {
+  const { path, real } = createShop(t);
+  real.exec("CREATE TABLE quorate_position AS SELECT 'of a real cluster' AS position");
+  const ignore = (error) => assert.ok(error instanceof QuorateError && error.code !== "MACHINE_FAULT", error);
+  let written = 0;
+  async function client(q, { isLoaded }) {
+    const db = await replicateSqlite(q, "shop", path).catch(ignore);
+    for (; db && isLoaded(); await sleep(300))
+      await db.exec("CREATE TABLE IF NOT EXISTS t (a); INSERT INTO t VALUES (random())").then(() => written++, ignore);
+  }
+  const { failure } = await simulate({ seeds: 4, seconds: 2, shrinkSeconds: 0, print() {}, clients: [client, client] });
+  assert.equal(failure, null, failure?.text);
+  assert.ok(written > 0);
+});
