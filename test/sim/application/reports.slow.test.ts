@@ -122,7 +122,7 @@ test("fc.commands shrinks and replays, also within another arbitrary", async () 
   }
 });
 
-test("a failure that needs many faults in its seed shrinks to one of another kind", async () => {
+test("a failure that needs many faults in its seed shrinks to one of another kind, but not to another bug", async () => {
   const program = (witnessOfDuplicate) => {
     async function a({ net, isLoaded }) {
       for (let n = 0; isLoaded(); await sleep(20)) net.send("b", { type: "item", n: n++ });
@@ -147,5 +147,6 @@ test("a failure that needs many faults in its seed shrinks to one of another kin
   const { faults, text, replay } = await fail({ ...options, seed, shrinkSeconds: Infinity });
   assert.equal(faults.length, 1, text);
   assert.equal(replay.seed, seed);
+  assert.equal((await fail({ ...other, seed, shrinkSeconds: Infinity })).witness, "the count is wrong");
   assert.equal((await fail({ ...options, replay: JSON.parse(JSON.stringify(replay)) })).text, text);
 });

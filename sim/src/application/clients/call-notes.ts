@@ -36,7 +36,7 @@ export function noteCall(
   stage.ttls.noteCall(call);
   stage.dueTimes.noteCall(machine, call);
   if (call.shape === "replicate") return history.adaptReplicate(call, machine.name!);
-  return isTransaction(call) ? countingReruns(story, call.values) : call.values;
+  return isTransaction(call) ? notingReruns(story, machine.name!, call) : call.values;
 }
 
 export function describeBeginning(call: WatchedCall): ClientStep["begins"] {
@@ -82,11 +82,14 @@ function isTransaction({ shape, values }: WatchedCall): boolean {
   return shape === "transact" && typeof values[0] === "function";
 }
 
-function countingReruns(story: Story, [run, ...rest]: readonly unknown[]): readonly unknown[] {
+function notingReruns(story: Story, who: string, { values: [run, ...rest], site }: WatchedCall): readonly unknown[] {
   let runs = 0;
   story.expect(COUNTED_IF_USED.reruns);
   const counted = (tx: unknown): unknown => {
-    if (++runs > 1) story.count(COUNTED_IF_USED.reruns);
+    if (++runs > 1) {
+      story.count(COUNTED_IF_USED.reruns);
+      if (!site.isIndirect) story.add("note", who, "runs the function of transact again", site.line);
+    }
     return (run as (tx: unknown) => unknown)(tx);
   };
   return [counted, ...rest];

@@ -62,7 +62,8 @@ export class CallSteps implements CallWatcher {
     return result;
   }
 
-  async runCallback(call: WatchedCall, [first]: readonly unknown[], invoke: () => unknown): Promise<unknown> {
+  async runCallback(call: WatchedCall, values: readonly unknown[], invoke: () => unknown): Promise<unknown> {
+    const first = values.find((value) => !(value instanceof AbortSignal));
     const { shape, site } = call;
     const place = this.#steps.counter.next(`function of ${shape}`, site);
     if (first instanceof HeldLock) this.#watchLock(first, true);

@@ -1,6 +1,6 @@
 /** Puts the messages and disk operations of processes into the trace and the story. */
-import { isDeepStrictEqual } from "node:util";
 import type { TraceEvent, TraceKind } from "../../report/trace/trace.ts";
+import { showWhole } from "../story/show-value.ts";
 import type { Story } from "../story/story.ts";
 import type { Message, TrafficObserver } from "../story/traffic.ts";
 
@@ -43,7 +43,7 @@ export class TrafficRecorder implements TrafficObserver {
     const remark = last === message ? " again" : this.#noteOrder(message);
     const event = this.#story.add("traffic", to, `gets ${text} from ${from}${remark}`);
     // Heartbeats would crowd out everything else.
-    event.isRoutine = last !== undefined && remark === "" && isDeepStrictEqual(last.value, value);
+    event.isRoutine = last !== undefined && remark === "" && showWhole(last.value) === showWhole(value);
   }
 
   /** Ordinary latency reorders messages too, and no fault tells of that. Returns the remark for an overtaken message. */

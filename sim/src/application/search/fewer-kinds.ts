@@ -3,13 +3,12 @@
  *
  * In a protocol with timers, each fault shifts all that follows. So most faults of a run can be needed for its timing,
  * although they are not the cause. If many remain:
- * 1. Other seeds run, each with only one kind of fault, or with the kinds that have remained.
+ * 1. Other seeds run, each with only one kind of fault, with the kinds that have remained, or with all.
  * 2. A run that fails in the same words is shrunk, and becomes the substitute if it then has fewer faults.
  *
  * The work is bounded by `shrinkSeconds`, and by the number of faults that it could save.
  */
 import { type AnyOptions, APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
-import { HOST_FAULTS } from "../faults/mix.ts";
 import type { RunOutcome } from "../run/run.ts";
 import { countFaults, ShrinkBudget } from "./shrink-budget.ts";
 import { Shrinker, signatureOf } from "./shrink.ts";
@@ -28,11 +27,11 @@ export async function shrinkAcrossSeeds(options: AnyOptions, failed: RunOutcome)
   // Clients shrink well within their seed, and their runs are expensive. So other seeds get only the time that is left.
   let best = await shrink(failed, options.processes === undefined ? 1 : SHARES.firstSeed);
   const { seed } = failed.replay;
-  const lists = listFewerKinds(options);
+  const lists = listFewerKinds(options, best);
   const firstEvents = budget.events;
   const mayGoOn = (): boolean =>
     budget.hasTime(SHARES.search) && budget.events - firstEvents < EVENTS_PER_FAULT * (countFaults(best) - FEW_FAULTS);
-  for (let turn = 0; lists.length > 0 && mayGoOn(); turn++) {
+  for (let turn = 0; mayGoOn(); turn++) {
     const substitute = { seed: seed + 1 + Math.floor(turn / lists.length), faults: lists[turn % lists.length]! };
     const found = await budget.run({ seed, faults: null, calls: null, aimed: null, substitute });
     if (signatureOf(found) !== signatureOf(failed) || wordingOf(found, options) !== wordingOf(best, options)) continue;
@@ -49,8 +48,13 @@ function hasMany(outcome: RunOutcome): boolean {
   return countFaults(outcome) > FEW_FAULTS;
 }
 
-function listFewerKinds({ nodes, faults }: AnyOptions): ApplicationFault[][] {
-  return (faults ?? (nodes === 0 ? HOST_FAULTS : APPLICATION_FAULTS)).map((name) => [name]);
+/** The user's whole list is among them, because it also allows what no fault records, such as ordinary reordering. */
+function listFewerKinds(
+  { faults = APPLICATION_FAULTS }: AnyOptions,
+  { struckNames }: RunOutcome,
+): (readonly ApplicationFault[])[] {
+  const remaining = [...struckNames];
+  return [...remaining.map((name) => [name]), ...(remaining.length > 1 ? [remaining] : []), faults];
 }
 
 /** Returns the words of a violation without its values. All calls of `violated` have one signature, but may mean other bugs. */

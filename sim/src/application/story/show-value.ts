@@ -14,8 +14,11 @@ const DEPTH_MAX = 16;
 
 export function showResult(value: unknown, clues: Clues = NO_CLUES): string {
   if (value === undefined) return "done";
-  const length = clues === NO_CLUES ? START_LENGTH : SEARCHED_LENGTH;
-  return abridge(showData(simplify(value, [], { clues, partsLeft: length }), length), clues);
+  return abridge(showWhole(value, clues, clues === NO_CLUES ? START_LENGTH : SEARCHED_LENGTH), clues);
+}
+
+export function showWhole(value: unknown, clues: Clues = NO_CLUES, lengthMax: number = SEARCHED_LENGTH): string {
+  return showData(simplify(value, [], { clues, partsLeft: lengthMax }), lengthMax);
 }
 
 export function abridge(text: string, { ids, words }: Clues, startLength: number = START_LENGTH): string {
