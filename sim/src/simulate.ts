@@ -8,6 +8,7 @@ import type {
   ApplicationResult,
   ApplicationRunOptions,
   DeployedOptions,
+  ServiceOptions,
   SimulationOptions,
 } from "./application/options.ts";
 import { withHiddenTrace, withStatesAsD5 } from "./application/search/report.ts";
@@ -42,6 +43,8 @@ export function simulate(
       { readonly clients: object } | { readonly processes: object }
     ),
 ): Promise<ApplicationResult>;
+/** The same for web services, and other processes with settings. */
+export function simulate(options: ServiceOptions & { readonly machine?: never }): Promise<ApplicationResult>;
 /** The same for options whose clients take no `signal`. */
 export function simulate(
   options: ApplicationOptions | DeployedOptions | (ApplicationRunOptions & { readonly machine?: never }),
@@ -53,7 +56,7 @@ export function simulate(
  */
 export function simulate<S extends Shape>(options: SimulateOptions<S>): Promise<SimulateResult>;
 export async function simulate<S extends Shape>(
-  options: SimulationOptions | SimulateOptions<S>,
+  options: SimulationOptions | ServiceOptions | SimulateOptions<S>,
 ): Promise<ApplicationResult | SimulateResult> {
   if ("machine" in options && !("machines" in options) && !("app" in options)) return simulateMachine(options);
   checkOptions(options as AnyOptions);

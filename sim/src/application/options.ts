@@ -78,9 +78,34 @@ export interface SimulationOptions extends Omit<DeployedOptions, "app" | "client
   readonly processes?: Readonly<Record<string, ((tools: ProcessTools) => void | Promise<void>) | URL>>;
 }
 
+/** The same, if some processes are entry files or have settings. */
+export interface ServiceOptions extends Omit<SimulationOptions, "processes"> {
+  /** By their names, which are also their host names. */
+  readonly processes: Readonly<Record<string, ((tools: ProcessTools) => void | Promise<void>) | URL | ProcessOptions>>;
+}
+
+/** One process with its settings. It needs either `entry` or `main`. */
+export interface ProcessOptions {
+  /** A file that runs as under `node FILE`. Each life loads it anew, and its exports are ignored. */
+  readonly entry?: URL;
+  /** A main function, or the URL of a module whose default export is one. */
+  readonly main?: ((tools: ProcessTools) => void | Promise<void>) | URL;
+  /** Its `process.env` has these variables besides those of the test. Undefined removes one. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
+  /** If true, no fault kills or pauses it, or sets its clock. Its messages and connections still fail. */
+  readonly spared?: boolean;
+}
+
+export interface CompiledProcess {
+  (tools: ProcessTools): void | Promise<void>;
+  /** The same in processes that run the same program. */
+  readonly code?: string;
+  readonly isSpared?: boolean;
+}
+
 /** The options once the modules of `processes` are compiled. */
 export interface AnyOptions extends SimulationOptions {
-  readonly processes?: Readonly<Record<string, (tools: ProcessTools) => void | Promise<void>>>;
+  readonly processes?: Readonly<Record<string, CompiledProcess>>;
 }
 
 /** The second argument of a function in `clients`. */

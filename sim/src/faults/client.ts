@@ -7,7 +7,7 @@ import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, cutLinks, 
 /** Stops a client process for a while. */
 export const clientStop: FaultDefinition = {
   coverageEvent: "client process stopped",
-  strike: ({ cluster, client }) => pauseProcess(cluster, client),
+  strike: ({ cluster, client }) => (client.isSpared ? MISSED : pauseProcess(cluster, client)),
   describe: ({ client }, fault) => `${client} stops ${describeDuration(fault)}`,
 };
 
@@ -18,7 +18,7 @@ export const clientStop: FaultDefinition = {
 export const clientDeath: FaultDefinition = {
   coverageEvent: "client replaced after its death",
   strike: ({ cluster, client, fault: { randomBits } }) => {
-    if (client.replace === undefined) return MISSED;
+    if (client.replace === undefined || client.isSpared) return MISSED;
     if (losesPower(randomBits)) cluster.network.setPowerLost(client.address, true);
     client.replace();
     return DO_NOTHING;

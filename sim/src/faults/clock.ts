@@ -1,4 +1,4 @@
-import { type FaultDefinition, describeDuration, DO_NOTHING } from "./strike.ts";
+import { type FaultDefinition, describeDuration, DO_NOTHING, MISSED } from "./strike.ts";
 
 /** A wall clock jumps by up to half of this time, forward or back. */
 const JUMP_RANGE_MS = 20_000;
@@ -6,6 +6,7 @@ const JUMP_RANGE_MS = 20_000;
 /** Sets the wall clock of a node or a client forward or back by up to 10 s. */
 export const wallJump: FaultDefinition = {
   strike: ({ node, client, fault: { randomBits } }) => {
+    if (randomBits % 2 === 1 && client.isSpared) return MISSED;
     (randomBits % 2 === 0 ? node : client.process).clocks.jumpWallClock(jumpMs(randomBits));
     return DO_NOTHING;
   },

@@ -84,7 +84,7 @@ export class HostAim {
     const random = new Random(this.#seed + 2 ** 32 * (client + 64 * count), site);
     if (moment === "send") this.roles.noteSend(name, peer, nowMs);
     const missesBroadcast = moment === "send" && this.#missesBroadcast(step, nowMs);
-    const isSequel = this.#sequel?.name === name && this.#sequel.stepsLeft-- === 0;
+    const isSequel = !this.roles.spared.includes(name) && this.#sequel?.name === name && this.#sequel.stepsLeft-- === 0;
     const ofProcess = isSequel ? random.pick(sequelKinds) : this.#drawForProcess(step, random, nowMs);
     const kind = ofProcess ?? (missesBroadcast ? random.pick(thinKinds) : this.#drawForOperation(step, random));
     if (kind === undefined) return undefined;
@@ -103,7 +103,7 @@ export class HostAim {
   #drawForProcess(step: HostStep, random: Random, nowMs: number): Kind | undefined {
     const { moment, topic, name } = step;
     const { processKinds, processRate, focus, payloadFocus, huntsLeaders, huntsReplies } = this.mix;
-    if (processKinds.length === 0) return undefined;
+    if (processKinds.length === 0 || this.roles.spared.includes(name)) return undefined;
     if (huntsReplies && (moment !== "sent" || !this.roles.mayBeReplica(name))) return undefined;
     // The message may promise what the disk does not have yet.
     const isExposed = moment === "sent" && step.hasUnsyncedWrites && processKinds.includes("power-cut");

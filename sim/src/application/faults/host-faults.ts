@@ -36,7 +36,7 @@ export class HostFaults {
 
   /** The processes that a fault of another one may hit too. */
   get targets(): readonly HostTarget[] {
-    return [...this.#hosts.all.values()];
+    return [...this.#hosts.all.values()].filter(({ machine }) => !machine.isSpared);
   }
 
   /**
@@ -48,6 +48,8 @@ export class HostFaults {
     const fault = stage.isLoaded() ? stage.source.atProcess(step) : undefined;
     if (fault === undefined) return undefined;
     const definition = KINDS[fault.kind].atProcesses!;
+    // A replay may stem from before the process was spared.
+    if (host.machine.isSpared && !hitsOperation(definition)) return undefined;
     stage.ledger.noteStruck(fault, definition);
     if (hitsOperation(definition)) return fault;
     definition.strike(this.#hitOf(host, fault, when, findLine()), fault);

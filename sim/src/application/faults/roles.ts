@@ -1,4 +1,5 @@
 /** Guesses which processes are replicas of one service, and which of them lead. A wrong guess only makes faults less useful. */
+import type { CompiledProcess } from "../options.ts";
 
 /** A process leads for this long after a broadcast. */
 const LEAD_MS = 250;
@@ -6,13 +7,15 @@ const LEAD_MS = 250;
 export class Roles {
   /** The largest set of processes that have the same module, or main functions with the same text. */
   readonly replicas: readonly string[];
+  readonly spared: readonly string[];
   readonly #lastSends = new Map<string, { readonly atMs: number; readonly peer: string }>();
   readonly #broadcastsMs = new Map<string, number>();
 
-  constructor(mains: Readonly<Record<string, unknown>>) {
+  constructor(mains: Readonly<Record<string, CompiledProcess>>) {
+    this.spared = Object.keys(mains).filter((name) => mains[name]!.isSpared);
     const groups = new Map<string, string[]>();
     for (const [name, main] of Object.entries(mains)) {
-      const code = (main as { readonly href?: string }).href ?? String(main);
+      const code = main.code ?? String(main);
       groups.set(code, [...(groups.get(code) ?? []), name]);
     }
     this.replicas = [...groups.values()].sort((one, other) => other.length - one.length)[0] ?? [];

@@ -24,7 +24,7 @@ interface Target {
 export function strikeAt(stage: Stage, target: Target, step: ClientStep): CallFault | undefined {
   const { source, ledger, waits } = stage;
   const { machine, node, when, line } = target;
-  if (!machine.process.isRunning) return undefined;
+  if (!machine.process.isRunning || machine.isSpared) return undefined;
   const faults = new ClientFaults(stage, machine, when, line);
   if (step.begins !== "life" && waits.noteStep(step.client, [step.place, placeWithKey(step)])) {
     faults.pause(step.begins === "write" ? GIVE_WAY_TO_WRITE_MS : GIVE_WAY_MS);

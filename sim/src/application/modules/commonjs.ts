@@ -24,8 +24,11 @@ export class CommonJs {
   readonly #load: Load;
   /** Without a parent, an older program takes itself for the main module. */
   readonly #root: Module;
+  readonly #entry: string | undefined;
+  #main: Module | undefined;
 
-  constructor(sources: Sources, load: Load) {
+  constructor(sources: Sources, load: Load, entry: string | undefined) {
+    this.#entry = entry;
     this.#sources = sources;
     this.#load = load;
     this.moduleClass = this.#createModuleClass();
@@ -36,6 +39,10 @@ export class CommonJs {
     if (path in this.cache) return;
     const parent = this.cache[importer] ?? this.#root;
     const module = this.createModule(path, parent);
+    if (path === this.#entry) {
+      this.#main = Object.assign(module, { id: ".", parent: null });
+      Object.assign(module.require, { main: module });
+    }
     this.cache[path] = module;
     try {
       bind(loader).call(module.exports, module.exports, module.require, module, path, module.path);
@@ -59,7 +66,12 @@ export class CommonJs {
     };
     resolve.paths = (specifier: string): string[] | null => createRequire(path).resolve.paths(specifier);
     const require = (specifier: string): unknown => this.#load(specifier, path);
-    return Object.assign(require, { resolve, cache: this.cache, extensions: this.#extensions }) as NodeJS.Require;
+    return Object.assign(require, {
+      resolve,
+      main: this.#main,
+      cache: this.cache,
+      extensions: this.#extensions,
+    }) as NodeJS.Require;
   }
 
   #createModuleClass(): typeof Module {

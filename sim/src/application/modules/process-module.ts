@@ -4,30 +4,42 @@
  * `sources.ts` resolves and compiles each file once for a simulation. A life evaluates these files in its own `registry.ts`.
  */
 import { QuorateError } from "@quorate/base";
-import type { AnyOptions, SimulationOptions } from "../options.ts";
+import type { AnyOptions, CompiledProcess, ProcessOptions, ServiceOptions, SimulationOptions } from "../options.ts";
+import { setEnvironment } from "../platform/environment.ts";
 import { printToStderr } from "../platform/real-process.ts";
 import { Registry } from "./registry.ts";
-import { Sources } from "./sources.ts";
+import { Sources, USE_ENTRY } from "./sources.ts";
 
 /**
- * Replaces each URL in `processes` with a main function.
+ * Replaces each value of `processes` with a main function.
  *
  * @throws QuorateError `BAD_OPTION` if a module or one of its static imports cannot be compiled.
  */
-export function withCompiledModules({ processes, ...options }: SimulationOptions): AnyOptions {
+export function withCompiledModules({ processes, ...options }: SimulationOptions | ServiceOptions): AnyOptions {
   if (processes === undefined) return options;
   const { print = printToStderr } = options;
   const sources = new Sources((text) => print(`simulate: warning: ${text}`));
-  const mains = Object.entries(processes).map(
-    ([name, main]) =>
-      [
-        name,
-        typeof main === "function"
-          ? main
-          : Object.assign(mainOfModule(sources, name, new URL(main.href)), { href: main.href }),
-      ] as const,
-  );
+  const mains = Object.entries<ServiceOptions["processes"][string]>(processes).map(([name, given]) => {
+    const settings = typeof given === "function" || "href" in given ? { main: given } : given;
+    return [name, compileProcess(sources, name, settings)] as const;
+  });
   return { ...options, processes: Object.fromEntries(mains) };
+}
+
+function compileProcess(sources: Sources, name: string, { entry, main, env, spared }: ProcessOptions): CompiledProcess {
+  const program = (entry ?? main)!;
+  const load = entry === undefined ? mainOfModule : mainOfEntry;
+  const run = typeof program === "function" ? program : load(sources, name, new URL(program.href));
+  const start: CompiledProcess = (tools) => {
+    if (env !== undefined) setEnvironment(env);
+    return run(tools);
+  };
+  return Object.assign(start, { code: String(program), isSpared: spared === true });
+}
+
+function mainOfEntry(sources: Sources, name: string, url: URL): () => Promise<void> {
+  const source = sources.prepare(name, url, false);
+  return async () => void (await new Registry(sources, source.path).import(source, false));
 }
 
 export function mainOfModule(sources: Sources, name: string, url: URL): (tools: unknown) => Promise<void> {
@@ -35,7 +47,7 @@ export function mainOfModule(sources: Sources, name: string, url: URL): (tools: 
   return async (tools) => {
     const { default: main } = await new Registry(sources).import(source, false);
     if (typeof main !== "function") {
-      const message = `simulate: the default export of ${source.path} must be the function main(tools) of the process "${name}".`;
+      const message = `simulate: the default export of ${source.path} must be the function main(tools) of the process "${name}". ${USE_ENTRY}`;
       throw new QuorateError("BAD_OPTION", "not-applied", message, { file: url.href });
     }
     await (main as (tools: unknown) => unknown)(tools);

@@ -44,10 +44,14 @@ export class Registry {
   readonly #commonJs: CommonJs;
   readonly #instances = new Map<EsFile, EsInstance>();
   readonly #namespaces = new Map<EsFile, Exports>();
+  readonly #entry: string | undefined;
 
-  constructor(sources: Sources) {
+  /** @param entry - the path of the file that counts as the main module. */
+  constructor(sources: Sources, entry?: string) {
+    this.#entry = entry;
+    if (entry !== undefined) Object.assign(this.#globals.own["process"]!, { argv: [process.execPath, entry] });
     this.#sources = sources;
-    this.#commonJs = new CommonJs(sources, (specifier, importer) => this.#require(specifier, importer));
+    this.#commonJs = new CommonJs(sources, (specifier, importer) => this.#require(specifier, importer), entry);
   }
 
   /** Evaluates a module, and resolves to its namespace. */
@@ -200,7 +204,10 @@ export class Registry {
     return {
       globals: this.#globals,
       guard: this.#guard,
-      meta: format === "module" ? { url, filename: path, dirname: dirname(path), main: false, resolve } : null,
+      meta:
+        format === "module"
+          ? { url, filename: path, dirname: dirname(path), main: path === this.#entry, resolve }
+          : null,
       import: async (specifier) => this.import(this.#sources.find(String(specifier), path, "import"), hasNodeInterop),
     };
   }

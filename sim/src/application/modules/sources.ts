@@ -26,6 +26,8 @@ interface ExportTable {
   readonly others: Source[];
 }
 
+export const USE_ENTRY = "To run the file as it is, pass { entry: url } in place of its URL.";
+
 export class Sources {
   /** Reading and compiling happen outside of the run that first needs a file, so that this run is like any other. */
   readonly #outsideOfRuns = AsyncLocalStorage.snapshot();
@@ -48,7 +50,7 @@ export class Sources {
    *
    * @throws QuorateError `BAD_OPTION` with the file and line of a mistake.
    */
-  prepare(name: string, url: URL): Source {
+  prepare(name: string, url: URL, needsMain: boolean = true): Source {
     const refuse = (why: string, cause?: unknown): QuorateError => {
       const message = `simulate: the process "${name}" cannot be loaded: ${why}`;
       return new QuorateError("BAD_OPTION", "not-applied", message, { file: url.href }, null, cause);
@@ -64,8 +66,8 @@ export class Sources {
     } catch (error) {
       throw refuse(reasonOf(error), error);
     }
-    if (source.format === "module" && !source.exports.has("default"))
-      throw refuse(`${path} has no default export. Export the function main(tools) as its default.`);
+    if (needsMain && source.format === "module" && !source.exports.has("default"))
+      throw refuse(`${path} has no default export. Export the function main(tools) as its default. ${USE_ENTRY}`);
     return source;
   }
 

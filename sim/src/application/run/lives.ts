@@ -39,6 +39,7 @@ export class Lives {
       ...Object.entries(processes).map(([name, main]) => ({
         name,
         boot(life: UserClient) {
+          life.machine.isSpared = main.isSpared === true;
           const parts = hosts.boot(name, life);
           return () => life.serve((tools) => main({ ...tools, ...parts }));
         },

@@ -3,7 +3,13 @@ import type { Repro } from "../../report/repro.ts";
 import { hasSchedule, planRun } from "../faults/plan.ts";
 import { CallTally } from "../story/call-tally.ts";
 import { loadModule } from "../run/deploys.ts";
-import { type AnyOptions, APPLICATION_FAULTS, type ApplicationResult, type ApplicationRun } from "../options.ts";
+import {
+  type AnyOptions,
+  APPLICATION_FAULTS,
+  type ApplicationResult,
+  type ApplicationRun,
+  type ProcessOptions,
+} from "../options.ts";
 import { printToStderr } from "../platform/real-process.ts";
 import { HOST_FAULTS } from "../faults/mix.ts";
 import { repeatSavedRun } from "./replay.ts";
@@ -21,15 +27,26 @@ const seconds: argument.ArgumentRule = (value) =>
   typeof value === "number" && value >= 0 && value <= 200 ? "" : "a number from 0 to 200";
 
 /** A test runner may have another class `URL`. */
+const isUrl = (value: unknown): boolean => typeof (value as Partial<URL> | null | undefined)?.href === "string";
 const mainOrModule: argument.ArgumentRule = (value) =>
-  typeof value === "function" || typeof (value as Partial<URL> | null | undefined)?.href === "string"
-    ? ""
-    : "a function or the URL of a module";
-const processes: argument.ArgumentRule = (value) => {
-  const names = Object.keys(value ?? {});
-  if (names.length === 0) return "an object with at least one process";
-  return argument.fields(Object.fromEntries(names.map((name) => [name, mainOrModule])))(value);
+  typeof value === "function" || isUrl(value) ? "" : "a function or the URL of a module";
+const recordOf =
+  (rule: argument.ArgumentRule): argument.ArgumentRule =>
+  (value) =>
+    argument.fields(Object.fromEntries(Object.keys(value ?? {}).map((name) => [name, rule])))(value);
+const settings = argument.options({
+  entry: (value) => (isUrl(value) ? "" : "the URL of a file"),
+  main: mainOrModule,
+  env: recordOf((value) => (value === undefined || typeof value === "string" ? "" : "a string")),
+  spared: (value) => (typeof value === "boolean" ? "" : "true or false"),
+});
+const oneProcess: argument.ArgumentRule = (value) => {
+  if (typeof value !== "object" || value === null || isUrl(value)) return mainOrModule(value);
+  const { entry, main } = value as ProcessOptions;
+  return (entry === undefined) === (main === undefined) ? "an object with either entry or main" : settings(value);
 };
+const processes: argument.ArgumentRule = (value) =>
+  Object.keys(value ?? {}).length === 0 ? "an object with at least one process" : recordOf(oneProcess)(value);
 
 const ARGUMENTS = {
   options: argument.options({

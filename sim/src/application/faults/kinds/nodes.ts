@@ -87,7 +87,7 @@ function restartBehind({ stage, faults }: ClientHit, { ms, choice }: AimedFault)
     for (const client of habits.staleReaders) {
       const machine = cluster.clients[client]!;
       nextNodes.set(client, node);
-      if (machine.process.isAlive) new ClientFaults(stage, machine, "", "").kill();
+      if (machine.process.isAlive && !machine.isSpared) new ClientFaults(stage, machine, "", "").kill();
     }
   });
 }
