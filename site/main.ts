@@ -7,6 +7,7 @@ import { parseArgs } from "node:util";
 import { generateApi } from "./api-page.ts";
 import { buildSite } from "./build-site.ts";
 import { errorsPage } from "./errors-page.ts";
+import { faultsPage } from "./faults-page.ts";
 import { limitsPage } from "./limits-page.ts";
 import { rulesPage } from "./rules-page.ts";
 import { serveSite } from "./serve-site.ts";
@@ -18,6 +19,7 @@ const { values } = parseArgs({ options: { serve: { type: "boolean", default: fal
 
 if (!hasTools(root)) execFileSync("npm", ["ci"], { cwd: join(root, "site"), stdio: "inherit" });
 writeFileSync(join(root, "docs/reference/errors.md"), errorsPage());
+writeFileSync(join(root, "docs/reference/faults.md"), faultsPage());
 writeFileSync(join(root, "docs/reference/limits.md"), limitsPage());
 writeFileSync(join(root, "docs/internals/rules.md"), rulesPage(root));
 writeFileSync(join(root, "docs/reference/api.md"), await generateApi(root));

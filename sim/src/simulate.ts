@@ -60,6 +60,10 @@ export async function simulate<S extends Shape>(
 ): Promise<ApplicationResult | SimulateResult> {
   if ("machine" in options && !("machines" in options) && !("app" in options)) return simulateMachine(options);
   checkOptions(options as AnyOptions);
-  const { tally: _tally, ...result } = await simulateApplication(withCompiledModules(options as SimulationOptions));
+  const {
+    tally: _tally,
+    unstruck: _unstruck,
+    ...result
+  } = await simulateApplication(withCompiledModules(options as SimulationOptions));
   return { ...result, failure: result.failure && withHiddenTrace(withStatesAsD5(result.failure)) };
 }

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { INVARIANTS } from "@quorate/sim";
 import * as quorate from "quorate";
 import { errorsPage, OUTCOMES } from "../../site/errors-page.ts";
+import { faultsPage } from "../../site/faults-page.ts";
 import { limitsPage } from "../../site/limits-page.ts";
 import { readRules, rulesPage } from "../../site/rules-page.ts";
 import { finished } from "../quorate/command.ts";
@@ -20,8 +21,9 @@ const sourcesIn = (folder) =>
     .map((file) => ({ file: `${folder}/${file}`, text: read(`${folder}/${file}`) }));
 const sources = ["packages", "sim"].flatMap(sourcesIn);
 
-test("the pages on error codes, limits and rules say what the source says", () => {
+test("the pages on error codes, faults, limits and rules say what the source says", () => {
   assert.equal(read("docs/reference/errors.md"), errorsPage(), OUT_OF_DATE);
+  assert.equal(read("docs/reference/faults.md"), faultsPage(), OUT_OF_DATE);
   assert.equal(read("docs/reference/limits.md"), limitsPage(), OUT_OF_DATE);
   assert.equal(read("docs/internals/rules.md"), rulesPage(ROOT), OUT_OF_DATE);
 });

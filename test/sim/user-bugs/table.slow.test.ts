@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { simulate } from "quorate/sim";
+import { APPLICATION_FAULTS, simulate } from "quorate/sim";
 import { sampleRows } from "../../abridged.ts";
 import { LOCK_BUGS } from "./locks.ts";
 import { LOG_BUGS } from "./logs.ts";
@@ -13,12 +13,14 @@ import { WATCH_BUGS } from "./watches.ts";
 const BUGS = [...LOCK_BUGS, ...LOG_BUGS, ...MACHINE_BUGS, ...ROOM_BUGS, ...QUEUE_BUGS, ...WATCH_BUGS, ...SEQUENCE_BUGS];
 const DEFAULT_SEEDS = 20;
 const SCREEN_LINES = 40;
+/** `faults/plan.test.ts` checks cheaply that the full list plans the same runs as the default. */
+const LISTED = process.env.LIST_FAULTS ? { faults: APPLICATION_FAULTS } : {};
 
 test("with its default runs, the simulator finds the bugs that users make, and passes their fixes", async (t) => {
   assert.ok(BUGS.every(({ seed = 1 }) => seed <= DEFAULT_SEEDS));
   for (const { bug, program, seed = 1 } of sampleRows(BUGS, 8)) {
     await t.test(bug, async () => {
-      const quiet = { shrinkSeconds: 0, print: () => undefined };
+      const quiet = { shrinkSeconds: 0, print: () => undefined, ...LISTED };
       // The default runs include this seed. Trying it first saves the runs before it, until the timing changes.
       const hinted = await simulate({ ...program(true), ...quiet, seed, seeds: 1 });
       const failure = hinted.failure ?? (await simulate({ ...program(true), ...quiet })).failure;

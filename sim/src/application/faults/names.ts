@@ -7,6 +7,10 @@ interface FaultName {
   /** The fault of the cluster that strikes at random times under this name; null if it is only ever aimed. */
   readonly scheduledAs: FaultKind | null;
   readonly needs: "nothing" | "nodes" | "processes" | "nodes or processes";
+  readonly nodesMin?: number;
+  /** What the program must do or have besides. */
+  readonly occasion?: string;
+  readonly occasionWithoutNodes?: string;
   /** Whether runs that aim it shorten sessions and deadlines, so that it can outlast them. */
   readonly shortensLimits?: true;
 }
@@ -24,7 +28,12 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
     needs: "nodes or processes",
   },
   pause: { meaning: "A node or process is paused.", scheduledAs: "pause", needs: "nodes or processes" },
-  "disk-stall": { meaning: "A disk syncs slowly.", scheduledAs: "disk-stall", needs: "nodes or processes" },
+  "disk-stall": {
+    meaning: "A disk syncs slowly.",
+    scheduledAs: "disk-stall",
+    needs: "nodes or processes",
+    occasionWithoutNodes: "a call of disk.append",
+  },
   "wall-jump": {
     meaning: "A wall clock is wrong from the start, or jumps.",
     scheduledAs: "wall-jump",
@@ -34,8 +43,14 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
     meaning: "A node or process is cut off from the others.",
     scheduledAs: "isolate",
     needs: "nodes or processes",
+    occasionWithoutNodes: "a message to another process",
   },
-  "one-way": { meaning: "Messages are lost in one direction.", scheduledAs: "one-way", needs: "nodes or processes" },
+  "one-way": {
+    meaning: "Messages are lost in one direction.",
+    scheduledAs: "one-way",
+    needs: "nodes or processes",
+    occasionWithoutNodes: "a message to another process",
+  },
   "slow-link": {
     meaning: "Messages arrive late. Between processes, they also overtake each other.",
     scheduledAs: "slow-link",
@@ -45,6 +60,7 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
     meaning: "A partition divides the nodes or the processes.",
     scheduledAs: "split",
     needs: "nodes or processes",
+    occasionWithoutNodes: "a message to another process",
   },
   "client-stop": {
     meaning: "A client or process is paused. That may outlast its session, its locks and its TTLs.",
@@ -66,16 +82,26 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
     needs: "nothing",
     shortensLimits: true,
   },
-  move: { meaning: "The ranges of a keyed machine split or merge.", scheduledAs: "workload", needs: "nodes" },
-  loss: { meaning: "Messages are lost.", scheduledAs: "loss", needs: "nodes or processes" },
+  move: {
+    meaning: "The ranges of a keyed machine split or merge.",
+    scheduledAs: "workload",
+    needs: "nodes",
+    occasion: "a keyed machine",
+  },
+  loss: {
+    meaning: "Messages are lost.",
+    scheduledAs: "loss",
+    needs: "nodes or processes",
+    occasionWithoutNodes: "a message to another process",
+  },
   flap: { meaning: "The links between nodes go down and up repeatedly.", scheduledAs: "flap", needs: "nodes" },
   "leader-crash": { meaning: "The leader crashes.", scheduledAs: "leader-crash", needs: "nodes" },
   "leader-storm": { meaning: "One leader after the other is cut off.", scheduledAs: "leader-storm", needs: "nodes" },
   "step-down": { meaning: "The leader steps down.", scheduledAs: "step-down", needs: "nodes" },
   "disk-full": { meaning: "The disk of a node is full.", scheduledAs: "disk-full", needs: "nodes" },
   "disk-error": { meaning: "The disk of a node reports an I/O error.", scheduledAs: "disk-error", needs: "nodes" },
-  "bit-rot": { meaning: "Stored data of a node is corrupted.", scheduledAs: "bit-rot", needs: "nodes" },
-  wipe: { meaning: "A node loses all its data.", scheduledAs: "wipe", needs: "nodes" },
+  "bit-rot": { meaning: "Stored data of a node is corrupted.", scheduledAs: "bit-rot", needs: "nodes", nodesMin: 3 },
+  wipe: { meaning: "A node loses all its data.", scheduledAs: "wipe", needs: "nodes", nodesMin: 3 },
   "client-reset": { meaning: "The connections of a client are reset.", scheduledAs: "client-reset", needs: "nodes" },
   "late-step": {
     meaning: "A command reaches the log late, or effects and jobs are delivered late.",
@@ -93,12 +119,14 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
     meaning: "A write is applied, but ends with the outcome `unknown`.",
     scheduledAs: null,
     needs: "nodes",
+    occasion: "a write",
     shortensLimits: true,
   },
   "lost-request": {
     meaning: "A write is lost, arrives after its time limit, or fails with `OVERLOADED`.",
     scheduledAs: null,
     needs: "nodes",
+    occasion: "a write",
     shortensLimits: true,
   },
   "time-jump": {
@@ -106,22 +134,39 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
     scheduledAs: null,
     needs: "nodes or processes",
   },
-  duplicate: { meaning: "A message arrives twice.", scheduledAs: null, needs: "processes" },
-  overload: { meaning: "A read or a request for a lock fails with `OVERLOADED`.", scheduledAs: null, needs: "nodes" },
+  duplicate: {
+    meaning: "A message arrives twice.",
+    scheduledAs: null,
+    needs: "processes",
+    occasion: "a message to another process",
+  },
+  overload: {
+    meaning: "A read or a request for a lock fails with `OVERLOADED`.",
+    scheduledAs: null,
+    needs: "nodes",
+    occasion: "a read or a request for a lock",
+  },
   "slow-read": {
     meaning: "The result of a read arrives late, while the rest of the client goes on.",
     scheduledAs: null,
     needs: "nodes",
+    occasion: "a read",
   },
   "lagging-node": {
     meaning: "A follower serves old data to `stale` reads and watches.",
     scheduledAs: null,
     needs: "nodes",
   },
-  conflict: { meaning: "The function of `transact` runs a second time.", scheduledAs: null, needs: "nodes" },
+  conflict: {
+    meaning: "The function of `transact` runs a second time.",
+    scheduledAs: null,
+    needs: "nodes",
+    occasion: "a call of transact",
+  },
   compaction: {
     meaning: "History is dropped: a watch ends with `compacted`, `atRevision` fails, and stores load snapshots.",
     scheduledAs: null,
     needs: "nodes",
+    occasion: "a watch, or a read of a past revision",
   },
 };

@@ -63,8 +63,8 @@ export interface RunPlan {
   readonly lifetimeMs: number;
   /** The delay between a client and the nodes. It widens races, and makes a busy loop cheaper. */
   readonly latencyMs: number;
-  /** Whether nodes may restart, which needs frequent snapshots. */
-  readonly restartsNodes: boolean;
+  /** Restarts need them. So does a search without any schedule, which would otherwise never test snapshots. */
+  readonly hasFrequentSnapshots: boolean;
   /** Whether the cluster soon forgets its past. */
   readonly hasShortHistory: boolean;
 }
@@ -74,7 +74,7 @@ export function planRun(run: ApplicationRun, options: Pick<AnyOptions, "faults" 
   const { seed, aimed = [], nodes = options.nodes ?? 3, loadMs = 1000 * seconds } = run;
   const ofClients = nodes > 0 ? names : names.filter((name) => NAMES[name].needs === "nothing");
   const theme = chooseTheme(seed, ofClients);
-  const mode = chooseMode(run, options.faults ? { ...theme, hasSchedule: true } : theme, names, nodes);
+  const mode = chooseMode(run, theme, names, nodes);
   const kinds = theme.kinds.filter((kind) => run.keepsHistory !== true || kind !== "compaction");
   const ofSchedule = new Random(seed, "faults");
   const ofLifetimes = new Random(seed, "lifetimes");
@@ -94,13 +94,17 @@ export function planRun(run: ApplicationRun, options: Pick<AnyOptions, "faults" 
     limits: themeNames.some((name) => NAMES[name].shortensLimits) ? limits : {},
     lifetimeMs: limits.sessionTtlMs,
     latencyMs: ofClients.includes("client-slow") ? ofLifetimes.pick([3, 8, 15]) : 0,
-    restartsNodes: hasSchedule(mode) || mode === "scripted" || kinds.includes("restart"),
+    hasFrequentSnapshots: hasSchedule(mode) || !hasClusterFault(names, nodes) || kinds.includes("restart"),
     hasShortHistory: kinds.includes("compaction"),
   };
 }
 
 export function hasSchedule(mode: Mode): boolean {
   return mode === "mixed" || mode === "scheduled";
+}
+
+export function hasClusterFault(names: readonly ApplicationFault[], nodes: number): boolean {
+  return nodes > 0 && names.some((name) => NAMES[name].scheduledAs !== null);
 }
 
 /** The themes that have an allowed kind take turns. */
@@ -113,10 +117,13 @@ function chooseTheme(seed: number, names: readonly ApplicationFault[]): Theme {
 }
 
 function chooseMode(run: ApplicationRun, theme: Theme, names: readonly ApplicationFault[], nodes: number): Mode {
-  const { aimed = [] } = run;
+  const { aimed, faults } = run;
   if (names.length === 0) return "scripted";
-  if (nodes === 0) return "aimed";
-  if (run.hasSchedule ?? theme.hasSchedule)
-    return theme.kinds.length === 0 || aimed?.length === 0 ? "scheduled" : "mixed";
+  // An earlier release may have given this seed a schedule. Those that saved no `aimed` gave one to every seed.
+  const replaysSchedule = faults === null ? aimed === undefined : faults.length > 0;
+  if (hasClusterFault(names, nodes) && (replaysSchedule || (run.hasSchedule ?? theme.hasSchedule))) {
+    const isAimed = aimed === null ? theme.kinds.length > 0 : aimed !== undefined && aimed.length > 0;
+    return isAimed ? "mixed" : "scheduled";
+  }
   return theme.kinds.includes("lag") ? "at-followers" : "aimed";
 }

@@ -77,7 +77,8 @@ async function search<S extends Shape>(options: SimulateOptions<S>): Promise<Omi
   if (usesModels && !beginsInModels) inModels = await searchInModels(options, true);
   if (inModels?.failure) return inModels;
   const simulatedSeconds = result.simulatedSeconds + (inModels?.simulatedSeconds ?? 0);
-  return withSummary(options, { ...result, simulatedSeconds });
+  // The models do not tell which faults have struck in them.
+  return withSummary(options, { ...result, simulatedSeconds, ...(usesModels && { unstruck: [] }) });
 }
 
 function isFaultKind(name: string): boolean {
@@ -129,8 +130,8 @@ function withSettings({ tally: _tally, ...result }: WholeResult, settings: Setti
 
 function withSummary(
   { print = printToStderr }: Pick<AnyOptions, "print">,
-  { tally, ...result }: WholeResult,
+  { tally, unstruck, ...result }: WholeResult,
 ): Omit<WholeResult, "tally"> {
-  print(summarize(result.runs, result.counts, tally));
+  print(summarize(result.runs, result.counts, tally, true, unstruck));
   return result;
 }

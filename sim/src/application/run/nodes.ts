@@ -91,7 +91,7 @@ export class Nodes {
       machines,
       perNode: ({ id }) => this.upgrade?.optionsOf(id) ?? {},
       // A longer tick lets more deadlines share a turn, which makes a run cheaper.
-      limits: { checkpointEntries: plan.restartsNodes ? 12 : 1000, tickMs: 30 },
+      limits: { checkpointEntries: plan.hasFrequentSnapshots ? 12 : 1000, tickMs: 30 },
       hooks: machineJudges(run, next ?? options.machines ?? []),
       repairAfterMs: 3_000,
       // Only machines of the user can make replicas differ.

@@ -53,8 +53,7 @@ export async function runApplication(
   const plan = planRun(replay, options);
   const { seed, nodes, scheduledKinds: kinds } = plan;
   const { faults } = replay;
-  const drawn =
-    hasSchedule(plan.mode) || (nodes > 0 && faults !== null) ? scheduleOf(seed, kinds, plan.seconds, plan.gapMs) : [];
+  const drawn = hasSchedule(plan.mode) ? scheduleOf(seed, kinds, plan.seconds, plan.gapMs) : [];
   const numbers = drawn.map((_, index) => index + 1).filter((number) => faults?.includes(number) ?? true);
   const schedule = keepFaults(drawn, numbers);
   const drawnConfig = configOf(seed, { seconds: 1, nodes: 3, without: [], plant: "none" });

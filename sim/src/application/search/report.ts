@@ -104,6 +104,7 @@ export function summarize(
   counts: Readonly<Record<string, number>>,
   tally?: CallTally,
   hasClients: boolean = true,
+  unstruck: readonly string[] = [],
 ): string {
   const unanswered = tally?.listUnanswered() ?? [];
   const {
@@ -123,6 +124,7 @@ export function summarize(
     `simulate: no failure in ${runs} ${runs === 1 ? "run" : "runs"} ${calls === undefined ? "without nodes" : `with ${calls} calls, of which ${successes} succeeded`}`,
     ...(met.length === 0 ? [] : [`  ${met.map(([name, count]) => `${show(name)}: ${count}`).join(", ")}`]),
     ...(unanswered.length === 0 ? [] : [`  These calls never reached their machine: ${unanswered.join(", ")}`]),
+    ...(unstruck.length === 0 ? [] : [`  These faults never struck: ${unstruck.join("; ")}`]),
     ...(missed.length === 0 ? [] : [`  Your code never met: ${missed.join(", ")}`]),
   ].join("\n");
 }

@@ -1,11 +1,13 @@
 import { argument, QuorateError } from "@quorate/base";
 import type { Repro } from "../../report/repro.ts";
-import { hasSchedule, planRun } from "../faults/plan.ts";
+import { hasClusterFault, hasSchedule, planRun } from "../faults/plan.ts";
+import { explainUnstruck } from "../faults/unstruck.ts";
 import { CallTally } from "../story/call-tally.ts";
 import { loadModule } from "../run/deploys.ts";
 import {
   type AnyOptions,
   APPLICATION_FAULTS,
+  type ApplicationFault,
   type ApplicationResult,
   type ApplicationRun,
   type ProcessOptions,
@@ -121,15 +123,18 @@ function checkWithoutNodes(options: AnyOptions): void {
 export interface WholeResult extends ApplicationResult {
   readonly failure: WholeFailure | null;
   readonly tally: CallTally;
+  /** Why listed faults have not struck in a search without a failure. */
+  readonly unstruck?: readonly string[];
 }
 
 /** Repeats the option `replay`, or searches for a failure. Prints the summary if there is none. */
 export async function simulateApplication(options: AnyOptions): Promise<WholeResult> {
   const { replay, print = printToStderr } = options;
+  const hasOwnMachines = options.machines !== undefined || options.app !== undefined;
   const replayed = replay === undefined ? null : await replayApplication(options, replay);
-  const result = replayed ?? (await searchUnderClusterFaults(options, await searchApplication(options)));
+  const result = replayed ?? (await searchApplication(options, hasOwnMachines));
   if (result.failure === null)
-    print(summarize(result.runs, result.counts, result.tally, options.clients !== undefined));
+    print(summarize(result.runs, result.counts, result.tally, options.clients !== undefined, result.unstruck));
   return result;
 }
 
@@ -153,8 +158,20 @@ export async function replayApplication(
   return { runs: 1, simulatedSeconds: outcome.simulatedMs / 1000, counts, tally, failure };
 }
 
+/** @param needsClusterFaults - whether each seed must meet faults of the cluster, even if the option `faults` is absent. */
+export async function searchApplication(
+  options: AnyOptions,
+  needsClusterFaults: boolean = false,
+): Promise<WholeResult> {
+  const struck = new Set<ApplicationFault>();
+  let result = await searchSeeds(options, struck);
+  if (needsClusterFaults || options.faults !== undefined)
+    result = await searchUnderClusterFaults(options, result, struck);
+  return result.failure === null ? { ...result, unstruck: explainUnstruck(options, struck) } : result;
+}
+
 /** Simulates one seed after the other, and shrinks the first failure. */
-export async function searchApplication(options: AnyOptions): Promise<WholeResult> {
+async function searchSeeds(options: AnyOptions, struck: Set<ApplicationFault>): Promise<WholeResult> {
   const { seed = 1, seeds = SEEDS } = options;
   let eventsLeft = options.nodes === 0 && options.seeds === undefined ? EVENTS_WITHOUT_NODES : 0;
   const result = { runs: 0, simulatedSeconds: 0, counts: zeroCounts(options), tally: new CallTally() };
@@ -163,6 +180,7 @@ export async function searchApplication(options: AnyOptions): Promise<WholeResul
     const run = { seed: seed + result.runs, faults: null, calls: null, aimed: null };
     const outcome = await runApplication(options, run);
     printWarnings(options, outcome, warned);
+    for (const name of outcome.struckNames) struck.add(name);
     result.runs += 1;
     eventsLeft -= SETUP_EVENTS + outcome.events;
     result.simulatedSeconds += outcome.simulatedMs / 1000;
@@ -179,24 +197,32 @@ export async function searchApplication(options: AnyOptions): Promise<WholeResul
 }
 
 /**
- * By default, most seeds have only aimed faults, because other faults would hide their harm. But the user's machines and
- * rooms must also survive power losses, failing disks and moves. So these seeds run once more, with only such faults.
+ * Most seeds have only aimed faults, because other faults would hide their harm. But the user's machines must also survive
+ * power losses, failing disks and moves, and so must a program that lists them. So these seeds run once more, with only
+ * such faults. These runs count only the conditions that the first ones never met.
  */
-async function searchUnderClusterFaults(options: AnyOptions, before: WholeResult): Promise<WholeResult> {
-  const { seed = 1, machines, app, seconds } = options;
-  if (before.failure !== null || seconds === 0 || (machines === undefined && app === undefined)) return before;
+async function searchUnderClusterFaults(
+  options: AnyOptions,
+  before: WholeResult,
+  struck: Set<ApplicationFault>,
+): Promise<WholeResult> {
+  const { seed = 1, seconds } = options;
+  if (before.failure !== null || seconds === 0) return before;
+  const counts = { ...before.counts };
   let { simulatedSeconds } = before;
   for (let index = 0; index < before.runs; index++) {
     const run = { seed: seed + index, faults: null, calls: null, aimed: [] };
-    const { mode } = planRun(run, options);
-    if (hasSchedule(mode) || mode === "scripted") continue;
+    const { mode, names, nodes } = planRun(run, options);
+    if (hasSchedule(mode) || !hasClusterFault(names, nodes)) continue;
     const scheduled = { ...run, hasSchedule: true };
     const outcome = await judgeSkippedInvariants(options, scheduled, await runApplication(options, scheduled));
     simulatedSeconds += outcome.simulatedMs / 1000;
+    for (const name of outcome.struckNames) struck.add(name);
+    addCounts(counts, new Map([...outcome.story.counts].filter(([name]) => (before.counts[name] ?? 0) === 0)));
     if (outcome.violation !== null)
-      return { ...before, simulatedSeconds, failure: await shrinkFailure(options, outcome) };
+      return { ...before, counts, simulatedSeconds, failure: await shrinkFailure(options, outcome) };
   }
-  return { ...before, simulatedSeconds };
+  return { ...before, counts, simulatedSeconds };
 }
 
 /** Repeats a passed run without compaction, if that fault has kept an invariant from judging it. */
