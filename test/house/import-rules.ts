@@ -236,7 +236,9 @@ export const rooms: Readonly<Record<string, Room>> = {
     arrows: [
       "@quorate/base",
       "@quorate/cli/serve",
+      "@quorate/client",
       "@quorate/log",
+      "@quorate/log/node",
       "@quorate/machine",
       "@quorate/machine/suite",
       "@quorate/net",

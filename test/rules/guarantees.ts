@@ -197,4 +197,16 @@ export const GUARANTEES: readonly Removal[] = [
     patches: MUTANTS.find(({ id }) => id === "2")!.patches,
     test: "test/cluster/acknowledged-writes.test.ts",
   },
+  {
+    guarantee: "Transactions of a replicated SQLite",
+    without: "a transaction commits although its statements give other results",
+    patches: [
+      {
+        file: "packages/quorate/src/sqlite/executor.ts",
+        anchor: "if (outcomes.digest() !== expected) throw",
+        replacement: "if (outcomes.digest().length !== expected.length) throw",
+      },
+    ],
+    test: "test/quorate/sqlite/histories.slow.test.ts",
+  },
 ];
