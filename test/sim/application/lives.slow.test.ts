@@ -77,6 +77,7 @@ test("a dead module runs its exit listeners, and neither handlers nor pending wo
 
 test("a crash between a send and a write to a fake database is found", async () => {
   let next, mailed;
+  const markSent = async () => void (next += 1);
   const { failure } = await simulate({
     ...CALM,
     seeds: 100,
@@ -86,7 +87,7 @@ test("a crash between a send and a write to a fake database is found", async () 
       async outbox({ net, isLoaded }) {
         for (; isLoaded(); await sleep(100)) {
           net.send("mailer", next);
-          next += 1;
+          await markSent();
         }
       },
       mailer: async ({ net, violated }) => net.listen((id) => (mailed.has(id) ? violated("twice") : mailed.add(id))),
@@ -95,11 +96,23 @@ test("a crash between a send and a write to a fake database is found", async () 
   assert.equal(failure?.witness, "twice");
 });
 
-test("a request whose sender dies does not fail", async (t) => {
-  async function caller({ net, faults, number }) {
-    if (number > 1) return;
-    void faults.crash();
-    await new Promise(() => net.send("caller", "request")).catch(() => globalThis.seen.push("failed"));
+const AFTER_FATAL_SENDS = [
+  { code: `send(); seen.push("check"); await new Promise(() => {});`, runs: ["check"] },
+  { code: `[1, 2].forEach(() => send()); await write();`, runs: [] },
+  { code: `await (async () => send())(); await write();`, runs: [] },
+  { code: `await new Promise(() => send()).catch(write);`, runs: [] },
+  { code: `try { send(); await new Promise(() => {}); } catch { await write(); }`, runs: [] },
+];
+
+test("after a fatal send, checks are updated, but nothing is awaited and nothing fails", async (t) => {
+  for (const { code, runs } of AFTER_FATAL_SENDS) {
+    const url = writeProject(t, {
+      "job.mjs": `export default async ({ net, faults, number }) => {
+        const send = () => net.send("job", 1), write = async () => seen.push("write");
+        if (number === 1) { faults.crash(); ${code} }
+      };`,
+    });
+    for (const job of [url, (await import(url.href)).default])
+      assert.deepEqual(await observe(t, { processes: { job } }), runs, `${typeof job}: ${code}`);
   }
-  assert.deepEqual(await observe(t, { processes: { caller } }), []);
 });

@@ -80,7 +80,7 @@ function listGuards(nodes: readonly AnyNode[]): Edit[] {
       for (const each of node.arguments.slice(0, countCallbacks(node)))
         if (each.type !== "SpreadElement") surround(each, `${GUARD}.wrap(`, ")");
     } else if (node.type === "ForOfStatement") surround(node.body, check, "}");
-    else surround(node, `${GUARD}.pass(`, ")");
+    else surround(node, `${GUARD}.pass((${GUARD}.pass(), `, "))");
   }
   return [...closings.reverse(), ...openings];
 }

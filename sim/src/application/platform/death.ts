@@ -1,10 +1,15 @@
 /**
  * Stops the code of a process that dies in the middle of it. JavaScript can do that only by an exception.
  *
+ * An exit stops it at once. After a fatal send, it stops before its next `await`: the statements in between may update the
+ * variables of the test's checks, which would otherwise report a violation that never happened.
+ *
  * In a module, the loader guards each place where the code could go on: `catch`, `finally`, `await` and the callbacks of
- * promises. A function of the test has no such guards, and may catch the exception.
+ * promises. A function of the test has no guards, so the send itself throws if that has the same effect.
  */
-import { findContext, findProcess, type VirtualPlatform } from "./context.ts";
+import type { PlatformFunction } from "../../world/traps.ts";
+import { findContext, findProcess, outsideOfRun, type VirtualPlatform } from "./context.ts";
+import { isAboutToAwait } from "./next-await.ts";
 
 const halted = new WeakSet<VirtualPlatform>();
 const guarded = new WeakSet<VirtualPlatform>();
@@ -23,13 +28,11 @@ export function isHalted(process: VirtualPlatform | undefined = findProcess()): 
   return process !== undefined && halted.has(process);
 }
 
-/** Called after a step at which the caller may have died. It throws only once, or a retry loop would never end. */
-export function haltIfDead(): void {
+/** Called at the end of `step`, in which its caller may have died. It throws only once, or a retry loop would never end. */
+export function haltIfDead(step: PlatformFunction): void {
   const process = findProcess();
   if (process === undefined || process.isAlive() || halted.has(process)) return;
-  // A request would fail, where it must stay pending for ever.
-  if (!guarded.has(process) && new Error().stack?.includes("at new Promise ")) return;
-  halt();
+  if (!guarded.has(process) && outsideOfRun(() => isAboutToAwait(step))) halt();
 }
 
 /** The guards in the modules of the calling process. Others, such as an invariant, may still call its functions. */

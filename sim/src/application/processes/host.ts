@@ -1,8 +1,8 @@
 /**
  * The machine of one process: its `net` and its `disk`, and the steps that they add to the process's code.
  *
- * A fault may strike in the middle of synchronous code. A send halts that code if its process is dead. A paused process
- * runs on to its next wait, with its sends held back.
+ * A fault may strike in the middle of synchronous code. That code runs on to its next `await` (`platform/death.ts`), with
+ * its sends dropped if its process is dead, and held back if it is paused.
  *
  * Invariants:
  * - A message reaches only the life that exists when it arrives.
@@ -75,10 +75,14 @@ export class Host {
     machine.process.whenEnded(() => this.disk.crash());
     // With nodes, timers get the faults of clients, which outlast sessions and locks.
     if (stage.cluster.nodes.length === 0) steps!.prepareTimer = (ms) => this.#prepareTimer(life, ms);
+    const send = (to: unknown, message: unknown): void => {
+      this.#send(life, String(to), message);
+      haltIfDead(send);
+    };
     return {
       name: this.name,
       net: {
-        send: (to, message) => this.#send(life, String(to), message),
+        send,
         listen: (listener) => this.#listen(life, listener),
       },
       disk: { read: () => this.#read(life), append: (record) => this.#append(life, record) },
@@ -106,7 +110,6 @@ export class Host {
     const fault = this.#take(life, step, `before it sends ${topic} to ${to}`);
     this.#inTurn(life, () => this.#transmit({ from: this.name, to, topic, value }, step, fault), life.sends);
     this.#take(life, this.#stepOf(life, `sent ${topic}`, "sent", to), `right after it sends ${topic} to ${to}`);
-    haltIfDead();
   }
 
   #transmit(message: Message, step: HostStep, fault: AimedFault | undefined): void {

@@ -37,7 +37,8 @@ test("a process imports each installed package that Node imports", (t) => {
   symlinkSync(INSTALLED, join(cwd, "node_modules"));
   const node = (...values: string[]) =>
     spawnSync(process.execPath, values, { cwd, encoding: "utf8", stdio: ["ignore", "pipe", "pipe", "pipe"] });
-  const names = listPackages();
+  // The import of tsx connects to a real socket, which a run must not do.
+  const names = listPackages().filter((name) => name !== "tsx");
   const { status, stderr, output } = node(fileURLToPath(program), ...names);
   assert.equal(status, 0, stderr);
   const failures = Object.entries(JSON.parse(output[3]!) as Record<string, string>);
