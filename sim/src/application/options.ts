@@ -195,7 +195,12 @@ export interface ApplicationRun {
   /** The number of nodes, if shrinking has changed that. */
   readonly nodes?: number;
   /** The seed and the option `faults` of the run, if shrinking has found the same failure there with fewer faults. */
-  readonly substitute?: { readonly seed: number; readonly faults: readonly ApplicationFault[] };
+  readonly substitute?: {
+    readonly seed: number;
+    readonly faults: readonly ApplicationFault[];
+    /** Whether the processes keep the latencies and fault rates of the original seed. */
+    readonly keepsRates?: boolean;
+  };
   /** How each drawn value has shrunk. */
   readonly draws?: Readonly<Record<string, string>>;
 }

@@ -161,3 +161,16 @@ export function drawMix(seed: number, allowed: readonly ApplicationFault[]): Mix
     thinKinds: random.some((["lost-message", "late-message"] as const).filter(allows)),
   };
 }
+
+/** Keeps the rates and latencies of a mix, and only the allowed kinds. */
+export function narrowMix(mix: Mix, allowed: readonly ApplicationFault[]): Mix {
+  const allows = (kind: Kind): boolean => isAllowed(KINDS[kind].atProcesses, allowed);
+  return {
+    ...mix,
+    stallRate: allows("slow-disk") ? mix.stallRate : 0,
+    processKinds: mix.processKinds.filter(allows),
+    sequelKinds: mix.sequelKinds.filter(allows),
+    messageKinds: mix.messageKinds.filter(allows),
+    thinKinds: mix.thinKinds.filter(allows),
+  };
+}

@@ -12,7 +12,7 @@ import type { ScenarioRun } from "../../scenarios/scenario.ts";
 import { Habits } from "../faults/habits.ts";
 import { HostAim } from "../faults/host-aim.ts";
 import { AFTERMATH_MS, FaultLedger } from "../faults/ledger.ts";
-import { drawMix } from "../faults/mix.ts";
+import { drawMix, type Mix } from "../faults/mix.ts";
 import { Roles } from "../faults/roles.ts";
 import { Drawn, Replayed } from "../faults/source.ts";
 import type { RunPlan } from "../faults/plan.ts";
@@ -41,13 +41,19 @@ export class Application {
   readonly #options: AnyOptions;
   readonly #stage: ClientStage;
 
-  constructor(run: ScenarioRun, options: AnyOptions, replay: ApplicationRun, plan: RunPlan) {
+  constructor(
+    run: ScenarioRun,
+    options: AnyOptions,
+    replay: ApplicationRun,
+    plan: RunPlan,
+    mix: Mix = drawMix(plan.seed, plan.names),
+  ) {
     const { world } = run;
     this.#run = run;
     this.#options = options;
     const ledger = new FaultLedger(plan, world.time);
     const habits = new Habits(plan.lifetimeMs);
-    const hostAim = new HostAim(plan.seed, drawMix(plan.seed, plan.names), new Roles(options.processes ?? {}));
+    const hostAim = new HostAim(plan.seed, mix, new Roles(options.processes ?? {}));
     this.ledger = ledger;
     this.story = new Story(world);
     this.draws = new Draws(replay.draws);

@@ -8,6 +8,7 @@ import { runScenario, type ScenarioRun } from "../../scenarios/scenario.ts";
 import type { RunResult } from "../../world/run-result.ts";
 import { NAMES } from "../faults/names.ts";
 import { hasSchedule, planRun } from "../faults/plan.ts";
+import type { Mix } from "../faults/mix.ts";
 import { Application } from "./application.ts";
 import type { AimedFault, AnyOptions, ApplicationFault, ApplicationRun } from "../options.ts";
 import { withVirtualPlatform } from "../platform/platform.ts";
@@ -40,6 +41,8 @@ export interface RunOutcome extends Omit<RunResult, "calls"> {
 }
 
 export interface RunExtras {
+  /** Replaces the mix that the seed would give the processes. */
+  readonly mix?: Mix;
   readonly recorder?: StoryRecorder;
   /** The run ends without a verdict at this virtual time. */
   readonly limitMs?: number;
@@ -68,7 +71,7 @@ export async function runApplication(
   const scenarioPlan = { scenario: "application", workloads: [], turn: seed };
   let application!: Application;
   const run = (scenarioRun: ScenarioRun): Promise<void> => {
-    application = new Application(scenarioRun, options, replay, plan);
+    application = new Application(scenarioRun, options, replay, plan, extras.mix);
     extras.recorder?.follow(application.story, application.lives.all);
     return Promise.race([
       application.run(),

@@ -4,12 +4,14 @@
  * In a protocol with timers, each fault shifts all that follows. So most faults of a run can be needed for its timing,
  * although they are not the cause. If many remain:
  * 1. Other seeds run, each with only one kind of fault, with the kinds that have remained, or with all.
+ *    Some keep the latencies and rates of the failed seed, which have proved to suit the bug.
  * 2. A run that fails in the same words is shrunk, and becomes the substitute if it then has fewer faults.
  *
  * The work is bounded by `shrinkSeconds`, and by the number of faults that it could save.
  */
-import { type AnyOptions, APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
-import type { RunOutcome } from "../run/run.ts";
+import { KINDS } from "../faults/kinds/table.ts";
+import { type AimedFault, type AnyOptions, APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
+import type { RunExtras, RunOutcome } from "../run/run.ts";
 import { countFaults, ShrinkBudget } from "./shrink-budget.ts";
 import { Shrinker, signatureOf } from "./shrink.ts";
 
@@ -17,8 +19,11 @@ import { Shrinker, signatureOf } from "./shrink.ts";
 const FEW_FAULTS = 3;
 /** For each further fault, the other seeds get this many events, which take about a CPU second. */
 const EVENTS_PER_FAULT = 60_000;
+/** Each name of so short a list is tried alone, even if it has not struck. */
+const FEW_NAMES = 4;
+const EARLY_MS = 1_500;
 /** Shares of `shrinkSeconds`: for the first seed, for each other failure, and for all but the final shrinking. */
-const SHARES = { firstSeed: 0.3, candidate: 0.1, search: 0.85 };
+const SHARES = { firstSeed: 0.2, candidate: 0.1, search: 0.85 };
 
 export async function shrinkAcrossSeeds(options: AnyOptions, failed: RunOutcome): Promise<RunOutcome> {
   const budget = new ShrinkBudget(options, failed);
@@ -32,8 +37,9 @@ export async function shrinkAcrossSeeds(options: AnyOptions, failed: RunOutcome)
   const mayGoOn = (): boolean =>
     budget.hasTime(SHARES.search) && budget.events - firstEvents < EVENTS_PER_FAULT * (countFaults(best) - FEW_FAULTS);
   for (let turn = 0; mayGoOn(); turn++) {
-    const substitute = { seed: seed + 1 + Math.floor(turn / lists.length), faults: lists[turn % lists.length]! };
-    const found = await budget.run({ seed, faults: null, calls: null, aimed: null, substitute });
+    const round = Math.floor(turn / lists.length);
+    const substitute = { seed: seed + 1 + round, faults: lists[turn % lists.length]!, keepsRates: round % 3 === 2 };
+    const found = await budget.run({ seed, faults: null, calls: null, aimed: null, substitute }, limitOf(best, round));
     if (signatureOf(found) !== signatureOf(failed) || wordingOf(found, options) !== wordingOf(best, options)) continue;
     const shrunk = await shrink(found, budget.usedShare + SHARES.candidate);
     if (countFaults(shrunk) < countFaults(best) && wordingOf(shrunk, options) === wordingOf(best, options))
@@ -44,16 +50,27 @@ export async function shrinkAcrossSeeds(options: AnyOptions, failed: RunOutcome)
   return best;
 }
 
+/** An early failure is cheap to find, and has few faults. But the invariants need a whole run. */
+function limitOf({ lastInvariant, simulatedMs }: RunOutcome, round: number): RunExtras {
+  if (lastInvariant >= 0) return {};
+  return { limitMs: round % 4 === 3 ? simulatedMs + EARLY_MS : Math.max(EARLY_MS, simulatedMs / 4) };
+}
+
 function hasMany(outcome: RunOutcome): boolean {
   return countFaults(outcome) > FEW_FAULTS;
 }
 
 /** The user's whole list is among them, because it also allows what no fault records, such as ordinary reordering. */
 function listFewerKinds(
-  { faults = APPLICATION_FAULTS }: AnyOptions,
-  { struckNames }: RunOutcome,
+  { faults = APPLICATION_FAULTS, nodes }: AnyOptions,
+  { struckNames, replay }: RunOutcome,
 ): (readonly ApplicationFault[])[] {
-  const remaining = [...struckNames];
+  if (faults.length <= FEW_NAMES) return [...faults.map((name) => [name]), faults];
+  // Without nodes, `kill` and `client-kill` are one fault, which should get one turn.
+  const nameOf = ({ kind }: AimedFault): ApplicationFault[] =>
+    (KINDS[kind].atProcesses ?? KINDS[kind].atClients)?.allowedBy.filter((name) => struckNames.has(name)).slice(0, 1) ??
+    [];
+  const remaining = [...new Set(nodes === 0 ? replay.aimed.flatMap(nameOf) : struckNames)];
   return [...remaining.map((name) => [name]), ...(remaining.length > 1 ? [remaining] : []), faults];
 }
 

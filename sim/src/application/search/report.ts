@@ -3,7 +3,7 @@ import { INVARIANTS } from "../../facts/catalogue.ts";
 import { ORIGIN } from "../../report/origin.ts";
 import type { Failure } from "../../report/write-failure.ts";
 import type { CallTally } from "../story/call-tally.ts";
-import { type AnyOptions, APPLICATION_FAULTS, type ApplicationFailure, type ReportOptions } from "../options.ts";
+import type { AnyOptions, ApplicationFailure, ReportOptions } from "../options.ts";
 import { withoutOwnFrames } from "../platform/call-site.ts";
 import type { RunOutcome } from "../run/run.ts";
 import { runSaved } from "./run-saved.ts";
@@ -38,13 +38,8 @@ export async function describeFailure(
     `${invariant} in seed ${replay.seed}: ${witness}`,
     ...tellBriefly(story.events, clues.ids).map((line) => `  ${line}`),
   ];
-  if (replay.substitute !== undefined) {
-    const { seed, faults } = replay.substitute;
-    const isNarrowed = faults.length < (options.faults ?? APPLICATION_FAULTS).length;
-    lines.push(
-      `Shrinking has found this simpler run in seed ${seed}${isNarrowed ? `, with faults: ${JSON.stringify(faults)}` : ""}.`,
-    );
-  }
+  if (replay.substitute !== undefined)
+    lines.push("Shrinking has found this simpler run in another seed. failure.replay repeats it.");
   if (outcome.skippedTtls.length > 0)
     lines.push(
       `A skip of time has ended the TTL of ${outcome.skippedTtls.join(", and of ")}.`,

@@ -22,6 +22,8 @@ const SHORT_LOAD_MS = 1_000;
 const MOVED_FAULTS_MAX = 3;
 /** A smaller run that takes this much longer is stuck, as a client is that retries a call which was left out. */
 const OVERTIME_MS = 8_000;
+/** The same for a protocol that has failed before its invariants. Most of its smaller runs pass, and would last to their end. */
+const PROTOCOL_OVERTIME_MS = 1_000;
 
 export class Shrinker {
   #best: RunOutcome;
@@ -153,9 +155,10 @@ export class Shrinker {
 
   async #adopt(change: Partial<ApplicationRun>): Promise<boolean> {
     if (!this.#hasTime) return false;
+    const isCutShort = this.#options.nodes === 0 && this.#best.lastInvariant < 0;
     const outcome = await this.#budget.run(
       { ...this.#best.replay, ...change },
-      { limitMs: this.#best.simulatedMs + OVERTIME_MS },
+      { limitMs: this.#best.simulatedMs + (isCutShort ? PROTOCOL_OVERTIME_MS : OVERTIME_MS) },
     );
     const isSame = signatureOf(outcome) === signatureOf(this.#first);
     if (isSame) this.#best = outcome;
