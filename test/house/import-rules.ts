@@ -270,6 +270,7 @@ const APPLICATION_LAYERS = [
   "modules",
   "story",
   "faults",
+  "tcp",
   "clients",
   "processes",
   "run",

@@ -207,6 +207,11 @@ export interface ApplicationRun {
 
 /** The faults of the network and the disks of `processes`. */
 export type HostFaultKind =
+  | "connection-refused"
+  | "connection-reset"
+  | "half-open"
+  | "late-bytes"
+  | "split-bytes"
   | "lost-message"
   | "late-message"
   | "duplicate"

@@ -129,8 +129,7 @@ test("no byte reaches a real server, also on a connection that was open before",
     () => session.request({ ":path": "/leak" }),
     () => socket.write("GET /leak HTTP/1.1\r\nHost: a\r\n\r\n"),
     () => dgram.createSocket("udp4").send("leak", port, "127.0.0.1"),
-    () => dns.lookup("localhost"),
-    () => net.createServer().listen(0, "127.0.0.1"),
+    () => dns.lookupService("127.0.0.1", port),
     ...(globalThis.WebSocket === undefined ? [] : [() => once(new WebSocket(url), "close")]),
   ]);
   socket.write("GET /after HTTP/1.1\r\nHost: a\r\n\r\n");

@@ -84,8 +84,6 @@ test("the Date constructor is replaced only for the code of a run, where a store
 test("real I/O fails with its line, and so does a clock in a machine", async () => {
   const reading = await runAlone(() => readFile(process.argv[1]));
   assert.match(reading.failure.witness, /uses a real file at \S+\.test\.ts(?:\.mjs)?:\d+/u);
-  const fetching = await runAlone(() => fetch("data:,"));
-  assert.match(fetching.failure.witness, /calls fetch at \S+\.test\.ts(?:\.mjs)?:\d+/u);
   const clock = fromReducer({ name: "clock", version: 1, initial: 0, apply: () => [Date.now(), null] });
   const { failure } = await runAlone((q) => q.machine(clock).call(1), { machines: [clock] });
   assert.match(failure.text, /^X3 .*Date\.now was called/u);

@@ -100,6 +100,7 @@ export class UserClient {
       fail: (witness) => run.fail("X1", witness),
       isAlive: () => machine.process.isAlive,
       time: cluster.world.time,
+      tcp: stage.tcp.attach(name, machine, counter),
       ...(identity && { identity }),
       ...(connections && { connect: (create, given) => connections.open(create, given) }),
     });

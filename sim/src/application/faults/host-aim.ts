@@ -28,6 +28,10 @@ export interface HostStep extends StepId {
   /** The other end of a message; empty for other steps. */
   readonly peer: string;
   readonly hasUnsyncedWrites: boolean;
+  /** What it does with a TCP connection, if it uses one. */
+  readonly operation?: "connect" | "write" | "wrote" | "read";
+  /** At such a step, only the connection can be hit. `Aim` draws the faults of clients themselves. */
+  readonly isOfClient?: boolean;
 }
 
 /** A process that has not taken a step for this long begins a new piece of work with it. */
@@ -83,8 +87,8 @@ export class HostAim {
     const { sequelKinds, sequelRate, thinKinds, movesPartition, scaleMs } = this.mix;
     const random = new Random(this.#seed + 2 ** 32 * (client + 64 * count), site);
     if (moment === "send") this.roles.noteSend(name, peer, nowMs);
-    const missesBroadcast = moment === "send" && this.#missesBroadcast(step, nowMs);
-    const isSequel = !this.roles.spared.includes(name) && this.#sequel?.name === name && this.#sequel.stepsLeft-- === 0;
+    const missesBroadcast = moment === "send" && step.operation === undefined && this.#missesBroadcast(step, nowMs);
+    const isSequel = !this.#isSpared(step) && this.#sequel?.name === name && this.#sequel.stepsLeft-- === 0;
     const ofProcess = isSequel ? random.pick(sequelKinds) : this.#drawForProcess(step, random, nowMs);
     const kind = ofProcess ?? (missesBroadcast ? random.pick(thinKinds) : this.#drawForOperation(step, random));
     if (kind === undefined) return undefined;
@@ -103,18 +107,24 @@ export class HostAim {
   #drawForProcess(step: HostStep, random: Random, nowMs: number): Kind | undefined {
     const { moment, topic, name } = step;
     const { processKinds, processRate, focus, payloadFocus, huntsLeaders, huntsReplies } = this.mix;
-    if (processKinds.length === 0 || this.roles.spared.includes(name)) return undefined;
+    if (processKinds.length === 0 || this.#isSpared(step)) return undefined;
     if (huntsReplies && (moment !== "sent" || !this.roles.mayBeReplica(name))) return undefined;
     // The message may promise what the disk does not have yet.
     const isExposed = moment === "sent" && step.hasUnsyncedWrites && processKinds.includes("power-cut");
     const share = isExposed ? 0.8 : topic.includes(" with ") ? payloadFocus : focus;
     if (!this.#isInFocus(topic, Focus.process, share)) return undefined;
     if (random.fraction() >= processRate * this.#noveltyOf(step, nowMs)) return undefined;
-    if (huntsLeaders && !this.roles.leads(name, nowMs)) return undefined;
+    // Most services have no leader.
+    const needsLeader = huntsLeaders && (step.operation === undefined || this.roles.hasLeader(nowMs));
+    if (needsLeader && !this.roles.leads(name, nowMs)) return undefined;
     const kind = isExposed ? "power-cut" : random.pick(processKinds);
     // A partition matters only from the next send on.
     if (isPartition(kind) && moment !== "send" && (moment !== "sent" || huntsLeaders)) return undefined;
     return this.#takeRation(kind, step, nowMs) ? kind : undefined;
+  }
+
+  #isSpared({ name, isOfClient = false }: HostStep): boolean {
+    return isOfClient || this.roles.spared.includes(name);
   }
 
   #takeRation(kind: Kind, { client }: HostStep, nowMs: number): boolean {
@@ -128,13 +138,25 @@ export class HostAim {
     return true;
   }
 
-  #drawForOperation({ moment, topic }: HostStep, random: Random): Kind | undefined {
+  #drawForOperation({ moment, topic, operation }: HostStep, random: Random): Kind | undefined {
     const { stallRate, messageKinds, messageRate } = this.mix;
     if (moment === "write") return random.fraction() < stallRate ? "slow-disk" : undefined;
     if (moment !== "send") return undefined;
+    if (operation !== undefined) return this.#drawForConnection(operation, topic, random);
     return messageKinds.find(
       (_, index) => random.fraction() < messageRate && this.#isInFocus(topic, Focus.message + index, 0.7),
     );
+  }
+
+  #drawForConnection(operation: HostStep["operation"], topic: string, random: Random): Kind | undefined {
+    const { connectionKinds, connectionRate } = this.mix;
+    return connectionKinds.find((kind, index) => {
+      const definition = KINDS[kind].atProcesses!;
+      if (definition.family !== "connection" || !definition.before.some((each) => each === operation)) return false;
+      return (
+        random.fraction() < connectionRate * definition.share && this.#isInFocus(topic, Focus.message + index, 0.7)
+      );
+    });
   }
 
   #missesBroadcast({ client, topic }: HostStep, nowMs: number): boolean {

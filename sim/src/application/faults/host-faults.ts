@@ -60,10 +60,11 @@ export class HostFaults {
   cutPower(hosts: readonly HostTarget[], ms: number, random: Random): number {
     const { story } = this.#hosts.stage;
     let lost = 0;
-    for (const { disk, machine } of hosts) {
+    for (const { name, disk, machine } of hosts) {
       const kept = random.fraction() < 0.75 ? 0 : random.below(disk.unsyncedCount + 1);
       lost += disk.unsyncedCount - kept;
       disk.crash(kept);
+      if (machine.process.isAlive) this.#hosts.links.unpowered.add(name);
       machine.replace!(ms);
     }
     if (lost > 0) story.count(COUNTED_OF_HOSTS.writesLost);

@@ -12,6 +12,8 @@ export interface Link {
 export type Pair = readonly [from: string, to: string];
 
 export class Links {
+  /** The processes whose machines have lost power, and answer nothing until they start again. */
+  readonly unpowered: Set<string> = new Set();
   readonly #time: VirtualTime;
   readonly #links: ReadonlyMap<string, ReadonlyMap<string, Link>>;
 
@@ -22,6 +24,11 @@ export class Links {
 
   get(from: string, to: string): Link {
     return this.#links.get(from)!.get(to)!;
+  }
+
+  /** Returns undefined if one of the two is a client. */
+  find(from: string, to: string): Link | undefined {
+    return this.#links.get(from)?.get(to);
   }
 
   /** Returns the function that heals the links. */

@@ -50,6 +50,8 @@ export interface Mix extends Settings {
   readonly sequelKinds: readonly Kind[];
   readonly messageKinds: readonly Kind[];
   readonly thinKinds: readonly Kind[];
+  readonly connectionKinds: readonly Kind[];
+  readonly connectionRate: number;
 }
 
 type Choices = { readonly [Name in keyof Settings]: readonly Settings[Name][] };
@@ -159,6 +161,8 @@ export function drawMix(seed: number, allowed: readonly ApplicationFault[]): Mix
     sequelKinds: (["isolation", "power-cut", "crash"] as const).filter(allows),
     messageKinds: random.some(listFamily("message").filter(allows)),
     thinKinds: random.some((["lost-message", "late-message"] as const).filter(allows)),
+    connectionKinds: random.some(listFamily("connection").filter(allows)),
+    connectionRate: random.pick([0.01, 0.04, 0.1, 0.25]),
   };
 }
 

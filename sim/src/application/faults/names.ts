@@ -52,7 +52,8 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
     occasionWithoutNodes: "a message to another process",
   },
   "slow-link": {
-    meaning: "Messages arrive late. Between processes, they also overtake each other.",
+    meaning:
+      "Messages arrive late. Between processes, they also overtake each other. Over TCP, they arrive in other chunks.",
     scheduledAs: "slow-link",
     needs: "nodes or processes",
   },
@@ -89,7 +90,7 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
     occasion: "a keyed machine",
   },
   loss: {
-    meaning: "Messages are lost.",
+    meaning: "Messages are lost. TCP connections are refused, reset or left half open.",
     scheduledAs: "loss",
     needs: "nodes or processes",
     occasionWithoutNodes: "a message to another process",

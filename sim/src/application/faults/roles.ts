@@ -33,6 +33,10 @@ export class Roles {
     this.#lastSends.set(name, { atMs: nowMs, peer });
   }
 
+  hasLeader(nowMs: number): boolean {
+    return this.replicas.some((name) => this.leads(name, nowMs));
+  }
+
   /** If no replica ever broadcasts, then another process leads them, as a coordinator does. */
   leads(name: string, nowMs: number): boolean {
     if (nowMs - (this.#broadcastsMs.get(name) ?? -Infinity) > LEAD_MS) return false;

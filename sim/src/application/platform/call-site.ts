@@ -10,14 +10,14 @@ export interface CallSite {
   readonly path: string;
   /** Whether a library of Quorate, such as a recipe, stands between the user's code and the caller. */
   readonly isIndirect: boolean;
-  /** Whether a module loader, a test runner or the transport of a logger stands between them. */
+  /** Whether a module loader, a test runner, Node's performance timeline or the transport of a logger stands between them. */
   readonly isTooling: boolean;
 }
 
 const FRAMES_MAX = 16;
 const DISTANT_FRAMES_MAX = 64;
 const TOOLING =
-  /node:internal\/(?:modules|test_runner)\/|node_modules[\\/](?:@?babel|esbuild|@?jest(?!-mock)|thread-stream|ts-(?:jest|node)|tsx|@?vite(?!st[\\/]spy))/u;
+  /node:internal\/(?:modules|perf|test_runner)\/|node_modules[\\/](?:@?babel|esbuild|@?jest(?!-mock)|thread-stream|ts-(?:jest|node)|tsx|@?vite(?!st[\\/]spy))/u;
 const FRAME = /^\s+at (?:.*? \(|async )?(?:file:\/\/)?(.+?):(\d+):\d+\)?$/u;
 const OWN_FOLDER = /^(.*)[\\/](?:sim[\\/](?:src|dist)[\\/]application|dist(?![\\/]application[\\/]))[\\/]/u;
 

@@ -6,6 +6,7 @@ import type { RunningTime } from "../../world/running-time.ts";
 import type { PlatformFunction } from "../../world/traps.ts";
 import { findCallSite, findDistantCallSite } from "./call-site.ts";
 import type { PrivateFiles } from "./private-files.ts";
+import type { TcpStack } from "./tcp-stack.ts";
 
 export interface Identity {
   /** Counts from 1. Like the host name, it is the same in all lives. */
@@ -26,12 +27,16 @@ export interface VirtualPlatform {
   readonly identity?: Identity;
   /** Without it, each real wait fails the run. */
   readonly time?: Pick<RunningTime, "hold" | "endTask" | "nowMs">;
+  /** Without it, each socket fails the run. */
+  readonly tcp?: TcpStack;
   /** Without it, `connect()` fails the run. */
   readonly connect?: Simulation["connect"];
 }
 
 export interface RunScope {
   isOver: boolean;
+  /** A stack for each tick is slow, so only the run for a report takes them. */
+  readonly tracesTicks: boolean;
   /** Whether an exception has stopped a dead process. */
   hasHalted: boolean;
   readonly files: PrivateFiles;
@@ -51,6 +56,7 @@ export interface Context {
   readonly releaseImport?: () => void;
 }
 
+export const UNKNOWN_LINE = "an unknown line";
 export const USE_A_FAKE = "Virtual time cannot wait for that: use a fake in memory";
 
 export const contexts: AsyncLocalStorage<Context | undefined> = new AsyncLocalStorage();
@@ -73,14 +79,15 @@ export function outsideOfRun<T>(work: () => T): T {
 /** Database drivers often connect in a tick, whose stack has no line of the user. */
 const tickLines = new WeakMap<object, string>();
 
-export function noteTick(tick: object): void {
+export function noteTick(tick: object, run: RunScope): void {
+  if (!run.tracesTicks) return;
   tickLines.set(tick, findCallSite().line || (tickLines.get(executionAsyncResource()) ?? ""));
 }
 
 /** Returns a witness with the user's line. `what` completes "a client …". */
 export function describeEscape(what: string, advice: string): string {
   const who = findProcess() === undefined ? "code" : "a client";
-  const line = findDistantCallSite().line || tickLines.get(executionAsyncResource()) || "an unknown line";
+  const line = findDistantCallSite().line || tickLines.get(executionAsyncResource()) || UNKNOWN_LINE;
   return `${who} ${what} at ${line}. ${advice}`;
 }
 

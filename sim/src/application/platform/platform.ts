@@ -21,7 +21,6 @@ import {
   outsideOfRun,
   refuse,
   type RunScope,
-  USE_A_FAKE,
   type VirtualPlatform,
 } from "./context.ts";
 import { isHalted } from "./death.ts";
@@ -34,6 +33,8 @@ import { holdDuringImports, listWaitPatches } from "./real-waits.ts";
 import { resourceHook } from "./resources.ts";
 import { strayErrorPatch } from "./stray-errors.ts";
 import { virtualTimers } from "./virtual-timers.ts";
+import { guardFetch } from "./sockets/fetch.ts";
+import { isPoolOfMasks } from "./sockets/masks.ts";
 
 const simulation: Simulation = {
   connect: (create, options) =>
@@ -49,7 +50,11 @@ const simulation: Simulation = {
 
 let lastTurn: Promise<unknown> = Promise.resolve();
 
-export function withVirtualPlatform<T>(work: () => Promise<T>, warnOfFile: RunScope["warnOfFile"]): Promise<T> {
+export function withVirtualPlatform<T>(
+  work: () => Promise<T>,
+  warnOfFile: RunScope["warnOfFile"],
+  tracesTicks: boolean = true,
+): Promise<T> {
   if (findContext() !== undefined)
     throw new QuorateError("BAD_OPTION", "not-applied", "simulate cannot be called within a simulated run.");
   const turn = lastTurn.then(async () => {
@@ -59,6 +64,7 @@ export function withVirtualPlatform<T>(work: () => Promise<T>, warnOfFile: RunSc
       files: new PrivateFiles(),
       cleanups: new Set(),
       warnOfFile,
+      tracesTicks,
     };
     const restorePlatform = replacePlatform();
     try {
@@ -97,8 +103,9 @@ function replacePlatform(): () => void {
 function findStandIn(name: string, original: PlatformFunction): PlatformFunction | undefined {
   const context = findContext();
   if (context === undefined) return original;
-  // If a fake passes a request on, the real function or its socket is refused.
-  if (name === "fetch" && context.process !== undefined && !isRealFetch(original)) return original;
+  // If a fake passes a request on, the real function or its socket is checked.
+  if (name === "fetch" && context.process !== undefined)
+    return isRealFetch(original) ? guardFetch(context, original) : original;
   // Loaders and the transports of loggers wait for real threads. To look at the stack of each timer would be too slow.
   const mayBeTooling = name === "setImmediate" || (name === "setTimeout" && context.releaseImport !== undefined);
   if (mayBeTooling && findCallSite().isTooling) return (...values) => outsideOfRun(() => original(...values));
@@ -128,7 +135,6 @@ export function enterPlatform(platform: VirtualPlatform): <T>(run: () => T) => T
     ...virtualClocks(clock),
     ...seededSources(random),
     ...identityStandIns(platform.identity),
-    fetch: () => refuse("calls fetch", USE_A_FAKE),
   };
   const context = { run: contexts.getStore()!.run, standIns, process };
   return (run) => {
@@ -166,6 +172,7 @@ function virtualClocks(clock: VirtualPlatform["clock"]): Record<string, Platform
 function seededSources(random: () => number): Record<string, PlatformFunction> {
   const { getRandomValues, randomUUID } = seededCrypto(random);
   const fill = (array: Uint8Array, offset: number = 0, size: number = array.length - offset): Uint8Array => {
+    if (isPoolOfMasks(size)) return array.fill(1, offset, offset + size);
     getRandomValues(array.subarray(offset, offset + size));
     return array;
   };

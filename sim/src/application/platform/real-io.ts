@@ -1,5 +1,5 @@
 /**
- * Keeps a run away from the network, from files and from other processes: an attempt fails the run before it has an effect.
+ * Keeps a run away from the real network, from files and from other processes: an attempt fails the run before it has an effect.
  *
  * The guards are on prototypes and on Node's native bindings, because a library may have stored the public functions
  * before the simulator was loaded. Three things stay allowed:
@@ -11,19 +11,21 @@ import { AsyncResource } from "node:async_hooks";
 import { ChildProcess } from "node:child_process";
 import dgram from "node:dgram";
 import fs from "node:fs";
-import http from "node:http";
 import http2 from "node:http2";
-import net from "node:net";
 import { Duplex } from "node:stream";
 import { Worker } from "node:worker_threads";
 import { findDistantCallSite } from "./call-site.ts";
 import { describeEscape, outsideOfRun, refuse, reportEscape, USE_A_FAKE } from "./context.ts";
 import type { Method, Patch, PatchedCall } from "./patches.ts";
 import { listDatabaseGuards, noteWrite } from "./real-databases.ts";
-import { realProcess } from "./real-process.ts";
+import { findBinding, realProcess } from "./real-process.ts";
 import { holdTime } from "./real-waits.ts";
+import { createFetchPatch } from "./sockets/fetch.ts";
+import { agentPatch } from "./sockets/http-agent.ts";
+import { dateHeaderPatch } from "./sockets/http-server.ts";
+import { refuseFeature, USES_NETWORK } from "./sockets/limits.ts";
+import { listNetPatches } from "./sockets/net.ts";
 
-export const USES_NETWORK = "uses the real network";
 export const STARTS_PROCESS = "starts a real process or thread";
 const WRITES_FILE = "writes to a real file";
 const FILES_OUTLAST_RUNS = "Files get no faults, and outlast the run: if your code reads them, reset them in begin.";
@@ -51,6 +53,7 @@ export function listIoPatches(): readonly Patch[] {
       handle: ({ proceed }) => outsideOfRun(proceed),
     },
     { target: fs, names: ["write", "writev", "fsync"], handle: writeOutputByNumber },
+    createFetchPatch(),
     ...lastingGuards,
   ];
 }
@@ -68,22 +71,16 @@ function listNetworkGuards(): Patch[] {
   const queries = Object.getOwnPropertyNames(resolver ?? {}).filter((name) => /^(?:query|getHost)/u.test(name));
   const { session, stream } = findHttp2Prototypes();
   return [
-    { target: net.Socket.prototype, names: ["connect"], handle },
-    { target: net.Socket.prototype, names: ["write", "end"], handle: writeToSocket },
-    { target: net.Server.prototype, names: ["listen"], handle },
-    { target: dgram.Socket.prototype, names: ["bind", "connect", "send"], handle },
-    { target: http.Agent.prototype, names: ["addRequest"], handle },
-    { target: session, names: ["request", "ping"], handle },
+    ...listNetPatches(dropWrite("writes to a real socket or pipe")),
+    agentPatch,
+    dateHeaderPatch,
+    { target: dgram.Socket.prototype, names: ["bind", "connect", "send"], handle: () => refuseFeature("UDP") },
+    { target: http2, names: ["connect"], handle: () => refuseFeature("HTTP/2") },
+    { target: session, names: ["request", "ping"], handle: () => refuseFeature("HTTP/2") },
     { target: stream, names: ["write", "end"], handle: dropWrite(USES_NETWORK) },
-    { target: dns, names: ["getaddrinfo", "getnameinfo"], handle },
+    { target: dns, names: ["getnameinfo"], handle },
     { target: resolver, names: queries, handle },
   ];
-}
-
-/** A fake may extend `Socket`, but has no handle of the operating system. */
-function writeToSocket(call: PatchedCall): unknown {
-  const { _handle, connecting } = call.self as { readonly _handle: unknown; readonly connecting: boolean };
-  return _handle || connecting ? dropWrite("writes to a real socket or pipe")(call) : call.proceed();
 }
 
 function listProcessGuards(): Patch[] {
@@ -192,12 +189,6 @@ function writeOutputByNumber({ context, values, proceed }: PatchedCall): unknown
     release();
     throw error;
   }
-}
-
-/** Returns undefined where the platform offers no bindings. Asynchronous I/O then still fails the run, but only after it began. */
-function findBinding(name: string): Record<string, unknown> | undefined {
-  if (Reflect.has(realProcess, "permission") || realProcess.versions["bun"] !== undefined) return undefined;
-  return (realProcess as { binding?(name: string): Record<string, unknown> }).binding?.(name);
 }
 
 /** Node does not export these classes. This session is over a stream in memory. */

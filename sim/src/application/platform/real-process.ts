@@ -16,3 +16,9 @@ export function cpuSeconds(): number {
 export function printToStderr(text: string): void {
   console.error(text);
 }
+
+/** Returns undefined where the platform offers no bindings. Asynchronous I/O then still fails the run, but only after it began. */
+export function findBinding(name: string): Record<string, unknown> | undefined {
+  if (Reflect.has(realProcess, "permission") || realProcess.versions["bun"] !== undefined) return undefined;
+  return (realProcess as { binding?(name: string): Record<string, unknown> }).binding?.(name);
+}

@@ -15,10 +15,11 @@ import {
   type VirtualPlatform,
 } from "./context.ts";
 import { type Method, shadow } from "./patches.ts";
-import { STARTS_PROCESS, USES_NETWORK } from "./real-io.ts";
+import { STARTS_PROCESS } from "./real-io.ts";
 import { realTimers } from "./real-process.ts";
 import { adoptCryptoJob, adoptZlibHandle, awaitLoader, holdForTurn } from "./real-waits.ts";
 import { DELAY_MS_MAX, TURN_MS } from "./virtual-timers.ts";
+import { ADVICE, USES_NETWORK } from "./sockets/limits.ts";
 
 /** The fields of Node's timers. It sets them before it reports the timer, and queues the timer afterwards. */
 interface RealTimeout extends NodeJS.Timeout {
@@ -33,7 +34,7 @@ interface RealImmediate {
 
 const CRYPTO_JOB = /^(?!HTTP)[A-Z\d]+REQUEST$/u;
 const FILE = /^(?:FSREQ|FSEVENT|STATWATCHER)/u;
-const NETWORK = /^(?:TCP|UDP|GETADDRINFO|QUERYWRAP|PIPECONNECT|HTTPCLIENT)/u;
+const NETWORK = /^(?:TCP|GETADDRINFO|QUERYWRAP|PIPECONNECT)/u;
 
 export const resourceHook: AsyncHook = createHook({
   init(_id, type, _triggerId, resource) {
@@ -44,9 +45,10 @@ export const resourceHook: AsyncHook = createHook({
 });
 
 function adopt(type: string, resource: object, process: VirtualPlatform, run: RunScope): void {
-  if (type === "TickObject") return noteTick(resource);
+  if (type === "TickObject") return noteTick(resource, run);
   if (CRYPTO_JOB.test(type)) return adoptCryptoJob(resource, process);
   if (type === "ZLIB") return adoptZlibHandle(resource as Parameters<typeof adoptZlibHandle>[0], process);
+  if (type.startsWith("UDP")) return void reportEscape(USES_NETWORK, ADVICE.UDP);
   if (NETWORK.test(type)) return void reportEscape(USES_NETWORK, USE_A_FAKE);
   if (FILE.test(type)) return adoptFileRequest();
   const isKnownToNode = type in asyncWrapProviders;

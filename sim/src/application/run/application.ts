@@ -27,6 +27,7 @@ import { Story } from "../story/story.ts";
 import type { ClientStage } from "../clients/stage.ts";
 import { Ttls } from "../faults/ttls.ts";
 import { UserClient } from "../clients/user-client.ts";
+import { TcpNetwork } from "../tcp/network.ts";
 
 export class Application {
   readonly story: Story;
@@ -73,6 +74,7 @@ export class Application {
       draws: this.draws,
       machines: this.nodes.cluster.shownMachines,
       keptCalls: replay.calls === null ? null : new Set(replay.calls),
+      tcp: new TcpNetwork(Object.keys(options.processes ?? {}), () => this.lives.hosts),
       leaks: this.leaks,
       ttls: this.ttls,
       dueTimes,

@@ -9,6 +9,7 @@ import { StepCounter } from "../clients/steps.ts";
 import { COUNTED } from "../story/story.ts";
 import type { ClientStage } from "../clients/stage.ts";
 import { UserClient } from "../clients/user-client.ts";
+import { hostNameOf } from "../tcp/addresses.ts";
 
 const RESTART_MS = 1;
 const RESTART_AFTER_EXIT_MS = 1_000;
@@ -26,14 +27,14 @@ export class Lives {
   readonly all: UserClient[] = [];
   /** The lives that have not returned, and the dead ones whose successors have yet to start. */
   readonly running: Set<UserClient> = new Set();
+  readonly hosts: Hosts;
   readonly #stage: ClientStage;
-  readonly #hosts: Hosts;
   readonly #programs: readonly Program[];
 
   constructor(stage: ClientStage, { clients = [], processes = {} }: AnyOptions, hostAim: HostAim) {
     const hosts = new Hosts(stage, Object.keys(processes), hostAim);
     this.#stage = stage;
-    this.#hosts = hosts;
+    this.hosts = hosts;
     this.#programs = [
       ...clients.map((client) => ({ name: null, boot: (life: UserClient) => () => life.perform(client) })),
       ...Object.entries(processes).map(([name, main]) => ({
@@ -51,7 +52,7 @@ export class Lives {
     // The first step of a process may cause a fault that hits all others.
     const starts = this.#programs.map((program, index) => this.#createLife(program, index + 1));
     for (const [index, start] of starts.entries()) {
-      const delayMs = this.#programs[index]!.name === null ? 0 : this.#hosts.aim.startDelayMs(index);
+      const delayMs = this.#programs[index]!.name === null ? 0 : this.hosts.aim.startDelayMs(index);
       if (delayMs === 0) start();
       else this.#stage.cluster.time.after(delayMs, start);
     }
@@ -86,7 +87,7 @@ export class Lives {
     const isClient = program.name === null;
     const life: UserClient = new UserClient(this.#stage, program.name ?? `client ${number}`, number, program.steps, {
       host: program.steps.client + 1,
-      hostname: program.name?.toLowerCase().replace(/[^a-z0-9._-]+/gu, "-") ?? `client-${program.steps.client + 1}`,
+      hostname: hostNameOf(program.name ?? `client ${program.steps.client + 1}`),
       pid: PID_BASE + number,
       exit: (code) => this.#exit(life, code),
     });

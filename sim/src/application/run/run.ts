@@ -83,6 +83,7 @@ export async function runApplication(
   const result = await withVirtualPlatform(
     () => runScenario({ run }, { ...config, plan: scenarioPlan }, seed, schedule, observers),
     (warning) => (fileWarning = warning),
+    extras.recorder !== undefined,
   );
   const { story, draws, lastInvariant, ledger } = application;
   const { upgrade, deploys } = application.nodes;

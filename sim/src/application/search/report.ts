@@ -11,6 +11,7 @@ import { StoryRecorder } from "../run/story-recorder.ts";
 import { COUNTED, COUNTED_OF_HOSTS, showEvent, type StoryEvent } from "../story/story.ts";
 import { findClues } from "../story/clues.ts";
 import { tellBriefly } from "../story/tell-briefly.ts";
+import { UNKNOWN_LINE } from "../platform/context.ts";
 
 /** `writeFailure` takes it. */
 export type WholeFailure = Failure & ApplicationFailure;
@@ -26,10 +27,12 @@ export async function describeFailure(
   const calls = outcome.replay.calls?.filter((id) => outcome.story.sentCalls.includes(id)) ?? null;
   const replay = { ...outcome.replay, calls, ...ORIGIN };
   const { invariant, atMs } = outcome.violation!;
-  const witness = withoutOwnFrames(outcome.violation!.witness);
-  const clues = findClues(witness, Object.keys(options.processes ?? {}));
+  const found = withoutOwnFrames(outcome.violation!.witness);
+  const clues = findClues(found, Object.keys(options.processes ?? {}));
   const recorder = new StoryRecorder(clues);
   const repeated = await runSaved(options, replay, { recorder });
+  // Only a recorded run knows the line that has started a tick.
+  const witness = found.includes(UNKNOWN_LINE) ? withoutOwnFrames(repeated.violation?.witness ?? found) : found;
   // Only a recorded run tells of messages, disks and draws.
   const { story } = repeated.hash === hash && invariant !== "L1" && invariant !== "U13" ? repeated : outcome;
   const linesOf = (wanted: StoryEvent["kind"]): string[] =>

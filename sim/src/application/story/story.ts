@@ -4,6 +4,7 @@ import { CallTally } from "./call-tally.ts";
 import { type Clues, NO_CLUES } from "./clues.ts";
 import { showResult } from "./show-value.ts";
 import type { TrafficObserver } from "./traffic.ts";
+import type { ConnectionObserver } from "./connections.ts";
 
 export interface StoryEvent {
   readonly kind: "call" | "left-out" | "fault" | "note" | "traffic" | "draw";
@@ -58,6 +59,11 @@ export const COUNTED_IF_USED = {
   storesLoaded: "snapshots loaded by stores",
   locksKept: "locks held at return",
   keysKept: "clients with ephemeral keys at return",
+  connections: "connections",
+  connectionsRefused: "connections refused",
+  connectionsReset: "connections reset",
+  connectionsHalfOpen: "half-open connections",
+  writesSplit: "writes split into chunks",
   invariantsSkipped: "invariants skipped for lack of history",
 } as const;
 
@@ -84,6 +90,7 @@ export class Story {
   onEvent: (event: StoryEvent) => void = () => undefined;
   /** Set only while a trace is recorded, because describing each message would slow down the search. */
   traffic: TrafficObserver | null = null;
+  connections: ConnectionObserver | null = null;
   /** What the violation names. Known only while a failed run is repeated for its report. */
   clues: Clues = NO_CLUES;
   readonly #world: VirtualWorld;

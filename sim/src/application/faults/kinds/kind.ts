@@ -82,7 +82,17 @@ export interface CallFault {
 
 /** How a kind hits `processes`. Its family decides which themes have it, and what `strike` gets. */
 export type AtProcesses =
-  OfFamily<"crash" | "partition" | "stall", ProcessHit> | OfFamily<"message", MessageHit> | OfFamily<"write", WriteHit>;
+  | OfFamily<"crash" | "partition" | "stall", ProcessHit>
+  | OfFamily<"message", MessageHit>
+  | OfFamily<"write", WriteHit>
+  | AtConnections;
+
+/** It also hits the connections of `clients`. */
+interface AtConnections extends OfFamily<"connection", ConnectionHit> {
+  readonly before: readonly ("connect" | "write")[];
+  /** Multiplies the run's rate of such faults. */
+  readonly share: number;
+}
 
 interface OfFamily<Family, Hit> extends Permission {
   readonly family: Family;
@@ -119,6 +129,21 @@ export interface MessageHit {
   readonly drop: () => void;
   readonly deliver: () => void;
   readonly deliverLate: (ms: number) => void;
+}
+
+/** A handshake or the bytes of a write. They arrive only if `strike` delivers them. */
+export interface ConnectionHit {
+  readonly peer: string;
+  /** Such as `POST /charge`. */
+  readonly topic: string;
+  readonly size: number;
+  readonly tell: (counted: string, what: string) => void;
+  /** Sends a range of the bytes, by default all. Their delay holds up all later bytes. */
+  readonly deliver: (extraMs: number, start?: number, end?: number) => void;
+  /** Both ends get a reset, after the bytes that are on their way. */
+  readonly reset: () => void;
+  /** As a NAT may: nothing arrives any more. After `silentMs`, an end that sends gets a reset. */
+  readonly forget: (silentMs: number) => void;
 }
 
 interface WriteHit {

@@ -10,9 +10,10 @@ import { MESSAGES } from "./messages.ts";
 import { NODES } from "./nodes.ts";
 import { PAUSES } from "./pauses.ts";
 import { POWER } from "./power.ts";
+import { CONNECTIONS } from "./connections.ts";
 
 /** The order within a family decides which kinds a seed draws. */
-export const KINDS: Kinds<Kind> = { ...PAUSES, ...CALLS, ...NODES, ...MESSAGES, ...CLOCKS, ...POWER };
+export const KINDS: Kinds<Kind> = { ...PAUSES, ...CALLS, ...NODES, ...MESSAGES, ...CLOCKS, ...POWER, ...CONNECTIONS };
 
 export function isAllowed(permission: Permission | undefined, names: readonly ApplicationFault[]): boolean {
   if (permission === undefined) return false;
@@ -24,11 +25,11 @@ export function listFamily(family: AtProcesses["family"]): Kind[] {
   return (Object.keys(KINDS) as Kind[]).filter((kind) => KINDS[kind].atProcesses?.family === family);
 }
 
-/** Whether it hits only one message or write, and not the process. */
+/** Whether it hits only one message, write or connection, and not the process. */
 export function hitsOperation(
   definition: AtProcesses,
-): definition is Extract<AtProcesses, { family: "message" | "write" }> {
-  return definition.family === "message" || definition.family === "write";
+): definition is Extract<AtProcesses, { family: "message" | "write" | "connection" }> {
+  return definition.family === "message" || definition.family === "write" || definition.family === "connection";
 }
 
 export function durationMsOf({ kind, ms }: AimedFault): number {

@@ -1,0 +1,142 @@
+/** One request of `fetch` and its reply, with the headers, time limits and errors of Node's own dispatcher (undici). */
+import { once } from "node:events";
+import http from "node:http";
+import type net from "node:net";
+import { findProcess } from "../context.ts";
+
+type Chunk = string | Uint8Array;
+
+export interface Dispatch {
+  readonly origin: string | URL;
+  readonly path: string;
+  readonly method: string;
+  readonly headers?: Readonly<Record<string, string>> | null;
+  readonly body?: Chunk | AsyncIterable<Chunk> | null;
+  readonly upgrade?: string | null;
+}
+
+export interface Handler {
+  onConnect(abort: (reason?: Error) => void): void;
+  onHeaders(status: number, headers: Buffer[], resume: () => void, statusText: string): unknown;
+  /** Returns false to pause the reply. */
+  onData(chunk: Buffer): unknown;
+  onComplete(trailers: Buffer[]): void;
+  onUpgrade(status: number, headers: Buffer[], socket: net.Socket): void;
+  onError(error: unknown): void;
+}
+
+const LIMITS_MS = { Connect: 10_000, Headers: 300_000, Body: 300_000 };
+
+export class Exchange {
+  readonly #body: Dispatch["body"];
+  readonly #handler: Handler;
+  readonly #request: http.ClientRequest;
+  readonly #tcp = findProcess()!.tcp!;
+  #cancelLimit: (() => void) | undefined;
+  #isOver = false;
+
+  constructor({ origin, path, method, headers, body, upgrade }: Dispatch, handler: Handler, agent: http.Agent) {
+    const url = new URL(origin);
+    const connection = upgrade ? { connection: "upgrade", upgrade } : { connection: "keep-alive" };
+    this.#body = body;
+    this.#handler = handler;
+    this.#request = new http.ClientRequest({
+      host: url.hostname.replace(/^\[|\]$/gu, ""),
+      port: url.port,
+      path,
+      method,
+      agent,
+      headers: { host: url.host, ...connection, ...headers },
+    });
+    // Otherwise a DELETE would send a stream without framing.
+    if (body) this.#request.useChunkedEncodingByDefault = true;
+    if (upgrade) this.#request.on("upgrade", (reply, socket, head) => this.#upgrade(reply, socket, head));
+  }
+
+  start(): void {
+    const request = this.#request;
+    request.on("error", (error) => this.#fail(translate(error)));
+    request.on("response", (reply) => this.#receive(reply));
+    request.on("socket", (socket) => {
+      this.#limit(socket.connecting ? "Connect" : "Headers");
+      if (socket.connecting) socket.once("connect", () => this.#limit("Headers"));
+    });
+    this.#handler.onConnect((reason) => {
+      // The garbage collector aborts a reply that nobody has read, at a time that no seed determines.
+      if (findProcess() !== undefined) this.#fail(reason ?? createError("AbortError", "ABORTED", "Request aborted"));
+    });
+    this.#send().catch((error: unknown) => this.#fail(error));
+  }
+
+  async #send(): Promise<void> {
+    const body = this.#body;
+    const request = this.#request;
+    if (!body || typeof body === "string" || ArrayBuffer.isView(body)) return void request.end(body);
+    for await (const chunk of body) {
+      if (request.destroyed) return;
+      if (!request.write(chunk)) await once(request, "drain");
+    }
+    request.end();
+  }
+
+  #receive(reply: http.IncomingMessage): void {
+    const handler = this.#handler;
+    const resume = (): void => {
+      if (!reply.isPaused() || findProcess() === undefined) return;
+      this.#limit("Body");
+      reply.resume();
+    };
+    this.#limit("Body");
+    reply.on("error", (error) => this.#fail(translate(error)));
+    handler.onHeaders(reply.statusCode!, toBuffers(reply.rawHeaders), resume, reply.statusMessage!);
+    reply.on("data", (chunk: Buffer) => {
+      if (this.#isOver) return;
+      if (handler.onData(chunk) !== false) return this.#limit("Body");
+      this.#cancelLimit?.();
+      reply.pause();
+    });
+    reply.on("end", () => this.#end(() => handler.onComplete(toBuffers(reply.rawTrailers))));
+  }
+
+  #upgrade(reply: http.IncomingMessage, socket: net.Socket, head: Buffer): void {
+    socket.setTimeout(0);
+    if (head.length > 0) socket.unshift(head);
+    this.#end(() => this.#handler.onUpgrade(reply.statusCode!, toBuffers(reply.rawHeaders), socket));
+  }
+
+  #limit(phase: keyof typeof LIMITS_MS): void {
+    this.#cancelLimit?.();
+    if (this.#isOver) return;
+    this.#cancelLimit = this.#tcp.after(LIMITS_MS[phase], () =>
+      this.#fail(createError(`${phase}TimeoutError`, `${phase.toUpperCase()}_TIMEOUT`, `${phase} Timeout Error`)),
+    );
+  }
+
+  #fail(error: unknown): void {
+    this.#end(() => {
+      this.#request.destroy();
+      this.#handler.onError(error);
+    });
+  }
+
+  #end(tell: () => void): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#cancelLimit?.();
+    tell();
+  }
+}
+
+function toBuffers(texts: readonly string[]): Buffer[] {
+  return texts.map((text) => Buffer.from(text, "latin1"));
+}
+
+function createError(name: string, code: string, message: string): Error {
+  return Object.assign(new Error(message), { name, code: `UND_ERR_${code}` });
+}
+
+/** `node:http` reports an early FIN as a reset too, but without a system call. */
+function translate(error: NodeJS.ErrnoException): Error {
+  const isEarlyFin = error.code === "ECONNRESET" && error.syscall === undefined;
+  return isEarlyFin ? createError("SocketError", "SOCKET", "other side closed") : error;
+}

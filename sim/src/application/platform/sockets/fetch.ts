@@ -1,0 +1,55 @@
+/**
+ * Sends the requests of Node's `fetch` and `WebSocket` through `node:http`.
+ *
+ * Node's own dispatcher keeps its connections and one clock for all timeouts in its module, so a run would depend on
+ * earlier ones. Everything above the dispatcher, such as redirects, signals and decompression, stays Node's own.
+ */
+import http from "node:http";
+import { runInThisContext } from "node:vm";
+import type { Context, VirtualPlatform } from "../context.ts";
+import type { Patch, PatchedCall } from "../patches.ts";
+import { type Dispatch, Exchange, type Handler } from "./fetch-exchange.ts";
+import { checkTarget, refuseFeature, requireStack } from "./limits.ts";
+import type { PlatformFunction } from "../../../world/traps.ts";
+
+/** As in Node's dispatcher. */
+const POOL = { keepAlive: true, keepAliveMsecs: 60_000, timeout: 4_000, scheduling: "fifo" } as const;
+
+const agents = new WeakMap<VirtualPlatform, http.Agent>();
+/** Jest gives each test file other globals. */
+const realGlobals = runInThisContext("globalThis") as object;
+
+export function createFetchPatch(): Patch {
+  // This loads the module, which then installs its dispatcher.
+  Reflect.get(realGlobals, "Response");
+  const dispatcher = Reflect.get(realGlobals, Symbol.for("undici.globalDispatcher.1")) as object | undefined;
+  const isMock = dispatcher !== undefined && "isMockActive" in dispatcher;
+  return { target: isMock ? undefined : dispatcher, names: ["dispatch"], handle: dispatch };
+}
+
+/** Checks the address at once, while the stack still has the user's line. */
+export function guardFetch(context: Context, realFetch: PlatformFunction): PlatformFunction {
+  return (input: string | URL | Request, options?: RequestInit) => {
+    const text = input instanceof Request ? input.url : String(input);
+    requireStack(context, "calls fetch");
+    if (/^https?:/iu.test(text) && URL.canParse(text)) checkUrl(context, new URL(text));
+    return (realFetch as typeof fetch)(input, options);
+  };
+}
+
+/** Fails the run unless a simulated process can serve `url`. */
+function checkUrl(context: Context, url: URL): void {
+  const isSecure = url.protocol === "https:";
+  const port = Number(url.port || (isSecure ? 443 : 80));
+  checkTarget(context, url.hostname.replace(/^\[|\]$/gu, ""), port, "calls fetch");
+  if (isSecure) refuseFeature("TLS");
+}
+
+function dispatch({ context, values }: PatchedCall): boolean {
+  const [options, handler] = values as [Dispatch, Handler];
+  checkUrl(context, new URL(options.origin));
+  const process = context.process!;
+  if (!agents.has(process)) agents.set(process, new http.Agent(POOL));
+  new Exchange(options, handler, agents.get(process)!).start();
+  return true;
+}
