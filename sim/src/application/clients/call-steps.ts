@@ -66,8 +66,9 @@ export class CallSteps implements CallWatcher {
     const first = values.find((value) => !(value instanceof AbortSignal));
     const { shape, site } = call;
     const place = this.#steps.counter.next(`function of ${shape}`, site);
+    const given = first === undefined || first instanceof HeldLock ? "" : ` with ${this.show(first)}`;
     if (first instanceof HeldLock) this.#watchLock(first, true);
-    else this.#stage.story.add("note", this.#name, `runs the function of ${shape} with ${this.show(first)}`, site.line);
+    else this.#stage.story.add("note", this.#name, `runs the function of ${shape}${given}`, site.line);
     if (shape.endsWith(".work")) noteJob(this.#stage.story, first);
     const noteEnd = shape === "schedule" ? this.#stage.dueTimes.noteRun(this.#machine, call) : undefined;
     this.#steps.holdings += 1;
