@@ -4,6 +4,7 @@ import type { RunResult } from "../../world/run-result.ts";
 import { TrafficRecorder } from "../processes/traffic-recorder.ts";
 import type { Clues } from "../story/clues.ts";
 import type { Story, StoryEvent } from "../story/story.ts";
+import { recordConnections } from "../story/wire/connection-recorder.ts";
 import type { UserClient } from "../clients/user-client.ts";
 
 /** Records the trace of a run, with the calls and faults of its story in the lanes of the user's clients. */
@@ -23,6 +24,11 @@ export class StoryRecorder extends TraceRecorder {
     story.traffic = new TrafficRecorder(
       story,
       (name) => this.#laneOf(name)!,
+      (...event) => this.add(...event),
+    );
+    story.connections = recordConnections(
+      story,
+      (name) => this.#laneOf(name),
       (...event) => this.add(...event),
     );
     story.onEvent = (event) => {

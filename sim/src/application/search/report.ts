@@ -104,6 +104,7 @@ export function summarize(
   hasClients: boolean = true,
   unstruck: readonly string[] = [],
 ): string {
+  const refusing = tally?.ports.listRefusing() ?? [];
   const unanswered = tally?.listUnanswered() ?? [];
   const {
     [COUNTED.calls]: calls,
@@ -123,6 +124,7 @@ export function summarize(
     ...(met.length === 0 ? [] : [`  ${met.map(([name, count]) => `${show(name)}: ${count}`).join(", ")}`]),
     ...(unanswered.length === 0 ? [] : [`  These calls never reached their machine: ${unanswered.join(", ")}`]),
     ...(unstruck.length === 0 ? [] : [`  These faults never struck: ${unstruck.join("; ")}`]),
+    ...(refusing.length === 0 ? [] : [`  These ports refused all connections: ${refusing.join(", ")}`]),
     ...(missed.length === 0 ? [] : [`  Your code never met: ${missed.join(", ")}`]),
   ].join("\n");
 }

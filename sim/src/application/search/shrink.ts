@@ -5,7 +5,7 @@
  * 1. It tries one node, and a short load without faults. It finds the aimed fault after which the run is doomed, and
  *    tries that one alone, near the start.
  * 2. It drops whole kinds of fault, then ever smaller groups of faults, and halves the load.
- * 3. It leaves out ever smaller groups of calls, unless `fc.commands` makes them.
+ * 3. It leaves out ever smaller groups of calls, unless `fc.commands` or servers make them.
  * 4. It shrinks the drawn values, the latest first.
  *
  * It repeats steps 2 to 4 until nothing changes, or its CPU time is used up.
@@ -16,7 +16,7 @@ import { LEFT_OUT } from "../clients/call-steps.ts";
 import type { AimedFault, AnyOptions, ApplicationRun } from "../options.ts";
 import type { RunOutcome } from "../run/run.ts";
 import type { ShrinkBudget } from "./shrink-budget.ts";
-import { COUNTED } from "../story/story.ts";
+import { COUNTED, COUNTED_IF_USED } from "../story/story.ts";
 
 const SHORT_LOAD_MS = 1_000;
 const MOVED_FAULTS_MAX = 3;
@@ -55,8 +55,7 @@ export class Shrinker {
       );
       await this.#shortenLoad();
       await this.#tryOneNode({});
-      // A command whose call fails would break its model, and so hide the real failure.
-      if (!this.#best.draws.some(({ hasCommands }) => hasCommands))
+      if (mayLeaveOutCalls(this.#best))
         await this.#reduce(
           () => this.#best.story.sentCalls,
           (calls) => ({ calls }),
@@ -165,6 +164,14 @@ export class Shrinker {
     this.#budget.noteProgress(this.#best);
     return isSame;
   }
+}
+
+/**
+ * A command whose call fails would break its model, and so hide the real failure. A server would still get its requests,
+ * and fill the report with errors and retries.
+ */
+function mayLeaveOutCalls({ draws, story }: RunOutcome): boolean {
+  return !draws.some(({ hasCommands }) => hasCommands) && !story.counts.has(COUNTED_IF_USED.connections);
 }
 
 /** A call that is left out can itself make a client throw or hang, which is another failure. */

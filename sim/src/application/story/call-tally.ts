@@ -1,5 +1,6 @@
 /** Finds out whether the calls of the clients reach their machines. A simulation in which none does has tested nothing. */
 import { QuorateError } from "@quorate/base";
+import { PortTally } from "./port-tally.ts";
 import type { WatchedCall } from "./watched-calls.ts";
 
 interface Miss {
@@ -13,6 +14,7 @@ interface Miss {
 const SHOWN_SHAPES_MAX = 5;
 
 export class CallTally {
+  readonly ports: PortTally = new PortTally();
   /** The shapes of the calls that a machine has answered, if only by a refusal. */
   readonly #answered = new Set<string>();
   /** By shape and code. */
@@ -32,6 +34,7 @@ export class CallTally {
   }
 
   add(other: CallTally): void {
+    this.ports.add(other.ports);
     for (const shape of other.#answered) this.#answered.add(shape);
     for (const miss of other.#misses.values()) this.#addMiss(miss);
   }
@@ -39,7 +42,7 @@ export class CallTally {
   /** Returns null if a call has reached its machine, or none was made. */
   describeTotalMiss(): string | null {
     const [usual] = this.#findUnanswered();
-    if (usual === undefined || this.#answered.size > 0) return null;
+    if (usual === undefined || this.#answered.size > 0) return this.ports.describeTotalMiss();
     const hint = usual.code === "UNKNOWN_MACHINE" ? " Pass it to simulate in the option machines or app." : "";
     return `no call has reached its machine, so nothing was tested. The usual error is ${showMiss(usual)}: ${usual.message}${hint}`;
   }

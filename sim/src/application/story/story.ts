@@ -104,6 +104,10 @@ export class Story {
     return this.#world.nowMs;
   }
 
+  get isOver(): boolean {
+    return this.#world.violation !== null;
+  }
+
   show(value: unknown): string {
     return showResult(value, this.clues);
   }
@@ -115,6 +119,11 @@ export class Story {
     this.events.push(event);
     this.onEvent(event);
     return event;
+  }
+
+  remove(event: StoryEvent): void {
+    const index = this.events.lastIndexOf(event);
+    if (index >= 0) this.events.splice(index, 1);
   }
 
   endCall(event: StoryEvent, result: string, isNotable: boolean): void {

@@ -195,6 +195,11 @@ export class TcpConnection {
     const { local: from, remote: to } = this.#halves.client.endpoint!;
     const atPort = station.listenersAt(to.port);
     const listener = atPort.find(({ local }) => covers(local.address, to.address));
+    if (this.#hosts.stage.isLoaded()) {
+      const target = `${station.name}:${to.port}`;
+      if (listener !== undefined) story.tally.ports.noteAccepted(target);
+      else story.tally.ports.noteRefused(target, station.showListeners());
+    }
     if (listener === undefined) {
       for (const { local } of atPort) {
         const what = `refuses ${this.#shown.client}, because it listens only at ${local.address}, and not at 0.0.0.0`;

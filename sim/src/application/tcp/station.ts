@@ -37,6 +37,12 @@ export class Station {
     return this.listenersAt(port).length === 0 ? port : this.takePort();
   }
 
+  showListeners(): string {
+    const show = ({ address, port }: TcpAddress): string =>
+      `${address.includes(":") ? `[${address}]` : address}:${port}`;
+    return Array.from(this.listeners, ({ local }) => show(local)).join(" and ");
+  }
+
   listenersAt(port: number): Listener[] {
     return [...this.listeners].filter(({ local }) => local.port === port);
   }
