@@ -17,7 +17,7 @@ const internals = Module as unknown as ModuleInternals;
 export class CommonJs {
   /** This is `require.cache`, from which a program may delete. */
   readonly cache = Object.create(null) as Record<string, Module>;
-  /** This is `node:module`. The hooks that a library puts on it reach neither the test nor the next life. */
+  /** This is `node:module`. The properties that a library sets on it reach neither the test nor the next life. */
   readonly moduleClass: typeof Module;
   readonly #extensions = { ...internals._extensions };
   readonly #sources: Sources;

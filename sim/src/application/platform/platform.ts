@@ -31,7 +31,7 @@ import { isRealFetch, listIoPatches } from "./real-io.ts";
 import { realTimers } from "./real-process.ts";
 import { holdDuringImports, listWaitPatches } from "./real-waits.ts";
 import { resourceHook } from "./resources.ts";
-import { strayErrorPatch } from "./stray-errors.ts";
+import { microtaskPatch, strayErrorPatch } from "./stray-errors.ts";
 import { virtualTimers } from "./virtual-timers.ts";
 import { guardFetch } from "./sockets/fetch.ts";
 import { isPoolOfMasks } from "./sockets/masks.ts";
@@ -88,7 +88,7 @@ function replacePlatform(): () => void {
   // This stays after the run, because code that the run has left behind may still call `connect()`.
   registerSimulator(() => contexts.getStore() && simulation);
   const undos = [
-    applyPatches([...listIoPatches(), ...listWaitPatches(), strayErrorPatch, realExitPatch]),
+    applyPatches([...listIoPatches(), ...listWaitPatches(), strayErrorPatch, microtaskPatch, realExitPatch]),
     replacePid(),
     setTraps(findStandIn),
     holdDuringImports(),

@@ -114,6 +114,7 @@ export function listWaitPatches(): readonly Patch[] {
     { target: WebAssembly, names: ["compile", "compileStreaming"], handle: awaitComputation },
     { target: WebAssembly, names: ["instantiate", "instantiateStreaming"], handle: awaitComputation },
     { target: fs, names: ["close"], handle: closeFile },
+    { target: fs.promises, names: ["readFile"], handle: readInstalledFile },
     { target: MessagePort.prototype, names: ["postMessage"], handle: postMessage },
     { target: vitest?.resolvingModules, names: ["add"], handle: awaitVitest },
   ];
@@ -125,6 +126,14 @@ function awaitComputation({ context: { process }, proceed }: PatchedCall): unkno
   const release = holdTime("a computation");
   work.then(release, release);
   return new Promise((resolve) => deliverLater(process, () => resolve(work)));
+}
+
+/** A library may await a file of its own, such as its WebAssembly. That file is the same in each run. */
+function readInstalledFile({ context: { process }, values, proceed }: PatchedCall): unknown {
+  const isInstalled = /[\\/]node_modules[\\/]/u.test(String(values[0]));
+  if (process === undefined || !isInstalled || findCallSite().isTooling) return proceed();
+  const read = (): unknown => Reflect.apply(fs.readFileSync, fs, values);
+  return new Promise<void>((resolve) => deliverLater(process, resolve)).then(read);
 }
 
 /** Libraries read a file synchronously, and close it in the background. */

@@ -1,8 +1,9 @@
 /** Turns the errors that would end a real process into failures of the run, and hides them from the test runner. */
 import { describeError } from "../../world/run-result.ts";
 import { withoutOwnFrames } from "./call-site.ts";
-import type { Patch } from "./patches.ts";
-import { realProcess } from "./real-process.ts";
+import { outsideOfRun } from "./context.ts";
+import type { Method, Patch } from "./patches.ts";
+import { realProcess, realTimers } from "./real-process.ts";
 
 const EVENTS: Readonly<Record<string, string>> = {
   unhandledRejection: "an unhandled rejection",
@@ -30,6 +31,27 @@ export const strayErrorPatch: Patch = {
       origin === undefined ? withoutOwnFrames(describeError(error)) : `${origin} failed with ${String(error)}`;
     // A dead process is stopped by an exception.
     if (process.isAlive()) process.fail(`${what} would end the process: ${text}`);
+    // Node sets an immediate to run the remaining ticks, but here it would get a virtual one.
+    outsideOfRun(() => realTimers.setImmediate(() => undefined));
     return true;
+  },
+};
+
+/** Before version 24, Node reports the error of a microtask outside of its async context. That of a tick keeps it. */
+export const microtaskPatch: Patch = {
+  target: globalThis,
+  names: ["queueMicrotask"],
+  handle({ context, values: [callback], proceed }) {
+    if (context.process === undefined || typeof callback !== "function") return proceed();
+    const run = (): void => {
+      try {
+        (callback as Method)();
+      } catch (error) {
+        realProcess.nextTick(() => {
+          throw error;
+        });
+      }
+    };
+    return proceed([run]);
   },
 };

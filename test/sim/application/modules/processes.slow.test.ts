@@ -96,6 +96,16 @@ test("a process imports the libraries of a web service", async (t) => {
   assert.deepEqual([...seen], ["/pay?id=1"]);
 });
 
+test("a library may await one of its own files while it loads", async (t) => {
+  const worker = writeProject(t, {
+    "worker.mjs": `import text from "reader/index.mjs"; export default ({ violated }) => violated(text);`,
+    "node_modules/reader/index.mjs": `import { readFile } from "node:fs/promises"; const { url } = import.meta;
+      export default await readFile(new URL("data.txt", url), "utf8");`,
+    "node_modules/reader/data.txt": "its data",
+  });
+  assert.equal((await simulate({ ...CALM, nodes: 0, processes: { worker } })).failure?.witness, "its data");
+});
+
 test("the modules of past runs are freed while the simulation goes on", async (t) => {
   const lives = share(t, [] as WeakRef<object>[]);
   const worker = writeProject(t, {
