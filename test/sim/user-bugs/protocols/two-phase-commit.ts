@@ -64,7 +64,7 @@ function twoPhaseCommit(bug) {
 export const TWO_PHASE_COMMIT = {
   program: twoPhaseCommit,
   bugs: {
-    "announces before the sync": 82,
+    "announces before the sync": 93,
     "presumes abort while it still collects votes": 6,
     "does not ask after a restart": 4,
   },
