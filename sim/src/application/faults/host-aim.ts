@@ -38,6 +38,8 @@ export interface HostStep extends StepId {
 const IDLE_MS = 120;
 /** After a first volley, a run has at most one fault of a process in this time. */
 const REFILL_MS = 200;
+/** A fault before a connect or a read mostly keeps a request from its effect, and would use up the ration. */
+const EARLY_SHARE = 0.3;
 const FAULT_MS_MAX = 10_000;
 /** The assumed number of receivers of a first broadcast. */
 const FIRST_FAN_OUT = 3;
@@ -108,12 +110,14 @@ export class HostAim {
     const { moment, topic, name } = step;
     const { processKinds, processRate, focus, payloadFocus, huntsLeaders, huntsReplies } = this.mix;
     if (processKinds.length === 0 || this.#isSpared(step)) return undefined;
-    if (huntsReplies && (moment !== "sent" || !this.roles.mayBeReplica(name))) return undefined;
+    const isAtReply = moment === "sent" || step.operation === "write";
+    if (huntsReplies && (!isAtReply || !this.roles.mayBeReplica(name))) return undefined;
     // The message may promise what the disk does not have yet.
     const isExposed = moment === "sent" && step.hasUnsyncedWrites && processKinds.includes("power-cut");
     const share = isExposed ? 0.8 : topic.includes(" with ") ? payloadFocus : focus;
     if (!this.#isInFocus(topic, Focus.process, share)) return undefined;
-    if (random.fraction() >= processRate * this.#noveltyOf(step, nowMs)) return undefined;
+    const rate = step.operation === "read" || step.operation === "connect" ? EARLY_SHARE * processRate : processRate;
+    if (random.fraction() >= rate * this.#noveltyOf(step, nowMs)) return undefined;
     // Most services have no leader.
     const needsLeader = huntsLeaders && (step.operation === undefined || this.roles.hasLeader(nowMs));
     if (needsLeader && !this.roles.leads(name, nowMs)) return undefined;

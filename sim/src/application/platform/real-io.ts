@@ -20,7 +20,7 @@ import type { Method, Patch, PatchedCall } from "./patches.ts";
 import { listDatabaseGuards, noteWrite } from "./real-databases.ts";
 import { findBinding, realProcess } from "./real-process.ts";
 import { holdTime } from "./real-waits.ts";
-import { createFetchPatch } from "./sockets/fetch.ts";
+import { listFetchPatches } from "./sockets/fetch.ts";
 import { agentPatch } from "./sockets/http-agent.ts";
 import { dateHeaderPatch } from "./sockets/http-server.ts";
 import { refuseFeature, USES_NETWORK } from "./sockets/limits.ts";
@@ -53,7 +53,7 @@ export function listIoPatches(): readonly Patch[] {
       handle: ({ proceed }) => outsideOfRun(proceed),
     },
     { target: fs, names: ["write", "writev", "fsync"], handle: writeOutputByNumber },
-    createFetchPatch(),
+    ...listFetchPatches(),
     ...lastingGuards,
   ];
 }

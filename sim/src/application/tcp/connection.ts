@@ -43,7 +43,6 @@ export class TcpConnection {
       const wire = new Wire(hosts.stage.cluster.time, {
         isBlocked: () => this.#isBlocked(side),
         arrive: (segment) => this.#arrive(OTHER[side], segment),
-        giveUp: () => this.#halves[side].endpoint?.fail("ETIMEDOUT"),
       });
       return { station, wire, endpoint: null, latencyMs: LOOPBACK_MS, fault: undefined };
     };

@@ -17,6 +17,8 @@ import type { Data, Segment } from "./wire.ts";
 
 /** What the buffers of both machines hold in one direction. */
 const WINDOW_BYTES = 256 * 1024;
+/** The default of Linux. */
+const CONNECT_MS_MAX = 127_000;
 /** As libuv sets them. */
 const PROBES = { everyMs: 1_000, most: 10 };
 
@@ -64,6 +66,7 @@ export class Endpoint implements TcpSocket {
     this.#state = state;
     this.local = local;
     this.remote = remote;
+    if (state === "connecting") this.#repeatHandshake(PROBES.everyMs);
   }
 
   get pendingBytes(): number {
@@ -122,8 +125,8 @@ export class Endpoint implements TcpSocket {
 
   receive(segment: Segment): void {
     if (segment.type === "reset") {
-      if (this.#state === "connecting") return this.fail("ECONNREFUSED");
-      return this.fail(this.#end === null ? "ECONNRESET" : "EPIPE");
+      if (this.#state === "connecting") return this.#fail("ECONNREFUSED");
+      return this.#fail(this.#end === null ? "ECONNRESET" : "EPIPE");
     }
     if (this.#isGone) {
       if (segment.type !== "fin" || !this.#hasSentFin) this.#attachment.answer({ type: "reset" });
@@ -140,7 +143,7 @@ export class Endpoint implements TcpSocket {
     this.#planRead();
   }
 
-  fail(error: TcpError): void {
+  #fail(error: TcpError): void {
     if (this.#isGone) return;
     this.#error = error;
     this.#attachment.abandon();
@@ -159,6 +162,16 @@ export class Endpoint implements TcpSocket {
     if (this.#pending === null) this.#tell((events) => events.written(null));
   }
 
+  /** A probe stands for the repeated SYN: a server that has accepted and then lost the connection answers with a reset. */
+  #repeatHandshake(waitedMs: number): void {
+    this.#attachment.after(PROBES.everyMs, () => {
+      if (this.#state !== "connecting" || this.#isGone) return;
+      if (waitedMs >= CONNECT_MS_MAX) return this.#fail("ETIMEDOUT");
+      this.#attachment.answer({ type: "probe" });
+      this.#repeatHandshake(waitedMs + PROBES.everyMs);
+    });
+  }
+
   #flush(): void {
     const data = this.#pending!;
     const size = Math.min(data.bytes.length, this.#windowBytes);
@@ -172,7 +185,7 @@ export class Endpoint implements TcpSocket {
   #probe(idleMs: number): void {
     this.#silentMs += PROBES.everyMs;
     if (!this.#attachment.isReachable()) {
-      if (this.#silentMs >= idleMs + PROBES.most * PROBES.everyMs) this.fail("ETIMEDOUT");
+      if (this.#silentMs >= idleMs + PROBES.most * PROBES.everyMs) this.#fail("ETIMEDOUT");
     } else if (this.#silentMs >= idleMs || !this.#attachment.isLoaded()) {
       this.#silentMs = 0;
       this.#attachment.answer({ type: "probe" });

@@ -11,22 +11,18 @@ export type Segment = Data | { readonly type: "syn" | "accept" | "fin" | "reset"
 
 /** Real backoff has no such low limit, but bytes must not arrive long after the faults have ended. */
 const RETRY_MS = { first: 200, most: 1_000 };
-/** The defaults of Linux. */
-const GIVE_UP_MS = { connecting: 127_000, connected: 924_000 };
 
 interface Route {
   isBlocked(): boolean;
   arrive(segment: Segment): void;
-  giveUp(): void;
 }
 
 export class Wire {
   readonly #time: VirtualTime;
   readonly #route: Route;
-  #queue: { readonly segment: Segment; readonly dueMs: number }[] = [];
+  #queue: { readonly segment: Segment; readonly dueMs: number; isAbandoned: boolean }[] = [];
   #lastDueMs = 0;
   #blockedMs = 0;
-  #retransmits = true;
 
   constructor(time: VirtualTime, route: Route) {
     this.#time = time;
@@ -37,18 +33,23 @@ export class Wire {
   send(segment: Segment, latencyMs: number, extraMs: number): number {
     const dueMs = Math.max(this.#lastDueMs, this.#time.nowMs + latencyMs) + extraMs;
     this.#lastDueMs = dueMs;
-    this.#queue.push({ segment, dueMs });
+    this.#queue.push({ segment, dueMs, isAbandoned: false });
     if (this.#queue.length === 1) this.#time.at(dueMs, () => this.#deliver());
     return dueMs;
   }
 
-  /** The sender has forgotten the connection, so segments that meet a blocked route are lost. */
+  /**
+   * The sender has forgotten the connection, so its segments are lost if they meet a blocked route. Resets are not:
+   * they stand for the answers to the peer's retransmissions.
+   */
   abandon(): void {
-    this.#retransmits = false;
+    for (const each of this.#queue) each.isAbandoned = each.segment.type !== "reset";
   }
 
   #deliver(): void {
-    if (this.#route.isBlocked() || (this.#blockedMs > 0 && !this.#retransmits)) return this.#retry();
+    const isBlocked = this.#route.isBlocked();
+    if (isBlocked || this.#blockedMs > 0) this.#queue = this.#queue.filter(({ isAbandoned }) => !isAbandoned);
+    if (isBlocked && this.#queue.length > 0) return this.#retry();
     this.#blockedMs = 0;
     const later = this.#queue.findIndex(({ dueMs }) => dueMs > this.#time.nowMs);
     const due = this.#queue.splice(0, later < 0 ? Infinity : later);
@@ -56,15 +57,10 @@ export class Wire {
     for (const { segment } of due) this.#route.arrive(segment);
   }
 
+  /** Linux gives up after 924 s, which is longer than any run. */
   #retry(): void {
-    const limitMs = this.#queue[0]!.segment.type === "syn" ? GIVE_UP_MS.connecting : GIVE_UP_MS.connected;
-    if (this.#retransmits && this.#blockedMs < limitMs) {
-      const waitMs = Math.min(RETRY_MS.most, RETRY_MS.first + this.#blockedMs);
-      this.#blockedMs += waitMs;
-      return this.#time.after(waitMs, () => this.#deliver());
-    }
-    this.#queue = [];
-    this.#blockedMs = 0;
-    this.#route.giveUp();
+    const waitMs = Math.min(RETRY_MS.most, RETRY_MS.first + this.#blockedMs);
+    this.#blockedMs += waitMs;
+    this.#time.after(waitMs, () => this.#deliver());
   }
 }

@@ -2,7 +2,9 @@
 import { once } from "node:events";
 import http from "node:http";
 import type net from "node:net";
+import { type ParsedUrlQueryInput, stringify } from "node:querystring";
 import { findProcess } from "../context.ts";
+import { groupHeaders, type Handler } from "./fetch-handler.ts";
 
 type Chunk = string | Uint8Array;
 
@@ -10,19 +12,13 @@ export interface Dispatch {
   readonly origin: string | URL;
   readonly path: string;
   readonly method: string;
-  readonly headers?: Readonly<Record<string, string>> | null;
+  readonly headers?: Readonly<Record<string, string>> | string[] | null;
   readonly body?: Chunk | AsyncIterable<Chunk> | null;
   readonly upgrade?: string | null;
-}
-
-export interface Handler {
-  onConnect(abort: (reason?: Error) => void): void;
-  onHeaders(status: number, headers: Buffer[], resume: () => void, statusText: string): unknown;
-  /** Returns false to pause the reply. */
-  onData(chunk: Buffer): unknown;
-  onComplete(trailers: Buffer[]): void;
-  onUpgrade(status: number, headers: Buffer[], socket: net.Socket): void;
-  onError(error: unknown): void;
+  /** These come from the package undici, which shares Node's dispatcher. A timeout of 0 means none. */
+  readonly query?: ParsedUrlQueryInput;
+  readonly headersTimeout?: number;
+  readonly bodyTimeout?: number;
 }
 
 const LIMITS_MS = { Connect: 10_000, Headers: 300_000, Body: 300_000 };
@@ -32,21 +28,25 @@ export class Exchange {
   readonly #handler: Handler;
   readonly #request: http.ClientRequest;
   readonly #tcp = findProcess()!.tcp!;
+  readonly #limitsMs: typeof LIMITS_MS;
   #cancelLimit: (() => void) | undefined;
   #isOver = false;
 
-  constructor({ origin, path, method, headers, body, upgrade }: Dispatch, handler: Handler, agent: http.Agent) {
+  constructor(options: Dispatch, handler: Handler, agent: http.Agent) {
+    const { origin, path, query, method, headers, body, upgrade } = options;
+    const { headersTimeout = LIMITS_MS.Headers, bodyTimeout = LIMITS_MS.Body } = options;
     const url = new URL(origin);
     const connection = upgrade ? { connection: "upgrade", upgrade } : { connection: "keep-alive" };
+    this.#limitsMs = { ...LIMITS_MS, Headers: headersTimeout, Body: bodyTimeout };
     this.#body = body;
     this.#handler = handler;
     this.#request = new http.ClientRequest({
       host: url.hostname.replace(/^\[|\]$/gu, ""),
       port: url.port,
-      path,
+      path: query ? `${path}?${stringify(query)}` : path,
       method,
       agent,
-      headers: { host: url.host, ...connection, ...headers },
+      headers: { host: url.host, ...connection, ...(Array.isArray(headers) ? groupHeaders(headers) : headers) },
     });
     // Otherwise a DELETE would send a stream without framing.
     if (body) this.#request.useChunkedEncodingByDefault = true;
@@ -106,8 +106,8 @@ export class Exchange {
 
   #limit(phase: keyof typeof LIMITS_MS): void {
     this.#cancelLimit?.();
-    if (this.#isOver) return;
-    this.#cancelLimit = this.#tcp.after(LIMITS_MS[phase], () =>
+    if (this.#isOver || !this.#limitsMs[phase]) return;
+    this.#cancelLimit = this.#tcp.after(this.#limitsMs[phase], () =>
       this.#fail(createError(`${phase}TimeoutError`, `${phase.toUpperCase()}_TIMEOUT`, `${phase} Timeout Error`)),
     );
   }

@@ -8,9 +8,10 @@ import http from "node:http";
 import { runInThisContext } from "node:vm";
 import type { Context, VirtualPlatform } from "../context.ts";
 import type { Patch, PatchedCall } from "../patches.ts";
-import { type Dispatch, Exchange, type Handler } from "./fetch-exchange.ts";
+import { type Dispatch, Exchange } from "./fetch-exchange.ts";
 import { checkTarget, refuseFeature, requireStack } from "./limits.ts";
 import type { PlatformFunction } from "../../../world/traps.ts";
+import { type ControlledHandler, type Handler, toHandler } from "./fetch-handler.ts";
 
 /** As in Node's dispatcher. */
 const POOL = { keepAlive: true, keepAliveMsecs: 60_000, timeout: 4_000, scheduling: "fifo" } as const;
@@ -19,12 +20,15 @@ const agents = new WeakMap<VirtualPlatform, http.Agent>();
 /** Jest gives each test file other globals. */
 const realGlobals = runInThisContext("globalThis") as object;
 
-export function createFetchPatch(): Patch {
+export function listFetchPatches(): Patch[] {
   // This loads the module, which then installs its dispatcher.
   Reflect.get(realGlobals, "Response");
-  const dispatcher = Reflect.get(realGlobals, Symbol.for("undici.globalDispatcher.1")) as object | undefined;
-  const isMock = dispatcher !== undefined && "isMockActive" in dispatcher;
-  return { target: isMock ? undefined : dispatcher, names: ["dispatch"], handle: dispatch };
+  const find = (version: number): object | undefined =>
+    Reflect.get(realGlobals, Symbol.for(`undici.globalDispatcher.${version}`)) as object | undefined;
+  // One version may wrap the other.
+  const dispatchers = [...new Set([find(1), find(2)])];
+  if (dispatchers.some((each) => each !== undefined && "isMockActive" in each)) return [];
+  return dispatchers.map((target) => ({ target, names: ["dispatch"], handle: dispatch }));
 }
 
 /** Checks the address at once, while the stack still has the user's line. */
@@ -46,10 +50,10 @@ function checkUrl(context: Context, url: URL): void {
 }
 
 function dispatch({ context, values }: PatchedCall): boolean {
-  const [options, handler] = values as [Dispatch, Handler];
+  const [options, handler] = values as [Dispatch, Handler | ControlledHandler];
   checkUrl(context, new URL(options.origin));
   const process = context.process!;
   if (!agents.has(process)) agents.set(process, new http.Agent(POOL));
-  new Exchange(options, handler, agents.get(process)!).start();
+  new Exchange(options, toHandler(handler), agents.get(process)!).start();
   return true;
 }

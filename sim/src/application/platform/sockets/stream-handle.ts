@@ -8,6 +8,9 @@ const READ_BYTES_MAX = 64 * 1024;
 /** The default of Linux. */
 const KEEP_ALIVE_SECONDS = 7_200;
 
+/** Node 26 passes no request. For a pending write, it expects a new one in place of the status. */
+type WriteResult = number | Request;
+
 export class StreamHandle extends Handle {
   /** Node sets these two. `onread` may return the buffer for the next read. */
   onread: (buffer?: ArrayBufferLike) => Uint8Array | undefined = () => undefined;
@@ -89,28 +92,28 @@ export class StreamHandle extends Handle {
     return 0;
   }
 
-  writeBuffer(request: Request, bytes: Uint8Array): number {
+  writeBuffer(request: Request | null, bytes: Uint8Array): WriteResult {
     return this.#write(request, Buffer.from(bytes));
   }
 
-  writeUtf8String(request: Request, text: string): number {
+  writeUtf8String(request: Request | null, text: string): WriteResult {
     return this.#write(request, Buffer.from(text));
   }
 
-  writeLatin1String(request: Request, text: string): number {
+  writeLatin1String(request: Request | null, text: string): WriteResult {
     return this.#write(request, Buffer.from(text, "latin1"));
   }
 
-  writeAsciiString(request: Request, text: string): number {
+  writeAsciiString(request: Request | null, text: string): WriteResult {
     return this.#write(request, Buffer.from(text, "ascii"));
   }
 
-  writeUcs2String(request: Request, text: string): number {
+  writeUcs2String(request: Request | null, text: string): WriteResult {
     return this.#write(request, Buffer.from(text, "ucs2"));
   }
 
   /** Unless all chunks are buffers, each is followed by its encoding. */
-  writev(request: Request, chunks: readonly (string | Uint8Array)[], areAllBuffers: boolean): number {
+  writev(request: Request | null, chunks: readonly (string | Uint8Array)[], areAllBuffers: boolean): WriteResult {
     const parts: Uint8Array[] = [];
     for (let index = 0; index < chunks.length; index += areAllBuffers ? 1 : 2) {
       const chunk = chunks[index]!;
@@ -172,13 +175,14 @@ export class StreamHandle extends Handle {
     if (this.reading) this.readStart();
   }
 
-  #write(request: Request, bytes: Uint8Array): number {
+  #write(request: Request | null, bytes: Uint8Array): WriteResult {
     const result = this.#socket?.write(bytes) ?? "pending";
     this.bytesWritten += bytes.length;
     setStreamState("kBytesWritten", bytes.length);
     setStreamState("kLastWriteWasAsync", Number(result === "pending"));
-    if (result === "pending") this.#writeRequest = request;
-    return result === "done" || result === "pending" ? 0 : statusOf(result);
+    if (result !== "pending") return result === "done" ? 0 : statusOf(result);
+    this.#writeRequest = request ?? createWriteRequest();
+    return request === null ? this.#writeRequest : 0;
   }
 
   #endWrite(error: string | null): void {
@@ -186,4 +190,10 @@ export class StreamHandle extends Handle {
     this.#writeRequest = null;
     request?.oncomplete(statusOf(error));
   }
+}
+
+/** Node adds `oncomplete`. */
+function createWriteRequest(): Request {
+  setStreamState("kLastWriteErr", 0);
+  return { writeStatus: null } as unknown as Request;
 }

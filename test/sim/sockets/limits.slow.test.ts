@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import dgram from "node:dgram";
+import { once } from "node:events";
+import http from "node:http";
+import http2 from "node:http2";
+import https from "node:https";
+import net from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import tls from "node:tls";
+import { simulate } from "quorate/sim";
+
+const ONE_RUN = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
+const HOST = "127.0.0.1";
+
+async function findWitness(attempt) {
+  const web = () => (async () => attempt())().catch(() => null);
+  return (await simulate({ ...ONE_RUN, processes: { web } })).failure?.witness ?? "none";
+}
+
+test("each limit fails the run with advice, even if the code catches the error, and nothing real is reached", async (t) => {
+  const real = net.createServer(() => assert.fail("a real connection")).listen(0, HOST);
+  t.after(() => real.close());
+  await once(real, "listening");
+  const { port } = real.address();
+  const path = join(tmpdir(), `quorate-limits-${process.pid}.sock`);
+  const lookup = (_host, _options, done) => done(null, HOST, 4);
+  const attemptsByAdvice = {
+    "TLS is not simulated: give": [
+      () => fetch(`https://${HOST}:${port}`),
+      () => https.get(`https://${HOST}:${port}`),
+      () => tls.connect(port, HOST),
+      () => tls.connect({ socket: net.connect(port, HOST) }),
+      () => https.createServer().listen(0, HOST),
+    ],
+    "HTTP/2 is not simulated: use": [
+      () => http2.connect(`http://${HOST}:${port}`),
+      () => http2.createServer().listen(0, HOST),
+    ],
+    "UDP is not simulated: use": [() => dgram.createSocket("udp4").bind(0, HOST)],
+    "use a TCP port": [() => net.createServer().listen(path), () => http.get({ socketPath: path })],
+  };
+  for (const [advice, attempts] of Object.entries(attemptsByAdvice))
+    for (const attempt of attempts) {
+      const witness = await findWitness(() => net.createServer().listen(port, HOST) && attempt());
+      assert.match(witness, new RegExp(String.raw`test\.ts\S+ .*${advice}`, "u"), String(attempt));
+    }
+  for (const attempt of [() => fetch(`http://${HOST}:${port}`), () => net.connect({ host: "web", port, lookup })])
+    assert.match(await findWitness(attempt), /by its name \(web\).* has never listened at port/u);
+});
+
+test("a connection of an earlier run fails the next one", async () => {
+  let kept;
+  function web() {
+    net.createServer().listen(80);
+    kept ??= net.connect(80, "web");
+    kept.write("a");
+  }
+  const { failure } = await simulate({ ...ONE_RUN, seeds: 2, processes: { web } });
+  assert.match(failure.witness, /uses a connection of an earlier run|two different runs/u);
+  await once(kept.destroy(), "close");
+});
