@@ -5,6 +5,7 @@
  */
 import { findMention } from "./clues.ts";
 import { showEvent, type StoryEvent } from "./story.ts";
+import { withoutRepeats } from "./wire/repeats.ts";
 
 const SHARES_OF_CALLS = { all: 18, last: 3, draws: 4, named: 4, faults: 6 };
 const SHARES_OF_TRAFFIC = { all: 48, last: 8, draws: 6, named: 14, faults: 12 };
@@ -12,7 +13,8 @@ const NAMED_NOTES_MAX = 4;
 const SHORT_UUID = /\b[\da-f]{8}(?=…)/gu;
 
 export function tellBriefly(all: readonly StoryEvent[], namedIds: readonly string[]): readonly string[] {
-  const events = withoutRoutine(withoutIdleAttempts(all).map((event) => ({ ...event, ...event.atEnd?.() })));
+  const ended = withoutIdleAttempts(all).map((event) => ({ ...event, ...event.atEnd?.() }));
+  const events = withoutRepeats(withoutRoutine(ended));
   const shares = events.some(({ kind }) => kind === "traffic") ? SHARES_OF_TRAFFIC : SHARES_OF_CALLS;
   const faults = findAll(events, ({ kind }) => kind === "fault").slice(-shares.faults);
   const isAnyNamed = namedIds.some((id) => events.some((event) => mentions(event, id)));

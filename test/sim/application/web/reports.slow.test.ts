@@ -43,6 +43,19 @@ test("a lost reply shrinks to one fault, shows in the report and the picture, an
   assert.equal(replayed.failure?.text, failure.text);
 });
 
+test("a report shows only both ends of a poll", async () => {
+  const poll = async (): Promise<string> => {
+    for (let count = 0; count < 30; count++) await (await fetch("http://payments/status")).text();
+    return "it never changes";
+  };
+  const { failure } = await simulate({ ...SHOP, faults: [], seconds: 1, invariants: [poll] });
+  assert.deepEqual(failure?.text.match(/GET.*/gu), [
+    "GET /status, 200",
+    "GET /status, 200",
+    "GET /status, 200 (the last of 30 in a row)",
+  ]);
+});
+
 test("a simulation fails if all connections of its load are refused", async () => {
   const processes = { ...SHOP.processes, "web 1": payAt("http://payments:81") };
   const { failure } = await simulate({ ...SHOP, seeds: 2, processes });
