@@ -72,7 +72,7 @@ test("replicas of SQLite have private files, which survive a crash but not the r
     ...CALM,
     nodes: 1,
     print: (text) => printed.push(text),
-    begin: async (q) => void (await q.seed("shop", sqliteStore(path))),
+    begin: (q) => q.seed("shop", sqliteStore(path)),
     clients: [client, client],
     invariants: [countOrders],
   });

@@ -18,7 +18,7 @@ async function observe(t, options) {
 
 const PLACES = {
   "the main function": (end) => end(),
-  "a timer": (end) => void setTimeout(end, 1),
+  "a timer": (end: () => void) => void setTimeout(end, 1),
   "a microtask": (end) => queueMicrotask(end),
   "a tick": (end) => process.nextTick(end),
   "a promise that nobody awaits": (end) => void sleep(1).then(end),

@@ -14,7 +14,7 @@ const replyTo = async (request) => (await once(request, "response"))[0];
 function echoMessages() {
   const server = http.createServer();
   new WebSocketServer({ server }).on("connection", (socket) =>
-    socket.on("message", (data) => socket.send(String(data))),
+    socket.on("message", (data: Buffer) => socket.send(String(data))),
   );
   return server;
 }

@@ -123,7 +123,7 @@ export class Host {
     const arrivalMs = Math.max(inOrderMs, time.nowMs + latencyMs);
     const isCut = link.cuts > 0;
     const arrive = (): void => receiver.#arrive(message, isCut);
-    const deliver = (): void => void time.at(arrivalMs, arrive);
+    const deliver = (): void => time.at(arrivalMs, arrive);
     cluster.hash.addText(step.site);
     cluster.hash.add(arrivalMs);
     story.count(COUNTED_OF_HOSTS.messages);

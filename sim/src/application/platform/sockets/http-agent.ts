@@ -40,7 +40,9 @@ function divide(agent: http.Agent, run: RunScope): void {
         if (!values.has(process)) values.set(process, create());
         return values.get(process);
       },
-      set: (value) => void values.set(contexts.getStore()?.process, value),
+      set(value) {
+        values.set(contexts.getStore()?.process, value);
+      },
     });
     run.cleanups.add(() => Object.defineProperty(agent, name, { value: values.get(undefined), writable: true }));
   }
