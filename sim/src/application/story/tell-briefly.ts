@@ -5,7 +5,7 @@
  */
 import { findMention } from "./clues.ts";
 import { showEvent, type StoryEvent } from "./story.ts";
-import { withoutRepeats } from "./wire/repeats.ts";
+import { findRequestsBefore, withoutRepeats } from "./wire/select.ts";
 
 const SHARES_OF_CALLS = { all: 18, last: 3, draws: 4, named: 4, faults: 6 };
 const SHARES_OF_TRAFFIC = { all: 48, last: 8, draws: 6, named: 14, faults: 12 };
@@ -24,6 +24,7 @@ export function tellBriefly(all: readonly StoryEvent[], namedIds: readonly strin
   const reserved = takeTurns([
     findLastSteps(events, shares.last),
     faults.toReversed(),
+    faults.flatMap((fault) => findRequestsBefore(events, fault)).slice(-shares.faults),
     findKeyNotes(events, ids),
     named.slice(0, shares.named),
     findKeyDraws(events).slice(0, shares.draws),

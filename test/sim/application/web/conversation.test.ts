@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ending, Side } from "../../../../sim/src/application/story/connections.ts";
 import { Story } from "../../../../sim/src/application/story/story.ts";
+import { tellBriefly } from "../../../../sim/src/application/story/tell-briefly.ts";
 import { Conversation } from "../../../../sim/src/application/story/wire/conversation.ts";
 import type { VirtualWorld } from "../../../../sim/src/world/virtual-world.ts";
 
@@ -109,3 +110,12 @@ for (const { what, steps, lines, dependsOnWrites } of CASES)
     for (const chunkBytes of dependsOnWrites ? [Infinity] : [Infinity, 1, 7])
       assert.deepEqual(tell(steps, chunkBytes), lines);
   });
+
+test("a report keeps the request before a fault, even if the violation names only later ones", () => {
+  const story = new Story({ nowMs: 0, violation: null } as VirtualWorld);
+  const ids = Array.from({ length: 60 }, (_, index) => `order${index}`);
+  for (const id of ["first", "second", "hit"]) story.add("traffic", "web", `→ bank: POST /${id}, 200`);
+  story.add("fault", "bank", "loses power");
+  for (const id of ids) story.add("traffic", "web", `→ bank: POST /${id}, 200`);
+  assert.match(tellBriefly(story.events, ids).join("\n"), /POST \/hit, 200\n.*loses power/u);
+});
