@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { scrypt } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
+import http from "node:http";
 import timers from "node:timers/promises";
 import { promisify } from "node:util";
 import pino from "pino";
@@ -39,3 +40,7 @@ assert.equal((await runAlone(client, { nodes: 1, app: { doors } }))?.text, undef
 assert.deepEqual([Date, new Date().constructor], [RealDate, RealDate]);
 assert.match((await runAlone(() => writeFile("leak", ""))).witness, /writes to a real file at program/u);
 assert.match((await runAlone(async () => void Promise.reject(new Error("stray")))).witness, /unhandled.*stray/u);
+
+const web = () => void http.createServer((request, reply) => request.pipe(reply)).listen(80);
+const post = async () => assert.equal(await (await fetch("http://web", { method: "POST", body: "a" })).text(), "a");
+assert.equal((await runAlone(post, { processes: { web } }))?.text, undefined);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import dgram from "node:dgram";
 import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
 import http from "node:http";
 import http2 from "node:http2";
 import https from "node:https";
@@ -10,6 +11,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import tls from "node:tls";
 import { simulate } from "quorate/sim";
+import { adviseOnTarget } from "../../../sim/src/application/platform/sockets/limits.ts";
 
 const ONE_RUN = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
 const HOST = "127.0.0.1";
@@ -39,6 +41,7 @@ test("each limit fails the run with advice, even if the code catches the error, 
       () => http2.createServer().listen(0, HOST),
     ],
     "UDP is not simulated: use": [() => dgram.createSocket("udp4").bind(0, HOST)],
+    "synchronous call. Files are not simulated": [() => writeFile(path, "")],
     "use a TCP port": [() => net.createServer().listen(path), () => http.get({ socketPath: path })],
   };
   for (const [advice, attempts] of Object.entries(attemptsByAdvice))
@@ -57,7 +60,12 @@ test("a connection of an earlier run fails the next one", async () => {
     kept ??= net.connect(80, "web");
     kept.write("a");
   }
-  const { failure } = await simulate({ ...ONE_RUN, seeds: 2, processes: { web } });
-  assert.match(failure.witness, /uses a connection of an earlier run|two different runs/u);
+  assert.match(await findWitness(web), /two different runs/u);
+  assert.match(await findWitness(web), /uses a connection of an earlier run/u);
   await once(kept.destroy(), "close");
+});
+
+test("the advice on an unknown host lists the known ones", () => {
+  const tcp = { hostNames: ["web-1", "bank"], resolve: () => undefined };
+  assert.match(adviseOnTarget(tcp, "web", 80), /\(web-1, bank\)\. No process is named "web"/u);
 });

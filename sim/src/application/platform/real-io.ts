@@ -27,6 +27,7 @@ import { refuseFeature, USES_NETWORK } from "./sockets/limits.ts";
 import { listNetPatches } from "./sockets/net.ts";
 
 export const STARTS_PROCESS = "starts a real process or thread";
+export const INSTEAD_OF_FILES: string = `${USE_A_FAKE}, the disk of the process's tools, or a synchronous call. Files are not simulated`;
 const WRITES_FILE = "writes to a real file";
 const FILES_OUTLAST_RUNS = "Files get no faults, and outlast the run: if your code reads them, reset them in begin.";
 
@@ -140,10 +141,14 @@ function pathOf(file: unknown): string | null {
   return fs.existsSync(link) ? fs.readlinkSync(link) : null;
 }
 
+function adviseOn(what: string): string {
+  return what === WRITES_FILE ? INSTEAD_OF_FILES : USE_A_FAKE;
+}
+
 function refuseIf(what: string, applies: (values: readonly unknown[]) => boolean = () => true): Patch["handle"] {
   return ({ values, proceed }) => {
     if (!applies(values)) return proceed();
-    return findDistantCallSite().isTooling ? outsideOfRun(proceed) : refuse(what, USE_A_FAKE);
+    return findDistantCallSite().isTooling ? outsideOfRun(proceed) : refuse(what, adviseOn(what));
   };
 }
 
@@ -151,8 +156,8 @@ function refuseIf(what: string, applies: (values: readonly unknown[]) => boolean
 function dropWrite(what: string): Patch["handle"] {
   return ({ context, proceed }) => {
     if (findDistantCallSite().isTooling) return outsideOfRun(proceed);
-    if (context.process === undefined) refuse(what, USE_A_FAKE);
-    reportEscape(what, USE_A_FAKE);
+    if (context.process === undefined) refuse(what, adviseOn(what));
+    reportEscape(what, adviseOn(what));
     return true;
   };
 }

@@ -15,7 +15,7 @@ import {
   type VirtualPlatform,
 } from "./context.ts";
 import { type Method, shadow } from "./patches.ts";
-import { STARTS_PROCESS } from "./real-io.ts";
+import { INSTEAD_OF_FILES, STARTS_PROCESS } from "./real-io.ts";
 import { realTimers } from "./real-process.ts";
 import { adoptCryptoJob, adoptZlibHandle, awaitLoader, holdForTurn } from "./real-waits.ts";
 import { DELAY_MS_MAX, TURN_MS } from "./virtual-timers.ts";
@@ -63,7 +63,7 @@ function adopt(type: string, resource: object, process: VirtualPlatform, run: Ru
 }
 
 function adoptFileRequest(): void {
-  if (!findDistantCallSite().isTooling) reportEscape("uses a real file", USE_A_FAKE);
+  if (!findDistantCallSite().isTooling) reportEscape("uses a real file", INSTEAD_OF_FILES);
   else awaitLoader();
 }
 

@@ -62,7 +62,7 @@ export class Exchange {
       if (socket.connecting) socket.once("connect", () => this.#limit("Headers"));
     });
     this.#handler.onConnect((reason) => {
-      // The garbage collector aborts a reply that nobody has read, at a time that no seed determines.
+      // The garbage collector also aborts unread replies, from outside of any process.
       if (findProcess() !== undefined) this.#fail(reason ?? createError("AbortError", "ABORTED", "Request aborted"));
     });
     this.#send().catch((error: unknown) => this.#fail(error));

@@ -37,7 +37,11 @@ export function guardFetch(context: Context, realFetch: PlatformFunction): Platf
     const text = input instanceof Request ? input.url : String(input);
     requireStack(context, "calls fetch");
     if (/^https?:/iu.test(text) && URL.canParse(text)) checkUrl(context, new URL(text));
-    return (realFetch as typeof fetch)(input, options);
+    return (realFetch as typeof fetch)(input, options).then((reply) => {
+      // This keeps the reply until the run ends. The garbage collector would cancel an unread body at any time.
+      context.run.cleanups.add(() => reply);
+      return reply;
+    });
   };
 }
 
