@@ -17,12 +17,12 @@ interface Scenario {
 
 /** The search begins at `seed`, which only saves time. Those that run in every CI run need different kinds of fault. */
 const BUGS = [
-  { name: "ack-before-persist", seed: 5, witness: /events did not recover; last reply: \[/u, declare: releaseTest },
+  { name: "ack-before-persist", seed: 1, witness: /events did not recover; last reply: \[/u, declare: releaseTest },
   { name: "cached-rejection", seed: 2, witness: /products\/\d+ did not recover/u, declare: releaseTest },
-  { name: "double-charge-on-retry", seed: 1, witness: /was charged twice/u, declare: releaseTest },
+  { name: "double-charge-on-retry", seed: 2, witness: /was charged twice/u, declare: releaseTest },
   { name: "half-open-subscription", seed: 16, witness: /config did not recover; last reply: \{/u, declare: test },
   { name: "late-reply-wrong-user", seed: 2, witness: /got the profile of/u, declare: test },
-  { name: "pool-leak-on-abort", seed: 2, witness: /"inUse":[1-4]/u, declare: releaseTest },
+  { name: "pool-leak-on-abort", seed: 4, witness: /"inUse":[1-4]/u, declare: releaseTest },
   { name: "split-utf8-body", seed: 4, witness: /is corrupt/u, declare: test },
   { name: "stale-cache-fill", seed: 8, witness: /is active after its revocation/u, declare: releaseTest },
   { name: "truncated-response-cached", seed: 2, witness: /is truncated/u, declare: test },
