@@ -36,7 +36,7 @@ export interface ClientOptions {
    * Whether the client sends all requests to one replica, which passes calls on to the leader. The
    * client uses another replica only if the first one does not serve it. Set this if the client may
    * be unable to reach some replicas. The default is false: the client then sends calls directly to
-   * the leader, which is faster.
+   * the leader, which is faster. In a cluster over several sites, stale reads may still go to a nearer one of `endpoints`.
    */
   readonly staysAtOneNode?: boolean;
   /**

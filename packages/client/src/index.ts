@@ -18,6 +18,7 @@ export type {
   ServerFrame,
   ServedTimeline,
   ServerHello,
+  SitesReport,
   StatusFields,
   WatchFrame,
   ActivateFrame,

@@ -16,6 +16,7 @@ import { NodeEffects } from "./effects/node-effects.ts";
 import { GroupMachines } from "./groups/group-machines.ts";
 import { groupTopics } from "./groups/group-topics.ts";
 import { KeyedGroups } from "./groups/keyed-groups.ts";
+import { SiteReporter } from "./groups/site-reporter.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import { SlowMachines } from "./health/slow-machines.ts";
 import { NodeEtcd } from "./node-etcd.ts";
@@ -309,6 +310,7 @@ export class AssembledNode {
       replica: () => this.#findReplica(MAIN_GROUP),
     });
     const topics = merge([groupTopics(this.keyedGroups), ofOperators, ...this.#parts.map((part) => part.topics)]);
+    const sites = new SiteReporter({ clock, catalog: () => this.keyedGroups.catalog, replicas: () => this.#replicas });
     return createClientPort({
       cluster,
       node: id,
@@ -318,6 +320,7 @@ export class AssembledNode {
       leaders: () => this.#host?.leaders() ?? new Map(),
       clusterId: () => this.#host?.timelines?.clusterId ?? 0,
       timeline: () => this.standby.timelineForClients(),
+      sites: (leaders) => sites.report(leaders),
       relays: { carrier: () => this.#host, seed, ...(observer === undefined ? {} : { observer }) },
       ...operations,
       answerNodeRequest: answerTopics(topics, this.bugs),

@@ -55,7 +55,14 @@ export {
   withAllQueries,
 } from "./rooms/keyed/definition.ts";
 export type { KeyMemory } from "./rooms/keyed/key-memory.ts";
-export { CALL_OPTIONS, callOptionsOf, READ_OPTIONS, readOptionsOf } from "./contract/call-options.ts";
+export {
+  CALL_OPTIONS,
+  callOptionsOf,
+  NEEDED_REVISION,
+  READ_OPTIONS,
+  readOptionsOf,
+  type RevisionReadOptions,
+} from "./contract/call-options.ts";
 export type { WatchCallOptions } from "./contract/caller.ts";
 export { corruptImage, readWholeImage } from "./contract/record-image.ts";
 export {

@@ -26,6 +26,7 @@ export interface ConnectOptions {
    * if the client cannot reach every node, for example because it connects through a forwarded
    * port. If this is false, the client connects to the leader itself, which is faster. The default
    * is true in browsers and with `staysAtEndpoints`, and false elsewhere.
+   * In a cluster over several sites, stale reads may still go to a nearer one of `endpoints`.
    */
   readonly staysAtOneNode?: boolean;
   /**

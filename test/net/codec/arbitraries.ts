@@ -323,5 +323,12 @@ export const serverFrames: Readonly<Record<ServerFrame["kind"], fc.Arbitrary<Ser
     endpoints: fc.array(record({ node: fc.integer({ min: 1, max: 1023 }), endpoint: name }), { maxLength: 5 }),
   }),
   cluster: record({ kind: fc.constant("cluster"), clusterId: fc.nat() }),
-  leaders: record({ kind: fc.constant("leaders"), leaders: fc.array(record({ group, node }), { maxLength: 5 }) }),
+  leaders: fc.oneof(
+    record({ kind: fc.constant("leaders"), leaders: fc.array(record({ group, node }), { maxLength: 5 }) }),
+    record({
+      kind: fc.constant("leaders"),
+      leaders: fc.constant([]),
+      sites: record({ nodes: fc.array(fc.array(node)), upToDate: fc.array(group) }),
+    }),
+  ),
 };

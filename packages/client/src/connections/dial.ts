@@ -253,6 +253,14 @@ export interface GroupLeader {
   readonly node: number;
 }
 
+/** What a node of a cluster over several sites reports, so that stale reads can find a near replica. */
+export interface SitesReport {
+  /** The nodes of each site. */
+  readonly nodes: readonly (readonly number[])[];
+  /** The groups in which the sender has a replica that hears from a leader, and is not far behind. */
+  readonly upToDate: readonly number[];
+}
+
 /** Status fields of a replica, by name. Undefined fields are not sent. */
 export type StatusFields = Readonly<Record<string, string | number | undefined>>;
 
@@ -275,7 +283,7 @@ export type ServerFrame =
    * The leaders that the node knows, sent without a request after `ServerHello` and whenever they
    * have changed. A node that does not send this frame does not support the `Route` of requests.
    */
-  | { readonly kind: "leaders"; readonly leaders: readonly GroupLeader[] }
+  | { readonly kind: "leaders"; readonly leaders: readonly GroupLeader[]; readonly sites?: SitesReport }
   /**
    * Precedes each `leaders` frame, except in older releases. The id differs from that of an earlier
    * cluster with the same name and addresses. It is 0 while the node belongs to no cluster.

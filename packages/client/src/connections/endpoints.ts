@@ -15,6 +15,7 @@ import type { Clock } from "@quorate/base";
 import type { ClusterIdentity } from "@quorate/machine";
 import { ClusterChoice } from "./cluster-choice.ts";
 import type { Dial, NodeEndpoint } from "./dial.ts";
+import { Distances } from "./distances.ts";
 import { choosePauseMs, keyedFraction } from "../keyed-random.ts";
 import { type ClientLimits, TRY_OTHERS_AFTER_MS } from "../limits.ts";
 import { type EndpointStatus, Link } from "./link.ts";
@@ -52,6 +53,7 @@ export interface EndpointsOptions {
 }
 
 export class Endpoints {
+  readonly distances: Distances;
   readonly #options: EndpointsOptions;
   /** The endpoints from the client's options. They are never removed. */
   readonly #configured: ReadonlySet<string>;
@@ -89,6 +91,7 @@ export class Endpoints {
 
   constructor(options: EndpointsOptions) {
     this.#options = options;
+    this.distances = new Distances(options.clock);
     this.#configured = new Set(options.endpoints);
     const { overdueMs } = options.limits;
     this.#overdue = new OverdueLinks({ links: this.#links, overdueMs, dialNext: () => this.dialNext() });
@@ -354,6 +357,11 @@ export class Endpoints {
     if (this.current.state === "idle") this.current = next;
     next.dial();
     return true;
+  }
+
+  /** Whether the client may use a link that it does not need. One that stays at one node may reach only its configured endpoints. */
+  mayExplore(link: Link): boolean {
+    return !this.#options.staysAtOneNode || this.#configured.has(link.endpoint);
   }
 
   /** Dials another endpoint beside the connected ones, unless the client stays at one node. */

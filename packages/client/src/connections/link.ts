@@ -24,6 +24,7 @@ import type {
   ServedTimeline,
   ServerFrame,
   ServerHello,
+  SitesReport,
 } from "./dial.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
@@ -131,6 +132,9 @@ export class Link {
    * not reported yet.
    */
   leaderlessSinceMs: number = Infinity;
+  /** What has come with `leaders`, and when. Null in a cluster of one site, and for older releases. */
+  sites: SitesReport | null = null;
+  reportedMs = 0;
   readonly #options: LinkOptions;
   /** The open requests and watches on the connection, by frame id. */
   readonly #handlers = new IdMap<ResponseHandler>();
@@ -343,6 +347,7 @@ export class Link {
       case "timeline":
         return this.#handleTimeline(frame);
       case "leaders":
+        this.sites = frame.sites ?? null;
         return this.#handleLeaders(frame.leaders);
       case "pong":
         this.#introduction = "received";
@@ -363,6 +368,7 @@ export class Link {
     this.#introduction = "received";
     this.leaders = new Map(leaders.map(({ group, node }) => [group, node]));
     this.leaderlessSinceMs = leaders.length > 0 ? Infinity : Math.min(this.leaderlessSinceMs, clock.nowMs());
+    this.reportedMs = clock.nowMs();
     leadersReported(this);
   }
 
@@ -508,6 +514,11 @@ export class Link {
     this.#isDownloading = false;
   }
 
+  /** Restarts the time of `closeIfUnused`, which does not notice requests that end between two checks. */
+  keepOpen(): void {
+    this.#liveness.noteUse();
+  }
+
   closeIfUnused(nowMs: number): void {
     if (this.isOpen && this.#liveness.isUnused(nowMs)) this.close();
   }
@@ -532,6 +543,7 @@ export class Link {
     this.#renewalLane.clear();
     this.#uploadId = 0;
     this.leaders = null;
+    this.sites = null;
     this.state = "idle";
     this.isLeft = false;
     this.isHeld = false;

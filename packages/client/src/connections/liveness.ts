@@ -111,6 +111,10 @@ export class Liveness {
     else this.#dueReplies -= 1;
   }
 
+  noteUse(): void {
+    this.#lastUsedMs = this.#lastCheckedAtMs;
+  }
+
   notePing(): void {
     this.#hasSent = true;
   }

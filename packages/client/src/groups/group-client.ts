@@ -3,8 +3,9 @@ import {
   type Caller,
   type CallOptions,
   LINEAGE,
-  type ReadOptions,
+  NEEDED_REVISION,
   type Reply,
+  type RevisionReadOptions,
   SESSION_MACHINE,
   type SessionLease,
   type Settled,
@@ -113,14 +114,14 @@ export class GroupClient implements Caller {
     return this.#requests.ask({ kind: "call", machine, bytes: command }, options);
   }
 
-  read(machine: string, query: Uint8Array, options: ReadOptions = {}): Promise<Reply> {
+  read(machine: string, query: Uint8Array, options: RevisionReadOptions = {}): Promise<Reply> {
     const refusal = this.#findRefusal(`The read from "${machine}"`, machine, query);
     if (refusal !== null) return Promise.reject(refusal);
     if (this.lineage.awaitsFirstRevision) this.lineage.noteFirstRevision();
-    const { level = "linearizable", at = 0 } = options;
+    const { level = "linearizable", at = 0, [NEEDED_REVISION]: neededRevision = 0 } = options;
     if (level === "session" && this.#watches.isAhead)
       return this.#watches.catchUp(this.read(machine, query, { ...options, level: "linearizable" }));
-    return this.#requests.ask({ kind: "read", machine, bytes: query, level, at }, options);
+    return this.#requests.ask({ kind: "read", machine, bytes: query, level, at, neededRevision }, options);
   }
 
   watch(

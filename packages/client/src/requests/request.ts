@@ -46,7 +46,7 @@ export type OnEnd = (error: QuorateError | null, reply: Reply | null) => void;
 /** What a request needs from the client that it belongs to. */
 export interface RequestOwner {
   readonly group: number;
-  /** Called when a reply arrived. The request has ended. */
+  /** Called when a reply arrived. The owner ends the request, unless the reply to a shortcut is too old. */
   answered(request: Request, link: Link, reply: Reply): void;
   /**
    * Called when a replica refused the request, or does not know its outcome. The owner must send
@@ -75,6 +75,8 @@ export type RequestContent =
       readonly level: ReadLevel;
       /** The only node that may answer. 0 means any. */
       readonly at: number;
+      /** See `RevisionReadOptions`. 0 means none. */
+      readonly neededRevision: number;
     };
 
 /** Returns which replica must answer: the leader, any replica, or the node with the returned id. */
@@ -126,6 +128,8 @@ export class Request implements ResponseHandler {
   link: Link | null = null;
   /** The refusal of the last copy, used in the final error; null if it was not refused. */
   refusal: ErrorFrame | null = null;
+  /** Whether a stale read has been sent to a near replica (see `NearestReplica`), and still waits for that. */
+  shortcut: "untried" | "taken" | "failed" = "untried";
   isUrgent = false;
   isRelayedMainCall = false;
   origin: Origin | undefined = undefined;
@@ -192,6 +196,7 @@ export class Request implements ResponseHandler {
    * seem silent, and would never arrive if it began again and again.
    */
   movesOn(): boolean {
+    if (this.shortcut === "taken") return true;
     if (this.#hasMovedOn || this.lane === "at-node") return false;
     return (this.#hasMovedOn = true);
   }

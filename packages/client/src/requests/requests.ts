@@ -26,12 +26,22 @@
  * - A number is released only once its outcome is known.
  * - A violation fails the request with `ASSERTION`. It never throws into the user's process.
  */
-import { type Clock, IdMap, type LeaseTime, nameNodes, onAbort, QuorateError, readReason } from "@quorate/base";
+import {
+  type Clock,
+  type Code,
+  IdMap,
+  type LeaseTime,
+  nameNodes,
+  onAbort,
+  QuorateError,
+  readReason,
+} from "@quorate/base";
 import { isUrgent, type Reply } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import type { Link } from "../connections/link.ts";
 import type { NoAnswerReport } from "../connections/report.ts";
 import type { ClientLimits } from "../limits.ts";
+import { FINAL_CODES } from "../retry/final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
 import { CallOrder } from "./call-order.ts";
 import { CongestionWindow } from "./congestion-window.ts";
@@ -265,6 +275,7 @@ export class Requests implements RequestOwner {
   }
 
   answered(request: Request, link: Link, reply: Reply): void {
+    if (request.shortcut === "taken" && this.#isTooOld(request, link, reply)) return this.lost(request);
     const { calls, replicas } = this.#options.links;
     if (chooseResponder(request.content) === "leader") calls.handleReply(link);
     replicas.handleAnswer(link);
@@ -277,6 +288,11 @@ export class Requests implements RequestOwner {
   }
 
   refused(request: Request, link: Link, frame: ErrorFrame): void {
+    if (request.shortcut === "taken") {
+      // Even a final refusal may be due to lag, for example just after a deploy.
+      if (!FINAL_CODES.has(frame.code as Code)) this.#options.links.nearest.avoid(link);
+      return this.lost(request);
+    }
     const { session } = request;
     if (frame.settled && frame.code === "SESSION_ENDED" && session !== null) this.#options.sessionEnded(session);
     // The end of the session may have fired the signal of this request.
@@ -298,6 +314,7 @@ export class Requests implements RequestOwner {
   }
 
   lost(request: Request): void {
+    if (request.shortcut === "taken") request.shortcut = "failed";
     if (request.place !== null) request.place.isRepeated = true;
     this.#order.noteRetry(request);
     this.#move(request, "pending");
@@ -522,6 +539,7 @@ export class Requests implements RequestOwner {
       const why = `asked for node ${responder}, but the cluster only has ${nameNodes(others)}`;
       return this.#finish(request, requestError(request, "NO_REPLICA", "not-applied", why), null);
     }
+    if (responder === "any" && this.#tryShortcut(request, link)) return;
     const mayOvertake = request.lane === "urgent" || request.lane === "session";
     if (link.isFull && !mayOvertake) return this.#waitForTurn(link);
     if (request.session === null ? endpoints.awaitsCluster(link, false) : awaitsClusterId(request.session, link))
@@ -547,6 +565,24 @@ export class Requests implements RequestOwner {
     request.session = session;
     request.number = session.nextNumber();
     this.#send(request, link);
+  }
+
+  /** Returns whether the request is a stale read, and was sent to a better replica than `usual`. */
+  #tryShortcut(request: Request, usual: Link): boolean {
+    const { content, shortcut } = request;
+    if (content.kind !== "read" || content.level !== "stale" || shortcut !== "untried") return false;
+    const link = this.#options.links.nearest.choose(usual);
+    if (link === usual) return false;
+    request.shortcut = "taken";
+    this.#send(request, link);
+    return true;
+  }
+
+  #isTooOld({ content }: Request, link: Link, { revision }: Reply): boolean {
+    const { nearest } = this.#options.links;
+    const isFarBehind = revision < nearest.findDueRevision(this.#seenRevision);
+    if (isFarBehind) nearest.avoid(link);
+    return isFarBehind || (content.kind === "read" && revision < content.neededRevision);
   }
 
   // ── after a refusal ──
@@ -669,6 +705,7 @@ export class Requests implements RequestOwner {
     if (request.state === "ended") return;
     const { session, number, link, content } = request;
     if (chooseResponder(content) === "any" && link !== null) this.#options.links.replicas.preferOthers(link);
+    if (request.shortcut === "taken" && link !== null) this.#options.links.nearest.avoid(link);
     const outcome = request.mayBeApplied ? "unknown" : "not-applied";
     const error =
       code === "DEADLINE"

@@ -4,6 +4,7 @@ import type { Endpoints } from "../connections/endpoints.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
 import { Refusals } from "../connections/refusals.ts";
+import { NearestReplica } from "./nearest-replica.ts";
 import { ReplicaChoice } from "./replica-choice.ts";
 import type { ReportedLeaderOptions } from "./reported-leader.ts";
 
@@ -19,6 +20,8 @@ export interface GroupLinks {
   readonly calls: CallLinks;
   /** For requests that any replica can answer. */
   readonly replicas: ReplicaChoice;
+  /** For the first attempt of a stale read. */
+  readonly nearest: NearestReplica;
 }
 
 /** Options of {@link createGroupLinks}. */
@@ -38,7 +41,7 @@ export function createGroupLinks(group: number, options: GroupLinksOptions): Gro
   const refusals = new Refusals(clock, seed, limits);
   const calls = new options.LeaderFinder({ group, clock, endpoints, refusals, hedgeMs, staysAtOneNode });
   const replicas = new ReplicaChoice({ clock, seed, limits, endpoints, refusals, listLinks: () => calls.listOpen() });
-  return { endpoints, refusals, calls, replicas };
+  return { endpoints, refusals, calls, replicas, nearest: new NearestReplica({ group, clock, seed, endpoints }) };
 }
 
 /**

@@ -7,6 +7,7 @@ import {
   clusterReplacedError,
   defaultTimeoutOf,
   lineageOf,
+  NEEDED_REVISION,
   type ReadOptions,
   readOptionsOf,
   type Reply,
@@ -331,11 +332,13 @@ class KvClient implements Kv {
     query: Query,
     options: KvReadOptions,
   ): Promise<readonly [AnswerOf<K>, Reply]> {
-    const reply = await this.#caller.read(this.#machine, kvCodecs.query.encode(query), readOptionsOf(options));
+    const { atRevision = 0 } = options;
+    const readOptions = readOptionsOf(options);
+    if (atRevision > 0 && options.level === "stale") Object.assign(readOptions, { [NEEDED_REVISION]: atRevision });
+    const reply = await this.#caller.read(this.#machine, kvCodecs.query.encode(query), readOptions);
     this.#checkCluster?.();
     const answer = kvCodecs.answer.decode(reply.bytes);
     expectKind(kind, answer);
-    const { atRevision = 0 } = options;
     if (reply.revision < atRevision) {
       throw new QuorateError(
         "TOO_STALE",

@@ -24,6 +24,7 @@ export function replicaState(
     chosenTo: view.chosenTo,
     durableTo: engine.durableTo,
     undecidedBatchSlot: engine.undecidedBatchSlot ?? 0,
+    missingTo: engine.missingTo ?? 0,
     appliedTo,
     revision: composite.revision,
     logTimeMs: composite.logTimeMs,

@@ -33,6 +33,8 @@ export interface ReplicaState {
   readonly durableTo: number;
   /** The highest slot above `chosenTo` in which this node has a readable batch; 0 if there is none. */
   readonly undecidedBatchSlot?: number;
+  /** The last slot that the leader has reported as chosen, if this node lacks it; otherwise 0. */
+  readonly missingTo?: number;
   readonly appliedTo: number;
   readonly revision: number;
   readonly logTimeMs: number;

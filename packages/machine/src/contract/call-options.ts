@@ -3,6 +3,14 @@ import type { CallOptions, ReadOptions } from "./caller.ts";
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
+/** A symbol, because this option is not for users. */
+export const NEEDED_REVISION: unique symbol = Symbol.for("quorate.neededRevision");
+
+export interface RevisionReadOptions extends ReadOptions {
+  /** The query is about this revision. A stale read does not prefer a near replica that lacks it. */
+  readonly [NEEDED_REVISION]?: number;
+}
+
 /** The rules for the fields of {@link CallOptions}. */
 export const CALL_OPTIONS: Signature = { timeoutMs: argument.duration, signal: argument.abortSignal };
 

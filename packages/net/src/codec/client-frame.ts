@@ -7,6 +7,7 @@ import {
   type Route,
   type ServerFrame,
   type ServerHello,
+  type SitesReport,
 } from "@quorate/client";
 import { NODE_MAX } from "@quorate/paxos/ballot";
 import {
@@ -316,7 +317,14 @@ function encodeServerItem(frame: ServerFrame): Item {
 
 /** Encodes the frames that one client gets in one turn of the event loop, as one message. */
 export function encodeServerFrames(frames: readonly ServerFrame[]): Uint8Array {
-  return encodeFrame(frames.map(encodeServerItem));
+  const items: Item[] = [];
+  for (const frame of frames) {
+    // An item of its own, which older clients skip.
+    if (frame.kind === "leaders" && frame.sites !== undefined)
+      items.push([ServerTag.sites, NO_REQUEST_ID, frame.sites.nodes, frame.sites.upToDate]);
+    items.push(encodeServerItem(frame));
+  }
+  return encodeFrame(items);
 }
 
 /**
@@ -326,12 +334,36 @@ export function encodeServerFrames(frames: readonly ServerFrame[]): Uint8Array {
  * @throws BadFrame if any frame is invalid, even if all others are valid.
  */
 export function decodeServerFrames(message: Uint8Array): readonly ServerFrame[] {
-  return decodeFrame(message, (items) => items.map(decodeItemOrStatus).filter((frame) => frame !== null));
+  return decodeFrame(message, (items) => decodeServerItems(items, decodeItemOrStatus));
 }
 
 /** Skips `status`, the only frame that needs a full CBOR decoder. */
 export function decodeFramesWithoutStatus(message: Uint8Array): readonly ServerFrame[] {
-  return decodeFrame(message, (items) => items.map(decodeServerItem).filter((frame) => frame !== null));
+  return decodeFrame(message, (items) => decodeServerItems(items, decodeServerItem));
+}
+
+function decodeServerItems(items: readonly Item[], decode: (item: Item) => ServerFrame | null): ServerFrame[] {
+  const frames: ServerFrame[] = [];
+  let previous: Item | undefined;
+  for (const item of items) {
+    const frame = decode(item);
+    if (frame?.kind === "leaders" && previous?.[0] === ServerTag.sites)
+      frames.push({ ...frame, sites: decodeSites(previous) });
+    else if (frame !== null) frames.push(frame);
+    previous = item;
+  }
+  return frames;
+}
+
+function decodeSites(item: Item): SitesReport {
+  checkItemSize(item, 4);
+  expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);
+  return {
+    nodes: expectList(item[2], NODE_MAX).map((site) =>
+      expectList(site, NODE_MAX).map((node) => expectInt(node, 1, NODE_MAX)),
+    ),
+    upToDate: expectList(item[3], FRAME_LIMITS.leadersMax).map((group) => expectInt(group, 1, GROUP_MAX)),
+  };
 }
 
 function decodeItemOrStatus(item: Item): ServerFrame | null {

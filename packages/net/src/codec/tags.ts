@@ -77,6 +77,7 @@ export const ServerTag = {
   leaders: 9,
   timeline: 10,
   cluster: 11,
+  sites: 12,
 } as const;
 
 /**

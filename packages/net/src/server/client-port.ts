@@ -1,5 +1,5 @@
 import { type Clock, QuorateError, untilBeatMs } from "@quorate/base";
-import type { MemberChange, StatusFields, ServedTimeline } from "@quorate/client";
+import type { MemberChange, StatusFields, ServedTimeline, SitesReport } from "@quorate/client";
 import type { Done, Relay } from "@quorate/log";
 import { AddressCounts } from "../address-counts.ts";
 import { type Counters, createCounters } from "../counters.ts";
@@ -51,6 +51,8 @@ export interface ClientPortOptions {
   readonly clusterId?: () => number;
   /** Returns the timeline in which this node serves. By default, clients are told none. */
   readonly timeline?: () => ServedTimeline | null;
+  /** Returns the same object while nothing has changed. By default, clients are told no sites. */
+  readonly sites?: (leaders: ReadonlyMap<number, number>) => SitesReport | null;
   /**
    * Carries requests to the leader, for clients that let this node pass them on. By default, this
    * node passes nothing on: while it does not lead, it refuses requests that only the leader can

@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import type { ServedTimeline } from "@quorate/client";
+import type { ServedTimeline, SitesReport } from "@quorate/client";
 import { encodeServerFrames } from "../codec/index.ts";
 
 /** `refreshIfOld` reads the leaders again if they were read at least this many milliseconds ago. */
@@ -16,6 +16,7 @@ const FREQUENT_READING_MS = 2000;
 export interface ClusterSources {
   readonly clusterId?: () => number;
   readonly timeline?: () => ServedTimeline | null;
+  readonly sites?: (leaders: ReadonlyMap<number, number>) => SitesReport | null;
 }
 
 /** The node that leads each group, as far as this node knows. Shared by all client connections. */
@@ -25,12 +26,13 @@ export class GroupLeaders {
   #leaders: ReadonlyMap<number, number> = new Map();
   readonly #sources: ClusterSources;
   #timeline: ServedTimeline | null = null;
+  #sites: SitesReport | null = null;
   #readMs = -Infinity;
   #readOftenUntilMs = -Infinity;
   #cancelReading: (() => void) | null = null;
   readonly #listeners = new Map<number, ((leader: number) => void)[]>();
   #message: Uint8Array | null = null;
-  /** Incremented each time that the leader of any group has changed. */
+  /** Incremented each time that `message` has changed. */
   version = 0;
   /** The id that `message` names; null if it names none. */
   clusterId: number | null = null;
@@ -44,7 +46,7 @@ export class GroupLeaders {
 
   /** The `leaders` frame for clients, after the frames `cluster` and `timeline`. It is encoded once for all of them. */
   get message(): Uint8Array {
-    return (this.#message ??= encodeLeaders(this.#leaders, this.clusterId, this.#timeline));
+    return (this.#message ??= encodeLeaders(this.#leaders, this.clusterId, this.#timeline, this.#sites));
   }
 
   /** Returns the leader of `group` when the leaders were last read; 0 if none was known. */
@@ -81,7 +83,10 @@ export class GroupLeaders {
     );
     const timeline = this.#sources.timeline?.() ?? null;
     const clusterId = this.#sources.clusterId?.() ?? null;
-    if (changed.length === 0 && timeline?.number === this.#timeline?.number && clusterId === this.clusterId) return;
+    const sites = this.#sources.sites?.(leaders) ?? null;
+    const isSameCluster = timeline?.number === this.#timeline?.number && clusterId === this.clusterId;
+    if (changed.length === 0 && isSameCluster && sites === this.#sites) return;
+    this.#sites = sites;
     this.clusterId = clusterId;
     this.#timeline = timeline;
     this.#leaders = leaders;
@@ -109,10 +114,15 @@ function encodeLeaders(
   leaders: ReadonlyMap<number, number>,
   clusterId: number | null,
   timeline: ServedTimeline | null,
+  sites: SitesReport | null,
 ): Uint8Array {
   return encodeServerFrames([
     ...(clusterId === null ? [] : [{ kind: "cluster", clusterId } as const]),
     ...(timeline === null ? [] : [{ kind: "timeline", ...timeline } as const]),
-    { kind: "leaders", leaders: [...leaders].map(([group, node]) => ({ group, node })) },
+    {
+      kind: "leaders",
+      leaders: [...leaders].map(([group, node]) => ({ group, node })),
+      ...(sites === null ? {} : { sites }),
+    },
   ]);
 }
