@@ -104,7 +104,8 @@ export const HTTP_BEHAVIOURS = [
     what: "fetch carries large bodies, streams and forms",
     serve: serveBy((request, reply) => void text(request).then((body) => reply.end(body))),
     async use({ url }) {
-      const send = async (method, body) => (await fetch(new Request(url, { method, body, duplex: "half" }))).text();
+      const send = async (method: string, body) =>
+        (await fetch(new Request(url, { method, body, duplex: "half" }))).text();
       const large = "0123456789é".repeat(100_000);
       const form = new FormData();
       form.set("file", new Blob(["contents"]));
