@@ -27,6 +27,31 @@ groups:
         for: 2m
         annotations:
           summary: One more failure may stop all writes. Restart the node. Replace it only while the others have a quorum.
+      - alert: QuorateHasNoStandby
+        expr: max(quorate_standby_risk{cause="no-standby"}) == 1
+        for: 5m
+        annotations:
+          summary: Data exists only in the primary site, for example after a failover. "quorate site status" says how to get the standby back.
+      - alert: QuorateStandbyIsDown
+        expr: max(quorate_standby_risk{cause="standby-down"}) == 1
+        for: 2m
+        annotations:
+          summary: Too few nodes of the standby site answer for a safe failover. Start them, or mend the link.
+      - alert: QuorateStandbyIsOutOfSync
+        expr: max(quorate_standby_risk{cause="out-of-sync"}) == 1
+        for: 2m
+        annotations:
+          summary: A failover may lose writes, so none happens automatically. "quorate site status" shows the groups and the lag.
+      - alert: QuorateStandbyLags
+        expr: max(quorate_standby_lag_seconds) > 30
+        for: 2m
+        annotations:
+          summary: A failover would lose more than 30 s of writes. Check the link between the sites, and the disks of the standby.
+      - alert: QuorateHasNoArbiter
+        expr: max(quorate_standby_risk{cause="no-arbiter"}) == 1
+        for: 1m
+        annotations:
+          summary: Nodes cannot use the arbiter, so the loss of either site may stop all writes. "quorate site status" says why.
       - alert: QuorateDiskIsFull
         expr: quorate_disk_full == 1
         annotations:

@@ -12,6 +12,7 @@ function start() {
   const node = fakeNode(clock, cluster, { node: 3, replicas: () => [fakeReplica()] });
   const placement = new NodePlacement(node, {
     machines: [],
+    catalog: () => null,
     startStep: (step, _replica, done) => relay(cluster.answer(step), done),
   } as never);
   return { clock, cluster, placement };

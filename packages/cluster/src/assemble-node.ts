@@ -406,6 +406,7 @@ export class AssembledNode {
       ...this.#context,
       cluster,
       hasSite: site !== undefined,
+      catalog: () => this.keyedGroups.catalog,
       connectArbiter,
       endpoints: () => [...peers.endpoints.values()],
       openGroup: (group) => this.keyedGroups.openUnknown(group),

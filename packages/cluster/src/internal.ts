@@ -14,6 +14,7 @@
 export { type LocalNode, type LocalState, openLocalState } from "./local-state.ts";
 export { isPassingRefusal, passingRefusal } from "./admin/passing-refusal.ts";
 export { type AssembledNode, assembleNode } from "./assemble-node.ts";
+export { probeArbiter, readSituation } from "./admin/read-situation.ts";
 export { CatchUp } from "./groups/catch-up.ts";
 export {
   addReports,

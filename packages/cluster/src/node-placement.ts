@@ -12,9 +12,12 @@ import {
   NodeReporter,
   PlacementController,
   placementStatusCodec,
+  readStandbyReports,
   readView,
+  REPLICAS,
   roundTripCodecs,
   RoundTripMeter,
+  situationOf,
   type Step,
   stepCodec,
   toBriefReport,
@@ -27,7 +30,8 @@ import type { Duty } from "./runtime/duty.ts";
 import type { NodeContext, NodePart } from "./runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "./runtime/node-requests.ts";
 import type { NodeHooks } from "./node-options.ts";
-import { CatchUp } from "./groups/catch-up.ts";
+import { CatchUp, findStandbyNodes } from "./groups/catch-up.ts";
+import { findHeardNodes } from "./groups/heard-nodes.ts";
 
 /** Two heartbeats of a calm node. */
 const FIRST_HEARTBEATS_MS = 200;
@@ -125,12 +129,25 @@ export class NodePlacement implements NodePart {
    */
   async hasCaughtUp(): Promise<boolean> {
     if (this.#hasCaughtUp || this.#host === null) return this.#hasCaughtUp;
-    const view = await this.#readReports([this.#context.node, ...this.#host.leaders().values()]);
-    this.lacksMachine = findMissingMachine(view, this.#context.node) !== null;
-    this.#hasCaughtUp =
+    const { node: self, ask } = this.#context;
+    const catalog = this.#options.catalog();
+    if (this.#mayBeUnknownStandby(catalog)) return false;
+    const standbyNodes = catalog === null ? [] : findStandbyNodes(catalog);
+    const isInStandby = standbyNodes.includes(self);
+    const needed = [...new Set([self, ...this.#host.leaders().values()])];
+    // A request to a silent node would outlast the probe.
+    const peers = isInStandby ? findHeardNodes(this.#host).filter((node) => standbyNodes.includes(node)) : [];
+    const [reports, standbyReports] = await Promise.all([
+      this.#readReports([...needed, ...peers]),
+      readStandbyReports(isInStandby ? needed : [], ask),
+    ]);
+    const view = catalog === null ? reports : withLayout(reports, catalog);
+    this.lacksMachine = findMissingMachine(reports, self) !== null;
+    this.#hasCaughtUp ||=
       !this.lacksMachine &&
-      view.nodes.every(({ report }) => report !== null) &&
-      this.#catchUp.findIncomplete(view).length === 0;
+      reports.nodes.every(({ node, report }) => report !== null || !needed.includes(node)) &&
+      this.#catchUp.findIncomplete(view).length === 0 &&
+      (!isInStandby || this.#catchUp.findOutOfSync(situationOf(view, { standbyReports })).length === 0);
     return this.#hasCaughtUp;
   }
 
@@ -163,6 +180,14 @@ export class NodePlacement implements NodePart {
     },
   };
 
+  /** Only its entry in the catalog tells whether a non-voter is in the standby site. */
+  #mayBeUnknownStandby(catalog: CatalogState | null): boolean {
+    const main = this.#context.mainReplica()?.state();
+    const hasStandby = (catalog?.standby ?? main?.membership.members.standby) !== undefined;
+    if (!hasStandby || main?.role === "leader" || main?.role === "follower") return false;
+    return catalog?.nodes.some(({ node, state }) => node === this.#context.node && state !== "removed") !== true;
+  }
+
   #createReporter(host: Host): NodeReporter {
     const { clock, replicas } = this.#context;
     const { machines, repairAfterMs } = this.#options;
@@ -190,4 +215,15 @@ export class NodePlacement implements NodePart {
       this.#options.startStep(step, replica, (error) => (error === null ? resolve(new Uint8Array(0)) : reject(error))),
     );
   }
+}
+
+/** Adds what decides how many replicas each site gets. Readiness waits for no more than the default number of voters. */
+function withLayout(reports: View, { nodes, sites, standby }: CatalogState): View {
+  const replicas = Math.min(sites?.replicas ?? REPLICAS, REPLICAS);
+  if (standby === undefined) return { ...reports, replicas };
+  const registered = nodes
+    .filter(({ state }) => state !== "removed")
+    .map((entry) => ({ ...entry, report: reports.nodes.find(({ node }) => node === entry.node)?.report ?? null }));
+  const others = reports.nodes.filter(({ node }) => registered.every((entry) => entry.node !== node));
+  return { replicas, standby, nodes: [...registered, ...others] };
 }

@@ -1,5 +1,6 @@
 import { countWantedVoters, type GroupState, groupsOf, MAIN_GROUP } from "./groups.ts";
 import { nameGroups } from "./notes.ts";
+import { countWantedStandby } from "./standby/plan-standby.ts";
 import type { View } from "./view.ts";
 
 /** A change that an operator asks for. What is left out stays as it is. */
@@ -24,7 +25,7 @@ export function findFewerCopies(view: View, change: LayoutChange): string | null
   const pool = roles === null ? staying.length : countIn(roles.primary);
   // The catalog refuses a site without nodes, and says why.
   if (pool === 0) return null;
-  const standby = roles === null ? 0 : countIn(roles.standby) >= 3 ? 3 : Math.min(1, countIn(roles.standby));
+  const standby = roles === null ? 0 : countWantedStandby(countIn(roles.standby));
   const isFirstStandby = roles !== null && view.standby === undefined;
   const count = ({ group, voters, nonVoters, wantedVoters }: GroupState): readonly [string, number, number] => {
     const copies = nonVoters.filter(({ member }) => member.isStandby === true).length;

@@ -1,6 +1,7 @@
 /**
  * Plans where replicas and leaders are (`plan.ts`, `rules/`), and carries the plan out (`controller/`).
  * `sites/` and `standby/` spread them over data centres, and `ranges/` plans splits and merges.
+ * `forecast/` says what happens without some nodes.
  */
 export {
   CONTROLLER_LOCK,
@@ -10,9 +11,12 @@ export {
 } from "./controller/controller.ts";
 export { type AskNode, type CatalogClient, readView, TOPICS } from "./controller/read-cluster.ts";
 export { addHealth, askHealth } from "./controller/read-health.ts";
-export { readSiteStatus, readStandbyReports, readStandbyStatus } from "./controller/read-sites.ts";
+export { readLinks, readSiteStatus, readStandbyReports, readStandbyStatus } from "./controller/read-sites.ts";
 export { RoundTripMeter } from "./controller/round-trip-meter.ts";
 export { planDeparture } from "./departed.ts";
+export { describeRisk } from "./forecast/describe-risk.ts";
+export { forecastWithout, STANDBY_RISKS, type StandbyRisk } from "./forecast/forecast.ts";
+export { afterRemoval, readArbiterAndPermit, type Situation, situationOf } from "./forecast/situation.ts";
 export { type GroupState, groupsOf, lacksVoters, type MemberState } from "./groups.ts";
 export { LAG_SLOTS_MAX, REPLICAS } from "./limits.ts";
 export { forwardedRequestCodec } from "./messages/forwarded-request.ts";
@@ -72,4 +76,5 @@ export {
 export { briefReportRequestCodec, toBriefReport } from "./messages/brief-report.ts";
 export { membersField, membershipField } from "./messages/membership.ts";
 export { type StandbyGroupReport, type StandbyReport, standbyReportCodec } from "./messages/standby-report.ts";
+export { countWantedStandby } from "./standby/plan-standby.ts";
 export { describeFailover, describeStandby, type StandbyStatus } from "./standby/standby-status.ts";

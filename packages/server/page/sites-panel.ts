@@ -1,4 +1,4 @@
-import { describeFailover, describeLoss, type SiteState, type SiteStatus } from "@quorate/placement";
+import { describeLoss, type SiteState, type SiteStatus } from "@quorate/placement";
 import { byId, element, setChildren, setText } from "./dom.ts";
 import type { ObservedCluster } from "./observed.ts";
 import { isLost, isWorking } from "./sites-verdict.ts";
@@ -122,13 +122,13 @@ function showCard(target: HTMLElement, { nodes, facts }: Card): void {
 }
 
 function cardOf(cluster: ObservedCluster, status: SiteStatus, site: SiteState): Card {
-  const { name, nodes, leads, ifLost } = site;
+  const { name, nodes, leads } = site;
   const { processes, leader } = cluster;
   const isDown = isLost(cluster, site);
   const isKilled = nodes.every((node) => processes?.[node] === "ended");
   const leadsMain = !isDown && nodes.includes(leader?.id ?? 0);
   const power: Button = isKilled ? ["restart-site", "Restart"] : ["kill-site", "Kill the site"];
-  const role = roleOf(cluster, status, name);
+  const role = roleOf(cluster, status, site);
   const groups = status.groups > 1 ? [`Leads ${leads} of ${status.groups} groups.`] : [];
   return {
     name,
@@ -140,7 +140,7 @@ function cardOf(cluster: ObservedCluster, status: SiteStatus, site: SiteState): 
     ]),
     facts: isDown
       ? ["No node answers."]
-      : (role?.facts ?? [...groups, `If it is lost, ${describeLoss(ifLost, status.groups)}.`]),
+      : (role?.facts ?? [...groups, `If it is lost, ${describeLoss(site, status)}.`]),
     buttons: processes === null ? [] : [power, ...(isDown ? [] : (role?.buttons ?? []))],
   };
 }
@@ -148,14 +148,15 @@ function cardOf(cluster: ObservedCluster, status: SiteStatus, site: SiteState): 
 /** Returns what the card of a site shows in a cluster with a standby. */
 function roleOf(
   cluster: ObservedCluster,
-  { standby, sites }: SiteStatus,
-  name: string,
+  status: SiteStatus,
+  own: SiteState,
 ): Pick<Card, "state" | "facts" | "buttons"> | null {
+  const { standby, sites } = status;
   if (standby === undefined) return null;
   const { groups, isReady, lagMs, lagEntries } = standby;
   const hasLeaders = groups["no-leader"] === undefined;
-  if (name === standby.primary)
-    return { state: "primary", facts: hasLeaders ? [`If it is lost, ${describeFailover(standby)}.`] : [], buttons: [] };
+  const ifLost = hasLeaders ? [`If it is lost, ${describeLoss(own, status)}.`] : [];
+  if (own.name === standby.primary) return { state: "primary", facts: ifLost, buttons: [] };
   if (!hasLeaders && sites.some((site) => site.name === standby.primary && isLost(cluster, site)))
     return { state: "standby", facts: ["It hears no leader."], buttons: [["fail-over", "Fail over"]] };
   const sync = standby.mode === "performance" ? "Follows asynchronously." : "In sync.";
@@ -165,6 +166,7 @@ function roleOf(
     facts: [
       isReady ? sync : trouble,
       lagMs === null ? "Lag: not known." : `Lag: ${(lagMs / 1_000).toFixed(2)} s, ${lagEntries} entries.`,
+      ...ifLost,
     ],
     buttons: isReady ? [["switch-over", "Switch over"]] : [],
   };

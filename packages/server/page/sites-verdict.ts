@@ -1,5 +1,6 @@
 import {
   describeFailover,
+  describeRisk,
   describeSurvival,
   type SiteState,
   type SiteStatus,
@@ -22,12 +23,13 @@ export function isLost(cluster: Processes, site: SiteState): boolean {
 
 /** Restates a verdict about nodes in terms of sites. */
 export function judgeSites(
-  verdict: Verdict,
+  ofNodes: Verdict,
   cluster: Pick<ObservedCluster, "leader" | "processes">,
   status: SiteStatus | null,
 ): Verdict {
-  if (status === null || status.sites.length === 0) return verdict;
+  if (status === null || status.sites.length === 0) return ofNodes;
   const { sites, links, now, standby } = status;
+  const verdict = withProblems(ofNodes, standby?.risks.map(describeRisk) ?? []);
   const advice = standby === undefined ? describeSurvival(status).join(" ") : adviseOnStandby(standby);
   const lost = sites.filter((site) => isLost(cluster, site)).map(({ name }) => name);
   const cuts = links.filter((link) => link.rttMs === null && !link.sites.some((name) => lost.includes(name)));
@@ -48,7 +50,7 @@ export function judgeSites(
       sentence: `Site ${standby.primary} has taken over, and has no standby.`,
       advice,
     };
-  if (troubles === "" && verdict.mood !== "good") return { ...verdict, advice };
+  if (troubles === "" && ofNodes.mood !== "good") return { ...verdict, advice };
   const leads = `node ${leader?.node}${leader?.site === undefined ? "" : ` in ${leader.site}`} leads`;
   if (troubles !== "") return { ...verdict, mood: "warn", sentence: `${troubles} Writes go on, and ${leads}.`, advice };
   const all =
@@ -56,10 +58,17 @@ export function judgeSites(
   return { ...verdict, sentence: `${all}, and ${leads}.`, advice };
 }
 
+function withProblems(verdict: Verdict, problems: readonly string[]): Verdict {
+  const mood = problems.length > 0 && verdict.mood === "good" ? "warn" : verdict.mood;
+  return { ...verdict, mood, problems: [...verdict.problems, ...problems] };
+}
+
 function adviseOnStandby(status: StandbyStatus): string {
   const { primary, standby, mode, arbiter, failoverAfterMs, groups } = status;
   if (groups.waiting !== undefined) return `They wait for ${standby}. To go on without it, run: quorate site fall-back`;
   if (groups["no-leader"] === undefined) return `If ${primary} is lost, ${describeFailover(status)}.`;
+  if (status.failover === "impossible")
+    return `Start ${primary} again. Too few nodes of ${standby} run for a failover.`;
   if (arbiter === "" || mode === "performance" || failoverAfterMs === 0)
     return `Start ${primary} again, or fail over to ${standby}.`;
   return `If ${standby} was in sync and reaches the arbiter, it takes over after ${failoverAfterMs / 1_000} s.`;

@@ -498,6 +498,7 @@ export class NodeParts {
       isMember: (node) => this.#node.mustReach(node),
       bugs: this.#node.bugs.count,
       clockProblems: this.#node.dates.problemCount,
+      standbyRisks: this.#node.standby.findRisks(),
       wantedVoters: this.#node.keyedGroups.catalog?.sites?.replicas,
       keyedReplicas: this.#node.keyedGroups.replicas.map((replica) => replica.state()),
     };

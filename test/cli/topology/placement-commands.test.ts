@@ -2,20 +2,22 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isPassingRefusal } from "@quorate/cluster";
 import { MAJORITY, type Members } from "@quorate/paxos";
-import { groupsOf, type PlacementStatus } from "@quorate/placement";
+import { groupsOf, type PlacementStatus, situationOf } from "@quorate/placement";
 import { refuseFewerCopies } from "../../../packages/cli/src/topology/change.ts";
 import { describeState } from "../../../packages/cli/src/topology/group.ts";
 import { toNodeRows } from "../../../packages/cli/src/topology/node/node.ts";
 import { withDisk } from "../../../packages/cli/src/topology/node/node-add.ts";
-import {
-  findDependentGroups,
-  findLedGroups,
-  requireRemovable,
-} from "../../../packages/cli/src/topology/node/node-leave.ts";
+import { findLedGroups, requireRemovable } from "../../../packages/cli/src/topology/node/node-leave.ts";
+import { judgeRestart } from "../../../packages/cli/src/topology/node/restart-verdict.ts";
 import { describeStatus, explainGroup } from "../../../packages/cli/src/topology/placement.ts";
 import { ModelCluster } from "../../placement/model-cluster.ts";
 
 const MIB = 2 ** 20;
+
+function restartOf(cluster: ModelCluster, node: number): string {
+  const { when, text } = judgeRestart(situationOf(cluster.view()), groupsOf(cluster.view()), node);
+  return `${when}: ${text}`;
+}
 
 function clusterOf(zones: readonly string[], groups: number): ModelCluster {
   const load = { bytes: 100 * MIB, commandsPerSecond: 20 };
@@ -82,11 +84,11 @@ test("the state of a group says what is missing, and how much of a copy has arri
 
 test("a node can be restarted if each of its groups has a quorum without it", () => {
   const cluster = clusterOf(["", "", ""], 2);
-  const findDependent = (node: number): readonly number[] => findDependentGroups(groupsOf(cluster.view()), node);
-  assert.deepEqual(findDependent(2), []);
+  assert.match(restartOf(cluster, 2), /^now: .*restart it now$/u);
   cluster.stop(cluster.nodes[2]!);
   cluster.pass(1_000);
-  assert.deepEqual([findDependent(2), findDependent(3)], [[2, 3], []]);
+  assert.match(restartOf(cluster, 2), /^later: Groups 2\D+3: .*no majority/u);
+  assert.match(restartOf(cluster, 3), /^now/u);
 });
 
 test("a drain waits for an election that the node may win, but not for a group without a majority", () => {
@@ -105,11 +107,10 @@ test("a drain waits for an election that the node may win, but not for a group w
 
 test("a group of two voters delays the restart of a node only until the other voter has all data", () => {
   const cluster = new ModelCluster({ zones: ["", ""], groups: [{ bytes: MIB, commandsPerSecond: 1 }], replicas: 2 });
-  const findDependent = (): readonly number[] => findDependentGroups(groupsOf(cluster.view()), 1);
-  assert.deepEqual(findDependent(), []);
+  assert.match(restartOf(cluster, 1), /^now: .*writes will stop/u);
   cluster.stop(cluster.nodes[1]!);
   cluster.pass(1_000);
-  assert.deepEqual(findDependent(), [2]);
+  assert.match(restartOf(cluster, 1), /^later: Group 2/u);
 });
 
 const STATUS: PlacementStatus = {

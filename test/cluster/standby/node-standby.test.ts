@@ -29,6 +29,7 @@ function start({ state = {}, timeline = {}, options = {}, serves = true } = {}) 
   const standby = new NodeStandby({
     ...node,
     ...{ cluster: "shop", hasSite: false, connectArbiter: store.connect, endpoints: () => ["node:4"] },
+    catalog: () => null,
     openGroup: (group: number) => opened.push(group),
     ...options,
   } as never);
@@ -73,7 +74,7 @@ test("the status has the greatest lag, the sum of the entries, and the groups th
   for (const state of ["asynchronous", "waiting", "catching-up", "fallen-back"])
     replicas.push(fakeReplica({ ...standbyOf("protection"), ...progressOf(state, 2, 20) }));
   const expected = { timeline: 0, standbyLagMs: 30, standbyLagEntries: 9, groupsOutOfSync: 3, standbyProblem: "" };
-  assert.deepEqual(standby.status(), expected);
+  assert.deepEqual(standby.status(), { ...expected, standbyRisks: "" });
 });
 
 test("an operator's permit lets a waiting leader continue, and ends even if the standby is removed", async () => {

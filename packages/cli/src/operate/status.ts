@@ -8,6 +8,7 @@ import { type CommonOptions, withCluster } from "../shared/options.ts";
 import { printJson, printMessage, printTable } from "../shared/output.ts";
 import { describeHaltedStores } from "./halted-stores.ts";
 import { explainLostVotes, explainMissingLeader, explainNonMembers, type NodeAnswer } from "./quorum.ts";
+import { describeStandbyRisks } from "./standby-risks.ts";
 import { showBytes } from "../shared/units.ts";
 
 const TIMEOUT_MS = 1_500;
@@ -18,11 +19,12 @@ const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision
  */
 export function addStatus(program: Command, withCommon: (command: Command) => Command): void {
   withCommon(program.command("status")).action(async (options: CommonOptions) => {
-    const { answers, haltedStores } = await withCluster(options, async (quorate) => {
+    const { answers, haltedStores, standbyRisks } = await withCluster(options, async (quorate) => {
       const all = await askAll(quorate.client, options);
       const readsLogs = !options.json && explainMissingLeader(all) === "";
       return {
         answers: all,
+        standbyRisks: options.json ? [] : await describeStandbyRisks(quorate, all, options.timeout ?? TIMEOUT_MS),
         haltedStores: readsLogs ? await describeHaltedStores(quorate, options.timeout ?? TIMEOUT_MS) : [],
       };
     });
@@ -44,6 +46,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...groupProblemsIn(answers),
         ...rangeProblemsIn(answers),
         ...backgroundProblemsIn(answers),
+        ...standbyRisks,
         ...explainNonMembers(answers),
         ...explainLostVotes(answers),
         ...diskProblemsIn(answers),

@@ -167,7 +167,7 @@ export interface ReplicaReport {
   readonly groupProblem?: string;
   /** Why the removal of a member waits. Only the leader of the main group has it, and only meanwhile. */
   readonly removalProblem?: string;
-  /** The number of the last failover. This field and the next four exist only if there is or was a standby site. */
+  /** The number of the last failover. This field and the next five exist only if there is or was a standby site. */
   readonly timeline?: number;
   /** How far the standby lags in the groups that this node leads, and how many of them are out of sync. */
   readonly standbyLagMs?: number;
@@ -175,6 +175,8 @@ export interface ReplicaReport {
   readonly groupsOutOfSync?: number;
   /** Why the arbiter cannot be used, or why a failover does not continue; empty if there is no problem. */
   readonly standbyProblem?: string;
+  /** Why protection is lost, separated by spaces: `no-standby`, `standby-down`, `out-of-sync` or `no-arbiter`. */
+  readonly standbyRisks?: string;
   /** How often a state machine threw an error here since the process started. */
   readonly machineErrors?: number;
   /** Description of the last error that a state machine threw here; empty if there was none. */

@@ -3,7 +3,7 @@ import { addressesOfArbiter, catalogMachine, type CatalogState } from "@quorate/
 import type { ServedTimeline } from "@quorate/client";
 import { type Host, isSameTimeline, type Replica } from "@quorate/log";
 import type { CallOptions } from "@quorate/machine";
-import { CONTROLLER_LOCK, type StandbyReport, standbyReportCodec, TOPICS } from "@quorate/placement";
+import { CONTROLLER_LOCK, type StandbyReport, standbyReportCodec, type StandbyRisk, TOPICS } from "@quorate/placement";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { type Duty, IDLE } from "../runtime/duty.ts";
@@ -27,6 +27,7 @@ import {
   surveyCodec,
 } from "./messages.ts";
 import { NodeFailover } from "./node-failover.ts";
+import { findOwnRisks } from "./own-risks.ts";
 
 const TICK_MS = 500;
 /** The connection to an arbiter is closed after this long without use. */
@@ -39,6 +40,8 @@ export interface NodeStandbyOptions extends NodeContext {
   /** A node without a site runs no timer here, unless it finds a standby. */
   readonly hasSite: boolean;
   readonly connectArbiter: ConnectArbiter | undefined;
+  /** This node's copy of the catalog; null until it is read. */
+  catalog(): CatalogState | null;
   /** The addresses of all nodes of this cluster. */
   endpoints(): readonly string[];
   /** Opens the replica of a keyed group, if this node knows the group. */
@@ -116,7 +119,15 @@ export class NodeStandby implements NodePart {
       standbyLagEntries: groups.reduce((sum, { lagSlots }) => sum + lagSlots, 0),
       groupsOutOfSync: groups.filter(({ state }) => state !== "in-sync" && state !== "asynchronous").length,
       standbyProblem: problem,
+      standbyRisks: this.findRisks().join(" "),
     };
+  }
+
+  /** Returns why the standby protects less than its settings promise, as far as this node sees. */
+  findRisks(): readonly StandbyRisk[] {
+    const catalog = this.#options.catalog();
+    if (this.#parts === null || catalog?.standby === undefined) return [];
+    return findOwnRisks(this.#parts.context, catalog, this.#report());
   }
 
   /** Returns null while a failover is neither possible nor over, so that clients learn nothing new. */

@@ -6,15 +6,28 @@ import { type AskNode, readView, TOPICS } from "./read-cluster.ts";
 import { type StandbyReport, standbyReportCodec } from "../messages/standby-report.ts";
 import { type StandbyStatus, standbyStatusOf } from "../standby/standby-status.ts";
 
-/** Asks all nodes for their reports and round trips. */
-export async function readSiteStatus(catalog: CatalogState, ask: AskNode): Promise<SiteStatus> {
+/**
+ * Asks all nodes for their reports and round trips.
+ *
+ * @param probeArbiter - returns `Findings.withoutArbiter`.
+ */
+export async function readSiteStatus(
+  catalog: CatalogState,
+  ask: AskNode,
+  probeArbiter: (catalog: CatalogState, ask: AskNode) => Promise<readonly number[]> = () => Promise.resolve([]),
+): Promise<SiteStatus> {
+  const { standby } = catalog;
   const present = catalog.nodes.filter(({ state }) => state !== "removed").map(({ node }) => node);
-  const [view, links, standby] = await Promise.all([
+  const [view, links, standbyReports, withoutArbiter] = await Promise.all([
     readView(catalog, ask),
     readLinks(present, ask),
-    readStandbyStatus(catalog, ask),
+    readStandbyReports(standby === undefined ? [] : present, ask),
+    probeArbiter(catalog, ask),
   ]);
-  return { ...siteStatusOf(view, catalog.groups.length + 1, links), ...(standby === null ? {} : { standby }) };
+  const groupCount = catalog.groups.length + 1;
+  const status = siteStatusOf(view, groupCount, links, { standbyReports, withoutArbiter });
+  if (standby === undefined) return status;
+  return { ...status, standby: standbyStatusOf(view, standby, groupCount, standbyReports, { links, withoutArbiter }) };
 }
 
 /** Returns null if the cluster has no standby site. */
@@ -39,7 +52,7 @@ export async function readStandbyReports(
 }
 
 /** Lets each of these nodes measure its round trips to the others. */
-async function readLinks(nodes: readonly number[], ask: AskNode): Promise<Links> {
+export async function readLinks(nodes: readonly number[], ask: AskNode): Promise<Links> {
   const answers = await Promise.allSettled(
     nodes.map(async (node) => {
       const request = roundTripCodecs.request.encode(nodes.filter((other) => other !== node));

@@ -1,10 +1,13 @@
 import { explainMissingSites } from "@quorate/catalog";
 import { MAIN_GROUP } from "../groups.ts";
-import type { SiteStatus, Survival } from "./site-status.ts";
-import { describeStandby } from "../standby/standby-status.ts";
+import type { SiteState, SiteStatus } from "./site-status.ts";
+import { describeFailover, describeStandby } from "../standby/standby-status.ts";
 
 /** Says what the loss of a site would do, such as "the main group stops". */
-export function describeLoss({ stopped, spareNodes }: Survival, groups: number): string {
+export function describeLoss({ name, ifLost }: SiteState, { groups, standby }: SiteStatus): string {
+  const { stopped, spareNodes } = ifLost;
+  if (name === standby?.primary) return describeFailover(standby);
+  if (name === standby?.standby && stopped.length > 0) return "calls wait";
   if (stopped.length > 0) return `${nameStopped(stopped, groups)} ${stopped.length === 1 ? "stops" : "stop"}`;
   return spareNodes === 0 ? "the cluster continues" : `the cluster continues, with ${countNodes(spareNodes)} to spare`;
 }

@@ -1,14 +1,15 @@
 import { nodesBySite, type SiteSettings } from "@quorate/catalog";
+import { forecastWithout } from "../forecast/forecast.ts";
+import { type Findings, situationOf } from "../forecast/situation.ts";
 import { MAIN_GROUP, readGroups } from "../groups.ts";
 import { Nodes } from "../nodes.ts";
 import type { View } from "../view.ts";
 import type { Links } from "./links.ts";
-import { countSpareVoters } from "./spare-voters.ts";
 import type { StandbyStatus } from "../standby/standby-status.ts";
 
 /** How the cluster fares, now or after a failure. */
 export interface Survival {
-  /** The groups that have no quorum. */
+  /** The groups that have no quorum, or must wait for their standby. */
   readonly stopped: readonly number[];
   /** How many more nodes may fail, whichever they are; −1 if a group has stopped. */
   readonly spareNodes: number;
@@ -53,19 +54,17 @@ export interface SiteStatus {
 }
 
 /** @param groupCount - the number of groups, including the main group. A group without reports has stopped. */
-export function siteStatusOf(view: View, groupCount: number, links: Links): SiteStatus {
+export function siteStatusOf(view: View, groupCount: number, links: Links, findings: Findings = {}): SiteStatus {
   const nodes = new Nodes(view);
   const groups = readGroups(nodes);
   const voters = groups.flatMap((group) => group.voters.map(({ member }) => member.node));
   // A voter of the main group may not have registered yet.
   const known = new Set([...nodes.present.map(({ node }) => node), ...voters]);
   const withoutSite = [...known].filter((node) => nodes.find(node)?.site === undefined);
-  const numbers = Array.from({ length: groupCount }, (_, index) => MAIN_GROUP + index);
-  const survivalAfter = (lostNodes: readonly number[]): Survival => {
-    const lost = new Set(lostNodes);
-    const spares = new Map(groups.map((group) => [group.group, countSpareVoters(group, lost, links)]));
-    const sparesOf = (group: number): number => spares.get(group) ?? -1;
-    return { stopped: numbers.filter((group) => sparesOf(group) < 0), spareNodes: Math.min(...numbers.map(sparesOf)) };
+  const situation = situationOf(view, { ...findings, groupCount, links });
+  const survivalAfter = (lost: readonly number[]): Survival => {
+    const { stopped, spareNodes } = forecastWithout(situation, lost);
+    return { stopped, spareNodes };
   };
   const sites = [...nodesBySite(nodes.present)].map(([name, inSite]): SiteState => {
     const ids = inSite.map(({ node }) => node);

@@ -11,6 +11,10 @@ import type { Step, View, ViewedNode } from "../view.ts";
 /** Each group has this many standby replicas, or one if the site has fewer nodes. */
 const STANDBY_REPLICAS = 3;
 
+export function countWantedStandby(nodeCount: number): number {
+  return nodeCount >= STANDBY_REPLICAS ? STANDBY_REPLICAS : Math.min(1, nodeCount);
+}
+
 /** Plans the steps that bring the voters of each group to the primary site, and its standby replicas to the other. */
 export class StandbyPlan {
   readonly steps: Step[] = [];
@@ -74,8 +78,7 @@ export class StandbyPlan {
   }
 
   get #wantedStandby(): number {
-    const { length } = this.#stayingIn(this.#settings.standby);
-    return length >= STANDBY_REPLICAS ? STANDBY_REPLICAS : Math.min(1, length);
+    return countWantedStandby(this.#stayingIn(this.#settings.standby).length);
   }
 
   /** Returns the standby replicas that the group should have now; null if too few are ready. */

@@ -1,4 +1,7 @@
 import { explainLargeSite, QUICK_FAILOVER_AFTER_MS, type StandbySettings, termsOf } from "@quorate/catalog";
+import { describeRisk } from "../forecast/describe-risk.ts";
+import { type FailoverOutcome, forecastWithout, type StandbyRisk } from "../forecast/forecast.ts";
+import { type Findings, situationOf } from "../forecast/situation.ts";
 import { type GroupState, groupsOf, MAIN_GROUP } from "../groups.ts";
 import type { StandbyGroupReport, StandbyReport } from "../messages/standby-report.ts";
 import { nameGroups } from "../notes.ts";
@@ -23,6 +26,9 @@ export interface StandbyStatus extends StandbySettings {
   readonly isReady: boolean;
   /** Whether the standby would take over by itself now. */
   readonly failsOverByItself: boolean;
+  /** What a failover would do if the primary site were lost now. */
+  readonly failover: FailoverOutcome;
+  readonly risks: readonly StandbyRisk[];
   /** What the nodes complain of, for people. */
   readonly problems: readonly string[];
   /** What an operator should do about a lost site or an unfinished failover; empty if there is neither. */
@@ -35,6 +41,7 @@ export function standbyStatusOf(
   settings: StandbySettings,
   groupCount: number,
   reports: ReadonlyMap<number, StandbyReport>,
+  findings: Findings = {},
 ): StandbyStatus {
   const known = new Map(groupsOf(view).map((group) => [group.group, group]));
   const inPrimary = new Set(view.nodes.filter(({ site }) => site === settings.primary).map(({ node }) => node));
@@ -56,7 +63,10 @@ export function standbyStatusOf(
     if (report !== undefined) lags.push(report);
   }
   const isReady = groups[settings.mode === "performance" ? "asynchronous" : "in-sync"]?.length === groupCount;
-  const { mode, arbiter, failoverAfterMs } = settings;
+  const { failover, risks } = forecastWithout(
+    situationOf(view, { ...findings, groupCount, standbyReports: reports }),
+    [],
+  );
   const problems = [...reports]
     .filter(([, { problem }]) => problem !== "")
     .map(([node, { problem }]) => `Node ${node}: ${problem}`);
@@ -69,8 +79,9 @@ export function standbyStatusOf(
     lagEntries: lags.length < groupCount ? null : lags.reduce((sum, { lagSlots }) => sum + lagSlots, 0),
     groups,
     isReady,
-    failsOverByItself:
-      isReady && mode !== "performance" && arbiter !== "" && failoverAfterMs > 0 && problems.length === 0,
+    failsOverByItself: failover === "automatic" && problems.length === 0,
+    failover,
+    risks,
     problems,
     nextStep: findNextStep(view, settings, [...known.values()], reports),
   };
@@ -125,6 +136,8 @@ export function describeStandby(status: StandbyStatus): readonly string[] {
       : `The standby lags by ${(lagMs / 1_000).toFixed(2)} s and ${lagEntries} entries.`,
     ...states.flatMap(([state, numbers]) => (state in MEANINGS ? [`${nameGroups(numbers)}: ${MEANINGS[state]}`] : [])),
     ...problems,
+    // The states of the groups show the other risks.
+    ...status.risks.filter((risk) => risk === "standby-down" || risk === "no-arbiter").map(describeRisk),
     ...(groups["no-leader"] === undefined ? [`If ${primary} is lost, ${describeFailover(status)}.`] : []),
     ...(status.failsOverByItself && status.failoverAfterMs > QUICK_FAILOVER_AFTER_MS ? [SLOW_FAILOVER] : []),
     ...(nextStep === "" ? [] : [nextStep]),
@@ -132,17 +145,21 @@ export function describeStandby(status: StandbyStatus): readonly string[] {
 }
 
 /** Says how the cluster would continue after the loss of its primary site. */
-export function describeFailover({
-  standby,
-  mode,
-  arbiter,
-  failoverAfterMs,
-  groups,
-  ...status
-}: StandbyStatus): string {
+export function describeFailover(status: StandbyStatus): string {
+  const { standby, failoverAfterMs, failover, risks } = status;
   if (status.failsOverByItself) return `${standby} takes over after ${failoverAfterMs / 1_000} s, and loses nothing`;
-  if (groups.unprotected !== undefined) return "data is lost";
-  if (groups["no-leader"] !== undefined) return "see site failover --dry-run";
-  const isLossless = status.isReady && (mode === "protection" || (mode === "availability" && arbiter !== ""));
-  return `a failover by hand ${isLossless ? "loses nothing" : "may lose writes"}`;
+  if (risks.includes("no-standby")) return "data is lost";
+  switch (failover) {
+    case "automatic":
+    case "by-hand":
+      return "a failover by hand loses nothing";
+    case "needs-arbiter":
+      return "a failover must wait for the arbiter, or may lose writes";
+    case "may-lose":
+      return "a failover by hand may lose writes";
+    case "impossible":
+      return `no failover is possible until a majority of ${standby} runs`;
+    case "unknown":
+      return "see site failover --dry-run";
+  }
 }

@@ -1,7 +1,13 @@
 import { RELEASE } from "@quorate/base";
 import type { Host, HostStatus, Replica, ReplicaState } from "@quorate/log";
 import type { ClientPort, PeerTransport } from "@quorate/net";
-import { findGroupsLackingVoters, type HealthReport, LAG_SLOTS_MAX } from "@quorate/placement";
+import {
+  findGroupsLackingVoters,
+  type HealthReport,
+  LAG_SLOTS_MAX,
+  STANDBY_RISKS,
+  type StandbyRisk,
+} from "@quorate/placement";
 import type { GroupCounts, RangeCounts, NodeTransactions } from "@quorate/cluster";
 import type { EntryCounts } from "@quorate/kv";
 import { LOCK_WAIT_BOUNDS_MS, type LockCounts } from "@quorate/lock";
@@ -41,6 +47,7 @@ export interface MetricSources {
   readonly clockProblems: number;
   /** The state of each replica of a keyed group. */
   readonly keyedReplicas: readonly ReplicaState[];
+  readonly standbyRisks: readonly StandbyRisk[];
   /** See `SiteSettings.replicas`. */
   readonly wantedVoters?: number | undefined;
   /** The numbers of sessions and locks; `null` while no replica serves. */
@@ -597,6 +604,16 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "Groups that this node leads whose synchronous standby is silent or has not caught up.",
     read: fromStandby((groups) => groups.filter(({ state }) => state !== "in-sync" && state !== "asynchronous").length),
+  },
+  {
+    name: "quorate_standby_risk",
+    type: "gauge",
+    help: "1 if this node sees that the standby protects less than it should, by cause: no-standby, standby-down, out-of-sync or no-arbiter.",
+    read: ({ standbyRisks }) =>
+      samplesBy(
+        "cause",
+        STANDBY_RISKS.map((risk) => [risk, Number(standbyRisks.includes(risk))]),
+      ),
   },
   {
     name: "quorate_groups_led",

@@ -31,9 +31,9 @@ export const siteBugs: readonly Mutant[] = [
     what: "The status of the sites leaves out the main group.",
     patches: [
       {
-        file: "packages/placement/src/sites/site-status.ts",
-        anchor: "sparesOf(group) < 0",
-        replacement: "group !== MAIN_GROUP && sparesOf(group) < 0",
+        file: "packages/placement/src/forecast/forecast.ts",
+        anchor: "if (spares < 0)",
+        replacement: "if (group.group !== 1 && spares < 0)",
       },
     ],
     expects: ["Z3"],

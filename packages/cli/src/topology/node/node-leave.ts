@@ -1,9 +1,19 @@
 import { QuorateError, readNotedNodes } from "@quorate/base";
-import { findRemovalObstacle, type GroupState, type Note, showNote } from "@quorate/placement";
+import {
+  afterRemoval,
+  findRemovalObstacle,
+  forecastWithout,
+  type GroupState,
+  type Note,
+  showNote,
+  type Situation,
+  situationOf,
+} from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
-import { type ClusterView, findNode, groupsOn, passingRefusal, readClusterView } from "@quorate/cluster";
-import { type FewerOptions, refuseFewerCopies, withChange } from "../change.ts";
+import { type ClusterView, findNode, groupsOn, passingRefusal, readClusterView, readSituation } from "@quorate/cluster";
+import { type FewerOptions, refuseFewer, refuseFewerCopies, withChange } from "../change.ts";
 import { changeNodeState, type ChangeProgress, waitForChange } from "./node-state.ts";
+import { judgeRestart } from "./restart-verdict.ts";
 import { type CommonOptions, timeoutOf } from "../../shared/options.ts";
 import { readPlacementStatus } from "../placement.ts";
 
@@ -11,11 +21,15 @@ import { readPlacementStatus } from "../placement.ts";
  * Marks a node as drained, and waits until it can be restarted: it leads no group, and no group needs
  * its vote. Returns the text that the command prints.
  *
- * @throws QuorateError `BAD_OPTION` if there is no such node, or if it is being removed; `ABORTED` if
- * the node is no longer drained.
+ * @throws QuorateError `BAD_OPTION` if there is no such node, if it is being removed, or if writes
+ * depend on it as the only standby; `ABORTED` if the node is no longer drained.
  */
 export function drainNode(node: number, options: CommonOptions): Promise<string> {
   return withChange(options, "node list", async (quorate) => {
+    const before = await readClusterView(quorate, timeoutOf(options));
+    let verdict = judgeRestart(await readSituation(quorate, before), before.groups, node);
+    if (verdict.when === "never")
+      throw new QuorateError("BAD_OPTION", "not-applied", `node ${node} was not drained. ${verdict.text}`);
     await changeNodeState(quorate, node, "drained", options);
     let [total, wasDone] = [0, false];
     await waitForChange(quorate, options, `draining node ${node}`, async (cluster) => {
@@ -28,16 +42,15 @@ export function drainNode(node: number, options: CommonOptions): Promise<string>
       const led = findLedGroups(cluster.groups, node);
       total = Math.max(total, led.length);
       const progress = measureMoves("leaders", total, led, await explain(quorate, cluster, node, led));
-      const dependent = findDependentGroups(cluster.groups, node);
-      const isDone = progress.share === 1 && dependent.length === 0;
+      verdict = judgeRestart(await readSituation(quorate, cluster), cluster.groups, node);
+      const isDone = progress.share === 1 && verdict.when === "now";
       // A hand-over to the node may have been planned before the drain. The next look sees it.
       const share = isDone && !wasDone ? 0.99 : progress.share;
       wasDone = isDone;
       if (progress.share < 1 || isDone) return { ...progress, share };
-      const text = `without node ${node}, no majority of the voters has all data. Start the nodes that are down, and wait`;
-      return { share: 0.99, text: showNote({ groups: dependent, text }) };
+      return { share: 0.99, text: verdict.text };
     });
-    return `node ${node} leads no group any more, and no group needs its vote: restart it now`;
+    return `node ${node} leads no group any more, ${verdict.text}`;
   });
 }
 
@@ -90,7 +103,12 @@ export function requireRemovable(
     );
     throw isSilent || groups.some(({ leader }) => leader === 0) ? passingRefusal(error) : error;
   }
-  if (!allowsFewer) refuseFewerCopies(view, { without: node }, "Add another node first");
+  if (allowsFewer) return;
+  refuseFewerCopies(view, { without: node }, "Add another node first");
+  const canFailOver = (situation: Situation): boolean => forecastWithout(situation, []).failover !== "impossible";
+  const now = situationOf(view);
+  if (canFailOver(now) && !canFailOver(afterRemoval(now, node)))
+    refuseFewer("Too few nodes of the standby site would run for a failover", "Start or remove those that are down");
 }
 
 /** Returns the groups that a node leads, or whose election it may be winning, as after a hand-over to it. */
@@ -100,22 +118,6 @@ export function findLedGroups(groups: readonly GroupState[], node: number): read
     return 2 * ready.length > voters.length && ready.some(({ member }) => member.node === node);
   };
   return groups.filter((one) => one.leader === node || (one.leader === 0 && mayWin(one))).map(({ group }) => group);
-}
-
-/**
- * Returns the groups that would lose their quorum if a node stopped now, because other voters are
- * down or lack data. A group of two voters always loses its quorum, so it is in the list only until
- * the other voter has all data. A group that has lost most of its voters for good does not count: it
- * needs an operator, and a restart does it no harm.
- */
-export function findDependentGroups(groups: readonly GroupState[], node: number): readonly number[] {
-  const dependent = groups.filter(({ voters }) => {
-    if (2 * voters.filter(({ health }) => health === "lost").length > voters.length) return false;
-    const others = voters.filter(({ member }) => member.node !== node);
-    const needed = Math.min(Math.floor(voters.length / 2) + 1, others.length);
-    return others.length < voters.length && others.filter(({ hasCaughtUp }) => hasCaughtUp).length < needed;
-  });
-  return dependent.map(({ group }) => group);
 }
 
 /**

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 
-import { createAskNode, readAvailableCatalog } from "@quorate/cluster";
-import { describeFailover, describeLoss, describeSurvival, readSiteStatus, type SiteStatus } from "@quorate/placement";
+import { createAskNode, probeArbiter, readAvailableCatalog } from "@quorate/cluster";
+import { describeLoss, describeSurvival, readSiteStatus, type SiteStatus } from "@quorate/placement";
 import { type CommonOptions, timeoutOf, withCluster } from "../../shared/options.ts";
 import { print, printJson, printMessage, printTable } from "../../shared/output.ts";
 import { describeSettings } from "./site-set.ts";
 
 const HELP = `
-The answer counts only the voters that run now, and the links that work now. It covers all groups,
+The answer counts only the replicas, links and arbiter that work now. It covers all groups,
 including the main group. "voters" and "leads" count replicas over all groups.`;
 
 /** Makes `command` the command `quorate site status`. */
@@ -20,6 +20,7 @@ export function addSiteStatus(command: Command): void {
         readSiteStatus(
           await readAvailableCatalog(quorate, timeoutOf(options), printMessage),
           createAskNode(quorate.client),
+          probeArbiter,
         ),
       );
       if (options.json) printJson(status);
@@ -28,21 +29,17 @@ export function addSiteStatus(command: Command): void {
 }
 
 function printStatus(status: SiteStatus): void {
-  const { sites, links, groups, settings } = status;
+  const { sites, links, settings } = status;
   if (sites.length > 0) {
     printTable(
       ["site", "nodes", "silent", "voters", "leads", "if it is lost"],
-      sites.map(({ name, nodes, silent, voters, leads, leadsMainGroup, ifLost }) => [
-        name,
-        nodes.join(" "),
-        silent.join(" ") || "-",
-        voters,
-        leadsMainGroup ? `${leads} (main)` : leads,
-        name === status.standby?.primary
-          ? describeFailover(status.standby)
-          : name === status.standby?.standby && status.standby.mode === "protection"
-            ? "calls wait"
-            : describeLoss(ifLost, groups),
+      sites.map((site) => [
+        site.name,
+        site.nodes.join(" "),
+        site.silent.join(" ") || "-",
+        site.voters,
+        site.leadsMainGroup ? `${site.leads} (main)` : site.leads,
+        describeLoss(site, status),
       ]),
     );
     print("");

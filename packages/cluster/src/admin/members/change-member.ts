@@ -1,10 +1,12 @@
 import { QuorateError } from "@quorate/base";
 import type { MemberChange } from "@quorate/client";
-import { survivesFewer } from "@quorate/placement";
+import { afterRemoval, forecastWithout, survivesFewer } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { parseNodeIds, type Quorate } from "@quorate/sdk";
 import { type ClusterView, groupsOn } from "../../groups/cluster-view.ts";
 import { readAvailableCatalog, readAvailableView } from "../available-view.ts";
+import { passingRefusal } from "../passing-refusal.ts";
+import { readSituation } from "../read-situation.ts";
 import { completeChange, isDone } from "./complete-change.ts";
 import { awaitReports, type ChangeClient, newestReport, type Report } from "./member-reports.ts";
 import { limitOf, type MemberTask } from "./member-task.ts";
@@ -32,7 +34,9 @@ export async function changeMember(quorate: Quorate, change: MemberChange, task:
     await changeAndWarn(quorate, change, before, task);
     return { isChanged, remainingGroups: 0 };
   }
-  const { groups = [] } = (await readAvailableView(quorate, limitOf(task), task.warn).catch(unlessNoCatalog)) ?? {};
+  const cluster = await readAvailableView(quorate, limitOf(task), task.warn).catch(unlessNoCatalog);
+  const groups = cluster?.groups ?? [];
+  if (!change.force && cluster?.catalog.standby !== undefined) await requireStandby(quorate, cluster, change.node);
   const fewer = change.force ? null : findFewer(change.node, before, groups);
   if (fewer !== null) task.confirmFewer(fewer);
   await completeChange(nodes, change, task);
@@ -40,6 +44,14 @@ export async function changeMember(quorate: Quorate, change: MemberChange, task:
     isChanged,
     remainingGroups: groupsOn(groups, change.node).filter(({ group }) => group !== MAIN_GROUP).length,
   };
+}
+
+/** Refuses a removal after which the main group would wait for its standby. Its leader checks only the voters. */
+async function requireStandby(quorate: Quorate, cluster: ClusterView, node: number): Promise<void> {
+  const situation = await readSituation(quorate, cluster);
+  if (!forecastWithout(afterRemoval(situation, node), [node]).waitingForStandby.includes(MAIN_GROUP)) return;
+  const message = `nothing was changed. Without node ${node}, writes would wait for the standby. Start what is down first. See: quorate site status`;
+  throw passingRefusal(new QuorateError("BAD_OPTION", "not-applied", message));
 }
 
 /** Adds a voter or transfers the leadership, and warns if the placement controller may undo that. */

@@ -2,24 +2,28 @@ import { QuorateError } from "@quorate/base";
 import { findMissingMachine, lacksVoters, type Note, showNote } from "@quorate/placement";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { CatchUp } from "../../groups/catch-up.ts";
+import { CatchUp, findStandbyNodes } from "../../groups/catch-up.ts";
 import { type ClusterView, groupsOn, readClusterView } from "../../groups/cluster-view.ts";
+import { readSituation } from "../read-situation.ts";
 import { untilServes } from "./member-serves.ts";
 import { deadlineOf, limitOf, type MemberTask, untilNextPoll } from "./member-task.ts";
 
 /**
  * Waits until a node serves, until its replicas of all groups have caught up, and until each group has all its
- * copies.
+ * copies. For a standby node, it also waits until its groups are in sync.
  */
 export async function untilCaughtUp(quorate: Quorate, node: number, task: MemberTask): Promise<void> {
   const endMs = deadlineOf(task);
   task.onWaiting?.(`node ${node} does not serve yet`);
   await untilServes(quorate, node, task);
   const catchUp = new CatchUp(node);
-  await outwait(quorate, task, endMs, (cluster) => {
+  await outwait(quorate, task, endMs, async (cluster) => {
     const lack = findMissingMachine(cluster.view, node);
     if (lack !== null) throw lack;
-    return findObstacle(node, catchUp, cluster, task.caller);
+    const obstacle = findObstacle(node, catchUp, cluster, task.caller);
+    if (obstacle !== null || !findStandbyNodes(cluster.catalog).includes(node)) return obstacle;
+    const groups = catchUp.findOutOfSync(await readSituation(quorate, cluster));
+    return groups.length === 0 ? null : { text: "the standby is not in sync yet", groups };
   });
 }
 
@@ -38,10 +42,10 @@ async function outwait(
   quorate: Quorate,
   task: MemberTask,
   endMs: number,
-  find: (cluster: ClusterView) => Note | null,
+  find: (cluster: ClusterView) => Note | null | Promise<Note | null>,
 ): Promise<void> {
   for (;;) {
-    const obstacle = find(await readClusterView(quorate, limitOf(task)));
+    const obstacle = await find(await readClusterView(quorate, limitOf(task)));
     if (obstacle === null) return;
     const what = `${showNote(obstacle)}. To see more: quorate group list`;
     if (task.clock.nowMs() > endMs) throw new QuorateError("DEADLINE", "not-applied", what);
@@ -59,6 +63,9 @@ export function findObstacle(
 ): Note | null {
   const { view, groups } = cluster;
   const advice = caller === "command" ? ". To continue to wait, run the command again" : "";
+  const isRegistered = view.nodes.some((each) => each.node === node && each.state !== "removed");
+  // Without its site, it is unknown which replicas it must get.
+  if (view.standby !== undefined && !isRegistered) return { text: `node ${node} has not registered yet`, groups: [] };
   const notes = [
     noteUnreported(cluster),
     {
