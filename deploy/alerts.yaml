@@ -42,6 +42,11 @@ groups:
         for: 2m
         annotations:
           summary: A failover may lose writes, so none happens automatically. "quorate site status" shows the groups and the lag.
+      - alert: QuorateWaitsForStandby
+        expr: max(quorate_standby_risk{cause="writes-wait"}) == 1
+        for: 30s
+        annotations:
+          summary: Writes have stopped. Start the standby, or mend the link. If it is gone, run "quorate site fall-back".
       - alert: QuorateStandbyLags
         expr: max(quorate_standby_lag_seconds) > 30
         for: 2m

@@ -116,7 +116,7 @@ test("a node is not removed if the standby site would be left without a running 
 });
 
 test("the nodes and the commands name each loss of protection while it lasts", async (t) => {
-  const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, sizes: [1, 1] });
+  const sites = await startTwoSites(t, { mode: "protection", hasArbiter: true, sizes: [1, 1] });
   const [east, west] = [sites.east[0]!, sites.west[0]!];
   const untilSeen = async (leader: Node, risks: string): Promise<void> => {
     await sites.world.until(() => leader.assembled.status()["standbyRisks"] === risks);
@@ -124,9 +124,10 @@ test("the nodes and the commands name each loss of protection while it lasts", a
   };
   for (const [node, risk] of [
     [sites.arbiter[0]!, "no-arbiter"],
-    [west, "standby-down"],
+    [west, "standby-down writes-wait"],
   ] as const) {
     node.kill();
+    await sites.world.sleep(20_000);
     await untilSeen(east, risk);
     await node.start();
     await untilSeen(east, "");

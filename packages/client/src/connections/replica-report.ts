@@ -175,7 +175,7 @@ export interface ReplicaReport {
   readonly groupsOutOfSync?: number;
   /** Why the arbiter cannot be used, or why a failover does not continue; empty if there is no problem. */
   readonly standbyProblem?: string;
-  /** Why protection is lost, separated by spaces: `no-standby`, `standby-down`, `out-of-sync` or `no-arbiter`. */
+  /** Any of `no-standby`, `standby-down`, `out-of-sync`, `no-arbiter` and `writes-wait`, separated by spaces. */
   readonly standbyRisks?: string;
   /** How often a state machine threw an error here since the process started. */
   readonly machineErrors?: number;

@@ -5,6 +5,7 @@ const SENTENCES: Readonly<Record<StandbyRisk, string>> = {
   "standby-down": "Too few nodes of the standby site answer for a safe failover. Start them, or mend the link.",
   "out-of-sync": "The standby is out of sync, so a failover may lose writes.",
   "no-arbiter": "Nodes cannot use the arbiter, which a failover and a fall-back need. Start it, or mend the link.",
+  "writes-wait": "Writes wait for the standby. If it is gone, quorate site fall-back lets the primary continue alone.",
 };
 
 export function describeRisk(risk: StandbyRisk): string {

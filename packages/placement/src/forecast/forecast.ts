@@ -14,8 +14,8 @@ import { type StandbySettings, termsOf } from "@quorate/catalog";
 import { isSynchronous, type Member, quorumOf, standbyReplicasOf } from "@quorate/paxos";
 import type { GroupSituation, Situation } from "./situation.ts";
 
-/** The reasons why a standby protects less than its settings promise. */
-export const STANDBY_RISKS = ["no-standby", "standby-down", "out-of-sync", "no-arbiter"] as const;
+/** The reasons why a standby protects less than its settings promise, and whether writes stop because of that. */
+export const STANDBY_RISKS = ["no-standby", "standby-down", "out-of-sync", "no-arbiter", "writes-wait"] as const;
 export type StandbyRisk = (typeof STANDBY_RISKS)[number];
 
 /**
@@ -67,7 +67,9 @@ export function forecastWithout(now: Situation, lost: readonly number[]): Foreca
   const writes = { stopped, delayed, waitingForStandby, spareNodes };
   if (now.standby === undefined) return { ...writes, failover: "impossible", risks: [] };
   const risks = findRisks(after, now.standby);
-  return { ...writes, failover: judgeFailover(after, now.standby, risks), risks };
+  const failover = judgeFailover(after, now.standby, risks);
+  const isWaiting = waitingForStandby.some((group) => stopped.includes(group));
+  return { ...writes, failover, risks: isWaiting ? [...risks, "writes-wait"] : risks };
 }
 
 /** How many more of a group's voters and standby replicas may fail; −1 if too few are left. */

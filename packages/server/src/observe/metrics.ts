@@ -608,7 +608,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_standby_risk",
     type: "gauge",
-    help: "1 if this node sees that the standby protects less than it should, by cause: no-standby, standby-down, out-of-sync or no-arbiter.",
+    help: "1 if this node sees that the standby protects less than it should, by cause: no-standby, standby-down, out-of-sync or no-arbiter. The cause writes-wait means that writes have stopped because of it.",
     read: ({ standbyRisks }) =>
       samplesBy(
         "cause",
