@@ -179,6 +179,13 @@ const catalog = ofKinds({
   "adopt-arbiter": { id: "a" },
   "switch-over": { to: "east" },
   "fail-over": { to: "east", timeline: { number: 1, id: 1, isLossy: false }, participants: [disk] },
+  "fail-over.proof": {
+    to: "east",
+    timeline: { number: 1, id: 1, isLossy: false },
+    participants: [disk],
+    proof: { kept: [{ number: 0, id: 0 }], departed: [] },
+  },
+  "note-set-aside": { node: 1 },
 });
 
 const id = "a";

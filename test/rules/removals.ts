@@ -7,6 +7,7 @@ import { FAULTY_MACHINES } from "./faults.ts";
 import { GUARANTEES } from "./guarantees.ts";
 import { IDLE_GROUPS } from "./idle-groups.ts";
 import type { Removal } from "./removal.ts";
+import { REJOIN } from "./rejoin.ts";
 import { ROWS } from "./rows.ts";
 import { SESSIONS } from "./sessions.ts";
 import { STANDBY } from "./standby.ts";
@@ -21,6 +22,7 @@ export const REMOVALS: readonly Removal[] = [
   ...STANDBY,
   ...BIRTH,
   ...SPACE,
+  ...REJOIN,
   ...DAMAGE,
   ...BEHIND,
   ...GUARANTEES,

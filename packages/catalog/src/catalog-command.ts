@@ -64,6 +64,11 @@ const registeredNode: Versions<Omit<CatalogNode, "state">, "catalog"> = {
   listPaths: () => ["site"],
 };
 
+const failoverProof: Versions<unknown, "catalog"> = {
+  versionOf: (proof) => (proof === undefined ? 1 : 4),
+  listPaths: () => [""],
+};
+
 export const catalogCommandVersions: Versions<CatalogCommand, "catalog"> = commandVersions<
   CatalogCommand,
   "catalog",
@@ -87,7 +92,8 @@ export const catalogCommandVersions: Versions<CatalogCommand, "catalog"> = comma
   "remove-standby": { since: { catalog: 2 } },
   "adopt-arbiter": { since: { catalog: 2 } },
   "switch-over": { since: { catalog: 2 } },
-  "fail-over": { since: { catalog: 2 } },
+  "fail-over": { since: { catalog: 2 }, carries: { proof: failoverProof } },
+  "note-set-aside": { since: { catalog: 4 } },
   "recreate-groups": { since: { catalog: 3 } },
 });
 

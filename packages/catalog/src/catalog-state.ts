@@ -98,4 +98,26 @@ export interface CatalogTimeline {
   readonly id: number;
   /** Whether acknowledged writes may have been lost. */
   readonly isLossy: boolean;
+  /** Missing unless the failover has provably lost nothing. Needs version 4. */
+  readonly rejoin?: RejoinLists;
+}
+
+export interface KeptTimeline {
+  readonly number: number;
+  readonly id: number;
+}
+
+/** See standby rule 66. */
+export interface RejoinLists {
+  /** The earlier timelines of which the cluster has all acknowledged writes. */
+  readonly kept: readonly KeptTimeline[];
+  /** The nodes that have not registered since a failover left them in the timeline `leftIn`. */
+  readonly awaited: readonly {
+    readonly node: number;
+    readonly site: string;
+    readonly leftIn: number;
+    readonly hasSetAside: boolean;
+  }[];
+  /** The numbers of the kept timelines whose copies only an operator may delete. */
+  readonly doubted: readonly number[];
 }

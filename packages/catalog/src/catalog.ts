@@ -9,6 +9,7 @@ import type { CatalogNode, CatalogState, NodeDisk, NodeState } from "./catalog-s
 import { findExtension } from "./extensions.ts";
 import { createGroupRecords } from "./first-members.ts";
 import { rangesOf } from "./range-catalog.ts";
+import { stopAwaiting } from "./rejoin.ts";
 
 /** The catalog keeps the entries of this many removed disks, and deletes the oldest ones. */
 export const REMOVED_MAX = 1_000;
@@ -38,7 +39,7 @@ export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogComma
   ...fromReducer({
     // Applications may have machines of their own, so no short name such as "catalog" is used here.
     name: "quorate.catalog",
-    version: 3,
+    version: 4,
     versionMin: 1,
     versionFor: (command: CatalogCommand) => catalogCommandVersions.versionOf(command, "catalog"),
     initial: { nodes: [], groups: [], inMainGroup: [] } as CatalogState,
@@ -68,7 +69,7 @@ function register(state: CatalogState, node: Omit<CatalogNode, "state">): readon
   const next = known === undefined || (known.state === "drained" && isRestarted) ? "up" : known.state;
   const others = state.nodes.filter((other) => other.node !== node.node || other.state === "removed");
   return [
-    { ...state, nodes: [...others, { ...node, state: next }] },
+    { ...stopAwaiting(state, node.node), nodes: [...others, { ...node, state: next }] },
     { kind: "node", state: next },
   ];
 }

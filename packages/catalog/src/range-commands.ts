@@ -20,6 +20,7 @@ import { createGroupRecords } from "./first-members.ts";
 import { RANGE_COMMAND_CHECKS } from "./range-checks.ts";
 import { byMachine, mayMove, rangesOf } from "./range-catalog.ts";
 import type { Cut, MachineRange, MoveOrder, RangeCatalog, RepairPlan, RepairReport } from "./range-state.ts";
+import { doubtAllTimelines } from "./rejoin.ts";
 
 /** `plannedAt` is the value of `RangeCatalog.changedAt` that the sender has read. With another one, nothing changes. */
 export type RangeCommand =
@@ -91,7 +92,8 @@ export const rangeCommands: CatalogExtension<RangeCommand, RangeResult> = {
     const change = findChange(state, command, at);
     if (typeof change === "string") return [state, { ...result, refusal: change }];
     const changed = { ...state, ranges: { ...rangesOf(state), ...change } };
-    if (command.kind === "recreate-groups") return [{ ...changed, groups: recreateGroups(state, command, at) }, result];
+    if (command.kind === "recreate-groups")
+      return [{ ...doubtAllTimelines(changed), groups: recreateGroups(state, command, at) }, result];
     if (command.kind !== "add-groups") return [changed, result];
     const added = createGroupRecords(state, findCandidates(state, command), command.count, at.version);
     return [{ ...changed, groups: [...state.groups, ...added] }, result];

@@ -8,8 +8,16 @@ import {
   expectObject,
   nameNodes,
 } from "@quorate/base";
-import type { CatalogNode, CatalogState, CatalogTimeline, NodeDisk, StandbySettings } from "./catalog-state.ts";
+import type {
+  CatalogNode,
+  CatalogState,
+  CatalogTimeline,
+  KeptTimeline,
+  NodeDisk,
+  StandbySettings,
+} from "./catalog-state.ts";
 import type { CatalogExtension } from "./extension.ts";
+import { extendRejoinLists, type FailoverProof, KEPT_TIMELINES_MAX, noteSetAside } from "./rejoin.ts";
 import { checkSiteName, explainConflict, explainMissingSites, nodesBySite } from "./sites.ts";
 
 /** `StandbySettings.failoverAfterMs` if no command has named one. Old entries replay by it, so it cannot change. */
@@ -35,7 +43,10 @@ export type StandbyCommand =
       readonly to: string;
       readonly timeline: CatalogTimeline;
       readonly participants: readonly NodeDisk[];
-    };
+      readonly proof?: FailoverProof;
+    }
+  /** Records that an awaited node has accepted its invitation. */
+  | { readonly kind: "note-set-aside"; readonly node: number };
 
 export interface StandbyResult {
   readonly kind: "standby";
@@ -66,7 +77,7 @@ const SETTING_CHECKS: { readonly [K in keyof StandbySettings]-?: Check<Required<
 };
 
 export const standbyCommands: CatalogExtension<StandbyCommand, StandbyResult> = {
-  kinds: ["set-standby", "remove-standby", "adopt-arbiter", "switch-over", "fail-over"],
+  kinds: ["set-standby", "remove-standby", "adopt-arbiter", "switch-over", "fail-over", "note-set-aside"],
   check: checkCommand,
   apply: (state, command) => {
     const next = applyCommand(state, command);
@@ -97,7 +108,8 @@ export function explainLargeSite(nodes: readonly Pick<CatalogNode, "site">[]): s
 }
 
 function checkCommand(command: Readonly<Record<string, unknown>>): StandbyCommand {
-  const { kind, change, to, timeline, participants } = command;
+  const { kind, change, to, timeline, participants, proof } = command;
+  if (kind === "note-set-aside") return { kind, node: natural(command["node"]) };
   if (kind === "adopt-arbiter") return { kind, id: SETTING_CHECKS.arbiterId(command["id"]) };
   if (kind === "remove-standby") return { kind };
   if (kind === "switch-over") return { kind, to: checkSiteName(to) };
@@ -118,7 +130,21 @@ function checkCommand(command: Readonly<Record<string, unknown>>): StandbyComman
     to: checkSiteName(to),
     timeline: { number: natural(number), id: natural(id), isLossy: checkBoolean(isLossy) },
     participants: checkList(checkDisk, 1_023)(participants),
+    ...(proof === undefined ? {} : { proof: checkProof(proof) }),
   };
+}
+
+function checkProof(value: unknown): FailoverProof {
+  const { kept, departed } = expectObject(value);
+  return {
+    kept: checkList(checkKeptTimeline, KEPT_TIMELINES_MAX)(kept),
+    departed: checkList(natural, 1_023)(departed),
+  };
+}
+
+function checkKeptTimeline(value: unknown): KeptTimeline {
+  const { number, id } = expectObject(value);
+  return { number: natural(number), id: natural(id) };
 }
 
 /** Returns the next state, or why the command is refused. */
@@ -137,13 +163,23 @@ function applyCommand(state: CatalogState, command: StandbyCommand): CatalogStat
         return `site ${command.to} is neither the primary, ${settings.primary}, nor the standby, ${settings.standby}`;
       if (!nodesBySite(stayingNodes(state)).has(command.to)) return `no node is in site ${command.to}`;
       return { ...state, standby: withPrimary(settings, command.to) };
+    case "note-set-aside":
+      return noteSetAside(state, command.node);
     case "fail-over": {
-      const { to, timeline, participants } = command;
+      const { to, timeline, participants, proof } = command;
       if (timeline.number === state.timeline?.number && timeline.id === state.timeline.id) return state;
       const takesPart = ({ node, incarnation }: NodeDisk): boolean =>
         participants.some((each) => each.node === node && each.incarnation === incarnation);
       const nodes = state.nodes.map((node): CatalogNode => (takesPart(node) ? node : { ...node, state: "removed" }));
-      return { ...state, nodes, timeline, ...(settings === undefined ? {} : { standby: withPrimary(settings, to) }) };
+      const leftBehind = state.nodes.filter((node) => node.state !== "removed" && !takesPart(node));
+      const recorded =
+        proof === undefined ? timeline : { ...timeline, rejoin: extendRejoinLists(state, proof, leftBehind) };
+      return {
+        ...state,
+        nodes,
+        timeline: recorded,
+        ...(settings === undefined ? {} : { standby: withPrimary(settings, to) }),
+      };
     }
   }
 }

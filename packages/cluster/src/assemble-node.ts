@@ -34,6 +34,7 @@ import { createNodeContext, type NodeContext, type NodePart } from "./runtime/no
 import { answerTopics, askThrough } from "./runtime/node-requests.ts";
 import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
+import { NodeRejoin } from "./standby/node-rejoin.ts";
 import { NodeStandby } from "./standby/node-standby.ts";
 import { StandbyCheck } from "./standby/standby-check.ts";
 import { overloadFields } from "./overload-status.ts";
@@ -129,7 +130,8 @@ export class AssembledNode {
     this.#members = this.#createMembers();
     this.placement = this.#createPlacement();
     this.ranges = this.#createRanges();
-    this.standby = this.#createStandby();
+    const rejoin = this.#createRejoin();
+    this.standby = this.#createStandby(rejoin);
     this.etcd = new NodeEtcd(context, options);
     // A request passes the parts in this order. Transactions come first, because the `decide` that they submit must be
     // sampled for its load, and wait for the date, like any other command. Methods run once the date is set, and a
@@ -146,6 +148,7 @@ export class AssembledNode {
       this.health,
       this.#slowMachines,
       this.standby,
+      rejoin,
       standbyCheck,
       deploys,
       this.etcd,
@@ -400,13 +403,25 @@ export class AssembledNode {
     });
   }
 
-  #createStandby(): NodeStandby {
+  #createRejoin(): NodeRejoin {
+    const { disk, site, autoRejoin = false } = this.#options;
+    return new NodeRejoin({
+      ...this.#context,
+      disk,
+      autoRejoin,
+      hasSite: site !== undefined,
+      catalog: () => this.keyedGroups.catalog,
+    });
+  }
+
+  #createStandby({ forcedNote }: NodeRejoin): NodeStandby {
     const { cluster, site, peers, connectArbiter } = this.#options;
     return new NodeStandby({
       ...this.#context,
       cluster,
       hasSite: site !== undefined,
       catalog: () => this.keyedGroups.catalog,
+      forcedNote,
       connectArbiter,
       endpoints: () => [...peers.endpoints.values()],
       openGroup: (group) => this.keyedGroups.openUnknown(group),
@@ -476,6 +491,7 @@ export class AssembledNode {
       id,
       initialNodes,
       join,
+      autoRejoin: this.#options.autoRejoin === true,
       disk,
       transport,
       clock,

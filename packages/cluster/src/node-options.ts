@@ -29,6 +29,7 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   /** See `HostOptions.initialNodes`. */
   readonly initialNodes: readonly number[];
   readonly join: boolean;
+  readonly autoRejoin?: boolean | undefined;
   /** Empty if it is not set. */
   readonly zone: string;
   readonly site?: string | undefined;

@@ -36,8 +36,10 @@ export function describeWaitReason(host: Host | null, joins: boolean): string {
 
 /** Describes what the node waits for; null if it gets on by itself. */
 export function findObstacle(host: Host, joins: boolean): string | null {
-  const { state, missing, fetching, shortage } = host.status();
+  const { state, missing, fetching, shortage, awaitsInvitation } = host.status();
   if (shortage !== "") return `waits for what the system lacks: ${shortage}`;
+  if (awaitsInvitation === true)
+    return "was left behind by a failover, and waits until a node of the new primary says whether it may rejoin";
   if (state === "forming" && missing.length > 0) {
     if (joins) return "waits for an answer of the cluster that it joins: check the addresses in --peers";
     return `waits for ${nameNodes(missing)}: a cluster begins once all its initial nodes run`;

@@ -312,3 +312,25 @@ export function superseded(node: number, peer: number | "arbiter", timeline: num
     { node },
   );
 }
+
+/** Replaces `superseded` for a node with `autoRejoin` that has just marked its folder. */
+export function mayRejoin(node: number, cause: QuorateError): QuorateError {
+  const message = `node ${node} must not serve, because a failover has left it behind. At its next start, it rejoins if that failover has lost nothing`;
+  return new QuorateError("SUPERSEDED", "not-applied", message, { node, rejoin: "marked" }, null, cause);
+}
+
+export function cannotRejoin(node: number, why: string): QuorateError {
+  const message = `${superseded(node, 0, 0).message}. It cannot rejoin by itself, because ${why}`;
+  return new QuorateError("SUPERSEDED", "not-applied", message, { node });
+}
+
+/** Ends the start of a node whose next start will set its data aside. `createNode` starts it again at once. */
+export function invitedToRejoin(node: number, timeline: number): QuorateError {
+  const message = `node ${node} starts again, to set its data aside and rejoin: timeline ${timeline} has all its writes`;
+  return new QuorateError("SUPERSEDED", "not-applied", message, { node, rejoin: "invited" });
+}
+
+/** Whether another start takes the node a step further on its return. */
+export function isRejoinStep(error: unknown): error is QuorateError {
+  return error instanceof QuorateError && error.detail["rejoin"] !== undefined;
+}

@@ -25,3 +25,7 @@ export { type Ruling, RULING_STATES } from "./transport/fault-messages.ts";
 export { FIRST_TIMELINE, isSameTimeline } from "./host/timeline.ts";
 export type { GroupReplica } from "./replica/group-replica.ts";
 export type { Inspector } from "./replica/inspector.ts";
+export { isRejoinStep } from "./errors.ts";
+export { FORCED_FILE } from "./host/invitation.ts";
+export { type AsideCopy, deleteAsideCopy, listAsideCopies } from "./host/set-aside.ts";
+export { promiseOf } from "./disk/promise-of.ts";

@@ -24,6 +24,7 @@ const nodeRules: Rules<NodeOptions> = {
       : "a Map or an object from node ids (1 … 1023) to host:port";
   },
   join: optional(flag),
+  autoRejoin: optional(flag),
   listen: optional(text(1)),
   etcd: optional(text(1)),
   etcdUrl: optional(text(1, 1_024)),

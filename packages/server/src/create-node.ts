@@ -1,7 +1,7 @@
 import { argument } from "@quorate/base";
 import type { ReplicaReport } from "@quorate/client";
 import { type ClusterMembers, type LocalState, openLocalState } from "@quorate/cluster";
-import type { Replica } from "@quorate/log";
+import { isRejoinStep, type Replica } from "@quorate/log";
 import type { CallOptions, ReducerMachineDefinition } from "@quorate/machine";
 import { type Quorate } from "@quorate/sdk";
 import { CREATE_NODE_ARGUMENTS } from "./arguments.ts";
@@ -13,6 +13,9 @@ import { nodeSettings } from "./node-settings.ts";
 import type { Readiness } from "./http/health.ts";
 import { tokenSource } from "./security/node-security.ts";
 import { machinesOfNode } from "./node-machines.ts";
+
+/** Allows for a further failover during a return, but ends the attempts of a node that cannot mark its folder. */
+const STARTS_MAX = 6;
 
 /**
  * A node that runs in this process, and a client of its cluster: `node.kv`, `node.lock` and
@@ -82,6 +85,17 @@ export interface EmbeddedNode extends QuorateNode {
 export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   refuseNodeInSimulation("createNode");
   argument.checkArguments("createNode", CREATE_NODE_ARGUMENTS, [options]);
+  // A return takes up to three starts: one marks the folder, one gets the invitation, and one sets the data aside.
+  for (let count = 1; ; count++) {
+    try {
+      return await startNode(options);
+    } catch (error) {
+      if (!isRejoinStep(error) || count === STARTS_MAX) throw error;
+    }
+  }
+}
+
+async function startNode(options: NodeOptions): Promise<EmbeddedNode> {
   const settings = nodeSettings(options);
   const parts = new NodeParts(
     { ...options, machines: machinesOfNode(options) },

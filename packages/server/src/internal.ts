@@ -23,7 +23,6 @@ export { saveSnapshot } from "./snapshot/save-snapshot.ts";
 export { type SavedCluster, toSavedCluster } from "./snapshot/saved-cluster.ts";
 export { explainEtcdSnapshot } from "./snapshot/etcd-snapshot.ts";
 export { readSavedFile } from "./snapshot/saved-file.ts";
-export { promiseOf } from "./snapshot/saved-snapshots.ts";
 export type { RestoreSnapshotOptions, SaveFoldersOptions, SaveSnapshotOptions } from "./snapshot/snapshot-options.ts";
 export { readRestoreTime, restoredRevision, REVISION_JUMP } from "./snapshot/restored-revision.ts";
 export type { MemoryUse } from "./memory-meter.ts";

@@ -28,6 +28,12 @@ export interface NodeOptions {
    * Use this also for a node whose disk was lost. The default is false.
    */
   readonly join?: boolean;
+  /**
+   * After a failover that has left this node behind and provably lost nothing, `createNode` sets the old data aside, and
+   * the node becomes a member again. A running node still fails with `SUPERSEDED`: close it, and create it again.
+   * The default is false.
+   */
+  readonly autoRejoin?: boolean;
   /** Address to listen on, as `host:port`. The default is this node's address in `peers`. */
   readonly listen?: string;
   /**

@@ -8,7 +8,7 @@ import {
   type LocalNode,
   type NodeHooks,
 } from "@quorate/cluster";
-import type { Replica } from "@quorate/log";
+import { isRejoinStep, type Replica } from "@quorate/log";
 import { createDescriptorReserve, createNodeClock, createNodeDisk, type DescriptorReserve } from "@quorate/log/node";
 import { NET_LIMITS } from "@quorate/net";
 import {
@@ -124,6 +124,7 @@ export class NodeParts {
     try {
       replica = await started;
     } catch (error) {
+      if (isRejoinStep(error)) this.#observation.emit({ kind: "rejoin", what: error.message });
       this.#observation.stop();
       await this.#release();
       throw error;
@@ -305,6 +306,7 @@ export class NodeParts {
       nodeJs: process.versions.node,
       initialNodes,
       join,
+      autoRejoin: this.#options.autoRejoin,
       zone,
       site,
       connectArbiter: (options) =>

@@ -8,7 +8,6 @@ export { planSalvage } from "./snapshot/salvage-cluster.ts";
 export { toSavedCluster } from "./snapshot/saved-cluster.ts";
 export {
   type OnSnapshot,
-  promiseOf,
   readSnapshots,
   type SavedGroup,
   type WriteSnapshot,

@@ -2,6 +2,7 @@ import type { Clock } from "@quorate/base";
 import {
   type DiskFile,
   MemoryDisk,
+  promiseOf,
   readSavedNotes,
   readSavedSnapshot,
   type SavedPart,
@@ -11,7 +12,6 @@ import type { Quorate } from "@quorate/sdk";
 import {
   downloadCluster,
   type OnSnapshot,
-  promiseOf,
   readSnapshots,
   type SavedGroup,
   type WriteSnapshot,

@@ -39,6 +39,8 @@ export interface DiskReader {
   syncedRecords(node: number, path: string, synced: SyncedBytes): readonly RecordOnDisk[];
   /** Returns the number that identifies a disk (its incarnation); null if it has none yet. */
   incarnationOf(node: number): number | null;
+  /** Whether the next start sets the data aside, and continues with an empty disk (standby rule 66). */
+  isGivenUp?(node: number): boolean;
   /** Returns the log of a node, in the order in which it was written. */
   logOf(node: number): Iterable<LogPart>;
   /** Whether a file is a snapshot of the group, or an unfinished one. */
@@ -126,6 +128,12 @@ export class FileReader implements DiskReader {
     return this.#run.filePaths(node).includes("identity")
       ? incarnationOf(this.#run.durableContent(node, "identity"))
       : null;
+  }
+
+  isGivenUp(node: number): boolean {
+    if (!this.#run.filePaths(node).includes("identity")) return false;
+    const identity = new TextDecoder().decode(this.#run.durableContent(node, "identity"));
+    return identity.includes('"state":"superseded"') && identity.includes('"rejoins":');
   }
 
   *logOf(node: number): Generator<LogPart, void> {

@@ -241,6 +241,7 @@ export class Ghost extends IgnoringObserver {
   /** Reads everything that a power loss would leave on the disk of a node. */
   readDisk(node: GhostNode): void {
     node.replaceDiskFacts(new DiskFacts());
+    if (this.#disks.isGivenUp?.(node.id) === true) return this.diskReplaced(node.id, true);
     const incarnation = this.#disks.incarnationOf(node.id);
     // The records of the previous incarnation do not count for a new one.
     if (incarnation !== null && incarnation !== node.member.incarnation)

@@ -1,7 +1,6 @@
 import { QuorateError } from "@quorate/base";
-import type { Replica } from "@quorate/log";
+import { promiseOf, type Replica } from "@quorate/log";
 import { type Reply, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
-import { promiseOf } from "@quorate/server/portable";
 
 /** A session whose commands go straight to the leader, for what today's client never sends. */
 export class RawSession {

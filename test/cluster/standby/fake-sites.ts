@@ -85,6 +85,10 @@ export function arbiterNamed<T>(arbiter: T, expected = "a"): (name: string) => T
   return (name) => (assert.equal(name, expected), arbiter);
 }
 
+export function fakeForcedNote() {
+  return { isStored: true, store: async () => undefined };
+}
+
 /** The host of a node whose only replica is at rest. */
 export function fakeHost(node: number, timeline: object = {}) {
   const [{ isProvisional: _, ...replica }] = holdingsOf(node).groups as [GroupHoldings];

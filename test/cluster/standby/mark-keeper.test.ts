@@ -4,7 +4,7 @@ import { standbyReportCodec, TOPICS } from "@quorate/placement";
 import { MarkKeeper } from "../../../packages/cluster/src/standby/mark-keeper.ts";
 import { failure, fakeCluster, fakeNode, fakeReplica, gate } from "../fakes.ts";
 import { TestClock } from "../../test-clock.ts";
-import { arbiterNamed, fakeArbiter, fakeHost, membersOf } from "./fake-sites.ts";
+import { arbiterNamed, fakeArbiter, fakeForcedNote, fakeHost, membersOf } from "./fake-sites.ts";
 
 /** The progress of a leader whose latest request has this number. */
 function progressOf(state: string, number = 1) {
@@ -26,11 +26,13 @@ function start(state: string, terms: object = {}, record: object = {}) {
   const node = fakeNode(clock, cluster, { replicas: () => replicas });
   host.silences = [4, 5].map((node) => ({ node, silentMs: 0 }));
   cluster.on[TOPICS.standby] = failure("NO_REPLICA");
+  const forcedNote = fakeForcedNote();
   const keeper = new MarkKeeper({
     ...node,
     host,
     main,
     arbiter: arbiterNamed(arbiter),
+    forcedNote,
     pauseMs: () => 60_000,
   } as never);
   /** Returns the number of requests that a tick after `ms` has sent to the arbiter. */
@@ -41,8 +43,25 @@ function start(state: string, terms: object = {}, record: object = {}) {
     await clock.pass();
     return arbiter.requests - before;
   };
-  return { clock, cluster, host, arbiter, main, replicas, warnings: node.warnings, keeper, tick };
+  return { clock, cluster, host, arbiter, main, replicas, warnings: node.warnings, keeper, tick, forcedNote };
 }
+
+test("a forced permit counts only once the node has stored its note (standby rule 66)", async () => {
+  const { clock, arbiter, main, keeper, tick, forcedNote } = start("waiting");
+  const fallBacks: unknown[] = [];
+  main.fallBack = (mark) => void fallBacks.push(mark);
+  arbiter.answer = gate();
+  keeper.permit = { isForced: true };
+  let finishWrite!: (value: undefined) => void;
+  const written = new Promise<undefined>((resolve) => (finishWrite = resolve));
+  Object.assign(forcedNote, { isStored: false, store: () => written });
+  await tick();
+  assert.equal(fallBacks.length, 0);
+  forcedNote.isStored = true;
+  finishWrite(undefined);
+  await clock.pass();
+  assert.equal(fallBacks.length, 1);
+});
 
 test("a waiting leader falls back only when the arbiter has stored its request (standby rule 2)", async () => {
   const { clock, arbiter, main, tick } = start("waiting");

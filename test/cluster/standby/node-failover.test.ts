@@ -7,7 +7,7 @@ import {
   timelineOf,
 } from "../../../packages/cluster/src/standby/messages.ts";
 import { NodeFailover } from "../../../packages/cluster/src/standby/node-failover.ts";
-import { diskOf, failure, fakeCluster, fakeNode } from "../fakes.ts";
+import { diskOf, failure, fakeCluster, fakeNode, fakeReplica } from "../fakes.ts";
 import { TestClock } from "../../test-clock.ts";
 import { DECISION, fakeHost, FIRST, holdingsOf, sitesCatalog, USUAL } from "./fake-sites.ts";
 
@@ -21,7 +21,11 @@ function start(groupCount = 0) {
     const host = fakeHost(node);
     const context = { ...fakeNode(clock, cluster, { node, warn: (_kind: string, what) => warnings.push(what) }), host };
     const restart = () =>
-      new NodeFailover({ ...context, readCatalog: async () => sitesCatalog({}, groupCount) } as never);
+      new NodeFailover({
+        ...context,
+        main: fakeReplica({ group: 1 }),
+        readCatalog: async () => sitesCatalog({}, groupCount),
+      } as never);
     return Object.assign(restart(), { host, restart });
   });
   const connect = () => {

@@ -12,7 +12,15 @@ import {
 import { NodeStandby } from "../../../packages/cluster/src/standby/node-standby.ts";
 import { diskOf, failure, fakeCluster, fakeNode, fakeReplica, membershipOf, NO_BYTES } from "../fakes.ts";
 import { TestClock } from "../../test-clock.ts";
-import { DECISION, fakeArbiterCluster, fakeHost, holdingsOf, membersOf, sitesCatalog } from "./fake-sites.ts";
+import {
+  DECISION,
+  fakeArbiterCluster,
+  fakeForcedNote,
+  fakeHost,
+  holdingsOf,
+  membersOf,
+  sitesCatalog,
+} from "./fake-sites.ts";
 
 const standbyOf = (mode: string) => ({ membership: { members: membersOf([4], [1], { mode, arbiter: "" } as never) } });
 const progressOf = (state: string, lagSlots = 0, lagMs = 0) => ({
@@ -30,6 +38,7 @@ function start({ state = {}, timeline = {}, options = {}, serves = true } = {}) 
     ...node,
     ...{ cluster: "shop", hasSite: false, connectArbiter: store.connect, endpoints: () => ["node:4"] },
     catalog: () => null,
+    forcedNote: fakeForcedNote(),
     openGroup: (group: number) => opened.push(group),
     ...options,
   } as never);

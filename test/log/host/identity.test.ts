@@ -126,7 +126,7 @@ describe("identity", () => {
   it("A later format is refused as newer, not as damaged.", () => {
     for (const path of ["identity", "identity.copy"]) {
       assert.ok(write(IDENTITY));
-      disk.overwrite(path, 0, fileOf("quorate identity 3", FIELDS));
+      disk.overwrite(path, 0, fileOf("quorate identity 4", FIELDS));
       assert.equal(codeOf(read()), "LOG_NEWER", path);
     }
   });

@@ -104,6 +104,7 @@ test("an announcement tells of full memory, and whether its timeline is open", (
     { nodeJs: "24.1.0" },
     { rareHeartbeats: true },
     { lendsBytes: true },
+    { invitation: { nodes: [1, 3], kept: [{ number: 2, id: 7 }] } },
     { calmHeartbeatMs: 100 },
     ...timelines,
   ])

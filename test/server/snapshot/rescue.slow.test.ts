@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { table, typed } from "@quorate/app";
-import { MemoryDisk, openSalvage } from "@quorate/log";
+import { MemoryDisk, openSalvage, promiseOf } from "@quorate/log";
 import { fromReducer, keyed } from "@quorate/machine";
-import { planSalvage, promiseOf, restoreFolders } from "@quorate/server/portable";
+import { planSalvage, restoreFolders } from "@quorate/server/portable";
 import { openBackup, writeBackup } from "../../../sim/src/clients/backup-file.ts";
 import { startCluster, VirtualCluster } from "../../cluster/virtual-cluster.ts";
 

@@ -17,6 +17,7 @@ export type WarningKind =
   | "date-stopped"
   | "marks-not-stored"
   | "failover-impossible"
+  | "rejoin"
   | "failover-begun";
 
 /** Writes a sentence to the node's log. */

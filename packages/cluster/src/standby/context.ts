@@ -3,11 +3,13 @@ import type { CatalogState, StandbyCommand } from "@quorate/catalog";
 import type { Host, Replica } from "@quorate/log";
 import type { NodeContext } from "../runtime/node-context.ts";
 import type { Arbiter } from "./arbiter.ts";
+import type { ForcedNote } from "./forced-note.ts";
 
 /** What the parts in this folder need from their node, once it serves. */
 export interface StandbyContext extends NodeContext {
   readonly host: Host;
   readonly main: Replica;
+  readonly forcedNote: ForcedNote;
   /** Returns the pause after a round of a duty, which is idle while nothing concerns a standby. */
   pauseMs(): number;
   /** Reads this node's copy of the catalog, which needs no leader. */

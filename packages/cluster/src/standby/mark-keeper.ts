@@ -52,6 +52,7 @@ export class MarkKeeper {
     const led = this.#findLed();
     const isWaiting = ({ progress }: LedGroup): boolean => progress.state === "waiting";
     if (this.permit === null && led.some(isWaiting)) this.duty.spawn("permit", () => this.#borrowPermit());
+    if (this.permit?.isForced === true) this.duty.spawn("note", () => this.#noteForcedPermit());
     const isNeeded = led.some((each) => isWaiting(each) || each.progress.state === "fallen-back");
     const isSilent = !this.#isStandbyBack();
     if (this.permit !== null && !isNeeded && !isSilent) this.permit = null;
@@ -64,13 +65,20 @@ export class MarkKeeper {
 
   #serve(led: readonly LedGroup[]): void {
     const wanted = led.filter((each) => this.#mayStore(each));
+    const isForced = this.permit?.isForced === true && this.#context.forcedNote.isStored;
     for (const { replica, terms, progress, mark } of wanted)
-      if (progress.state === "waiting" && (terms.arbiter === "" || this.permit?.isForced === true))
-        replica.fallBack(mark!);
+      if (progress.state === "waiting" && (terms.arbiter === "" || isForced)) replica.fallBack(mark!);
     const marked = wanted.filter(({ terms }) => terms.arbiter !== "");
     const isDue = this.#context.clock.nowMs() >= this.#verifyMs || this.duty.problem !== "";
     const hasNews = marked.some((each) => !this.#isStored(each) || each.progress.state === "waiting");
     if (marked.length > 0 && (isDue || hasNews)) this.duty.spawn("store", () => this.#storeAll(marked));
+  }
+
+  async #noteForcedPermit(): Promise<void> {
+    const { forcedNote } = this.#context;
+    const wasStored = forcedNote.isStored;
+    await forcedNote.store();
+    if (!wasStored) this.duty.wake();
   }
 
   /** In mode `protection`, a silent standby stays in sync, and can take over, until an operator decides otherwise. */

@@ -31,6 +31,7 @@ import { membersField, membershipField } from "@quorate/placement";
  * - `detach`: makes the node take part in a failover (`decisionCodec`, `detachedCodec`).
  * - `failover`: lets the node decide on a failover to its site (`failoverCodecs`).
  * - `fallBack`: allows the node to continue without the standby (`forceCodec`).
+ * - `rejoin`: lets the leader of the main group add the new disk of an awaited node (`rejoinCodec`).
  * - `tryArbiter`: fails unless the node can use the arbiter with these addresses (`addressesCodec`). The
  *   answer is the id of its record (`arbiterIdCodec`).
  */
@@ -39,6 +40,7 @@ export const STANDBY_TOPICS = {
   detach: "failover-detach",
   failover: "failover",
   fallBack: "fall-back",
+  rejoin: "rejoin",
   tryArbiter: "try-arbiter",
 } as const;
 
@@ -177,6 +179,11 @@ export interface FailoverResult {
   readonly losses: readonly GroupLoss[];
 }
 
+export interface RejoinRequest extends NodeDisk {
+  /** The number of the newest timeline whose data the node has set aside. */
+  readonly setAside: number;
+}
+
 const GROUPS_MAX = 100_000;
 const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
 const text = checkText(ARBITER_LENGTH_MAX);
@@ -307,6 +314,10 @@ export const failoverCodecs: { readonly request: Codec<FailoverRequest>; readonl
     }),
   ),
 };
+
+export const rejoinCodec: Codec<RejoinRequest> = messageCodec(
+  objectField<RejoinRequest>({ ...diskFields, setAside: natural }),
+);
 
 export const forceCodec: Codec<{ readonly isForced: boolean }> = messageCodec(objectField({ isForced: checkBoolean }));
 

@@ -35,6 +35,7 @@ import {
   type TimelineId,
   timelineOf,
 } from "./messages.ts";
+import { findOldMembers } from "./prove-failover.ts";
 
 const DUTY = "failover";
 const BACKOFF = { firstMs: 20, mostMs: 500 };
@@ -193,7 +194,14 @@ export class NodeFailover {
       lacksStandby,
       ...(emptyAt === undefined ? {} : { emptyAt }),
     }));
-    const takeover = { start, groups, participants: decision.participants };
+    // The replicas still pause, so these are the versions of the base. The new voters may raise them at once.
+    const oldMembers = findOldMembers(verdicts, this.#context.main.state().versions);
+    const takeover = {
+      start,
+      groups,
+      participants: decision.participants,
+      ...(oldMembers === null ? {} : { oldMembers }),
+    };
     await this.#change((timeline) => (isCurrent(timeline) ? { ...timeline, isOpen: true, takeover } : null));
     this.#verdicts = { timeline: timelineOf(decision), verdicts };
     return "";

@@ -15,6 +15,7 @@ import { refusal, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
 import { FailoverRetry } from "./failover-retry.ts";
 import { FailoverWatch } from "./failover-watch.ts";
+import type { ForcedNote } from "./forced-note.ts";
 import { MarkKeeper } from "./mark-keeper.ts";
 import {
   addressesCodec,
@@ -28,6 +29,7 @@ import {
 } from "./messages.ts";
 import { NodeFailover } from "./node-failover.ts";
 import { findOwnRisks } from "./own-risks.ts";
+import { proveFailover } from "./prove-failover.ts";
 
 const TICK_MS = 500;
 /** The connection to an arbiter is closed after this long without use. */
@@ -39,6 +41,7 @@ export interface NodeStandbyOptions extends NodeContext {
   readonly cluster: string;
   /** A node without a site runs no timer here, unless it finds a standby. */
   readonly hasSite: boolean;
+  readonly forcedNote: ForcedNote;
   readonly connectArbiter: ConnectArbiter | undefined;
   /** This node's copy of the catalog; null until it is read. */
   catalog(): CatalogState | null;
@@ -238,10 +241,11 @@ export class NodeStandby implements NodePart {
         participants,
         timeline: { number, id, isLossy: takeover.start.isLossy },
       } as const;
+      const proof = proveFailover(takeover, detached.decision, catalog);
       await this.#withClient(async (quorate, limit) => {
         // Its holder is gone, and the session would last for half a minute.
         await quorate.lock.forceRelease(CONTROLLER_LOCK, { now: true, reason: "failover", ...limit });
-        await quorate.machine(catalogMachine).call(command, limit);
+        await quorate.machine(catalogMachine).call(proof === null ? command : { ...command, proof }, limit);
       });
     }
   }

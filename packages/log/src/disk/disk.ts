@@ -39,7 +39,10 @@ export interface Disk {
   claim(done: Done<() => void>, lost?: (error: QuorateError) => void): void;
   /** Lists the names in a folder, sorted. The list is empty if the folder does not exist. */
   list(folder: string, done: Done<readonly string[]>): void;
-  /** Removes a file durably. It is not an error if the file does not exist. */
+  /**
+   * Removes a file durably. It is not an error if the file does not exist. A path that ends with `/` names a folder, which
+   * is removed only if it is empty.
+   */
   remove(path: string, done: Done): void;
   /**
    * Creates a file of `bytes` bytes, and makes it and its directory entry durable. The file is not
@@ -56,7 +59,7 @@ export interface Disk {
   open(path: string, done: Done<DiskFile>): void;
   /**
    * Renames a file durably, and replaces a file that exists at `to`. The caller must have synced
-   * the content before.
+   * the content before. Like `create`, it creates missing folders.
    */
   rename(from: string, to: string, done: Done): void;
   /**

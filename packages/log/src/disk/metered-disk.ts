@@ -31,6 +31,11 @@ export class MeteredDisk implements Disk {
     this.readNow = disk.readNow?.bind(disk);
   }
 
+  /** The size of the metered files. It may lack those of an earlier process until `measureCapacity` has run. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** One measurement runs at a time. `done` may run at once, and gets Infinity if the free space is unknown. */
   measureCapacity(done: (capacity: Capacity) => void): void {
     this.#bytesMin = this.#bytes - this.#shrinkingBytes;
@@ -72,8 +77,7 @@ export class MeteredDisk implements Disk {
   }
 
   create(path: string, bytes: number, fill: Parameters<Disk["create"]>[2], done: Done<DiskFile>): void {
-    if (!this.#folders.some((folder) => path.startsWith(`${folder}/`)))
-      return this.#disk.create(path, bytes, fill, done);
+    if (!this.#isMetered(path)) return this.#disk.create(path, bytes, fill, done);
     const size: MeteredSize = { bytes: 0, isGone: false };
     const end = this.#resize(size, bytes);
     this.#disk.create(path, bytes, fill, (error, file) => {
@@ -112,9 +116,14 @@ export class MeteredDisk implements Disk {
         if (this.#files.get(from) === size) this.#files.delete(from);
         this.#forget(to);
         this.#files.set(to, size);
+        if (!this.#isMetered(to)) this.#forget(to);
       }
       done(error, undefined);
     });
+  }
+
+  #isMetered(path: string): boolean {
+    return this.#folders.some((folder) => path.startsWith(`${folder}/`));
   }
 
   #meter(file: DiskFile, size: MeteredSize): DiskFile {

@@ -14,6 +14,7 @@ import type { HostOptions } from "./host-options.ts";
 import { type Identity, readIdentity, writeIdentity } from "./identity.ts";
 import { random48Bits } from "./keyed-random.ts";
 import { readRoster, Roster, type StoredRoster } from "./roster.ts";
+import { setAside } from "./set-aside.ts";
 
 /** The contents of an open data folder. */
 export interface OpenedFolder {
@@ -147,8 +148,13 @@ export class DataFolder {
     readIdentity(disk, cluster, id, (error, { identity, faults }) => {
       this.#continueOpening(error, onOpened, () => {
         this.#identityFaults = faults;
-        if (identity !== null) return this.#openSnapshots(identity, onOpened);
         const incarnation = random48Bits(seed, "incarnation");
+        if (identity?.state === "superseded" && identity.rejoins !== undefined) {
+          return setAside(disk, identity, incarnation, (moveError, renewed) => {
+            this.#continueOpening(moveError, onOpened, () => this.#openSnapshots(renewed, onOpened));
+          });
+        }
+        if (identity !== null) return this.#openSnapshots(identity, onOpened);
         const fresh: Identity = { cluster, node: id, incarnation, state: "new", members: [] };
         writeIdentity(disk, fresh, (writeError) => {
           this.#continueOpening(writeError, onOpened, () => this.#openSnapshots(fresh, onOpened));

@@ -120,8 +120,11 @@ export class FormingState {
         };
       case "superseded":
         return { nextIdentity: null, error: superseded(this.#identity.node, 0, 0) };
-      case "new":
+      case "new": {
+        const { rejoins, ...identity } = this.#identity;
+        if (rejoins !== undefined) return { nextIdentity: { ...identity, state: "joined" }, error: null };
         return this.#config.join ? this.#stepWhileJoining() : this.#stepWhileNew();
+      }
     }
   }
 

@@ -39,6 +39,8 @@ export interface HostStatus {
    * same initial members yet.
    */
   readonly missing: readonly number[];
+  /** Set while the node waits because of `HostOptions.autoRejoin`. */
+  readonly awaitsInvitation?: true;
   readonly error: QuorateError | null;
   /** Number of the last durable write unit (the records that were written and synced together). */
   readonly walUnit: number;

@@ -33,6 +33,11 @@ export interface HostOptions {
    * gets a new incarnation, and no vote.
    */
   readonly join: boolean;
+  /**
+   * Whether a node with a superseded folder waits for an invitation (standby rule 66). It still fails with `SUPERSEDED`,
+   * but after an invitation, the next host in that folder sets the data aside and joins. The default is false.
+   */
+  readonly autoRejoin?: boolean;
   readonly disk: Disk;
   readonly transport: Transport;
   readonly clock: Clock;

@@ -2,6 +2,7 @@
  * Runs all replicas of one node. They share its data folder, WAL, transport and timer.
  *
  * 1. `starting`: the host claims the data folder and reads the WAL. It then creates its parts and opens the transport.
+ *    With a superseded folder and `autoRejoin`, it creates no parts, and fails once it is invited or refused.
  * 2. `running`: the host sleeps until it has input, or until a part or a group is due. Each turn:
  *    - reads the clock, and visits the parts that are due, such as the forming of the cluster and the upkeep;
  *    - announces changes of this node to its peers, and opens the requested groups;
@@ -26,7 +27,7 @@ import { MeteredDisk } from "../disk/metered-disk.ts";
 import { SNAPSHOT_FOLDER } from "../format/snapshot-format.ts";
 import { WAL_FOLDER } from "../wal/format.ts";
 import { RetryingDisk } from "../disk/retrying-disk.ts";
-import { assertionFailed, closed, oldCopy } from "../errors.ts";
+import { assertionFailed, closed, mayRejoin, oldCopy } from "../errors.ts";
 import { CallbackQueue } from "../replica/context/callback-queue.ts";
 import { Counters } from "../replica/context/counters.ts";
 import type { IdleTime } from "../replica/context/log-clock.ts";
@@ -40,7 +41,8 @@ import { calmHeartbeatMsOf } from "./heard-process.ts";
 import { stopsOnlyGroup, withGroup } from "./failure-scope.ts";
 import { checkOptions, type HostOptions, type ReplicaOptions } from "./host-options.ts";
 import type { Host, HostStatus, StoredGroup } from "./host-interface.ts";
-import { writeIdentityInOrder } from "./identity.ts";
+import { afterIdentityWrites, clusterIdOf, writeIdentityInOrder } from "./identity.ts";
+import { InvitationWait } from "./invitation.ts";
 import { random48Bits } from "./keyed-random.ts";
 import { PendingGroups } from "./pending-groups.ts";
 import { ReadScheduler } from "./read-scheduler.ts";
@@ -94,6 +96,7 @@ class RunningHost implements Host {
   readonly #folder: DataFolder;
   /** `null` until the data folder is open. */
   #parts: HostParts | null = null;
+  #invitationWait: InvitationWait | null = null;
   #state: "starting" | "running" | "failed" | "closed" = "starting";
   #error: QuorateError | null = null;
   /** Whether the last announcement is outdated. */
@@ -129,6 +132,8 @@ class RunningHost implements Host {
     this.#folder.open((error, folder) => {
       this.#disk.waitsForSpace = false;
       if (error !== null) this.#fail(error);
+      else if (folder.identity.state === "superseded" && this.#options.autoRejoin === true)
+        this.#awaitInvitation(folder);
       else this.#startRunning(folder);
     });
   }
@@ -151,10 +156,11 @@ class RunningHost implements Host {
     return {
       cluster: this.#options.cluster,
       node: this.#options.id,
-      incarnation: formation?.identity.incarnation ?? 0,
+      incarnation: (formation ?? this.#invitationWait)?.identity.incarnation ?? 0,
       life: this.#life,
       state: this.#state === "running" ? runningState : this.#state,
       missing: formation?.findMissingNodes() ?? [],
+      ...(this.#invitationWait === null || this.#isEnded() ? {} : { awaitsInvitation: true }),
       error: this.#error,
       walUnit: wal?.unit ?? 0,
       walBytes: wal?.bytes ?? 0,
@@ -227,7 +233,10 @@ class RunningHost implements Host {
     this.#state = "closed";
     this.#endAll(null);
     if (hasFailed) {
-      this.#folder.closeAfterFailure((error) => this.#callbacks.add(done, error, undefined));
+      // The next host may start in this folder at once, and must find the mark of one that has retired.
+      afterIdentityWrites(this.#disk, () =>
+        this.#folder.closeAfterFailure((error) => this.#callbacks.add(done, error, undefined)),
+      );
     } else {
       const closeFolder = (): void => this.#folder.close((error) => this.#callbacks.add(done, error, undefined));
       const parts = this.#parts;
@@ -238,6 +247,27 @@ class RunningHost implements Host {
       }
     }
     this.#schedule.wake();
+  }
+
+  #awaitInvitation({ identity, unitAtStart }: OpenedFolder): void {
+    const { disk, transport, limits, walLimits } = this.#options;
+    const wait = (this.#invitationWait = new InvitationWait({
+      disk,
+      identity,
+      meter: this.#meter,
+      isEnded: () => this.#isEnded(),
+      end: (error) => this.#fail(error),
+    }));
+    // It names no timeline, so that no peer adopts it, or stops because of it.
+    const announcement = createAnnouncement(this.#pendingGroups.machines, limits, walLimits, false, false);
+    const sender = { ...this.#sender(), incarnation: identity.incarnation, unitAtStart };
+    transport.announce(sender, { ...announcement, clusterId: clusterIdOf(identity) });
+    transport.open(
+      (_from, _group, message) => {
+        if (message.kind === "announcement") wait.hear(message);
+      },
+      () => undefined,
+    );
   }
 
   #startRunning(folder: OpenedFolder): void {
@@ -281,7 +311,10 @@ class RunningHost implements Host {
       },
       onSettled: () => (this.#mustAnnounce = true),
       noteSpace: this.#noteSpace,
-      retire: (error) => this.#retire("superseded", () => error),
+      retire: (error) =>
+        this.#retire("superseded", (writeProblem) =>
+          this.#options.autoRejoin === true && writeProblem === "" ? mayRejoin(this.#options.id, error) : error,
+        ),
       stopError: () => (this.#isEnded() ? this.#endError() : null),
       fail: (error) => this.#fail(error),
     });
@@ -410,12 +443,14 @@ class RunningHost implements Host {
     this.#mustAnnounce = false;
     const { limits, walLimits, transport, nodeJs, protocol } = this.#options;
     const { number, id, isOpen } = this.#parts!.fence.current;
+    const { invitation } = this.#parts!.fence;
     const hasChanged = this.#directory.setOwnAnnouncement({
       ...createAnnouncement(this.#pendingGroups.machines, limits, walLimits, this.#isDiskFull(), this.#isMemoryFull),
       calmHeartbeatMs: calmHeartbeatMsOf(protocol),
       ...this.#parts!.space.flags,
       ...(nodeJs === undefined ? {} : { nodeJs }),
       ...(number === 0 ? {} : { timeline: { number, id, isOpen } }),
+      ...(invitation === undefined ? {} : { invitation }),
       ...(this.#parts!.formation.isSettled ? { clusterId: this.#parts!.fence.clusterId } : {}),
     });
     if (!hasChanged) return;

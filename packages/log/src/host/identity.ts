@@ -3,7 +3,7 @@ import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { readWholeFile, replaceFile } from "../disk/whole-file.ts";
 import { logCorrupt, logNewer, wiped, wrongCluster } from "../errors.ts";
-import type { FormedMember } from "../transport/transport.ts";
+import type { FormedMember, TimelineName } from "../transport/transport.ts";
 import type { WalFault } from "../wal/recovered.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -23,7 +23,7 @@ import type { Timeline } from "./timeline.ts";
  *   writes than the folder contained. Promises and votes may be missing, so the node never votes
  *   again with this folder (rule 14).
  * - `superseded`: a failover has left this node behind. Its log may differ from that of the new
- *   timeline, so the node never starts again with this folder (standby rule 11).
+ *   timeline, so the node never serves again with this data (standby rule 11).
  */
 export interface Identity {
   readonly cluster: string;
@@ -34,15 +34,28 @@ export interface Identity {
   readonly members: readonly FormedMember[];
   /** Absent before the first failover. */
   readonly timeline?: Timeline;
+  /**
+   * The timeline that has invited the node (standby rule 66). While `superseded`, the node has yet to set its data aside.
+   * While `new`, it has done so, and has kept `members`.
+   */
+  readonly rejoins?: TimelineName;
+}
+
+/** See `Timelines.clusterId`. */
+export function clusterIdOf({ members }: Identity): number {
+  return crc32c(new TextEncoder().encode(members.map(({ node, incarnation }) => `${node} ${incarnation}`).join()));
 }
 
 /** The path of the identity inside the data folder. */
 export const IDENTITY_FILE = "identity";
 /** A second copy, so that the node keeps its identity if one of the files is damaged. */
 const COPY_FILE = "identity.copy";
+export const IDENTITY_FILES: readonly string[] = [IDENTITY_FILE, COPY_FILE];
 const FORMAT_VERSION = 1;
 /** The format of a folder that knows of a failover. Releases without timelines must refuse it. */
 const FORMAT_WITH_TIMELINE = 2;
+/** The format with `rejoins` or `oldMembers`. Older releases would not know that the data may be in two places. */
+const FORMAT_WITH_REJOIN = 3;
 const FIRST_LINE_START = "quorate identity ";
 /** Longer files are rejected. An identity with the timeline of thousands of groups is shorter. */
 const IDENTITY_BYTES_MAX = 16 * 1024 * 1024;
@@ -53,7 +66,7 @@ const STATES: readonly Identity["state"][] = ["new", "agreed", "formed", "joined
  * CRC-32C of the first two lines in hexadecimal.
  */
 export function encodeIdentity(identity: Identity): Uint8Array {
-  const { cluster, node, incarnation, state, members, timeline } = identity;
+  const { cluster, node, incarnation, state, members, timeline, rejoins } = identity;
   const fields = JSON.stringify({
     cluster,
     node,
@@ -61,8 +74,11 @@ export function encodeIdentity(identity: Identity): Uint8Array {
     state,
     members: members.map((m) => [m.node, m.incarnation]),
     timeline,
+    rejoins,
   });
-  const version = timeline === undefined && state !== "superseded" ? FORMAT_VERSION : FORMAT_WITH_TIMELINE;
+  const usualVersion = timeline === undefined && state !== "superseded" ? FORMAT_VERSION : FORMAT_WITH_TIMELINE;
+  const version =
+    rejoins === undefined && timeline?.takeover?.oldMembers === undefined ? usualVersion : FORMAT_WITH_REJOIN;
   const body = `${FIRST_LINE_START}${version}\n${fields}\n`;
   const encoder = new TextEncoder();
   const checksum = crc32c(encoder.encode(body)).toString(16).padStart(8, "0");
@@ -97,8 +113,8 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
     throw logCorrupt(IDENTITY_FILE, body.length, "the checksum does not match");
   }
   const version = Number(firstLine.slice(FIRST_LINE_START.length));
-  if (version !== FORMAT_VERSION && version !== FORMAT_WITH_TIMELINE)
-    throw logNewer(IDENTITY_FILE, version, FORMAT_WITH_TIMELINE);
+  if (![FORMAT_VERSION, FORMAT_WITH_TIMELINE, FORMAT_WITH_REJOIN].includes(version))
+    throw logNewer(IDENTITY_FILE, version, FORMAT_WITH_REJOIN);
   return checkIdentity(JSON.parse(fields));
 }
 
@@ -118,7 +134,7 @@ export function incarnationOf(bytes: Uint8Array): number | null {
 function checkIdentity(value: unknown): Identity {
   const createError = (why: string): QuorateError => logCorrupt(IDENTITY_FILE, FIRST_LINE_START.length + 2, why);
   if (typeof value !== "object" || value === null) throw createError("the fields are not an object");
-  const { cluster, node, incarnation, state, members, timeline } = value as Record<string, unknown>;
+  const { cluster, node, incarnation, state, members, timeline, rejoins } = value as Record<string, unknown>;
   if (typeof cluster !== "string" || typeof node !== "number" || typeof incarnation !== "number") {
     throw createError("cluster, node or incarnation is missing");
   }
@@ -130,11 +146,18 @@ function checkIdentity(value: unknown): Identity {
     }
     return { node: member[0], incarnation: member[1] };
   });
-  const identity = { cluster, node, incarnation, state, members: checked };
-  if (timeline === undefined) return identity;
-  if (!Number.isSafeInteger((timeline as Partial<Timeline> | null)?.number))
-    throw createError("the timeline is invalid");
-  return { ...identity, timeline: timeline as Timeline };
+  for (const each of [timeline, rejoins])
+    if (each !== undefined && !Number.isSafeInteger((each as Partial<TimelineName> | null)?.number))
+      throw createError("the timeline is invalid");
+  return {
+    cluster,
+    node,
+    incarnation,
+    state,
+    members: checked,
+    ...(timeline === undefined ? {} : { timeline: timeline as Timeline }),
+    ...(rejoins === undefined ? {} : { rejoins: rejoins as TimelineName }),
+  };
 }
 
 function isState(value: unknown): value is Identity["state"] {
@@ -205,9 +228,14 @@ export function hasIdentityFile(names: readonly string[]): boolean {
  * Errors: `LOG_CORRUPT`, `LOG_NEWER`, `OVERLOADED`; `LOG_FAILED` if there is no identity.
  */
 export function loadIdentity(disk: Disk, done: Done<LoadedIdentity>): void {
-  readIdentityFile(disk, IDENTITY_FILE, (firstError, first) => {
+  loadIdentityIn(disk, "", done);
+}
+
+/** @param folder - empty, or a path that ends with a slash. */
+export function loadIdentityIn(disk: Disk, folder: string, done: Done<LoadedIdentity>): void {
+  readIdentityFile(disk, folder + IDENTITY_FILE, (firstError, first) => {
     if (isNoDamage(firstError)) return done(firstError, undefined as never);
-    readIdentityFile(disk, COPY_FILE, (copyError, copy) => {
+    readIdentityFile(disk, folder + COPY_FILE, (copyError, copy) => {
       const error = isNoDamage(copyError) ? copyError : firstError !== null && copyError !== null ? firstError : null;
       if (error !== null) return done(error, undefined as never);
       const faults: WalFault[] = [];
@@ -259,9 +287,9 @@ function readIdentityFile(disk: Disk, path: string, done: Done<Identity>): void 
  * Replaces the identity in both files, one after the other, and makes it durable. Each file is
  * replaced atomically.
  */
-export function writeIdentity(disk: Disk, identity: Identity, done: Done): void {
+export function writeIdentity(disk: Disk, identity: Identity, done: Done, folder: string = ""): void {
   const bytes = encodeIdentity(identity);
-  runInOrder([IDENTITY_FILE, COPY_FILE], (path, next) => replaceFile(disk, path, bytes, next), done);
+  runInOrder(IDENTITY_FILES, (path, next) => replaceFile(disk, folder + path, bytes, next), done);
 }
 
 /** For the disk of each running host: the write in progress, and those that wait for it. */
@@ -282,4 +310,15 @@ export function writeIdentityInOrder(disk: Disk, identity: Identity, done: Done)
     }),
   );
   if (queue.length === 1) queue[0]!();
+}
+
+/** Calls `next` once the earlier calls of `writeIdentityInOrder` have ended; at once if there are none. */
+export function afterIdentityWrites(disk: Disk, next: () => void): void {
+  const queue = queuedWrites.get(disk) ?? [];
+  if (queue.length === 0) return next();
+  queue.push(() => {
+    queue.shift();
+    queue[0]?.();
+    next();
+  });
 }

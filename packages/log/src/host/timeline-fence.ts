@@ -1,4 +1,4 @@
-import { crc32c, type QuorateError } from "@quorate/base";
+import type { QuorateError } from "@quorate/base";
 import type { Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { closed, superseded } from "../errors.ts";
@@ -6,7 +6,7 @@ import type { Announcement, PeerMessage, TimelineName } from "../transport/trans
 import type { ClusterFormation } from "./cluster-formation.ts";
 import type { Groups } from "./groups.ts";
 import type { HostOptions } from "./host-options.ts";
-import { writeIdentityInOrder } from "./identity.ts";
+import { clusterIdOf, writeIdentityInOrder } from "./identity.ts";
 import type { SnapshotTransfers } from "./snapshot-transfers.ts";
 import {
   findEmptyStart,
@@ -40,6 +40,7 @@ export class TimelineFence implements Timelines {
   isIdle = false;
   /** Due while the timelines of the peers must be compared with that of this node. */
   dueMs: number = Infinity;
+  invitation: Announcement["invitation"];
   readonly #context: FenceContext;
   readonly #peers = new Map<number, { readonly life: number; readonly timeline: TimelineName }>();
   /** Whether no group has ever had data in this folder, so that it fits any timeline. */
@@ -57,8 +58,12 @@ export class TimelineFence implements Timelines {
   }
 
   get clusterId(): number {
-    const { members } = this.#context.formation.identity;
-    return crc32c(new TextEncoder().encode(members.map(({ node, incarnation }) => `${node} ${incarnation}`).join()));
+    return clusterIdOf(this.#context.formation.identity);
+  }
+
+  invite(invitation: Announcement["invitation"]): void {
+    this.invitation = invitation;
+    if (this.#context.stopError() === null) this.#context.announce();
   }
 
   /** A peer announces its timeline before it sends anything else in it. */
@@ -112,6 +117,7 @@ export class TimelineFence implements Timelines {
       const { current } = this;
       options.clock.reached?.(timeline.isOpen ? "timeline-opened" : "timeline-entered");
       formation.adopt(identity);
+      this.invitation = undefined;
       this.#update();
       announce();
       if (!isSameTimeline(current, timeline) || current.isOpen !== timeline.isOpen)

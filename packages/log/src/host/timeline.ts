@@ -1,13 +1,18 @@
 import { encodeTimelineBatch, type TimelineStart } from "@quorate/machine";
 import type { Engine, KnownMembers, LogEnd, Members } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
-import type { FormedMember, TimelineName } from "../transport/transport.ts";
+import type { Announcement, FormedMember, TimelineName } from "../transport/transport.ts";
 
 /** The timeline of a data folder, as its identity stores it (docs/internals/protocol-standby.md). */
 export interface Timeline extends TimelineName {
   /** How the groups begin in this timeline; null while it is not open, and on nodes that joined later. */
   readonly takeover: {
     readonly start: TimelineStart;
+    /**
+     * The last members of the main group, who may rejoin (standby rule 66). Missing if they may have run a release that
+     * does not remember forced fall-backs.
+     */
+    readonly oldMembers?: { readonly timeline: number; readonly nodes: readonly number[] };
     /** The voters of each group that began before this timeline, but that no participant knew. */
     readonly participants: readonly FormedMember[];
     /** See `Takeover`. */
@@ -53,6 +58,8 @@ export interface Timelines {
   enter(timeline: Timeline, done: Done): void;
   /** Stops the node for good, because `peer` has opened the timeline `number` without it, or else the arbiter has recorded that. */
   yieldTo(number: number, peer?: number): void;
+  /** Announces this for as long as the node stays in its present timeline. */
+  invite?(invitation: Announcement["invitation"]): void;
   /** Returns what each replica has; or why this node cannot take part in a failover now, for people. */
   describeReplicas(): readonly ReplicaHoldings[] | string;
   /** Returns the groups that this node has left, each with the last slot that it knew to be chosen. */

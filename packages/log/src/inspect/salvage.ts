@@ -6,6 +6,7 @@ import { runInOrder } from "../disk/in-turn.ts";
 import { asReadOnly } from "../disk/read-only.ts";
 import { unreadableImage } from "../errors.ts";
 import { type Identity, loadIdentity } from "../host/identity.ts";
+import { ASIDE_FOLDER } from "../host/set-aside.ts";
 import { readRulings } from "../replica/context/ruling-file.ts";
 import { Applier } from "../replica/apply/applier.ts";
 import { ImageReader } from "../store/image-reader.ts";
@@ -72,6 +73,10 @@ export function openSalvage(disk: Disk, done: Done<SalvagedFolder>): void {
   loadIdentity(readOnlyDisk, (identityError, loaded) => {
     if (identityError !== null) return fail(identityError);
     const { identity } = loaded;
+    if (identity.state === "superseded" && identity.rejoins !== undefined) {
+      const message = `node ${identity.node} was interrupted while it set its data aside. Start it once, and then use the copy in its folder ${ASIDE_FOLDER}`;
+      return fail(new QuorateError("SUPERSEDED", "not-applied", message));
+    }
     const { cluster } = identity;
     openSnapshots({ disk: readOnlyDisk, cluster, limits: SNAPSHOT_DEFAULTS }, (snapshotsError, snapshots) => {
       if (snapshotsError !== null) return fail(snapshotsError);

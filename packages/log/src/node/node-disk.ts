@@ -85,7 +85,10 @@ class NodeDisk implements Disk {
 
   remove(path: string, done: Done): void {
     const change = (changed: (error: FsErrorOrNull) => void): void => {
-      fs.unlink(this.#path(path), (error) => changed(error?.code === "ENOENT" ? null : error));
+      const remove = path.endsWith("/") ? fs.rmdir : fs.unlink;
+      remove(this.#path(path), (error) =>
+        changed(error?.code === "ENOENT" || error?.code === "ENOTEMPTY" ? null : error),
+      );
     };
     this.#changeFolders([path], change, (error) => {
       done(error === null || error.code === "ENOENT" ? null : toDiskError("remove", path, 0, error), undefined);
@@ -160,9 +163,12 @@ class NodeDisk implements Disk {
   rename(from: string, to: string, done: Done): void {
     const change = (changed: (error: FsErrorOrNull) => void): void =>
       fs.rename(this.#path(from), this.#path(to), changed);
-    this.#changeFolders([from, to], change, (error) => {
+    const end = (error: FsErrorOrNull): void =>
       done(error === null ? null : toDiskError("rename", from, 0, error), undefined);
-    });
+    // The new entry becomes durable before the removal of the old one.
+    const move = (): void => this.#changeFolders([to, from], change, end);
+    if (dirname(from) === dirname(to)) move();
+    else this.#makeFolder(dirname(this.#path(to)), (error) => (error === null ? move() : end(error)));
   }
 
   #path(path: string): string {

@@ -147,6 +147,12 @@ export interface Announcement {
   readonly memoryFull?: true;
   /** Absent before the first failover. */
   readonly timeline?: TimelineName;
+  /** Which superseded nodes may rejoin `timeline` (standby rule 66). Absent until the catalog has recorded the failover. */
+  readonly invitation?: {
+    readonly nodes: readonly number[];
+    /** The timelines that their folders may have. */
+    readonly kept: readonly { readonly number: number; readonly id: number }[];
+  };
   /** See `Timelines.clusterId`. Absent while the node belongs to no cluster, and in older releases. */
   readonly clusterId?: number;
   /** See `HostOptions.nodeJs`. */

@@ -20,6 +20,7 @@ export function encodeAnnouncement({
   logExhausted,
   memoryFull,
   timeline,
+  invitation,
   clusterId,
   nodeJs,
   rareHeartbeats,
@@ -37,6 +38,9 @@ export function encodeAnnouncement({
     ...(logExhausted === true ? [["logExhausted", true]] : []),
     ...(memoryFull === true ? [["memoryFull", true]] : []),
     ...(timeline === undefined ? [] : [["timeline", [timeline.number, timeline.id, timeline.isOpen]]]),
+    ...(invitation === undefined
+      ? []
+      : [["invitation", [invitation.nodes, invitation.kept.map(({ number, id }) => [number, id])]]]),
     ...(clusterId === undefined ? [] : [["clusterId", clusterId]]),
     ...(nodeJs === undefined ? [] : [["nodeJs", nodeJs]]),
     ...(rareHeartbeats === true ? [["rareHeartbeats", true]] : []),
@@ -80,11 +84,23 @@ export function decodeAnnouncement(value: unknown): Announcement {
     ...(fields.get("logExhausted") === true ? { logExhausted: true } : {}),
     ...(fields.get("memoryFull") === true ? { memoryFull: true } : {}),
     ...(fields.has("timeline") ? { timeline: readTimeline(fields.get("timeline")) } : {}),
+    ...(fields.has("invitation") ? { invitation: readInvitation(fields.get("invitation")) } : {}),
     ...(fields.has("clusterId") ? { clusterId: readNatural(fields.get("clusterId")) } : {}),
     ...(fields.has("nodeJs") ? { nodeJs: readText(fields.get("nodeJs")) } : {}),
     ...(fields.get("rareHeartbeats") === true ? { rareHeartbeats: true } : {}),
     ...(fields.get("lendsBytes") === true ? { lendsBytes: true } : {}),
     ...(fields.has("calmHeartbeatMs") ? { calmHeartbeatMs: readNatural(fields.get("calmHeartbeatMs")) } : {}),
+  };
+}
+
+function readInvitation(value: unknown): NonNullable<Announcement["invitation"]> {
+  const [nodes, kept] = expectTuple(value, 2);
+  return {
+    nodes: expectList(nodes, NODE_MAX).map((node) => expectInt(node, 1, NODE_MAX)),
+    kept: expectList(kept, FRAME_LIMITS.statusFieldsMax).map((timeline) => {
+      const [number, id] = expectTuple(timeline, 2);
+      return { number: readNatural(number), id: readNatural(id) };
+    }),
   };
 }
 

@@ -108,7 +108,7 @@ function findNextStep(
       return `Site ${lost} does not answer. Starting it again loses nothing. If it is gone, run: quorate site failover ${other}`;
   }
   if (present.some(({ site }) => site === standby)) return "";
-  return `Site ${standby} has no nodes. Move their old data folders aside, start them with --join, and run for each: quorate node add <id>`;
+  return `Site ${standby} has no nodes. Unless they return by --auto-rejoin, move their old data folders aside, start them with --join, and run for each: quorate node add <id>`;
 }
 
 const MEANINGS: Readonly<Partial<Record<StandbyGroupState, string>>> = {

@@ -112,6 +112,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "marks-not-stored": WARNING,
   "failover-impossible": WARNING,
   "failover-begun": WARNING,
+  rejoin: WARNING,
   "version-activated": {
     level: "info",
     text: ({ machine, version }) => `version ${version} of state machine ${machine} is in force`,

@@ -112,6 +112,8 @@ export type NodeEvent =
   | { readonly kind: "failover-impossible"; readonly what: string }
   /** This node takes part in a failover. */
   | { readonly kind: "failover-begun"; readonly what: string }
+  /** After a failover, this node sets its old data aside, has deleted it, or must retry a step of its return. */
+  | { readonly kind: "rejoin"; readonly what: string }
   /** A version of a state machine came into force. */
   | { readonly kind: "version-activated"; readonly machine: string; readonly version: number }
   /** An error that the node survives, as `onError` gets it. */

@@ -13,12 +13,12 @@ import {
   correctFolder,
   findLastSlot,
   type PartialFolder,
+  promiseOf,
   readPartialFolder,
   type Salvaged,
   type SalvagedFolder,
 } from "@quorate/log";
 import type { Composite } from "@quorate/machine";
-import { promiseOf } from "./saved-snapshots.ts";
 
 type Salvage = (folders: readonly SalvagedFolder[]) => Promise<Salvaged | null>;
 

@@ -4,8 +4,9 @@ import {
   type Disk,
   type FormedMember,
   type Identity,
-  restoredHead,
+  promiseOf,
   type RestoredFolder,
+  restoredHead,
   SNAPSHOT_DEFAULTS,
   type SnapshotHead,
 } from "@quorate/log";
@@ -15,7 +16,7 @@ import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { emptyHead } from "./empty-group.ts";
 import { restoredRevision } from "./restored-revision.ts";
 import { toSavedCluster } from "./saved-cluster.ts";
-import { type OnSnapshot, promiseOf, type SavedGroup } from "./saved-snapshots.ts";
+import type { OnSnapshot, SavedGroup } from "./saved-snapshots.ts";
 
 /** Options of {@link restoreFolders}. */
 export interface RestoreFoldersOptions {

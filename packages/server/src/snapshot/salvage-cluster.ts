@@ -2,11 +2,12 @@ import { catalogMachine, type CatalogState, mapOfCatalog } from "@quorate/catalo
 import { GroupMachines } from "@quorate/cluster";
 import {
   type FormedMember,
+  promiseOf,
   type Salvaged,
   type SalvagedFolder,
   salvageGroup,
-  snapshotParts,
   SNAPSHOT_DEFAULTS,
+  snapshotParts,
 } from "@quorate/log";
 import {
   ATTEMPTS_SINCE,
@@ -19,7 +20,7 @@ import {
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { createEmptyGroup } from "./empty-group.ts";
 import { Rescue, type Rescued, type RescueReports } from "./rescue.ts";
-import { promiseOf, type SnapshotWriter, type WriteSnapshot } from "./saved-snapshots.ts";
+import type { SnapshotWriter, WriteSnapshot } from "./saved-snapshots.ts";
 import type { SaveFoldersOptions } from "./snapshot-options.ts";
 
 interface SalvageOptions extends Pick<SaveFoldersOptions, "skippedSteps">, RescueReports {

@@ -1,5 +1,5 @@
 import { argument, QuorateError } from "@quorate/base";
-import { FIRST_TIMELINE, isSameTimeline, openSalvage, type SalvagedFolder } from "@quorate/log";
+import { FIRST_TIMELINE, isSameTimeline, openSalvage, promiseOf, type SalvagedFolder } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { MAIN_GROUP } from "@quorate/ranges";
 
@@ -7,7 +7,6 @@ import { SAVE_FOLDERS_ARGUMENTS } from "../arguments.ts";
 import { machinesOfNode } from "../node-machines.ts";
 import { planSalvage } from "./salvage-cluster.ts";
 import { writeSavedFile } from "./saved-file.ts";
-import { promiseOf } from "./saved-snapshots.ts";
 import { type SavedCluster, toSavedCluster } from "./saved-cluster.ts";
 import type { SaveFoldersOptions } from "./snapshot-options.ts";
 

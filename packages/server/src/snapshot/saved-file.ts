@@ -3,12 +3,11 @@ import { basename, dirname, resolve } from "node:path";
 
 import { QuorateError } from "@quorate/base";
 import { replaceFile } from "@quorate/io";
-import type { DiskFile } from "@quorate/log";
+import { type DiskFile, promiseOf } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { BOLT_HEAD_BYTES, explainEtcdSnapshot, isEtcdSnapshot } from "./etcd-snapshot.ts";
 import {
   type OnSnapshot,
-  promiseOf,
   readSnapshots,
   type SavedGroup,
   type WriteSnapshot,

@@ -1,8 +1,8 @@
 import {
   type DiskFile,
-  type Done,
   encodeSavedNote,
   type MissingGroup,
+  promiseOf,
   readSavedNotes,
   readSavedSnapshot,
   type SavedNote,
@@ -81,9 +81,4 @@ export async function readSnapshots(openedFile: DiskFile, onSnapshot?: OnSnapsho
   } finally {
     await promiseOf((done) => openedFile.close(done));
   }
-}
-
-/** Converts an operation that ends with a callback into a promise. */
-export function promiseOf<T = void>(begin: (done: Done<T>) => void): Promise<T> {
-  return new Promise((settle, reject) => begin((error, value) => (error === null ? settle(value) : reject(error))));
 }

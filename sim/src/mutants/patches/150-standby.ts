@@ -39,7 +39,7 @@ export const standbyBugs: readonly Mutant[] = [
     "145",
     "A leader falls back without asking the arbiter.",
     ["Y1", "Y12"],
-    [KEEPER, "this.permit?.isForced === true", "this.permit?.isForced !== false"],
+    [KEEPER, "|| isForced))", "|| isForced || this.permit === null))"],
   ),
   bug(
     "146a",

@@ -2,7 +2,7 @@
 import { concatenate, decodeTuple, encodeTuple } from "@quorate/base";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
-import { createHost, initialMembers, memoryNetwork, type Replica } from "@quorate/log";
+import { createHost, initialMembers, memoryNetwork, promiseOf, type Replica } from "@quorate/log";
 import {
   compose,
   type Composite,
@@ -15,7 +15,6 @@ import {
   type Shape,
 } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { promiseOf } from "@quorate/server/portable";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import { hostLimitsOf } from "../../world/node-options.ts";
 import { Process } from "../../world/process.ts";

@@ -1,9 +1,9 @@
 import { QuorateError } from "@quorate/base";
 import { FREEZE_TOPIC, freezeCodec, GroupMachines } from "@quorate/cluster";
-import { MemoryDisk, openSalvage, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
+import { MemoryDisk, openSalvage, promiseOf, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
 import type { Composite, MachineDefinition, Shape } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
-import { planSalvage, promiseOf, restoreFolders } from "@quorate/server/portable";
+import { planSalvage, restoreFolders } from "@quorate/server/portable";
 import { openBackup, refuseDamaged, saveBackup, writeBackup } from "../../clients/backup-file.ts";
 import type { Observer } from "../../facts/observer.ts";
 import type { ClusterOptions, VirtualCluster } from "../../world/virtual-cluster.ts";

@@ -1,8 +1,8 @@
 /** Jobs that inspect, damage, restore and replace disks. */
 import { findNode, groupsOn, readClusterView } from "@quorate/cluster";
-import { type FolderReport, inspectFolder, MemoryDisk, type UnitReport } from "@quorate/log";
+import { type FolderReport, inspectFolder, MemoryDisk, promiseOf, type UnitReport } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { promiseOf, restoreFolders } from "@quorate/server/portable";
+import { restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup } from "../../clients/backup-file.ts";
 import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";

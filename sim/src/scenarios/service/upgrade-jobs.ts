@@ -1,8 +1,8 @@
 /** Jobs that bring a new version of a machine into force. */
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";
+import { promiseOf } from "@quorate/log";
 import type { KeyedOutdatedAnswer } from "@quorate/machine";
-import { promiseOf } from "@quorate/server/portable";
 import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import { codeOf, insist } from "../patience.ts";

@@ -1,6 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import type { StandbySettings } from "@quorate/catalog";
 import { StandbyOperator } from "@quorate/cluster";
+import { isRejoinStep } from "@quorate/log";
 import { connectFrom } from "@quorate/sdk";
 import { readmit } from "../recovery.ts";
 import { type ClusterOptions, VirtualCluster } from "../../world/virtual-cluster.ts";
@@ -128,6 +129,8 @@ export class TwoSites {
     try {
       await node.restart();
     } catch (error) {
+      // As `createNode` does.
+      if (isRejoinStep(error)) return this.restart(node);
       if (!(error instanceof QuorateError) || error.code !== "SUPERSEDED") throw error;
       this.superseded.add(node);
     }

@@ -1,6 +1,7 @@
 import { type Command, Option } from "commander";
 
 import { describeThrown, QuorateError } from "@quorate/base";
+import { isRejoinStep } from "@quorate/log";
 import { type LinkShapes, shapeLinks } from "@quorate/net/node";
 import {
   createEventLog,
@@ -47,6 +48,7 @@ interface ServeOptions {
   readonly electionTimeout?: number;
   readonly repairAfter?: number;
   readonly join: boolean;
+  readonly autoRejoin: boolean;
   readonly tls?: string;
   readonly tokens?: string;
   readonly arbiterTls?: string;
@@ -152,6 +154,7 @@ export function addServe(program: Command): void {
     .option("--data <folder>", "data folder, for this node alone; required", parsePath)
     .option("--peers <list>", "addresses of all nodes: 1=host:port,2=host:port,…; required", parsePeers)
     .option("--join", "join the running cluster in --peers; then run quorate node add, or quorate member add", false)
+    .option("--auto-rejoin", "after a failover that has lost nothing, set the old data aside and join again", false)
     .option("--listen <address>", "host:port to listen on (default: this node's address in --peers)")
     .option("--etcd <address>", "host:port at which to serve etcd's API, such as 127.0.0.1:2379")
     .option("--etcd-url <url>", "URL of that port in etcd's list of members, if it differs")
@@ -235,6 +238,33 @@ async function serve(options: ServeOptions): Promise<void> {
     void stop(1);
   };
 
+  const start = async (): Promise<void> => {
+    try {
+      await node?.close();
+      node = null;
+      node = await createNode({
+        ...nodeOptions(options),
+        machines: await loadMachines(options.machine),
+        onFailed: (error) => (isRejoinStep(error) && !stopping ? void start() : fail(error)),
+        onError: () => undefined, // `onEvent` also gets these errors, and logs them.
+        ...reportingWaits(logEvent),
+      });
+    } catch (error) {
+      if (error instanceof QuorateError) logEvent({ kind: "failed", error });
+      else if (!isStoppedByParent) printError(error, options.json);
+      return fail(error);
+    }
+    reportReady(node, options);
+  };
+
+  obeySignals(stop, (isCutOff) => node?.cutOff(isCutOff));
+  if (options.machine.length > 0) surviveRejections(logEvent);
+  await start();
+  if (!stopping) tuneV8UnderLoad();
+}
+
+/** Handles signals, and the messages of a parent process. */
+function obeySignals(stop: (exitCode: number) => Promise<void>, cutOff: (isCutOff: boolean) => void): void {
   if (isStoppedByParent) {
     // Ignore Ctrl-C: at a terminal, the parent gets it too, and then stops its replicas.
     process.on("SIGINT", () => {});
@@ -242,31 +272,17 @@ async function serve(options: ServeOptions): Promise<void> {
     process.on("message", (message) => {
       if (typeof message === "object") shapeLinks(message as LinkShapes);
       if (message === "stop") void stop(0);
-      if (message === "cut-off" || message === "reconnect") node?.cutOff(message === "cut-off");
+      if (message === "cut-off" || message === "reconnect") cutOff(message === "cut-off");
     });
     process.on("disconnect", () => void stop(0));
   } else process.on("SIGINT", () => void stop(0));
   process.on("SIGTERM", () => void stop(0));
   // logrotate and operators send SIGHUP to mean "reload". The node watches its files anyway.
   process.on("SIGHUP", () => {});
-  if (options.machine.length > 0) surviveRejections(logEvent);
+}
 
-  try {
-    node = await createNode({
-      ...nodeOptions(options),
-      machines: await loadMachines(options.machine),
-      onFailed: fail,
-      onError: () => undefined, // `onEvent` also gets these errors, and logs them.
-      ...reportingWaits(logEvent),
-    });
-  } catch (error) {
-    if (error instanceof QuorateError) logEvent({ kind: "failed", error });
-    else if (!isStoppedByParent) printError(error, options.json);
-    fail(error);
-    return;
-  }
+function reportReady(node: QuorateNode, options: ServeOptions): void {
   notifyParent({ kind: "ready", endpoint: node.endpoint });
-  tuneV8UnderLoad();
   // Standard output may be a file on a full disk, and the node must keep running then.
   process.stdout.removeAllListeners("error").on("error", () => undefined);
   const { id, data } = options;
@@ -306,6 +322,7 @@ function nodeOptions(options: ServeOptions): NodeOptions {
     data,
     peers,
     join,
+    autoRejoin: options.autoRejoin,
     insecure,
     upgrades: manualUpgrades ? "manual" : "automatic",
     limits: limit,

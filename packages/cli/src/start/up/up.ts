@@ -5,10 +5,10 @@ import { type Command, Option } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { shellWord } from "@quorate/io";
-import { type LoadedIdentity, loadIdentity } from "@quorate/log";
+import { type LoadedIdentity, loadIdentity, promiseOf } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { connect } from "@quorate/server/connect";
-import { CONTROL_URL_VARIABLE, originOf, promiseOf } from "@quorate/server";
+import { CONTROL_URL_VARIABLE, originOf } from "@quorate/server";
 import { actorsOption, allowDeployOption, groupsOption, machineOption } from "../../shared/load-machines.ts";
 import { parsePath, splitList, wholeNumber } from "../../shared/options.ts";
 import { print, printJson, printMessage } from "../../shared/output.ts";

@@ -2,7 +2,7 @@ import { checkInt, checkList, checkText, checkTuple, type Clock, concatenate, cr
 import type { Disk } from "../../disk/disk.ts";
 import { readWholeFile, replaceFile } from "../../disk/whole-file.ts";
 
-const PATH = "applied";
+export const APPLIED_FILE = "applied";
 const FORMAT_VERSION = 1;
 const HEAD_BYTES = 8;
 const FILE_BYTES_MAX = 16 << 20;
@@ -50,13 +50,13 @@ export class AppliedFile {
   load(done: () => void): void {
     const { disk, warn } = this.options;
     const giveUp = (why: string): void => {
-      warn(`the file "${PATH}" cannot be read, so only the seals in the log check this replay: ${why}`);
+      warn(`the file "${APPLIED_FILE}" cannot be read, so only the seals in the log check this replay: ${why}`);
       done();
     };
     disk.list("", (listError, names) => {
       if (listError !== null) return giveUp(listError.message);
-      if (!names.includes(PATH)) return done();
-      readWholeFile(disk, PATH, FILE_BYTES_MAX, (error, bytes) => {
+      if (!names.includes(APPLIED_FILE)) return done();
+      readWholeFile(disk, APPLIED_FILE, FILE_BYTES_MAX, (error, bytes) => {
         if (error !== null) return giveUp(error.message);
         const body = bytes.subarray(HEAD_BYTES);
         if (!headOf(body).every((byte, at) => byte === bytes[at]))
@@ -107,9 +107,9 @@ export class AppliedFile {
     const body = recordsCodec.encode([...this.#records]);
     this.#isChanged = false;
     this.#isWriting = true;
-    replaceFile(disk, PATH, concatenate([headOf(body), body]), (error) => {
+    replaceFile(disk, APPLIED_FILE, concatenate([headOf(body), body]), (error) => {
       if (error !== null && !this.#hasFailed)
-        warn(`the file "${PATH}" cannot be written, so a replay would check fewer results: ${error.message}`);
+        warn(`the file "${APPLIED_FILE}" cannot be written, so a replay would check fewer results: ${error.message}`);
       this.#isWriting = false;
       this.#hasFailed = error !== null;
       this.#isChanged ||= this.#hasFailed;

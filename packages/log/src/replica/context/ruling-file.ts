@@ -6,7 +6,7 @@ import { logCorrupt, logNewer } from "../../errors.ts";
 import type { Ruling } from "../../transport/fault-messages.ts";
 
 /** Two copies, so that a node keeps its promises if one is damaged. The first is written first. */
-const PATHS = ["rulings", "rulings.copy"] as const;
+export const RULING_FILES = ["rulings", "rulings.copy"] as const;
 const FORMAT_VERSION = 1;
 const FILE_BYTES_MAX = 64 << 20;
 const RETRY_MS = 1_000;
@@ -75,7 +75,7 @@ export class RulingFile {
     const rulings = this.#latest;
     const bytes = encodeRulings(rulings);
     runInOrder(
-      PATHS,
+      RULING_FILES,
       (path, next) => replaceFile(this.#disk, path, bytes, next),
       (error) => {
         this.#isWriting = false;
@@ -109,14 +109,14 @@ export function readRulings(disk: Disk, done: Done<StoredRulings>): void {
         texts.set(path, body);
         next(version === FORMAT_VERSION ? null : logNewer(path, version, FORMAT_VERSION), undefined);
       });
-    const paths = PATHS.filter((path) => names.includes(path));
+    const paths = RULING_FILES.filter((path) => names.includes(path));
     runInOrder(paths, readCopy, (error) => {
       if (error !== null) return done(error, undefined as never);
-      const [first, copy] = PATHS.map((path) => texts.get(path));
+      const [first, copy] = RULING_FILES.map((path) => texts.get(path));
       const text = first ?? copy;
       // If the second copy was never written, no peer has heard of a ruling.
-      if (text === undefined && paths.includes(PATHS[1]))
-        return done(logCorrupt(PATHS[0], 0, "both copies of the file are damaged"), undefined as never);
+      if (text === undefined && paths.includes(RULING_FILES[1]))
+        return done(logCorrupt(RULING_FILES[0], 0, "both copies of the file are damaged"), undefined as never);
       const latest: Rulings = text === undefined ? none : new Map(JSON.parse(text) as [number, Ruling[]][]);
       done(null, { latest, durable: first === copy ? latest : none });
     });
