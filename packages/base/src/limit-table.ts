@@ -131,7 +131,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
   },
   ranges: {
     splitBytes: { default: 256 * MIB, unit: "bytes",
-      meaning: "A group is split once its data exceeds this size." },
+      meaning: "A group is split once its data exceeds this size, or a quarter of it if two or more nodes have hardly any data." },
     splitLateBytes: { default: 0, unit: "bytes",
       meaning: "The size at which a group is split while the cluster has only enough nodes for one group, so that a split would relieve no node. It applies only if it exceeds `splitBytes`. Unless `splitBytes` is set, the default is a quarter of the memory limit, and at most 2 GiB." },
     splitBusyPercent: { default: 70, unit: "percent",

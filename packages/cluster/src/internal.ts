@@ -50,6 +50,7 @@ export { type BackupSources, findSources } from "./transactions/backup-sources.t
 export { blameGroup, freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
 export { callEffects, callGroup, queryGroup } from "./runtime/group-calls.ts";
 export { type LossReport, readLossReport, untilRepaired } from "./ranges/repair-report.ts";
+export { readForecast } from "./admin/read-forecast.ts";
 export type { RangeCounts } from "./ranges/node-ranges.ts";
 export type { MoveRequest, MoveResult } from "./ranges/slice-move.ts";
 export { type Moved, RangeOperator } from "./admin/range-operations.ts";

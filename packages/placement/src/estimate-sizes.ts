@@ -6,7 +6,7 @@ const WITHOUT_SNAPSHOT_BYTES_MAX = 64 << 20;
 /**
  * Returns the same groups, with a size for those that report none.
  *
- * Nodes know the size of a state only from its newest snapshot, and a small group has none until one
+ * Nodes up to 0.6.0 know the size of a state only from its newest snapshot, and a small group has none until one
  * of its replicas is copied. If such groups counted as empty, each copy would seem to make its node
  * much fuller, and new nodes would get too few replicas. Keys are spread over the groups by a hash.
  * So a group without a snapshot is probably about as large as the other small groups.

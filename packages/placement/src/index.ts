@@ -49,6 +49,7 @@ export {
 } from "./view.ts";
 export {
   chooseCut,
+  chooseEvenCut,
   chooseMachines,
   chooseMiddlePosition,
   chooseShare,
@@ -56,6 +57,8 @@ export {
   weightOf,
 } from "./ranges/choose-cut.ts";
 export { countGroupsFor, countGroupsForBytes, countGroupsForNodes, countLeadingNodes } from "./ranges/group-count.ts";
+export { type Forecast, forecastFor } from "./ranges/forecast.ts";
+export { ByteShares, sharingOf } from "./ranges/share-bytes.ts";
 export { RANGE_LIMITS, type RangeLimits } from "./ranges/limits.ts";
 export { LoadHistory } from "./ranges/load-history.ts";
 export { adviseMerge, planRanges } from "./ranges/plan-ranges.ts";

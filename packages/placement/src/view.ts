@@ -33,7 +33,7 @@ export interface GroupReport {
   readonly chosenTo: number;
   /** The versions of the state machines that are in force. */
   readonly versions: readonly (readonly [machine: string, version: number])[];
-  /** Size of the newest snapshot in bytes; 0 if there is none yet, as in a group with little data. */
+  /** See `Replica.estimateBytes`. Up to 0.6.0, nodes report the size of the newest snapshot, or 0 without one. */
   readonly bytes: number;
   /** Commands that this replica applies per second, as a mean over about the last 30 s. */
   readonly commandsPerSecond: number;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createAskNode, readClusterView, readForecast } from "@quorate/cluster";
 import { fromReducer, keyed } from "@quorate/machine";
 import { adviseMerge, chooseMachines, countGroupsForNodes, RANGE_LIMITS } from "@quorate/placement";
 import { KEYSPACE_MACHINE } from "@quorate/ranges";
@@ -57,6 +58,48 @@ test("the splits for new nodes end, also if one tenant has all keys", async (t) 
   await world.sleep(3_000);
   const { groups, ranges } = (await operator.read()).catalog;
   assert.deepEqual([groups.length, ranges.ended.length, ranges.moves], [3, 2, []]);
+});
+
+test("five nodes share a keyspace that no snapshot has, as forecast, and keep its halves apart", async (t) => {
+  const rangeLimits = { ...FAST, splitBytes: 256_000, mergeAfterMs: 500 };
+  const started = await startRanges(t, { groups: undefined, rangeLimits });
+  const { cluster, world, quorate, admin, operator, rangesIn, eventually } = started;
+  const forecast = async (node) => {
+    await eventually(async () => (await operator.read()).reports.length === node);
+    const seen = await readClusterView(admin, { timeoutMs: 5_000 });
+    return (await readForecast(node, seen, createAskNode(admin.client))).kind;
+  };
+  await quorate.keyspace("orders").put("a", "");
+  await cluster.join();
+  assert.equal(await forecast(4), "spare");
+  await cluster.join();
+  assert.equal(await forecast(5), "small");
+  await Promise.all(names(100).map((key) => quorate.keyspace("orders").put(key, VALUE)));
+  assert.equal(await forecast(5), "bytes");
+  await eventually(async () => (await rangesIn(ORDERS)).filter(({ keys }) => keys > 40).length === 2);
+  await world.sleep(3_000);
+  const { groups, ranges } = (await operator.read()).catalog;
+  assert.deepEqual(
+    groups[1].firstMembers.map(({ node }) => node).filter((node) => node > 3),
+    [4, 5],
+  );
+  assert.equal(ranges.ended.length, 1);
+  assert.deepEqual(adviceOf(cluster), []);
+  const placed = (await readClusterView(admin, { timeoutMs: 5_000 })).groups.slice(1).map(({ bytes }) => bytes);
+  assert.ok(
+    placed.every((bytes) => bytes > 40_000),
+    `the placement sees ${placed.join(" and ")} bytes`,
+  );
+  await assert.rejects(operator.mergeGroups(1), { code: "BAD_OPTION", message: /nodes for 2 groups/u });
+});
+
+test("a value with most of the bytes does not move back and forth for new nodes", async (t) => {
+  const rangeLimits = { ...FAST, splitBytes: 160_000, moveRetryMs: 1_000 };
+  const { world, quorate, operator } = await startRanges(t, { nodes: 5, groups: undefined, rangeLimits });
+  await quorate.keyspace("orders").put("a", VALUE.repeat(60));
+  await Promise.all(names(5).map((key) => quorate.keyspace("orders").put(key, VALUE)));
+  await world.sleep(5_000);
+  assert.equal((await operator.read()).catalog.groups.length, 1);
 });
 
 test("a sixth node does not lower the size at which groups split at once", async (t) => {

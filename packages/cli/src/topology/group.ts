@@ -19,7 +19,7 @@ export const GROUP_ARGUMENT: readonly [name: string, description: string, parse:
 ];
 
 const LIST_HELP = `
-The size is that of the newest snapshot. A group with little data has none yet.`;
+The size is that of the newest snapshot, with an estimate of the changes since.`;
 
 /** Adds the commands `quorate group list`, `show`, `add`, `merge` and `recreate`. */
 export function addGroup(program: Command, withCommon: (command: Command) => Command): void {

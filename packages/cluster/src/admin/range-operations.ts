@@ -3,12 +3,14 @@ import { catalogMachine, type Cut, type MachineRange, mayMove, type MoveOrder, r
 import { pause, retryWithin, routerOf, shareTimeLimit } from "@quorate/client";
 import {
   type AskNode,
+  ByteShares,
   bytesOf,
   chooseCut,
   chooseMiddlePosition,
   countGroupsForBytes,
   countGroupsForNodes,
   countPositions,
+  sharingOf,
   weightOf,
 } from "@quorate/placement";
 import { ALL_KEYS, FIRST_KEYED_GROUP, hasKey, intersect, KEYSPACE_MACHINE, overlaps } from "@quorate/ranges";
@@ -168,12 +170,18 @@ export class RangeOperator {
   async mergeGroups(count?: number): Promise<Moved & { readonly groups: readonly number[] }> {
     const view = await this.#readSettled();
     const rules = await new NodeSplitRules().read(view, this.#ask);
-    const forNodes = countGroupsForNodes(view.catalog);
-    const splitBytes = forNodes === 1 ? lowestLateBytes(rules) : Math.min(...rules.map((each) => each.splitBytes));
+    const forPositions = countGroupsForNodes(view.catalog);
+    const earlyBytes = Math.min(...rules.map((each) => each.splitBytes));
+    const splitBytes = forPositions === 1 ? lowestLateBytes(rules) : earlyBytes;
+    const sharing = rules.some(({ addsGroups }) => addsGroups) ? sharingOf(view.catalog, earlyBytes) : null;
+    const shares = new ByteShares({ ...view, sharing, mayMove: (machine) => mayMove(view.catalog, machine) });
+    const forNodes = Math.max(forPositions, shares.wanted);
     const forBytes = countGroupsForBytes(bytesOf({ ranges: view.groups.flatMap(({ ranges }) => ranges) }), splitBytes);
     const { orders, groups, largestBytes } = planMerges(view, count ?? Math.max(forNodes, forBytes));
     if (orders.length > 0 && groups.length < forNodes && rules.some(({ addsGroups }) => addsGroups))
-      throw refusal(`the cluster has nodes for ${forNodes} groups, so it would split them again`);
+      throw refusal(
+        `the cluster has nodes for ${forNodes} groups, so it would split them again. To prevent that, restart its nodes with --groups`,
+      );
     if (largestBytes > splitBytes)
       throw refusal(`a group would get ${largestBytes} bytes, and be split again at ${splitBytes}. Raise --count`);
     const fixed = orders.flatMap(({ spans }) => spans).find(({ machine }) => !mayMove(view.catalog, machine));

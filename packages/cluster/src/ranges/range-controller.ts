@@ -12,6 +12,7 @@ import {
   type RangeLimits,
   type RangePlanView,
   type RangeStep,
+  sharingOf,
   type SplitBy,
 } from "@quorate/placement";
 import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint } from "@quorate/ranges";
@@ -25,6 +26,7 @@ import {
   countTransactions,
   coverAllKeys,
   findLowerPart,
+  findShare,
   findTail,
   isComplete,
   rangesByMachine,
@@ -108,7 +110,8 @@ export class RangeController {
     const nodes = view.reports.map((report) => history.addNode(report, nowMs));
     const groupsForNodes = countGroupsForNodes(catalog);
     const isSteady = view.reports.length === catalog.nodes.filter(({ state }) => state !== "removed").length;
-    const steadyMs = history.addGroupsForNodes(groupsForNodes, isSteady, nowMs);
+    const sharing = sharingOf(catalog, this.#context.limits.splitBytes);
+    const steadyMs = history.addGroupsForNodes(groupsForNodes, sharing.groups, isSteady, nowMs);
     const groupsForNodesMs = hasChosenGroups ? -1 : steadyMs;
     if (ranges.moves.some(({ why }) => why === SPREAD_WHY)) history.noteSpread(nowMs);
     const leadersOverloadedMs = history.addLeaders(groups, nodes, nowMs);
@@ -130,6 +133,7 @@ export class RangeController {
       groups,
       nodes,
       groupsForNodes,
+      sharing: hasChosenGroups ? null : sharing,
       groupsForNodesMs,
       mayAddGroup,
       mayMove: isMovable,
@@ -188,8 +192,11 @@ export class RangeController {
     const tail = step.by === "size" || step.by === "tail" ? await findTail(ask, source, this.#writtenMiddles) : null;
     const by = tail !== null && tail.spans.length > 0 ? "tail" : step.by;
     const share = by === "size" ? chooseShare(bytesOf(source), limits.splitBytes) : step.share;
-    const part =
-      by === "tail" ? tail! : await findLowerPart(view, ask, source, by === "leaders" ? "positions" : by, share);
+    let part: Pick<MoveOrder, "spans" | "bytes">;
+    if (by === "tail") part = tail!;
+    else if (by === "nodes") part = await findShare(view, ask, source, share);
+    else part = await findLowerPart(view, ask, source, by === "leaders" ? "positions" : by, share);
+    if (part.spans.length === 0 && by === "nodes") return history.noteLopsided(from, clock.nowMs());
     if (part.spans.length === 0) return by === "tail" ? undefined : history.rest(from, clock.nowMs());
     if (by === "leaders") history.noteSpread(clock.nowMs());
     if (to === null) {
@@ -236,7 +243,7 @@ export class RangeController {
 }
 
 function explainSplit(from: number, by: SplitBy): Pick<MoveOrder, "why" | "reason"> {
-  if (by === "positions") return { why: "the cluster has more nodes" };
+  if (by === "nodes" || by === "positions") return { why: "the cluster has more nodes" };
   if (by === "leaders") return { why: SPREAD_WHY, reason: "load" };
   return { why: `group ${from} is ${SPLIT_WORDS[by]}`, reason: by };
 }

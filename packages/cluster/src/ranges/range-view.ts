@@ -12,6 +12,7 @@ import {
   type AskNode,
   bytesOf,
   chooseCut,
+  chooseEvenCut,
   chooseMachines,
   chooseMiddlePosition,
   type GroupRanges,
@@ -195,6 +196,36 @@ export async function findLowerPart(
     by === "size" && machines.length > 1 && !hasFailed ? await collect(chooseMachines(sizes, groupShare)) : null;
   // The largest machine may have only one room.
   return together?.spans.length ? together : collect(machines.map((machine) => [machine, groupShare] as const));
+}
+
+/**
+ * Returns about `share` of the movable bytes of a group; no span if they cannot be divided so. Machines with little
+ * data are divided by their positions, so that the receiver also gets its part of their future keys.
+ */
+export async function findShare(
+  { catalog }: RangeView,
+  ask: AskNode,
+  { group, leader, ranges }: GroupRanges,
+  share: number = 1 / 2,
+): Promise<Pick<MoveOrder, "spans" | "bytes">> {
+  const movable = ranges.filter(({ machine }) => mayMove(catalog, machine));
+  const machines = new Set(movable.map(({ machine }) => machine));
+  const wantedBytes = share * bytesOf({ ranges: movable });
+  const found = { spans: [] as MachineRange[], bytes: 0 };
+  for (const machine of machines) {
+    const own = movable.filter((range) => range.machine === machine);
+    const bytes = bytesOf({ ranges: own });
+    const isSmall = bytes * machines.size < wantedBytes / 8;
+    const segments = isSmall ? [] : await survey(ask, leader, { machine, ...ALL_KEYS, group, by: "size" });
+    const end = isSmall
+      ? chooseMiddlePosition(own, share)
+      : chooseEvenCut(segments, machine === KEYSPACE_MACHINE, share);
+    if (end === null) continue;
+    for (const range of own)
+      if (range.from < end) found.spans.push({ machine, ...intersect(range, { from: "", end }) });
+    found.bytes += Math.round(bytes * share);
+  }
+  return 2 * found.bytes >= wantedBytes ? found : { spans: [], bytes: 0 };
 }
 
 /**

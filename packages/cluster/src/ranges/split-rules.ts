@@ -22,6 +22,12 @@ export class NodeSplitRules {
     return catalog.nodes.flatMap(({ node, state }) => (state === "removed" ? [] : (this.#byNode.get(node) ?? [])));
   }
 
+  /** Returns undefined if the node has never answered. */
+  async readOne(node: number, ask: AskNode): Promise<SplitRules | undefined> {
+    await this.#learn(node, ask);
+    return this.#byNode.get(node);
+  }
+
   async #learn(node: number, ask: AskNode): Promise<void> {
     try {
       this.#byNode.set(node, rangeCodecs.rules.decode(await ask(node, RANGE_TOPICS.rules, new Uint8Array(0))));

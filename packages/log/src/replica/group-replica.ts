@@ -269,6 +269,11 @@ export class GroupReplica implements Replica {
     return replicaState(this.#context, this.#engine, this.#parts, this.#failure);
   }
 
+  estimateBytes(): number {
+    const { store } = this.#context;
+    return this.isServing ? Math.max(0, Math.round(store.bytes + store.unsavedBytes)) : store.bytes;
+  }
+
   lacksSpace(): boolean {
     return this.#parts.fullDisk.lacksQuorum(this.members);
   }

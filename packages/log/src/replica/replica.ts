@@ -214,4 +214,6 @@ export interface Replica {
   /** Returns the state without the counters. This is cheaper than `status`. */
   state(): ReplicaState;
   status(): ReplicaStatus;
+  /** Returns roughly how large a snapshot would be now. A state machine must not call this. */
+  estimateBytes?(): number;
 }

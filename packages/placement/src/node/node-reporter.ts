@@ -11,7 +11,7 @@ export interface NodeReporterOptions {
   readonly clock: Clock;
   readonly host: Pick<Host, "status">;
   /** Returns the open replicas of this node. */
-  readonly replicas: () => Iterable<Pick<Replica, "state">>;
+  readonly replicas: () => Iterable<Pick<Replica, "state" | "estimateBytes">>;
   /** The state machines that this program supports, also those of groups that are not open here. */
   readonly machines: readonly SupportedMachine[];
   /**
@@ -42,7 +42,10 @@ export class NodeReporter {
     const status = host.status();
     const { node, incarnation, life, votesInNewGroups, silences, fetching, arriving } = status;
     const nowMs = clock.nowMs();
-    const allStates = [...replicas()].map((replica) => replica.state());
+    const allStates = [...replicas()].map((replica) => {
+      const state = replica.state();
+      return { ...state, bytes: replica.estimateBytes?.() ?? state.snapshotBytes };
+    });
     const states = allStates.filter(({ error }) => error === null);
     const stopped = allStates.filter(({ error }) => error !== null);
     const rates = this.#rates.measure(
@@ -69,12 +72,11 @@ export class NodeReporter {
 }
 
 function reportReplica(
-  state: ReplicaState,
+  state: ReplicaState & Pick<GroupReport, "bytes">,
   commandsPerSecond: number,
   snapshot: SnapshotProgress | undefined,
 ): GroupReport {
-  const { group, role, leadingMs, membership, membershipMs, durableTo, appliedTo, versions, snapshotBytes, damage } =
-    state;
+  const { group, role, leadingMs, membership, membershipMs, durableTo, appliedTo, versions, bytes, damage } = state;
   // If a transfer stops, the replica may get the same slots from the log of a peer.
   const isNeeded = snapshot !== undefined && snapshot.slot > appliedTo;
   return {
@@ -85,7 +87,7 @@ function reportReplica(
     membershipMs: Math.round(membershipMs),
     chosenTo: durableTo,
     versions: [...versions],
-    bytes: snapshotBytes,
+    bytes,
     commandsPerSecond,
     arriving: progressOf(isNeeded ? snapshot : undefined),
     canVote: !damage.abstains,

@@ -23,6 +23,16 @@ export function chooseCut(segments: readonly Segment[], keepsTenants: boolean, s
   return nearestTo(share, outside, total);
 }
 
+/** Returns `chooseCut`, but null unless each side gets at least half of `share`. A huge room would move back and forth. */
+export function chooseEvenCut(segments: readonly Segment[], keepsTenants: boolean, share: number): string | null {
+  const total = weightOf(segments);
+  const isEven = (cut: string | null): boolean => {
+    const below = cut === null ? 0 : weightOf(segments.filter(({ from }) => from < cut));
+    return 2 * Math.min(below, total - below) >= share * total;
+  };
+  return [chooseCut(segments, keepsTenants, share), chooseCut(segments, false, share)].find(isEven) ?? null;
+}
+
 /**
  * Returns the part that a group of this size gives away: half, or less if the receiver would have to split
  * again. So no byte moves twice. The receiver keeps some room to grow.

@@ -12,6 +12,12 @@ export function countGroupsForNodes(catalog: CatalogState): number {
   return countGroupsFor(findVotingNodes(catalog).length, catalog);
 }
 
+/** Returns how many groups give each node a replica. A single extra node gets none: it often comes to replace another. */
+export function countGroupsToShare(catalog: CatalogState): number {
+  const withoutSpare = findVotingNodes(catalog).length - 1;
+  return Math.max(countGroupsForNodes(catalog), Math.ceil(withoutSpare / (catalog.sites?.replicas ?? REPLICAS)));
+}
+
 /** Returns how many nodes the placement gives leaders to. */
 export function countLeadingNodes(catalog: CatalogState): number {
   const voting = findVotingNodes(catalog);
@@ -19,7 +25,7 @@ export function countLeadingNodes(catalog: CatalogState): number {
   return preferred.length > 0 ? preferred.length : voting.length;
 }
 
-function findVotingNodes(catalog: CatalogState): readonly CatalogNode[] {
+export function findVotingNodes(catalog: CatalogState): readonly CatalogNode[] {
   const staying = catalog.nodes.filter(({ state }) => state === "up" || state === "drained");
   return staying.filter(({ site }) => catalog.standby === undefined || site === catalog.standby.primary);
 }

@@ -19,7 +19,8 @@ export class LoadHistory {
   /** See `noteTailSplit`. */
   #filled: ReadonlySet<number> = new Set();
   readonly #restsUntilMs = new Map<number, number>();
-  #groupsForNodes = { count: 0, sinceMs: 0 };
+  readonly #lopsidedUntilMs = new Map<number, number>();
+  #groupsForNodes = { count: 0, toShare: 0, sinceMs: 0 };
   #leadersOverloadedSinceMs: number | null = null;
   #spreadsUntilMs = -Infinity;
   /** The last sum of the nodes' counters of transactions, and its rate until then. */
@@ -32,6 +33,11 @@ export class LoadHistory {
   /** Leaves a group alone for `moveRetryMs`. */
   rest(group: number, nowMs: number): void {
     this.#restsUntilMs.set(group, nowMs + this.#limits.moveRetryMs);
+  }
+
+  /** See `PlannedGroup.isLopsided`. Unlike a rest, this leaves the group to the other kinds of split. */
+  noteLopsided(group: number, nowMs: number): void {
+    this.#lopsidedUntilMs.set(group, nowMs + this.#limits.moveRetryMs);
   }
 
   /** The load of a node before a split says nothing about that after it. */
@@ -81,9 +87,11 @@ export class LoadHistory {
     for (const group of this.#filled) this.rest(group, nowMs);
   }
 
-  /** Returns for how long the nodes have called for this number of groups. */
-  addGroupsForNodes(count: number, isSteady: boolean, nowMs: number): number {
-    if (count !== this.#groupsForNodes.count || !isSteady) this.#groupsForNodes = { count, sinceMs: nowMs };
+  /** Returns for how long the nodes have called for these numbers of groups. */
+  addGroupsForNodes(count: number, toShare: number, isSteady: boolean, nowMs: number): number {
+    const last = this.#groupsForNodes;
+    if (count !== last.count || toShare !== last.toShare || !isSteady)
+      this.#groupsForNodes = { count, toShare, sinceMs: nowMs };
     return nowMs - this.#groupsForNodes.sinceMs;
   }
 
@@ -98,7 +106,9 @@ export class LoadHistory {
       isQuiet,
     );
     const isResting = this.#isResting(group, nowMs);
-    return { group, leader, ranges, commandsPerSecond: perMs * 1_000, quietMs: durationOf(sinceMs, nowMs), isResting };
+    const isLopsided = nowMs < (this.#lopsidedUntilMs.get(group) ?? -Infinity);
+    const quietMs = durationOf(sinceMs, nowMs);
+    return { group, leader, ranges, commandsPerSecond: perMs * 1_000, quietMs, isResting, isLopsided };
   }
 
   addNode({ node, busyMs }: RangeReport, nowMs: number): PlannedNode {

@@ -6,17 +6,21 @@ import { countGroupsForBytes } from "./group-count.ts";
 import type { RangeLimits } from "./limits.ts";
 import type { PlannedGroup, RangePlanView, RangeStep, SplitBy } from "./plan-view.ts";
 import { bytesOf } from "./report.ts";
+import { ByteShares } from "./share-bytes.ts";
 import { hasFewTransactions, ledRateOf, spreadLeaders } from "./spread-leaders.ts";
+
+type Shares = ByteShares<PlannedGroup>;
 
 /** Returns the next change of the ranges; null if nothing has to move. */
 export function planRanges(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+  const shares = new ByteShares(view);
   return (
     splitBySize(view, limits) ??
     spreadLeaders(view, limits) ??
     splitByLoad(view, limits) ??
-    splitForNodes(view, limits) ??
-    joinTenant(view, limits) ??
-    merge(view, limits) ??
+    splitForNodes(view, limits, shares) ??
+    joinTenant(view, limits, shares) ??
+    merge(view, limits, shares) ??
     splitTail(view, limits)
   );
 }
@@ -24,7 +28,8 @@ export function planRanges(view: RangePlanView, limits: RangeLimits): RangeStep 
 /** Returns how many groups are in use, and how few would be faster; null unless they share their nodes needlessly. */
 export function adviseMerge(view: RangePlanView, { splitBytes }: RangeLimits): readonly [number, number] | null {
   const used = view.groups.filter(({ ranges }) => ranges.length > 0);
-  const enough = countGroupsForBytes(bytesOf({ ranges: used.flatMap(({ ranges }) => ranges) }), splitBytes);
+  const forBytes = countGroupsForBytes(bytesOf({ ranges: used.flatMap(({ ranges }) => ranges) }), splitBytes);
+  const enough = Math.max(forBytes, new ByteShares(view).wanted);
   return view.groupsForNodes === 1 && view.cuts.length === 0 && enough < used.length ? [used.length, enough] : null;
 }
 
@@ -62,10 +67,22 @@ function keepsOneGroup(view: RangePlanView): boolean {
 }
 
 /** Waits, because new nodes may be about to replace the old ones. */
-function splitForNodes(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+function splitForNodes(view: RangePlanView, limits: RangeLimits, shares: Shares): RangeStep | null {
+  if (!view.mayAddGroup || view.groupsForNodesMs < limits.splitAfterMs) return null;
+  return shareBytes(view, limits, shares) ?? sharePositions(view, limits, shares);
+}
+
+function shareBytes(view: RangePlanView, limits: RangeLimits, shares: Shares): RangeStep | null {
+  const source = shares.findSources().find((group) => !group.isLopsided && maySplit(view, group));
+  if (source === undefined) return null;
+  const spare = findSpare(view, limits, source).filter((group) => !shares.isHolder(group));
+  const step = split(view, source, "nodes", spare);
+  return step === null ? null : { ...step, share: shares.shareOf(source) };
+}
+
+function sharePositions(view: RangePlanView, limits: RangeLimits, shares: Shares): RangeStep | null {
   const used = findWithPositions(view);
-  if (!view.mayAddGroup || used.length >= view.groupsForNodes || view.groupsForNodesMs < limits.splitAfterMs)
-    return null;
+  if (used.length >= view.groupsForNodes) return null;
   const movable = ({ ranges }: PlannedGroup): number =>
     countPositions(ranges.filter(({ machine }) => view.mayMove(machine)));
   const source = least(
@@ -77,7 +94,7 @@ function splitForNodes(view: RangePlanView, limits: RangeLimits): RangeStep | nu
     view,
     source,
     "positions",
-    findSpare(view, limits, source).filter((group) => !used.includes(group)),
+    findSpare(view, limits, source).filter((group) => !used.includes(group) && !shares.isHolder(group)),
   );
 }
 
@@ -114,7 +131,7 @@ function split(
   source: PlannedGroup,
   by: SplitBy,
   spare: readonly PlannedGroup[],
-): RangeStep | null {
+): Extract<RangeStep, { kind: "split" }> | null {
   const ledBytes = ({ leader }: PlannedGroup): number =>
     view.groups.reduce((sum, group) => sum + (group.leader === leader ? bytesOf(group) : 0), 0);
   const to = least(spare, ledBytes)?.group ?? null;
@@ -123,7 +140,7 @@ function split(
 }
 
 /** Undoes a cut inside a tenant that has shrunk, also if the number of groups must stay. */
-function joinTenant(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+function joinTenant(view: RangePlanView, limits: RangeLimits, shares: Shares): RangeStep | null {
   const pieces = findQuiet(view, limits).flatMap((group) =>
     group.ranges.filter(({ machine }) => machine === KEYSPACE_MACHINE).map((range) => ({ group, range })),
   );
@@ -138,7 +155,7 @@ function joinTenant(view: RangePlanView, limits: RangeLimits): RangeStep | null 
       [large, small],
     ] as const) {
       const span = { machine: KEYSPACE_MACHINE, ...intersect(range, tenant) };
-      if (!mayJoin(view, limits, group, [span], target)) continue;
+      if (!mayJoin(view, limits, group, [span], target) || !shares.mayJoin(group, target)) continue;
       const why = "a tenant has become small";
       return { kind: "move", order: { from: group.group, to: target.group, spans: [span], bytes: range.bytes, why } };
     }
@@ -146,7 +163,7 @@ function joinTenant(view: RangePlanView, limits: RangeLimits): RangeStep | null 
   return null;
 }
 
-function merge(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+function merge(view: RangePlanView, limits: RangeLimits, shares: Shares): RangeStep | null {
   const mayEmptyAny = hasSurplus(view);
   const isCut = ({ machine, from, end }: MachineRange): boolean =>
     view.cuts.some((cut) => cut.machine === machine && (cut.key === from || cut.key === end));
@@ -158,7 +175,9 @@ function merge(view: RangePlanView, limits: RangeLimits): RangeStep | null {
     const spans = source.ranges.map(({ machine, from, end }) => ({ machine, from, end }));
     if (!mayEmptyAny && (countPositions(spans) > 0 || spans.some(isCut))) continue;
     if (!spans.every(({ machine }) => view.mayMove(machine))) continue;
-    const targets = quiet.filter((group) => group !== source && mayJoin(view, limits, source, spans, group));
+    const targets = quiet.filter(
+      (group) => group !== source && mayJoin(view, limits, source, spans, group) && shares.mayJoin(source, group),
+    );
     const target = targets.find(({ ranges }) => sharedBounds(spans, ranges).length > 0) ?? targets[0];
     if (target === undefined) continue;
     const why = `groups ${source.group} and ${target.group} are small`;

@@ -11,6 +11,16 @@ export interface PlannedGroup {
   readonly quietMs: number;
   /** Whether its keys could not be divided or moved within the last `moveRetryMs`. */
   readonly isResting: boolean;
+  /** Whether a split for `nodes` has recently found no useful cut, as when one room has most of the bytes. */
+  readonly isLopsided: boolean;
+}
+
+/** See `ByteShares`. */
+export interface Sharing {
+  /** See `countGroupsToShare`. */
+  readonly groups: number;
+  /** Up to this size, sharing the bytes of a group is not worth the dearer transactions. */
+  readonly bytesMin: number;
 }
 
 export interface PlannedNode {
@@ -30,7 +40,9 @@ export interface RangePlanView {
   readonly groupsMin: number;
   /** See `countGroupsForNodes`. */
   readonly groupsForNodes: number;
-  /** For how long that number has been the same, and all nodes have answered; -1 if new nodes get no groups. */
+  /** Null if an operator has chosen the number of groups. */
+  readonly sharing: Sharing | null;
+  /** For how long both numbers have been the same, and all nodes have answered; -1 if new nodes get no groups. */
   readonly groupsForNodesMs: number;
   /** See `countLeadingNodes`. */
   readonly leadingNodes: number;
@@ -44,8 +56,8 @@ export interface RangePlanView {
   readonly mayMove: (machine: string) => boolean;
 }
 
-/** A split by `positions` makes use of new nodes. For `leaders`, see `spreadLeaders`. */
-export type SplitBy = "size" | "load" | "tail" | "positions" | "leaders";
+/** New nodes get bytes by a split for `nodes`, and future keys by one by `positions`. For `leaders`, see `spreadLeaders`. */
+export type SplitBy = "size" | "load" | "tail" | "nodes" | "positions" | "leaders";
 
 export type RangeStep =
   /** Gives a part of `from` to `to`, or to a new group if that is null. A survey then finds the cut, if there is one. */
@@ -54,7 +66,7 @@ export type RangeStep =
       readonly from: number;
       readonly to: number | null;
       readonly by: SplitBy;
-      /** The part of its positions that `from` gives away in a split for `leaders`. */
+      /** The part that `from` gives away: of its positions for `leaders`, and of its bytes for `nodes`. */
       readonly share?: number;
       /** How many groups to add if `to` is null. The default is 1. */
       readonly newGroups?: number;

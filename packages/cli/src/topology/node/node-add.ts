@@ -5,6 +5,7 @@ import type { Member, Members } from "@quorate/paxos";
 import {
   type AskNode,
   findMissingMachine,
+  type Forecast,
   type GroupState,
   type NodeReport,
   nodeReportCodec,
@@ -13,8 +14,9 @@ import {
 } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { createAskNode, readClusterView } from "@quorate/cluster";
+import { createAskNode, readClusterView, readForecast } from "@quorate/cluster";
 import { withChange } from "../change.ts";
+import { showForecast } from "./node-forecast.ts";
 import { changeNodeState } from "./node-state.ts";
 import { type CommonOptions, deadlineOf, timeoutOf } from "../../shared/options.ts";
 
@@ -35,7 +37,7 @@ export function addNodeToCluster(node: number, options: CommonOptions): Promise<
     for (;;) {
       const missing = await addition.takeNextStep();
       if (missing === "" && !addition.hasChanged) return `node ${node} is a member already: nothing was changed`;
-      if (missing === "") return `node ${node} was added. The cluster now moves data to it by itself`;
+      if (missing === "") return `node ${node} was added. ${showForecast(addition.forecast)}`;
       if (performance.now() > endMs)
         throw new QuorateError("DEADLINE", "unknown", `node ${node} was not added yet: ${missing}`);
       await delay(POLL_MS);
@@ -46,6 +48,7 @@ export function addNodeToCluster(node: number, options: CommonOptions): Promise<
 /** Adds one node to the cluster, step by step. */
 class NodeAddition {
   hasChanged = false;
+  forecast: Forecast = { kind: "unknown" };
   readonly #quorate: Quorate;
   readonly #node: number;
   readonly #options: CommonOptions;
@@ -87,6 +90,7 @@ class NodeAddition {
     if (entry.state !== "up") await changeNodeState(this.#quorate, node, "up", this.#options);
     const lack = findMissingMachine(view, node);
     if (lack !== null) throw new QuorateError(lack.code, "applied", `node ${node} is a member. ${lack.message}`);
+    if (this.hasChanged) this.forecast = await readForecast(node, { catalog, view, groups }, ask);
     return "";
   }
 }

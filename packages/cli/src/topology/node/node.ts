@@ -12,12 +12,12 @@ import { showBytes } from "../../shared/units.ts";
 
 const LIST_HELP = `
 The column "zone" begins with the site, if the node has one.
-The column "data" has the size of the newest snapshots. Groups with little data have none yet.`;
+The column "data" has the size of the newest snapshots, with an estimate of the changes since.`;
 
 const ADD_HELP = `
 Start the new node first, with an empty folder and the addresses of the running nodes and its own:
   quorate serve --join --cluster <name> --id <node> --data <folder> --peers 1=host:port,2=host:port,…
-After this command, the cluster moves data of keyed state machines to the node by itself. The node does
+The command says which data of keyed state machines will move to the node, or why none will. The node does
 not vote in the main group, which has the key-value store and the locks. To let it vote there, run:
 quorate member add
 
