@@ -26,7 +26,8 @@ test("Q1: an idle owner with a live session keeps its actors, and other workers 
   await startWorker("a");
   const early = startCaller();
   for (const key of keys) await early.call(1, {}, key);
-  await Promise.all([startWorker("b"), startWorker("c"), world.sleep(3 * SESSION_MS)]);
+  await world.sleep(3 * SESSION_MS);
+  await Promise.all([startWorker("b"), startWorker("c")]);
   const late = startCaller();
   for (const key of keys) assert.equal(await late.call(1, {}, key), 2);
   assert.equal(loads, keys.length);

@@ -8,12 +8,13 @@ import {
   nextBackoffMs,
   QuorateError,
   reasonOf,
-  xxh32,
 } from "@quorate/base";
 import { choosePauseMs, limitWait, pause } from "@quorate/client";
 import { type CallOptions, refusedError } from "@quorate/machine";
 import { type AnyActor, encodeValue, nameActor, storedKeyOf } from "./definition.ts";
 import { type CallReply, MESSAGE_FORMAT, replyCodec, requestCodec } from "./messages.ts";
+import { Reachability } from "./reachability.ts";
+import { chooseWorker } from "./rendezvous.ts";
 
 /**
  * Delivers a request to the worker at `url`, and returns its reply. It must deliver the request at most once. If it
@@ -46,7 +47,6 @@ const ATTEMPT_EXTRA_MS = 2_000;
 const PAUSE_MS_MIN = 20;
 const PAUSE_MS_MAX = 500;
 const OWNERS_MAX = new Knob("actors.ownersMax", 10_000);
-const encoder = new TextEncoder();
 
 /** One call, over all its attempts. */
 interface Call {
@@ -75,6 +75,8 @@ export class ActorCaller {
   readonly #open = new Set<number>();
   /** The last known owners that rendezvous hashing would not find. */
   readonly #owners = new Map<string, string>();
+  /** By the name of the actor. */
+  readonly #reachability = new Map<string, Reachability>();
   #lastNumber = 0;
   /** Corrects the wall clock after a worker has refused a stamp. */
   #stampOffsetMs = 0;
@@ -157,7 +159,7 @@ export class ActorCaller {
       if (url === undefined) break;
       const isRepeat = call.isInDoubt;
       call.isInDoubt = true;
-      const reply = await this.#attempt(call, url, isRepeat, workers.withdrawn(url));
+      const reply = await this.#attempt(call, url, isRepeat, workers);
       if (reply.kind === "result") {
         if (tried.size > 0 || call.unreachable.size > 0) this.#noteOwner(storedKey, url);
         return reply.result;
@@ -183,7 +185,7 @@ export class ActorCaller {
     return null;
   }
 
-  async #attempt(call: Call, url: string, isRepeat: boolean, withdrawn: AbortSignal): Promise<CallReply> {
+  async #attempt(call: Call, url: string, isRepeat: boolean, workers: WorkerList): Promise<CallReply> {
     const { clock, id: caller } = this.#parts;
     const { definition, key, number, stampMs, message, attemptMs } = call;
     const [oldestOpen = number] = this.#open;
@@ -191,6 +193,10 @@ export class ActorCaller {
     call.unreachable.delete(url);
     const [unreachable] = owner !== undefined && call.unreachable.has(owner) ? [owner] : call.unreachable;
     const clusterId = this.#parts.clusterId();
+    const withdrawn = workers.withdrawn(url);
+    const reachability = this.#reachability.get(definition.name) ?? new Reachability(clock);
+    this.#reachability.set(definition.name, reachability);
+    reachability.probeIfDue(workers.urls, call.send);
     const request = requestCodec.encode({
       format: MESSAGE_FORMAT,
       actor: definition.name,
@@ -199,6 +205,7 @@ export class ActorCaller {
       isRepeat,
       waitMs: Math.max(0, Math.ceil(Math.min(attemptMs, call.endMs - clock.nowMs()))),
       message,
+      prefers: chooseWorker(reachability.reachable(workers.urls), key) ?? url,
       ...(unreachable === undefined ? {} : { unreachable }),
       ...(clusterId === undefined ? {} : { clusterId }),
     });
@@ -211,9 +218,12 @@ export class ActorCaller {
         attempt.abort();
         return new Error("no reply");
       });
-      return replyCodec.decode(reply);
+      const decoded = replyCodec.decode(reply);
+      reachability.noteReply(url);
+      return decoded;
     } catch (error) {
       call.unreachable.add(url);
+      reachability.noteFailure(url);
       const reason = `The worker at ${url} did not serve it: ${reasonOf(error)}`;
       if (!(error instanceof QuorateError) || error.outcome !== "not-applied")
         return { kind: "retry", code: "NO_WORKER", reason, mayBeSaved: true };
@@ -239,17 +249,6 @@ export class ActorCaller {
     this.#owners.set(storedKey, url);
     if (this.#owners.size > OWNERS_MAX.value) this.#owners.delete(this.#owners.keys().next().value!);
   }
-}
-
-/** Rendezvous hashing. */
-function chooseWorker(urls: readonly string[], key: string): string | undefined {
-  let best: string | undefined;
-  let bestScore = -1;
-  for (const url of urls) {
-    const score = xxh32(encoder.encode(`${url} ${key}`)) >>> 0;
-    if (score > bestScore) [best, bestScore] = [url, score];
-  }
-  return best;
 }
 
 function callError(call: Call, code: Code, reason: string, cause?: unknown): QuorateError {

@@ -30,6 +30,8 @@ export interface CallRequest {
   readonly message: Uint8Array;
   /** The URL of a worker that has not answered this call. */
   readonly unreachable?: string;
+  /** The first choice among the workers that the caller knows and reaches (actor rule 7). Callers before 0.7.0 send none. */
+  readonly prefers?: string;
   /** The cluster of the caller (actor rule 6). Callers before 0.7.0 send none. */
   readonly clusterId?: number;
 }
@@ -56,6 +58,7 @@ export const requestCodec: Codec<CallRequest> = cbor((value) => {
     waitMs: expectCount(fields.waitMs),
     message: expectBytes(fields.message, VALUE_BYTES_MAX),
     ...(fields.unreachable === undefined ? {} : { unreachable: expectText(fields.unreachable, URL_LENGTH_MAX) }),
+    ...(fields.prefers === undefined ? {} : { prefers: expectText(fields.prefers, URL_LENGTH_MAX) }),
     ...(fields.clusterId === undefined ? {} : { clusterId: expectCount(fields.clusterId) }),
   };
 });

@@ -43,13 +43,16 @@ export class Activation {
   }
 
   /** Runs `unload`, and releases the actor. Resolves once the next activation may load. Never rejects. */
-  async end(): Promise<void> {
+  async end(nextOwner: "this worker" | "another worker"): Promise<void> {
     const { ownership } = this;
     ownership.abandon();
     if (this.#loaded !== null) await this.#unload(this.#loaded.resource);
     // A `load` that took too long may still open something. If it fails, its caller has been told.
     else void this.#loading?.then((resource) => this.#unload(resource), ignore);
-    this.#parts.track(ownership.release());
+    const releasing = ownership.release();
+    this.#parts.track(releasing);
+    // Only this worker can acquire the actor before the release. `track` reports the error.
+    if (nextOwner === "another worker") await releasing.catch(ignore);
   }
 
   /** Returns the encoded state and result. The state is `ownership.state` itself if it has not changed. */

@@ -18,6 +18,8 @@ export interface WorkerContext {
   callerOf(storedKey: string): Caller;
   /** Reads whether a worker at `url` is announced for an actor. */
   isAnnounced(actor: string, url: string): Promise<boolean>;
+  /** Reads the URLs of the workers of an actor, each with the revision of its announcement. */
+  readWorkers(actor: string, signal: AbortSignal): Promise<ReadonlyMap<string, number>>;
   /** Gets the errors of the user's functions, and those that no caller waits for. Must not throw. */
   onError(error: QuorateError): void;
 }

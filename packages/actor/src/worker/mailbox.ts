@@ -4,10 +4,13 @@ import type { Owned } from "../machine/command.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
 import { Activation } from "./activation.ts";
 import type { WorkerParts } from "./context.ts";
+import { type AnnouncedWorker, Handover } from "./handover.ts";
 import { mayTryAgain, Ownership } from "./ownership.ts";
 
 const WAITING_MAX = 1_000;
 const WAITING_BYTES_MAX = 16 << 20;
+/** A handover is put off while a waiting call has less than this share of a lease left. */
+const HANDOVER_LEASES = 0.1;
 
 interface Waiting {
   readonly request: CallRequest;
@@ -22,26 +25,35 @@ export function retryReply(code: Code, reason: string): CallReply {
 
 /** The messages for one actor at one worker. It acquires the actor when needed, and serves them one by one. */
 export class Mailbox {
+  readonly key: string;
   readonly #parts: WorkerParts;
   readonly #definition: AnyActor;
-  readonly #key: string;
   readonly #onEmpty: () => void;
   readonly #waiting: Waiting[] = [];
+  readonly #handover: Handover;
+  /** The worker that should get the actor after the present message. */
+  #successor: AnnouncedWorker | null = null;
   #waitingBytes = 0;
   #activation: Activation | null = null;
   #isRunning = false;
   #mustUnload = false;
   #usedAtMs = 0;
 
-  /** @param onEmpty - called when it has neither messages nor the actor. It is not used again. */
+  /** @param onEmpty - called when it has no messages, no actor and no calls to redirect. It is not used again. */
   constructor(parts: WorkerParts, definition: AnyActor, key: string, onEmpty: () => void) {
     this.#parts = parts;
     this.#definition = definition;
-    this.#key = key;
+    this.key = key;
     this.#onEmpty = onEmpty;
+    this.#handover = new Handover(parts);
+  }
+
+  get actor(): string {
+    return this.#definition.name;
   }
 
   add(request: CallRequest): Promise<CallReply> {
+    this.#handover.noteRequest(request);
     if (this.#waiting.length >= WAITING_MAX || this.#waitingBytes >= WAITING_BYTES_MAX)
       return Promise.resolve(retryReply("OVERLOADED", `Too many messages wait for ${this.#name}.`));
     return new Promise((reply) => {
@@ -53,10 +65,23 @@ export class Mailbox {
 
   /** Unloads the actor if it is idle, or if its session may end before the next sweep. */
   sweep(nowMs: number, intervalMs: number): void {
-    if (this.#isRunning || this.#activation === null) return;
+    if (this.#isRunning) return;
+    if (this.#activation === null) return this.#endIfEmpty();
     const { ownership } = this.#activation;
     const isIdle = nowMs - this.#usedAtMs >= this.#parts.idleMs;
     if (isIdle || ownership.lost.aborted || ownership.sessionEndsInMs() <= intervalMs) this.#unloadSoon();
+  }
+
+  noteHome(url: string): void {
+    this.#handover.noteHome(url);
+  }
+
+  /** Hands the actor over after the present message. Returns false if it must stay for now. */
+  handOverSoon(home: AnnouncedWorker): boolean {
+    if (!this.#mayMoveTo(home)) return false;
+    this.#successor = home;
+    this.#start();
+    return true;
   }
 
   /** Refuses the waiting messages, finishes the present one, and unloads the actor. */
@@ -66,7 +91,7 @@ export class Mailbox {
   }
 
   get #name(): string {
-    return nameActor(this.#definition.name, this.#key);
+    return nameActor(this.#definition.name, this.key);
   }
 
   #unloadSoon(): void {
@@ -83,6 +108,7 @@ export class Mailbox {
   async #run(): Promise<void> {
     for (;;) {
       if (this.#mustUnload || this.#activation?.ownership.lost.aborted === true) await this.#unload();
+      if (this.#successor !== null) await this.#handOver(this.#successor);
       const next = this.#waiting.shift();
       if (next === undefined && !this.#mustUnload) break;
       if (next === undefined) continue;
@@ -91,19 +117,41 @@ export class Mailbox {
     }
     this.#isRunning = false;
     this.#usedAtMs = this.#parts.clock.nowMs();
-    if (this.#activation === null) this.#onEmpty();
+    this.#endIfEmpty();
+  }
+
+  #endIfEmpty(): void {
+    if (this.#activation === null && !this.#handover.isRedirecting) this.#onEmpty();
+  }
+
+  #mayMoveTo(home: AnnouncedWorker): boolean {
+    if (this.#activation === null || !this.#handover.mayMoveTo(home)) return false;
+    const doneMs = this.#parts.clock.nowMs() + HANDOVER_LEASES * this.#parts.leaseMs;
+    return this.#waiting.every(({ endMs }) => endMs > doneMs);
+  }
+
+  async #handOver(home: AnnouncedWorker): Promise<void> {
+    this.#successor = null;
+    // A caller may have objected during the last message.
+    if (!this.#mayMoveTo(home)) return;
+    const activation = this.#activation!;
+    this.#activation = null;
+    await activation.end("another worker");
+    this.#handover.beginRedirects(home.url);
   }
 
   async #unload(): Promise<void> {
     const activation = this.#activation;
     this.#activation = null;
     this.#mustUnload = false;
-    await activation?.end();
+    await activation?.end("this worker");
   }
 
   async #serve({ request, endMs }: Waiting): Promise<CallReply> {
     if (this.#parts.clock.nowMs() > endMs)
       return retryReply("OVERLOADED", `The message for ${this.#name} waited too long.`);
+    const url = this.#handover.redirect(request);
+    if (url !== null) return { kind: "redirect", url };
     let activation: Activation | Owned;
     try {
       activation = await this.#activate(request.unreachable);
@@ -121,9 +169,10 @@ export class Mailbox {
   /** Returns an activation whose state is current, or the worker that owns the actor. */
   async #activate(unreachable: string | undefined): Promise<Activation | Owned> {
     if (this.#activation === null) {
-      const ownership = await Ownership.acquire(this.#parts, this.#definition.name, this.#key, unreachable);
+      const ownership = await Ownership.acquire(this.#parts, this.#definition.name, this.key, unreachable);
       if (!(ownership instanceof Ownership)) return ownership;
-      this.#activation = new Activation(this.#parts, this.#definition, this.#key, ownership);
+      this.#activation = new Activation(this.#parts, this.#definition, this.key, ownership);
+      this.#handover.noteAcquired();
     }
     await this.#activation.ownership.confirm();
     return this.#activation;

@@ -2,6 +2,7 @@ import { LeaseClock, QuorateError, reasonOf } from "@quorate/base";
 import { type AnyActor, storedKeyOf } from "../definition.ts";
 import { actorsMachine } from "../machine/machine.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
+import { Balancer } from "./balancer.ts";
 import type { WorkerContext, WorkerParts } from "./context.ts";
 import { Mailbox, retryReply } from "./mailbox.ts";
 
@@ -9,6 +10,7 @@ import { Mailbox, retryReply } from "./mailbox.ts";
 export class Worker {
   readonly #parts: WorkerParts;
   readonly #definitions: ReadonlyMap<string, AnyActor>;
+  readonly #balancers: readonly Balancer[];
   readonly #mailboxes = new Map<string, Mailbox>();
   readonly #pending = new Set<Promise<unknown>>();
   readonly #closing = new AbortController();
@@ -23,6 +25,7 @@ export class Worker {
       track: (work) => this.#track(work),
     };
     this.#definitions = new Map(definitions.map((definition) => [definition.name, definition]));
+    this.#balancers = definitions.map(({ name }) => new Balancer(this.#parts, name));
   }
 
   /** Never rejects. */
@@ -64,7 +67,9 @@ export class Worker {
     const sweep = (): void => {
       this.#cancelSweep = null;
       const nowMs = clock.nowMs();
-      for (const mailbox of [...this.#mailboxes.values()]) mailbox.sweep(nowMs, intervalMs);
+      const mailboxes = [...this.#mailboxes.values()];
+      for (const mailbox of mailboxes) mailbox.sweep(nowMs, intervalMs);
+      for (const balancer of this.#balancers) this.#track(balancer.balance(mailboxes));
       if (this.#mailboxes.size > 0) this.#scheduleSweep();
     };
     this.#cancelSweep ??= clock.after(intervalMs, sweep, true);

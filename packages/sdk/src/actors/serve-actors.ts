@@ -13,7 +13,7 @@ import { clusterOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { CONNECTION_RULE, partsOf } from "../connection-parts.ts";
 import { announce, type Announcement } from "../recipes/discovery.ts";
-import { announcementKey } from "../recipes/service-keys.ts";
+import { announcementKey, readService } from "../recipes/service-keys.ts";
 import { serviceOf } from "./actor-client.ts";
 import { answerHttp, type HttpRequest, type HttpResponse, URL_RULE } from "./http.ts";
 
@@ -103,6 +103,7 @@ export async function serveActors(
       callerOf: (key) => client.groups.callerOf(ACTORS_MACHINE, key, { endsWithClient: true }),
       isAnnounced: async (actor, other) =>
         (await kv.get(announcementKey(serviceOf(actor), other), { timeoutMs: ANNOUNCEMENT_READ_MS })) !== null,
+      readWorkers: (actor, signal) => readService(quorate, serviceOf(actor), { signal, timeoutMs: leaseMs }),
       onError,
     },
     actors,

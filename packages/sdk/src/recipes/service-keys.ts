@@ -3,7 +3,7 @@
  * names its cluster in its value, and counts only there. A cluster that replaces a lost one has its name, and keeps them.
  */
 import type { FollowedMap } from "@quorate/kv";
-import { clusterOf } from "@quorate/machine";
+import { type CallOptions, clusterOf } from "@quorate/machine";
 import type { KvConnection } from "../connection-parts.ts";
 
 const CLUSTER_MARK = "quorate.cluster=";
@@ -23,12 +23,29 @@ export function announcementValue({ client }: KvConnection): string {
 /** Returns the addresses in a map of `followService`, sorted. */
 export function addressesIn(quorate: KvConnection, map: FollowedMap, service: string): string[] {
   const prefix = announcementKey(service, "");
-  const own = announcementValue(quorate);
-  const isOwn = (text: string): boolean => own === "" || text === own || !text.startsWith(CLUSTER_MARK);
   return [...map]
-    .filter(([, { value }]) => isOwn(decoder.decode(value)))
+    .filter(([, { value }]) => isOwn(quorate, value))
     .map(([key]) => key.slice(prefix.length))
     .sort();
+}
+
+/** Reads the addresses of a service once, each with the revision of its announcement. */
+export async function readService(
+  quorate: KvConnection,
+  service: string,
+  options: CallOptions,
+): Promise<Map<string, number>> {
+  const prefix = announcementKey(service, "");
+  const revisions = new Map<string, number>();
+  for await (const { key, value, modRevision } of quorate.kv.scan({ prefix }, options))
+    if (isOwn(quorate, value)) revisions.set(key.slice(prefix.length), modRevision);
+  return revisions;
+}
+
+function isOwn(quorate: KvConnection, value: Uint8Array): boolean {
+  const own = announcementValue(quorate);
+  const text = decoder.decode(value);
+  return own === "" || text === own || !text.startsWith(CLUSTER_MARK);
 }
 
 export function followService(

@@ -1,0 +1,14 @@
+import { xxh32 } from "@quorate/base";
+
+const encoder = new TextEncoder();
+
+/** Rendezvous hashing. Callers and workers of all releases must agree on the result. */
+export function chooseWorker(urls: readonly string[], key: string): string | undefined {
+  let best: string | undefined;
+  let bestScore = -1;
+  for (const url of urls) {
+    const score = xxh32(encoder.encode(`${url} ${key}`)) >>> 0;
+    if (score > bestScore) [best, bestScore] = [url, score];
+  }
+  return best;
+}

@@ -1,0 +1,116 @@
+/**
+ * Moves one actor to its home, the worker that rendezvous hashing chooses for it (actor rule 7).
+ *
+ * 1. The owner learns from each request which workers the caller reaches.
+ * 2. If no caller objects to the home, the owner unloads and releases the actor between two messages.
+ * 3. It redirects each call to the home once, because callers remember it as the owner. The home acquires the actor.
+ * 4. A call that comes back is served as usual, so a home that does not serve costs only a detour.
+ *
+ * Safety depends on nothing here: the machine sees an ordinary `release` and `acquire`.
+ */
+import type { CallRequest } from "../messages.ts";
+import type { WorkerContext } from "./context.ts";
+
+/** For this many leases, the home must have been announced, and the actor must have been here. */
+const SETTLE_LEASES = 2;
+const OBJECTION_LEASES = 30;
+const URLS_MAX = 16;
+
+/** One announcement of a worker. It was made between `absentAtMs` and `seenAtMs`. */
+export interface AnnouncedWorker {
+  readonly url: string;
+  readonly revision: number;
+  readonly absentAtMs: number;
+  readonly seenAtMs: number;
+}
+
+interface Redirects {
+  readonly url: string;
+  readonly calls: Set<string>;
+  endMs: number;
+}
+
+export class Handover {
+  readonly #context: WorkerContext;
+  /** By URL: when a caller last preferred this worker. */
+  readonly #preferredAtMs = new Map<string, number>();
+  /** By URL: when a caller last failed to reach this worker, and how long that counts. */
+  readonly #failures = new Map<string, { readonly atMs: number; readonly endMs: number }>();
+  #redirects: Redirects | null = null;
+  /** Doubles with each attempt, so that an actor that comes back stays ever longer. */
+  #stayMs: number;
+  #acquiredAtMs = 0;
+
+  constructor(context: WorkerContext) {
+    this.#context = context;
+    this.#stayMs = SETTLE_LEASES * context.leaseMs;
+  }
+
+  get isRedirecting(): boolean {
+    return this.#redirects !== null && this.#context.clock.nowMs() < this.#redirects.endMs;
+  }
+
+  noteRequest(request: CallRequest): void {
+    if (request.prefers !== undefined) remember(this.#preferredAtMs, request.prefers, this.#context.clock.nowMs());
+    if (request.unreachable !== undefined) this.#noteFailure(request.unreachable, request);
+  }
+
+  noteAcquired(): void {
+    this.#acquiredAtMs = this.#context.clock.nowMs();
+    this.#redirects = null;
+  }
+
+  noteHome(url: string): void {
+    if (this.#redirects?.url !== url) this.#redirects = null;
+  }
+
+  mayMoveTo(home: AnnouncedWorker): boolean {
+    const { clock, leaseMs, url } = this.#context;
+    const nowMs = clock.nowMs();
+    if (home.url === url || nowMs < home.seenAtMs + SETTLE_LEASES * leaseMs) return false;
+    if (nowMs < this.#acquiredAtMs + this.#stayMs) return false;
+    const failure = this.#failures.get(home.url);
+    if (failure !== undefined && failure.atMs >= home.absentAtMs && nowMs < failure.endMs) return false;
+    // Callers get one lease to learn of the home.
+    const sinceMs = Math.max(home.seenAtMs + leaseMs, nowMs - OBJECTION_LEASES * leaseMs);
+    return [...this.#preferredAtMs].every(([preferred, atMs]) => preferred === home.url || atMs < sinceMs);
+  }
+
+  /** Call it once the actor is released. */
+  beginRedirects(url: string): void {
+    const { clock, idleMs } = this.#context;
+    this.#redirects = { url, calls: new Set(), endMs: clock.nowMs() + idleMs };
+    this.#stayMs *= 2;
+  }
+
+  /** Returns the URL to which a request is redirected, or null if this worker should try to serve it. */
+  redirect(request: CallRequest): string | null {
+    const redirects = this.#redirects;
+    if (redirects === null || !this.isRedirecting) return null;
+    const { url, calls } = redirects;
+    const callId = `${request.call.caller}-${request.call.number}`;
+    if (calls.has(callId)) {
+      this.#noteFailure(url, request);
+      return null;
+    }
+    if (request.unreachable === url || (request.prefers ?? url) !== url) return null;
+    // The home is about to acquire the actor. From then on, the machine names the owner.
+    if (calls.size === 0) redirects.endMs = this.#context.clock.nowMs() + this.#context.leaseMs;
+    calls.add(callId);
+    return url;
+  }
+
+  #noteFailure(url: string, request: CallRequest): void {
+    const { clock, leaseMs } = this.#context;
+    const atMs = clock.nowMs();
+    // A caller without `prefers` reports a failure only once, however long it lasts.
+    const isLasting = request.prefers === undefined || this.#failures.get(url)?.endMs === Infinity;
+    remember(this.#failures, url, { atMs, endMs: isLasting ? Infinity : atMs + OBJECTION_LEASES * leaseMs });
+  }
+}
+
+function remember<T>(byUrl: Map<string, T>, url: string, value: T): void {
+  byUrl.delete(url);
+  byUrl.set(url, value);
+  if (byUrl.size > URLS_MAX) byUrl.delete(byUrl.keys().next().value!);
+}
