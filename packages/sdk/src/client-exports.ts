@@ -210,14 +210,17 @@ export {
 export type { ActorClient, ActorClientOptions, ActorKeyClient } from "./actors/actor-client.ts";
 export type { HttpRequest, HttpResponse } from "./actors/http.ts";
 export { type ActorWorker, serveActors, type ServeActorsOptions } from "./actors/serve-actors.ts";
-export {
-  type Quorums,
-  type RegisterCallOptions,
-  type RegisterEntry,
-  registers,
-  type Registers,
-  type RegistersOptions,
-} from "./registers/registers.ts";
+export type { ChangeStoresOptions, ChangeStoresResult } from "./registers/change.ts";
+export type { Quorums } from "./registers/quorum.ts";
+export { registers, ringRegisters } from "./registers/registers.ts";
+export type {
+  RegisterCallOptions,
+  RegisterEntry,
+  Registers,
+  RegistersOptions,
+  RingRegisters,
+  RingRegistersOptions,
+} from "./registers/types.ts";
 export type { RepairOptions, RepairResult } from "./registers/repair.ts";
 export type { LogAppendOptions, LogEntry, LogInTransaction, LogReadOptions, ReplicatedLog } from "./logs/types.ts";
 export type {

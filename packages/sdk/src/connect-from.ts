@@ -33,7 +33,7 @@ export function connectFrom(platform: Platform, options: ConnectArgument, surplu
     endpointOf: (address) => nodeEndpointOf(address, connectOptions),
   });
   setDefaultTimeout(client, connectOptions.defaultTimeoutMs);
-  attachParts(client, clock, platform.idSeed ?? seed);
+  attachParts(client, clock, platform.idSeed ?? seed, onWarning);
   const store = kv(client);
   let transactionCount = 0;
   const transactions = {

@@ -11,6 +11,8 @@ export interface ConnectionParts {
   newId(): string;
   /** Returns a number from 0 to below 1. */
   random(): number;
+  /** Calls `onWarning` of the connection, after this turn. */
+  warn(message: string): void;
 }
 
 export interface KvConnection {
@@ -23,7 +25,7 @@ export const ID_LENGTH = 24;
 /** By `client`, which also the copy of a connection in a `QuorateNode` has. */
 const partsByClient = new WeakMap<Client, ConnectionParts>();
 
-export function attachParts(client: Client, clock: Clock, seed: number): void {
+export function attachParts(client: Client, clock: Clock, seed: number, onWarning: (message: string) => void): void {
   const hex = (value: number): string => value.toString(16).padStart(ID_LENGTH / 2, "0");
   let count = 0;
   let draws = 0;
@@ -36,6 +38,7 @@ export function attachParts(client: Client, clock: Clock, seed: number): void {
     },
     newId: () => hex(Math.floor(Math.abs(seed)) % 2 ** 48) + hex(++count),
     random: () => keyedFraction(seed, -2, ++draws),
+    warn: (message) => clock.endOfTurn(() => onWarning(message)),
   });
 }
 

@@ -66,6 +66,23 @@ test("actors over HTTP", async (t) => {
   });
 });
 
+test("the manual's registers are converted to a ring, and the command changes its stores", async (t) => {
+  const names = ["east", "west", "north", "south"];
+  const clusters = await Promise.all(names.map(() => startTestCluster({ nodes: 1 })));
+  t.after(() => Promise.all(clusters.map((cluster) => cluster.stop())));
+  const sites = clusters.map(({ endpoints }) => endpoints);
+  await using folder = exampleFolder();
+  const [create, convert] = examplesOf("guide/registers.md");
+  await runExample(folder.path, `const sites = ${JSON.stringify(sites.slice(0, 3))};\n${create}`, []);
+  const converted = await runExample(folder.path, `const sites = ${JSON.stringify(sites)};\n${convert}`, []);
+  assert.deepEqual([converted.code, converted.stderr, converted.stdout], [0, "", "away\n"]);
+  await clusters[0].kill(1);
+  const stores = names.flatMap((name, index) => ["--store", `${name}=${sites[index][0]}`]).slice(2);
+  const changed = await quorate(["register", "change", "status", "--remove", "east", ...stores]);
+  assert.match(changed.stdout, /^each key is in 3 of the stores north, south, west: /, changed.stderr);
+  assert.equal((await quorate(["register", "get", "status", "ann", "-r", "3", ...stores])).stdout, "away\n");
+});
+
 test("the example on the page on registers runs, and the commands use its registers", async (t) => {
   const clusters = await Promise.all([1, 2, 3].map(() => startTestCluster({ nodes: 1 })));
   t.after(() => Promise.all(clusters.map((cluster) => cluster.stop())));
@@ -73,17 +90,17 @@ test("the example on the page on registers runs, and the commands use its regist
   await using folder = exampleFolder();
   const program = `const sites = ${JSON.stringify(sites)};\n${examplesOf("guide/registers.md")[0]}`;
   const { code, stdout, stderr } = await runExample(folder.path, program, []);
-  assert.deepEqual([code, stderr, stdout], [0, "", "2 apples\n"]);
+  assert.deepEqual([code, stderr, stdout], [0, "", "online\n"]);
   const register = (...args) => quorate(["register", ...args, ...sites.flatMap(([site]) => ["--store", site])]);
   assert.equal(
-    (await register("repair", "carts")).stdout,
+    (await register("repair", "status")).stdout,
     "all stores are equal: 2 keys, 0 copied, 0 stores refilled\n",
   );
-  assert.equal((await register("del", "carts", "ann")).code, 0);
-  assert.equal((await register("get", "carts", "ann")).code, 1);
+  assert.equal((await register("del", "status", "ann")).code, 0);
+  assert.equal((await register("get", "status", "ann")).code, 1);
   await Promise.all([clusters[1].kill(1), clusters[2].kill(1)]);
-  const refused = await register("put", "carts", "ann", "a pear", "--timeout", "500ms");
+  const refused = await register("put", "status", "ann", "busy", "--timeout", "500ms");
   assert.match(refused.stderr, /needs 2 of 3 stores .*NO_QUORUM/);
-  assert.equal((await register("put", "carts", "ann", "a plum", "-w", "1", "-r", "1")).code, 0);
-  assert.equal((await register("get", "carts", "ann", "-w", "1", "-r", "1")).stdout, "a plum\n");
+  assert.equal((await register("put", "status", "ann", "back", "-w", "1", "-r", "1")).code, 0);
+  assert.equal((await register("get", "status", "ann", "-w", "1", "-r", "1")).stdout, "back\n");
 });

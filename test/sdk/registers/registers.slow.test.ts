@@ -17,7 +17,7 @@ async function setUp(t, { isRepaired = true, ...options } = {}) {
   );
   const clusters = [x, ...others];
   const user = () => {
-    const stores = clusters.map((cluster) => cluster.connect());
+    const stores = clusters.map((cluster) => cluster.connect({ onWarning: () => undefined }));
     const cut = (...indexes) =>
       world.cut(
         stores,

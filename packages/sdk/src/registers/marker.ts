@@ -1,3 +1,7 @@
+import { QuorateError } from "@quorate/base";
+import type { Layout } from "./ring.ts";
+import type { Vote } from "./vote.ts";
+
 /**
  * The marker says that a store has lost no write. A wiped store lacks it. A restore or failover keeps it, but raises
  * the revision by a jump. So the marker names a revision below any jump, from which on it is void.
@@ -5,12 +9,25 @@
 export interface Marker {
   /** False while a repair refills the store. */
   readonly isFilled: boolean;
-  /** N. */
+  /** N at epoch 0. It is 0 in a store that has a layout, or is about to be added. */
   readonly stores: number;
   /** New for each refill. It reveals a store that was given twice, or wiped again. */
   readonly id: string;
   readonly voidFrom: number;
+  /** The name of this store in `layout`. */
+  readonly name?: string;
+  readonly layout?: Layout;
+  /** On the layout of the next epoch. */
+  readonly vote?: Vote | undefined;
 }
+
+const HEAD_BYTES = 128;
+/** Clients of version 1 read only this head. They find a wrong N, so they neither count nor refill the store. */
+const HEAD = "refilling stores=0 id=ring void-from=".padEnd(HEAD_BYTES, "9");
+const VERSION_2 = `${HEAD} v2 `;
+/** All markers of version 2 and later are below this value. */
+export const MARKERS_END: string = `${HEAD}!`;
+const decoder = new TextDecoder();
 
 /** A failover raises the revision by at least this much. */
 const JUMP = 1_000_000_000;
@@ -32,14 +49,32 @@ export function renewedMarker(marker: Marker, revision: number, wallMs: number):
   return marker.voidFrom - revision < (voidFrom - revision) / 2 ? { ...marker, voidFrom } : null;
 }
 
-export function encodeMarker({ isFilled, stores, id, voidFrom }: Marker): string {
+/** Returns the value that exactly the markers of this epoch and of higher ones exceed. */
+export function markerBoundOf(epoch: number): string {
+  return VERSION_2 + String(epoch).padStart(10, "0");
+}
+
+/** Keeps to version 1 until the first change of stores. */
+export function encodeMarker(marker: Marker): string {
+  const { isFilled, stores, id, voidFrom, layout, vote } = marker;
+  if (stores === 0 || vote !== undefined) return markerBoundOf(layout?.epoch ?? 0) + JSON.stringify(marker);
   return `${isFilled ? "filled" : "refilling"} stores=${stores} id=${id} void-from=${voidFrom}`;
 }
 
 /** Returns null unless the bytes are a marker that is valid at `revision`. */
 export function decodeMarker(bytes: Uint8Array, revision: number): Marker | null {
-  const text = String.fromCharCode(...bytes.subarray(0, 128));
+  const text = decoder.decode(bytes);
+  const marker = text.startsWith(HEAD) ? decodeVersion2(text) : decodeVersion1(text);
+  return marker === null || revision >= marker.voidFrom ? null : marker;
+}
+
+function decodeVersion1(text: string): Marker | null {
   const [, state, stores, id, voidFrom] = /^(filled|refilling) stores=(\d+) id=(\w+) void-from=(\d+)$/.exec(text) ?? [];
-  if (id === undefined || revision >= Number(voidFrom)) return null;
+  if (id === undefined) return null;
   return { isFilled: state === "filled", stores: Number(stores), id, voidFrom: Number(voidFrom) };
+}
+
+function decodeVersion2(text: string): Marker {
+  if (text.startsWith(VERSION_2)) return JSON.parse(text.slice(markerBoundOf(0).length)) as Marker;
+  throw new QuorateError("BAD_OPTION", "not-applied", "a later release has written its marker. Upgrade this client.");
 }

@@ -1,11 +1,19 @@
 import { type Code, type Outcome, QuorateError, reasonOf } from "@quorate/base";
-import type { Marked } from "./store.ts";
+import type { Marker } from "./marker.ts";
+
+/** How many of the N stores a call waits for. If the lowest R plus the lowest W exceeds N, each key is linearizable. */
+export interface Quorums {
+  /** The stores that must have a value before `put` or `get` returns it. The default is a majority. */
+  readonly w?: number;
+  /** The stores whose versions `put` and `get` compare. The default is a majority. */
+  readonly r?: number;
+}
 
 /** No call may count an answer that is older than this. A repair relies on it. */
 export const CALL_MS_MAX = 10_000;
 
-/** Why stores did not count, by their place in `stores`. */
-export type Failures = Map<number, unknown>;
+/** Why stores did not count, by their names. */
+export type Failures = Map<string, unknown>;
 
 /** The caller must change something. If all stores fail with one of these codes, the call does. */
 const OWN_CODES: ReadonlySet<Code> = new Set<Code>(["ABORTED", "BAD_OPTION", "CLOSED", "DENIED"]);
@@ -14,8 +22,8 @@ const OWN_CODES: ReadonlySet<Code> = new Set<Code>(["ABORTED", "BAD_OPTION", "CL
  * Resolves with the first `needed` answers of different stores that have a marker. Rejects as soon as there cannot be
  * so many.
  */
-export function quorumOf<T extends Marked>(
-  answers: readonly Promise<T>[],
+export function quorumOf<T extends { readonly marker: Marker | null }>(
+  answers: ReadonlyMap<string, Promise<T>>,
   needed: number,
   errorOf: (failures: Failures) => QuorateError,
 ): Promise<T[]> {
@@ -28,13 +36,49 @@ export function quorumOf<T extends Marked>(
       counted.set(answer.marker.id, answer);
       if (counted.size === needed) resolve([...counted.values()]);
     };
-    answers.forEach((answer, index) => {
+    if (answers.size < needed) reject(errorOf(failures));
+    answers.forEach((answer, name) => {
       answer.then(count).catch((error: unknown) => {
-        failures.set(index, error);
-        if (failures.size === answers.length - needed + 1) reject(errorOf(failures));
+        failures.set(name, error);
+        if (failures.size === answers.size - needed + 1) reject(errorOf(failures));
       });
     });
   });
+}
+
+export function majorityOf(count: number): number {
+  return Math.floor(count / 2) + 1;
+}
+
+export function requireAtMostN(quorum: keyof Quorums, size: number, n: number): void {
+  if (size > n)
+    throw new QuorateError(
+      "BAD_OPTION",
+      "not-applied",
+      `${quorum} is ${size}, but each register is in only ${n} stores. Lower it.`,
+    );
+}
+
+export function notGivenError(): QuorateError {
+  return new QuorateError(
+    "NO_QUORUM",
+    "not-applied",
+    "it is in the ring, but was not given. Add it to the stores of this client.",
+  );
+}
+
+export function foreignError(): QuorateError {
+  const message =
+    "it has other registers of this name than another store. Check the addresses, or use an empty cluster.";
+  return new QuorateError("BAD_OPTION", "not-applied", message);
+}
+
+export function wrongCountError(count: number, given: number): QuorateError {
+  const message =
+    count === 0
+      ? "it is in a ring, or is joining one. Give all stores by name (ringRegisters, --store NAME=ADDRESS)."
+      : `it is one of ${count} stores, but ${given} were given. Only changeStores() of ringRegisters changes their number.`;
+  return new QuorateError("BAD_OPTION", "not-applied", message);
 }
 
 export function unmarkedError(): QuorateError {
@@ -52,14 +96,14 @@ export function givenTwiceError(): QuorateError {
 
 /** Returns one error for the failures of several stores. */
 export function storesError(what: string, outcome: Outcome, failures: Failures): QuorateError {
-  const sorted = [...failures].sort(([one], [other]) => one - other);
+  const sorted = [...failures].sort(([one], [other]) => one.length - other.length || (one < other ? -1 : 1));
   const [code, ...others] = new Set(sorted.map(([, error]) => (error instanceof QuorateError ? error.code : null)));
-  const reasons = sorted.map(([index, error]) => `Store ${index + 1}: ${reasonOf(error)}`);
+  const reasons = sorted.map(([name, error]) => `Store ${name}: ${reasonOf(error)}`);
   return new QuorateError(
     code !== undefined && code !== null && others.length === 0 && OWN_CODES.has(code) ? code : "NO_QUORUM",
     outcome,
     [what, ...reasons].join(" "),
-    { stores: sorted.map(([index]) => index + 1).join(",") },
+    { stores: sorted.map(([name]) => name).join(",") },
     null,
     sorted[0]?.[1],
   );

@@ -9,9 +9,9 @@ export const registerBugs: readonly Mutant[] = [
   bug(
     "100",
     "A read of a register returns a value that fewer than W stores have.",
-    "registers.ts",
-    "isOlder(answer.record, newest) ? store.write([[key, newest]], call.left) : answer",
-    "answer",
+    "calls.ts",
+    "isOlder(answer.record, newest) || isBehind",
+    "isOlder(newest, newest) || isBehind",
   ),
   bug(
     "101",
@@ -38,7 +38,7 @@ export const registerBugs: readonly Mutant[] = [
     "103b",
     "A restore does not void the marker.",
     "marker.ts",
-    " || revision >= Number(voidFrom)",
+    " || revision >= marker.voidFrom",
     " || revision < 0",
   ),
   bug(
@@ -51,7 +51,7 @@ export const registerBugs: readonly Mutant[] = [
   bug(
     "105",
     "A repair copies no key that a store lacks altogether.",
-    "repair.ts",
+    "copy.ts",
     "isOlder(records.get(key) ?? null, record)",
     "isOlder(records.get(key) ?? record, record)",
   ),

@@ -103,7 +103,9 @@ export const leaderless: Scenario = {
 };
 
 function connect(stores: readonly VirtualCluster[], quorums: Quorums): User {
-  const connections = stores.map((store) => store.connect(limitedRights(store)));
+  // Restored stores cause warnings.
+  const onWarning = (): void => undefined;
+  const connections = stores.map((store) => store.connect({ ...limitedRights(store), onWarning }));
   return { connections, registers: registers({ name: NAME, stores: connections, ...quorums }) };
 }
 

@@ -1,0 +1,196 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { operation } from "@quorate/kv";
+import { ringRegisters } from "../../../packages/sdk/src/registers/registers.ts";
+import { ownersOf } from "../../../packages/sdk/src/registers/ring.ts";
+import { IS_ABRIDGED } from "../../abridged.ts";
+import { KEYS, MARKER, World } from "../../model/registers/world.ts";
+
+const SOME_KEYS = Array.from({ length: 20 }, (_, key) => `${key}`);
+const without = (dead: string) => (store: string) => (dead.includes(store) ? Infinity : 1);
+
+/** The registers begin unconverted in `stores`. Each key has itself as its value. */
+function ringTest(title: string, stores: string, body: (world: World, t) => Promise<void>): void {
+  test(title, (t) => {
+    const world = new World();
+    return world.run(async () => {
+      const list = world.list(stores);
+      await list.repair();
+      for (const key of SOME_KEYS) await list.put(key, key);
+      await body(world, t);
+    });
+  });
+}
+
+async function assertReadable(client): Promise<void> {
+  for (const key of SOME_KEYS) assert.equal((await client.get(key))?.text, key);
+}
+
+test("the owners of a key never change between releases", () => {
+  const ring = { n: 3, names: [..."abcdef"] };
+  assert.equal(["ann", "ben", "é", "0"].map((key) => ownersOf(ring, key).join("")).join(), "abd,dfe,efc,cad");
+});
+
+ringTest("a sixth store gets a sixth of the copies, and no others move", "abcde", async (world, t) => {
+  const count = IS_ABRIDGED ? 10_000 : 100_000;
+  const client = world.ring("abcdef");
+  const { stores: names } = await client.changeStores({ n: 3 });
+  const ring = { n: 3, names };
+  const { value } = await world.kv(ownersOf(ring, "0")[0]).get(`${KEYS}0`);
+  for (let from = 0; from < count; from += 1000) {
+    const batches = new Map(names.map((name) => [name, world.kv(name).transaction()]));
+    for (let key = from; key < from + 1000; key++)
+      for (const owner of ownersOf(ring, `${key}`)) batches.get(owner).do(operation.put(KEYS + key, value));
+    for (const batch of batches.values()) await batch.commit();
+  }
+  const { copied, deleted } = await client.changeStores({ add: ["f"] });
+  const sizes = await Promise.all([..."abcdef"].map(async (name) => (await world.keysOf(name)).length));
+  t.diagnostic(`${copied} of ${3 * count} copies moved; the stores have ${sizes.join(", ")}`);
+  const mean = (3 * count) / 6;
+  assert.equal(sizes[5], copied, "all go to the new store");
+  assert.equal(deleted, copied);
+  assert.ok(Math.abs(copied - mean) < mean / 10);
+  assert.ok(Math.max(...sizes) < 1.2 * mean);
+});
+
+ringTest("no call fails while registers are converted and all their stores replaced", "abc", async (world) => {
+  const [busy, idle] = [world.ring("abcdef"), world.ring("abcdef")];
+  await assertReadable(idle);
+  const change = { add: [..."def"], remove: [..."abc"] };
+  await Promise.all([assertReadable(busy), world.ring("abcdef").changeStores(change)]);
+  await assertReadable(idle);
+  assert.deepEqual(await world.keysOf("a"), []);
+  assert.deepEqual(await busy.changeStores(change), { stores: [..."def"], n: 3, copied: 0, deleted: 0, missed: [] });
+});
+
+ringTest(
+  "clients without names work until a change begins, and then neither count nor refill",
+  "abc",
+  async (world) => {
+    await assert.rejects(
+      world.ring("abcd", without("d")).changeStores({ add: ["d"] }),
+      /needs each store that it adds/,
+    );
+    assert.match((await world.kv("a").get(MARKER)).text, /^filled stores=3 /);
+    await world.ring("abc").changeStores();
+    await assert.rejects(world.list("abc").get("0"), { code: "BAD_OPTION", message: /by name/ });
+    await assert.rejects(world.list("abc").repair({ acceptLoss: true }), { code: "BAD_OPTION" });
+    const readByVersion1 = (await world.kv("a").get(MARKER)).text.slice(0, 128);
+    assert.match(readByVersion1, /^refilling stores=0 id=\w+ void-from=9{20,}$/);
+  },
+);
+
+ringTest("a dead store is removed, and does not count for another that takes its name", "abcd", async (world) => {
+  await world.ring("abcd").changeStores({ n: 3 });
+  await world.ring("abc").changeStores({ remove: ["d"] });
+  const stores = Object.fromEntries([..."abcd"].map((name) => [name, world.connect(name === "d" ? "new" : name)]));
+  await ringRegisters({ name: "r", stores }).changeStores({ add: ["d"], n: 4 });
+  await assert.rejects(world.ring("abcd").get("0", { r: 4 }), /another cluster was added under this name/);
+  await assertReadable(world.ring("abcd"));
+});
+
+ringTest("a change needs enough stores for W and R, unless it accepts a loss", "abcde", async (world) => {
+  await world.ring("abcde").changeStores({ n: 3 });
+  const client = world.ring("abcde", without("e"));
+  for (const w of [1, 3]) await assert.rejects(client.changeStores({ remove: ["e"], w }), /needs 5 intact stores/);
+  await assert.rejects(world.ring("abc").changeStores({ remove: [..."de"] }), /needs 4 intact.*acceptLoss/);
+  await world.ring("abc").changeStores({ remove: [..."de"], acceptLoss: true });
+  await assertReadable(client);
+});
+
+ringTest("a change whose new stores die ends once they are replaced", "abc", async (world) => {
+  let dead = "";
+  world.afterWrite = () =>
+    void world
+      .kv("a")
+      .get(MARKER)
+      .then(({ text }) => text.includes('"next"') && (dead = "de"));
+  const client = world.ring("abcde", (store) => without(dead)(store));
+  await assert.rejects(client.changeStores({ add: [..."de"], remove: [..."bc"] }), /replace them, run repair/);
+  for (const store of "de") world.logs.delete(store);
+  await world.ring("abcde").repair({ acceptLoss: true });
+  assert.deepEqual((await world.ring("abcde").changeStores()).stores, [..."ade"]);
+  await assertReadable(world.ring("de"));
+});
+
+ringTest(
+  "a store that missed a change is marked before its copy counts, which stops late deletes",
+  "abc",
+  async (world) => {
+    await world.ring("abc").changeStores();
+    await world.ring("abcd", without("c")).changeStores({ add: ["d"], n: 4 });
+    await world.ring("abcd", without("a")).get("0");
+    assert.match((await world.kv("c").get(MARKER)).text, /"epoch":4/);
+  },
+);
+
+ringTest("two changes at once both take effect", "abc", async (world) => {
+  await Promise.all([..."de"].map((name) => world.ring("abcde").changeStores({ add: [name] })));
+  assert.deepEqual((await world.ring("abcde").changeStores()).stores, [..."abcde"]);
+});
+
+ringTest("a client warns once of a wiped store, and of one that it was not given", "abc", async (world) => {
+  world.logs.delete("c");
+  await assertReadable(world.list("abc"));
+  assert.match(world.warnings.splice(0).join("\n"), /^Store 3 of the registers "r" does not count: .*repair\(\)\.$/);
+  await world.list("abc").repair();
+  await world.ring("abcd").changeStores({ add: ["d"] });
+  await assertReadable(world.ring("abc"));
+  assert.match(world.warnings.join("\n"), /^Store d .* was not given.*$/);
+  const owned = await world.keysOf("d");
+  world.logs.delete("d");
+  assert.equal((await world.ring("abcd").repair()).refilled, 1);
+  assert.deepEqual(await world.keysOf("d"), owned);
+});
+
+ringTest("swapped names, stores of other registers and impossible changes are refused", "abc", async (world) => {
+  const bad = { code: "BAD_OPTION" };
+  const client = world.ring("abcd");
+  await client.changeStores();
+  for (const change of [
+    { add: ["z"] },
+    { remove: ["a"] },
+    { add: ["d"], remove: ["d"] },
+    { N: 2 },
+    { add: ["d"], n: 4, w: 2, r: 2 },
+  ])
+    await assert.rejects(client.changeStores(change), bad);
+  await assert.rejects(client.put("k", "v", { w: 4 }), { ...bad, outcome: "not-applied" });
+  const stores = { a: world.connect("b"), b: world.connect("a"), c: world.connect("c") };
+  await assert.rejects(ringRegisters({ name: "r", stores }).get("0"), bad);
+  await world.ring("x").repair();
+  await assert.rejects(world.ring("abcx").changeStores({ add: ["x"] }), /other registers/);
+  await world.ring("x").changeStores();
+  await assert.rejects(world.ring("abcx").changeStores({ add: ["x"] }), /other registers/);
+});
+
+for (const given of ["abd", "abcd"])
+  ringTest(`the first change replaces a dead store, with ${given.length} stores given`, "abc", async (world) => {
+    const result = await world.ring(given, without("c")).changeStores({ add: ["d"], remove: ["c"] });
+    assert.deepEqual(result, { stores: [..."abd"], n: 3, copied: SOME_KEYS.length, deleted: 0, missed: [] });
+  });
+
+ringTest(
+  "a wrong address does not spread the layout of another ring to unconverted registers",
+  "abc",
+  async (world) => {
+    const stores = Object.fromEntries([..."abc"].map((name) => [name, world.connect(`other ${name}`)]));
+    await ringRegisters({ name: "r", stores }).repair();
+    await ringRegisters({ name: "r", stores: { ...stores, d: world.connect("d") } }).changeStores({ add: ["d"] });
+    await assert.rejects(world.ring("abcd").changeStores({ add: ["d"] }), /other registers/);
+    await assert.rejects(world.ring("abcd").repair(), /other registers/);
+    await assertReadable(world.list("abc"));
+  },
+);
+
+ringTest("a change that was chosen is finished first, although no reachable store is marked", "abc", async (world) => {
+  // The operator crashes after the promises and the accepts, when it has marked only the first store.
+  const marksLeft = { a: 3, b: 2, c: 2, d: 2 };
+  const crashing = world.ring("abcd", (store, kind) => (kind === "mark" && marksLeft[store]-- <= 0 ? Infinity : 1));
+  await assert.rejects(crashing.changeStores({ add: ["d"] }), { code: "NO_QUORUM" });
+  assert.match((await world.kv("b").get(MARKER)).text, /v2 0{10}.*"accepted"/);
+  await assert.rejects(world.ring("abc", without("a")).changeStores(), /Store d: .* was not given/);
+  const { stores } = await world.ring("abcde", without("a")).changeStores({ add: [..."de"], n: 4 });
+  assert.deepEqual(stores, [..."abcde"]);
+  assert.match((await world.kv("b").get(MARKER)).text, /"epoch":4/);
+});
