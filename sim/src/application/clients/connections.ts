@@ -1,4 +1,5 @@
 /** The connections that one simulated process opens with `connect()`. They share its machine, and so its faults. */
+import type { RunPlan } from "../faults/run-plan.ts";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import {
   checkConnectOptions,
@@ -13,7 +14,6 @@ import { keyedSeed, Purpose } from "../../facts/keyed-random.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Habits } from "../faults/habits.ts";
-import type { RunPlan } from "../faults/plan.ts";
 import type { Story } from "../story/story.ts";
 import { type CallWatcher, WatchedCalls } from "../story/watched-calls.ts";
 import { findCallSite } from "../platform/call-site.ts";

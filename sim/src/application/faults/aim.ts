@@ -12,6 +12,7 @@
  *
  * A replay lists the faults that have struck, so that shrinking can drop or move each.
  */
+import type { RunPlan } from "./run-plan.ts";
 import { Random } from "../../scenarios/random.ts";
 import type { ClientStep } from "./client-step.ts";
 import type { AimedFault } from "../options.ts";
@@ -20,7 +21,6 @@ import type { Kind, Occasion } from "./kinds/kind.ts";
 import { drawDowntimeMs } from "./kinds/lengths.ts";
 import { KINDS } from "./kinds/table.ts";
 import { AFTERMATH_MS, type FaultLedger } from "./ledger.ts";
-import type { RunPlan } from "./plan.ts";
 import { Sequels } from "./sequels.ts";
 
 /** The cost of a run grows with its load, so no long fault begins once that is extended by this much. */

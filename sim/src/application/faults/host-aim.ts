@@ -9,30 +9,15 @@
  *
  * Each draw is keyed by its step, so a run changes little if shrinking drops a fault.
  */
+import type { HostStep } from "./host-step.ts";
 import { hashText, keyedFraction, Purpose } from "../../facts/keyed-random.ts";
 import { Random } from "../../scenarios/random.ts";
 import type { AimedFault } from "../options.ts";
-import type { StepId } from "./client-step.ts";
 import type { Kind } from "./kinds/kind.ts";
 import { drawLogUniform } from "./kinds/lengths.ts";
 import { KINDS } from "./kinds/table.ts";
 import type { Mix } from "./mix.ts";
 import type { Roles } from "./roles.ts";
-
-export interface HostStep extends StepId {
-  /** `send` and `write` precede the message or write that a fault may hit. `sent` follows a send. */
-  readonly moment: "send" | "sent" | "write" | "other";
-  /** The site without the peer. */
-  readonly topic: string;
-  readonly name: string;
-  /** The other end of a message; empty for other steps. */
-  readonly peer: string;
-  readonly hasUnsyncedWrites: boolean;
-  /** What it does with a TCP connection, if it uses one. */
-  readonly operation?: "connect" | "write" | "wrote" | "read";
-  /** At such a step, only the connection can be hit. `Aim` draws the faults of clients themselves. */
-  readonly isOfClient?: boolean;
-}
 
 /** A process that has not taken a step for this long begins a new piece of work with it. */
 const IDLE_MS = 120;

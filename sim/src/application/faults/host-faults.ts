@@ -1,22 +1,14 @@
 /** Lets faults strike at the steps of processes, and gives them the means to cut power and links. */
+import type { HostStep } from "./host-step.ts";
 import { Random } from "../../scenarios/random.ts";
-import type { ClientMachine } from "../../world/virtual-world.ts";
 import { ClientFaults } from "./client-faults.ts";
 import type { AimedFault } from "../options.ts";
 import { COUNTED_OF_HOSTS } from "../story/story.ts";
-import type { Disk } from "./disk.ts";
-import type { HostStep } from "./host-aim.ts";
-import type { ProcessHit } from "./kinds/kind.ts";
+import type { HostControls, HostTarget, ProcessHit } from "./kinds/kind.ts";
 import { hitsOperation, KINDS } from "./kinds/table.ts";
 import type { Links, Pair } from "./links.ts";
 import type { Roles } from "./roles.ts";
 import type { Stage } from "./stage.ts";
-
-export interface HostTarget {
-  readonly name: string;
-  readonly machine: ClientMachine;
-  readonly disk: Disk;
-}
 
 interface Targets {
   readonly stage: Stage;
@@ -25,7 +17,7 @@ interface Targets {
   readonly roles: Roles;
 }
 
-export class HostFaults {
+export class HostFaults implements HostControls {
   readonly #hosts: Targets;
   /** The functions that heal the partitions early. */
   readonly #heals: (() => void)[] = [];

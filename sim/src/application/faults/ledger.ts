@@ -5,12 +5,11 @@
  * - The option `faults` allows each drawn fault that strikes. A replay is the user's input, and may list any.
  * - When the invariants begin, only faults that the user's code has caused can be active.
  */
+import type { RunPlan } from "./run-plan.ts";
+import { isAllowed, type Permission } from "./permission.ts";
 import { must } from "@quorate/paxos";
 import type { VirtualTime } from "../../world/virtual-time.ts";
 import type { AimedFault, ApplicationFault } from "../options.ts";
-import type { Permission } from "./kinds/kind.ts";
-import { isAllowed } from "./kinds/table.ts";
-import type { RunPlan } from "./plan.ts";
 
 /** The load goes on for this long after a long fault. */
 export const AFTERMATH_MS = 300;

@@ -2,10 +2,11 @@
  * The mix of faults that one seed gives the processes (swarm testing). All kinds at once would only stall a protocol. So the
  * seeds take turns among themes, and each draws a few kinds and its own rates from its theme.
  */
+import { isAllowed } from "./permission.ts";
 import { Random } from "../../scenarios/random.ts";
 import { APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
 import type { Kind } from "./kinds/kind.ts";
-import { isAllowed, KINDS, listFamily } from "./kinds/table.ts";
+import { KINDS, listFamily } from "./kinds/table.ts";
 
 /** The entries of the option `faults` that hit processes. */
 export const HOST_FAULTS: readonly ApplicationFault[] = APPLICATION_FAULTS.filter((name) =>

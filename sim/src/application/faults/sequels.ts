@@ -7,13 +7,14 @@
  *
  * These draws have their own random numbers, so they do not change the runs of programs without such steps.
  */
+import type { RunPlan } from "./run-plan.ts";
+import { isAllowed } from "./permission.ts";
 import { Random } from "../../scenarios/random.ts";
 import type { ClientStep } from "./client-step.ts";
 import type { AimedFault } from "../options.ts";
 import type { Habits } from "./habits.ts";
 import type { AtClients } from "./kinds/kind.ts";
-import { isAllowed, KINDS } from "./kinds/table.ts";
-import type { RunPlan } from "./plan.ts";
+import { KINDS } from "./kinds/table.ts";
 
 /** A successor is hit within this time after the stale holder has woken. */
 const WAKE_MS = 400;

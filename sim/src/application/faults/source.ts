@@ -1,11 +1,13 @@
 /** Decides which aimed fault hits a step. A search draws it, and a replay looks it up. */
+import type { HostStep } from "./host-step.ts";
+import { isAllowed } from "./permission.ts";
 import type { VirtualTime } from "../../world/virtual-time.ts";
 import type { AimedFault } from "../options.ts";
 import { Aim } from "./aim.ts";
 import type { ClientStep, StepId } from "./client-step.ts";
-import type { HostAim, HostStep } from "./host-aim.ts";
-import { durationMsOf, hitsOperation, isAllowed, KINDS } from "./kinds/table.ts";
-import type { Stage } from "./stage.ts";
+import type { HostAim } from "./host-aim.ts";
+import { durationMsOf, hitsOperation, KINDS } from "./kinds/table.ts";
+import type { FaultSource, Stage } from "./stage.ts";
 
 /** Skips of time belong to no client. */
 const TICK = { client: -1, site: "tick of the load" };
@@ -14,18 +16,6 @@ const WAITED_MS_MAX = 10_000;
 /** A longer fault of a process extends the load, so that the others take over and the protocol goes on afterwards. */
 const LONG_OUTAGE_MS = 1_000;
 const OUTAGES_MS_MAX = 6_000;
-
-/** The caller tells the ledger once a fault has hit something. */
-export interface FaultSource {
-  atClient(step: ClientStep): AimedFault | undefined;
-  atProcess(step: HostStep): AimedFault | undefined;
-  /** Returns the skip of time for a tick of the load. `drawSkipMs` returns 0 for none. */
-  atTick(count: number, drawSkipMs: () => number): AimedFault | undefined;
-  /** Learns of time in which the clients could do nothing. */
-  noteWait(ms: number): void;
-  /** Learns that a step of another client has ended a pause `savedMs` before its limit. */
-  noteEarlyEnd(fault: AimedFault, savedMs: number): void;
-}
 
 export class Drawn implements FaultSource {
   readonly #ledger: Stage["ledger"];

@@ -1,11 +1,13 @@
+import type { HostStep } from "./host-step.ts";
+import type { ClientStep } from "./client-step.ts";
+import type { AimedFault } from "../options.ts";
+import type { RunPlan } from "./run-plan.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { Story } from "../story/story.ts";
 import type { Habits } from "./habits.ts";
 import type { FaultLedger } from "./ledger.ts";
-import type { RunPlan } from "./plan.ts";
 import type { ShortHistory } from "./short-history.ts";
-import type { FaultSource } from "./source.ts";
 import type { StepWaits } from "./step-waits.ts";
 import type { Ttls } from "./ttls.ts";
 
@@ -23,4 +25,16 @@ export interface Stage {
   /** By client: the node at which its next life stays. */
   readonly nextNodes: Map<number, VirtualNode>;
   isLoaded(): boolean;
+}
+
+/** The caller tells the ledger once a fault has hit something. */
+export interface FaultSource {
+  atClient(step: ClientStep): AimedFault | undefined;
+  atProcess(step: HostStep): AimedFault | undefined;
+  /** Returns the skip of time for a tick of the load. `drawSkipMs` returns 0 for none. */
+  atTick(count: number, drawSkipMs: () => number): AimedFault | undefined;
+  /** Learns of time in which the clients could do nothing. */
+  noteWait(ms: number): void;
+  /** Learns that a step of another client has ended a pause `savedMs` before its limit. */
+  noteEarlyEnd(fault: AimedFault, savedMs: number): void;
 }

@@ -8,6 +8,7 @@
  * - A message reaches only the life that exists when it arrives.
  * - A pause changes the order of neither messages nor writes.
  */
+import type { HostStep } from "../faults/host-step.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import type { AimedFault, ProcessTools } from "../options.ts";
 import { findCallSite } from "../platform/call-site.ts";
@@ -18,7 +19,7 @@ import { COUNTED_OF_HOSTS } from "../story/story.ts";
 import type { UserClient } from "../clients/user-client.ts";
 import { copy, copyArgument } from "./copy.ts";
 import { Disk } from "../faults/disk.ts";
-import type { HostAim, HostStep } from "../faults/host-aim.ts";
+import type { HostAim } from "../faults/host-aim.ts";
 import type { HostFaults } from "../faults/host-faults.ts";
 import type { MessageHit } from "../faults/kinds/kind.ts";
 import { KINDS } from "../faults/kinds/table.ts";

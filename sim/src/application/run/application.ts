@@ -6,6 +6,7 @@
  * 4. `settleSeconds` pass, and effects are delivered.
  * 5. The invariants run.
  */
+import type { RunPlan } from "../faults/run-plan.ts";
 import { Draws } from "../../clients/draws.ts";
 import { eventually } from "../../facts/patience.ts";
 import type { ScenarioRun } from "../../scenarios/scenario.ts";
@@ -15,7 +16,6 @@ import { AFTERMATH_MS, FaultLedger } from "../faults/ledger.ts";
 import { drawMix, type Mix } from "../faults/mix.ts";
 import { Roles } from "../faults/roles.ts";
 import { Drawn, Replayed } from "../faults/source.ts";
-import type { RunPlan } from "../faults/plan.ts";
 import { DueTimes } from "../faults/due-times.ts";
 import { Leaks } from "../clients/leaks.ts";
 import { Lives } from "./lives.ts";

@@ -1,4 +1,5 @@
 /** The nodes of Quorate in a simulated application: their start, their moves of rooms, and the checks of their machines. */
+import type { RunPlan } from "../faults/run-plan.ts";
 import { NO_BYTES } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
@@ -13,7 +14,6 @@ import { awaitRecovery } from "../../scenarios/recovery.ts";
 import type { ScenarioRun, Strike } from "../../scenarios/scenario.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import { CLIENT_ADDRESS_BASE } from "../../world/virtual-world.ts";
-import type { RunPlan } from "../faults/plan.ts";
 import { Deploys, type DueDateListener } from "./deploys.ts";
 import type { AnyOptions } from "../options.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";

@@ -1,11 +1,11 @@
 /** A connection in the network: its handshake, the two wires between its ends, and what faults do to them. */
-import type { HostStep } from "../faults/host-aim.ts";
+import type { HostStep } from "../faults/host-step.ts";
 import type { ConnectionHit } from "../faults/kinds/kind.ts";
 import { KINDS } from "../faults/kinds/table.ts";
 import type { AimedFault } from "../options.ts";
 import type { TcpAddress } from "../platform/tcp-stack.ts";
 import type { Connection, Side } from "../story/connections.ts";
-import { COUNTED_OF_HOSTS, COUNTED_IF_USED } from "../story/story.ts";
+import { COUNTED_IF_USED, COUNTED_OF_HOSTS } from "../story/story.ts";
 import { covers } from "./addresses.ts";
 import { type Attachment, Endpoint } from "./endpoint.ts";
 import type { SocketOwner, Surroundings } from "./socket-owner.ts";

@@ -1,8 +1,10 @@
 /** One life as the owner of sockets: the order of its events, the steps at which faults strike it, and its death. */
+import type { HostTarget } from "../faults/kinds/kind.ts";
+import type { HostStep } from "../faults/host-step.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import type { StepId } from "../faults/client-step.ts";
-import type { HostAim, HostStep } from "../faults/host-aim.ts";
-import type { HostFaults, HostTarget } from "../faults/host-faults.ts";
+import type { HostAim } from "../faults/host-aim.ts";
+import type { HostFaults } from "../faults/host-faults.ts";
 import { KINDS } from "../faults/kinds/table.ts";
 import type { Links } from "../faults/links.ts";
 import type { Stage } from "../faults/stage.ts";

@@ -1,13 +1,16 @@
 /** What the definition of an aimed fault consists of. */
+import type { ClientMachine } from "../../../world/virtual-world.ts";
+import type { Disk } from "../disk.ts";
+import type { Pair } from "../links.ts";
+import type { RunPlan } from "../run-plan.ts";
+import type { Permission } from "../permission.ts";
 import type { Random } from "../../../scenarios/random.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
-import type { AimedFault, ApplicationFault } from "../../options.ts";
+import type { AimedFault } from "../../options.ts";
 import type { Invoke } from "../../story/watched-calls.ts";
 import type { ClientFaults } from "../client-faults.ts";
 import type { ClientStep } from "../client-step.ts";
 import type { Habits } from "../habits.ts";
-import type { HostFaults, HostTarget } from "../host-faults.ts";
-import type { RunPlan } from "../plan.ts";
 import type { Stage } from "../stage.ts";
 
 export type Kind = AimedFault["kind"];
@@ -18,12 +21,6 @@ export interface AimedKind {
   readonly lasts: "an-instant" | "briefly" | "beyond-the-session";
   readonly atClients?: AtClients;
   readonly atProcesses?: AtProcesses;
-}
-
-export interface Permission {
-  /** The entries of the option `faults`. One of them is enough, unless `needsAll` is set. */
-  readonly allowedBy: readonly ApplicationFault[];
-  readonly needsAll?: true;
 }
 
 /** How a kind hits the calls and timers of a client. */
@@ -117,7 +114,7 @@ export interface ProcessHit {
   /** Seeded by the fault's `choice`. */
   readonly random: Random;
   readonly faults: ClientFaults;
-  readonly hosts: HostFaults;
+  readonly hosts: HostControls;
   readonly tell: (what: string) => void;
 }
 
@@ -151,4 +148,18 @@ interface WriteHit {
   readonly text: string;
   readonly tell: (what: string) => void;
   readonly delay: (ms: number) => void;
+}
+
+export interface HostTarget {
+  readonly name: string;
+  readonly machine: ClientMachine;
+  readonly disk: Disk;
+}
+
+/** See `HostFaults`. */
+export interface HostControls {
+  readonly targets: readonly HostTarget[];
+  cutPower(hosts: readonly HostTarget[], ms: number, random: Random): number;
+  partition(pairs: readonly Pair[], ms: number, healsOthers: boolean): void;
+  congest(pairs: readonly Pair[], ms: number): void;
 }

@@ -2,10 +2,10 @@
  * The definition of each kind of aimed fault. A new kind needs its name in `AimedFault`, a definition in a file of this
  * folder, and a theme: `plan.ts` lists those for clients, and `mix.ts` takes the kinds for processes by their families.
  */
-import type { AimedFault, ApplicationFault } from "../../options.ts";
+import type { AimedFault } from "../../options.ts";
 import { CALLS } from "./calls.ts";
 import { CLOCKS } from "./clocks.ts";
-import type { AtProcesses, Kind, Kinds, Permission } from "./kind.ts";
+import type { AtProcesses, Kind, Kinds } from "./kind.ts";
 import { MESSAGES } from "./messages.ts";
 import { NODES } from "./nodes.ts";
 import { PAUSES } from "./pauses.ts";
@@ -14,12 +14,6 @@ import { CONNECTIONS } from "./connections.ts";
 
 /** The order within a family decides which kinds a seed draws. */
 export const KINDS: Kinds<Kind> = { ...PAUSES, ...CALLS, ...NODES, ...MESSAGES, ...CLOCKS, ...POWER, ...CONNECTIONS };
-
-export function isAllowed(permission: Permission | undefined, names: readonly ApplicationFault[]): boolean {
-  if (permission === undefined) return false;
-  const isListed = (name: ApplicationFault): boolean => names.includes(name);
-  return permission.needsAll ? permission.allowedBy.every(isListed) : permission.allowedBy.some(isListed);
-}
 
 export function listFamily(family: AtProcesses["family"]): Kind[] {
   return (Object.keys(KINDS) as Kind[]).filter((kind) => KINDS[kind].atProcesses?.family === family);
