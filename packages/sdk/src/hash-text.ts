@@ -1,7 +1,12 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-/** Returns SHA-256 in hexadecimal. `crypto.subtle` is asynchronous, which would reorder calls, and pages without TLS lack it. */
+/** Returns SHA-256. `crypto.subtle` is asynchronous, which would reorder calls, and pages without TLS lack it. */
+export function digestText(text: string): Uint8Array {
+  return sha256(new TextEncoder().encode(text));
+}
+
+/** The same in hexadecimal. */
 export function hashText(text: string): string {
-  return bytesToHex(sha256(new TextEncoder().encode(text)));
+  return bytesToHex(digestText(text));
 }

@@ -1,5 +1,5 @@
 /** Consistent hashing. The hash and the number of tokens decide where stored keys are, so they must never change. */
-import { sha256 } from "@noble/hashes/sha2.js";
+import { digestText } from "../hash-text.ts";
 
 export interface Ring {
   /** The number of stores that own each key. */
@@ -30,7 +30,6 @@ interface Token {
 
 /** Each digest gives eight tokens. With 512 tokens, the share of a store has a standard deviation of at most 4.4 %. */
 const DIGESTS_PER_STORE = 64;
-const encoder = new TextEncoder();
 const tokensByRing = new WeakMap<Ring, readonly Token[]>();
 
 export function firstLayout(names: readonly string[], n: number = names.length): Layout {
@@ -76,6 +75,6 @@ function tokensOf(ring: Ring): readonly Token[] {
 }
 
 function digestOf(text: string): DataView {
-  const { buffer, byteOffset, byteLength } = sha256(encoder.encode(text));
+  const { buffer, byteOffset, byteLength } = digestText(text);
   return new DataView(buffer, byteOffset, byteLength);
 }
