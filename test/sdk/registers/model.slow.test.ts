@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { build } from "esbuild";
-import { patched, ROOT } from "../../sim/src/mutants/plant.ts";
-import { IS_ABRIDGED, sampleRows } from "../abridged.ts";
-import { runModel } from "./registers/model.ts";
+import { patched, ROOT } from "../../../sim/src/mutants/plant.ts";
+import { IS_ABRIDGED, sampleRows } from "../../abridged.ts";
+import { runModel } from "../../model/registers/model.ts";
 
 const RUNS = Number(process.env["MODEL_RUNS"] ?? (IS_ABRIDGED ? 6 : 40));
 const HUNT_RUNS_MAX = 40;
