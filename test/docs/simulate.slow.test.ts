@@ -29,7 +29,7 @@ releaseTest(
 test("the guide's bug is found, and its amount shrinks to one cent", async () => {
   await using folder = exampleFolder();
   const { stdout, stderr } = await runExample(folder.path, examplesOf("guide/simulate.md")[0]!, []);
-  assert.match(stdout, /^U1 in seed \d+: the accounts hold -1 together\n.*ann", -1.*\n.*\n$/u, stderr);
+  assert.match(stdout, /^U1 in seed \d+: the accounts hold -1 together\n.* draws 1 .*\n.*ann", -1.*\n.*\n$/u, stderr);
 });
 
 test("the guide's scripted pause loses the lock", async () => {
