@@ -23,7 +23,7 @@ for (const { mode, sizes, hasFaults } of sampleRows([
   { mode: "availability", sizes: [3, 3], hasFaults: true },
   { mode: "protection", sizes: [3, 3], hasFaults: false },
 ] as const)) {
-  test(`sites fail over ten times without an operator: ${mode}, ${sizes}, faults: ${hasFaults}`, async (t) => {
+  test(`sites fail over ten times without an operator: ${mode}, ${sizes.join("+")}, faults: ${hasFaults}`, async (t) => {
     const random = seededRandom(66);
     const below = (count: number): number => Math.floor(random() * count);
     const options = { mode, sizes, seed: below(1_000_000), failoverAfterMs: "default", limitMs: 1_800_000 } as const;

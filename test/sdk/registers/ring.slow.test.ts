@@ -27,7 +27,7 @@ async function assertReadable(client): Promise<void> {
 }
 
 test("the owners of a key never change between releases", () => {
-  const ring = { n: 3, names: [..."abcdef"] };
+  const ring = { n: 3, names: ["a", "b", "c", "d", "e", "f"] };
   assert.equal(["ann", "ben", "é", "0"].map((key) => ownersOf(ring, key).join("")).join(), "abd,dfe,efc,cad");
 });
 
@@ -44,7 +44,9 @@ ringTest("a sixth store gets a sixth of the copies, and no others move", "abcde"
     for (const batch of batches.values()) await batch.commit();
   }
   const { copied, deleted } = await client.changeStores({ add: ["f"] });
-  const sizes = await Promise.all([..."abcdef"].map(async (name) => (await world.keysOf(name)).length));
+  const sizes = await Promise.all(
+    ["a", "b", "c", "d", "e", "f"].map(async (name) => (await world.keysOf(name)).length),
+  );
   t.diagnostic(`${copied} of ${3 * count} copies moved; the stores have ${sizes.join(", ")}`);
   const mean = (3 * count) / 6;
   assert.equal(sizes[5], copied, "all go to the new store");
@@ -56,11 +58,17 @@ ringTest("a sixth store gets a sixth of the copies, and no others move", "abcde"
 ringTest("no call fails while registers are converted and all their stores replaced", "abc", async (world) => {
   const [busy, idle] = [world.ring("abcdef"), world.ring("abcdef")];
   await assertReadable(idle);
-  const change = { add: [..."def"], remove: [..."abc"] };
+  const change = { add: ["d", "e", "f"], remove: ["a", "b", "c"] };
   await Promise.all([assertReadable(busy), world.ring("abcdef").changeStores(change)]);
   await assertReadable(idle);
   assert.deepEqual(await world.keysOf("a"), []);
-  assert.deepEqual(await busy.changeStores(change), { stores: [..."def"], n: 3, copied: 0, deleted: 0, missed: [] });
+  assert.deepEqual(await busy.changeStores(change), {
+    stores: ["d", "e", "f"],
+    n: 3,
+    copied: 0,
+    deleted: 0,
+    missed: [],
+  });
 });
 
 ringTest(
@@ -83,7 +91,9 @@ ringTest(
 ringTest("a dead store is removed, and does not count for another that takes its name", "abcd", async (world) => {
   await world.ring("abcd").changeStores({ n: 3 });
   await world.ring("abc").changeStores({ remove: ["d"] });
-  const stores = Object.fromEntries([..."abcd"].map((name) => [name, world.connect(name === "d" ? "new" : name)]));
+  const stores = Object.fromEntries(
+    ["a", "b", "c", "d"].map((name) => [name, world.connect(name === "d" ? "new" : name)]),
+  );
   await ringRegisters({ name: "r", stores }).changeStores({ add: ["d"], n: 4 });
   await assert.rejects(world.ring("abcd").get("0", { r: 4 }), /another cluster was added under this name/);
   await assertReadable(world.ring("abcd"));
@@ -93,8 +103,8 @@ ringTest("a change needs enough stores for W and R, unless it accepts a loss", "
   await world.ring("abcde").changeStores({ n: 3 });
   const client = world.ring("abcde", without("e"));
   for (const w of [1, 3]) await assert.rejects(client.changeStores({ remove: ["e"], w }), /needs 5 intact stores/);
-  await assert.rejects(world.ring("abc").changeStores({ remove: [..."de"] }), /needs 4 intact.*acceptLoss/);
-  await world.ring("abc").changeStores({ remove: [..."de"], acceptLoss: true });
+  await assert.rejects(world.ring("abc").changeStores({ remove: ["d", "e"] }), /needs 4 intact.*acceptLoss/);
+  await world.ring("abc").changeStores({ remove: ["d", "e"], acceptLoss: true });
   await assertReadable(client);
 });
 
@@ -106,10 +116,10 @@ ringTest("a change whose new stores die ends once they are replaced", "abc", asy
       .get(MARKER)
       .then(({ text }) => text.includes('"next"') && (dead = "de"));
   const client = world.ring("abcde", (store) => without(dead)(store));
-  await assert.rejects(client.changeStores({ add: [..."de"], remove: [..."bc"] }), /replace them, run repair/);
+  await assert.rejects(client.changeStores({ add: ["d", "e"], remove: ["b", "c"] }), /replace them, run repair/);
   for (const store of "de") world.logs.delete(store);
   await world.ring("abcde").repair({ acceptLoss: true });
-  assert.deepEqual((await world.ring("abcde").changeStores()).stores, [..."ade"]);
+  assert.deepEqual((await world.ring("abcde").changeStores()).stores, ["a", "d", "e"]);
   await assertReadable(world.ring("de"));
 });
 
@@ -125,8 +135,8 @@ ringTest(
 );
 
 ringTest("two changes at once both take effect", "abc", async (world) => {
-  await Promise.all([..."de"].map((name) => world.ring("abcde").changeStores({ add: [name] })));
-  assert.deepEqual((await world.ring("abcde").changeStores()).stores, [..."abcde"]);
+  await Promise.all(["d", "e"].map((name) => world.ring("abcde").changeStores({ add: [name] })));
+  assert.deepEqual((await world.ring("abcde").changeStores()).stores, ["a", "b", "c", "d", "e"]);
 });
 
 ringTest("a client warns once of a wiped store, and of one that it was not given", "abc", async (world) => {
@@ -167,14 +177,14 @@ ringTest("swapped names, stores of other registers and impossible changes are re
 for (const given of ["abd", "abcd"])
   ringTest(`the first change replaces a dead store, with ${given.length} stores given`, "abc", async (world) => {
     const result = await world.ring(given, without("c")).changeStores({ add: ["d"], remove: ["c"] });
-    assert.deepEqual(result, { stores: [..."abd"], n: 3, copied: SOME_KEYS.length, deleted: 0, missed: [] });
+    assert.deepEqual(result, { stores: ["a", "b", "d"], n: 3, copied: SOME_KEYS.length, deleted: 0, missed: [] });
   });
 
 ringTest(
   "a wrong address does not spread the layout of another ring to unconverted registers",
   "abc",
   async (world) => {
-    const stores = Object.fromEntries([..."abc"].map((name) => [name, world.connect(`other ${name}`)]));
+    const stores = Object.fromEntries(["a", "b", "c"].map((name) => [name, world.connect(`other ${name}`)]));
     await ringRegisters({ name: "r", stores }).repair();
     await ringRegisters({ name: "r", stores: { ...stores, d: world.connect("d") } }).changeStores({ add: ["d"] });
     await assert.rejects(world.ring("abcd").changeStores({ add: ["d"] }), /other registers/);
@@ -190,7 +200,7 @@ ringTest("a change that was chosen is finished first, although no reachable stor
   await assert.rejects(crashing.changeStores({ add: ["d"] }), { code: "NO_QUORUM" });
   assert.match((await world.kv("b").get(MARKER)).text, /v2 0{10}.*"accepted"/);
   await assert.rejects(world.ring("abc", without("a")).changeStores(), /Store d: .* was not given/);
-  const { stores } = await world.ring("abcde", without("a")).changeStores({ add: [..."de"], n: 4 });
-  assert.deepEqual(stores, [..."abcde"]);
+  const { stores } = await world.ring("abcde", without("a")).changeStores({ add: ["d", "e"], n: 4 });
+  assert.deepEqual(stores, ["a", "b", "c", "d", "e"]);
   assert.match((await world.kv("b").get(MARKER)).text, /"epoch":4/);
 });

@@ -61,7 +61,7 @@ function witnessOf(error: unknown): string {
 }
 
 for (const { name, seed, witness, declare } of BUGS) {
-  declare(`the simulator finds the bug ${name}`, async () => {
+  void declare(`the simulator finds the bug ${name}`, async () => {
     const { failure } = await simulate({ ...(await optionsOf(name, true)), seed, seeds: 100 });
     assert.equal(failure?.invariant, "U1", failure?.text ?? "no failure");
     assert.match(failure.witness, witness);

@@ -28,7 +28,7 @@ async function follow(_q, { isLoaded, sleep, hit }) {
     const socket = new WebSocket("ws://stock:4000/");
     socket.on("error", (error) => see(error.message));
     socket.on("message", (data) => {
-      see(String(data));
+      see(new TextDecoder().decode(data));
       hit("updates");
     });
     while (isLoaded() && socket.readyState !== WebSocket.CLOSED) {
