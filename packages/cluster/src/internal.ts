@@ -49,6 +49,7 @@ export { FREEZE_TOPIC, freezeCodec } from "./transactions/backup-images.ts";
 export { type BackupSources, findSources } from "./transactions/backup-sources.ts";
 export { blameGroup, freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
 export { callEffects, callGroup, queryGroup } from "./runtime/group-calls.ts";
+export { promiseOf } from "./runtime/promise-of.ts";
 export { type LossReport, readLossReport, untilRepaired } from "./ranges/repair-report.ts";
 export { readForecast } from "./admin/read-forecast.ts";
 export type { RangeCounts } from "./ranges/node-ranges.ts";

@@ -1,8 +1,8 @@
 import type { Clock } from "@quorate/base";
+import { promiseOf } from "@quorate/cluster";
 import {
   type DiskFile,
   MemoryDisk,
-  promiseOf,
   readSavedNotes,
   readSavedSnapshot,
   type SavedPart,

@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/base";
-import { promiseOf, type Replica } from "@quorate/log";
+import { promiseOf } from "@quorate/cluster";
+import type { Replica } from "@quorate/log";
 import { type Reply, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 
 /** A session whose commands go straight to the leader, for what today's client never sends. */

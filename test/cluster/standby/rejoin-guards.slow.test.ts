@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRejoinStep, promiseOf, replaceFile } from "@quorate/log";
+import { promiseOf } from "@quorate/cluster";
+import { isRejoinStep, replaceFile } from "@quorate/log";
 import type { VirtualNode } from "../../../sim/src/world/virtual-node.ts";
 import { copiesOf, USUAL } from "./rejoin.ts";
 import { failOver, losePrimary, startTwoSites, type TwoSites } from "./start.ts";

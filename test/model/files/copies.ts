@@ -1,15 +1,8 @@
 /** Everything that copies the files of a group: backups, downloads from one replica, and the tools for stopped disks. */
 import assert from "node:assert/strict";
 import { concatenate, crc32c, QuorateError } from "@quorate/base";
-import {
-  type FolderReport,
-  inspectFolder,
-  LOSE_ALL,
-  MemoryDisk,
-  openSalvage,
-  promiseOf,
-  type SnapshotChunk,
-} from "@quorate/log";
+import { promiseOf } from "@quorate/cluster";
+import { type FolderReport, inspectFolder, LOSE_ALL, MemoryDisk, openSalvage, type SnapshotChunk } from "@quorate/log";
 import { downloadCluster, planSalvage, restoreFolders, type WriteSnapshot } from "@quorate/server/portable";
 import { openBackup, writeBackup } from "../../../sim/src/clients/backup-file.ts";
 import { VirtualCluster, type VirtualNode } from "../../cluster/virtual-cluster.ts";

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { table, typed } from "@quorate/app";
-import { MemoryDisk, openSalvage, promiseOf } from "@quorate/log";
+import { promiseOf } from "@quorate/cluster";
+import { MemoryDisk, openSalvage } from "@quorate/log";
 import { fromReducer, keyed } from "@quorate/machine";
 import { planSalvage, restoreFolders } from "@quorate/server/portable";
 import { openBackup, writeBackup } from "../../../sim/src/clients/backup-file.ts";

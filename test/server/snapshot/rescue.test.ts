@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSalvage, promiseOf, type SalvagedFolder } from "@quorate/log";
+import { promiseOf } from "@quorate/cluster";
+import { openSalvage, type SalvagedFolder } from "@quorate/log";
 import { planSalvage } from "@quorate/server/portable";
 import { writeBackup } from "../../../sim/src/clients/backup-file.ts";
 import { startCluster } from "../../cluster/virtual-cluster.ts";

@@ -1,4 +1,5 @@
-import { type Disk, FORCED_FILE, promiseOf, replaceFile } from "@quorate/log";
+import { type Disk, FORCED_FILE, replaceFile } from "@quorate/log";
+import { promiseOf } from "../runtime/promise-of.ts";
 
 /** The file by which a node remembers a forced fall-back, until the standby has caught up (standby rule 66). */
 export class ForcedNote {

@@ -10,15 +10,8 @@
  */
 import { QuorateError } from "@quorate/base";
 import { catalogMachine, type CatalogState, findInvitedNodes, isSameDisk, isTimelineRedundant } from "@quorate/catalog";
-import {
-  type AsideCopy,
-  deleteAsideCopy,
-  type Disk,
-  type Host,
-  isSameTimeline,
-  listAsideCopies,
-  promiseOf,
-} from "@quorate/log";
+import { type AsideCopy, deleteAsideCopy, type Disk, type Host, isSameTimeline, listAsideCopies } from "@quorate/log";
+import { promiseOf } from "../runtime/promise-of.ts";
 import type { CallOptions } from "@quorate/machine";
 import { readStandbyStatus } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";

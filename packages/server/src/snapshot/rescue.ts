@@ -8,12 +8,12 @@
  *
  * Only the losses of the chosen state are reported: damage that another copy makes up for is not a loss.
  */
+import { promiseOf } from "@quorate/cluster";
 import {
   type CorrectedFolder,
   correctFolder,
   findLastSlot,
   type PartialFolder,
-  promiseOf,
   readPartialFolder,
   type Salvaged,
   type SalvagedFolder,

@@ -1,10 +1,10 @@
 import { catalogMachine, type CatalogState, chooseFirstMembers, restoredCatalog } from "@quorate/catalog";
+import { promiseOf } from "@quorate/cluster";
 import {
   beginRestore,
   type Disk,
   type FormedMember,
   type Identity,
-  promiseOf,
   type RestoredFolder,
   restoredHead,
   SNAPSHOT_DEFAULTS,

@@ -1,8 +1,7 @@
 import { catalogMachine, type CatalogState, mapOfCatalog } from "@quorate/catalog";
-import { GroupMachines } from "@quorate/cluster";
+import { GroupMachines, promiseOf } from "@quorate/cluster";
 import {
   type FormedMember,
-  promiseOf,
   type Salvaged,
   type SalvagedFolder,
   salvageGroup,

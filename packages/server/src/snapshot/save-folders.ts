@@ -1,5 +1,6 @@
 import { argument, QuorateError } from "@quorate/base";
-import { FIRST_TIMELINE, isSameTimeline, openSalvage, promiseOf, type SalvagedFolder } from "@quorate/log";
+import { promiseOf } from "@quorate/cluster";
+import { FIRST_TIMELINE, isSameTimeline, openSalvage, type SalvagedFolder } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { MAIN_GROUP } from "@quorate/ranges";
 

@@ -3,7 +3,8 @@ import { basename, dirname, resolve } from "node:path";
 
 import { QuorateError } from "@quorate/base";
 import { replaceFile } from "@quorate/io";
-import { type DiskFile, promiseOf } from "@quorate/log";
+import { promiseOf } from "@quorate/cluster";
+import type { DiskFile } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { BOLT_HEAD_BYTES, explainEtcdSnapshot, isEtcdSnapshot } from "./etcd-snapshot.ts";
 import {

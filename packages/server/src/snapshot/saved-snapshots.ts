@@ -1,8 +1,8 @@
+import { promiseOf } from "@quorate/cluster";
 import {
   type DiskFile,
   encodeSavedNote,
   type MissingGroup,
-  promiseOf,
   readSavedNotes,
   readSavedSnapshot,
   type SavedNote,

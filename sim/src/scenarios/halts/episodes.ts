@@ -1,7 +1,7 @@
 /** The ways in which the machines of an application go wrong, each with its remedy. */
 import { decodeCbor, encodeCbor } from "@quorate/base";
-import { GroupMachines } from "@quorate/cluster";
-import { openSalvage, promiseOf, type Replica, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
+import { GroupMachines, promiseOf } from "@quorate/cluster";
+import { openSalvage, type Replica, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
 import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";

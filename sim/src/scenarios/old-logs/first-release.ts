@@ -2,7 +2,8 @@
 import { concatenate, decodeTuple, encodeTuple } from "@quorate/base";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
-import { createHost, initialMembers, memoryNetwork, promiseOf, type Replica } from "@quorate/log";
+import { promiseOf } from "@quorate/cluster";
+import { createHost, initialMembers, memoryNetwork, type Replica } from "@quorate/log";
 import {
   compose,
   type Composite,

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
-import { FREEZE_TOPIC, freezeCodec, GroupMachines } from "@quorate/cluster";
-import { MemoryDisk, openSalvage, promiseOf, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
+import { FREEZE_TOPIC, freezeCodec, GroupMachines, promiseOf } from "@quorate/cluster";
+import { MemoryDisk, openSalvage, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
 import type { Composite, MachineDefinition, Shape } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { planSalvage, restoreFolders } from "@quorate/server/portable";

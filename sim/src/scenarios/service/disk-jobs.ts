@@ -1,6 +1,6 @@
 /** Jobs that inspect, damage, restore and replace disks. */
-import { findNode, groupsOn, readClusterView } from "@quorate/cluster";
-import { type FolderReport, inspectFolder, MemoryDisk, promiseOf, type UnitReport } from "@quorate/log";
+import { findNode, groupsOn, promiseOf, readClusterView } from "@quorate/cluster";
+import { type FolderReport, inspectFolder, MemoryDisk, type UnitReport } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup } from "../../clients/backup-file.ts";

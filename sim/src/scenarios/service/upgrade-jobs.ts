@@ -1,7 +1,6 @@
 /** Jobs that bring a new version of a machine into force. */
 import { decodeCbor, encodeCbor } from "@quorate/base";
-import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";
-import { promiseOf } from "@quorate/log";
+import { ACTIVATE_TOPIC, activationCodecs, promiseOf } from "@quorate/cluster";
 import type { KeyedOutdatedAnswer } from "@quorate/machine";
 import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";

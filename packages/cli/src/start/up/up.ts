@@ -5,7 +5,8 @@ import { type Command, Option } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { shellWord } from "@quorate/io";
-import { type LoadedIdentity, loadIdentity, promiseOf } from "@quorate/log";
+import { promiseOf } from "@quorate/cluster";
+import { type LoadedIdentity, loadIdentity } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { connect } from "@quorate/server/connect";
 import { CONTROL_URL_VARIABLE, originOf } from "@quorate/server";

@@ -1,4 +1,4 @@
-import type { Done } from "./disk.ts";
+import type { Done } from "@quorate/log";
 
 /** Returns a promise for an operation that takes a callback. */
 export function promiseOf<T = void>(begin: (done: Done<T>) => void): Promise<T> {
