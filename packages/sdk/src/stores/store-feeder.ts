@@ -295,6 +295,8 @@ export class StoreFeeder<Command, Result> {
 
   /** A replica may be meant only to read, so a missing right is reported once. */
   #warnOfWrite(what: string, error: unknown): void {
+    // The end of the replica reports that.
+    if (this.#store.isHaltedBy(error)) return;
     if (!lacksRight(error)) return this.#listener.warn(`${what}: ${reasonOf(error)}`);
     if (this.#wasDenied) return;
     this.#wasDenied = true;

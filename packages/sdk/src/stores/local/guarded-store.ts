@@ -61,6 +61,11 @@ export class GuardedStore<Command, Result> {
     return this.#parsed.place;
   }
 
+  /** Whether `error` has halted the store. All later calls fail with it too. */
+  isHaltedBy(error: unknown): boolean {
+    return this.#failure !== null && error === this.#failure;
+  }
+
   /** Lets `apply` and `load` assert that the state of the replica allows them. */
   obey(state: ReplicaState): void {
     this.#state = state;
