@@ -111,6 +111,10 @@ describe("one replica on a disk that fills up", () => {
   );
 
   test("a write inside a made segment that finds no space waits for it, and is done then", { skip }, async () => {
+    const { kv } = client;
+    // A full node refuses puts before they reach its log, but not deletes. Each takes a block, and together two segments.
+    const keys = Array.from({ length: (2 * LIMITS.segmentBytes) / 4096 }, (_, index) => `old-${index}`);
+    await Promise.all(keys.map((key) => kv.put(key, "1")));
     const wal = join(folder, "1", "wal");
     // Some file systems need free space even to overwrite a file. So does this one, where the
     // preallocated segments have holes.
@@ -123,21 +127,11 @@ describe("one replica on a disk that fills up", () => {
     }
     const filler = join(folder, "filler");
     fill(filler);
-    const { kv } = client;
-    const value = new Uint8Array(8_000);
-    let isHeld = false;
-    while (!isHeld) {
-      try {
-        await kv.put("held", value, { timeoutMs: 1_000 });
-      } catch (error) {
-        assert.ok(error instanceof QuorateError);
-        isHeld = error.code === "DEADLINE";
-      }
-    }
+    const held = await deleteUntilOneWaits(kv, keys);
     await assert.rejects(kv.put("refused", "1"), { code: "DISK_FULL", outcome: "not-applied" });
     rmSync(filler);
     await putOnceThereIsSpace(kv, "after");
-    assert.equal((await kv.get("held"))?.value.length, value.length);
+    assert.equal(await kv.get(held), null);
     assert.equal(serving.exitCode, null);
   });
 
@@ -223,6 +217,19 @@ async function runProgram(code: string, stderr: number): Promise<unknown[]> {
   const program = spawn(process.execPath, [...loaders, "--eval", code], { stdio: ["ignore", "ignore", stderr] });
   closeSync(stderr);
   return (await once(program, "exit")) as unknown[];
+}
+
+/** Returns the key whose delete has run into its deadline. */
+async function deleteUntilOneWaits(kv: Quorate["kv"], keys: string[]): Promise<string> {
+  for (const key of keys) {
+    try {
+      await kv.delete(key, { timeoutMs: limitMs(2_000) });
+    } catch (error) {
+      assert.deepEqual([error.code, error.outcome], ["DEADLINE", "unknown"]);
+      return key;
+    }
+  }
+  assert.fail("no delete has reached a hole");
 }
 
 async function putOnceThereIsSpace(kv: Quorate["kv"], key: string): Promise<void> {
