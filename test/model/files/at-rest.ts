@@ -138,6 +138,15 @@ export class AtRest {
       assert.deepEqual(open.filter(isLeftOver), [], `node ${node.id} keeps ${open.filter(isLeftOver).join()} open`);
       const bytes = chains.map((chain) => sum(chain.map((each) => each.bytes)));
       assert.deepEqual([stated, data!.diskBytes], [bytes, sum(bytes)]);
+      for (const [index, group] of GROUPS.entries()) {
+        const estimate = this.#nodes.replica(node, group)!.estimateBytes();
+        // Files of rows also keep overwritten data, which the estimate leaves out.
+        const [least, most] = [group === 1 ? bytes[index]! / 2 : 1, 2 * bytes[index]!];
+        assert.ok(
+          estimate >= least && estimate <= most,
+          `group ${group} estimates ${estimate} of ${bytes[index]} bytes`,
+        );
+      }
       if (!paths.some((path) => path.endsWith(".part"))) assert.deepEqual(arriving, []);
     };
     for (const node of nodes) await this.#eventually(() => checkNode(node));
