@@ -32,7 +32,11 @@ test("a write to a real database fails the run, and changes nothing", { skip }, 
     () => new DatabaseSync(":memory:").exec(`ATTACH '${path}' AS shop; DELETE FROM shop.orders`),
   ]) {
     const { failure } = await simulate({ ...CALM, clients: [async () => void write()] });
-    assert.match(failure?.witness ?? "", /writes to the real database ".*shop\.db" at databases/u, String(write));
+    assert.match(
+      failure?.witness ?? "",
+      /writes to the real database ".*shop\.db" at \S+\.test\.ts\S*:\d+/u,
+      String(write),
+    );
   }
   assert.equal(prepared.run().changes, 1);
 });
