@@ -48,8 +48,8 @@ function citationsIn(text) {
   return [...rules, ...(comments.match(/(?<![\w"-])(?!V8)[A-Z]\d{1,2}\b/gu) ?? [])];
 }
 
-test("each rule and invariant that a comment cites is in the index, with one meaning", () => {
-  const names = [...readRules(ROOT).map(({ name }) => name), ...Object.keys(INVARIANTS)];
+test("each rule and invariant that a comment cites is defined, with one meaning", () => {
+  const names = [...readRules(ROOT), ...Object.keys(INVARIANTS)];
   assert.equal(new Set(names).size, names.length);
   // The checker of histories names anomalies and transactions as the literature does: G2, T1.
   const citing = sources.filter(({ file }) => !file.startsWith("packages/check/"));
