@@ -142,10 +142,11 @@ ${refusals.join("\n")}
 `;
 }
 
-/** The texts are written for terminals, so their commands and flags have no backticks yet. */
+/** The texts are written for terminals, so few of their commands and flags have backticks. */
 function withCode(text: string): string {
   const command = /quorate (?:status|snapshot save --data|(?:upgrade|token|member|node) \w+)|--[a-z-]+(?: FILE)?/gu;
   return text
+    .replaceAll("`", "")
     .replaceAll(command, "`$&`")
     .replaceAll(/\b(?:timeoutMs|detail\.reason|settle|repair\(\))(?!\w)/gu, "`$&`");
 }

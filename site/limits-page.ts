@@ -28,7 +28,7 @@ See [what happens to a call that exceeds them](../guide/deploys.md#if-a-deploy-h
 export function limitsPage(): string {
   const sections = Object.entries(OPENINGS).map(([part, opening]) => {
     const rows = Object.entries(LIMIT_TABLE[part as LimitPart]).map(([name, limit]) => rowOf(name, limit));
-    const head = "| limit | default | unit | range | meaning |\n| --- | --- | --- | --- | --- |";
+    const head = "| limit | default | range | meaning |\n| --- | --- | --- | --- |";
     return `${opening}\n\n${head}\n${rows.join("\n")}\n`;
   });
   return `# Limits
@@ -40,7 +40,8 @@ npx quorate serve --cluster demo --id 1 --peers 1=127.0.0.1:7401 --data data --l
 \`\`\`
 
 \`createNode\` and \`startTestCluster\` take the same names in their option \`limits\`, and \`createHost\` those of replicas, the log
-and snapshots. Nodes may have different limits, and a restart may change them. A value is a plain number in its unit, or \`Infinity\`.
+and snapshots. Nodes may have different limits, and a restart may change them. A value is a plain number in the unit of its name, or \`Infinity\`.
+Unless the table says otherwise, its range is 0 or more.
 
 A value outside its range is refused with \`BAD_OPTION\`, before the node touches its folder. The ranges exclude only what
 cannot work: near their ends, a node may be very slow, or wait very long after a fault. A _turn_ is one iteration of a node's main loop.
@@ -61,7 +62,7 @@ function rowOf(name: string, limit: Limit): string {
     ...(floor === undefined ? [] : [`counts as at least ${format(floor, unit)}`]),
     ...(cap === undefined ? [] : [`counts as at most ${format(cap, unit)}`]),
   ];
-  return `| \`${name}\` | ${format(limit.default, unit)} | ${unit} | ${range.join("; ")} | ${meaning} |`;
+  return `| \`${name}\` | ${format(limit.default, unit)} | ${range.filter((part) => part !== "0 or more").join("; ")} | ${meaning} |`;
 }
 
 function format(value: number, unit: string): string {

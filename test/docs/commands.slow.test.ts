@@ -10,13 +10,23 @@ import { createProgram } from "../../packages/cli/src/program.ts";
 
 const PAGE = fileURLToPath(new URL("../../docs/reference/commands.md", import.meta.url));
 
+/** Pages that say what the help of a command says below its options. The reference links to them instead. */
+const EXPLAINED_IN: Readonly<Record<string, string>> = {
+  "quorate certs": "[Security](../operating/security.md#make-certificates)",
+  "quorate deploy file": "[Deploys](../guide/deploys.md#what-the-command-does)",
+  "quorate lock raise-tokens": "[Start again](../operating/start-again.md)",
+  "quorate node add": "[Add machines](../operating/cluster.md#add-machines-for-more-data)",
+  "quorate table import": "[Export and import](../operating/tables.md#export-and-import)",
+  "quorate table put": "[Values in JSON](table-files.md#values-in-json)",
+};
+
 /** Options that several commands have. The page lists them once. */
 interface OptionSet {
   readonly name: string;
   readonly options: readonly Option[];
 }
 
-/** Returns the help of a command without its usage line, the titles of its lists, and empty arguments. */
+/** Returns the help of a command without its usage line, the titles of its lists, and arguments that explain themselves. */
 function helpOf(command: Command): string {
   let help = "";
   command
@@ -27,6 +37,7 @@ function helpOf(command: Command): string {
   return help
     .replace(/^Usage: .*\n/u, "")
     .replaceAll(/\n\n(?:Arguments|Options):$|\n {2}\w+ *$/gmu, "")
+    .replaceAll(/\n {2}(\w+) +(?:id|number) of the \1$| \(default: false\)/gmu, "")
     .trim();
 }
 
@@ -39,18 +50,26 @@ function withoutRepeats(help: string, path: string, firstUses: Map<string, strin
 }
 
 function sectionOf(command: Command, sets: readonly OptionSet[], firstUses: Map<string, string>): string {
-  const usage = [pathOf(command)];
+  const used: string[] = [];
   for (const { name, options } of sets) {
     const shared = command.options.filter(({ flags, description }) =>
       options.some((option) => option.flags === flags && option.description === description),
     );
     if (shared.length < options.length) continue;
     for (const option of shared) option.hideHelp();
-    usage.push(`[${name} options]`);
+    used.push(name);
   }
-  usage.push(command.usage().replace("[options]", "").trim());
-  const help = withoutRepeats(helpOf(command), pathOf(command), firstUses);
-  return `## ${pathOf(command)}\n\n\`\`\`\n${usage.filter(Boolean).join(" ")}\n${help}\n\`\`\`\n`;
+  const parameters = [
+    ...used.filter((name) => name !== "common").map((name) => `[${name} options]`),
+    command.usage().replace("[options]", "").trim(),
+    used.includes("common") || used.includes("store") ? "" : " # local",
+  ].filter(Boolean);
+  const usage = parameters.length === 0 ? "" : `${pathOf(command)} ${parameters.join(" ")}\n`;
+  const link = EXPLAINED_IN[pathOf(command)];
+  const whole = helpOf(command);
+  const help = link === undefined ? withoutRepeats(whole, pathOf(command), firstUses) : whole.split("\n\n")[0];
+  const section = `## ${pathOf(command)}\n\n\`\`\`\n${usage}${help}\n\`\`\`\n`;
+  return link === undefined ? section : `${section}\nSee ${link}.\n`;
 }
 
 /** Returns a table of the groups of `quorate --help`, which links to the first section of each command. */
@@ -77,6 +96,9 @@ async function commandsPage(): Promise<string> {
     { name: "keyspace", options: optionsOf("quorate kv get", /^(keyspace|tenant)$/u) },
     { name: "member", options: optionsOf("quorate member add", /^force$/u) },
     { name: "range", options: optionsOf("quorate range list", /^(keyspace|tenant|machine)$/u) },
+    { name: "etcd", options: optionsOf("quorate etcd import", /^(prefix$|etcd-)/u) },
+    { name: "table", options: optionsOf("quorate table get", /^(app|key-field)$/u) },
+    { name: "effect", options: optionsOf("quorate effect drop", /^(from|to)(-|$)/u) },
     { name: "tokens", options: optionsOf("quorate token list", /./u) },
     { name: "store", options: optionsOf("quorate register repair", /^(?!accept-loss$)/u) },
   ];
@@ -85,12 +107,13 @@ async function commandsPage(): Promise<string> {
     const own = options.filter((option) => !isCommon(option));
     const holder = own.reduce((command, option) => command.addOption(option), new Command());
     const rest = own.length < options.length ? " are the common ones without `--endpoints`, and" : "";
-    return `The ${name} options${rest}:\n\n\`\`\`\n  ${helpOf(holder).replace(/^Options:\s*/u, "")}\n\`\`\`\n`;
+    const scope = name === "common" ? ", which each command has unless it is marked as local" : "";
+    return `The ${name} options${scope}${rest}:\n\n\`\`\`\n  ${helpOf(holder).replace(/^Options:\s*/u, "")}\n\`\`\`\n`;
   });
   const firstUses = new Map<string, string>();
   return [
     "# Commands\n",
-    "This is the `--help` of all commands. To update this page, run `QUORATE_REWRITE=1 npm test -- test/docs/commands.slow.test.ts`.\n",
+    "This page comes from the `--help` of all commands. To update it, run `QUORATE_REWRITE=1 npm test -- test/docs/commands.slow.test.ts`.\n",
     overviewOf(program),
     ...setSections,
     ...commands.map((command) => sectionOf(command, sets, firstUses)),
