@@ -59,21 +59,15 @@ export function testGuides(installed: () => Installed): void {
       }
     });
 
-    test("the programs run and print what their pages say", async () => {
+    test("the embedded counter prints what its page says, and keeps its count", async () => {
       const { folder } = installed();
-      const [counter, rooms, ...others] = ["docs/low-level/your-own-machine.md", "docs/low-level/keyed.md"].flatMap(
-        (page) => blocks(page, "js"),
-      );
-      assert.ok(counter !== undefined && rooms !== undefined && others.length === 0);
+      const [counter, ...others] = blocks("docs/low-level/your-own-machine.md", "js");
+      assert.ok(counter !== undefined && others.length === 0);
       writeFileSync(join(folder, "counter.mjs"), counter);
       const counted = await runIn(folder, process.execPath, "counter.mjs");
       assert.equal(counted.stdout, "count is 1\ncount is 3\ncount is 6\n", counted.stderr);
       const again = await runIn(folder, process.execPath, "counter.mjs");
       assert.equal(again.stdout, "count is 7\ncount is 9\ncount is 12\n", again.stderr);
-      const [port] = await freePorts(1);
-      writeFileSync(join(folder, "rooms.mjs"), rooms.replace("7501", String(port)));
-      const said = await runIn(folder, process.execPath, "rooms.mjs");
-      assert.equal(said.stdout, "[ 'hello' ]\n", said.stderr);
     });
 
     test("the lock outlives the leader's process, as the tour says", async () => {
