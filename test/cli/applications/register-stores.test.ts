@@ -10,7 +10,12 @@ const ROWS = [
     line: "--store a FLAG x --store b --store c FLAG y",
     values: ["x", undefined, "y"],
   },
-  { what: "before all stores is their default", line: "FLAG x --store a FLAG y --store b", values: ["y", "x"] },
+  {
+    what: "before all stores is their default",
+    line: "FLAG x --store a FLAG y --store b --store c FLAG z",
+    values: ["y", "x", "z"],
+  },
+  { what: "at the end overrides one at the start", line: "FLAG x --store a --store b FLAG y", values: ["y", "y"] },
 ];
 
 for (const [flag, field] of Object.entries({ "--tls": "tls", "--token-file": "tokenFile" }))

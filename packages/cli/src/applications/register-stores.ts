@@ -32,8 +32,8 @@ export function withIdentityPerStore(command: Command): Command {
 }
 
 /**
- * A flag that stands in one place applies to all stores. Otherwise each applies to the `--store` before it, and one before
- * all stores applies to those without their own.
+ * If a flag follows two or more stores, each applies to the `--store` before it, and one before all stores applies to those
+ * without their own. Otherwise the last one applies to all stores, so that a script can override its default.
  */
 function assignToStores(command: Command, flag: string, field: keyof StoreOption["identity"]): void {
   const stores = (): readonly StoreOption[] => command.opts<{ store?: StoreOption[] }>().store ?? [];
@@ -41,8 +41,9 @@ function assignToStores(command: Command, flag: string, field: keyof StoreOption
   command.on(`option:${flag}`, (text: string) => byStore.set(stores().at(-1), parsePath(text)));
   command.hook("preAction", () => {
     const common = command.opts<StoreOption["identity"]>()[field];
+    const isPerStore = stores().filter((store) => byStore.has(store)).length > 1;
     for (const store of stores()) {
-      const value = byStore.size > 1 ? (byStore.get(store) ?? byStore.get(undefined)) : common;
+      const value = isPerStore ? (byStore.get(store) ?? byStore.get(undefined)) : common;
       if (value !== undefined) store.identity[field] = value;
     }
   });
