@@ -233,4 +233,7 @@ test("the writes of a handle that was given a key obey it or fail, and its reads
   for (let round = 0; round < 2; round++) assert.equal(await q.room(accounts, KEY).at("ann").charge(), 1);
   assert.equal((await keys.get("n")).text, "2");
   assert.ok((await keys.delete("n")).deleted);
+  await q.keyspace("keys").put("a", "1");
+  await q.atomic().do(keys, operation.get("a"), operation.delete("a")).commit();
+  assert.equal(await keys.get("a"), null);
 });

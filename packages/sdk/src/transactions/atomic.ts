@@ -97,8 +97,9 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
     added: readonly Command[],
   ): PlannedCommand<unknown>[] => {
     const participant = participantOf(context, `atomic.${method}`, target);
-    refuseIdempotencyKey(`the target of atomic.${method}`, keyOptionsOf(target));
-    return added.map((command) => participant.plan(command));
+    const planned = added.map((command) => participant.plan(command));
+    guardTarget(`the target of atomic.${method}`, target, planned);
+    return planned;
   };
   const atomic: Atomic = {
     call(room: Transactional<unknown, unknown, unknown>, command: unknown, options?: { readonly expect?: unknown }) {
@@ -130,6 +131,16 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
     },
   };
   return atomic;
+}
+
+/** If `target` was given an idempotency key, a write fails and a delete warns, as with the target's own methods. */
+function guardTarget(what: string, target: object, planned: readonly PlannedCommand<unknown>[]): void {
+  const options = keyOptionsOf(target);
+  if (options === undefined) return;
+  for (const { onlyReads = false, onlyDeletes = false } of planned) {
+    if (onlyDeletes) argument.checkArguments(what, {}, [options]);
+    else if (!onlyReads) refuseIdempotencyKey(what, options);
+  }
 }
 
 async function commitPlan(
