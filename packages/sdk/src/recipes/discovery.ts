@@ -197,13 +197,25 @@ export async function discover(
 ): Promise<DiscoveredService> {
   const rules = { service: NAME_RULE, options: argument.options({ onChange: argument.callback }) };
   argument.checkArguments("discover", rules, [service, options]);
-  const followed = await followService(quorate, service, (addresses) => options.onChange?.(addresses));
+  // Programs call `pick` for each request, so the list is kept until an announcement or the client's cluster changes.
+  let cached: { readonly clusterMark: string; readonly addresses: readonly string[] } | null = null;
+  const followed = await followService(quorate, service, (addresses) => {
+    cached = { clusterMark: announcementValue(quorate), addresses };
+    options.onChange?.([...addresses]);
+  });
+  const currentAddresses = (): readonly string[] => {
+    const clusterMark = announcementValue(quorate);
+    if (cached?.clusterMark !== clusterMark)
+      cached = { clusterMark, addresses: addressesIn(quorate, followed, service) };
+    return cached.addresses;
+  };
   return {
     get addresses() {
-      return addressesIn(quorate, followed, service);
+      // A copy, because a program in JavaScript may sort or shorten it.
+      return [...currentAddresses()];
     },
     pick: () => {
-      const addresses = addressesIn(quorate, followed, service);
+      const addresses = currentAddresses();
       return addresses[Math.floor(toolsOf(quorate).random() * addresses.length)];
     },
     ended: followed.ended,
