@@ -110,7 +110,8 @@ async function followWorkers(quorate: KvConnection, actor: string, onEnded: () =
   const onChange = (urls: readonly string[]): void => {
     list.urls = urls;
     for (const url of urls) if (!withdrawals.has(url)) withdrawals.set(url, new AbortController());
-    for (const [url, withdrawal] of withdrawals) if (!urls.includes(url) && withdrawals.delete(url)) withdrawal.abort();
+    const announced = new Set(urls);
+    for (const [url, withdrawal] of withdrawals) if (!announced.has(url) && withdrawals.delete(url)) withdrawal.abort();
   };
   try {
     const { ended } = await followService(quorate, serviceOf(actor), onChange);
