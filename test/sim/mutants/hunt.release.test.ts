@@ -11,7 +11,7 @@ const SLOT_SKIPPED: Mutant = {
   patches: [
     {
       file: "packages/log/src/replica/engine-rounds.ts",
-      anchor: "    if (chosen.length > 0) queue.add(chosen);\n",
+      anchor: "    queue.add(chosen);\n",
       replacement:
         "    queue.add(chosen.filter(({ slot }) => this.#parts.view.leader === context.node || slot % 20 !== 0));\n",
     },
