@@ -137,6 +137,7 @@ describe("a snapshot of a running cluster", () => {
     const forced = await quorate(["snapshot", "restore", file, "--data", data, "--nodes", "1", "--unsafe-replace"]);
     assert.equal(forced.code, 0, forced.stderr);
     assert.match(forced.stderr, /UNSAFE: everything acknowledged after that is lost/);
+    assert.match(forced.stderr, /UNSAFE: a watch that resumes from a stored revision or cursor .* Delete those/);
   });
 });
 
