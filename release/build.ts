@@ -180,6 +180,7 @@ write(join(dist, "app-runtime.js"), await buildAppRuntime());
 write(join(dist, "runner/main.js"), await buildRunner());
 for (const [name, source] of entries) {
   const entry = join(dist, `${name}.d.ts`);
-  write(entry, `export * from "${specifierOf(entry, copyDeclarations(declarationsOf(source)))}";\n`);
+  const [openingComment = ""] = /^\/\*\*.*?\*\/\s+/su.exec(readFileSync(source, "utf8")) ?? [];
+  write(entry, `${openingComment}export * from "${specifierOf(entry, copyDeclarations(declarationsOf(source)))}";\n`);
 }
 removeOldFiles(startedMs);

@@ -1,3 +1,28 @@
+/**
+ * `quorate/sim`: a deterministic simulator. `simulate` runs your clients, machines and servers with real nodes in virtual
+ * time, injects faults, and shrinks a failure to the faults that it needs (docs/guide/simulate.md).
+ *
+ * @example
+ * ```ts
+ * import { simulate } from "quorate/sim";
+ *
+ * const { failure } = await simulate({
+ *   clients: [
+ *     async (q, { isLoaded, violated }) => {
+ *       while (isLoaded()) {
+ *         const order = crypto.randomUUID();
+ *         const charge = () => q.kv.increment(`charges/${order}`);
+ *         const charges = await charge().catch(charge).catch(() => null); // the bug: it retries after any error
+ *         if (charges !== null && charges.value > 1) violated("an order was charged twice");
+ *       }
+ *     },
+ *   ],
+ * });
+ * console.log(failure?.text);
+ * ```
+ * @packageDocumentation
+ */
+
 export { type Fault, FAULT_KINDS, type FaultKind } from "./facts/fault.ts";
 export {
   runCampaign,

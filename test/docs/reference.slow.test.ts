@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { INVARIANTS } from "@quorate/sim";
@@ -64,7 +64,22 @@ test("citations are found in lists and across lines", () => {
   assert.deepEqual(citationsIn(source), ["standby rule 7", "standby rule 9", "rule 3", "T12"]);
 });
 
-test("each main function has an example, which compiles", async () => {
+/** Returns the example in the comment that opens the shipped declarations of each entry point. */
+function examplesOfEntryPoints() {
+  const entries = Object.entries(JSON.parse(read("package.json")).exports).filter(
+    ([path]) => path !== "./package.json",
+  );
+  return entries.map(([path, target]) => {
+    const name = `quorate${path.slice(1)}`;
+    const declarations = read(target.default.replace(/\.js$/u, ".d.ts")).replaceAll(/^ \* ?/gmu, "");
+    const [, example = ""] = /^\/\*\*\n.+@example\n```ts\n(.*?)```/su.exec(declarations) ?? [];
+    assert.ok(example.includes(`from "${name}";`), `${name} must open with a comment whose example imports it`);
+    for (const [page] of declarations.matchAll(/docs\/\S+\.md/gu)) assert.ok(existsSync(join(ROOT, page)), page);
+    return example;
+  });
+}
+
+test("each entry point and each main function has an example, which compiles", async () => {
   // Classes, an old name, and what `q.machine`, `q.keyed` and `whileLeader` are made of.
   const others = /^[A-Z]|^(?:saveFolder|machineClient|keyedClient|election)$/u;
   const main = Object.keys(quorate).filter((name) => typeof quorate[name] === "function" && !others.test(name));
@@ -75,7 +90,7 @@ test("each main function has an example, which compiles", async () => {
     [],
   );
   await using folder = exampleFolder();
-  for (const [index, example] of examplesOf("reference/api.md").entries())
+  for (const [index, example] of [...examplesOfEntryPoints(), ...examplesOf("reference/api.md")].entries())
     writeFileSync(join(folder.path, `${index}.ts`), example);
   writeFileSync(join(folder.path, "tsconfig.json"), `{ "extends": "../template/tsconfig.json", "include": ["."] }`);
   const compiled = await finished(spawn("npx", ["tsc", "-p", folder.path]));

@@ -1,3 +1,21 @@
+/**
+ * `quorate/check`: checks the recorded history of any system. `check` decides linearizability, and `checkListAppend`
+ * strict serializability (docs/low-level/checking-transactions.md).
+ *
+ * @example
+ * ```ts
+ * import { check, HistoryRecorder, kv } from "quorate/check";
+ *
+ * const recorder = new HistoryRecorder();
+ * recorder.invoke(1, "put", "owner", "ann");
+ * recorder.complete(1, "put", "owner", "ok");
+ * recorder.invoke(2, "get", "owner", null);
+ * recorder.complete(2, "get", "owner", "ok", null); // a stale read
+ * console.log(check(recorder.history(), kv()).verdict);
+ * ```
+ * @packageDocumentation
+ */
+
 export { STEPS_MAX_DEFAULT } from "./budget.ts";
 export { checkByRevision, type RevisionResult } from "./by-revision.ts";
 export { check, type CheckOptions, type CheckResult, type KeyResult } from "./check.ts";

@@ -1,3 +1,23 @@
+/**
+ * `quorate/client`: sessions, retries and routing, over any kind of connection. `connect` of `quorate` assembles this
+ * client for you. Use it directly to supply your own transport or clock.
+ *
+ * @example
+ * ```ts
+ * import { createClient } from "quorate/client";
+ * import { kv } from "quorate/kv";
+ * import { createNodeClock } from "quorate/log/node";
+ * import { dialWebSocket } from "quorate/net/node";
+ *
+ * const clock = createNodeClock();
+ * const seed = Math.floor(Math.random() * 2 ** 53);
+ * const client = createClient({ endpoints: ["ws://127.0.0.1:7401"], dial: dialWebSocket({ clock }), clock, seed });
+ * await kv(client).put("greeting", "hello");
+ * await client.close();
+ * ```
+ * @packageDocumentation
+ */
+
 export type { GroupMap, KeyRange, PositionRange } from "@quorate/ranges";
 export type {
   CallFrame,

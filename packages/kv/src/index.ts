@@ -1,3 +1,20 @@
+/**
+ * `quorate/kv`: the state machine of the key-value store, and the typed client behind `q.kv` (docs/guide/keys.md).
+ * `kv` puts that client on a connection that you have made with `quorate/client`.
+ *
+ * @example
+ * ```ts
+ * import type { Client } from "quorate/client";
+ * import { kv } from "quorate/kv";
+ *
+ * async function claim(client: Client, name: string): Promise<boolean> {
+ *   const { swapped } = await kv(client).compareAndSet("owner", null, name);
+ *   return swapped;
+ * }
+ * ```
+ * @packageDocumentation
+ */
+
 export {
   type KvRange,
   KvEntry,

@@ -1,3 +1,21 @@
+/**
+ * `quorate/lock`: the state machine of locks, semaphores and elections, and the typed client behind `q.lock`
+ * (docs/guide/locks.md). `lock` puts that client on a connection that you have made with `quorate/client`.
+ *
+ * @example
+ * ```ts
+ * import type { Client } from "quorate/client";
+ * import { lock } from "quorate/lock";
+ * import { createNodeClock } from "quorate/log/node";
+ *
+ * async function print(client: Client): Promise<void> {
+ *   const locks = lock(client, createNodeClock());
+ *   await locks.withLock("printer", ({ token }) => console.log("the fencing token is", token));
+ * }
+ * ```
+ * @packageDocumentation
+ */
+
 export { type Election, election, type Leadership } from "./client/election.ts";
 export { Fence, type FenceOptions } from "./client/fence.ts";
 export { HeldLock, type HeldLockState } from "./client/held-lock.ts";

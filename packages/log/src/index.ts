@@ -1,3 +1,24 @@
+/**
+ * `quorate/log`: runs the Paxos engine on your `Disk` and `Transport`, and applies the chosen commands to a state machine
+ * (docs/low-level/own-transport-and-storage.md). This is the consensus log inside a node, not `q.log()`.
+ *
+ * @example
+ * ```ts
+ * import { createHost, initialMembers, type HostOptions, type Replica } from "quorate/log";
+ * import { compose, fromReducer } from "quorate/machine";
+ *
+ * const counter = fromReducer({ name: "counter", version: 1, initial: 0, apply: (count) => [count + 1, count + 1] });
+ *
+ * function startReplica(options: HostOptions): Promise<Replica> {
+ *   const group = { group: 1, machine: compose([counter]), members: initialMembers([1, 2, 3]) };
+ *   return new Promise((resolve, reject) => {
+ *     createHost(options).open(group, (error, replica) => (error === null ? resolve(replica) : reject(error)));
+ *   });
+ * }
+ * ```
+ * @packageDocumentation
+ */
+
 export type { Disk, DiskFile, Done } from "./disk/disk.ts";
 export { KEEP_ALL, LOSE_ALL, MemoryDisk } from "./disk/memory-disk.ts";
 export type { DiskFault, DiskOperation } from "./disk/disk-fault.ts";

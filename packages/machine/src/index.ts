@@ -1,3 +1,22 @@
+/**
+ * `quorate/machine`: the contract between the log and a deterministic state machine, with reducers, codecs and sessions
+ * (docs/low-level/your-own-machine.md). `compose` joins machines into the one that `quorate/log` runs.
+ *
+ * @example
+ * ```ts
+ * import { compose, fromReducer } from "quorate/machine";
+ *
+ * const counter = fromReducer({
+ *   name: "counter",
+ *   version: 1,
+ *   initial: 0,
+ *   apply: (sum, add: number) => [sum + add, sum + add],
+ * });
+ * export const machine = compose([counter]);
+ * ```
+ * @packageDocumentation
+ */
+
 export type { PositionRange } from "@quorate/ranges";
 export { type Activation } from "./contract/batch.ts";
 export type { Caller, CallOptions, ReadLevel, ReadOptions, Reply, SessionLease, Settled } from "./contract/caller.ts";

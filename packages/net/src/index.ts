@@ -1,3 +1,19 @@
+/**
+ * `quorate/net`: the protocols of clients and peers, over any WebSocket implementation (docs/low-level/wire-protocol.md).
+ * The parts that need Node are in `quorate/net/node`.
+ *
+ * @example
+ * ```ts
+ * import { type Client, type ClientOptions, createClient } from "quorate/client";
+ * import { browserSocket, dialOver } from "quorate/net";
+ *
+ * function createBrowserClient(options: Omit<ClientOptions, "dial">): Client {
+ *   return createClient({ ...options, dial: dialOver({ clock: options.clock, openSocket: browserSocket() }) });
+ * }
+ * ```
+ * @packageDocumentation
+ */
+
 export { browserSocket, type PlatformSocket, type PlatformSocketConstructor } from "./browser-socket.ts";
 export { dialOver, type DialWebSocketOptions } from "./dial-websocket.ts";
 export { CloseCode } from "./handshake.ts";

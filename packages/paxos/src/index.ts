@@ -1,3 +1,20 @@
+/**
+ * `quorate/paxos`: Paxos without clocks, sockets, disks or promises. `createEngine` is Multi-Paxos for a host that you write
+ * (docs/low-level/paxos-engine.md). `SynodProposer` and `SynodAcceptor` are single-decree Paxos.
+ *
+ * @example
+ * ```ts
+ * import { ballotOf, SynodAcceptor } from "quorate/paxos";
+ *
+ * const acceptor = new SynodAcceptor<string>();
+ * const [earlier, later] = [ballotOf(1, 1), ballotOf(2, 3)];
+ * acceptor.prepare(later);
+ * console.log(acceptor.accept(earlier, "tea")); // false: it has promised a later ballot
+ * console.log(acceptor.accept(later, "coffee")); // true
+ * ```
+ * @packageDocumentation
+ */
+
 export { type Ballot, NO_BALLOT, NODE_MAX, ballotOf, nextBallot, nodeOf, roundOf, showBallot } from "./ballot.ts";
 export { type EngineConfig, type EngineLimits, ENGINE_DEFAULTS } from "./config.ts";
 export { createEngine } from "./create-engine.ts";

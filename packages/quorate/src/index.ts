@@ -1,3 +1,23 @@
+/**
+ * `quorate`: the client, the node, and the definitions of what they replicate. The manual begins at docs/README.md.
+ *
+ * - Replicate: `fromReducer` defines a state machine, and `createNode` or the command `quorate` runs it.
+ *   `quorate/sqlite` replicates a database.
+ * - Coordinate: `connect` returns a client with keys, locks and logs.
+ * - Simulate: `quorate/sim` runs your code under faults.
+ *
+ * @example
+ * ```ts
+ * import { connect, startTestCluster } from "quorate";
+ *
+ * await using cluster = await startTestCluster();
+ * await using q = connect(cluster.endpoints);
+ * await q.lock.withLock("greeting", () => q.kv.put("greeting", "hello"));
+ * console.log((await q.kv.get("greeting"))?.text); // hello
+ * ```
+ * @packageDocumentation
+ */
+
 export type { LogLimits, MissingGroup, Replica, SavedSnapshot, SnapshotLimits, WalLimits } from "@quorate/log";
 export type { PerClientLimits } from "@quorate/net";
 export * from "@quorate/sdk/client-exports";

@@ -1,3 +1,17 @@
+/**
+ * `quorate/lite`: a smaller client for web pages, with only keys and locks (docs/guide/client.md).
+ *
+ * @example
+ * ```ts
+ * import { connect } from "quorate/lite";
+ *
+ * const q = connect("127.0.0.1:7401");
+ * console.log((await q.kv.get("greeting"))?.text);
+ * await q.close();
+ * ```
+ * @packageDocumentation
+ */
+
 import {
   connectLiteFrom,
   type ConnectArgument,

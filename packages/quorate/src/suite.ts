@@ -1,4 +1,20 @@
-/** `quorate/machine/suite`: the conformance tests for users' state machines and stores. */
+/**
+ * `quorate/machine/suite`: the conformance tests for your state machines and stores
+ * (docs/low-level/testing-your-machine.md).
+ *
+ * @example
+ * ```ts
+ * import { test } from "node:test";
+ * import { fromReducer } from "quorate";
+ * import { machineSuite } from "quorate/machine/suite";
+ *
+ * const total = fromReducer({ name: "total", version: 1, initial: 0, apply: (sum, add: number) => [sum + add, sum] });
+ * const command = (random: () => number) => Math.floor(random() * 10);
+ * for (const { name, run } of machineSuite(total, { command })) test(name, run);
+ * ```
+ * @packageDocumentation
+ */
+
 export {
   type MachineCheck,
   machineSuite,

@@ -1,11 +1,24 @@
 /**
- * `quorate/sqlite`: a SQLite file as a replicated store (docs/guide/sqlite.md).
+ * `quorate/sqlite`: a SQLite file as a replicated store (docs/guide/sqlite.md). It needs Node 24.10 or later.
  *
- * - `database.ts` is the API, and `command.ts` turns its calls into entries of the log.
- * - `store.ts` implements the store on `file.ts`, which owns the connections and the lock.
- * - `executor.ts` applies commands, and its header lists what makes them deterministic.
- * - `transaction.ts` runs interactive transactions. `migrate.ts`, `drizzle.ts` and `kysely.ts` build on them.
+ * @example
+ * ```ts
+ * import { connect } from "quorate";
+ * import { replicateSqlite } from "quorate/sqlite";
+ *
+ * await using q = connect("127.0.0.1:7401");
+ * await using db = await replicateSqlite(q, "notes", "notes.db");
+ * await db.exec("CREATE TABLE IF NOT EXISTS notes (text TEXT)");
+ * await db.run("INSERT INTO notes VALUES (?)", ["hello"]);
+ * console.log((await db.read("SELECT text FROM notes")).rows);
+ * ```
+ * @packageDocumentation
  */
+
+// - `database.ts` is the API, and `command.ts` turns its calls into entries of the log.
+// - `store.ts` implements the store on `file.ts`, which owns the connections and the lock.
+// - `executor.ts` applies commands, and its header lists what makes them deterministic.
+// - `transaction.ts` runs interactive transactions. `migrate.ts`, `drizzle.ts` and `kysely.ts` build on them.
 export { sqlCommand } from "./command.ts";
 export { replicateSqlite } from "./database.ts";
 export { type DrizzleBatch, drizzleMigrator, type DrizzleQuery, openDrizzle } from "./drizzle.ts";
