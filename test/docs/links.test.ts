@@ -12,7 +12,8 @@ function readmesIn(parent: string): string[] {
 }
 
 const OTHER_PAGES = [
-  ...["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "packages/log/FORMAT.md", "test/paxos/scenarios/README.md"],
+  ...["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"],
+  ...["packages/log/FORMAT.md", "test/paxos/scenarios/README.md"],
   ...[".", "packages", "examples"].flatMap(readmesIn),
 ];
 
