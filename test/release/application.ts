@@ -68,6 +68,14 @@ export function testApplication(installed) {
     }
 
     rmSync(join(folder, "app.ts"));
+    const withoutFlags = start("up", "--ports", ports.slice(0, 3).join());
+    try {
+      await withoutFlags.out.find("Ctrl-C");
+      assert.equal(await withdraw(), "18896\n", "the data folder remembers the application");
+    } finally {
+      await withoutFlags.stop();
+    }
+
     assert.match(
       await succeeds(bin, "snapshot", "restore", "backup", "--data", "restored", "--cluster", "copy", "--nodes", "1"),
       /--allow-deploy/u,

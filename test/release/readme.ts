@@ -11,12 +11,14 @@ import { NPM_FLAGS, ROOT, runIn, succeeds } from "./installed.ts";
 
 const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
 const TARBALL = `/tmp/quorate-${version}.tgz`;
+export const README: string = readFileSync(join(ROOT, "README.md"), "utf8");
+export const FIRST_SCREEN: string = README.slice(0, README.indexOf("\n## "));
 
 /** What the reader does: run a `command`, save a `file` with a `text`, or make a `call` from a client. */
 type Step = { readonly command: string } | { readonly file: string; readonly text: string } | { readonly call: string };
 
 /** Returns the steps in the order of the page. A file comes first in its paragraph, although its text follows. */
-function stepsOf(page: string): Step[] {
+export function stepsOf(page: string): Step[] {
   const steps: Step[] = [];
   for (const { 0: found, groups, index } of page.matchAll(
     /```(?<language>\w+)\n(?<block>[^]*?)```|`(?<code>[^`\n]+)`/gu,
@@ -24,8 +26,7 @@ function stepsOf(page: string): Step[] {
     const { language, block, code = "" } = groups!;
     // The links in the table of tests name commands for a clone.
     if (page[index - 1] === "[") continue;
-    // `npm ci` begins the commands for a clone, which CI and `installRelease` run.
-    if (language === "sh" && !block!.startsWith("npm ci"))
+    if (language === "sh")
       steps.push(
         ...block!
           .trim()
@@ -40,10 +41,10 @@ function stepsOf(page: string): Step[] {
   return steps;
 }
 
-/** Times, ids and revisions may change with any release. */
-async function failsAsShown(folder: string, command: string): Promise<void> {
-  const mask = (text: string): string => text.replaceAll(/\w+…|[\d.]*\d/gu, "#");
-  const [, shown] = /```text\n([^]*?)\n```/u.exec(readFileSync(join(ROOT, "README.md"), "utf8"))!;
+/** Times and revisions may change with any release. */
+export async function failsAsShown(folder: string, command: string): Promise<void> {
+  const mask = (text: string): string => text.replaceAll(/[\d.]*\d/gu, "#");
+  const [, shown] = /```text\n([^]*?)\n```/u.exec(README)!;
   const { code, stdout } = await runIn(folder, "env", "-u", "NODE_TEST_CONTEXT", ...command.split(" "));
   assert.equal(code, 1, stdout);
   for (const line of shown!.split("\n")) assert.ok(mask(stdout).includes(mask(line.trim())), `${line}\n${stdout}`);
@@ -73,14 +74,13 @@ export function testReadme(sourceName: string, source: () => string): void {
       });
       const ended = once(child, "exit");
       stop = () => (child.kill("SIGINT"), ended);
-      await new PrintedLines(child).find(flags.includes("--app") ? "is in force" : "Ctrl-C");
+      await new PrintedLines(child).find("Ctrl-C");
     };
-    const imports: string[] = [];
     const call = (code: string): Promise<string> => {
-      const program = `${imports.join("")} import { connect } from "quorate";
+      const program = `import { connect } from "quorate";
         const q = connect("${local("127.0.0.1:7401")}"); console.log(${code}); await q.close();`;
-      writeFileSync(join(folder, "call.mts"), program);
-      return succeeds(folder, join(ROOT, "node_modules/.bin/tsx"), "call.mts");
+      writeFileSync(join(folder, "call.mjs"), program);
+      return succeeds(folder, process.execPath, "call.mjs");
     };
     const run = (command: string, cwd = folder): Promise<string> => {
       const [program, ...args] = command.split(" ").map((word) => (word === TARBALL ? source() : word));
@@ -90,19 +90,20 @@ export function testReadme(sourceName: string, source: () => string): void {
     // Keeps npm from installing into a folder above.
     writeFileSync(join(folder, "package.json"), "{}");
     const printed: string[] = [];
-    const steps = stepsOf(local(readFileSync(join(ROOT, "README.md"), "utf8")));
+    // The commands for a clone are left to readme-in-clone.slow.test.ts and `installRelease`.
+    const steps = [
+      ...stepsOf(local(FIRST_SCREEN)).filter((step) => "file" in step),
+      ...stepsOf(local(README.slice(FIRST_SCREEN.length).replace(/^npm ci .*\n/mu, ""))),
+    ];
     for (const step of steps) {
-      if ("file" in step) {
-        writeFileSync(join(folder, step.file), step.text);
-        for (const [, name] of step.text.matchAll(/^export const (\w+)/gmu))
-          imports.push(`import { ${name} } from "./${step.file}";`);
-      } else if ("call" in step) printed.push(await call(step.call));
+      if ("file" in step) writeFileSync(join(folder, step.file), step.text);
+      else if ("call" in step) printed.push(await call(step.call));
       else if (step.command.startsWith("npx quorate up")) await up(step.command.split(" ").slice(3));
       else if (step.command.startsWith("node --test")) await failsAsShown(folder, step.command);
       else if (step.command.startsWith("node ")) printed.push(await run(step.command));
       else await run(step.command);
     }
-    assert.deepEqual(printed, ["1\n", "1\n", "hello\na token: true\n", "5\n"]);
+    assert.deepEqual(printed, ["1\n", "1\n", "hello\na token: true\n"]);
     const key = JSON.stringify({ key: btoa("greeting") });
     const fromEtcd = await fetch(`http://127.0.0.1:${etcdPorts[0]}/v3/kv/range`, { method: "POST", body: key });
     assert.match(await fromEtcd.text(), new RegExp(btoa("hello")));
@@ -110,7 +111,8 @@ export function testReadme(sourceName: string, source: () => string): void {
     // The next day, an `up` without flags has all of it.
     await up([]);
     const calls = steps.flatMap((step) => ("call" in step ? [step.call] : []));
-    assert.equal(await call(calls.join()), "2 2 10\n");
+    assert.equal(await call(calls.join()), "2\n");
+    assert.equal(await run("node client.mjs"), "2\n");
 
     // The project of `init` needs nothing of the installation that wrote it.
     await stop();
