@@ -105,3 +105,21 @@ test("a failed batch within a transaction of Drizzle undoes no concurrent statem
   );
   assert.equal(await firstValue(db, READ), 3);
 });
+
+test("a synchronous function does not commit half of its transaction", NEEDS_SQLITE, async (t) => {
+  const [db] = (await startReplicas(t, SCHEMA)).replicas;
+  const orm = openDrizzle(db, drizzle);
+  for (const texts of [
+    [ADD, "SELECT nothing_"],
+    ["SELECT nothing_", ADD],
+  ]) {
+    const work = (tx) => void Promise.allSettled(texts.map((text) => tx.run(text)));
+    await assert.rejects(db.transaction(work), { code: "REFUSED", outcome: "not-applied" });
+  }
+  await assert.rejects(
+    orm.transaction((tx) => void tx.update(counter).set({ n: 7 }).run()),
+    { code: "BAD_OPTION", message: /await each query/u },
+  );
+  assert.equal(await orm.transaction(() => "no query"), "no query");
+  assert.equal(await firstValue(db, READ), 0);
+});

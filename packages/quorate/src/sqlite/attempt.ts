@@ -96,7 +96,12 @@ export class Attempt {
         const message = "The transaction has ended. Await each of its statements within its function.";
         throw new QuorateError("CLOSED", "not-applied", message);
       }
-      this.#idle = this.#idle.then(() => this.#runStep(step)).then(resolve, reject);
+      const onFailure = (error: QuorateError): void => {
+        // A function that has returned cannot handle the error, so its other statements must not commit.
+        if (this.#hasEnded) this.#failure ??= error;
+        reject(error);
+      };
+      this.#idle = this.#idle.then(() => this.#runStep(step)).then(resolve, onFailure);
     });
   }
 

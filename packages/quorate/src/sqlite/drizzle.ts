@@ -102,7 +102,7 @@ function replaceTransactions(db: SqliteDatabase, session: Session, scopes: Async
       isWorking = true;
       try {
         // A query that the function returns runs only when it is awaited, which must be within the scope.
-        return await scopes.run(scope, async () => await work(handle));
+        return await scopes.run(scope, async () => await callAsyncWork(scope, () => work(handle)));
       } finally {
         await scope.idle;
         isWorking = false;
@@ -125,6 +125,17 @@ function replaceTransactions(db: SqliteDatabase, session: Session, scopes: Async
       if (settled !== null) settled.tx = null;
     }
   };
+}
+
+/** A function written for `better-sqlite3` sees neither the rows nor the errors of its queries, so it must not commit. */
+function callAsyncWork(scope: Scope, work: () => unknown): unknown {
+  const idleBefore = scope.idle;
+  const result = work();
+  const hasQueried = scope.idle !== idleBefore;
+  if (!hasQueried || typeof (result as Partial<PromiseLike<unknown>> | null)?.then === "function") return result;
+  const message =
+    "The transaction was rolled back, because its function returned without waiting for its queries. Make the function async, and await each query.";
+  throw new QuorateError("BAD_OPTION", "not-applied", message);
 }
 
 function inTurn<T>(scope: Scope, work: () => Promise<T>): Promise<T> {
