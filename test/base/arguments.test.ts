@@ -85,3 +85,10 @@ test("an option that is a list is refused with its wrong item", () => {
   const rule = fields({ faults: listOf(argument.oneOf("kill", "loss")) });
   assert.match(rule({ faults: ["loss", "crash"] }), /one of "kill", "loss", not "crash"$/u);
 });
+
+test("a wrong nested field is described once, without blaming the objects around it", () => {
+  const rule = fields({ env: fields({ PORT: text() }) });
+  assert.equal(rule({ env: { PORT: 80 } }), "an object whose env is an object whose PORT is a string, not 80");
+  assert.match(rule({ env: { PORT: {} } }), /PORT is a string, not an object$/u);
+  assert.match(rule({ env: null }), /env is an object, not null$/u);
+});

@@ -131,8 +131,10 @@ export function fields(rules: Signature): ArgumentRule {
       const fieldValue = (value as Record<string, unknown>)[name];
       const expected = rule(fieldValue);
       if (expected === "") continue;
-      // `show` calls a list "an object", which would mislead if only an item or the length is wrong.
-      const given = Array.isArray(fieldValue) ? "" : `, not ${show(fieldValue)}`;
+      // "Not an object" would mislead if only a field, an item or the length is wrong.
+      const isWrongInside =
+        Array.isArray(fieldValue) || (show(fieldValue) === "an object" && expected.includes("an object"));
+      const given = isWrongInside ? "" : `, not ${show(fieldValue)}`;
       return `an object whose ${name} is ${expected}${given}`;
     }
     return "";
