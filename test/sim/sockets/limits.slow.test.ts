@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import tls from "node:tls";
+import express from "express";
 import { simulate } from "quorate/sim";
 import { adviseOnTarget } from "../../../sim/src/application/platform/sockets/limits.ts";
 
@@ -68,4 +69,12 @@ test("a connection of an earlier run fails the next one", async () => {
 test("the advice on an unknown host lists the known ones", () => {
   const tcp = { hostNames: ["web-1", "bank"], resolve: () => undefined };
   assert.match(adviseOnTarget(tcp, "web", 80), /\(web-1, bank\)\. No process is named "web"/u);
+});
+
+test("a limit that only middleware meets names its packages", async () => {
+  const witness = await findWitness(() => {
+    express().use(express.static("public")).listen(80);
+    return fetch("http://web/");
+  });
+  assert.match(witness, /uses a real file .*through send, serve-static/u);
 });

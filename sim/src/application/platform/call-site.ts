@@ -6,6 +6,8 @@ import { withSourcePlaces } from "./source-maps.ts";
 export interface CallSite {
   /** Such as `shop.test.ts:12`; empty if the stack has no code of the user. */
   readonly line: string;
+  /** The packages on the stack, innermost first. */
+  readonly libraries: readonly string[];
   /** Differs for each path of calls that leads to the line. */
   readonly path: string;
   /** Whether a library of Quorate, such as a recipe, stands between the user's code and the caller. */
@@ -19,6 +21,7 @@ const DISTANT_FRAMES_MAX = 64;
 const TOOLING =
   /node:internal\/(?:modules|perf|test_runner)\/|node_modules[\\/](?:@?babel|esbuild|@?jest(?!-mock)|thread-stream|ts-(?:jest|node)|tsx|@?vite(?!st[\\/]spy))/u;
 const FRAME = /^\s+at (?:.*? \(|async )?(?:file:\/\/)?(.+?):(\d+):\d+\)?$/u;
+const LIBRARY = /.*node_modules[\\/]((?:@[^\\/]+[\\/])?[^\\/]+)/u;
 const OWN_FOLDER = /^(.*)[\\/](?:sim[\\/](?:src|dist)[\\/]application|dist(?![\\/]application[\\/]))[\\/]/u;
 
 /** Source maps make the text of a stack expensive, so each distinct stack is formatted once. */
@@ -52,7 +55,14 @@ function findWithin(framesMax: number, callee: PlatformFunction): CallSite {
       .map(([, file, line]) => `${basename(file!)}:${line}`);
     const between = lines.length === 0 ? frames : frames.slice(0, frames.findIndex(isUsersFrame));
     const isTooling = between.some((text) => TOOLING.test(text));
-    site = { line: lines[0] ?? "", path: lines.join(), isIndirect: !isUsersFrame(frames[0] ?? ""), isTooling };
+    const libraries = [...new Set(frames.filter(isForeignFrame).flatMap((text) => LIBRARY.exec(text)?.[1] ?? []))];
+    site = {
+      line: lines[0] ?? "",
+      libraries,
+      path: lines.join(),
+      isIndirect: !isUsersFrame(frames[0] ?? ""),
+      isTooling,
+    };
     sites.set(key, site);
   }
   return site;

@@ -87,8 +87,11 @@ export function noteTick(tick: object, run: RunScope): void {
 /** Returns a witness with the user's line. `what` completes "a client …". */
 export function describeEscape(what: string, advice: string): string {
   const who = findProcess() === undefined ? "code" : "a client";
-  const line = findDistantCallSite().line || tickLines.get(executionAsyncResource()) || UNKNOWN_LINE;
-  return `${who} ${what} at ${line}. ${advice}`;
+  const site = findDistantCallSite();
+  const line = site.line || tickLines.get(executionAsyncResource()) || UNKNOWN_LINE;
+  // Middleware runs without any code of the user on the stack.
+  const through = line === UNKNOWN_LINE && site.libraries.length > 0 ? `, through ${site.libraries.join(", ")}` : "";
+  return `${who} ${what} at ${line}${through}. ${advice}`;
 }
 
 /** Fails the run, and returns the witness. */
