@@ -17,8 +17,8 @@ const SLOT_SKIPPED: Mutant = {
     },
     {
       file: "packages/log/src/replica/apply/applier.ts",
-      anchor: "if (entry.slot !== this.appliedTo + 1) {",
-      replacement: "if (entry.slot < this.appliedTo) {",
+      anchor: "if (entry.slot !== this.#appliedTo + 1) {",
+      replacement: "if (entry.slot < this.#appliedTo) {",
     },
   ],
   expects: ["D1", "D2", "D5"],
