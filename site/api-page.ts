@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { GUIDES } from "./api-guides.ts";
 import { runTool } from "./tools.ts";
 
 /** The part of TypeDoc's JSON that the page needs. */
@@ -36,7 +37,7 @@ export async function generateApi(root: string): Promise<string> {
 These are the calls with which a program begins. Keys, locks, logs and stores come first: they are members of the connection \`q\`
 that [\`connect\`](#connect) returns. The exported functions follow.
 
-Your editor shows the same comments, and those of all options and methods.
+Your editor shows the same comments with an example each, and those of all options and methods.
 In a clone of the repository, \`npm run docs\` builds a site that has a page for each type.
 
 ${sections.join("\n")}`;
@@ -47,7 +48,9 @@ function sectionsOf(heading: string, declarations: readonly Reflection[]): reado
   return declarations.flatMap(({ comment }) => {
     const example = comment?.blockTags?.find(({ tag }) => tag === "@example");
     if (example === undefined) return [];
-    return [`## ${heading}\n\n${textOf(comment!.summary).split("\n\n")[0]!}\n\n${textOf(example.content)}\n`];
+    const guide = Object.keys(GUIDES).find((page) => GUIDES[page]!.includes(heading));
+    const usage = guide === undefined ? textOf(example.content) : `[Example](../${guide})`;
+    return [`## ${heading}\n\n${textOf(comment!.summary).split("\n\n")[0]!}\n\n${usage}\n`];
   });
 }
 

@@ -5,13 +5,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { INVARIANTS } from "@quorate/sim";
 import * as quorate from "quorate";
+import { GUIDES } from "../../site/api-guides.ts";
 import { errorsPage, OUTCOMES } from "../../site/errors-page.ts";
 import { faultsPage } from "../../site/faults-page.ts";
 import { limitsPage } from "../../site/limits-page.ts";
 import { readRules, rulesPage } from "../../site/rules-page.ts";
 import { finished } from "../quorate/command.ts";
 import { ROOT } from "../runner/find.ts";
-import { exampleFolder, examplesOf } from "./run-examples.ts";
+import { exampleFolder } from "./run-examples.ts";
 
 const OUT_OF_DATE = "the page is out of date. Run: npm run docs";
 const read = (file) => readFileSync(join(ROOT, file), "utf8");
@@ -79,6 +80,24 @@ function examplesOfEntryPoints() {
   });
 }
 
+/** Returns the examples in comments that are whole programs. */
+function examplesOfComments() {
+  const texts = sources.map(({ text }) => text.replaceAll(/^ +\* ?/gmu, ""));
+  return texts.flatMap((text) =>
+    [...text.matchAll(/@example\n```ts\n(import .*?)```/gsu)].map(([, example]) => example),
+  );
+}
+
+test("each page that the API links to has an example that calls the function", () => {
+  const lacking = Object.entries(GUIDES).flatMap(([page, names]) => {
+    const code = read(`docs/${page}`)
+      .match(/^```[jt]s.*?^```/gmsu)!
+      .join("\n");
+    return names.filter((name) => !new RegExp(`\\b${name}[(<.]`, "u").test(code));
+  });
+  assert.deepEqual(lacking, []);
+});
+
 test("each entry point and each main function has an example, which compiles", async () => {
   // Classes, an old name, and what `q.machine`, `q.keyed` and `whileLeader` are made of.
   const others = /^[A-Z]|^(?:saveFolder|machineClient|keyedClient|election)$/u;
@@ -90,8 +109,9 @@ test("each entry point and each main function has an example, which compiles", a
     [],
   );
   await using folder = exampleFolder();
-  for (const [index, example] of [...examplesOfEntryPoints(), ...examplesOf("reference/api.md")].entries())
-    writeFileSync(join(folder.path, `${index}.ts`), example);
+  const examples = new Set([...examplesOfEntryPoints(), ...examplesOfComments()]);
+  assert.ok(examples.size >= page.split("\n## ").length, "the example of each section was found");
+  for (const [index, example] of [...examples].entries()) writeFileSync(join(folder.path, `${index}.ts`), example);
   writeFileSync(join(folder.path, "tsconfig.json"), `{ "extends": "../template/tsconfig.json", "include": ["."] }`);
   const compiled = await finished(spawn("npx", ["tsc", "-p", folder.path]));
   assert.equal(compiled.code, 0, compiled.stdout);

@@ -91,7 +91,7 @@ export function machineSuite<State, Command, Result, Query, Answer>(
   options: RoomSuiteOptions<Uninferred<Command>, Uninferred<Query>>,
 ): readonly MachineCheck[];
 /**
- * Returns the acceptance checks that every state machine must pass:
+ * Returns the acceptance checks that every state machine must pass.
  *
  * - The same steps always give the same results and the same image.
  * - Later steps do not change an image, and a restored machine behaves like the original.
