@@ -9,6 +9,8 @@ export const KIB = 1024;
 const SEGMENT_BYTES = 256 * KIB;
 /** Each takes a block of the log, so together they fill more than the three segments of a full node. */
 const EVENTS = 240;
+/** The heartbeats of a whole day would take over an hour of CPU time, so all clocks skip the rest of a longer pause. */
+const SIMULATED_PAUSE_MS_MAX = 2_000;
 const RESUME_MS = 60_000;
 
 const notes = keyed(
@@ -142,7 +144,8 @@ export async function tell(story: Story): Promise<void> {
     }
     for (let event = 0; event < EVENTS; event++) {
       for (const name of traffic) await TRAFFIC[name](application, event);
-      await world.sleep(pauseMs);
+      if (pauseMs > SIMULATED_PAUSE_MS_MAX) world.time.skip(pauseMs - SIMULATED_PAUSE_MS_MAX);
+      await world.sleep(Math.min(pauseMs, SIMULATED_PAUSE_MS_MAX));
     }
     await operate(application, story);
   } catch (cause) {
