@@ -132,7 +132,11 @@ function startReplicas(run: Run) {
     append: ({ client }: Caller, inTransaction: boolean) =>
       inTransaction ? replicas.log.appendPair(client) : replicas.append(2, client),
     barrier: async (caller: Caller) => replicas.barrier(await replicaOf(caller)),
-    compare: async (caller: Caller) => (await replicaOf(caller)).handle.compare(),
+    /** The index is not an answer, because it depends on whether calls that gave up have reached the log. */
+    async compare(caller: Caller) {
+      const { differing, isOutvoted } = await (await replicaOf(caller)).handle.compare();
+      assert.deepEqual({ differing, isOutvoted }, { differing: [], isOutvoted: false });
+    },
     audit: () => snapshots.audit(),
     split: (_caller: Caller, offset: number, isWide: boolean) => run.move(0, replicas.log.last + offset, 0, isWide),
     /** The replica of the caller is too slow for its own call, while another one saves snapshots and trims the log. */
