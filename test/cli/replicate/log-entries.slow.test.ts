@@ -184,4 +184,8 @@ test("the commands in the guide to stores show replicas, save a snapshot, skip a
   assert.match((await store("forget", "sum")).stderr, /last copy.*--force/u);
   assert.equal((await run("tail", "sum", "--after", sum.disk.position)).code, 0);
   assert.equal((await log.end()).index, 618);
+
+  await log.append(1n << 60n);
+  const [{ standstill }] = JSON.parse((await store("status", "sum", "--json")).stdout).stores;
+  assert.deepEqual(Object.keys(standstill.commands.at(-1)), ["index", "cbor"], "JSON has no bigint");
 });

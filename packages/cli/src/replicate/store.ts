@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { type Standstill, StoreOperator, type StoreStatus } from "@quorate/sdk";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "../shared/options.ts";
 import { print, printJson, printRow, printTable } from "../shared/output.ts";
+import { asJson } from "../shared/room-json.ts";
 import { showBytes } from "../shared/units.ts";
 
 interface StoreOptions extends CommonOptions {
@@ -50,13 +51,24 @@ async function showStatus(log: string, options: CommonOptions): Promise<void> {
     }));
     return { first, last, stores: await Promise.all(watched) };
   });
-  if (options.json) return printJson({ log, ...status });
+  if (options.json) {
+    const stores = status.stores.map((store) => ({
+      ...store,
+      standstill: store.standstill && toJson(store.standstill),
+    }));
+    return printJson({ log, ...status, stores });
+  }
   print(status.last === 0 ? "the log is empty" : `the log has the entries ${status.first} to ${status.last}`);
   if (status.stores.length === 0) print("no store follows it");
   for (const store of status.stores) {
     printStore(store);
     if (store.standstill !== null && store.halted.length === 0) printStandstill(store.standstill);
   }
+}
+
+/** A command may hold values that JSON lacks, such as a bigint. */
+function toJson({ after, commands }: Standstill): object {
+  return { after, commands: commands.map(({ index, value }) => ({ index, ...asJson("value", value) })) };
 }
 
 function printStandstill({ after, commands }: Standstill): void {
