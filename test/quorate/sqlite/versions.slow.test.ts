@@ -205,6 +205,18 @@ test("lists that 0.5.0 ran differently are named, and one fence precedes newer c
   assert.throws(() => fence.map(([sql]) => plain.exec(sql)), { errcode: 13 }, "the store of 0.5.0 halts at this code");
 });
 
+test("a list after a seed is not named, because 0.5.0 cannot have run it", NEEDS_SQLITE, async (t) => {
+  const { q, folder, warnings, storeOf, open } = await start(t);
+  {
+    using plain = new DatabaseSync(`${folder}/a.db`);
+    plain.exec("CREATE TABLE t (a)");
+  }
+  await q.seed("db", storeOf("a.db"));
+  await q.log("db").append([["INSERT INTO t VALUES (strftime('%s'))"]]);
+  await (await open("a.db")).close();
+  assert.deepEqual(warnings, []);
+});
+
 const COUNTER = "CREATE TABLE t (n); INSERT INTO t VALUES (0)";
 
 /** Plays an engine with a difference that no list has: it takes 'quirk' for another string. */

@@ -120,7 +120,7 @@ export class StoreFeeder<Command, Result> {
       spawn(this.#reporter.run());
       if (this.place.index === 0) await this.#load();
       spawn(watchOrders(this.#keys, () => this.#readOrders()));
-      this.#auditor.noteApplied([]);
+      this.#auditor.noteApplied([], this.#lineage.isSeeded);
       spawn(this.#auditor.run(() => this.#reporter.refusal === null));
       while (!signal.aborted) await this.#follow();
     } catch (error) {
@@ -261,7 +261,7 @@ export class StoreFeeder<Command, Result> {
       this.#lineage.requireCurrent(this.#store.position);
       this.#listener.applied(batch, results);
       this.#keeper.noteApplied(batch);
-      this.#auditor.noteApplied(batch);
+      this.#auditor.noteApplied(batch, this.#lineage.isSeeded);
       this.#verdicts.noteApplied(batch, results);
     }
     this.#advance(batch);

@@ -72,6 +72,10 @@ export class StoreLineage {
     return origin === null ? null : { origin: origin.id, store, decision };
   };
 
+  get isSeeded(): boolean {
+    return findSeed(this.manifest) !== undefined;
+  }
+
   isSkipped(entry: Place): boolean {
     const { decisions = [] } = this.manifest;
     return decisions.some(({ kind, position }) => kind === "skip" && position === positionOfPlace(entry));

@@ -44,13 +44,18 @@ export class Auditor {
     this.#suspicions.raised += 1;
   }
 
-  /** Must be called at the start, and after each batch. */
-  noteApplied(batch: readonly StoredEntry[]): void {
+  /**
+   * Must be called at the start, and after each batch.
+   *
+   * @param isSeeded - whether the data stem from a seed. Those came with 0.6.0, so 0.5.0 has run no command on them.
+   */
+  noteApplied(batch: readonly StoredEntry[], isSeeded: boolean): void {
     const { store, warn } = this.#parts;
     if (store.versions === null) return;
     this.#hasAppliedForeign ||= batch.some((entry) => store.isForeign(entry));
     for (const suspicion of store.versions.takeSuspicions()) {
       if (suspicion.kind === "old-command") {
+        if (isSeeded) continue;
         const { index } = parsePlace(suspicion.position);
         // A caller that names its engine has seen today's result.
         if (!batch.some((entry) => entry.index === index && engineOf(entry) === null)) continue;
