@@ -224,6 +224,19 @@ test("after a reading that took more than 1 ms, the uptime is read again", () =>
 test("a pause that only the wall clock counts is noticed, even after that clock was set back", () => {
   const { clock, step } = createSteppedClock();
   step(0, -60_000);
-  step(0, 1_004);
+  step(0, 1_000);
   assert.deepEqual(clock.read(), { nowMs: 0, elapsedMsMin: 0, elapsedMsMax: 1_000 });
+});
+
+test("the lag does not add up over pauses that each follow a step back", () => {
+  const machine = new Machine();
+  const clock = new LeaseClock(machine);
+  const first = clock.read();
+  for (let round = 0; round < 100; round++) {
+    machine.step(-25);
+    clock.read();
+    machine.pause(12.5);
+    const lagMs = machine.realMs - (clock.read().elapsedMsMax - first.elapsedMsMax);
+    assert.ok(lagMs <= CLOCK_LAG_MS_MAX, `${lagMs} ms behind in round ${round}`);
+  }
 });

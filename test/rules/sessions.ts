@@ -296,8 +296,8 @@ export const SESSIONS: readonly Removal[] = [
     patches: [
       {
         file: "packages/base/src/lease-clock.ts",
-        anchor: "if (wallMs > elapsedMsMin + this.#wallClockOnlyMs) this.#wallClockOnlyMs = wallMs - elapsedMsMin;",
-        replacement: "",
+        anchor: "if (wallMs > elapsedMsMin + this.#wallClockOnlyMs) {",
+        replacement: "if (wallMs === Infinity) {",
       },
     ],
     test: LEASE_CLOCK,
@@ -308,8 +308,8 @@ export const SESSIONS: readonly Removal[] = [
     patches: [
       {
         file: "packages/base/src/lease-clock.ts",
-        anchor: "if (wallMs < wallMsMin) this.#wallBaseMs += wallMsMin - wallMs;",
-        replacement: "if (wallMs < -wallMsMin) this.#wallBaseMs += 0;",
+        anchor: "if (wallMs < wallMsMin) {",
+        replacement: "if (wallMs === -Infinity) {",
       },
     ],
     test: LEASE_CLOCK,

@@ -85,6 +85,8 @@ export class LeaseClock {
    */
   readonly #uptimeBaseMs: number;
   #wallBaseMs: number;
+  /** How far the last adjustment of `#wallBaseMs` has left the wall clock behind. It hides so much of the next pause. */
+  #wallSlackMs = 0;
   #uptimeDueMs = -Infinity;
 
   constructor(clock: Clock) {
@@ -108,11 +110,19 @@ export class LeaseClock {
     const clocksDisagree = wallMs > nowMs + missedMs || wallMs < beforeMs + missedMs - WALL_BEHIND_MS_MAX;
     if (clocksDisagree || nowMs >= this.#uptimeDueMs) nowMs = this.#countSleep(nowMs);
     const elapsedMsMin = nowMs + this.#sleptMs;
-    if (wallMs > elapsedMsMin + this.#wallClockOnlyMs) this.#wallClockOnlyMs = wallMs - elapsedMsMin;
-    // If the wall clock was set back or stands still, adjust its offset. Otherwise `wallMs` would
-    // stay behind the other clocks, and a later pause of the virtual machine could go unnoticed.
-    const wallMsMin = beforeMs + this.#sleptMs + this.#wallClockOnlyMs - WALL_BEHIND_MS_MAX;
-    if (wallMs < wallMsMin) this.#wallBaseMs += wallMsMin - wallMs;
+    if (wallMs > elapsedMsMin + this.#wallClockOnlyMs) {
+      this.#wallClockOnlyMs = wallMs + this.#wallSlackMs - elapsedMsMin;
+      this.#wallBaseMs += this.#wallSlackMs;
+      this.#wallSlackMs = 0;
+    } else {
+      // If the wall clock was set back or stands still, adjust its offset. Otherwise `wallMs` would
+      // stay behind the other clocks, and a later pause of the virtual machine could go unnoticed.
+      const wallMsMin = beforeMs + this.#sleptMs + this.#wallClockOnlyMs - WALL_BEHIND_MS_MAX;
+      if (wallMs < wallMsMin) {
+        this.#wallBaseMs += wallMsMin - wallMs;
+        this.#wallSlackMs = WALL_BEHIND_MS_MAX;
+      }
+    }
     return { nowMs, elapsedMsMin, elapsedMsMax: elapsedMsMin + this.#wallClockOnlyMs };
   }
 
