@@ -41,7 +41,9 @@ for (const { mode, sizes, hasFaults } of sampleRows([
     for (let round = 0; round < 10; round++) {
       await ledger.untilWritten(2);
       const [old, next] = round % 2 === 0 ? [sites.east, sites.west] : [sites.west, sites.east];
-      const [before, incarnations] = [sites.timelineOf(next[0]!)!, old.map(({ incarnation }) => incarnation)];
+      // A node that a late fault has crashed names no timeline.
+      const before = Math.max(...[...old, ...next].map((node) => sites.timelineOf(node) ?? 0));
+      const incarnations = old.map(({ incarnation }) => incarnation);
       const mend = world.cut(old, [...next, ...sites.arbiter]);
       off = below(2) === 0 ? old : [];
       for (const node of off) node.losePower();
