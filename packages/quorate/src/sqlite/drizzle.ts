@@ -5,7 +5,7 @@
  * adapter gives each transaction a session of its own.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { argument, QuorateError } from "@quorate/base";
+import { argument, isThenable, QuorateError } from "@quorate/base";
 import { coordinatorOf } from "./coordinator.ts";
 import { quoteName } from "./driver.ts";
 import { isQuery } from "./outline.ts";
@@ -132,7 +132,7 @@ function callAsyncWork(scope: Scope, work: () => unknown): unknown {
   const idleBefore = scope.idle;
   const result = work();
   const hasQueried = scope.idle !== idleBefore;
-  if (!hasQueried || typeof (result as Partial<PromiseLike<unknown>> | null)?.then === "function") return result;
+  if (!hasQueried || isThenable(result)) return result;
   const message =
     "The transaction was rolled back, because its function returned without waiting for its queries. Make the function async, and await each query.";
   throw new QuorateError("BAD_OPTION", "not-applied", message);
