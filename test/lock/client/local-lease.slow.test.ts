@@ -136,7 +136,7 @@ test("a holder never believes in its lock after the log gave it to another, what
         }
       },
     ),
-    { seed: 1, numRuns: 400 },
+    { seed: 1, numRuns: 600 },
   );
   assertCoverage(stillHeld > 1000, `the lock was held after ${stillHeld} events only`);
 });
