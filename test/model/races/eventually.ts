@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Run } from "../harness/run.ts";
 
 /** Longer than all faults and backoffs that can meet one piece of work. */
-const LIMIT_MS = 40_000;
+export const LIMIT_MS = 40_000;
 
 /** Repeats `check` with growing pauses, until its assertions hold. Throws the last failure if they never do. */
 export async function eventually({ world }: Run, check: () => unknown, limitMs: number = LIMIT_MS): Promise<void> {

@@ -1,7 +1,8 @@
 /** Looks at the snapshots of a store in the cluster, and checks log rules 11 and 12 on the raw keys. */
 import assert from "node:assert/strict";
 import { ENTRIES_END, entryKey, indexOfEntryKey, type Keyspace } from "@quorate/kv";
-import { eventually } from "../races/eventually.ts";
+import { waitMs } from "../../../packages/sdk/src/stores/shared/waits.ts";
+import { eventually, LIMIT_MS } from "../races/eventually.ts";
 import { indexOf, textOf } from "./careless-store.ts";
 import type { Replica, Replicas } from "./replicas.ts";
 
@@ -82,7 +83,7 @@ export class StoredSnapshots {
     if (!("logs.savingMs" in run.world.lowLimits)) await this.keys.delete("saving");
     await this.#replicas.barrier(replica);
     await this.causeAnother();
-    await eventually(run, async () => {
+    const checkCleanedUp = async () => {
       const listed = await this.list();
       assert.ok((log.last - listed[0]!.index) * ENTRY_BYTES.min <= this.#dueBytes, "a snapshot is due");
       for await (const { key } of this.keys.scan({ prefix: "" }, { keysOnly: true }))
@@ -92,7 +93,9 @@ export class StoredSnapshots {
           key,
         );
       assert.equal(await this.#readFirst(), listed[1]?.index ?? 1, "the log is not trimmed to the older snapshot");
-    });
+    };
+    // A replica that has died during a load holds its snapshot until its report expires.
+    await eventually(run, checkCleanedUp, waitMs("reportLifetime") + LIMIT_MS);
     await this.audit();
   }
 
