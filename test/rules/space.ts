@@ -1,11 +1,11 @@
 import type { Removal } from "./removal.ts";
 import { removal } from "./rows.ts";
 
-const DEAD_ENDS = "test/cluster/disk-space/dead-ends.slow.test.ts";
+const STORIES = "test/cluster/disk-space/known-stories.slow.test.ts";
 
 /** Removals of rule 65, which keeps the account of a disk. */
 export const SPACE: readonly Removal[] = [
-  removal(65, "growth is accepted until a write fails", DEAD_ENDS, [
+  removal(65, "growth is accepted until a write fails", STORIES, [
     "log/src/host/upkeep/space-account.ts",
     "isFull: hasFailedWrite || slackBytes < 0",
     "isFull: hasFailedWrite",

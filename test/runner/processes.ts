@@ -26,7 +26,7 @@ const LONG_FILES = [
   /^paxos\/explore\/bugs\./u,
   /^placement\/(?:histories|moves)\./u,
   /^cluster\/standby\/(?:interrupted|losses|lost-members|receipts|transactions|two-primaries)\./u,
-  /^cluster\/(?:disk-space\/dead-ends|standby\/(?:forecast|rejoin))\./u,
+  /^cluster\/(?:disk-space\/(?:dead-ends|known-stories)|standby\/(?:forecast|rejoin))\./u,
   /^etcd\/(?:kubernetes|move-in)\./u,
   /^cli\/(?:\w+\/)*(?:cli|lock-run|member|operator-commands)\.(?:slow|release)\./u,
 ];

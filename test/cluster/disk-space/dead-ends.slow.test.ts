@@ -12,16 +12,3 @@ test("whatever has filled the disks, deleting what the status asks for lets writ
     endOnFailure: true,
     unbiased: true,
   }));
-
-test("a burst that the leader could propose at once does not overdraw an empty disk", () =>
-  tell({
-    seed: 324_091,
-    diskBytes: [3_702_393],
-    groups: 2,
-    isCold: false,
-    kinds: ["kv"],
-    valueBytes: 46_555,
-    writers: 40,
-    traffic: [],
-    waitMs: 0,
-  }));

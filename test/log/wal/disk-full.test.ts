@@ -169,3 +169,43 @@ test("a rationed log gives back its reused segments, and grows only to record a 
   const { groups, faults } = log.crash(LOSE_ALL).opened;
   assert.deepEqual([groups.get(1).durable.base, groups.get(2).durable.promised, faults], [slot, ballot, []]);
 });
+
+/** Three full segments. Groups 1 and 2 need the first, and group 3 needs the second. */
+function usedUp() {
+  const log = new Process();
+  const { wal } = log.opened;
+  const countSegments = (): number => (log.turns.run(), wal.bytes / SMALL.segmentBytes);
+  const vote = (group: number, slot: number): boolean => log.write(group, accepted(slot, B1, "f".repeat(700))) > 0;
+  wal.allowGrowth(false);
+  vote(1, 1);
+  for (let slot = 1; !wal.isDiskFull; slot++) vote(2, slot);
+  for (let slot = 1; vote(3, slot);) slot++;
+  for (let ballot = B2; log.write(4, promised(ballot)) > 0;) ballot += 1_024;
+  assert.equal(countSegments(), 3);
+  return { wal, countSegments };
+}
+
+test("a trim that frees no segment waits until a loan is allowed", () => {
+  const { wal, countSegments } = usedUp();
+  wal.group(1).trim(1, FORMED);
+  assert.equal(countSegments(), 3);
+  assert.ok(wal.group(1).liveBytes > 0);
+
+  wal.allowLoan(true);
+  assert.deepEqual([countSegments(), wal.group(1).liveBytes], [4, 0]);
+});
+
+test("a log that has borrowed a segment gives back the one that it frees", () => {
+  const { wal, countSegments } = usedUp();
+  wal.group(1).trim(1, FORMED);
+  countSegments();
+  wal.group(2).trim(1_000, FORMED);
+  assert.deepEqual([countSegments(), wal.group(1).liveBytes, wal.group(2).liveBytes], [3, 0, 0]);
+});
+
+test("the votes of a group that is leaving do not make a trim wait", () => {
+  const { wal, countSegments } = usedUp();
+  wal.group(2).leave(0, FORMED, () => undefined);
+  wal.group(1).trim(1, FORMED);
+  assert.deepEqual([countSegments(), wal.group(2).hasLeft], [3, true]);
+});

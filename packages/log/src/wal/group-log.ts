@@ -101,6 +101,8 @@ export interface Wal {
   afterWrite(written: () => void): boolean;
   /** Says whether the log may take space for more than three segments. If not, it also gives up those kept for reuse. */
   allowGrowth(isAllowed: boolean): void;
+  /** Says whether a log that is used up may borrow a segment for any trim, or only for those that free its oldest one. */
+  allowLoan(isAllowed: boolean): void;
   /** Whether the log has no space for its next segment. Entries that need it wait until there is some. */
   readonly isDiskFull: boolean;
   /** Whether that is because the disk has refused a write, and not because of `allowGrowth`. */

@@ -37,6 +37,8 @@ export class GroupPart implements GroupLog, CommitListener {
   waitsForSpace = false;
   /** Whether the record of `leave` is being written. */
   isLeaving = false;
+  /** The greatest base that was passed to `trim`. It need not be durable yet. */
+  trimmingTo = 0;
   readonly #shared: SharedLog;
   /** Facts that the next record repeats, in case the records before it are lost. */
   #summary: GroupSummary;
@@ -133,6 +135,7 @@ export class GroupPart implements GroupLog, CommitListener {
 
   trim(base: number, membership: MembershipEpoch): void {
     if (base <= this.facts.base) return;
+    this.trimmingTo = Math.max(this.trimmingTo, base);
     const record = this.#createWaiting({ kind: "trim", base, membership, hasLeft: false }, this.#shared.onTrimmed);
     this.#shared.commit.append([{ ...record, makesSpace: true }]);
   }

@@ -112,6 +112,8 @@ export class SegmentSupply {
   #segmentToRecycle: { readonly segment: Segment; readonly done: Done } | null = null;
   #isCreating = false;
   #isDemanded = false;
+  /** How many segments were created beyond the ration, and are not given back yet. */
+  #borrowedCount = 0;
   /** Why a spare segment is missing: the node needs the space for checkpoints, or the disk has refused it. */
   #shortage: "none" | "rationed" | "failed" = "none";
   #isClosed = false;
@@ -186,7 +188,7 @@ export class SegmentSupply {
       this.#segmentToRecycle = null;
       const isReusable = segment.bytes === limits.segmentBytes && !this.#options.isDamaged(segment.number);
       const sparesMax = SPARE_SEGMENTS + (this.#options.mayGrow() ? limits.recycledMax : 0);
-      if (this.#spares.length >= sparesMax || !isReusable) {
+      if (this.#repayLoan() || this.#spares.length >= sparesMax || !isReusable) {
         disk.remove(segmentPath(segment.number), (error) => {
           done(error, undefined);
           // If the disk was full, no retry is scheduled yet.
@@ -204,14 +206,15 @@ export class SegmentSupply {
     }
     if (this.#spares.length >= SPARE_SEGMENTS) return;
     this.#cancelRetry();
-    const hasMinimum = this.#usedCount + this.#spares.length >= SEGMENTS_MIN;
-    if (hasMinimum && !this.#isDemanded && !this.#options.mayGrow()) return this.#ration();
+    const isLoan = this.#hasWholeRation;
+    if (isLoan && !this.#isDemanded) return this.#ration();
     if (this.#shortage === "rationed" && !this.#isDemanded) {
       this.#shortage = "none";
       this.#options.onSpaceChanged?.();
     }
     this.#isCreating = true;
     createSegment(disk, cluster, number, limits.segmentBytes, this.#mayContinue, (error, made) => {
+      if (error === null && isLoan) this.#borrowedCount += 1;
       this.#finishCreatingSpare(number, error, made);
     });
   }
@@ -221,6 +224,17 @@ export class SegmentSupply {
     if (this.#isDemanded) return;
     this.#isDemanded = true;
     this.createSpares();
+  }
+
+  get #hasWholeRation(): boolean {
+    return this.#usedCount + this.#spares.length >= SEGMENTS_MIN && !this.#options.mayGrow();
+  }
+
+  /** Returns whether a segment that has become free must be removed, because its space belongs to checkpoints. */
+  #repayLoan(): boolean {
+    if (this.#borrowedCount === 0) return false;
+    this.#borrowedCount -= 1;
+    return this.#hasWholeRation;
   }
 
   #ration(): void {

@@ -62,6 +62,18 @@ export class Trimmer {
     this.#removeOldest(1);
   }
 
+  /** Whether the trims that were appended leave so few votes in the oldest segment that it can go. */
+  willFreeOldest(): boolean {
+    const { segments, limits } = this.#options;
+    let bytes = 0;
+    for (const { index, trimmingTo, isLeaving, waitsForSpace } of this.#findPinningParts(segments.oldest)) {
+      if (isLeaving && !waitsForSpace) continue;
+      const kept = index.listLiveVotes(segments.oldest).filter(({ slot }) => slot > trimmingTo);
+      bytes += kept.reduce((sum, { payloadBytes }) => sum + RECORD_HEADER_BYTES + payloadBytes, 0);
+    }
+    return bytes <= limits.liveFractionMax * limits.segmentBytes;
+  }
+
   /** Keeps all segments until the returned function is called. */
   hold(): () => void {
     this.#holdCount += 1;

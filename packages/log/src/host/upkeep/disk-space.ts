@@ -48,6 +48,8 @@ export class DiskSpace implements SnapshotSpace {
   #isMeasuring = false;
   #measuredMs = -Infinity;
   #exhaustedSinceMs = Infinity;
+  /** When a snapshot has last lacked space; `null` before the first look. */
+  #lackedSpaceMs: number | null = null;
   /** `Wal.bytes` and `Wal.bytesWritten` at the last measurement. */
   #logBytes = 0;
   #writtenBytes = 0;
@@ -155,7 +157,21 @@ export class DiskSpace implements SnapshotSpace {
     this.#account = account;
     this.outdatedMs = nowMs + (account.isLow ? 0 : account.slackBytes / SPENT_BYTES_PER_MS_MAX);
     wal.allowGrowth(account.mayAddSegment);
+    wal.allowLoan(!account.isTight || !this.#mayLackSnapshotSpace(nowMs));
     if (NOTED_FIELDS.some((field) => account[field] !== before[field])) noteSpace();
+  }
+
+  /** Whether a snapshot has lacked space lately. A node that has just started must assume so, until its replicas have tried. */
+  #mayLackSnapshotSpace(nowMs: number): boolean {
+    const lacksSpace = [...this.#context.replicas().values()].some(
+      (one) => one.failure === null && (one.lacksCheckpointSpace || this.#refusedBytesOf(one) > 0),
+    );
+    if (lacksSpace || this.#lackedSpaceMs === null) this.#lackedSpaceMs = nowMs;
+    return nowMs - this.#lackedSpaceMs < STUCK_LOG_MS;
+  }
+
+  #refusedBytesOf(replica: GroupReplica | undefined): number {
+    return this.#isVoter(replica) ? replica.store.refusedBytes(replica.appliedTo) : 0;
   }
 
   /** Whether checkpoints fail to free the log, whatever the figures say. */
@@ -192,7 +208,7 @@ export class DiskSpace implements SnapshotSpace {
     const replica = this.#context.replicas().get(group);
     const store = replica?.isServing === true ? replica.store : null;
     const savedBytes = snapshot?.bytes ?? 0;
-    const refusedBytes = this.#isVoter(replica) ? replica.store.refusedBytes(replica.appliedTo) : 0;
+    const refusedBytes = this.#refusedBytesOf(replica);
     return {
       hasRows: store === null ? snapshot?.hasRows === true : store.rows !== null,
       savedBytes,

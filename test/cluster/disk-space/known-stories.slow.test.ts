@@ -1,0 +1,28 @@
+import { test } from "node:test";
+import { tell } from "./story.ts";
+
+test("a burst that the leader could propose at once does not overdraw an empty disk", () =>
+  tell({
+    seed: 324_091,
+    diskBytes: [3_702_393],
+    groups: 2,
+    isCold: false,
+    kinds: ["kv"],
+    valueBytes: 46_555,
+    writers: 40,
+    traffic: [],
+    waitMs: 0,
+  }));
+
+test("the log of a follower with a small disk leaves the space for the snapshot that frees it", () =>
+  tell({
+    seed: 179_601,
+    diskBytes: [7_519_445, 1_745_565, 3_430_994],
+    groups: 4,
+    isCold: false,
+    kinds: ["keyspace"],
+    valueBytes: 15_005,
+    writers: 4,
+    traffic: ["expiries", "absentDeletes", "shortLivedClients", "elections", "powerCuts", "moreData"],
+    waitMs: 80_826,
+  }));
