@@ -1,3 +1,4 @@
+/** Stories of full disks that break rule 65 unless the node takes care, and that random draws rarely reach. */
 import { test } from "node:test";
 import { tell } from "./story.ts";
 
