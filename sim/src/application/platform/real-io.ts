@@ -7,19 +7,17 @@
  * - Writes to standard output and standard error.
  * - What module loaders and test runners do on behalf of a client, such as writing their caches.
  */
-import { AsyncResource } from "node:async_hooks";
 import { ChildProcess } from "node:child_process";
 import dgram from "node:dgram";
-import fs from "node:fs";
 import http2 from "node:http2";
 import { Duplex } from "node:stream";
 import { Worker } from "node:worker_threads";
 import { findDistantCallSite } from "./call-site.ts";
-import { describeEscape, outsideOfRun, refuse, reportEscape, USE_A_FAKE } from "./context.ts";
+import { outsideOfRun, refuse, reportEscape, USE_A_FAKE } from "./context.ts";
+import { listFilePatches } from "./files/patches.ts";
 import type { Method, Patch, PatchedCall } from "./patches.ts";
-import { listDatabaseGuards, noteWrite } from "./real-databases.ts";
+import { listDatabaseGuards } from "./real-databases.ts";
 import { findBinding, realProcess } from "./real-process.ts";
-import { holdTime } from "./real-waits.ts";
 import { listFetchPatches } from "./sockets/fetch.ts";
 import { agentPatch } from "./sockets/http-agent.ts";
 import { dateHeaderPatch } from "./sockets/http-server.ts";
@@ -27,22 +25,12 @@ import { refuseFeature, USES_NETWORK } from "./sockets/limits.ts";
 import { listNetPatches } from "./sockets/net.ts";
 
 export const STARTS_PROCESS = "starts a real process or thread";
-export const INSTEAD_OF_FILES: string = `${USE_A_FAKE}, the disk of the process's tools, or a synchronous call. Files are not simulated`;
-const WRITES_FILE = "writes to a real file";
-const FILES_OUTLAST_RUNS = "Files get no faults, and outlast the run: if your code reads them, reset them in begin.";
-
-const { O_WRONLY, O_RDWR, O_CREAT, O_TRUNC } = fs.constants;
-const WRITE_FLAGS = O_WRONLY | O_RDWR | O_CREAT | O_TRUNC;
-const FILE_WRITES = "writeBuffer writeBuffers writeString writeFileUtf8".split(" ");
-const FILE_CHANGES = "chmod chown fchmod fchown ftruncate futimes lchown lutimes rmdir rmSync unlink utimes".split(" ");
-/** Their second argument is the file that they write. */
-const FILE_COPIES = "copyFile cpSyncCopyDir cpSyncOverrideFile link rename symlink".split(" ");
 const CONSOLE_METHODS = "debug dir error info log table trace warn".split(" ");
 
 let lastingGuards: readonly Patch[] | undefined;
 
 export function listIoPatches(): readonly Patch[] {
-  lastingGuards ??= [...listNetworkGuards(), ...listProcessGuards(), ...listFileGuards(), ...listDatabaseGuards()];
+  lastingGuards ??= [...listNetworkGuards(), ...listProcessGuards(), ...listDatabaseGuards()];
   return [
     // These come first, so that they keep the unguarded `write` of a socket.
     { target: process.stdout, names: ["write"], handle: writeOutput },
@@ -53,7 +41,7 @@ export function listIoPatches(): readonly Patch[] {
       names: CONSOLE_METHODS,
       handle: ({ proceed }) => outsideOfRun(proceed),
     },
-    { target: fs, names: ["write", "writev", "fsync"], handle: writeOutputByNumber },
+    ...listFilePatches(),
     ...listFetchPatches(),
     ...lastingGuards,
   ];
@@ -92,63 +80,10 @@ function listProcessGuards(): Patch[] {
   ];
 }
 
-function listFileGuards(): Patch[] {
-  const target = findBinding("fs");
-  const isAsynchronous = (values: readonly unknown[]): boolean =>
-    values.some((value) => value === target!["kUsePromises"] || value instanceof (target!["FSReqCallback"] as Method));
-  /** `findFile` returns null if the call writes no file. */
-  const guard =
-    (findFile: (values: readonly unknown[]) => unknown): Patch["handle"] =>
-    (call) => {
-      const file = findFile(call.values);
-      if (file === null) return call.proceed();
-      return isAsynchronous(call.values) ? refuseIf(WRITES_FILE)(call) : writeWithWarning(call, file);
-    };
-  const findOpened = ([file, flags]: readonly unknown[]): unknown =>
-    (Number(flags) & WRITE_FLAGS) === 0 ? null : file;
-  return [
-    { target, names: ["open", "openFileHandle"], handle: guard(findOpened) },
-    { target, names: FILE_WRITES, handle: guard(([file]) => (isOutput(file) ? null : file)) },
-    { target, names: FILE_CHANGES, handle: guard(([file]) => file) },
-    { target, names: FILE_COPIES, handle: guard(([, file]) => file) },
-    // The warning is kept for the file in the new folder.
-    { target, names: ["mkdir", "mkdtemp"], handle: refuseIf(WRITES_FILE, isAsynchronous) },
-    { target: fs.WriteStream.prototype, names: ["write", "end"], handle: dropWrite(WRITES_FILE) },
-  ];
-}
-
-function writeWithWarning({ context: { run }, proceed }: PatchedCall, file: unknown): unknown {
-  const { warnOfFile } = run;
-  if (run.files.has(pathOf(file) ?? "")) return proceed();
-  if (typeof file === "string") noteWrite(file);
-  if (warnOfFile !== null && !findDistantCallSite().isTooling) {
-    const warning = describeEscape(`writes to the real file ${nameFile(file)}`, FILES_OUTLAST_RUNS);
-    run.warnOfFile = null;
-    outsideOfRun(() => warnOfFile(warning));
-  }
-  return proceed();
-}
-
-function nameFile(file: unknown): string {
-  const path = pathOf(file);
-  return path === null ? `with the descriptor ${String(file)}` : `"${path}"`;
-}
-
-/** Only Linux tells the path of a file descriptor. */
-function pathOf(file: unknown): string | null {
-  if (typeof file !== "number") return String(file);
-  const link = `/proc/self/fd/${file}`;
-  return fs.existsSync(link) ? fs.readlinkSync(link) : null;
-}
-
-function adviseOn(what: string): string {
-  return what === WRITES_FILE ? INSTEAD_OF_FILES : USE_A_FAKE;
-}
-
 function refuseIf(what: string, applies: (values: readonly unknown[]) => boolean = () => true): Patch["handle"] {
   return ({ values, proceed }) => {
     if (!applies(values)) return proceed();
-    return findDistantCallSite().isTooling ? outsideOfRun(proceed) : refuse(what, adviseOn(what));
+    return findDistantCallSite().isTooling ? outsideOfRun(proceed) : refuse(what, USE_A_FAKE);
   };
 }
 
@@ -156,14 +91,10 @@ function refuseIf(what: string, applies: (values: readonly unknown[]) => boolean
 function dropWrite(what: string): Patch["handle"] {
   return ({ context, proceed }) => {
     if (findDistantCallSite().isTooling) return outsideOfRun(proceed);
-    if (context.process === undefined) refuse(what, adviseOn(what));
-    reportEscape(what, adviseOn(what));
+    if (context.process === undefined) refuse(what, USE_A_FAKE);
+    reportEscape(what, USE_A_FAKE);
     return true;
   };
-}
-
-function isOutput(file: unknown): boolean {
-  return file === 1 || file === 2;
 }
 
 /** A run must not depend on how fast its output is read. So a write reports no backpressure, and ends in virtual time. */
@@ -176,24 +107,6 @@ function writeOutput({ context, values, proceed }: PatchedCall): boolean {
   outsideOfRun(() => proceed(values.slice(0, -1)));
   queueMicrotask(() => void (callback as Method)(null));
   return true;
-}
-
-/** The callback runs even if the process dies first, because other processes may share its logger. */
-function writeOutputByNumber({ context, values, proceed }: PatchedCall): unknown {
-  const callback = values.at(-1);
-  if (!isOutput(values[0]) || typeof callback !== "function") return proceed();
-  if (context.process?.time === undefined) return outsideOfRun(proceed);
-  const release = holdTime("its output");
-  const done = AsyncResource.bind((...results: unknown[]) => {
-    release();
-    (callback as Method)(...results);
-  });
-  try {
-    return outsideOfRun(() => proceed([...values.slice(0, -1), done]));
-  } catch (error) {
-    release();
-    throw error;
-  }
 }
 
 /** Node does not export these classes. This session is over a stream in memory. */

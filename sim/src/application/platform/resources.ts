@@ -15,7 +15,8 @@ import {
   type VirtualPlatform,
 } from "./context.ts";
 import { type Method, shadow } from "./patches.ts";
-import { INSTEAD_OF_FILES, STARTS_PROCESS } from "./real-io.ts";
+import { INSTEAD_OF_FILES } from "./files/patches.ts";
+import { STARTS_PROCESS } from "./real-io.ts";
 import { realTimers } from "./real-process.ts";
 import { adoptCryptoJob, adoptZlibHandle, awaitLoader, holdForTurn } from "./real-waits.ts";
 import { DELAY_MS_MAX, TURN_MS } from "./virtual-timers.ts";
