@@ -26,6 +26,7 @@ export const FOURTH_RELEASE = "de18ddc5";
 export const FIFTH_RELEASE = "76aa5958";
 export const SIXTH_RELEASE = "0c18ab4f";
 export const SEVENTH_RELEASE = "0c4bb7a6";
+export const EIGHTH_RELEASE = "f177962b";
 export const RELEASES: readonly Commit[] = [
   FIRST_RELEASE,
   SECOND_RELEASE,
@@ -34,6 +35,7 @@ export const RELEASES: readonly Commit[] = [
   FIFTH_RELEASE,
   SIXTH_RELEASE,
   SEVENTH_RELEASE,
+  EIGHTH_RELEASE,
 ];
 
 /** How each release is built after `npm ci`, and where its package is then. */
@@ -45,6 +47,7 @@ const BUILDS = {
   [FIFTH_RELEASE]: { script: "dist", package: "." },
   [SIXTH_RELEASE]: { script: "dist", package: "." },
   [SEVENTH_RELEASE]: { script: "dist", package: "." },
+  [EIGHTH_RELEASE]: { script: "dist", package: "." },
 };
 
 export type Commit = keyof typeof BUILDS;
@@ -54,7 +57,7 @@ export function isSince(first: Commit, commit: Commit): boolean {
 }
 
 /** The releases whose code runs in every CI run. The others are built only before a release. */
-export const RECENT_RELEASES: readonly Commit[] = RELEASES.filter((commit) => isSince(SIXTH_RELEASE, commit));
+export const RECENT_RELEASES: readonly Commit[] = RELEASES.filter((commit) => isSince(SEVENTH_RELEASE, commit));
 
 /** A release, or the code of this checkout. */
 export interface Release {

@@ -32,7 +32,7 @@ test(
   },
 );
 
-for (const commit of ["6162fca6", "db6003e8", "de18ddc5", "76aa5958", "0c18ab4f", "0c4bb7a6"] as const) {
+for (const commit of ["6162fca6", "db6003e8", "de18ddc5", "76aa5958", "0c18ab4f", "0c4bb7a6", "f177962b"] as const) {
   test(`the file upgrades that of ${commit}`, { skip: skip || withoutHistory(commit) }, async (context) => {
     const api = await startApiOnEtcd(context);
     const old = execFileSync("git", ["show", `${commit}:deploy/kubernetes.yaml`], { cwd: ROOT, encoding: "utf8" });
