@@ -231,6 +231,19 @@ export const rooms: Readonly<Record<string, Room>> = {
     nodePlaces: [""],
     userFiles: "shared/load-machines.ts",
   },
+  sqlite: {
+    folder: "packages/sqlite",
+    arrows: [
+      "@quorate/base",
+      "@quorate/client",
+      "@quorate/log/node",
+      "@quorate/machine",
+      "@quorate/sdk",
+      "@quorate/server/connect",
+    ],
+    libraries: {},
+    nodePlaces: [""],
+  },
   quorate: {
     folder: "packages/quorate",
     arrows: [

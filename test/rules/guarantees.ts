@@ -202,11 +202,11 @@ export const GUARANTEES: readonly Removal[] = [
     without: "a transaction commits although its statements give other results",
     patches: [
       {
-        file: "packages/quorate/src/sqlite/executor.ts",
+        file: "packages/sqlite/src/commands/executor.ts",
         anchor: "if (outcomes.digest() !== expected) throw",
         replacement: "if (outcomes.digest().length !== expected.length) throw",
       },
     ],
-    test: "test/quorate/sqlite/histories.slow.test.ts",
+    test: "test/sqlite/histories.slow.test.ts",
   },
 ];

@@ -1,0 +1,110 @@
+/**
+ * Reads the keywords of SQL in the caller's process, to refuse or route a call before it reaches the log.
+ * No replica depends on this, so existing entries replay unchanged.
+ */
+import { QuorateError } from "@quorate/base";
+import { RESULT } from "../driver.ts";
+
+const TOKEN =
+  /--[^\n]*|\/\*[^]*?(?:\*\/|$)|\uFEFF|((?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]|[:@]?[\w$\u0080-\uFFFF]+|\S)/g;
+const TRIGGER = /^(?:explain (?:query plan )?)?create (?:temp |temporary )?trigger /u;
+
+/** Yields the tokens of each statement, in lower case. Strings and quoted names keep their quotes. */
+function* statementsOf(sql: string): Generator<string[]> {
+  let tokens: string[] = [];
+  for (const [, token] of sql.matchAll(TOKEN)) {
+    if (token === undefined) continue;
+    if (token !== ";" || isWithinTrigger(tokens)) tokens.push(token.toLowerCase());
+    else if (tokens.length > 0) {
+      yield tokens;
+      tokens = [];
+    }
+  }
+  if (tokens.length > 0) yield tokens;
+}
+
+/** As in `sqlite3_complete`, a trigger ends with "; END". */
+function isWithinTrigger(tokens: readonly string[]): boolean {
+  return TRIGGER.test(tokens.slice(0, 7).join(" ")) && !(tokens.at(-2) === ";" && tokens.at(-1) === "end");
+}
+
+function unquote(token: string): string {
+  const quote = token[0]!;
+  if (quote === "[") return token.slice(1, -1);
+  return "'\"`".includes(quote) ? token.slice(1, -1).replaceAll(quote + quote, quote) : token;
+}
+
+/** Refuses a script that begins a transaction and does not commit it, or the reverse. */
+export function requirePairedBegins(script: string): void {
+  if (!/\b(?:begin|commit|end)\b/iu.test(script)) return;
+  let openedBy: string | null = null;
+  for (const [verb] of statementsOf(script)) {
+    if (verb === "begin") {
+      if (openedBy === "begin") throw unpaired("BEGIN", "COMMIT");
+      openedBy = verb;
+    } else if (verb === "savepoint") openedBy ??= verb;
+    else if (verb === "commit" || verb === "end") {
+      if (openedBy === null) throw unpaired("COMMIT", "BEGIN");
+      openedBy = null;
+    }
+  }
+  if (openedBy === "begin") throw unpaired("BEGIN", "COMMIT");
+}
+
+/** Refuses a call that leaves a savepoint open. SQLite itself refuses the name of one that is not open. */
+export function requirePairedSavepoints(texts: readonly string[]): void {
+  if (!texts.some((text) => /savepoint/iu.test(text))) return;
+  const open: string[] = [];
+  for (const tokens of texts.flatMap((text) => [...statementsOf(text)])) {
+    const [verb, name] = [tokens[0], unquote(tokens.at(-1)!)];
+    if (verb === "savepoint") open.push(name);
+    else if (verb === "commit" || verb === "end") open.length = 0;
+    else if (verb === "release" && open.includes(name)) open.length = open.lastIndexOf(name);
+    else if (verb === "rollback" && open.includes(name)) open.length = open.lastIndexOf(name) + 1;
+  }
+  if (open.length > 0) throw unpaired(`SAVEPOINT ${open[0]}`, "RELEASE");
+}
+
+function unpaired(given: string, missing: string): QuorateError {
+  const message = `${given} has no ${missing} in the same call, and each call is one transaction. Use db.transaction(async (tx) => …).`;
+  return new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.auth });
+}
+
+/**
+ * For a call without foreign keys, which SQLite cannot turn on within a transaction: refuses a change of rows after the
+ * SQL has asked for them again. Returns whether it has asked for them by the end of `sql`.
+ */
+export function requireNoNeedOfKeys(sql: string, wereWanted: boolean): boolean {
+  let areWanted = wereWanted;
+  for (const tokens of statementsOf(sql)) {
+    areWanted = foreignKeysSetBy(tokens) ?? areWanted;
+    if (!areWanted || !(changesRows(tokens) || (tokens[0] === "drop" && tokens[1] === "table"))) continue;
+    const message =
+      "Foreign keys stay off for the whole call, also after PRAGMA foreign_keys = ON. Move the statements after it into a call of their own.";
+    throw new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.auth });
+  }
+  return areWanted;
+}
+
+export function turnsForeignKeysOff(sql: string): boolean {
+  return /foreign_keys/iu.test(sql) && [...statementsOf(sql)].some((tokens) => foreignKeysSetBy(tokens) === false);
+}
+
+function foreignKeysSetBy(tokens: readonly string[]): boolean | null {
+  if (tokens[0] !== "pragma") return null;
+  const [name, , value] = tokens.slice(tokens[2] === "." ? 3 : 1).map(unquote);
+  return name === "foreign_keys" && value !== undefined ? /^(?:on|true|yes|\+|0*[1-9]\d*)$/u.test(value) : null;
+}
+
+/** Whether a statement belongs in `read`, which refuses it if it writes after all. */
+export function isQuery(sql: string): boolean {
+  const [tokens = []] = statementsOf(sql);
+  if (tokens[0] === "pragma") return !tokens.includes("=") && !tokens.includes("(");
+  return ["select", "values", "explain", "with"].includes(tokens[0]!) && !changesRows(tokens);
+}
+
+function changesRows(tokens: readonly string[]): boolean {
+  // REPLACE is also the name of a function, but INTO is reserved.
+  if (tokens[0] === "with") return tokens.some((token) => ["into", "update", "delete"].includes(token));
+  return ["insert", "replace", "update", "delete"].includes(tokens[0]!);
+}

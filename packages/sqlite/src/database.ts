@@ -1,0 +1,117 @@
+/** `replicateSqlite`: the methods that users call, which check their arguments. */
+import { argument } from "@quorate/base";
+import { createNodeClock } from "@quorate/log/node";
+import { CALL_OPTIONS, defaultTimeoutOf } from "@quorate/machine";
+import { findParts, type Quorate, type ReplicateOptions, type StoreReplica } from "@quorate/sdk";
+import { writeBackup } from "./file/backup.ts";
+import { COMMAND_OPTIONS, SQL_RULE, STATEMENTS_RULE, toStoredValues, VALUES_RULE } from "./commands/command.ts";
+import { Coordinator } from "./transactions/coordinator.ts";
+import { toUserError } from "./errors.ts";
+import { migrate, MIGRATIONS_RULE } from "./transactions/migrate.ts";
+import { namesOf, prepareOne, readArrays, toArguments, toRows } from "./commands/statements.ts";
+import { FILE_RULE, FileKeeper } from "./file/store.ts";
+import { Turns } from "./commands/write-lock.ts";
+import type {
+  SqlCallOptions,
+  SqlCommandResult,
+  SqliteDatabase,
+  SqlRows,
+  SqlRunResult,
+  SqlStatement,
+  SqlTransaction,
+  SqlTransactionOptions,
+  SqlValues,
+} from "./types.ts";
+
+const ARGUMENTS = {
+  q: argument.fields({ replicate: argument.callback }),
+  name: argument.text(1),
+  file: FILE_RULE,
+  options: argument.optional(argument.fields({ onWarning: argument.optional(argument.callback) })),
+};
+const OPTIONS = argument.exactOptions({ ...CALL_OPTIONS, ...COMMAND_OPTIONS });
+const LIST_ARGUMENTS = { statements: STATEMENTS_RULE, options: OPTIONS };
+const FUNCTION_ARGUMENTS = {
+  work: argument.callback,
+  options: argument.exactOptions({ ...CALL_OPTIONS, ...COMMAND_OPTIONS, retry: argument.flag }),
+};
+const METHOD_ARGUMENTS = {
+  run: { sql: SQL_RULE, values: VALUES_RULE, options: OPTIONS },
+  migrate: { migrations: MIGRATIONS_RULE, options: argument.exactOptions(CALL_OPTIONS) },
+  exec: { script: SQL_RULE, options: OPTIONS },
+  read: { sql: SQL_RULE, values: VALUES_RULE, options: argument.exactOptions(CALL_OPTIONS) },
+  readLocal: { sql: SQL_RULE, values: VALUES_RULE },
+  backup: { path: FILE_RULE, options: argument.exactOptions(CALL_OPTIONS) },
+  close: null,
+};
+
+/**
+ * Keeps the SQLite file `file` up to date with the log `name`. It does not wait until the file has caught up: calls and
+ * `read` do.
+ *
+ * @example
+ * import { connect } from "quorate";
+ * import { replicateSqlite } from "quorate/sqlite";
+ *
+ * const db = await replicateSqlite(connect(), "shop", "shop.db");
+ * await db.run("INSERT INTO seats VALUES (?)", ["A1"]);
+ */
+export async function replicateSqlite(
+  q: Pick<Quorate, "replicate">,
+  name: string,
+  file: string,
+  options: ReplicateOptions = {},
+): Promise<SqliteDatabase> {
+  argument.checkArguments("replicateSqlite", ARGUMENTS, [q, name, file, options]);
+  const keeper = new FileKeeper(file, options);
+  // `q` may be a wrapper that has only `replicate`.
+  const clock = findParts(q as Quorate)?.clock ?? createNodeClock();
+  const defaultTimeoutMs = defaultTimeoutOf((q as Quorate).client);
+  const turns = new Turns(clock, (command) => replica.call(command));
+  keeper.onApplied = (entries, results) => turns.observe(entries, results);
+  const replica: StoreReplica<unknown, SqlCommandResult> = await q.replicate(name, keeper.store, options);
+  const coordinator = new Coordinator({ replica, clock, defaultTimeoutMs, turns, file: () => keeper.file });
+  async function transaction(
+    work: readonly SqlStatement[] | ((tx: SqlTransaction) => unknown),
+    given?: SqlTransactionOptions,
+  ): Promise<unknown> {
+    const isFunction = typeof work === "function";
+    argument.checkArguments("db.transaction", isFunction ? FUNCTION_ARGUMENTS : LIST_ARGUMENTS, [work, given]);
+    return isFunction ? coordinator.transact(work, given) : coordinator.write(work, given);
+  }
+  function readLocal<Row>(sql: string, values: SqlValues = []): SqlRows<Row> {
+    replica.ended.throwIfAborted();
+    try {
+      const statement = prepareOne(keeper.reader, sql);
+      const arrays = readArrays(statement, toArguments(toStoredValues(values)));
+      return toRows(namesOf(statement), arrays) as SqlRows<Row>;
+    } catch (error) {
+      throw toUserError(error);
+    }
+  }
+  const methods: Pick<SqliteDatabase, keyof typeof METHOD_ARGUMENTS> = {
+    run: async <Row>(sql: string, values: SqlValues = [], given?: SqlCallOptions) =>
+      (await coordinator.write([[sql, values]], given))[0] as SqlRunResult<Row>,
+    migrate: (migrations, given) => migrate(db, migrations, given),
+    exec: async (script, given) => void (await coordinator.write(script, given)),
+    async read(sql, values = [], given = {}) {
+      // The caller may change its values during the wait.
+      const stored = toStoredValues(values);
+      await replica.barrier(given);
+      return readLocal(sql, stored);
+    },
+    readLocal,
+    async backup(path, given = {}) {
+      await replica.barrier(given);
+      await writeBackup(keeper.store.save, path);
+    },
+    close: () => coordinator.close(),
+  };
+  const db: SqliteDatabase = {
+    ...argument.withCheckedArguments("db", methods, METHOD_ARGUMENTS, ["readLocal"]),
+    transaction: transaction as SqliteDatabase["transaction"],
+    replica,
+    [Symbol.asyncDispose]: () => coordinator.close(),
+  };
+  return db;
+}

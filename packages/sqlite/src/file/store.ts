@@ -1,0 +1,277 @@
+/**
+ * The store: it opens, replaces and closes its database file.
+ *
+ * A file that has changed since its clean close counts as an empty store. It is renamed only when the cluster's data
+ * arrive, so a replica that is refused, or a seed, leaves it where it is.
+ */
+import { existsSync, realpathSync, renameSync, rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { argument, QuorateError, reasonOf, warn } from "@quorate/base";
+import { type LogEntry, STORE_VERSIONS, type StoreVersions, type Suspicion } from "@quorate/sdk";
+import { findSimulation } from "@quorate/server/connect";
+import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
+import { DIGEST_VERSION } from "./digest.ts";
+import { type Connection, requireDriver, RESULT } from "../driver.ts";
+import { DatabaseFile } from "./file.ts";
+import { copyDatabase, makeScratchFolder } from "./scratch-copy.ts";
+import { removeSeal, sealPathOf, syncFolderOf } from "./seal.ts";
+import { placeDatabase, writeInRun } from "./simulated.ts";
+import { SlowCommands } from "../commands/slow-commands.ts";
+import { narrow, prepareOne, toArguments } from "../commands/statements.ts";
+import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "../types.ts";
+import { ownEngine } from "../versions/engine.ts";
+import { FENCE, FORMAT_MAX, formatOf } from "../versions/formats.ts";
+
+export const FILE_RULE: argument.ArgumentRule = (file) =>
+  typeof file === "string" && file !== "" && file !== ":memory:" ? "" : "the path of a file";
+
+const ARGUMENTS = { file: FILE_RULE, options: argument.exactOptions({ onWarning: argument.callback }) };
+/** The lock of a file does not keep out a second store of the same process. */
+const openPaths = new Set<string>();
+
+/**
+ * Returns a SQLite file as a store for `seed` and `replicate`, which open it.
+ *
+ * @example
+ * import { connect } from "quorate";
+ * import { sqliteStore } from "quorate/sqlite";
+ *
+ * await connect().seed("shop", sqliteStore("existing.db"));
+ */
+export function sqliteStore(file: string, options: SqliteStoreOptions = {}): SqliteStore {
+  argument.checkArguments("sqliteStore", ARGUMENTS, [file, options]);
+  return new FileKeeper(file, options).store;
+}
+
+export class FileKeeper {
+  /** Its methods need no `this`, so that users can copy them into another store. */
+  readonly store: SqliteStore = {
+    open: () => this.#open(),
+    close: () => this.#close(),
+    apply: (entries) => {
+      const results = blameThisReplica(() => this.#takeOver().apply(entries));
+      this.onApplied?.(entries, results);
+      return results;
+    },
+    batchEntriesMax: 1,
+    save: () => this.#takeOver().save(),
+    load: (stream) => this.#load(stream),
+    digest: async () => this.#takeOver().digest(),
+    beginDigest: () => {
+      const digest = this.#takeOver().digest();
+      return () => digest;
+    },
+    digestVersion: DIGEST_VERSION,
+    hasUnreplicatedData: () => !this.#opened.hasChanged && this.#opened.position === "" && this.#opened.hasTables,
+    setPosition: (position) => this.#setPosition(position),
+    useScratchCopy: () => this.#useScratchCopy(),
+    query: (sql, ...values) => this.#query(sql, values),
+  };
+  onApplied: ((entries: readonly LogEntry[], results: readonly SqlCommandResult[]) => void) | null = null;
+  readonly #name: string;
+  readonly #warn: (message: string) => void;
+  readonly #slow: SlowCommands;
+  /** Without symbolic links. */
+  #path = "";
+  #file: DatabaseFile | null = null;
+  #hadChanged = false;
+  #scratchFolder: string | null = null;
+
+  constructor(name: string, { onWarning = (message) => warn(new Error(message)) }: SqliteStoreOptions) {
+    requireDriver();
+    this.#name = name;
+    this.#warn = onWarning;
+    const versions: StoreVersions = {
+      engine: ownEngine(),
+      format: FORMAT_MAX,
+      fence: FENCE,
+      formatOf,
+      rehearse: (command, engine) => blameThisReplica(() => this.#takeOver().rehearse(command, engine)),
+      isConflict: (result) => (result as SqlCommandResult | undefined)?.sqliteCode === RESULT.busySnapshot,
+      takeSuspicions: () => this.#takeSuspicions(),
+      clearSuspicions: () => this.#file?.suspicions.clearTaken(),
+    };
+    Object.assign(this.store, { [STORE_VERSIONS]: versions });
+    this.#slow = new SlowCommands(onWarning);
+  }
+
+  get reader(): Connection {
+    return this.file.reader;
+  }
+
+  get file(): DatabaseFile {
+    if (this.#opened.hasLostWal) this.#regainLock();
+    if (!this.#opened.hasChanged) return this.#opened;
+    const message = `${this.#name} has changed while it was closed, and is not rebuilt yet. Await a barrier first.`;
+    throw new QuorateError("TOO_STALE", "not-applied", message);
+  }
+
+  get #opened(): DatabaseFile {
+    if (this.#file !== null) return this.#file;
+    throw new QuorateError(
+      "CLOSED",
+      "not-applied",
+      `${this.#name} is not open. Its replica has ended, or not yet begun.`,
+    );
+  }
+
+  #open(): string {
+    const simulation = findSimulation();
+    const name = simulation === undefined ? this.#name : placeDatabase(simulation, this.#name);
+    simulation?.atEnd(() => this.#abandon());
+    const path = existsSync(name) ? realpathSync(name) : join(realpathSync(dirname(name)), basename(name));
+    if (openPaths.has(path)) throw new Error(`${path} is locked. Close the other replica of this process that uses it`);
+    const file = new DatabaseFile(path, this.#slow);
+    [this.#path, this.#file, this.#hadChanged] = [path, file, file.hasChanged];
+    openPaths.add(path);
+    try {
+      rmSync(`${path}.incoming`, { force: true });
+      if (!file.hasChanged) return file.position;
+      this.#warn(
+        `${path} has changed since its replica was closed, through damage or another program. ` +
+          `The replica keeps it as ${basename(path)}.changed-DATE, and rebuilds its data from the cluster.`,
+      );
+      return "";
+    } catch (error) {
+      this.#close();
+      throw error;
+    }
+  }
+
+  #close(): void {
+    try {
+      this.#closeFile();
+    } finally {
+      if (this.#scratchFolder !== null) rmSync(this.#scratchFolder, { recursive: true, force: true });
+      this.#scratchFolder = null;
+    }
+  }
+
+  /** Frees the file without a seal. */
+  #abandon(): void {
+    this.#file?.close();
+    this.#file = null;
+    openPaths.delete(this.#path);
+  }
+
+  #closeFile(): void {
+    const file = this.#file;
+    if (file === null) return;
+    this.#file = null;
+    openPaths.delete(this.#path);
+    try {
+      if (this.#scratchFolder === null && existsSync(this.#path)) file.seal();
+    } catch (error) {
+      this.#warn(`${this.#path} got no checksum, so its next start cannot check it: ${reasonOf(error)}`);
+    } finally {
+      file.close();
+    }
+  }
+
+  #useScratchCopy(): void {
+    // `setPosition` refuses a file that has changed.
+    if (this.#hadChanged || this.#scratchFolder !== null) return;
+    this.#replace(() => {
+      this.#scratchFolder = makeScratchFolder(this.#path);
+      this.#path = copyDatabase(this.#path, this.#scratchFolder);
+    });
+  }
+
+  /** SQLite still has the deleted WAL open, but a crash during its checkpoint would damage the file. */
+  #regainLock(): void {
+    this.#opened.emptyWal();
+    this.#replace(() => undefined);
+    this.#warn(
+      `Another program has opened ${this.#path}, because this process had dropped its lock, as copying the file does. ` +
+        "Use backup for copies. If that program has written to the file, stop this replica, and move the file aside.",
+    );
+  }
+
+  /** Returns the file, after it has replaced a changed one by an empty one. */
+  #takeOver(): DatabaseFile {
+    if (this.#opened.hasLostWal) this.#regainLock();
+    if (!this.#opened.hasChanged) return this.#opened;
+    const path = this.#path;
+    const aside = `${path}.changed-${new Date().toISOString().replaceAll(":", "")}`;
+    return this.#replace(() => {
+      if (existsSync(`${path}-wal`)) renameSync(`${path}-wal`, `${aside}-wal`);
+      renameSync(path, aside);
+      syncFolderOf(path);
+      removeSeal(path);
+    });
+  }
+
+  /** After a crash, the new file must meet neither the WAL nor the seal of the old one. */
+  async #load(stream: AsyncIterable<Uint8Array>): Promise<void> {
+    const file = this.#opened;
+    const incoming = `${this.#path}.incoming`;
+    try {
+      if (findSimulation() === undefined) await writeFile(incoming, stream, { flush: true });
+      else await writeInRun(incoming, stream);
+    } catch (error) {
+      rmSync(incoming, { force: true });
+      throw error;
+    }
+    await file.awaitDigests();
+    if (this.#file !== file) throw new Error("the database was closed during its load");
+    const old = this.#takeOver();
+    removeSeal(this.#path);
+    old.emptyWal();
+    this.#replace(() => {
+      syncFolderOf(this.#path);
+      renameSync(incoming, this.#path);
+      syncFolderOf(this.#path);
+    }).adopt();
+    // The replica checks the digest of a snapshot, but not what it replays afterwards.
+    this.#opened.suspicions.take();
+    this.#opened.suspicions.raise({ kind: "unverified" });
+  }
+
+  /** If this fails, the store is closed. */
+  #replace(moveFiles: () => void): DatabaseFile {
+    const old = this.#opened;
+    this.#file = null;
+    openPaths.delete(this.#path);
+    old.close();
+    moveFiles();
+    this.#file = new DatabaseFile(this.#path, this.#slow);
+    openPaths.add(this.#path);
+    return this.#file;
+  }
+
+  /** A seed would otherwise publish an empty database in place of the file that its caller means. */
+  #setPosition(position: string): void {
+    if (!this.#hadChanged) return this.#opened.setPosition(position);
+    throw new Error(this.#explainChange());
+  }
+
+  #takeSuspicions(): Suspicion[] {
+    const { hasChanged, suspicions } = this.#opened;
+    return hasChanged ? [{ kind: "changed", reason: this.#explainChange() }] : suspicions.take();
+  }
+
+  #explainChange(): string {
+    const advice = this.#opened.hasChanged ? `delete ${sealPathOf(this.#path)}` : "give it back its name";
+    return `${this.#path} has changed since its replica was closed. To seed from it as it is, ${advice}`;
+  }
+
+  #query(sql: string, given: readonly unknown[]): SqlRow[] {
+    const [named, listed] = isNamed(given[0]) ? [given[0], given.slice(1)] : [{}, given];
+    argument.checkArguments("query", { sql: SQL_RULE, values: VALUES_RULE, named: VALUES_RULE }, [sql, listed, named]);
+    const statement = prepareOne(this.reader, sql);
+    statement.setReadBigInts(true);
+    const rows = statement.all(toStoredValues(named), ...toArguments(toStoredValues(listed as SqlValues)));
+    for (const row of rows) for (const [name, value] of Object.entries(row)) row[name] = narrow(value);
+    return rows;
+  }
+}
+
+/** An error that every replica would get is a result. So no exception is a reason to skip the command. */
+function blameThisReplica<T>(apply: () => T): T {
+  try {
+    return apply();
+  } catch (error) {
+    throw Object.assign(error as Error, { isLocalFault: true });
+  }
+}

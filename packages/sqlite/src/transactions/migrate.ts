@@ -1,0 +1,53 @@
+/** Runs each migration once: the check that it is due, its statements and its record are one transaction. */
+import { argument, QuorateError } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
+import { SQL_RULE } from "../commands/command.ts";
+import { coordinatorOf } from "./coordinator.ts";
+import type { ReplicatedSqlite, SqlMigration, SqlTransaction } from "../types.ts";
+
+const CREATE = "CREATE TABLE IF NOT EXISTS quorate_migrations (name TEXT PRIMARY KEY, applied_at TEXT)";
+const MIGRATION_RULE = argument.fields({ name: argument.text(1), up: argument.anyOf(SQL_RULE, argument.callback) });
+
+export const MIGRATIONS_RULE: argument.ArgumentRule = (list) => {
+  if (!Array.isArray(list) || [...list].some((migration) => MIGRATION_RULE(migration) !== ""))
+    return "a list of { name, up }, where up is a script or a function";
+  return new Set(list.map(({ name }: SqlMigration) => name)).size === list.length ? "" : "a list with distinct names";
+};
+
+export async function migrate(
+  db: ReplicatedSqlite,
+  migrations: readonly SqlMigration[],
+  options: CallOptions = {},
+): Promise<string[]> {
+  const coordinator = coordinatorOf(db, "migrate");
+  // A start with nothing to do neither takes the lock nor writes.
+  const { rows: tables } = await db.read("SELECT 1 FROM sqlite_schema WHERE name = 'quorate_migrations'", [], options);
+  const done = tables.length === 0 ? [] : db.readLocal("SELECT name FROM quorate_migrations").arrays.flat();
+  const applied: string[] = [];
+  for (const migration of migrations.filter(({ name }) => !done.includes(name))) {
+    try {
+      const wasDue = await coordinator.transact((tx) => runIfDue(tx, migration), { ...options, isMigration: true });
+      if (wasDue) applied.push(migration.name);
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      const message = `The migration ${JSON.stringify(migration.name)} has failed: ${error.message}`;
+      throw new QuorateError(
+        error.code,
+        error.outcome,
+        message,
+        { ...error.detail, migration: migration.name },
+        null,
+        error,
+      );
+    }
+  }
+  return applied;
+}
+
+async function runIfDue(tx: SqlTransaction, migration: SqlMigration): Promise<boolean> {
+  await tx.run(CREATE);
+  const { changes } = await tx.run("INSERT OR IGNORE INTO quorate_migrations VALUES (?, datetime())", [migration.name]);
+  if (changes === 0) return false;
+  await (typeof migration.up === "string" ? tx.exec(migration.up) : migration.up(tx));
+  return true;
+}

@@ -1,0 +1,305 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Executor } from "../../packages/sqlite/src/commands/executor.ts";
+import { NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { firstValue, startReplicas } from "./virtual-replicas.ts";
+
+const BANK = `CREATE TABLE accounts (id INTEGER PRIMARY KEY, cents INTEGER CHECK (cents >= 0)); INSERT INTO accounts VALUES (1, 0);
+  CREATE TABLE notes (text UNIQUE, account REFERENCES accounts ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED)`;
+const ADD = "UPDATE accounts SET cents = cents + 1";
+const NOTE = "INSERT INTO notes (text) VALUES (?)";
+const REFUSED = { code: "REFUSED", outcome: "not-applied" };
+const balance = (target) => firstValue(target, "SELECT cents FROM accounts");
+const notes = async (target) => (await target.read("SELECT text FROM notes ORDER BY rowid")).arrays.flat();
+
+async function deposit(tx, meanwhile = async () => undefined) {
+  const cents = (await balance(tx)) + 1;
+  await meanwhile();
+  await tx.run("UPDATE accounts SET cents = ?", [cents]);
+  return cents;
+}
+
+/** Resolves once a transaction has its turn and has written. Its function never returns. */
+function hang(db, options = {}) {
+  return new Promise((resolve) => {
+    const ended = db
+      .transaction(
+        async (tx) => {
+          await tx.run(ADD);
+          await new Promise(() => resolve({ tx, ended }));
+        },
+        { retry: false, ...options },
+      )
+      .catch((error) => error);
+  });
+}
+
+test(
+  "a new call is refused unless its transactions and savepoints pair up, and an old one replays",
+  NEEDS_SQLITE,
+  async (t) => {
+    const [db] = (await startReplicas(t, BANK)).replicas;
+    for (const script of [
+      "BEGIN",
+      "/* x */ end",
+      "ROLLBACK",
+      `BEGIN; ${ADD}`,
+      `${ADD}; COMMIT`,
+      "BEGIN; BEGIN; COMMIT",
+      "RELEASE a",
+      "SAVEPOINT a; ROLLBACK TO a",
+      "SAVEPOINT a; SAVEPOINT a; RELEASE a",
+      "BEGIN; SELECT '; COMMIT' -- ; COMMIT",
+    ])
+      await assert.rejects(db.exec(script), REFUSED, script);
+    await assert.rejects(db.run("SAVEPOINT a"), REFUSED);
+    await assert.rejects(db.exec(`PRAGMA foreign_keys = ON; DELETE FROM accounts`, { foreignKeys: false }), REFUSED);
+    await db.exec(`BEGIN; SAVEPOINT a; ${ADD}; END; SAVEPOINT "B"; SAVEPOINT c; RELEASE [b];
+    CREATE TRIGGER t AFTER INSERT ON notes BEGIN SELECT CASE WHEN 1 THEN 2 END; SELECT 'begin'; END;`);
+    assert.equal(await balance(db), 1);
+    assert.equal(storesOf(t)("old.db").script("BEGIN").error, undefined);
+  },
+);
+
+test("twelve callers on one row all succeed within a few runs", NEEDS_SQLITE, async (t) => {
+  const { replicas } = await startReplicas(t, BANK);
+  const seen = new Set();
+  await Promise.all(
+    Array.from({ length: 12 }, async (_, caller) => {
+      for (let round = 0; round < 5; round++) {
+        let runs = 0;
+        seen.add(await replicas[caller % 3].transaction((tx) => deposit(tx, async () => assert.ok(++runs <= 3))));
+      }
+    }),
+  );
+  assert.equal(seen.size, 60);
+  assert.deepEqual(await Promise.all(replicas.map(balance)), [60, 60, 60]);
+});
+
+test(
+  "a waiting function hides its rows, stops no write, and commits the values that it has seen",
+  NEEDS_SQLITE,
+  async (t) => {
+    const [db, other] = (await startReplicas(t, BANK)).replicas;
+    let runs = 0;
+    const seen = await db.transaction(async (tx) => {
+      runs += 1;
+      await tx.run("INSERT INTO notes (text) VALUES (random() || datetime('subsec'))");
+      assert.deepEqual([await notes(db), await notes(other)], [[], []]);
+      assert.deepEqual((await db.replica.compare()).differing, []);
+      await other.run(ADD);
+      await db.run("INSERT INTO accounts VALUES (7, 0)");
+      await tx.run("INSERT INTO notes (text) VALUES (last_insert_rowid())");
+      return notes(tx);
+    });
+    assert.deepEqual({ runs, rowid: seen[1], stored: await notes(other) }, { runs: 1, rowid: 1, stored: seen });
+  },
+);
+
+test("caught errors, savepoints and deferred constraints work as in SQLite", NEEDS_SQLITE, async (t) => {
+  const [db, other] = (await startReplicas(t, BANK)).replicas;
+  await db.transaction(async (tx) => {
+    await tx.run("INSERT INTO notes VALUES ('a', 2)");
+    await assert.rejects(tx.run("INSERT INTO notes (text) VALUES ('undone'), ('a')"), /UNIQUE/u);
+    await assert.rejects(tx.run("INSERT OR FAIL INTO notes (text) VALUES ('kept'), ('a')"), /UNIQUE/u);
+    await assert.rejects(tx.run("SELECT * FROM missing"), REFUSED);
+    await tx.exec("SAVEPOINT s; DROP TABLE notes");
+    await tx.run("ROLLBACK TO s");
+    await tx.run("INSERT INTO accounts VALUES (2, 0)");
+  });
+  await assert.rejects(
+    db.transaction((tx) => tx.run("INSERT INTO notes VALUES ('b', 3)")),
+    /FOREIGN KEY/u,
+  );
+  for (const fatal of [
+    "INSERT OR ROLLBACK INTO notes (text) VALUES ('a')",
+    "COMMIT",
+    "ROLLBACK",
+    `BEGIN; ${ADD}; SELECT nothing_; COMMIT`,
+    "INSERT INTO accounts VALUES (9223372036854775807, 0), (NULL, 0)",
+  ]) {
+    const work = (tx) => Promise.allSettled([tx.run(ADD), tx.exec(fatal), tx.run(ADD)]);
+    await assert.rejects(db.transaction(work), REFUSED, fatal);
+  }
+  for (const each of [db, other]) assert.deepEqual([await notes(each), await balance(each)], [["a", "kept"], 0]);
+});
+
+test("a function that reads or throws appends nothing, and never sees two states", NEEDS_SQLITE, async (t) => {
+  const [db] = (await startReplicas(t, BANK)).replicas;
+  const end = await db.client.log("db").end();
+  const late = await db.transaction(async (tx) => ((await balance(tx)) === 0 ? tx : null));
+  await assert.rejects(late.run(ADD), { code: "CLOSED" });
+  await assert.rejects(
+    db.transaction((tx) => tx.run(ADD).then(() => Promise.reject(new Error("mine")))),
+    /mine/u,
+  );
+  assert.deepEqual(await db.client.log("db").end(), end);
+  const pair = await db.transaction(async (tx) => {
+    const first = await balance(tx);
+    if (first === 0) await db.run(ADD);
+    return [first, await balance(tx).catch(() => "caught")];
+  });
+  assert.deepEqual(pair, [1, 1]);
+  const once = db.transaction((tx) => deposit(tx, () => db.run(ADD)), { retry: false });
+  await assert.rejects(once, { ...REFUSED, detail: { sqliteCode: 517 } });
+});
+
+test("all transactions with one idempotency key return the first result", NEEDS_SQLITE, async (t) => {
+  const { replicas } = await startReplicas(t, BANK);
+  const [[db], key] = [replicas, { idempotencyKey: "k" }];
+  const work = (name) => async (tx) => ({
+    name,
+    cents: await deposit(tx),
+    tables: await firstValue(tx, "SELECT count(*) FROM sqlite_schema"),
+  });
+  const results = await Promise.all(replicas.map((each) => each.transaction(work(each.name), key)));
+  const again = await db.transaction(() => assert.fail("it must not run"), key);
+  assert.deepEqual(results, [again, again, again]);
+  await assert.rejects(db.run(ADD, [], key), /another call/u);
+  await assert.rejects(
+    db.transaction((tx) => tx.run(ADD).then(() => tx), { idempotencyKey: "l" }),
+    { code: "BAD_OPTION" },
+  );
+  assert.equal(await balance(db), 1);
+});
+
+test("plain writes neither starve a slow transaction, nor make a long one quadratic", NEEDS_SQLITE, async (t) => {
+  const { replicas, world } = await startReplicas(t, BANK);
+  let [isDone, writes] = [false, 0];
+  const writers = replicas.map(async (db) => {
+    for (; !isDone; writes++) await db.run(ADD);
+  });
+  await replicas[0].transaction((tx) => deposit(tx, () => world.sleep(50)));
+  const extend = t.mock.method(Executor.prototype, "extend");
+  await replicas[0].transaction(async (tx) => {
+    for (let note = 0; note < 500; note++) await tx.run(NOTE, [note]).then(() => world.sleep(5));
+  });
+  isDone = true;
+  await Promise.all(writers);
+  assert.ok(extend.mock.calls[0].arguments[0].replayedCount < 3000);
+  assert.equal(await balance(replicas[1]), writes + 1);
+});
+
+test("a holder that hangs, is aborted, closes or is cut off lets the others go on", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db, other, third],
+    world,
+    open,
+    warnings,
+  } = await startReplicas(t, BANK);
+  const hanging = await hang(db, { timeoutMs: 20_000 });
+  await Promise.all([other.run(NOTE, ["first"]), other.run(NOTE, ["second"], { timeoutMs: 500 })]);
+  assert.deepEqual(await notes(other), ["first", "second"]);
+  assert.equal(await other.transaction(deposit), 1);
+  assert.partialDeepStrictEqual({ ...(await hanging.ended) }, { code: "DEADLINE", outcome: "not-applied" });
+  await assert.rejects(hanging.tx.run(ADD), { code: "DEADLINE" });
+
+  const controller = new AbortController();
+  const aborted = await hang(db, { signal: controller.signal });
+  controller.abort();
+  assert.equal((await aborted.ended).code, "ABORTED");
+
+  const closing = await hang(db);
+  await world.sleep(2000);
+  await db.close();
+  assert.equal((await closing.ended).code, "CLOSED");
+  assert.equal(await other.transaction(deposit, { timeoutMs: 500 }), 2);
+  assert.equal(await balance(await open(db.name)), 2);
+  assert.deepEqual(warnings, []);
+
+  await hang(third);
+  world.isolate(third.client);
+  assert.equal(await other.transaction(deposit, { timeoutMs: 5000 }), 3);
+});
+
+test("each migration runs once and entirely, and keeps foreign keys whole", NEEDS_SQLITE, async (t) => {
+  const { replicas } = await startReplicas(t, `${BANK}; INSERT INTO notes VALUES ('a', 1)`);
+  const [db] = replicas;
+  const rebuild = `PRAGMA foreign_keys = OFF; BEGIN; CREATE TABLE next (id INTEGER PRIMARY KEY, cents); INSERT INTO next SELECT id, cents * 100 FROM accounts;
+    DROP TABLE accounts; ALTER TABLE next RENAME TO accounts; COMMIT; PRAGMA foreign_keys = ON`;
+  const list = [
+    { name: "deposit", up: deposit },
+    { name: "rebuild", up: rebuild },
+  ];
+  const applied = await Promise.all(replicas.map((each) => each.migrate(list)));
+  assert.deepEqual(applied.flat().sort(), ["deposit", "rebuild"]);
+  await assert.rejects(db.migrate([{ name: "next", up: `${ADD}; SELECT nothing_` }]), /"next" has failed/u);
+  await assert.rejects(
+    db.migrate([{ name: "next", up: `${rebuild}; DELETE FROM accounts` }]),
+    /from notes to accounts/u,
+  );
+  await assert.rejects(db.migrate([...list, ...list]), { code: "BAD_OPTION" });
+  assert.deepEqual([await balance(db), await notes(db)], [100, ["a"]]);
+  assert.deepEqual(await db.migrate([...list, { name: "next", up: "DELETE FROM accounts" }]), ["next"]);
+  assert.deepEqual(await notes(db), []);
+});
+
+test("a transaction goes on after its replica has loaded a snapshot", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db, other],
+    world,
+  } = await startReplicas(t, BANK, {}, { snapshotBytes: 1 });
+  const log = other.client.log("db");
+  await db.transaction(
+    async (tx) => {
+      await deposit(tx);
+      const heal = world.isolate(db.client);
+      const { index } = await log.end();
+      while ((await log.read())[0].index <= index + 1)
+        await other.run("SELECT ?", ["x".repeat(50_000)]).then(() => world.sleep(5000));
+      heal();
+      assert.equal(await balance(db), 0);
+      await deposit(tx);
+    },
+    { timeoutMs: 0 },
+  );
+  assert.deepEqual([await balance(db), await balance(other)], [2, 2]);
+});
+
+test("a commit without an answer has an unknown outcome, and its key settles it", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db, other],
+    world,
+    cluster,
+  } = await startReplicas(t, BANK);
+  await db.transaction(deposit);
+  const options = { idempotencyKey: "k", timeoutMs: 1000 };
+  const deafen = async () => void world.cut(cluster.nodes, db.client, { isOneWay: true });
+  await assert.rejects(
+    db.transaction((tx) => deposit(tx, deafen), options),
+    { code: "DEADLINE", outcome: "unknown" },
+  );
+  assert.deepEqual([await other.transaction(deposit, options), await balance(other)], [2, 2]);
+});
+
+test("the holder keeps its turn through a stall of all replicas", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db, other],
+    world,
+  } = await startReplicas(t, BANK);
+  let waiting!: Promise<number>;
+  async function stall() {
+    waiting = other.transaction(deposit, { retry: false });
+    await world.sleep(100);
+    for (const { client } of [db, other]) client.process.stop();
+    await world.sleep(4000);
+    other.client.process.resume();
+    await world.sleep(500);
+    db.client.process.resume();
+  }
+  assert.deepEqual([await db.transaction((tx) => deposit(tx, stall), { retry: false }), await waiting], [1, 2]);
+});
+
+test(
+  "a function that conflicts with its own write through db is refused at its second run",
+  NEEDS_SQLITE,
+  async (t) => {
+    const [db] = (await startReplicas(t, BANK)).replicas;
+    for (const helper of [() => db.run(ADD), () => db.transaction(deposit)])
+      await assert.rejects(
+        db.transaction((tx) => deposit(tx, helper)),
+        /Write through tx/u,
+      );
+    assert.equal(await balance(db), 4);
+  },
+);
