@@ -9,11 +9,11 @@ import { ROOT } from "../releases.ts";
 /** The blocks of these pages continue each other. */
 const JOINED_PAGES = /\/(?:client|embedding|keys|locks|service-discovery|testing-your-machine)\.md$/u;
 const BLOCK = /^```[tj]s\n(.*?)^```/gmsu;
-const OWN_IMPORT = /^import \{ (\w+).* from "\.\/(\w+)\.ts";$/gmu;
+const OWN_IMPORT = /^import \{ (\w+).* from "\.\/(\w+)\.(?:ts|mjs)";$/gmu;
 /** The modules that other pages import too. */
 const PAGES_OF_MODULES: Readonly<Record<string, string>> = { app: "applications.md", host: "paxos-engine.md" };
 /** The block before this one is the module of a simulated process. */
-const PROCESS_MODULE = /new URL\("\.\/(\w+)\.ts", import\.meta\.url\)/gu;
+const PROCESS_MODULE = /new URL\("\.\/(\w+)\.(?:ts|mjs)", import\.meta\.url\)/gu;
 /** On the page on changing a machine: the commands for a version, its file, and what it prints. */
 const VERSION = /<!-- release \d: ([^\n]*) -->\n```ts\n(.*?)```\n\n```\n(.*?)```/gsu;
 

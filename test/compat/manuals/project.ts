@@ -34,7 +34,7 @@ export class Project {
     this.#bed = new Testbed(scope);
     mkdirSync(this.#pathOf("node_modules"));
     symlinkSync(ROOT, this.#pathOf("node_modules/quorate"));
-    for (const library of ["node_modules/fast-check", "node_modules/drizzle-orm"])
+    for (const library of ["node_modules/fast-check", "node_modules/drizzle-orm", "node_modules/kysely"])
       symlinkSync(join(ROOT, library), this.#pathOf(library));
     const ofClients = programs.filter(({ source }) => !/createNode|processes:|quorate\/paxos/u.test(source));
     this.#modules = Object.assign({ visits: VISITS }, ...ofClients.map(({ modules }) => modules));
@@ -46,7 +46,8 @@ export class Project {
     const { prints = program.prints ?? "", isEndless, needs } = expected;
     const cluster = await this.#clusterFor(program, expected);
     const { endpoints, token } = cluster;
-    const others = needs === "three clusters" ? await this.#twoMoreClusters() : [];
+    const others = needs === "three clusters" || needs === "four clusters" ? [...(await this.#twoMoreClusters())] : [];
+    if (needs === "four clusters") others.push(await this.#startCluster({ cluster: "south", groups: 1 }));
     const sites = [endpoints, ...others.map((other) => other.endpoints)];
     const source = await this.#adapt(program.source, expected, endpoints[0]!.split("//")[1]!);
     const globals = `Object.assign(globalThis, ${JSON.stringify({ endpoints, sites })});`;
@@ -83,6 +84,7 @@ export class Project {
   async #adapt(source: string, { prelude = "", edit }: Expectation, nodeAddress: string): Promise<string> {
     if (edit !== undefined) assert.ok(source.includes(edit.from), edit.why);
     let text = `${prelude}\n${edit === undefined ? source : source.replace(edit.from, edit.to)}`
+      .replaceAll('connect("127.0.0.1:7401")', "connect()")
       .replaceAll("connect()", "connect(globalThis.endpoints)")
       .replaceAll(/\[(?:"[\d.]+:740\d"(?:, )?)+\]/gu, "globalThis.endpoints")
       .replaceAll("10.0.0.7:8080", nodeAddress)
