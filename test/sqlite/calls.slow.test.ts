@@ -115,7 +115,7 @@ test("a refused or failed call changes nothing, and leaves the other calls of it
     assert.match(store.batch(...calls.map((each) => sqlCommand(each)))[1].error ?? "", error, sql);
   }
   assert.match(store.batch({ ...sqlCommand([]), seed: "text" })[0].error, /Make it with sqlCommand/u);
-  assert.throws(() => store.batch({ ...sqlCommand([]), sqlite: 3 }), /Upgrade Quorate/u);
+  assert.throws(() => store.batch({ ...sqlCommand([]), sqlite: 4 }), /Upgrade Quorate/u);
   store.close();
   const [restarted, count] = [open("a.db"), Object.keys(cases).length];
   assert.equal(restarted.position, `${3 * count + 2}@1`);

@@ -53,7 +53,6 @@ test(
     ])
       await assert.rejects(db.exec(script), REFUSED, script);
     await assert.rejects(db.run("SAVEPOINT a"), REFUSED);
-    await assert.rejects(db.exec(`PRAGMA foreign_keys = ON; DELETE FROM accounts`, { foreignKeys: false }), REFUSED);
     await db.exec(`BEGIN; SAVEPOINT a; ${ADD}; END; SAVEPOINT "B"; SAVEPOINT c; RELEASE [b];
     CREATE TRIGGER t AFTER INSERT ON notes BEGIN SELECT CASE WHEN 1 THEN 2 END; SELECT 'begin'; END;`);
     assert.equal(await balance(db), 1);

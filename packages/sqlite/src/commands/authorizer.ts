@@ -16,6 +16,13 @@ export const SCHEMA_PRAGMAS: readonly string[] = [
   "quick_check",
 ];
 const CALL_PRAGMAS = [...SCHEMA_PRAGMAS, "user_version", "application_id", "defer_foreign_keys"];
+/** Flags of the connection that a migration may set. Each command begins with all of them off. */
+export const MIGRATION_FLAGS: readonly string[] = [
+  "legacy_alter_table",
+  "ignore_check_constraints",
+  "recursive_triggers",
+];
+const MIGRATION_PRAGMAS = [...MIGRATION_FLAGS, "integrity_check"];
 /** FTS and R-trees run these themselves, but not each time. So they must never be denied. */
 const INTERNAL_PRAGMAS = ["data_version", "page_size"];
 const LOCAL_TABLES = ["dbstat", "sqlite_stmt", "sqlite_dbpage", ...INTERNAL_PRAGMAS.map((name) => `pragma_${name}`)];
@@ -35,6 +42,9 @@ export class CallAuthorizer {
   isInScript = false;
   /** Whether the script is between these two. */
   isAfterBegin = false;
+  /** Whether SQL that only migrations may use has run since the connection was reset. */
+  hasMigrationSql = false;
+  #allowsMigrationSql = false;
   #command: SqlCommand | null = null;
   /** Otherwise the store runs its own statements, which may do anything. */
   #isGuarding = false;
@@ -49,7 +59,8 @@ export class CallAuthorizer {
   }
 
   /** @param command - null for a list of statements. */
-  begin(command: SqlCommand | null): void {
+  begin(command: SqlCommand | null, allowsMigrationSql: boolean): void {
+    this.#allowsMigrationSql = allowsMigrationSql;
     this.#command = command;
     this.mayHaveWritten = false;
     this.isAfterBegin = false;
@@ -107,9 +118,11 @@ export class CallAuthorizer {
     if (reserved !== undefined) return this.#deny(`the table ${reserved}`, "It belongs to Quorate");
     const source = action === ACTION.read ? first : action === ACTION.createVirtualTable ? other : "";
     if (LOCAL_TABLES.includes(source)) return this.#deny(source);
-    if (action === ACTION.insert && schema === "temp")
-      return this.#deny("a temporary object", "A restart would lose it");
-    if (WRITES.includes(action) && /^sqlite_(?:master|stat)/u.test(first)) this.changesSchema = true;
+    if (action === ACTION.insert && schema === "temp") {
+      if (!this.#allowsMigrationSql) return this.#deny("a temporary object", "A restart would lose it");
+      this.hasMigrationSql = true;
+    }
+    if (WRITES.includes(action) && /^sqlite_(?:master|temp_master|stat)/u.test(first)) this.changesSchema = true;
     else if (action === ACTION.insert) this.insertedTables.add(given);
     return VERDICT.allow;
   }
@@ -120,6 +133,12 @@ export class CallAuthorizer {
       return VERDICT.allow;
     }
     if (this.#command === null) return this.#deny("");
+    if (this.#allowsMigrationSql && MIGRATION_PRAGMAS.includes(name)) {
+      this.hasMigrationSql = true;
+      // The flags are part of the bytecode.
+      this.changesSchema ||= value !== null;
+      return VERDICT.allow;
+    }
     if (name !== "foreign_keys") return CALL_PRAGMAS.includes(name) ? VERDICT.allow : this.#deny(`PRAGMA ${name}`);
     // It has no effect within a transaction. A migration that relies on it would delete rows by cascades.
     if (this.#command.foreignKeys === false || /^(?:on|true|yes|1)$/iu.test(value ?? "on")) return VERDICT.allow;

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { types } from "node:util";
 import { argument } from "@quorate/base";
-import { requireNoNeedOfKeys, requirePairedBegins, requirePairedSavepoints } from "./outline.ts";
+import { requirePairedBegins, requirePairedSavepoints } from "./outline.ts";
 import { VALUES_MAX } from "./statements.ts";
 import type { SqlCommand, SqlCommandOptions, SqlInput, SqlStatement, SqlValue, SqlValues } from "../types.ts";
 
@@ -53,7 +53,6 @@ export function makeCommand(sql: SqlCommand["sql"], { idempotencyKey, foreignKey
   const texts = typeof sql === "string" ? [sql] : sql.map(([text]) => text);
   if (typeof sql === "string") requirePairedBegins(sql);
   requirePairedSavepoints(texts);
-  if (foreignKeys === false) requireNoNeedOfKeys(texts.join("\n;"), false);
   return {
     sqlite: 1,
     dateMs: Date.now(),
@@ -71,6 +70,11 @@ export function toStoredValues(values: SqlValues): SqlValues {
   return Object.fromEntries(named.sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, value]) => [name, toStored(value)]));
 }
 
+/** The log cannot store half a surrogate pair, which `node:sqlite` replaces in the same way. */
+export function toWellFormed(text: string): string {
+  return text.replaceAll(/\p{Surrogate}/gu, "\uFFFD");
+}
+
 export function isNamed(values: unknown): values is Record<string, SqlInput> {
   if (typeof values !== "object" || values === null) return false;
   const prototype: unknown = Object.getPrototypeOf(values);
@@ -85,6 +89,7 @@ function isInput(value: unknown): boolean {
 
 function toStored(value: SqlInput): SqlValue {
   if (typeof value === "boolean") return BigInt(value);
+  if (typeof value === "string") return toWellFormed(value);
   if (types.isDate(value)) return value.toISOString();
   if (!ArrayBuffer.isView(value)) return value;
   return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();

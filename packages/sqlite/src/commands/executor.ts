@@ -2,7 +2,7 @@
  * Applies commands, so that each gives the same result and the same data on every replica.
  *
  * 1. A command is one transaction, which also saves its position. So nothing depends on where a batch ends.
- * 2. It begins with the state of a new connection: no last rowid, no changes, and the schema as the file has it.
+ * 2. It begins with the state of a new connection: no last rowid, changes or temporary objects, and the schema as the file has it.
  * 3. Time and randomness come from the command (`functions.ts`). What only this replica knows is refused (`authorizer.ts`).
  * 4. If it may have drawn a random rowid, it runs twice, and is refused unless both runs agree.
  *
@@ -14,17 +14,19 @@
  * - No local read uses this connection.
  */
 import { argument } from "@quorate/base";
-import { CallAuthorizer, OWN_TABLES } from "./authorizer.ts";
+import { CallAuthorizer, MIGRATION_FLAGS, OWN_TABLES } from "./authorizer.ts";
 import { COMMAND_OPTIONS, SEED_BYTES, SQL_RULE, STATEMENTS_RULE } from "./command.ts";
 import {
   COMMIT_FIELDS,
   type CommitCommand,
   Conflict,
   type Draft,
+  isCommit,
   OutcomeHash,
   type Step,
   type StepOutcome,
   stepsOf,
+  stepsOfRecords,
 } from "./draft.ts";
 import {
   type Connection,
@@ -39,9 +41,11 @@ import {
 } from "../driver.ts";
 import { CallFunctions } from "./functions.ts";
 import { limitValues, prepareListed } from "./list-command.ts";
+import { isPart, type LargeCall, UPLOAD_RULE } from "./parts.ts";
 import { PurityCheck, requirePurity } from "./purity.ts";
 import { RowidWatch } from "./rowids.ts";
 import type { SlowCommands } from "./slow-commands.ts";
+import { StagedParts } from "./staged-parts.ts";
 import { namesOf, narrow, prepareNext, prepareOne, readArrays, toArguments, toRunResult } from "./statements.ts";
 import { CREATE_CALLS, type StatementResult, StoredResults } from "./stored-results.ts";
 import { isTurnCommand } from "./write-lock.ts";
@@ -57,7 +61,37 @@ const COMMAND_FIELDS: argument.Signature = {
   ...Object.fromEntries(Object.entries(COMMAND_OPTIONS).map(([name, rule]) => [name, argument.optional(rule)])),
 };
 const COMMAND_RULE = argument.exactFields(COMMAND_FIELDS);
-const COMMIT_RULE = argument.exactFields({ ...COMMAND_FIELDS, sql: STATEMENTS_RULE, ...COMMIT_FIELDS });
+const LARGE_CALL_RULE = argument.exactFields({
+  ...COMMAND_FIELDS,
+  sqlite: argument.wholeNumber(3, 3),
+  parts: UPLOAD_RULE,
+});
+const ALL_COMMIT_FIELDS = { ...COMMAND_FIELDS, sql: STATEMENTS_RULE, ...COMMIT_FIELDS };
+const COMMIT_RULES = {
+  2: argument.exactFields(ALL_COMMIT_FIELDS),
+  3: argument.exactFields({
+    ...ALL_COMMIT_FIELDS,
+    sqlite: argument.wholeNumber(3, 3),
+    parts: argument.optional(UPLOAD_RULE),
+  }),
+};
+
+/** A command that has a date and a seed. */
+type DatedCommand = SqlCommand | LargeCall | CommitCommand;
+
+/** The store of 0.5.0 and VACUUM leave the position in row 1. */
+const PREPARE_POSITION = `CREATE TABLE IF NOT EXISTS quorate_position AS SELECT '' AS position;
+  DELETE FROM quorate_position WHERE rowid > (SELECT nullif(min(rowid), 0) FROM quorate_position);
+  UPDATE quorate_position SET rowid = 0 WHERE rowid = (SELECT nullif(min(rowid), 0) FROM quorate_position)`;
+
+/** A change of `temp_store` deletes the temporary database. DROP would leave its `sqlite_sequence`, which hides the real one. */
+const RESET_CONNECTION = [
+  "temp_store = FILE",
+  "temp_store = DEFAULT",
+  ...MIGRATION_FLAGS.map((name) => `${name} = OFF`),
+]
+  .map((setting) => `PRAGMA ${setting}`)
+  .join(";");
 
 const RANDOM_ROWID = "a table has the largest rowid, so SQLite would pick a random one. Give each new row its rowid";
 
@@ -76,6 +110,7 @@ export class Executor {
   readonly #purity: PurityCheck;
   readonly #rowids: RowidWatch;
   readonly #results: StoredResults;
+  readonly #staged: StagedParts;
   readonly #own: Readonly<Record<"begin" | "commit" | "setPosition" | "resetChanges" | "counters", Statement>>;
   /** While there is one, nothing is committed. */
   #observer: Observer | null = null;
@@ -96,8 +131,8 @@ export class Executor {
     this.#authorizer = new CallAuthorizer(db);
     this.#rowids = new RowidWatch(db);
     this.#results = new StoredResults(db);
-    db.exec(`CREATE TABLE IF NOT EXISTS quorate_position AS SELECT '' AS position;
-      UPDATE quorate_position SET rowid = 0 WHERE rowid <> 0`);
+    db.exec(PREPARE_POSITION);
+    this.#staged = new StagedParts(db);
     this.#purity = new PurityCheck(db);
     this.#own = {
       begin: db.prepare("BEGIN"),
@@ -131,7 +166,7 @@ export class Executor {
     const version = (value as Partial<SqlCommand> | null | undefined)?.sqlite as unknown;
     if (typeof version === "number" && version > FORMAT_MAX)
       throw new Error(
-        `the command has format ${version}, and this release knows only formats 1 and 2. Upgrade Quorate`,
+        `the command has format ${version}, and this release knows only formats 1 to ${FORMAT_MAX}. Upgrade Quorate`,
       );
     if (isTurnCommand(value)) {
       this.#unsavedPosition = position;
@@ -140,21 +175,53 @@ export class Executor {
     }
     this.#unsavedPosition = null;
     this.dropDraft();
-    const command = version === 1 || version === 2 ? (value as SqlCommand | CommitCommand) : null;
+    const command = version === 1 || version === 2 || version === 3 ? (value as DatedCommand) : null;
     try {
       if (command === null) return this.#transact(null, position, () => this.#runList(value as SqlListCommand));
-      const expected = command.sqlite === 1 ? COMMAND_RULE(command) : COMMIT_RULE(command);
-      if (expected !== "") throw new Refusal(`the command is not ${expected}. Make it with sqlCommand`);
-      if (command.sqlite === 2) return this.#commit(command, position);
-      return this.#transact(command, position, () => this.#runCommand(command));
+      if (!isPart(value)) return this.#applyDated(command, position);
+      this.#writeOwn(position, () => this.#staged.add(value));
+      return { rows: [], results: [] };
     } catch (error) {
       if (!isFaultOfStatement(error)) throw error;
       this.#observer?.failed(error as Error);
-      this.setPosition(position);
+      this.#passFailed(value, position);
       const { message } = error as Error;
       return command === null
         ? { error: message }
         : { error: message, sqliteCode: extendedCodeOf(error) || RESULT.error };
+    }
+  }
+
+  #applyDated(command: DatedCommand, position: string): SqlCommandResult {
+    if (command.sqlite === 1) {
+      requireShape(COMMAND_RULE, command);
+      return this.#transact(command, position, () => this.#runCommand(command));
+    }
+    if (command.sqlite === 2 || isCommit(command)) {
+      requireShape(COMMIT_RULES[command.sqlite], command);
+      return this.#commit(command, position);
+    }
+    requireShape(LARGE_CALL_RULE, command);
+    const { parts, ...header } = command;
+    const [sql] = this.#staged.recordsOf(parts);
+    const whole = { ...header, sqlite: 1, sql } as SqlCommand;
+    requireShape(COMMAND_RULE, whole);
+    return this.#transact(command, position, () => this.#runCommand(whole));
+  }
+
+  #passFailed(value: unknown, position: string): void {
+    this.#writeOwn(position, () => this.#staged.cleanUpAfter(value));
+  }
+
+  /** Saves the position, together with a change that runs no SQL of users. */
+  #writeOwn(position: string, change: () => void): void {
+    try {
+      this.#own.begin.run();
+      this.setPosition(position);
+      change();
+      if (this.#observer === null) this.#own.commit.run();
+    } finally {
+      this.#end();
     }
   }
 
@@ -190,7 +257,7 @@ export class Executor {
     if (this.#draft === draft) return;
     try {
       if (this.#beginDraft(draft) !== null) throw new Conflict();
-      draft.replayedCount += draft.steps.length;
+      draft.replayedCount += draft.stepCount;
       this.#replay(draft.steps, draft.outcomes.digest());
     } catch (error) {
       this.dropDraft();
@@ -204,8 +271,9 @@ export class Executor {
     try {
       const traceLength = this.#rowidTrace.length;
       const outcome = this.#runStep(step, draft.outcomes);
-      draft.steps.push(step);
       draft.mayHaveWritten ||= this.#authorizer.mayHaveWritten;
+      draft.hasMigrationSql ||= this.#authorizer.hasMigrationSql;
+      draft.add(step);
       if (this.#rowidTrace.length > traceLength) {
         this.dropDraft();
         this.resume(draft);
@@ -222,22 +290,23 @@ export class Executor {
     this.dropDraft();
     this.#draft = draft;
     if (draft.header.foreignKeys === false) this.#setForeignKeys("OFF");
-    this.#begin(draft.header, "");
+    this.#begin(draft.header, "", draft.isMigration);
     return this.#results.find({ ...draft.header, sql: null });
   }
 
   #commit(command: CommitCommand, position: string): SqlCommandResult {
-    const header: SqlCommand = { ...command, sqlite: 1 };
-    return this.#transact(header, position, () => {
-      const stored = this.#results.once({ ...header, sql: null }, () => {
-        this.#replay(stepsOf(command), command.expected);
+    const { parts } = command;
+    return this.#transact(command, position, () => {
+      const stored = this.#results.once({ ...command, sqlite: 1, sql: null }, () => {
+        const steps = parts === undefined ? stepsOf(command) : stepsOfRecords(this.#staged.recordsOf(parts));
+        this.#replay(steps, command.expected);
         return [[["value"], [[command.value ?? null]], 0, 0]];
       });
       return { rows: [], results: stored.map(toRunResult) };
     });
   }
 
-  #replay(steps: readonly Step[], expected: string): void {
+  #replay(steps: Iterable<Step>, expected: string): void {
     const outcomes = new OutcomeHash();
     try {
       for (const step of steps) this.#runStep(step, outcomes);
@@ -265,11 +334,12 @@ export class Executor {
     return outcome;
   }
 
-  #transact(command: SqlCommand | null, position: string, run: () => SqlCommandResult): SqlCommandResult {
+  #transact(command: DatedCommand | null, position: string, run: () => SqlCommandResult): SqlCommandResult {
     const attempt = (): SqlCommandResult => {
-      this.#begin(command, position);
+      this.#begin(command && { ...command, sqlite: 1 }, position, command?.sqlite === 3 && isCommit(command));
       const result = run();
       if (this.#hasChangedSchema) this.#checkSchema();
+      this.#staged.cleanUpAfter(command);
       return result;
     };
     if (command?.foreignKeys === false) this.#setForeignKeys("OFF");
@@ -292,10 +362,10 @@ export class Executor {
     this.#purity.forgetSchema();
   }
 
-  #begin(command: SqlCommand | null, position: string): void {
+  #begin(command: SqlCommand | null, position: string, allowsMigrationSql: boolean): void {
     this.#end();
     this.#functions.begin(command);
-    this.#authorizer.begin(command);
+    this.#authorizer.begin(command, allowsMigrationSql);
     this.#rowidTrace = "";
     this.#own.begin.run();
     this.setPosition(position);
@@ -304,6 +374,10 @@ export class Executor {
 
   #end(): void {
     if (this.#db.isTransaction) this.#db.exec("ROLLBACK");
+    if (this.#authorizer.hasMigrationSql) {
+      this.#db.exec(RESET_CONNECTION);
+      this.#authorizer.hasMigrationSql = false;
+    }
     if (!this.#hasChangedSchema) return;
     this.#hasChangedSchema = false;
     this.#forgetSchema();
@@ -420,4 +494,9 @@ export class Executor {
     this.#rowids.forgetSchema();
     this.#purity.forgetSchema();
   }
+}
+
+function requireShape(rule: argument.ArgumentRule, command: unknown): void {
+  const expected = rule(command);
+  if (expected !== "") throw new Refusal(`the command is not ${expected}. Make it with sqlCommand`);
 }

@@ -70,22 +70,6 @@ function unpaired(given: string, missing: string): QuorateError {
   return new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.auth });
 }
 
-/**
- * For a call without foreign keys, which SQLite cannot turn on within a transaction: refuses a change of rows after the
- * SQL has asked for them again. Returns whether it has asked for them by the end of `sql`.
- */
-export function requireNoNeedOfKeys(sql: string, wereWanted: boolean): boolean {
-  let areWanted = wereWanted;
-  for (const tokens of statementsOf(sql)) {
-    areWanted = foreignKeysSetBy(tokens) ?? areWanted;
-    if (!areWanted || !(changesRows(tokens) || (tokens[0] === "drop" && tokens[1] === "table"))) continue;
-    const message =
-      "Foreign keys stay off for the whole call, also after PRAGMA foreign_keys = ON. Move the statements after it into a call of their own.";
-    throw new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.auth });
-  }
-  return areWanted;
-}
-
 export function turnsForeignKeysOff(sql: string): boolean {
   return /foreign_keys/iu.test(sql) && [...statementsOf(sql)].some((tokens) => foreignKeysSetBy(tokens) === false);
 }

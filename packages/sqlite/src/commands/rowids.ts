@@ -2,12 +2,12 @@
 import { createHash } from "node:crypto";
 import { type Connection, exact, quoteName, type Statement } from "../driver.ts";
 
-const TABLES = `SELECT name FROM pragma_table_list WHERE schema = 'main' AND NOT wr
+const TABLES = `SELECT schema, name FROM pragma_table_list WHERE NOT wr
   AND (type = 'table' AND name = ?1 OR type = 'shadow' AND instr(name, ?1 || '_') = 1) ORDER BY name`;
 
 /** Returns a name for the rowid that no column hides. */
-export function findRowidName(db: Connection, table: string): string | undefined {
-  const columns = db.prepare("SELECT lower(name) AS name FROM pragma_table_xinfo(?)").all(table);
+export function findRowidName(db: Connection, table: string, schema: string = "main"): string | undefined {
+  const columns = db.prepare("SELECT lower(name) AS name FROM pragma_table_xinfo(?, ?)").all(table, schema);
   return ["_rowid_", "rowid", "oid"].find((alias) => !columns.some(({ name }) => name === alias));
 }
 
@@ -42,9 +42,9 @@ export class RowidWatch {
     const db = this.#db;
     return db
       .prepare(TABLES)
-      .all<{ name: string }>(table)
-      .flatMap(({ name }) => {
-        const [rowid, from] = [findRowidName(db, name), quoteName(name)];
+      .all<{ schema: string; name: string }>(table)
+      .flatMap(({ schema, name }) => {
+        const [rowid, from] = [findRowidName(db, name, schema), `${schema}.${quoteName(name)}`];
         if (rowid === undefined) return [];
         const isFull = `(SELECT max(${rowid}) FROM ${from}) = 9223372036854775807`;
         return [exact(db.prepare(`SELECT ${rowid} FROM ${from} ORDER BY 1 LIMIT iif(${isFull}, -1, 0)`))];

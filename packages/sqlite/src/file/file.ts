@@ -11,7 +11,8 @@ import { pathToFileURL } from "node:url";
 import type { Doubt, LogEntry } from "@quorate/sdk";
 import { SCHEMA_PRAGMAS } from "../commands/authorizer.ts";
 import { digestOf } from "./digest.ts";
-import type { Draft } from "../commands/draft.ts";
+import { type Draft, isCommit } from "../commands/draft.ts";
+import { isPart } from "../commands/parts.ts";
 import {
   ACTION,
   type Connection,
@@ -29,7 +30,7 @@ import type { SlowCommands } from "../commands/slow-commands.ts";
 import { isTurnCommand } from "../commands/write-lock.ts";
 import type { SqlCommandResult } from "../types.ts";
 import { isFromOtherVersion, recordVersion } from "../versions/engine.ts";
-import { findChangedMeaning, formatOf } from "../versions/formats.ts";
+import { findChangedMeaning } from "../versions/formats.ts";
 import { Rehearsal } from "../versions/rehearsal.ts";
 import { Suspicions } from "../versions/suspicions.ts";
 
@@ -128,7 +129,7 @@ export class DatabaseFile {
 
   rehearse(command: unknown, callersEngine: string): Doubt | null {
     const rehearsal = new Rehearsal(this.#writer, callersEngine);
-    if ((rehearsal.isNeeded || formatOf(command) === 2) && !isTurnCommand(command))
+    if ((rehearsal.isNeeded || isCommit(command)) && !isPart(command) && !isTurnCommand(command))
       this.#write((executor) => executor.rehearse(command, this.position, rehearsal));
     return rehearsal.doubt;
   }
@@ -195,7 +196,7 @@ export class DatabaseFile {
     const hadWal = existsSync(`${this.#path}-wal`);
     try {
       if (valueOf(this.#writer, "SELECT 1 FROM sqlite_schema WHERE name = 'quorate_position'") !== undefined)
-        this.position = String(valueOf(this.#writer, "SELECT position FROM quorate_position") ?? "");
+        this.position = String(valueOf(this.#writer, "SELECT position FROM quorate_position ORDER BY rowid") ?? "");
     } catch (error) {
       const code = primaryCodeOf(error);
       if (seal !== null && (code === RESULT.corrupt || code === RESULT.notADatabase)) return true;

@@ -4,25 +4,28 @@
  * Invariant: once the attempt has failed, so do all its statements, and it cannot commit, whatever the function catches.
  */
 import { setImmediate } from "node:timers/promises";
-import { argument, QuorateError } from "@quorate/base";
-import { SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
+import { argument, type Clock, QuorateError } from "@quorate/base";
+import { SQL_RULE, toStoredValues, toWellFormed, VALUES_RULE } from "../commands/command.ts";
 import { Conflict, Draft, type Step } from "../commands/draft.ts";
 import { RESULT } from "../driver.ts";
 import { toUserError } from "../errors.ts";
 import type { Executor } from "../commands/executor.ts";
 import type { DatabaseFile } from "../file/file.ts";
-import { requireNoNeedOfKeys, requirePairedBegins, turnsForeignKeysOff } from "../commands/outline.ts";
+import { requirePairedBegins, turnsForeignKeysOff } from "../commands/outline.ts";
 import { toRunResult } from "../commands/statements.ts";
 import type { SqlCommand, SqlRunResult, SqlTransaction, SqlValues } from "../types.ts";
 
 /** A draft takes the lock once its replays exceed this, so that its cost stays linear. */
 const REPLAYS_PER_STEP = 4;
 const REPLAYS_FREE = 1000;
+/** A function that awaits only its statements would starve the event loop, and with it the renewal of its lock. */
+const SLICE_MS = 100;
 const STATEMENT = { sql: SQL_RULE, values: VALUES_RULE };
 const ARGUMENTS = { run: STATEMENT, read: STATEMENT, exec: { script: SQL_RULE } };
 const COUNT_ORPHANS = `SELECT "table" || ' to ' || parent AS link, count(*) AS count FROM pragma_foreign_key_check GROUP BY 1 ORDER BY 1`;
 
 export interface AttemptHost {
+  readonly clock: Clock;
   /** Whether SQL may turn foreign keys off, for the whole transaction. They are then checked at its end. */
   readonly isMigration: boolean;
   /** A load replaces the file. Throws if the transaction is over. */
@@ -39,16 +42,18 @@ export class Attempt {
   #failure: QuorateError | null = null;
   #lastFile: DatabaseFile | null = null;
   #hasEnded = false;
-  #wantsForeignKeys = false;
+  #hasTurnedKeysOff = false;
+  #yieldedAtMs: number;
   /** Resolves when all statements so far have ended. */
   #idle: Promise<void> = Promise.resolve();
 
   constructor(header: SqlCommand, host: AttemptHost) {
-    this.draft = new Draft(header);
+    this.draft = new Draft(header, host.isMigration);
     this.#host = host;
+    this.#yieldedAtMs = host.clock.nowMs();
     const run = <Row>(sql: string, values: SqlValues = []): Promise<SqlRunResult<Row>> =>
-      this.#enqueue([sql, toStoredValues(values)]) as Promise<SqlRunResult<Row>>;
-    const exec = async (script: string): Promise<void> => void (await this.#enqueue([script, null]));
+      this.#enqueue([toWellFormed(sql), toStoredValues(values)]) as Promise<SqlRunResult<Row>>;
+    const exec = async (script: string): Promise<void> => void (await this.#enqueue([toWellFormed(script), null]));
     this.tx = argument.withCheckedArguments("tx", { run, read: run, exec }, ARGUMENTS);
   }
 
@@ -62,7 +67,7 @@ export class Attempt {
       await this.#idle;
     }
     if (this.#failure !== null) throw this.#failure;
-    if (this.#host.isMigration && this.draft.header.foreignKeys === false) await this.#requireNoNewOrphans();
+    if (this.#hasTurnedKeysOff) await this.#requireNoNewOrphans();
     return value;
   }
 
@@ -111,9 +116,13 @@ export class Attempt {
     let outcome;
     try {
       this.#inspect(step);
-      if (draft.replayedCount > REPLAYS_FREE + REPLAYS_PER_STEP * draft.steps.length) await host.reserveConnection();
+      if (draft.replayedCount > REPLAYS_FREE + REPLAYS_PER_STEP * draft.stepCount) await host.reserveConnection();
       // The other draft then runs until it waits for I/O. Otherwise the two would evict each other at every statement.
       if ((host.file().openDraft ?? draft) !== draft) await setImmediate();
+      if (host.clock.nowMs() > this.#yieldedAtMs + SLICE_MS) {
+        await new Promise<void>((resolve) => host.clock.after(1, resolve));
+        this.#yieldedAtMs = host.clock.nowMs();
+      }
       outcome = this.#speculate((executor) => executor.extend(draft, step));
     } catch (error) {
       throw this.#fail(error);
@@ -126,9 +135,8 @@ export class Attempt {
     const { draft } = this;
     if (values === null) requirePairedBegins(sql);
     const hasForeignKeys = draft.header.foreignKeys !== false;
-    if (!this.#host.isMigration) {
-      if (!hasForeignKeys) this.#wantsForeignKeys = requireNoNeedOfKeys(sql, this.#wantsForeignKeys);
-    } else if (hasForeignKeys && turnsForeignKeysOff(sql)) {
+    if (draft.isMigration && hasForeignKeys && turnsForeignKeysOff(sql)) {
+      this.#hasTurnedKeysOff = true;
       this.drop();
       draft.header = { ...draft.header, foreignKeys: false };
     }

@@ -16,6 +16,7 @@ import type { CallOptions } from "@quorate/machine";
 import { Attempt } from "./attempt.ts";
 import { makeCommand } from "../commands/command.ts";
 import { type CommitCommand, Conflict } from "../commands/draft.ts";
+import { type PartCommand, sendParts } from "../commands/parts.ts";
 import { RESULT } from "../driver.ts";
 import { requireResults, toUserError } from "../errors.ts";
 import type { DatabaseFile } from "../file/file.ts";
@@ -40,7 +41,7 @@ export interface TransactionHost {
   readonly long: Set<Transaction>;
   file(): DatabaseFile;
   barrier(options: CallOptions): Promise<void>;
-  send(command: CommitCommand, options: CallOptions): Promise<SqlCommandResult>;
+  send(command: CommitCommand | PartCommand, options: CallOptions): Promise<SqlCommandResult>;
 }
 
 /** The transactions whose functions have led to the running code. */
@@ -126,6 +127,7 @@ export class Transaction {
 
   #newAttempt(): Attempt {
     return new Attempt(makeCommand([], this.#plan), {
+      clock: this.#host.clock,
       isMigration: this.#plan.isMigration ?? false,
       file: () => this.#file(),
       reserveConnection: async () => {
@@ -158,7 +160,10 @@ export class Transaction {
     } finally {
       attempt.drop();
     }
-    const result = await this.#commit({ ...draft.toCommand(), ...(hasKey ? { value: encodeResult(value) } : {}) });
+    const { parts, last } = draft.toEntries(hasKey ? { value: encodeResult(value) } : {});
+    if (parts.length > 0) await this.#awaitTurn();
+    await sendParts(parts, (part) => host.send(part, this.#requestOptions));
+    const result = await this.#commit(last);
     attempt.isStale = result.sqliteCode === RESULT.busySnapshot;
     const [stored] = requireResults(result);
     return hasKey ? (decodeCbor(stored!.arrays[0]![0] as Uint8Array) as T) : value;

@@ -2,7 +2,7 @@
 import type { SqlCommandResult, SqlListCommand } from "../types.ts";
 import { quoteStart } from "./rehearsal.ts";
 
-export const FORMAT_MAX = 2;
+export const FORMAT_MAX = 3;
 
 /**
  * The store of 0.5.0 takes an exhausted AUTOINCREMENT for a full disk, so it rolls back and halts. Later releases
