@@ -25,7 +25,7 @@ async function start(t, groups = 1) {
   return { cluster, q, log: q.log("db"), replicate, replay };
 }
 
-test("the first store of a busy log changes no position", async (t) => {
+test("the first store of a busy log changes no position of a reader", async (t) => {
   const { cluster, log, replay } = await start(t, 3);
   const [followed, ends] = [[], []];
   async function follow() {
@@ -46,8 +46,24 @@ test("the first store of a busy log changes no position", async (t) => {
   await log.append("last");
   await following;
   assert.deepEqual(positionsOf(await log.read()), followed);
-  assert.deepEqual((await replay()).seen, followed);
+  const origin = followed.at(-1).split("@")[2];
+  const withOrigin = followed.map((position) => [...position.split("@", 2), origin].join("@"));
+  assert.deepEqual((await replay()).seen, withOrigin);
   for (const { index, position } of ends) assert.equal(position, followed[index - 1]);
+});
+
+test("a store with only older entries is refused by a cluster that has the same revisions", async (t) => {
+  const first = await start(t);
+  await first.log.append("old price");
+  const [{ disk }, end] = [await first.replay(), await first.log.end()];
+  first.cluster.world.close();
+  const { log, replay } = await start(t);
+  await log.append("new price");
+  assert.deepEqual(await log.end(), end);
+  const refusal = { code: "LOG_CHANGED", detail: { cause: "other-log" } };
+  await assert.rejects(replay(recordingStore(disk)), refusal);
+  await replay();
+  await assert.rejects(replay(recordingStore(disk)), refusal, "also once that log has an origin");
 });
 
 test("all entries name an origin that 0.6.0 has drawn", async (t) => {

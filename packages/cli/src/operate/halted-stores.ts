@@ -6,18 +6,21 @@ import { type Quorate, StoreOperator } from "@quorate/sdk";
 
 const LOGS_AT_ONCE = 64;
 
-/** Returns a line for each halted replica, and one if the time has not sufficed to check all logs. */
-export async function describeHaltedStores(quorate: Quorate, timeoutMs: number): Promise<string[]> {
+interface HaltedStores {
+  readonly haltedReplicas: Readonly<Record<"log" | "store" | "owner" | "code" | "message", string>>[];
+  /** How many logs did not answer in time. */
+  readonly uncheckedLogs: number;
+}
+
+export async function findHaltedStores(quorate: Quorate, timeoutMs: number): Promise<HaltedStores> {
   const endMs = performance.now() + timeoutMs;
-  const lines: string[] = [];
+  const haltedReplicas: HaltedStores["haltedReplicas"] = [];
   const logs = await listLogs(quorate, timeoutMs);
   let unchecked = logs.length;
   const check = async (log: string): Promise<void> => {
     try {
-      for (const { owner, code } of await new StoreOperator(quorate.log(log), undefined, { timeoutMs }).listHalted())
-        lines.push(
-          `a replica of a store of ${JSON.stringify(log)} has halted in ${owner} with ${code}. See: quorate store status ${shellWord(log)}`,
-        );
+      const notes = await new StoreOperator(quorate.log(log), undefined, { timeoutMs }).listHalted();
+      for (const { store, owner, code, message } of notes) haltedReplicas.push({ log, store, owner, code, message });
       unchecked -= 1;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
@@ -27,9 +30,17 @@ export async function describeHaltedStores(quorate: Quorate, timeoutMs: number):
   };
   while (logs.length > 0 && (timeoutMs === 0 || performance.now() < endMs))
     await Promise.all(logs.splice(0, LOGS_AT_ONCE).map(check));
-  lines.sort();
-  if (unchecked > 0)
-    lines.push(`could not check ${unchecked} of the logs for halted replicas of stores. Try a longer --timeout`);
+  haltedReplicas.sort((one, other) => one.log.localeCompare(other.log) || one.owner.localeCompare(other.owner));
+  return { haltedReplicas, uncheckedLogs: unchecked };
+}
+
+export function describeHaltedStores({ haltedReplicas, uncheckedLogs }: HaltedStores): string[] {
+  const lines = haltedReplicas.map(
+    ({ log, owner, code }) =>
+      `a replica of a store of ${JSON.stringify(log)} has halted in ${owner} with ${code}. See: quorate store status ${shellWord(log)}`,
+  );
+  if (uncheckedLogs > 0)
+    lines.push(`could not check ${uncheckedLogs} of the logs for halted replicas of stores. Try a longer --timeout`);
   return lines;
 }
 

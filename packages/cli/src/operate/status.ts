@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { endpointOf, parseNodeIds } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "../shared/options.ts";
 import { printJson, printMessage, printTable } from "../shared/output.ts";
-import { describeHaltedStores } from "./halted-stores.ts";
+import { describeHaltedStores, findHaltedStores } from "./halted-stores.ts";
 import { explainLostVotes, explainMissingLeader, explainNonMembers, type NodeAnswer } from "./quorum.ts";
 import { describeStandbyRisks } from "./standby-risks.ts";
 import { showBytes } from "../shared/units.ts";
@@ -21,14 +21,15 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
   withCommon(program.command("status")).action(async (options: CommonOptions) => {
     const { answers, haltedStores, standbyRisks } = await withCluster(options, async (quorate) => {
       const all = await askAll(quorate.client, options);
-      const readsLogs = !options.json && explainMissingLeader(all) === "";
+      const readsLogs = explainMissingLeader(all) === "";
       return {
         answers: all,
         standbyRisks: options.json ? [] : await describeStandbyRisks(quorate, all, options.timeout ?? TIMEOUT_MS),
-        haltedStores: readsLogs ? await describeHaltedStores(quorate, options.timeout ?? TIMEOUT_MS) : [],
+        haltedStores: readsLogs ? await findHaltedStores(quorate, options.timeout ?? TIMEOUT_MS) : null,
       };
     });
-    if (options.json) printJson(answers);
+    // Scripts expect a list of nodes, so each node carries what is true of the cluster.
+    if (options.json) printJson(answers.map((answer) => ({ ...answer, ...haltedStores })));
     else {
       const rows = answers.map((answer) => [
         answer.endpoint,
@@ -42,7 +43,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...unreachableIn(answers),
         ...differencesIn(answers),
         ...haltsIn(answers),
-        ...haltedStores,
+        ...(haltedStores === null ? [] : describeHaltedStores(haltedStores)),
         ...groupProblemsIn(answers),
         ...rangeProblemsIn(answers),
         ...backgroundProblemsIn(answers),

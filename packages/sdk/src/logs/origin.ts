@@ -1,7 +1,7 @@
 /**
  * The id of a log, which its first replica draws (log rule 14). Backups have it, and no other log does.
  *
- * Invariant: drawing it changes no position.
+ * Invariant: drawing it changes no position that a reader gets. Stores get the id for all entries.
  * 1. One transaction stores the id with the index of the last entry. Only the positions of later entries have the id.
  * 2. A reader that knows no id looks for it after it has got its entries. If there is none, they precede any future id.
  */

@@ -87,7 +87,7 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
         );
       }
       const replica = new RunningReplica(log, appendTo(log), guarded, options);
-      // The replica may be about to draw the origin. Only the positions of later entries tie the store to this log.
+      // The replica may be about to draw the origin. Readers and replicas of 0.7.0 get it only for later entries.
       if (guarded.place.index === 0) appenderOf(log).holdUntil(replica.started);
       return {
         ...argument.withCheckedArguments<Omit<typeof replica, "ended" | "started">>(

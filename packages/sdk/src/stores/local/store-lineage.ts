@@ -8,7 +8,7 @@
 import { lacksRight, QuorateError } from "@quorate/base";
 import { countReplacements } from "@quorate/kv";
 import { type Lineage, parseLineage, parsePlace, type Place, positionOfPlace } from "../../logs/entries.ts";
-import { lineageAt, offerOrigin, type Origin, otherLogError, readOrigin } from "../../logs/origin.ts";
+import { offerOrigin, type Origin, otherLogError, readOrigin } from "../../logs/origin.ts";
 import { areOfOneEra, wasInLog } from "../shared/history.ts";
 import { KEY } from "../shared/key-names.ts";
 import {
@@ -67,8 +67,7 @@ export class StoreLineage {
   readonly at = (index: number): Lineage | null => {
     const { origin, manifest } = this;
     const [store, decision] = [this.#keys.name, findDecisionUpTo(manifest, index)];
-    if (store === "" && decision === 0) return lineageAt(origin, index);
-    // No reader gets such a position, so it may name the origin for older entries too.
+    // Unlike a reader, a store gets the origin for older entries too. A cluster that is made anew repeats their revisions.
     return origin === null ? null : { origin: origin.id, store, decision };
   };
 
