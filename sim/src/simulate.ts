@@ -14,10 +14,10 @@ import type {
 import { withHiddenTrace, withStatesAsD5 } from "./application/search/report.ts";
 import { checkOptions, simulateApplication } from "./application/search/simulate-application.ts";
 import { trackStatements } from "./application/platform/real-databases.ts";
-import { keepTraps } from "./world/traps.ts";
+import { preparePlatform } from "./application/platform/platform.ts";
 
 // Libraries store `Date.now` or `Math.random` when they are loaded, which is before any run.
-keepTraps();
+preparePlatform();
 trackStatements();
 
 /**

@@ -31,6 +31,7 @@ type FindStandIn = (name: string, original: PlatformFunction) => PlatformFunctio
 
 /** Null between runs. */
 let findStandIn: FindStandIn | null = null;
+let findBetweenRuns: FindStandIn = (_name, original) => original;
 const traps = new WeakSet<object>();
 /** By their originals. A module that one run has loaded must meet the same `Date` in the next. */
 const dateTraps = new WeakMap<object, object>();
@@ -93,8 +94,9 @@ export function setTraps(find: FindStandIn = () => undefined): () => void {
   };
 }
 
-/** Installs the traps for good, except that of the `Date` constructor. Between runs they call the original functions. */
-export function keepTraps(): void {
+/** Installs the traps for good, except that of the `Date` constructor. Between runs, they ask `find`. */
+export function keepTraps(find: FindStandIn): void {
+  findBetweenRuns = find;
   // A run does not trap these again, so a test's mock of one stays in force.
   installTraps([
     ...listForbidden(),
@@ -170,8 +172,7 @@ function setTrap(target: Target, name: string, displayName: string): (() => void
 
 function createTrap(original: PlatformFunction, name: string): object {
   const find = (): PlatformFunction => {
-    if (findStandIn === null) return original;
-    const standIn = findStandIn(name, original) ?? (HARMLESS.test(name) ? original : undefined);
+    const standIn = (findStandIn ?? findBetweenRuns)(name, original) ?? (HARMLESS.test(name) ? original : undefined);
     if (standIn !== undefined) return standIn;
     throw new Error(`${name} was called inside a simulated run: use the clock or the seed that was handed in`);
   };

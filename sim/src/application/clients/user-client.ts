@@ -99,6 +99,7 @@ export class UserClient {
       random: () => random.fraction(),
       fail: (witness) => run.fail("X1", witness),
       isAlive: () => machine.process.isAlive,
+      whenEnded: (ended) => machine.process.whenEnded(ended),
       time: cluster.world.time,
       tcp: stage.tcp.attach(name, machine, counter),
       ...(identity && { identity }),

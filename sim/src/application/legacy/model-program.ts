@@ -82,6 +82,7 @@ export class ModelProgram<S extends Shape> implements SystemUnderTest {
       random: () => random.fraction(),
       fail: (witness) => (this.#mayLeave ? this.#leave(world, "a client uses real I/O") : world.report("X1", witness)),
       isAlive: () => client.process.isAlive,
+      whenEnded: (ended) => client.process.whenEnded(ended),
     });
     client.process.within = enter;
     const caller = this.#mayLeave ? this.#withExits(world, client.caller) : withoutRooms(client.caller);

@@ -5,7 +5,7 @@
  * fails, and these functions end the loop: `isLoaded()` returns false, the clock throws, and a call never returns.
  */
 import type { CallSite } from "./call-site.ts";
-import { findContext, findProcess, reportEscape, type VirtualPlatform } from "./context.ts";
+import { findContext, findLeftover, findProcess, reportEscape, type VirtualPlatform } from "./context.ts";
 import { noteOrigin } from "./stray-errors.ts";
 
 const BUDGET = 5_000_000;
@@ -31,7 +31,7 @@ function findMoment(process: VirtualPlatform): Moment {
 /** Charges the calling process. Returns false if it must stop. */
 export function mayGoOn(step: "clock" | "isLoaded" | "call"): boolean {
   const process = findProcess();
-  if (process === undefined) return true;
+  if (process === undefined) return findLeftover() === undefined;
   const moment = findMoment(process);
   if (moment.spent > BUDGET) return false;
   const { failure } = moment;

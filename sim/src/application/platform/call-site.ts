@@ -1,7 +1,7 @@
 /** Finds the line of the user's code that has called into Quorate. */
 import { basename } from "node:path";
 import type { PlatformFunction } from "../../world/traps.ts";
-import { withSourcePlaces } from "./source-maps.ts";
+import { isCompiledFrame, withSourcePlaces } from "./source-maps.ts";
 
 export interface CallSite {
   /** Such as `shop.test.ts:12`; empty if the stack has no code of the user. */
@@ -19,7 +19,7 @@ export interface CallSite {
 const FRAMES_MAX = 16;
 const DISTANT_FRAMES_MAX = 64;
 const TOOLING =
-  /node:internal\/(?:modules|perf|test_runner)\/|node_modules[\\/](?:@?babel|esbuild|@?jest(?!-mock)|thread-stream|ts-(?:jest|node)|tsx|@?vite(?!st[\\/]spy))/u;
+  /node:internal\/(?:modules|perf|test_runner)\/|node_modules[\\/](?:@?babel(?![\\/-]runtime)|esbuild|@?jest(?!-mock)|thread-stream|ts-(?:jest|node)|tsx|@?vite(?!st[\\/]spy))/u;
 const FRAME = /^\s+at (?:.*? \(|async )?(?:file:\/\/)?(.+?):(\d+):\d+\)?$/u;
 const LIBRARY = /.*node_modules[\\/]((?:@[^\\/]+[\\/])?[^\\/]+)/u;
 const OWN_FOLDER = /^(.*)[\\/](?:sim[\\/](?:src|dist)[\\/]application|dist(?![\\/]application[\\/]))[\\/]/u;
@@ -46,26 +46,35 @@ function findWithin(framesMax: number, callee: PlatformFunction): CallSite {
   );
   let site = sites.get(key);
   if (site === undefined) {
-    const frames = captureStack(framesMax, callee)
+    const rawFrames = captureStack(framesMax, callee)
       .split("\n")
       .filter((text) => FRAME.test(text));
+    const frames = rawFrames.map(withSourcePlaces).filter((text) => FRAME.test(text));
     const lines = frames
       .filter(isUsersFrame)
       .map((text) => FRAME.exec(text)!)
       .map(([, file, line]) => `${basename(file!)}:${line}`);
-    const between = lines.length === 0 ? frames : frames.slice(0, frames.findIndex(isUsersFrame));
-    const isTooling = between.some((text) => TOOLING.test(text));
     const libraries = [...new Set(frames.filter(isForeignFrame).flatMap((text) => LIBRARY.exec(text)?.[1] ?? []))];
     site = {
       line: lines[0] ?? "",
       libraries,
       path: lines.join(),
       isIndirect: !isUsersFrame(frames[0] ?? ""),
-      isTooling,
+      isTooling: isCalledByTooling(rawFrames),
     };
     sites.set(key, site);
   }
   return site;
+}
+
+/** A compiler that a process has loaded as its own module belongs to that process, and not to the test's tooling. */
+function isCalledByTooling(frames: readonly string[]): boolean {
+  for (const text of frames) {
+    if (isCompiledFrame(text)) return LIBRARY.exec(text)?.[1] === "thread-stream";
+    if (isUsersFrame(text)) return false;
+    if (TOOLING.test(text)) return true;
+  }
+  return false;
 }
 
 /** Leaves only the frames of the user and of libraries in the text of an error, if it has any of the user. */
@@ -93,7 +102,7 @@ function captureStack(framesMax: number, callee: PlatformFunction, format?: type
   Object.assign(Error, { prepareStackTrace: format ?? prepareStackTrace, stackTraceLimit: framesMax });
   try {
     Error.captureStackTrace(holder, callee);
-    return format === undefined ? withSourcePlaces(holder.stack) : holder.stack;
+    return holder.stack;
   } finally {
     Object.assign(Error, { prepareStackTrace, stackTraceLimit });
   }

@@ -23,6 +23,8 @@ export interface VirtualPlatform {
   readonly random: () => number;
   readonly fail: (witness: string) => void;
   readonly isAlive: () => boolean;
+  /** Calls `ended` when the process dies. */
+  readonly whenEnded: (ended: () => void) => void;
   /** Absent in `begin` and the invariants. */
   readonly identity?: Identity;
   /** Without it, each real wait fails the run. */
@@ -42,6 +44,8 @@ export interface RunScope {
   readonly files: PrivateFiles;
   /** They run when the run ends. */
   readonly cleanups: Set<() => void>;
+  /** The run returns once these have resolved. Its cleanups may add more. */
+  readonly endings: Promise<unknown>[];
   /** Gets the warning about the first write to a real file, and is null afterwards. */
   warnOfFile: ((warning: string) => void) | null;
 }
@@ -67,6 +71,12 @@ export function findContext(): Context | undefined {
   return context?.run.isOver === false ? context : undefined;
 }
 
+/** Returns the context of a process whose run is over. */
+export function findLeftover(): Context | undefined {
+  const context = contexts.getStore();
+  return context?.process !== undefined && context.run.isOver ? context : undefined;
+}
+
 export function findProcess(): VirtualPlatform | undefined {
   return findContext()?.process;
 }
@@ -74,6 +84,14 @@ export function findProcess(): VirtualPlatform | undefined {
 /** Runs `work`, and all that it starts, on the real platform. */
 export function outsideOfRun<T>(work: () => T): T {
   return contexts.run(undefined, work);
+}
+
+/** Calls `cleanUp` once: when the process dies, or else when its run ends. */
+export function atEndOfLife({ run, process }: Context, cleanUp: () => void): void {
+  run.cleanups.add(cleanUp);
+  process?.whenEnded(() => {
+    if (run.cleanups.delete(cleanUp)) outsideOfRun(cleanUp);
+  });
 }
 
 /** Database drivers often connect in a tick, whose stack has no line of the user. */

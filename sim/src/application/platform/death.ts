@@ -8,15 +8,15 @@
  * promises. A function of the test has no guards, so the send itself throws if that has the same effect.
  */
 import type { PlatformFunction } from "../../world/traps.ts";
-import { findContext, findProcess, outsideOfRun, type VirtualPlatform } from "./context.ts";
+import { contexts, findProcess, outsideOfRun, type VirtualPlatform } from "./context.ts";
 import { isAboutToAwait } from "./next-await.ts";
 
 const halted = new WeakSet<VirtualPlatform>();
 const guarded = new WeakSet<VirtualPlatform>();
 
-/** The calling process must be dead. */
+/** The calling process must be dead, or its run over. */
 export function halt(): never {
-  const { process, run } = findContext()!;
+  const { process, run } = contexts.getStore()!;
   halted.add(process!);
   run.hasHalted = true;
   const error = new Error("This simulated process has ended. Do not handle this error: throw it again.");
@@ -38,13 +38,15 @@ export function haltIfDead(step: PlatformFunction): void {
 /** The guards in the modules of the calling process. Others, such as an invariant, may still call its functions. */
 export class DeathGuard {
   readonly #process = findProcess();
+  readonly #run = contexts.getStore()?.run;
 
   constructor() {
     if (this.#process !== undefined) guarded.add(this.#process);
   }
 
   pass<T>(value?: T): T | undefined {
-    if (this.#process?.isAlive() === false && findProcess() === this.#process) halt();
+    const hasEnded = this.#process !== undefined && (this.#run!.isOver || !this.#process.isAlive());
+    if (hasEnded && contexts.getStore()?.process === this.#process) halt();
     return value;
   }
 

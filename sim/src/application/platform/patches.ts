@@ -18,10 +18,14 @@ export interface Patch {
   readonly handle: (call: PatchedCall) => unknown;
 }
 
-/** Returns the function that undoes them. */
-export function applyPatches(patches: readonly Patch[]): () => void {
+/**
+ * Returns the function that undoes them.
+ *
+ * @param findCaller - selects the callers that get the patches.
+ */
+export function applyPatches(patches: readonly Patch[], findCaller: typeof findContext = findContext): () => void {
   const undos = patches.flatMap(({ target, names, handle }) =>
-    target === undefined ? [] : names.map((name) => applyPatch(target, name, handle)),
+    target === undefined ? [] : names.map((name) => applyPatch(target, name, handle, findCaller)),
   );
   return () => {
     for (const undo of undos.reverse()) undo();
@@ -33,13 +37,13 @@ export function shadow(target: object, name: string, value: unknown): void {
   Object.defineProperty(target, name, { value, configurable: true, writable: true });
 }
 
-function applyPatch(target: object, name: string, handle: Patch["handle"]): () => void {
+function applyPatch(target: object, name: string, handle: Patch["handle"], findCaller: typeof findContext): () => void {
   const original: unknown = Reflect.get(target, name);
   const descriptor = Object.getOwnPropertyDescriptor(target, name);
   if (typeof original !== "function" || descriptor?.configurable === false) return () => undefined;
   const patched = new Proxy(original as Method, {
     apply(_original, self, values: unknown[]) {
-      const context = findContext();
+      const context = findCaller();
       if (context === undefined) return Reflect.apply(original, self, values) as unknown;
       const proceed = (given: readonly unknown[] = values): unknown => Reflect.apply(original, self, given);
       return handle({ context, self, values, proceed });

@@ -4,14 +4,16 @@
  *
  * - In a simulated client, they are virtual or seeded. Real computation holds virtual time, and most real I/O ends the run.
  * - Elsewhere in the run, as in a state machine, they throw.
+ * - In code that a finished run has left behind, timers and I/O stay closed (`leftovers.ts`).
  * - Outside of the run, as in the test runner or another test, they are real.
  *
  * The simulator has process-wide settings, so the runs of concurrent simulations take turns.
  */
+import { syncBuiltinESMExports } from "node:module";
 import { QuorateError } from "@quorate/base";
 import { registerSimulator, type Simulation } from "@quorate/server/portable";
 import { seededCrypto } from "../../world/seeded-crypto.ts";
-import { type PlatformFunction, setTraps } from "../../world/traps.ts";
+import { keepTraps, type PlatformFunction, setTraps } from "../../world/traps.ts";
 import { exhaustBudget, mayGoOn } from "./busy-loops.ts";
 import { findCallSite } from "./call-site.ts";
 import {
@@ -25,6 +27,7 @@ import {
 } from "./context.ts";
 import { isHalted } from "./death.ts";
 import { identityStandIns, realExitPatch, replacePid } from "./identity.ts";
+import { fenceLeftovers, findLeftoverStandIn } from "./leftovers.ts";
 import { applyPatches } from "./patches.ts";
 import { PrivateFiles } from "./private-files.ts";
 import { isRealFetch, listIoPatches } from "./real-io.ts";
@@ -33,6 +36,8 @@ import { holdDuringImports, listWaitPatches } from "./real-waits.ts";
 import { resourceHook } from "./resources.ts";
 import { microtaskPatch, strayErrorPatch } from "./stray-errors.ts";
 import { virtualTimers } from "./virtual-timers.ts";
+import { guardThreads } from "./threads.ts";
+import { guardStoredLookups, promisedLookupPatch } from "./sockets/dns.ts";
 import { guardFetch } from "./sockets/fetch.ts";
 import { isPoolOfMasks } from "./sockets/masks.ts";
 
@@ -49,6 +54,14 @@ const simulation: Simulation = {
 };
 
 let lastTurn: Promise<unknown> = Promise.resolve();
+let hasLastingGuards = false;
+
+/** Replaces for good the functions that libraries store, or import by name. Call this once. */
+export function preparePlatform(): void {
+  keepTraps(findLeftoverStandIn);
+  applyPatches([promisedLookupPatch]);
+  syncBuiltinESMExports();
+}
 
 export function withVirtualPlatform<T>(
   work: () => Promise<T>,
@@ -63,6 +76,7 @@ export function withVirtualPlatform<T>(
       hasHalted: false,
       files: new PrivateFiles(),
       cleanups: new Set(),
+      endings: [],
       warnOfFile,
       tracesTicks,
     };
@@ -76,6 +90,7 @@ export function withVirtualPlatform<T>(
       for (const cleanUp of run.cleanups) cleanUp();
       run.cleanups.clear();
       restorePlatform();
+      await Promise.all(run.endings);
       run.files.remove();
     }
   });
@@ -87,6 +102,12 @@ export function withVirtualPlatform<T>(
 function replacePlatform(): () => void {
   // This stays after the run, because code that the run has left behind may still call `connect()`.
   registerSimulator(() => contexts.getStore() && simulation);
+  if (!hasLastingGuards) {
+    hasLastingGuards = true;
+    fenceLeftovers();
+    guardThreads();
+    guardStoredLookups();
+  }
   const undos = [
     applyPatches([...listIoPatches(), ...listWaitPatches(), strayErrorPatch, microtaskPatch, realExitPatch]),
     replacePid(),
@@ -102,7 +123,7 @@ function replacePlatform(): () => void {
 
 function findStandIn(name: string, original: PlatformFunction): PlatformFunction | undefined {
   const context = findContext();
-  if (context === undefined) return original;
+  if (context === undefined) return findLeftoverStandIn(name, original);
   // If a fake passes a request on, the real function or its socket is checked.
   if (name === "fetch" && context.process !== undefined)
     return isRealFetch(original) ? guardFetch(context, original) : original;

@@ -18,13 +18,15 @@ import { listFilePatches } from "./files/patches.ts";
 import type { Method, Patch, PatchedCall } from "./patches.ts";
 import { listDatabaseGuards } from "./real-databases.ts";
 import { findBinding, realProcess } from "./real-process.ts";
+import { listDnsPatches } from "./sockets/dns.ts";
 import { listFetchPatches } from "./sockets/fetch.ts";
 import { agentPatch } from "./sockets/http-agent.ts";
 import { dateHeaderPatch } from "./sockets/http-server.ts";
 import { refuseFeature, USES_NETWORK } from "./sockets/limits.ts";
 import { listNetPatches } from "./sockets/net.ts";
+import { listListenerPatches } from "./real-listeners.ts";
+import { STARTS_PROCESS } from "./threads.ts";
 
-export const STARTS_PROCESS = "starts a real process or thread";
 const CONSOLE_METHODS = "debug dir error info log table trace warn".split(" ");
 
 let lastingGuards: readonly Patch[] | undefined;
@@ -54,10 +56,6 @@ export function isRealFetch(fetch: object): boolean {
 }
 
 function listNetworkGuards(): Patch[] {
-  const handle = (): never => refuse(USES_NETWORK, USE_A_FAKE);
-  const dns = findBinding("cares_wrap");
-  const resolver = (dns?.["ChannelWrap"] as Method | undefined)?.prototype as object | undefined;
-  const queries = Object.getOwnPropertyNames(resolver ?? {}).filter((name) => /^(?:query|getHost)/u.test(name));
   const { session, stream } = findHttp2Prototypes();
   return [
     ...listNetPatches(dropWrite("writes to a real socket or pipe")),
@@ -67,8 +65,7 @@ function listNetworkGuards(): Patch[] {
     { target: http2, names: ["connect"], handle: () => refuseFeature("HTTP/2") },
     { target: session, names: ["request", "ping"], handle: () => refuseFeature("HTTP/2") },
     { target: stream, names: ["write", "end"], handle: dropWrite(USES_NETWORK) },
-    { target: dns, names: ["getnameinfo"], handle },
-    { target: resolver, names: queries, handle },
+    ...listDnsPatches(),
   ];
 }
 
@@ -76,6 +73,7 @@ function listProcessGuards(): Patch[] {
   return [
     { target: ChildProcess.prototype, names: ["spawn"], handle: refuseIf(STARTS_PROCESS) },
     { target: findBinding("spawn_sync"), names: ["spawn"], handle: refuseIf(STARTS_PROCESS) },
+    ...listListenerPatches(),
     { target: Worker.prototype, names: ["postMessage"], handle: refuseIf("sends to a real thread") },
   ];
 }
@@ -110,7 +108,7 @@ function writeOutput({ context, values, proceed }: PatchedCall): boolean {
 }
 
 /** Node does not export these classes. This session is over a stream in memory. */
-function findHttp2Prototypes(): Record<"session" | "stream", object> {
+export function findHttp2Prototypes(): Record<"session" | "stream", object> {
   const ignore = (): void => undefined;
   const session = http2.connect("http://localhost", {
     createConnection: () => new Duplex({ read: ignore, write: (_chunk, _encoding, done) => done() }),

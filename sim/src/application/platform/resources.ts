@@ -5,18 +5,10 @@
 import { type AsyncHook, AsyncResource, asyncWrapProviders, createHook } from "node:async_hooks";
 import type { MessagePort } from "node:worker_threads";
 import { findDistantCallSite } from "./call-site.ts";
-import {
-  findContext,
-  noteTick,
-  refuse,
-  reportEscape,
-  type RunScope,
-  USE_A_FAKE,
-  type VirtualPlatform,
-} from "./context.ts";
+import { findContext, noteTick, reportEscape, type RunScope, USE_A_FAKE, type VirtualPlatform } from "./context.ts";
 import { type Method, shadow } from "./patches.ts";
 import { INSTEAD_OF_FILES } from "./files/patches.ts";
-import { STARTS_PROCESS } from "./real-io.ts";
+import { followAddon } from "./leftovers.ts";
 import { realTimers } from "./real-process.ts";
 import { adoptCryptoJob, adoptZlibHandle, awaitLoader, holdForTurn } from "./real-waits.ts";
 import { DELAY_MS_MAX, TURN_MS } from "./virtual-timers.ts";
@@ -38,14 +30,14 @@ const FILE = /^(?:FSREQ|FSEVENT|STATWATCHER)/u;
 const NETWORK = /^(?:TCP|GETADDRINFO|QUERYWRAP|PIPECONNECT)/u;
 
 export const resourceHook: AsyncHook = createHook({
-  init(_id, type, _triggerId, resource) {
+  init(id, type, _triggerId, resource) {
     if (type === "PROMISE" || resource instanceof AsyncResource) return;
     const { process, run } = findContext() ?? {};
-    if (process !== undefined) adopt(type, resource, process, run!);
+    if (process !== undefined) adopt(id, type, resource, process, run!);
   },
 });
 
-function adopt(type: string, resource: object, process: VirtualPlatform, run: RunScope): void {
+function adopt(id: number, type: string, resource: object, process: VirtualPlatform, run: RunScope): void {
   if (type === "TickObject") return noteTick(resource, run);
   if (CRYPTO_JOB.test(type)) return adoptCryptoJob(resource, process);
   if (type === "ZLIB") return adoptZlibHandle(resource as Parameters<typeof adoptZlibHandle>[0], process);
@@ -53,14 +45,16 @@ function adopt(type: string, resource: object, process: VirtualPlatform, run: Ru
   if (NETWORK.test(type)) return void reportEscape(USES_NETWORK, USE_A_FAKE);
   if (FILE.test(type)) return adoptFileRequest();
   const isKnownToNode = type in asyncWrapProviders;
-  if (isKnownToNode && type !== "WORKER" && type !== "MESSAGEPORT") return;
+  if (isKnownToNode && type !== "MESSAGEPORT") return;
   if (findDistantCallSite().isTooling) return;
   if (type === "Timeout") adoptTimeout(resource as RealTimeout, process, run);
   else if (type === "Immediate") adoptImmediate(resource as RealImmediate, process);
-  else if (type === "WORKER") shadow(resource, "startThread", () => refuse(STARTS_PROCESS, USE_A_FAKE));
   // A killed process closes no port, and an open one would keep the test alive.
   else if (type === "MESSAGEPORT") run.cleanups.add(() => (resource as MessagePort).unref());
-  else reportEscape(`waits for a native addon (${type})`, "Call its synchronous form, or use a fake in memory");
+  else {
+    followAddon(id);
+    reportEscape(`waits for a native addon (${type})`, "Call its synchronous form, or use a fake in memory");
+  }
 }
 
 function adoptFileRequest(): void {

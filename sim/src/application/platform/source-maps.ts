@@ -30,6 +30,11 @@ export function nameCompiledFile(path: string, map: string | null, shifts: reado
   return `${pathToFileURL(path).href.replaceAll("'", "%27")}?compiled=${digest}`;
 }
 
+/** Whether a line of a stack is in a module of a simulated process. */
+export function isCompiledFrame(text: string): boolean {
+  return text.search(COMPILED_PLACE) >= 0;
+}
+
 export function withSourcePlaces(stack: string): string {
   return stack.replace(COMPILED_PLACE, (_place, digest: string, line: string, column: string) => {
     const mapping = mappings.get(digest);

@@ -22,15 +22,15 @@ export function noteOrigin(error: unknown, call: string): void {
 export const strayErrorPatch: Patch = {
   target: realProcess,
   names: ["emit"],
-  handle({ context: { process }, values: [event, error], proceed }) {
+  handle({ context: { process, run }, values: [event, error], proceed }) {
     const what = typeof event === "string" && Object.hasOwn(EVENTS, event) ? EVENTS[event] : undefined;
     // Without real turns between the steps, the error comes after its run has passed.
-    if (process?.time === undefined || what === undefined) return proceed();
+    if (process === undefined || (process.time === undefined && !run.isOver) || what === undefined) return proceed();
     const origin = origins.get(error as object);
     const text =
       origin === undefined ? withoutOwnFrames(describeError(error)) : `${origin} failed with ${String(error)}`;
     // A dead process is stopped by an exception.
-    if (process.isAlive()) process.fail(`${what} would end the process: ${text}`);
+    if (process.isAlive() && !run.isOver) process.fail(`${what} would end the process: ${text}`);
     // Node sets an immediate to run the remaining ticks, but here it would get a virtual one.
     outsideOfRun(() => realTimers.setImmediate(() => undefined));
     return true;

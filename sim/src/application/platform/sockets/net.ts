@@ -1,15 +1,13 @@
 /** Gives the sockets and servers of a simulated process virtual handles. All code of `node:net` above them is Node's own. */
 import cluster from "node:cluster";
-import dns from "node:dns";
 import net from "node:net";
 import tls from "node:tls";
-import { promisify } from "node:util";
 import { outsideOfRun, refuse, USE_A_FAKE } from "../context.ts";
 import type { Method, Patch, PatchedCall } from "../patches.ts";
-import { findBinding, realTimers } from "../real-process.ts";
-import { DELAY_MS_MAX, TURN_MS } from "../virtual-timers.ts";
+import { realTimers } from "../real-process.ts";
+import { DELAY_MS_MAX } from "../virtual-timers.ts";
 import { trackConnection } from "./http-server.ts";
-import { findSymbol, Handle, normalizeArguments, REPLACE_HANDLE, type Request } from "./internals.ts";
+import { findSymbol, Handle, normalizeArguments, REPLACE_HANDLE } from "./internals.ts";
 import { checkTarget, refuseFeature, requireStack, USES_NETWORK } from "./limits.ts";
 import { ListenerHandle } from "./listener-handle.ts";
 import { StreamHandle } from "./stream-handle.ts";
@@ -31,16 +29,12 @@ export function listNetPatches(guardWrite: Patch["handle"]): Patch[] {
     { target: socket, names: ["resetAndDestroy"], handle: resetAndDestroy },
     { target: net.Server.prototype, names: ["listen"], handle: checkListen },
     { target: net.Server.prototype, names: ["_listen2"], handle: listen },
-    { target: findBinding("cares_wrap"), names: ["getaddrinfo"], handle: lookUp },
-    // These have stored the native functions.
-    { target: dns.promises, names: ["lookup"], handle: ({ values }) => (promisify(dns.lookup) as Method)(...values) },
-    { target: dns.promises, names: ["lookupService"], handle: () => refuse(USES_NETWORK, USE_A_FAKE) },
     { target: tls.TLSSocket.prototype, names: ["_wrapHandle"], handle: refuseTls },
   ];
 }
 
 /** A socket has no handle before it connects, after it is destroyed, and if it is a fake. */
-function isReal(socket: unknown): boolean {
+export function isReal(socket: unknown): boolean {
   const { _handle: handle } = socket as Socket;
   return Boolean(handle) && !(handle instanceof StreamHandle);
 }
@@ -125,14 +119,6 @@ function listen({ context, self, values, proceed }: PatchedCall): unknown {
   );
   Reflect.set(server, "_handle", handle);
   return proceed([address, port, net.isIP(address), ...rest]);
-}
-
-function lookUp({ context, values }: PatchedCall): number {
-  const [request, host] = values as [Request, string];
-  const address = requireStack(context).resolve(host);
-  if (address === undefined) checkTarget(context, host, 0);
-  new Handle().callBackLater(() => request.oncomplete(0, [address]), TURN_MS);
-  return 0;
 }
 
 /** TLS over a stream in memory needs no network. Over a virtual handle, it would crash Node. */
