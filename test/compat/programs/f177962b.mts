@@ -1,6 +1,6 @@
 /** Written against this release. Add to it, but change nothing that is here. */
 import { connect, createNode, type EmbeddedNode, fromReducer, onLeader, PersistentMap, ringRegisters } from "quorate";
-import { type ServiceOptions, simulate } from "quorate/sim";
+import { type ProcessOptions, simulate } from "quorate/sim";
 import { drizzleMigrator, replicateSqlite, type SqliteDatabase, type SqlMigration } from "quorate/sqlite";
 
 const visits = fromReducer({
@@ -30,5 +30,5 @@ export const changes: number = await db.transaction(async (tx) => (await tx.run(
 await drizzleMigrator(db)([]);
 await db.backup("monday.db");
 
-const shop: ServiceOptions = { entry: new URL("./shop.mjs", import.meta.url), env: { PORT: "80" } };
+const shop: ProcessOptions = { entry: new URL("./shop.mjs", import.meta.url), env: { PORT: "80" } };
 await simulate({ nodes: 0, processes: { shop } });

@@ -9,18 +9,49 @@ const TOKEN =
   /--[^\n]*|\/\*[^]*?(?:\*\/|$)|\uFEFF|((?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]|[:@]?[\w$\u0080-\uFFFF]+|\S)/g;
 const TRIGGER = /^(?:explain (?:query plan )?)?create (?:temp |temporary )?trigger /u;
 
-/** Yields the tokens of each statement, in lower case. Strings and quoted names keep their quotes. */
-function* statementsOf(sql: string): Generator<string[]> {
+/** Those of one statement, in lower case. Strings and quoted names keep their quotes. */
+export type Tokens = readonly string[];
+
+export function* splitScript(sql: string): Generator<{ readonly text: string; readonly tokens: Tokens }> {
   let tokens: string[] = [];
-  for (const [, token] of sql.matchAll(TOKEN)) {
+  let start = 0;
+  for (const { 1: token, index } of sql.matchAll(TOKEN)) {
     if (token === undefined) continue;
+    if (tokens.length === 0) start = index;
     if (token !== ";" || isWithinTrigger(tokens)) tokens.push(token.toLowerCase());
     else if (tokens.length > 0) {
-      yield tokens;
+      yield { text: sql.slice(start, index + 1), tokens };
       tokens = [];
     }
   }
-  if (tokens.length > 0) yield tokens;
+  if (tokens.length > 0) yield { text: sql.slice(start), tokens };
+}
+
+function* statementsOf(sql: string): Generator<Tokens> {
+  for (const { tokens } of splitScript(sql)) yield tokens;
+}
+
+/** A statement that begins or ends a transaction, or the savepoint `name`. */
+interface Control {
+  readonly verb: "begin" | "commit" | "rollback" | "savepoint" | "release" | "rollback-to";
+  readonly name: string;
+}
+
+const CONTROL_GRAMMAR: readonly (readonly [Control["verb"], RegExp])[] = [
+  ["begin", /^begin(?: deferred| immediate| exclusive)?(?: transaction(?: \S+)?)?$/u],
+  ["commit", /^(?:commit|end)(?: transaction(?: \S+)?)?$/u],
+  ["rollback", /^rollback(?: transaction(?: \S+)?)?$/u],
+  ["savepoint", /^savepoint \S+$/u],
+  ["release", /^release(?: savepoint)? \S+$/u],
+  ["rollback-to", /^rollback(?: transaction(?: \S+)?)? to(?: savepoint)? \S+$/u],
+];
+const CONTROL_TOKENS_MAX = 6;
+
+export function controlOf(tokens: Tokens): Control | null {
+  if (tokens.length > CONTROL_TOKENS_MAX) return null;
+  const words = tokens.map((token) => token.replaceAll(/\s/gu, "_")).join(" ");
+  const [verb] = CONTROL_GRAMMAR.find(([, grammar]) => grammar.test(words)) ?? [];
+  return verb === undefined ? null : { verb, name: unquote(tokens.at(-1)!) };
 }
 
 /** As in `sqlite3_complete`, a trigger ends with "; END". */
@@ -74,10 +105,17 @@ export function turnsForeignKeysOff(sql: string): boolean {
   return /foreign_keys/iu.test(sql) && [...statementsOf(sql)].some((tokens) => foreignKeysSetBy(tokens) === false);
 }
 
-function foreignKeysSetBy(tokens: readonly string[]): boolean | null {
+export function pragmaSetBy(tokens: Tokens): { readonly name: string; readonly value: string } | null {
   if (tokens[0] !== "pragma") return null;
-  const [name, , value] = tokens.slice(tokens[2] === "." ? 3 : 1).map(unquote);
-  return name === "foreign_keys" && value !== undefined ? /^(?:on|true|yes|\+|0*[1-9]\d*)$/u.test(value) : null;
+  const [name, , ...rest] = tokens.slice(tokens[2] === "." ? 3 : 1).filter((token) => token !== ")");
+  // More is a syntax error, such as a missing semicolon, which SQLite must get to see.
+  const valueLength = rest[0] === "+" || rest[0] === "-" ? 2 : 1;
+  return rest.length === valueLength ? { name: unquote(name!), value: rest.map(unquote).join("") } : null;
+}
+
+export function foreignKeysSetBy(tokens: Tokens): boolean | null {
+  const pragma = pragmaSetBy(tokens);
+  return pragma?.name === "foreign_keys" ? /^(?:on|true|yes|\+?0*[1-9]\d*)$/u.test(pragma.value) : null;
 }
 
 /** Whether a statement belongs in `read`, which refuses it if it writes after all. */
@@ -87,7 +125,7 @@ export function isQuery(sql: string): boolean {
   return ["select", "values", "explain", "with"].includes(tokens[0]!) && !changesRows(tokens);
 }
 
-function changesRows(tokens: readonly string[]): boolean {
+export function changesRows(tokens: readonly string[]): boolean {
   // REPLACE is also the name of a function, but INTO is reserved.
   if (tokens[0] === "with") return tokens.some((token) => ["into", "update", "delete"].includes(token));
   return ["insert", "replace", "update", "delete"].includes(tokens[0]!);

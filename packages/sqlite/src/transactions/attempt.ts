@@ -21,7 +21,11 @@ const REPLAYS_FREE = 1000;
 /** A function that awaits only its statements would starve the event loop, and with it the renewal of its lock. */
 const SLICE_MS = 100;
 const STATEMENT = { sql: SQL_RULE, values: VALUES_RULE };
-const ARGUMENTS = { run: STATEMENT, read: STATEMENT, exec: { script: SQL_RULE } };
+export const TX_ARGUMENTS: Readonly<Record<"run" | "read" | "exec", argument.Signature>> = {
+  run: STATEMENT,
+  read: STATEMENT,
+  exec: { script: SQL_RULE },
+};
 const COUNT_ORPHANS = `SELECT "table" || ' to ' || parent AS link, count(*) AS count FROM pragma_foreign_key_check GROUP BY 1 ORDER BY 1`;
 
 export interface AttemptHost {
@@ -54,7 +58,7 @@ export class Attempt {
     const run = <Row>(sql: string, values: SqlValues = []): Promise<SqlRunResult<Row>> =>
       this.#enqueue([toWellFormed(sql), toStoredValues(values)]) as Promise<SqlRunResult<Row>>;
     const exec = async (script: string): Promise<void> => void (await this.#enqueue([toWellFormed(script), null]));
-    this.tx = argument.withCheckedArguments("tx", { run, read: run, exec }, ARGUMENTS);
+    this.tx = argument.withCheckedArguments("tx", { run, read: run, exec }, TX_ARGUMENTS);
   }
 
   /** Returns what the function has returned, if the draft may commit. */
