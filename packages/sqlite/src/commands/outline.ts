@@ -125,6 +125,13 @@ export function isQuery(sql: string): boolean {
   return ["select", "values", "explain", "with"].includes(tokens[0]!) && !changesRows(tokens);
 }
 
+/** Whether the statement calls this function without arguments. */
+export function calls(tokens: Tokens, name: string): boolean {
+  return tokens.some(
+    (token, index) => tokens[index + 1] === "(" && tokens[index + 2] === ")" && unquote(token) === name,
+  );
+}
+
 export function changesRows(tokens: readonly string[]): boolean {
   // REPLACE is also the name of a function, but INTO is reserved.
   if (tokens[0] === "with") return tokens.some((token) => ["into", "update", "delete"].includes(token));

@@ -197,7 +197,7 @@ class MigrationConnection {
   async #rollBack(): Promise<void> {
     if (this.#scope === null) throw refusal("cannot rollback - no transaction is active");
     this.#scope = null;
-    if (!this.#hasDeferredCommit) return this.#chain.end("rollback");
+    if (!this.#hasDeferredCommit) return this.#chain.rollBack();
     try {
       await this.#chain.run([`ROLLBACK TO ${OWN_SAVEPOINT}; RELEASE ${OWN_SAVEPOINT}`, null]);
     } catch (error) {

@@ -4,11 +4,11 @@
  * Replicas begin each command with a new connection. So each transaction of the chain first restores what the last one
  * has left: its flags, its temporary objects, and, if a statement asks for them, `changes()` and `last_insert_rowid()`.
  *
- * Invariant: that state changes only with a commit, except for the flags, which SQLite does not roll back either.
+ * Invariant: that state changes only with a commit, except for the flags and counters, which SQLite does not roll back either.
  */
 import { encodeCbor } from "@quorate/base";
 import type { Step } from "../commands/draft.ts";
-import { changesRows, type Tokens } from "../commands/outline.ts";
+import { calls, changesRows, type Tokens } from "../commands/outline.ts";
 import { BODY_BYTES_MAX } from "../commands/parts.ts";
 import { Refusal } from "../driver.ts";
 import { toUserError } from "../errors.ts";
@@ -21,9 +21,9 @@ export type Transact = (
   plan: { readonly isMigration: true; readonly foreignKeys: boolean },
 ) => Promise<void>;
 
+/** Null stands for an unknown value. */
 interface Counters {
-  readonly changes: number;
-  /** Null if it is unknown. */
+  readonly changes: number | null;
   readonly rowid: number | bigint | null;
 }
 
@@ -32,10 +32,11 @@ interface OpenTransaction {
   end(verdict: "commit" | "rollback"): Promise<void>;
   /** At least the size of the migration's statements in it. */
   bytes: number;
-  hasChangedRows: boolean;
-  hasInserted: boolean;
+  /** The counters of a transaction begin at 0. While they are 0, these are the values of the connection. */
+  ifZero: Counters;
 }
 
+const UNKNOWN: Counters = { changes: null, rowid: null };
 const DEFERRED_BYTES_MAX = BODY_BYTES_MAX / 4;
 
 export class TransactionChain {
@@ -56,11 +57,14 @@ export class TransactionChain {
   /** Begins a transaction if none is open. A step of a script has no result. */
   async run([sql, values]: Step, tokens: Tokens = []): Promise<SqlRunResult | void> {
     const open = this.#open ?? (await this.#begin());
-    if (readsCounters(tokens)) await this.#restoreCounters(open);
+    await this.#restoreCounters(open, tokens);
     open.bytes += encodeCbor([sql, values]).length;
+    if (!changesRows(tokens)) return values === null ? open.tx.exec(sql) : open.tx.run(sql, values);
+    // A failed statement may have reset `changes`, and a new row may have the rowid 0.
+    const { changes, rowid } = open.ifZero;
+    open.ifZero = { changes: changes === 0 ? 0 : null, rowid: rowid === 0 || !tokens.includes("into") ? rowid : null };
     const result = await (values === null ? open.tx.exec(sql) : open.tx.run(sql, values));
-    open.hasChangedRows ||= changesRows(tokens);
-    open.hasInserted ||= changesRows(tokens) && tokens.includes("into") && result?.changes !== 0;
+    open.ifZero = { changes: 0, rowid: result?.changes === 0 ? rowid : open.ifZero.rowid };
     return result;
   }
 
@@ -76,7 +80,7 @@ export class TransactionChain {
   async commit(): Promise<void> {
     const open = this.#open;
     if (open === null) return;
-    const counters = this.#combine(open, await open.tx.run("SELECT 1"));
+    const counters = await readCounters(open);
     const temporaryObjects = await dumpTemporaryObjects(open.tx);
     await this.end("commit");
     this.#counters = counters;
@@ -84,15 +88,25 @@ export class TransactionChain {
     this.hasCommitted = true;
   }
 
+  async rollBack(): Promise<void> {
+    if (this.#open === null) return;
+    // A transaction that has failed as a whole answers no statement.
+    const counters = await readCounters(this.#open).catch(() => UNKNOWN);
+    await this.end("rollback");
+    this.#counters = counters;
+  }
+
   /** Ends the open transaction without saving its state. */
   async end(verdict: "commit" | "rollback"): Promise<void> {
     const open = this.#open;
+    if (open === null) return;
     this.#open = null;
-    await open?.end(verdict);
+    this.#counters = UNKNOWN;
+    await open.end(verdict);
   }
 
   async #begin(): Promise<OpenTransaction> {
-    const open = await beginTransaction(this.#transact, this.foreignKeys);
+    const open = { ...(await beginTransaction(this.#transact, this.foreignKeys)), bytes: 0, ifZero: this.#counters };
     try {
       for (const sql of this.flags.values()) await open.tx.exec(sql);
       for (const [sql, values] of this.#temporaryObjects) await open.tx.run(sql, values);
@@ -105,27 +119,21 @@ export class TransactionChain {
     return open;
   }
 
-  async #restoreCounters(open: OpenTransaction): Promise<void> {
-    if (!this.hasCommitted) return;
-    const own = await open.tx.run("SELECT 1");
-    const { changes, rowid } = this.#combine(open, own);
-    if (rowid === null) throw toUserError(new Refusal("last_insert_rowid() is not known here. Use RETURNING"));
-    if (changes !== own.changes || rowid !== own.lastInsertRowid) await setCounters(open.tx, changes, rowid);
-  }
-
-  /** The counters of a transaction begin at 0. After an insert, that may also be the rowid of the new row. */
-  #combine({ hasChangedRows, hasInserted }: OpenTransaction, own: SqlRunResult): Counters {
-    const earlier = this.#counters;
-    const changes = hasChangedRows || own.changes !== 0 ? own.changes : earlier.changes;
-    if (own.lastInsertRowid !== 0 || earlier.rowid === 0) return { changes, rowid: own.lastInsertRowid };
-    return { changes, rowid: hasInserted ? null : earlier.rowid };
+  async #restoreCounters(open: OpenTransaction, tokens: Tokens): Promise<void> {
+    const needsChanges = open.ifZero.changes !== 0 && calls(tokens, "changes");
+    const needsRowid = open.ifZero.rowid !== 0 && calls(tokens, "last_insert_rowid");
+    if (!needsChanges && !needsRowid) return;
+    const { changes, rowid } = await readCounters(open);
+    if ((needsChanges && changes === null) || (needsRowid && rowid === null))
+      throw toUserError(new Refusal("changes() or last_insert_rowid() is not known here. Use RETURNING"));
+    await setCounters(open.tx, changes ?? 0, rowid ?? 0);
+    open.ifZero = { changes: changes === null ? null : 0, rowid: rowid === null ? null : 0 };
   }
 }
 
-function readsCounters(tokens: Tokens): boolean {
-  return tokens.some(
-    (token, index) => /^\W?(?:changes|last_insert_rowid)\W?$/u.test(token) && tokens[index + 2] === ")",
-  );
+async function readCounters({ tx, ifZero }: OpenTransaction): Promise<Counters> {
+  const { changes, lastInsertRowid } = await tx.run("SELECT 1");
+  return { changes: changes || ifZero.changes, rowid: lastInsertRowid || ifZero.rowid };
 }
 
 function setCounters(tx: SqlTransaction, changes: number, rowid: number | bigint): Promise<void> {
@@ -137,7 +145,7 @@ function setCounters(tx: SqlTransaction, changes: number, rowid: number | bigint
 }
 
 /** Turns the function of a transaction into a handle. */
-function beginTransaction(transact: Transact, foreignKeys: boolean): Promise<OpenTransaction> {
+function beginTransaction(transact: Transact, foreignKeys: boolean): Promise<Pick<OpenTransaction, "tx" | "end">> {
   return new Promise((resolve, reject) => {
     const work = (tx: SqlTransaction): Promise<void> =>
       new Promise((commit, rollBack) => {
@@ -149,7 +157,7 @@ function beginTransaction(transact: Transact, foreignKeys: boolean): Promise<Ope
           rollBack(new Error("The migration has rolled its transaction back."));
           await Promise.allSettled([ended]);
         }
-        resolve({ tx, end, bytes: 0, hasChangedRows: false, hasInserted: false });
+        resolve({ tx, end });
       });
     const ended = transact(work, { isMigration: true, foreignKeys });
     ended.catch(reject);
