@@ -36,18 +36,22 @@ export { RecordSender } from "./keyspace/tables/record-sender.ts";
 export { describeDuplicate, namePlace, showKey } from "./keyspace/tables/words.ts";
 export {
   decodeEntry,
+  decodeLatch,
   encodeEntry,
+  encodeLatch,
   encodeReceipt,
   ENTRIES_END,
   entryKey,
   indexOfEntryKey,
+  LATCH_KEY,
+  LATCH_TTL_MS,
   LOG_KEYSPACES,
   readReceipt,
   RECEIPT_TTL_MS,
   receiptKey,
   withLink,
 } from "./keyspace/logs/entry-format.ts";
-export { APPENDED_ENTRIES_MAX, listReceiptKeys, spanOfAppend } from "./keyspace/logs/log-commands.ts";
+export { APPENDED_ENTRIES_MAX, listConditionKeys, spanOfAppend } from "./keyspace/logs/log-commands.ts";
 export { EntryCounts } from "./keyspace/logs/entry-counts.ts";
-export { type AppendConditions, LogSender } from "./keyspace/logs/log-sender.ts";
+export { type AppendConditions, type LatchConditions, LogSender } from "./keyspace/logs/log-sender.ts";
 export { KEYSPACE_NAME_LENGTH_MAX } from "./keyspace/routing.ts";

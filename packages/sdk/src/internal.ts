@@ -81,6 +81,7 @@ export { dueDateOf, dueMark } from "./recipes/job-index.ts";
 export { JobKeys, jobName, QUEUES_PREFIX } from "./recipes/job-keys.ts";
 export { type Job, jobQueue } from "./recipes/index.ts";
 export type { LogEntry, ReplicatedLog } from "./logs/types.ts";
+export { LATCH, type LatchGuard, type LatchOptions, type LogLatch } from "./logs/latch.ts";
 export type { ReplicatedStore, ReplicateOptions, StoreReplica } from "./stores/shared/store-types.ts";
 export { type Doubt, STORE_VERSIONS, type StoreVersions, type Suspicion } from "./stores/shared/store-versions.ts";
 export { POSITION_RULE } from "./logs/entries.ts";

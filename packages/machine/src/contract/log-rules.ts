@@ -7,7 +7,7 @@
  *
  * A new kind of command needs no row. It states its version in its `commandUnion`.
  */
-export const LOG_VERSION_MAX = 9;
+export const LOG_VERSION_MAX = 10;
 
 const LOG_RULES = {
   /** The log calls `StateMachine.advanceFor` before a command. */

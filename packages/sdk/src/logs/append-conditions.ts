@@ -1,15 +1,21 @@
-/** The idempotency keys and expected ends of appends (log rule 20). */
+/** The idempotency keys, expected ends and latches of appends (log rule 20). */
 import { QuorateError } from "@quorate/base";
 import {
   type AppendConditions,
+  decodeLatch,
+  encodeLatch,
   encodeReceipt,
   type KeyspaceInTransaction,
+  LATCH_KEY,
+  LATCH_TTL_MS,
+  type LatchConditions,
   readReceipt,
   RECEIPT_TTL_MS,
   receiptKey,
 } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import { type Place, positionOfPlace } from "./entries.ts";
+import { type LatchGuard, type LatchUse, trip } from "./latch.ts";
 import type { StoredLog } from "./stored-log.ts";
 import { TransactionAppends } from "./transaction-appends.ts";
 
@@ -22,6 +28,7 @@ export interface Conditions {
   /** As the nodes store it. */
   readonly idempotencyKey?: string | undefined;
   readonly expectedEnd?: ExpectedEnd | undefined;
+  readonly latch?: LatchUse | undefined;
 }
 
 export interface NewEntry {
@@ -44,6 +51,26 @@ export function conditionsOf(batch: readonly NewEntry[]): AppendConditions | nul
   };
 }
 
+export function guardOf({ conditions: { latch } }: NewEntry): LatchGuard | undefined {
+  return latch === "set" ? undefined : latch;
+}
+
+/** Returns null if the batch does not use the latch. A batch has at most one guard. */
+export function latchConditionsOf(batch: readonly NewEntry[]): LatchConditions | null {
+  const guard = batch.map(guardOf).find((found) => found !== undefined);
+  const setsLatch = batch.some(({ conditions }) => conditions.latch === "set");
+  return guard === undefined && !setsLatch ? null : { latchMax: guard?.latchMax() ?? null, setsLatch };
+}
+
+/** Refuses the appends whose guard has tripped, or trips at `latch`. Returns null if there are none. */
+export function checkGuard(batch: readonly NewEntry[], latch: number): Answers | null {
+  const guard = batch.map(guardOf).find((found) => found !== undefined);
+  if (guard === undefined || (guard.refusal === null && latch <= guard.latchMax())) return null;
+  const answers = new Map<number, QuorateError>();
+  for (const [offset, entry] of batch.entries()) if (guardOf(entry) === guard) answers.set(offset, trip(guard));
+  return answers;
+}
+
 /** Returns null if `end` is as expected. */
 export function checkEnd({ name }: StoredLog, expected: Place, end: Place): Answers | null {
   if (end.index === expected.index && (expected.revision ?? end.revision) === end.revision) return null;
@@ -63,6 +90,10 @@ export async function appendInTransaction(
   const end = await appends.readEnd(keys);
   const refusal = checkEnd(log, batch[0]!.conditions.expectedEnd ?? end, end);
   if (refusal !== null) return refusal;
+  const latch = latchConditionsOf(batch);
+  const tripped = latch === null ? null : checkGuard(batch, decodeLatch((await keys.get(LATCH_KEY))?.value));
+  if (tripped !== null) return tripped;
+  if (latch?.setsLatch === true) keys.put(LATCH_KEY, encodeLatch(end.index + batch.length), { ttlMs: LATCH_TTL_MS });
   for (const [offset, { entry, conditions }] of batch.entries()) {
     if (conditions.idempotencyKey === undefined) continue;
     const receipt = encodeReceipt(end.index + 1 + offset, entry);

@@ -20,11 +20,15 @@ import {
   type Answers,
   appendInTransaction,
   checkEnd,
+  checkGuard,
   type Conditions,
   conditionsOf,
+  guardOf,
+  latchConditionsOf,
   type NewEntry,
 } from "./append-conditions.ts";
 import { isTooLarge, logWaitsOut, withOutcome } from "./failures.ts";
+import { type LatchUse, readLatch } from "./latch.ts";
 import type { StoredLog } from "./stored-log.ts";
 import type { KnownEnd } from "./transaction-appends.ts";
 
@@ -37,7 +41,17 @@ const SETTLE_MS = 1_000;
 const HOLD_MS_MAX = 1_000;
 const NO_CONDITIONS: Conditions = {};
 
+/** A place in the order of the appends, for an entry that cannot be appended yet. */
+export interface Reservation {
+  readonly sequence: number;
+  cancel(): void;
+}
+
+/** "before-reserved" is for an entry on which the reserved ones wait. */
+export type AppendOrder = "last" | "before-reserved" | Reservation;
+
 interface Append extends NewEntry {
+  readonly sequence: number;
   readonly endMs: number;
   readonly hasSignal: boolean;
   /** Set once it has given up, while it still waits for the end of its request. */
@@ -68,6 +82,10 @@ export class Appender implements KnownEnd {
   readonly #log: StoredLog;
   /** In the order of their calls. */
   #waiting = new Set<Append>();
+  #isSorted = true;
+  #nextSequence = 0;
+  /** The sequence numbers that are reserved, in ascending order. */
+  readonly #reserved = new Set<number>();
   #isSending = false;
   #batch: Batch | null = null;
   #batchBytesMax = BATCH_BYTES_MAX.value;
@@ -82,7 +100,7 @@ export class Appender implements KnownEnd {
 
   /** Whether a new appender could take its place. */
   get isIdle(): boolean {
-    return !this.#isSending && this.#doubt === null && this.#hold === null;
+    return !this.#isSending && this.#doubt === null && this.#hold === null && this.#reserved.size === 0;
   }
 
   /** Delays the next appends until `ready` resolves. The delay is bounded, so that an outage elsewhere cannot stop them. */
@@ -92,21 +110,47 @@ export class Appender implements KnownEnd {
     this.#hold ??= pause(this.#log.connection.clock, HOLD_MS_MAX, release.signal).finally(() => (this.#hold = null));
   }
 
+  /** Later appends wait until the reservation is used or cancelled. Like a hold, the wait is bounded. */
+  reserve(): Reservation {
+    const sequence = this.#nextSequence++;
+    const cancel = (): void => {
+      if (!this.#reserved.delete(sequence)) return;
+      stopTimer();
+      if (!this.#isSending) void this.#sendAll();
+    };
+    const stopTimer = this.#log.connection.clock.after(HOLD_MS_MAX, cancel);
+    this.#reserved.add(sequence);
+    return { sequence, cancel };
+  }
+
   append(
     entry: Uint8Array,
     { timeoutMs = this.#log.connection.defaultTimeoutMs, signal }: CallOptions,
     conditions: Conditions = NO_CONDITIONS,
+    order: AppendOrder = "last",
   ): Promise<number> {
     const { clock } = this.#log.connection;
     let stopLimit: () => void;
     const appended = new Promise<number>((resolve, reject) => {
       const endMs = clock.nowMs() + (timeoutMs || Infinity);
-      const append: Append = { entry, conditions, endMs, hasSignal: signal !== undefined, resolve, reject };
+      const sequence = this.#takeSequence(order);
+      const append: Append = { sequence, entry, conditions, endMs, hasSignal: signal !== undefined, resolve, reject };
       this.#waiting.add(append);
       stopLimit = limitCall(clock, timeoutMs, signal, (code, why) => this.#giveUp(append, code, why));
     });
     if (!this.#isSending) void this.#sendAll();
     return appended.finally(stopLimit!);
+  }
+
+  #takeSequence(order: AppendOrder): number {
+    if (order === "last") return this.#nextSequence++;
+    this.#isSorted = false;
+    if (order === "before-reserved") {
+      const [firstReserved = this.#nextSequence++] = this.#reserved;
+      return firstReserved;
+    }
+    order.cancel();
+    return order.sequence;
   }
 
   #giveUp(append: Append, code: "DEADLINE" | "ABORTED", why: string): void {
@@ -128,7 +172,7 @@ export class Appender implements KnownEnd {
     this.#isSending = true;
     // The caller may append more before it waits.
     await (this.#hold ?? Promise.resolve());
-    while (this.#waiting.size + (this.#doubt?.open.size ?? 0) > 0) {
+    while (this.#ready().next().done !== true || (this.#doubt?.open.size ?? 0) > 0) {
       if (this.#doubt === null) await this.#sendBatch(this.#takeBatch());
       else await this.#settle(this.#doubt);
     }
@@ -171,13 +215,28 @@ export class Appender implements KnownEnd {
     return plannedEnd ?? this.#log.connection.sender.readAppended(this.#log.keys, reply);
   }
 
+  /** Yields the waiting appends that no reservation precedes. */
+  *#ready(): Generator<Append, void> {
+    if (!this.#isSorted) this.#waiting = new Set([...this.#waiting].sort((a, b) => a.sequence - b.sequence));
+    this.#isSorted = true;
+    const [firstReserved = Infinity] = this.#reserved;
+    for (const append of this.#waiting) {
+      if (append.sequence > firstReserved) return;
+      yield append;
+    }
+  }
+
   #takeBatch(): readonly Append[] {
     const batch: Append[] = [];
     const keys = new Set<string>();
     let [bytes, countMax] = [0, this.#nextCountMax];
     this.#nextCountMax = APPENDED_ENTRIES_MAX;
-    for (const append of this.#waiting) {
-      const { idempotencyKey, expectedEnd } = append.conditions;
+    let lastLatch: LatchUse | undefined;
+    for (const append of this.#ready()) {
+      const { idempotencyKey, expectedEnd, latch } = append.conditions;
+      // The group checks one guard, before the whole batch.
+      if (guardOf(append) !== undefined && lastLatch !== undefined && lastLatch !== latch) break;
+      lastLatch = latch ?? lastLatch;
       bytes += append.entry.length + (idempotencyKey?.length ?? 0);
       if (expectedEnd !== undefined) countMax = 1;
       if (idempotencyKey !== undefined) {
@@ -253,9 +312,19 @@ export class Appender implements KnownEnd {
     const { expectedEnd, idempotencyKey } = appends[0]!.conditions;
     if (expectedEnd !== undefined) await expectedEnd.checkLineage(this.#remaining(batch));
     const send = (): Promise<number | null> =>
-      connection.sender.append(keys, this.known, entries, conditions, this.#remaining(batch));
-    const written = await send();
+      connection.sender.append(
+        keys,
+        this.known,
+        entries,
+        conditions,
+        latchConditionsOf(appends),
+        this.#remaining(batch),
+      );
+    const written = checkGuard(appends, 0) ?? (await send());
     if (written !== null) return written;
+    const isGuarded = appends.some((append) => guardOf(append) !== undefined);
+    const tripped = isGuarded ? checkGuard(appends, await readLatch(this.#log, this.#remaining(batch))) : null;
+    if (tripped !== null) return tripped;
     const end = await this.#log.end(this.#remaining(batch));
     this.known = end.index;
     // A repeated append succeeds, although it has moved the end itself.

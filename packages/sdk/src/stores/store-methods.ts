@@ -2,6 +2,7 @@
 import { argument, asWrite, QuorateError } from "@quorate/base";
 import { CALL_OPTIONS } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
+import { LATCH, LogLatch } from "../logs/latch.ts";
 import { type AppenderOf, cacheAppenders, LOG_NAME_RULE, logMethods } from "../logs/log-methods.ts";
 import { type LogConnection, StoredLog } from "../logs/stored-log.ts";
 import { GuardedStore } from "./local/guarded-store.ts";
@@ -69,8 +70,8 @@ export function logAndStoreMethods(connection: LogConnection): Pick<Quorate, "lo
 function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Quorate, "replicate" | "seed"> {
   const appendTo =
     (log: StoredLog): AppendEntry =>
-    (entry, options) =>
-      appenderOf(log).append(entry, options);
+    (entry, options, order) =>
+      appenderOf(log).append(entry, options, { latch: options[LATCH] }, order);
   return {
     async replicate(name, store, options = {}) {
       argument.checkArguments("replicate", { name: LOG_NAME_RULE, ...REPLICATE_ARGUMENTS }, [name, store, options]);
@@ -86,7 +87,7 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
             "Any further replica begins with an empty store, not with a copy of the data.",
         );
       }
-      const replica = new RunningReplica(log, appendTo(log), guarded, options);
+      const replica = new RunningReplica(log, appendTo(log), () => appenderOf(log).reserve(), guarded, options);
       // The replica may be about to draw the origin. Readers and replicas of 0.7.0 get it only for later entries.
       if (guarded.place.index === 0) appenderOf(log).holdUntil(replica.started);
       return {
@@ -96,6 +97,7 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
           REPLICA_ARGUMENTS,
         ),
         ended: replica.ended,
+        [LATCH]: new LogLatch(log, replica.ended),
         [Symbol.asyncDispose]: () => replica.close(),
       };
     },

@@ -9,8 +9,10 @@
 import { type Code, hasCode, QuorateError, reasonOf, warn } from "@quorate/base";
 import { limitWait, shareTimeLimit } from "@quorate/client";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
+import type { AppendOrder, Reservation } from "../logs/appender.ts";
 import { encodeLogValue, type Place } from "../logs/entries.ts";
 import { withOutcome } from "../logs/failures.ts";
+import type { LatchOptions } from "../logs/latch.ts";
 import type { StoredLog } from "../logs/stored-log.ts";
 import type { GuardedStore } from "./local/guarded-store.ts";
 import { encodeMarker } from "./shared/markers.ts";
@@ -20,7 +22,7 @@ import { type StoreVersions, tagOfCall } from "./shared/store-versions.ts";
 import { type FeederListener, StoreFeeder } from "./store-feeder.ts";
 import { CallGate } from "./versions/call-gate.ts";
 
-export type AppendEntry = (entry: Uint8Array, options: CallOptions) => Promise<number>;
+export type AppendEntry = (entry: Uint8Array, options: LatchOptions, order?: AppendOrder) => Promise<number>;
 
 interface Wait {
   readonly index: number;
@@ -35,6 +37,7 @@ export class RunningReplica<Command, Result> {
   readonly #log: StoredLog;
   readonly #title: string;
   readonly #append: AppendEntry;
+  readonly #reserve: () => Reservation;
   readonly #hasDigest: boolean;
   readonly #versions: StoreVersions | null;
   readonly #gate: CallGate | null;
@@ -50,19 +53,26 @@ export class RunningReplica<Command, Result> {
   #startWaits = 0;
 
   /** @param store - must be open. */
-  constructor(log: StoredLog, append: AppendEntry, store: GuardedStore<Command, Result>, options: ReplicateOptions) {
+  constructor(
+    log: StoredLog,
+    append: AppendEntry,
+    reserve: () => Reservation,
+    store: GuardedStore<Command, Result>,
+    options: ReplicateOptions,
+  ) {
     const { onWarning = log.connection.onWarning, name = "" } = options;
     const keys = new StoreKeys(log, name, this.#stop.signal);
     this.ended = this.#stop.signal;
     this.#log = log;
     this.#title = keys.title;
     this.#append = append;
+    this.#reserve = reserve;
     this.#hasDigest = store.hasDigest;
     this.#versions = store.versions;
     this.#gate =
       store.versions &&
       new CallGate(keys, store.versions, {
-        append: (entry, limits) => this.#appendAndWait(entry, limits),
+        append: (entry, limits) => this.#appendAndWait(entry, limits, "before-reserved"),
         barrier: (limits) => this.barrier(limits),
         awaitsSnapshot: () => this.#feeder.state.current === "awaiting-snapshot",
       });
@@ -184,16 +194,19 @@ export class RunningReplica<Command, Result> {
   #send(command: Command, entry: Uint8Array, options: CallOptions): Promise<number> {
     if (this.#gate === null) return this.#appendAndWait(entry, options);
     const remaining = this.#limitTime(options);
-    return this.#gate.pass(command, remaining, () => this.#appendAndWait(entry, { ...options, ...remaining() }));
+    // Otherwise later appends of the connection would overtake a call that waits at the gate.
+    const reservation = this.#gate.isOpenFor(command) && !this.#mustAwaitStart ? undefined : this.#reserve();
+    const send = (): Promise<number> => this.#appendAndWait(entry, { ...options, ...remaining() }, reservation);
+    return this.#gate.pass(command, remaining, send).finally(reservation?.cancel);
   }
 
-  async #appendAndWait(entry: Uint8Array, options: CallOptions): Promise<number> {
+  async #appendAndWait(entry: Uint8Array, options: CallOptions, order?: AppendOrder): Promise<number> {
     this.ended.throwIfAborted();
     const remaining = this.#limitTime(options);
     const isDelayed = this.#mustAwaitStart;
     if (isDelayed) await this.#awaitStart(remaining());
     const before = this.#place;
-    const index = await this.#append(entry, isDelayed ? { ...options, ...remaining() } : options);
+    const index = await this.#append(entry, isDelayed ? { ...options, ...remaining() } : options, order);
     if (index <= before.index) throw withOutcome(this.#haltForChange(), "unknown");
     await this.#reach(index, remaining()).catch((error: QuorateError) => {
       throw withOutcome(error, error.code === "LOG_CHANGED" ? "unknown" : "applied");

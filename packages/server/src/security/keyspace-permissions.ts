@@ -3,7 +3,7 @@ import {
   asKvCommand,
   FLAG_COUNT_ONLY,
   type KeyspaceShape,
-  listReceiptKeys,
+  listConditionKeys,
   NAMES_TOPIC,
   namesCodecs,
   parseRoutingKey,
@@ -24,8 +24,8 @@ const POSITION_LENGTH = 5;
 /** Returns the permissions that a command to the keyspaces requires, alone or as a part of a transaction. */
 export function keyspaceCommandPermissions(command: KeyspaceShape["command"]): readonly Permission[] {
   if (command.kind === "appendEntries") return keyspaceSpanPermissions("write", spanOfAppend(command));
-  if (command.kind === "appendIf")
-    return [spanOfAppend(command), ...listReceiptKeys(command).map(spanOfKey)].flatMap((span) =>
+  if (command.kind === "appendIf" || command.kind === "appendLatched")
+    return [spanOfAppend(command), ...listConditionKeys(command).map(spanOfKey)].flatMap((span) =>
       keyspaceSpanPermissions("write", span),
     );
   return inKeyspaces(kvCommandPermissions(asKvCommand(command)));

@@ -9,6 +9,10 @@ export const ENTRIES_END = "entry0";
 /** How long a log remembers an idempotency key. */
 export const RECEIPT_TTL_MS = 86_400_000;
 
+/** Has the end of the last batch that has set the latch (log rule 20). Like a receipt, it lies above all entries. */
+export const LATCH_KEY = "latch";
+export const LATCH_TTL_MS = 60_000;
+
 const ENTRY_KEY = /^entry\/\d{16}$/u;
 const INDEX_DIGITS = 16;
 const FORMAT_VERSION = 1;
@@ -17,6 +21,7 @@ const TAG_LENGTH_OFFSET = 9;
 const TAG_OFFSET = 10;
 const CHECKSUM_OFFSET = 8;
 const RECEIPT_BYTES = 12;
+const LATCH_BYTES = 8;
 
 export interface EntryContent {
   /** The revision of the previous entry; 0 if one command or transaction wrote both, or if there is none. */
@@ -83,4 +88,15 @@ export function encodeReceipt(index: number, entry: Uint8Array): Uint8Array {
 export function readReceipt(receipt: Uint8Array, entry: Uint8Array): { index: number; isSame: boolean } {
   const view = new DataView(receipt.buffer, receipt.byteOffset, receipt.length);
   return { index: view.getFloat64(0), isSame: view.getUint32(CHECKSUM_OFFSET) === crc32c(entry) >>> 0 };
+}
+
+export function encodeLatch(index: number): Uint8Array {
+  const view = new DataView(new ArrayBuffer(LATCH_BYTES));
+  view.setFloat64(0, index);
+  return new Uint8Array(view.buffer);
+}
+
+/** Returns 0 if the log has no latch. Any writer of the keyspace can put other bytes there, which must not fault the machine. */
+export function decodeLatch(bytes: Uint8Array | undefined): number {
+  return bytes?.length === LATCH_BYTES ? new DataView(bytes.buffer, bytes.byteOffset).getFloat64(0) : 0;
 }

@@ -12,11 +12,15 @@ import {
 import type { Store } from "../../machine/store.ts";
 import { KEYSPACE_NAME_LENGTH_MAX, parseRoutingKey, spanOfRange, tenantSpanOf } from "../routing.ts";
 import {
+  decodeLatch,
+  encodeLatch,
   encodeReceipt,
   ENTRIES_END,
   entryKey,
   indexOfEntryKey,
   isEntry,
+  LATCH_KEY,
+  LATCH_TTL_MS,
   LOG_KEYSPACES,
   RECEIPT_TTL_MS,
   receiptKey,
@@ -43,7 +47,15 @@ export interface AppendIf extends Omit<AppendEntries, "kind"> {
   readonly expectedRevision: number | null;
 }
 
-export type Append = AppendEntries | AppendIf;
+/** An append that also checks or sets the latch of the log (log rule 20). */
+export interface AppendLatched extends Omit<AppendIf, "kind"> {
+  readonly kind: "appendLatched";
+  /** The group refuses if the latch has a higher index; null for any. */
+  readonly latchMax: number | null;
+  readonly setsLatch: boolean;
+}
+
+export type Append = AppendEntries | AppendIf | AppendLatched;
 
 /** Log rule 7: a write that no watch reports. */
 export interface Unwatched {
@@ -58,12 +70,15 @@ export const APPENDED_ENTRIES_MAX = 500;
 export const ENDS_EARLIER = "the log ends before entry";
 
 export function isAppend(command: { readonly kind: string }): command is Append {
-  return command.kind === "appendEntries" || command.kind === "appendIf";
+  return command.kind === "appendEntries" || command.kind === "appendIf" || command.kind === "appendLatched";
 }
 
-/** Returns the routing keys of the receipts that an append reads and writes. */
-export function listReceiptKeys({ prefix, idempotencyKeys }: AppendIf): string[] {
-  return idempotencyKeys.filter((key) => key !== "").map((key) => prefix + receiptKey(key));
+/** Returns the routing keys of the receipts and the latch, as far as an append uses them. */
+export function listConditionKeys(command: Append): string[] {
+  if (command.kind === "appendEntries") return [];
+  const keys = command.idempotencyKeys.filter((key) => key !== "").map(receiptKey);
+  if (command.kind === "appendLatched") keys.push(LATCH_KEY);
+  return keys.map((key) => command.prefix + key);
 }
 
 export function spanOfAppend({ prefix, known }: Pick<Append, "prefix" | "known">): Span {
@@ -81,11 +96,11 @@ export function readOfAppend(command: Append): RangeRead | Transaction {
     flags,
   };
   if (command.kind === "appendEntries") return last;
-  const receipts = listReceiptKeys(command).map((from): RangeRead => ({
+  const others = listConditionKeys(command).map((from): RangeRead => ({
     ...last,
     range: { kind: "key", from, end: "" },
   }));
-  return { kind: "transaction", when: [], operations: [last, ...receipts], otherwise: [] };
+  return { kind: "transaction", when: [], operations: [last, ...others], otherwise: [] };
 }
 
 export function checkAppend(command: Append): void {
@@ -99,8 +114,8 @@ export function checkAppend(command: Append): void {
     throw new TypeError("expected the prefix of a log");
   if (entries.length === 0 || !entries.every(isEntry)) throw new TypeError("expected entries of a log");
   if (command.kind === "appendEntries") return;
-  const receipts = listReceiptKeys(command);
-  if (command.idempotencyKeys.length > entries.length || new Set(receipts).size < receipts.length)
+  const keys = listConditionKeys(command);
+  if (command.idempotencyKeys.length > entries.length || new Set(keys).size < keys.length)
     throw new TypeError("expected different idempotency keys, and at most one for each entry");
 }
 
@@ -129,16 +144,22 @@ export function planAppend(store: Store, command: Append, revision: number): { p
     const value = offset === 0 ? withLink(entry, lastRevision === revision ? 0 : lastRevision) : entry;
     return { kind: "put", key: prefix + entryKey(lastIndex + 1 + offset), value, flags: 0, ttlMs: 0 };
   });
-  if (command.kind === "appendIf") {
+  if (command.kind !== "appendEntries") {
     const { expectedIndex, expectedRevision } = command;
     if ((expectedIndex ?? lastIndex) !== lastIndex || (expectedRevision ?? lastRevision) !== lastRevision)
       refuse("the log has another end than expected");
     operations.push(...planReceipts(store, command, lastIndex));
   }
-  return { puts: { kind: "transaction", when: [], operations, otherwise: [] }, end: lastIndex + entries.length };
+  const end = lastIndex + entries.length;
+  if (command.kind === "appendLatched") operations.push(...planLatch(store, command, end));
+  return { puts: { kind: "transaction", when: [], operations, otherwise: [] }, end };
 }
 
-function planReceipts(store: Store, { prefix, entries, idempotencyKeys }: AppendIf, lastIndex: number): Put[] {
+function planReceipts(
+  store: Store,
+  { prefix, entries, idempotencyKeys }: AppendIf | AppendLatched,
+  lastIndex: number,
+): Put[] {
   return idempotencyKeys.flatMap((idempotencyKey, offset): Put[] => {
     if (idempotencyKey === "") return [];
     const key = prefix + receiptKey(idempotencyKey);
@@ -146,4 +167,10 @@ function planReceipts(store: Store, { prefix, entries, idempotencyKeys }: Append
     const value = encodeReceipt(lastIndex + 1 + offset, entries[offset]!);
     return [{ kind: "put", key, value, flags: 0, ttlMs: RECEIPT_TTL_MS }];
   });
+}
+
+function planLatch(store: Store, { prefix, latchMax, setsLatch }: AppendLatched, end: number): Put[] {
+  const key = prefix + LATCH_KEY;
+  if (latchMax !== null && decodeLatch(store.get(key)?.value) > latchMax) refuse("the latch of the log has moved");
+  return setsLatch ? [{ kind: "put", key, value: encodeLatch(end), flags: 0, ttlMs: LATCH_TTL_MS }] : [];
 }

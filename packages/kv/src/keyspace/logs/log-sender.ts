@@ -11,8 +11,9 @@ import { keyspaceCodecs, type KeyspaceShape } from "../machine/messages.ts";
 import {
   type Append,
   type AppendIf,
+  type AppendLatched,
   ENDS_EARLIER,
-  listReceiptKeys,
+  listConditionKeys,
   spanOfAppend,
   type Unwatched,
 } from "./log-commands.ts";
@@ -20,6 +21,8 @@ import {
 type Place = Pick<Keyspace, "name" | "tenant">;
 
 type LogCommand = Append | Unwatched;
+
+export type LatchConditions = Pick<AppendLatched, "latchMax" | "setsLatch">;
 
 export type AppendConditions = Pick<AppendIf, "idempotencyKeys" | "expectedIndex" | "expectedRevision">;
 
@@ -52,16 +55,18 @@ export class LogSender {
     known: number,
     entries: readonly Uint8Array[],
     conditions: AppendConditions | null,
+    latch: LatchConditions | null,
     options: CallOptions,
   ): Promise<number | null> {
     const scope = new Scope(name, "");
     const plain: Append = { kind: "appendEntries", prefix: scope.prefix, known, entries };
-    const command: Append = conditions === null ? plain : { ...plain, ...conditions, kind: "appendIf" };
+    let command: Append = conditions === null ? plain : { ...plain, ...conditions, kind: "appendIf" };
+    if (latch !== null && this.mayLatch) command = { ...UNCONDITIONAL, ...command, ...latch, kind: "appendLatched" };
     const span = spanOfAppend(command);
-    const receipts = command.kind === "appendIf" ? listReceiptKeys(command) : [];
+    const keys = listConditionKeys(command);
     try {
       const result = await this.#router.ask(span.from, options, async (caller, range, remaining) =>
-        covers(range, span) && receipts.every((key) => hasKey(range, key))
+        covers(range, span) && keys.every((key) => hasKey(range, key))
           ? this.#sendIfKnown(caller, command, remaining)
           : null,
       );
@@ -80,6 +85,11 @@ export class LogSender {
   /** Whether the nodes are thought to know `appendIf`. */
   get mayPlanAppends(): boolean {
     return !this.#isPaused("appendIf");
+  }
+
+  /** Whether the nodes are thought to know `appendLatched`. Otherwise `append` leaves the latch out. */
+  get mayLatch(): boolean {
+    return !this.#isPaused("appendLatched");
   }
 
   /** Whether one group has the log from the entry `known` on. */

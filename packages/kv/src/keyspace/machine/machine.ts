@@ -264,7 +264,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
         apply: (command) => {
           if (command.kind === "compact") return refuse("a transaction cannot compact the history");
           if (command.kind === "record") return refuse("a transaction writes a record by its key");
-          if (command.kind === "appendEntries" || command.kind === "unwatched")
+          if (command.kind === "appendEntries" || command.kind === "appendLatched" || command.kind === "unwatched")
             return refuse("a transaction writes an entry by its key");
           if (command.kind === "appendIf") return this.#draftAppend(command, at);
           const result = applyOperation(step, command, 0);

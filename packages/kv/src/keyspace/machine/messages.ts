@@ -131,6 +131,12 @@ const appendFields = {
   known: count,
   entries: checkList(checkBytes(Number.MAX_SAFE_INTEGER), APPENDED_ENTRIES_MAX),
 };
+const appendIfFields = {
+  ...appendFields,
+  idempotencyKeys: checkList(checkText(IDEMPOTENCY_KEY_LENGTH_MAX), APPENDED_ENTRIES_MAX),
+  expectedIndex: checkNullable(count),
+  expectedRevision: checkNullable(count),
+};
 
 export const keyspaceCommands: VersionedField<OwnCommand, "log"> = commandUnion<OwnCommand, "log">({
   record: {
@@ -146,15 +152,11 @@ export const keyspaceCommands: VersionedField<OwnCommand, "log"> = commandUnion<
     },
   },
   appendEntries: { number: OWN_KIND + 1, since: { log: 7 }, fields: appendFields },
-  appendIf: {
-    number: OWN_KIND + 3,
-    since: { log: 8 },
-    fields: {
-      ...appendFields,
-      idempotencyKeys: checkList(checkText(IDEMPOTENCY_KEY_LENGTH_MAX), APPENDED_ENTRIES_MAX),
-      expectedIndex: checkNullable(count),
-      expectedRevision: checkNullable(count),
-    },
+  appendIf: { number: OWN_KIND + 3, since: { log: 8 }, fields: appendIfFields },
+  appendLatched: {
+    number: OWN_KIND + 4,
+    since: { log: 10 },
+    fields: { ...appendIfFields, latchMax: checkNullable(count), setsLatch: checkBoolean },
   },
   unwatched: {
     number: OWN_KIND + 2,
@@ -208,7 +210,7 @@ const moved = unionField<MovedEvent>({
 /** Decoding also refuses what needs a single log, or a session. */
 export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<KeyspaceShape[K]> } = {
   command: checkedCodec(
-    extended(kvFields.command, ["record", "appendEntries", "appendIf", "unwatched"], keyspaceCommands),
+    extended(kvFields.command, ["record", "appendEntries", "appendIf", "appendLatched", "unwatched"], keyspaceCommands),
     checkCommand,
   ),
   result: kvCodecs.result,

@@ -1,7 +1,7 @@
 import type { Access } from "@quorate/machine";
 import { type Span, spanOfKey } from "@quorate/ranges";
 import type { KeyRange } from "../../machine/command.ts";
-import { listReceiptKeys, spanOfAppend } from "../logs/log-commands.ts";
+import { listConditionKeys, spanOfAppend } from "../logs/log-commands.ts";
 import { spanOfRange } from "../routing.ts";
 import type { KeyspaceShape } from "./messages.ts";
 
@@ -18,9 +18,10 @@ export function spansOfCommand(command: KeyspaceShape["command"]): readonly Acce
     case "appendEntries":
       return [{ span: spanOfAppend(command), writes: true }];
     case "appendIf":
+    case "appendLatched":
       return [
         { span: spanOfAppend(command), writes: true, isShared: true },
-        ...listReceiptKeys(command).map((key) => ({ span: spanOfKey(key), writes: true })),
+        ...listConditionKeys(command).map((key) => ({ span: spanOfKey(key), writes: true })),
       ];
     case "unwatched":
       return spansOfCommand(command.operation);

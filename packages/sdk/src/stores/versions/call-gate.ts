@@ -38,10 +38,15 @@ export class CallGate {
     this.#replica = replica;
   }
 
+  isOpenFor(command: unknown): boolean {
+    const format = this.#versions.formatOf(command) ?? 0;
+    return this.#waitingCount === 0 && this.#isOpen(format) && !this.#replica.awaitsSnapshot();
+  }
+
   /** Calls `send` once the command may be appended; at once if nothing needs a check. */
   async pass<T>(command: unknown, remaining: () => CallOptions, send: () => Promise<T>): Promise<T> {
     const format = this.#versions.formatOf(command) ?? 0;
-    if (this.#waitingCount === 0 && this.#isOpen(format) && !this.#replica.awaitsSnapshot()) return send();
+    if (this.isOpenFor(command)) return send();
     const { log, title } = this.#keys;
     const late = (code: Code, why: string): Error =>
       new QuorateError(code, "not-applied", `The call has waited for the other replicas of ${title}: ${why}.`);
