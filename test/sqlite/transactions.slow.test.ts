@@ -124,7 +124,7 @@ test("caught errors, savepoints and deferred constraints work as in SQLite", NEE
 });
 
 test("a function that reads or throws appends nothing, and never sees two states", NEEDS_SQLITE, async (t) => {
-  const [db] = (await startReplicas(t, BANK)).replicas;
+  const [db, other] = (await startReplicas(t, BANK)).replicas;
   const end = await db.client.log("db").end();
   const late = await db.transaction(async (tx) => ((await balance(tx)) === 0 ? tx : null));
   await assert.rejects(late.run(ADD), { code: "CLOSED" });
@@ -135,7 +135,7 @@ test("a function that reads or throws appends nothing, and never sees two states
   assert.deepEqual(await db.client.log("db").end(), end);
   const pair = await db.transaction(async (tx) => {
     const first = await balance(tx);
-    if (first === 0) await db.run(ADD);
+    if (first === 0) await other.run(ADD).then(() => db.replica.barrier());
     return [first, await balance(tx).catch(() => "caught")];
   });
   assert.deepEqual(pair, [1, 1]);
@@ -187,8 +187,11 @@ test("a holder that hangs, is aborted, closes or is cut off lets the others go o
     warnings,
   } = await startReplicas(t, BANK);
   const hanging = await hang(db, { timeoutMs: 20_000 });
-  await Promise.all([other.run(NOTE, ["first"]), other.run(NOTE, ["second"], { timeoutMs: 500 })]);
-  assert.deepEqual(await notes(other), ["first", "second"]);
+  const patient = other.run(NOTE, ["patient"], { timeoutMs: 30_000 });
+  const locked = { code: "DEADLINE", outcome: "not-applied", detail: { sqliteCode: 5 } };
+  await assert.rejects(other.run(NOTE, ["hasty"], { timeoutMs: 500 }), locked);
+  await patient;
+  assert.deepEqual(await notes(other), ["patient"]);
   assert.equal(await other.transaction(deposit), 1);
   assert.partialDeepStrictEqual({ ...(await hanging.ended) }, { code: "DEADLINE", outcome: "not-applied" });
   await assert.rejects(hanging.tx.run(ADD), { code: "DEADLINE" });
@@ -290,7 +293,7 @@ test("the holder keeps its turn through a stall of all replicas", NEEDS_SQLITE, 
 });
 
 test(
-  "a function that conflicts with its own write through db is refused at its second run",
+  "a function that conflicts with its own write through db is refused, and not repeated",
   NEEDS_SQLITE,
   async (t) => {
     const [db] = (await startReplicas(t, BANK)).replicas;
@@ -299,6 +302,6 @@ test(
         db.transaction((tx) => deposit(tx, helper)),
         /Write through tx/u,
       );
-    assert.equal(await balance(db), 4);
+    assert.equal(await balance(db), 2);
   },
 );

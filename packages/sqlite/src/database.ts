@@ -1,8 +1,16 @@
 /** `replicateSqlite`: the methods that users call, which check their arguments. */
-import { argument } from "@quorate/base";
+import { argument, hasCode, reasonOf, warn } from "@quorate/base";
 import { createNodeClock } from "@quorate/log/node";
 import { CALL_OPTIONS, defaultTimeoutOf } from "@quorate/machine";
-import { findParts, type Quorate, type ReplicateOptions, type StoreReplica } from "@quorate/sdk";
+import {
+  findParts,
+  LATCH,
+  type LatchOptions,
+  type LogLatch,
+  type Quorate,
+  type ReplicateOptions,
+  type StoreReplica,
+} from "@quorate/sdk";
 import { writeBackup } from "./file/backup.ts";
 import { COMMAND_OPTIONS, SQL_RULE, STATEMENTS_RULE, toStoredValues, VALUES_RULE } from "./commands/command.ts";
 import { Coordinator } from "./transactions/coordinator.ts";
@@ -10,7 +18,7 @@ import { toUserError } from "./errors.ts";
 import { migrate, MIGRATIONS_RULE } from "./transactions/migrate.ts";
 import { namesOf, prepareOne, readArrays, toArguments, toRows } from "./commands/statements.ts";
 import { FILE_RULE, FileKeeper } from "./file/store.ts";
-import { Turns } from "./commands/write-lock.ts";
+import { WriteLock } from "./transactions/write-lock.ts";
 import type {
   SqlCallOptions,
   SqlCommandResult,
@@ -22,6 +30,8 @@ import type {
   SqlTransactionOptions,
   SqlValues,
 } from "./types.ts";
+
+type Replica = StoreReplica<unknown, SqlCommandResult> & { readonly [LATCH]?: LogLatch };
 
 const ARGUMENTS = {
   q: argument.fields({ replicate: argument.callback }),
@@ -64,13 +74,7 @@ export async function replicateSqlite(
 ): Promise<SqliteDatabase> {
   argument.checkArguments("replicateSqlite", ARGUMENTS, [q, name, file, options]);
   const keeper = new FileKeeper(file, options);
-  // `q` may be a wrapper that has only `replicate`.
-  const clock = findParts(q as Quorate)?.clock ?? createNodeClock();
-  const defaultTimeoutMs = defaultTimeoutOf((q as Quorate).client);
-  const turns = new Turns(clock, (command) => replica.call(command));
-  keeper.onApplied = (entries, results) => turns.observe(entries, results);
-  const replica: StoreReplica<unknown, SqlCommandResult> = await q.replicate(name, keeper.store, options);
-  const coordinator = new Coordinator({ replica, clock, defaultTimeoutMs, turns, file: () => keeper.file });
+  const { replica, coordinator } = await startReplica(q, name, keeper, options);
   async function transaction(
     work: readonly SqlStatement[] | ((tx: SqlTransaction) => unknown),
     given?: SqlTransactionOptions,
@@ -114,4 +118,40 @@ export async function replicateSqlite(
     [Symbol.asyncDispose]: () => coordinator.close(),
   };
   return db;
+}
+
+/** Connects the store, its replica and the write lock, each of which needs the others. */
+async function startReplica(
+  q: Pick<Quorate, "replicate">,
+  name: string,
+  keeper: FileKeeper,
+  options: ReplicateOptions,
+): Promise<{ replica: Replica; coordinator: Coordinator }> {
+  // `q` may be a wrapper that has only `replicate`, and that may return a wrapper without the latch.
+  const clock = findParts(q as Quorate)?.clock ?? createNodeClock();
+  const defaultTimeoutMs = defaultTimeoutOf((q as Quorate).client);
+  const { onWarning = (message) => warn(new Error(message)) } = options;
+  const setLatch: LatchOptions = { [LATCH]: "set" };
+  let latch: LogLatch | undefined;
+  const lock = new WriteLock(clock, {
+    send: (command) => replica.call(command, command.isLatched === true ? setLatch : {}),
+    supportsLatch: () => latch?.isSupported ?? false,
+    async readRecent(index) {
+      const entries = await latch?.readRecent(index).catch((error: unknown) => {
+        if (replica.ended.aborted || hasCode(error, "CLOSED")) return;
+        onWarning(
+          `This replica of ${JSON.stringify(name)} could not read who holds the write lock, so its first writes may fail a transaction: ${reasonOf(error)}`,
+        );
+      });
+      return entries ?? [];
+    },
+  });
+  keeper.onApplied = (entries, results) => lock.observe(entries, results);
+  const replica: Replica = await q.replicate(name, keeper.store, options);
+  latch = replica[LATCH];
+  const coordinator = new Coordinator({ replica, clock, defaultTimeoutMs, lock, file: () => keeper.file });
+  keeper.onApplying = (entries) => coordinator.noteApplying(entries);
+  keeper.onLoaded = () => void lock.recover(keeper.index);
+  if (keeper.index > 0) void lock.recover(keeper.index);
+  return { replica, coordinator };
 }

@@ -1,5 +1,5 @@
 /** Turns what SQLite and the replicas report into the errors that callers get. */
-import { QuorateError } from "@quorate/base";
+import { type Outcome, QuorateError } from "@quorate/base";
 import { extendedCodeOf, isFaultOfStatement, primaryCodeOf, RESULT } from "./driver.ts";
 import type { SqlCommandResult, SqlRunResult } from "./types.ts";
 
@@ -16,4 +16,14 @@ export function toUserError(error: unknown): QuorateError {
 export function requireResults({ results, error, sqliteCode }: SqlCommandResult): SqlRunResult[] {
   if (error !== undefined) throw new QuorateError("REFUSED", "not-applied", error, { sqliteCode: sqliteCode! });
   return results!;
+}
+
+/** A claim changes no data, so its failure leaves the caller's write not applied. */
+export function notLocked(error: unknown): unknown {
+  if (!(error instanceof QuorateError) || error.outcome === "not-applied") return error;
+  return restate(error, "not-applied", "The write lock of the database could not be taken.");
+}
+
+export function restate(error: QuorateError, outcome: Outcome, what: string): QuorateError {
+  return new QuorateError(error.code, outcome, `${what} The cause: ${error.message}`, error.detail, null, error);
 }

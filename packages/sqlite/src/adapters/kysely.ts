@@ -122,9 +122,7 @@ class KyselyConnection {
     if (isQuery(sql)) return { rows: withBuffers((await (tx ?? this.#db).read(sql, parameters)).rows) };
     argument.checkArguments("a query of Kysely", { sql: SQL_RULE, values: VALUES_RULE }, [sql, parameters]);
     const { rows, changes, lastInsertRowid } =
-      tx === undefined
-        ? (await this.#coordinator.write([[sql, parameters]], {}, true))[0]!
-        : await tx.run(sql, parameters);
+      tx === undefined ? (await this.#coordinator.write([[sql, parameters]]))[0]! : await tx.run(sql, parameters);
     return { rows: withBuffers(rows), numAffectedRows: BigInt(changes), insertId: BigInt(lastInsertRowid) };
   }
 

@@ -48,7 +48,7 @@ import type { SlowCommands } from "./slow-commands.ts";
 import { StagedParts } from "./staged-parts.ts";
 import { namesOf, narrow, prepareNext, prepareOne, readArrays, toArguments, toRunResult } from "./statements.ts";
 import { CREATE_CALLS, type StatementResult, StoredResults } from "./stored-results.ts";
-import { isTurnCommand } from "./write-lock.ts";
+import { isLockCommand } from "./lock-command.ts";
 import type { SqlCommand, SqlCommandResult, SqlListCommand } from "../types.ts";
 import { FORMAT_MAX } from "../versions/formats.ts";
 import type { Observer } from "../versions/rehearsal.ts";
@@ -168,7 +168,7 @@ export class Executor {
       throw new Error(
         `the command has format ${version}, and this release knows only formats 1 to ${FORMAT_MAX}. Upgrade Quorate`,
       );
-    if (isTurnCommand(value)) {
+    if (isLockCommand(value)) {
       this.#unsavedPosition = position;
       if (this.#draft === null) this.settle();
       return { rows: [], results: [] };

@@ -27,7 +27,7 @@ import { Executor } from "../commands/executor.ts";
 import { type Checkpoint, readPages } from "./pages.ts";
 import { checksumOf, readSeal, removeSeal, writeSeal } from "./seal.ts";
 import type { SlowCommands } from "../commands/slow-commands.ts";
-import { isTurnCommand } from "../commands/write-lock.ts";
+import { isLockCommand } from "../commands/lock-command.ts";
 import type { SqlCommandResult } from "../types.ts";
 import { isFromOtherVersion, recordVersion } from "../versions/engine.ts";
 import { findChangedMeaning } from "../versions/formats.ts";
@@ -129,7 +129,7 @@ export class DatabaseFile {
 
   rehearse(command: unknown, callersEngine: string): Doubt | null {
     const rehearsal = new Rehearsal(this.#writer, callersEngine);
-    if ((rehearsal.isNeeded || isCommit(command)) && !isPart(command) && !isTurnCommand(command))
+    if ((rehearsal.isNeeded || isCommit(command)) && !isPart(command) && !isLockCommand(command))
       this.#write((executor) => executor.rehearse(command, this.position, rehearsal));
     return rehearsal.doubt;
   }

@@ -50,6 +50,7 @@ export class FileKeeper {
     open: () => this.#open(),
     close: () => this.#close(),
     apply: (entries) => {
+      this.onApplying?.(entries);
       const results = blameThisReplica(() => this.#takeOver().apply(entries));
       this.onApplied?.(entries, results);
       return results;
@@ -68,6 +69,8 @@ export class FileKeeper {
     useScratchCopy: () => this.#useScratchCopy(),
     query: (sql, ...values) => this.#query(sql, values),
   };
+  onApplying: ((entries: readonly LogEntry[]) => void) | null = null;
+  onLoaded: (() => void) | null = null;
   onApplied: ((entries: readonly LogEntry[], results: readonly SqlCommandResult[]) => void) | null = null;
   readonly #name: string;
   readonly #warn: (message: string) => void;
@@ -94,6 +97,11 @@ export class FileKeeper {
     };
     Object.assign(this.store, { [STORE_VERSIONS]: versions });
     this.#slow = new SlowCommands(onWarning);
+  }
+
+  /** The index of the last entry that the file has. */
+  get index(): number {
+    return this.#file?.hasChanged === false ? Number.parseInt(this.#file.position || "0") : 0;
   }
 
   get reader(): Connection {
@@ -226,6 +234,7 @@ export class FileKeeper {
     // The replica checks the digest of a snapshot, but not what it replays afterwards.
     this.#opened.suspicions.take();
     this.#opened.suspicions.raise({ kind: "unverified" });
+    this.onLoaded?.();
   }
 
   /** If this fails, the store is closed. */
