@@ -22,7 +22,6 @@ export const MIGRATION_FLAGS: readonly string[] = [
   "ignore_check_constraints",
   "recursive_triggers",
 ];
-const MIGRATION_PRAGMAS = [...MIGRATION_FLAGS, "integrity_check"];
 /** FTS and R-trees run these themselves, but not each time. So they must never be denied. */
 const INTERNAL_PRAGMAS = ["data_version", "page_size"];
 const LOCAL_TABLES = ["dbstat", "sqlite_stmt", "sqlite_dbpage", ...INTERNAL_PRAGMAS.map((name) => `pragma_${name}`)];
@@ -42,8 +41,8 @@ export class CallAuthorizer {
   isInScript = false;
   /** Whether the script is between these two. */
   isAfterBegin = false;
-  /** Whether SQL that only migrations may use has run since the connection was reset. */
-  hasMigrationSql = false;
+  /** Whether a statement has used a flag, or written to the temporary database, since the connection was reset. */
+  hasConnectionState = false;
   #allowsMigrationSql = false;
   #command: SqlCommand | null = null;
   /** Otherwise the store runs its own statements, which may do anything. */
@@ -97,6 +96,8 @@ export class CallAuthorizer {
     this.mayHaveWritten ||= !isReadingPragma && !READS.includes(action);
     switch (action) {
       case ACTION.pragma:
+        // Only the replicas that have not restarted would keep such a value.
+        this.hasConnectionState ||= schema === "temp" && !isReadingPragma;
         return this.#decidePragma(first, second);
       case ACTION.transaction:
         if (!this.isInScript || first === "rollback") return this.#deny(given, "Each call is one transaction");
@@ -120,7 +121,7 @@ export class CallAuthorizer {
     if (LOCAL_TABLES.includes(source)) return this.#deny(source);
     if (action === ACTION.insert && schema === "temp") {
       if (!this.#allowsMigrationSql) return this.#deny("a temporary object", "A restart would lose it");
-      this.hasMigrationSql = true;
+      this.hasConnectionState = true;
     }
     if (WRITES.includes(action) && /^sqlite_(?:master|temp_master|stat)/u.test(first)) this.changesSchema = true;
     else if (action === ACTION.insert) this.insertedTables.add(given);
@@ -133,8 +134,8 @@ export class CallAuthorizer {
       return VERDICT.allow;
     }
     if (this.#command === null) return this.#deny("");
-    if (this.#allowsMigrationSql && MIGRATION_PRAGMAS.includes(name)) {
-      this.hasMigrationSql = true;
+    if (this.#allowsMigrationSql && MIGRATION_FLAGS.includes(name)) {
+      this.hasConnectionState = true;
       // The flags are part of the bytecode.
       this.changesSchema ||= value !== null;
       return VERDICT.allow;

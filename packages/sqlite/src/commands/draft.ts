@@ -56,7 +56,7 @@ export class Draft {
   readonly outcomes: OutcomeHash = new OutcomeHash();
   stepCount = 0;
   mayHaveWritten = false;
-  hasMigrationSql = false;
+  hasConnectionState = false;
   /** How many steps had to run again, because others have used the connection in between. */
   replayedCount = 0;
   /** As objects, small steps would take many times the memory. */
@@ -88,7 +88,7 @@ export class Draft {
     if (this.#records.byteLength < 3 * ENTRY_BYTES_MAX) {
       const last: CommitCommand = {
         ...common,
-        sqlite: this.hasMigrationSql ? 3 : 2,
+        sqlite: this.hasConnectionState ? 3 : 2,
         sql: Array.from(this.#textIndexes.keys(), (text) => [text]),
         steps: Array.from(this.steps, ([text, values]) => [this.#textIndexes.get(text)!, values]),
       };

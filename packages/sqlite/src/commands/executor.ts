@@ -79,10 +79,10 @@ const COMMIT_RULES = {
 /** A command that has a date and a seed. */
 type DatedCommand = SqlCommand | LargeCall | CommitCommand;
 
-/** The store of 0.5.0 and VACUUM leave the position in row 1. */
+/** The store of 0.5.0 and VACUUM number the rows from 1. */
 const PREPARE_POSITION = `CREATE TABLE IF NOT EXISTS quorate_position AS SELECT '' AS position;
-  DELETE FROM quorate_position WHERE rowid > (SELECT nullif(min(rowid), 0) FROM quorate_position);
-  UPDATE quorate_position SET rowid = 0 WHERE rowid = (SELECT nullif(min(rowid), 0) FROM quorate_position)`;
+  UPDATE quorate_position SET rowid = rowid - (SELECT min(rowid) FROM quorate_position)
+    WHERE (SELECT min(rowid) FROM quorate_position) <> 0`;
 
 /** A change of `temp_store` deletes the temporary database. DROP would leave its `sqlite_sequence`, which hides the real one. */
 const RESET_CONNECTION = [
@@ -272,7 +272,7 @@ export class Executor {
       const traceLength = this.#rowidTrace.length;
       const outcome = this.#runStep(step, draft.outcomes);
       draft.mayHaveWritten ||= this.#authorizer.mayHaveWritten;
-      draft.hasMigrationSql ||= this.#authorizer.hasMigrationSql;
+      draft.hasConnectionState ||= this.#authorizer.hasConnectionState;
       draft.add(step);
       if (this.#rowidTrace.length > traceLength) {
         this.dropDraft();
@@ -374,9 +374,9 @@ export class Executor {
 
   #end(): void {
     if (this.#db.isTransaction) this.#db.exec("ROLLBACK");
-    if (this.#authorizer.hasMigrationSql) {
+    if (this.#authorizer.hasConnectionState) {
       this.#db.exec(RESET_CONNECTION);
-      this.#authorizer.hasMigrationSql = false;
+      this.#authorizer.hasConnectionState = false;
     }
     if (!this.#hasChangedSchema) return;
     this.#hasChangedSchema = false;

@@ -15,11 +15,11 @@ import { MIGRATION_FLAGS } from "../commands/authorizer.ts";
 import { toStoredValues, toWellFormed } from "../commands/command.ts";
 import type { Step } from "../commands/draft.ts";
 import { controlOf, foreignKeysSetBy, pragmaSetBy, splitScript, type Tokens } from "../commands/outline.ts";
-import { Refusal, RESULT } from "../driver.ts";
+import { quoteName, Refusal, RESULT } from "../driver.ts";
 import { toUserError } from "../errors.ts";
 import { TX_ARGUMENTS } from "../transactions/attempt.ts";
 import type { SqlRunResult, SqlTransaction, SqlValues } from "../types.ts";
-import { type Transact, TransactionChain } from "./transaction-chain.ts";
+import { type ReadRecords, type Transact, TransactionChain } from "./transaction-chain.ts";
 
 export interface MigrationOptions {
   /**
@@ -27,6 +27,8 @@ export interface MigrationOptions {
    * BEGIN and COMMIT, which has no effect, and turn foreign keys off for the whole of an open transaction.
    */
   readonly isWrapped: boolean;
+  /** Stops the migration once another process has recorded one. */
+  readonly readRecords?: ReadRecords;
 }
 
 /** A transaction that the SQL has begun. */
@@ -40,13 +42,21 @@ interface Scope {
 
 const OWN_SAVEPOINT = "quorate_begin";
 
+/** For `readRecords`, if the migrator adds a row to `table` for each migration. */
+export function countRows(table: string): ReadRecords {
+  return async (tx) => {
+    const { rows } = await tx.read(`PRAGMA table_info(${quoteName(table)})`);
+    return rows.length === 0 ? 0 : (await tx.read(`SELECT count(*) FROM ${quoteName(table)}`)).arrays[0]![0];
+  };
+}
+
 /** An error of Quorate has the outcome `unknown` if earlier transactions of the migration have committed. */
 export function runMigration<T>(
   transact: Transact,
   work: (connection: SqlTransaction) => T | PromiseLike<T>,
-  { isWrapped }: MigrationOptions,
+  options: MigrationOptions,
 ): Promise<T> {
-  return new MigrationConnection(transact, isWrapped).run(work);
+  return new MigrationConnection(transact, options).run(work);
 }
 
 class MigrationConnection {
@@ -58,8 +68,8 @@ class MigrationConnection {
   #hasEnded = false;
   #idle: Promise<void> = Promise.resolve();
 
-  constructor(transact: Transact, isWrapped: boolean) {
-    this.#chain = new TransactionChain(transact);
+  constructor(transact: Transact, { isWrapped, readRecords }: MigrationOptions) {
+    this.#chain = new TransactionChain(transact, readRecords);
     this.#isWrapped = isWrapped;
   }
 

@@ -8,22 +8,27 @@ export const TEMPORARY_OBJECTS =
   "SELECT type, name, sql FROM sqlite_temp_schema WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB 'quorate_watch_*'";
 
 export async function dumpTemporaryObjects(tx: SqlTransaction): Promise<SqlStatement[]> {
-  // The triggers come after the rows, which must not fire them again.
-  const { rows } = await tx.read<{ type: string; name: string; sql: string }>(
-    `${TEMPORARY_OBJECTS} ORDER BY type <> 'table', rowid`,
-  );
-  const dump: SqlStatement[][] = [];
+  const { rows } = await tx.read<{ type: string; name: string; sql: string }>(`${TEMPORARY_OBJECTS} ORDER BY rowid`);
+  if (rows.length === 0) return [];
+  const schema: SqlStatement[] = [];
+  const inserts: SqlStatement[][] = [];
+  const triggers: SqlStatement[] = [];
   for (const { type, name, sql } of rows) {
     // SQLite normalizes the first keywords, and leaves out TEMP.
     if (sql.startsWith("CREATE VIRTUAL"))
       throw toUserError(new Refusal(`the temporary virtual table ${name} cannot outlast this commit. Drop it first`));
-    dump.push([[type === "index" ? sql : sql.replace("CREATE", "CREATE TEMP")]]);
-    if (type === "table") dump.push(await dumpRows(tx, name));
+    (type === "trigger" ? triggers : schema).push([type === "index" ? sql : sql.replace("CREATE", "CREATE TEMP")]);
+    if (type === "table") inserts.push(await dumpRows(tx, name));
   }
   const sequences = await tx.read("SELECT 1 FROM sqlite_temp_schema WHERE name = 'sqlite_sequence'");
   const counters = sequences.rows.length === 0 ? [] : await dumpRows(tx, "sqlite_sequence");
-  if (counters.length > 0) dump.push([["DELETE FROM temp.sqlite_sequence"]], counters);
-  return dump.flat();
+  if (counters.length > 0) inserts.push([["DELETE FROM temp.sqlite_sequence"]], counters);
+  // The rows are neither checked nor seen by triggers again.
+  return [...schema, ...skipChecks("ON"), ...inserts.flat(), ...skipChecks("OFF"), ...triggers];
+}
+
+function skipChecks(value: "ON" | "OFF"): SqlStatement[] {
+  return [[`PRAGMA defer_foreign_keys = ${value}`], [`PRAGMA ignore_check_constraints = ${value}`]];
 }
 
 async function dumpRows(tx: SqlTransaction, table: string): Promise<SqlStatement[]> {

@@ -4,11 +4,15 @@
  * Replicas begin each command with a new connection. So each transaction of the chain first restores what the last one
  * has left: its flags, its temporary objects, and, if a statement asks for them, `changes()` and `last_insert_rowid()`.
  *
- * Invariant: that state changes only with a commit, except for the flags and counters, which SQLite does not roll back either.
+ * Invariants:
+ * - A transaction commits only if the migrator's records are as the last one has left them. It reads them in a step, so
+ *   the replicas check that, even if the lock is lost while the commit is under way.
+ * - The state of the connection changes only with a commit, except for the flags and counters, which SQLite does not roll back either.
  */
+import { isDeepStrictEqual } from "node:util";
 import { encodeCbor } from "@quorate/base";
-import type { Step } from "../commands/draft.ts";
-import { calls, changesRows, type Tokens } from "../commands/outline.ts";
+import { Conflict, type Step } from "../commands/draft.ts";
+import { calls, changesRows, isQuery, type Tokens } from "../commands/outline.ts";
 import { BODY_BYTES_MAX } from "../commands/parts.ts";
 import { Refusal } from "../driver.ts";
 import { toUserError } from "../errors.ts";
@@ -21,6 +25,9 @@ export type Transact = (
   plan: { readonly isMigration: true; readonly foreignKeys: boolean },
 ) => Promise<void>;
 
+/** Reads the records of the migrator, which may not exist yet. */
+export type ReadRecords = (tx: SqlTransaction) => Promise<unknown>;
+
 /** Null stands for an unknown value. */
 interface Counters {
   readonly changes: number | null;
@@ -32,6 +39,7 @@ interface OpenTransaction {
   end(verdict: "commit" | "rollback"): Promise<void>;
   /** At least the size of the migration's statements in it. */
   bytes: number;
+  mayHaveWritten: boolean;
   /** The counters of a transaction begin at 0. While they are 0, these are the values of the connection. */
   ifZero: Counters;
 }
@@ -46,11 +54,14 @@ export class TransactionChain {
   readonly flags: Map<string, string> = new Map();
   hasCommitted = false;
   readonly #transact: Transact;
+  readonly #readRecords: ReadRecords | undefined;
+  #records: { readonly value: unknown } | null = null;
   #open: OpenTransaction | null = null;
   #temporaryObjects: readonly SqlStatement[] = [];
   #counters: Counters = { changes: 0, rowid: 0 };
 
-  constructor(transact: Transact) {
+  constructor(transact: Transact, readRecords: ReadRecords | undefined) {
+    this.#readRecords = readRecords;
     this.#transact = transact;
   }
 
@@ -59,6 +70,7 @@ export class TransactionChain {
     const open = this.#open ?? (await this.#begin());
     await this.#restoreCounters(open, tokens);
     open.bytes += encodeCbor([sql, values]).length;
+    open.mayHaveWritten ||= !isQuery(sql);
     if (!changesRows(tokens)) return values === null ? open.tx.exec(sql) : open.tx.run(sql, values);
     // A failed statement may have reset `changes`, and a new row may have the rowid 0.
     const { changes, rowid } = open.ifZero;
@@ -82,10 +94,12 @@ export class TransactionChain {
     if (open === null) return;
     const counters = await readCounters(open);
     const temporaryObjects = await dumpTemporaryObjects(open.tx);
+    const records = { value: await this.#readRecords?.(open.tx) };
     await this.end("commit");
+    this.#records = records;
     this.#counters = counters;
     this.#temporaryObjects = temporaryObjects;
-    this.hasCommitted = true;
+    this.hasCommitted ||= open.mayHaveWritten;
   }
 
   async rollBack(): Promise<void> {
@@ -106,11 +120,19 @@ export class TransactionChain {
   }
 
   async #begin(): Promise<OpenTransaction> {
-    const open = { ...(await beginTransaction(this.#transact, this.foreignKeys)), bytes: 0, ifZero: this.#counters };
+    const open = {
+      ...(await beginTransaction(this.#transact, this.foreignKeys)),
+      bytes: 0,
+      mayHaveWritten: false,
+      ifZero: this.#counters,
+    };
     try {
-      for (const sql of this.flags.values()) await open.tx.exec(sql);
+      const value = await this.#readRecords?.(open.tx);
+      this.#records ??= { value };
+      if (!isDeepStrictEqual(value, this.#records.value)) throw toUserError(new Conflict());
       for (const [sql, values] of this.#temporaryObjects) await open.tx.run(sql, values);
       if (this.#temporaryObjects.length > 0) await setCounters(open.tx, 0, 0);
+      for (const sql of this.flags.values()) await open.tx.exec(sql);
     } catch (error) {
       await open.end("rollback");
       throw error;
