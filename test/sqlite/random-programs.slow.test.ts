@@ -118,6 +118,20 @@ test(
       const commands = calls.map(({ statements, options }) => sqlCommand(statements, options));
       const steady = open(`steady-${round}.db`);
       const results = steady.batch(...commands);
+      const witness = open(`witness-${round}.db`);
+      const outcomes = commands.map((command, index) => {
+        witness[STORE_VERSIONS].planNext(
+          index % 2 === 0 ? { kind: "hash" } : { kind: "sample", isAffordable: () => true },
+        );
+        assert.deepEqual(witness.batch(command), [results[index]]);
+        return witness[STORE_VERSIONS].lastOutcome();
+      });
+      assert.equal(await witness.digest(), await steady.digest(), "hashing changes nothing");
+      assert.deepEqual(
+        calls.filter((_call, index) => outcomes[index] === null),
+        [],
+        "each call has an outcome",
+      );
       for (const [index, { error, results: each }] of results.entries()) {
         const answer = error ?? each.map(({ arrays, changes, lastInsertRowid }) => [arrays, changes, lastInsertRowid]);
         const { statements, options } = calls[index];
@@ -135,8 +149,12 @@ test(
       let restless = open(`restless-${round}.db`);
       for (let done = 0; done < commands.length;) {
         const batch = commands.slice(done, done + 1 + Math.floor(random() * 8));
-        for (const engine of ["SQLite 3.40.0", "SQLite 3.99.0"])
-          assert.doesNotMatch(restless[STORE_VERSIONS].rehearse(batch[0], engine)?.reason ?? "", /not be analysed/u);
+        if (typeof outcomes[done] === "string")
+          assert.equal(
+            restless[STORE_VERSIONS].rehearse(batch[0], "SQLite 3.99.0", outcomes[done]),
+            null,
+            calls[done].statements.join("; "),
+          );
         assert.deepEqual(restless.batch(...batch), results.slice(done, (done += batch.length)));
         restless.query("SELECT random(), date('now'), count(*) FROM f('fox')");
         const event = random();

@@ -9,117 +9,117 @@ import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
 const [ANCIENT, FUTURE] = ["SQLite 3.40.0", "SQLite 3.99.0"];
-const SCHEMA = `CREATE TABLE t (id INTEGER PRIMARY KEY, price REAL, label TEXT, count INT, loose, doc JSON);
-  INSERT INTO t VALUES (1, 1.1, 'a', 1, 0.5, '{}'); CREATE INDEX by_loose ON t (loose);
-  CREATE TABLE strict (price REAL, label TEXT) STRICT; CREATE TABLE keyed (a, b PRIMARY KEY) WITHOUT ROWID;
-  INSERT INTO keyed VALUES (0.5, 'b'); CREATE TABLE derived (a, b AS (a || '') STORED);
-  CREATE TABLE decimals (amount TEXT, whole TEXT); INSERT INTO decimals VALUES ('1.1', '1');
-  CREATE TABLE watched (shown, hidden); CREATE VIRTUAL TABLE search USING fts5 (words);
-  CREATE TRIGGER watch AFTER INSERT ON watched BEGIN INSERT INTO t (label) VALUES (new.shown); END`;
-const PRINTING = [
-  ["UPDATE t SET label = 'net ' || (price / 1.19)"],
-  ["UPDATE t SET label = price"],
-  ["UPDATE decimals SET amount = amount * 3"],
-  ["UPDATE decimals SET whole = whole + ?", ["0.2"]],
-  ["UPDATE decimals SET whole = whole - '0.2'"],
-  ["UPDATE t SET label = (SELECT sum(amount) FROM decimals)"],
-  ["UPDATE t SET label = replace(label, ',', '.') * 3"],
-  ["UPDATE t SET doc = json_object('total', ? * 3)", [1.1]],
-  ["UPDATE t SET doc = json_set(doc, '$.a', count, '$.b', ?)", [1.1]],
-  ["UPDATE t SET label = CASE WHEN count THEN price ELSE 'none' END"],
-  ["UPDATE t SET label = coalesce(loose, 'none')"],
-  ["UPDATE t SET label = (SELECT max(loose) FROM t)"],
-  ["UPDATE t SET loose = CAST(loose AS TEXT)"],
-  ["UPDATE t SET label = a FROM keyed"],
-  ["DELETE FROM t WHERE label = ?", [0.1]],
-  ["INSERT INTO t (label) VALUES (:a)", { a: 0.1 }],
-  ["INSERT INTO t (label) VALUES (?), ('b')", [1e15]],
-  ["INSERT INTO t (label) SELECT price FROM t ORDER BY count"],
-  ["INSERT INTO t (loose) SELECT group_concat(price) FROM t"],
-  ["INSERT INTO t (label) SELECT sum(price) OVER (ORDER BY id) FROM t"],
-  ["INSERT INTO strict VALUES (1, ?)", [0.1]],
-  ["INSERT INTO derived VALUES (0.1)"],
-  ["INSERT INTO watched VALUES (?, 1)", [0.1]],
-  ["INSERT INTO search VALUES (0.1)"],
-];
-const PORTABLE = [
-  ["UPDATE decimals SET whole = whole + ?, amount = ?", ["1", "0.1"]],
-  ["INSERT INTO t (price, label, count) VALUES (?, ?, ?) RETURNING *", [19.99, "b", 3]],
-  ["INSERT INTO t (price, label) VALUES (:price, :label)", { label: "b", price: 19.99 }],
-  ["INSERT INTO t (price, label) VALUES (?, ?), (?, datetime('now'))", [0.1, 7, 0.2]],
-  ["INSERT INTO t (id, price) VALUES (1, ?) ON CONFLICT DO UPDATE SET price = price + excluded.price", [0.1]],
-  ["UPDATE t SET price = round(price * ?, 2), label = label || count WHERE label LIKE ?", [1.19, "a%"]],
-  ["UPDATE t SET doc = json_set(doc, '$.a', ?) WHERE id = ?", ["b", 1]],
-  ["UPDATE t SET label = (SELECT b FROM keyed)"],
-  ["DELETE FROM t WHERE price > ? AND label = ?", [0.1, "a"]],
-  ["INSERT INTO strict VALUES (?, 'a')", [0.1]],
-  ["INSERT INTO watched VALUES ('a', ?)", [0.1]],
-  ["INSERT INTO search VALUES ('a')"],
-  ["CREATE TABLE more (a REAL DEFAULT 0.5)"],
-  ["CREATE INDEX by_price ON t (label, price)"],
-  ["ALTER TABLE t ADD COLUMN stock CHECK (stock > 0)"],
-  ["ALTER TABLE t RENAME label TO name"],
-  ["DROP TABLE strict"],
-  ["INSERT INTO t (id) VALUES (1)"],
-  ["DELETE FROM search WHERE words MATCH ?", ["it's"]],
-  ["INSERT INTO missing VALUES (1)"],
+const SCHEMA = `CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, label TEXT); INSERT INTO t VALUES (1, 'a'), (2, 'b');
+  CREATE TABLE keyless (a); INSERT INTO keyless VALUES (0), (0); CREATE TABLE nullable (a TEXT PRIMARY KEY, b);
+  CREATE TABLE keyed (a, b PRIMARY KEY) WITHOUT ROWID; CREATE TABLE derived (a, b AS (a || '') STORED);
+  CREATE TABLE wide (${Array.from({ length: 1200 }, (_, index) => `c${index}`).join()});
+  CREATE TABLE child (parent REFERENCES t DEFERRABLE INITIALLY DEFERRED);
+  CREATE VIRTUAL TABLE search USING fts5 (words, content = ''); CREATE VIRTUAL TABLE boxes USING rtree (id, low, high);
+  CREATE VIEW front AS SELECT a FROM keyless;
+  CREATE TRIGGER forward INSTEAD OF INSERT ON front BEGIN INSERT INTO keyless VALUES (new.a); END`;
+/** Each stores other data if `$` is 2 instead of 1, as if another engine had computed it. */
+const WRITES = [
+  "UPDATE t SET label = $",
+  "UPDATE t SET label = CAST(x'f$' AS TEXT)",
+  "INSERT INTO t VALUES (1$, 'gone'); DELETE FROM t WHERE label = 'gone'",
+  "INSERT INTO keyless VALUES ($), ($)",
+  "INSERT INTO keyless VALUES (iif($ = 1, 1, 1.0))",
+  "DELETE FROM keyless WHERE rowid = $",
+  "INSERT INTO nullable VALUES (NULL, $)",
+  "INSERT INTO nullable (rowid, a) VALUES ($, 'a')",
+  "REPLACE INTO keyed VALUES ($, 'b')",
+  "INSERT INTO wide (c1199) VALUES ($)",
+  "INSERT INTO search VALUES ('word$')",
+  "INSERT INTO boxes VALUES (1, 0, $)",
+  "INSERT INTO front VALUES ($)",
+  "CREATE INDEX some ON t (label) WHERE id > $",
+  "CREATE TABLE made AS SELECT $ AS a; ALTER TABLE made RENAME TO renamed",
+  "UPDATE t SET label = ''; ALTER TABLE t DROP label; ALTER TABLE t ADD b; UPDATE t SET b = $",
+  "SAVEPOINT s; DELETE FROM keyless; ROLLBACK TO s; UPDATE keyless SET a = $; RELEASE s",
 ];
 
-test(
-  "a rehearsal doubts the statements that print a float, spares others, and changes nothing",
-  NEEDS_SQLITE,
-  async (t) => {
-    const store = storesOf(t)("a.db");
-    assert.equal(store.script(SCHEMA).error, undefined);
-    const before = await store.digest();
-    const version = store.column("SELECT 1.1 * 3 || ''")[0] === "3.3" ? FUTURE : ANCIENT;
-    const other = store[STORE_VERSIONS].engine.replace(/^[^+]*/u, version);
-    const doubtOf = (statement) => store[STORE_VERSIONS].rehearse(sqlCommand([statement]), other);
-    assert.deepEqual(
-      PRINTING.filter((statement) => !doubtOf(statement)?.reason.includes("float into text")),
-      [],
-    );
-    assert.equal(PORTABLE.flatMap((statement) => doubtOf(statement)?.reason ?? []).join("; "), "");
-    assert.equal(await store.digest(), before);
-    store.close();
-    assert.equal(store.open(), "1@1");
-  },
-);
+const scriptOf = (sql: string) => ({ ...sqlCommand([]), sql });
 
-test("new SQL is doubted by whichever side of the upgrade the replica is on", NEEDS_SQLITE, (t) => {
-  const store = storesOf(t)("a.db");
-  store.script(SCHEMA);
-  const kindOf = (sql: string, engine: string) => store[STORE_VERSIONS].rehearse(sqlCommand([[sql]]), engine)?.kind;
+/** Returns a store with the schema, and a function that gives the outcome of a command on a copy of it. */
+function withWitness(t) {
+  const open = storesOf(t);
+  const [store, witness] = [open("a.db"), open("witness.db")];
+  assert.equal(store.script(SCHEMA).error, undefined);
+  async function outcomeOf(command, plan = { kind: "hash" }) {
+    await witness.load(store.save());
+    witness[STORE_VERSIONS].planNext(plan);
+    witness.batch(command);
+    return witness[STORE_VERSIONS].lastOutcome();
+  }
+  return { store, outcomeOf, ...store[STORE_VERSIONS] };
+}
+
+test("a dry run differs exactly if it stores other data, and changes nothing", NEEDS_SQLITE, async (t) => {
+  const { store, outcomeOf, rehearse } = withWitness(t);
+  const before = await store.digest();
+  const pairs = WRITES.map((sql) => ["1", "2"].map((value) => scriptOf(sql.replaceAll("$", value))));
+  for (const [command, misread] of pairs) {
+    const hash = await outcomeOf(command);
+    assert.equal(rehearse(command, FUTURE, hash), null, command.sql);
+    assert.equal(rehearse(misread, FUTURE, hash)?.kind, "differs", command.sql);
+  }
+  const reading = (value: number, options) => outcomeOf(sqlCommand([["SELECT ?", [value]]], options));
+  assert.equal(await reading(1), await reading(2));
+  assert.notEqual(await reading(1, { idempotencyKey: "k" }), await reading(2, { idempotencyKey: "k" }));
+  assert.equal(await store.digest(), before);
+  store.close();
+  assert.equal(store.open(), "1@1");
+});
+
+test("the run that commits decides on an error, and a store obeys the outcome", NEEDS_SQLITE, async (t) => {
+  const { store, outcomeOf, planNext } = withWitness(t);
+  const orphan = scriptOf("INSERT INTO child VALUES (9)");
+  assert.equal(await outcomeOf(orphan), 787);
+  planNext({ kind: "fail", code: 787 });
+  assert.equal(store.call("DELETE FROM t").sqliteCode, 787);
+  assert.deepEqual(store.column("SELECT id FROM t"), [1, 2]);
+  planNext({ kind: "succeed" });
+  assert.throws(() => store.batch(orphan), /fails only with SQLite/u);
+  store.close();
+  assert.equal(store.open(), "2@1");
+});
+
+test("a slow or large call is not a sample", NEEDS_SQLITE, async (t) => {
+  const { outcomeOf } = withWitness(t);
+  const insert = (rows: number) =>
+    sqlCommand([["INSERT INTO keyless SELECT 1 FROM json_each(?)", [JSON.stringify(Array.from({ length: rows }))]]]);
+  const sample = (rows: number, isShort: boolean) =>
+    outcomeOf(insert(rows), { kind: "sample", isAffordable: () => isShort });
+  assert.equal(await sample(1, true), await outcomeOf(insert(1)));
+  assert.equal(await sample(1, false), null);
+  assert.equal(await sample(2000, true), null);
+});
+
+test("without an outcome, a store doubts only unknown SQL and floats that it prints", NEEDS_SQLITE, (t) => {
+  const { store, rehearse } = withWitness(t);
+  const kindOf = (sql: string, engine: string, values = []) =>
+    rehearse(sqlCommand([[sql, values]]), engine, null)?.kind;
   for (const sql of ["MERGE INTO t", "SELECT future(1)", "SELECT * FROM json_future('1')"])
     assert.deepEqual([kindOf(sql, FUTURE), kindOf(sql, ANCIENT)], ["too-old", undefined], sql);
-  assert.equal(kindOf("DELETE FROM search WHERE words MATCH 'typed by a user?'", FUTURE), undefined);
-  for (const sql of ["ALTER TABLE t ALTER price SET NOT NULL", "SELECT json_array_insert('[]', '$[0]', 1)"]) {
+  assert.equal(kindOf("CREATE TABLE t (a)", FUTURE), undefined);
+  for (const sql of ["ALTER TABLE t ALTER label SET NOT NULL", "SELECT json_array_insert('[]', '$[0]', 1)"]) {
     const kind = kindOf(sql, ANCIENT);
     assert.equal(kind, store.call(sql).error === undefined ? "differs" : undefined, sql);
   }
-});
-
-test("the functions that ICU changes are doubted if only one build has it", NEEDS_SQLITE, (t) => {
-  const store = storesOf(t)("a.db");
-  store.script(SCHEMA);
-  const { engine, rehearse } = store[STORE_VERSIONS];
-  const other = engine.endsWith("+ICU") ? engine.replace("+ICU", "") : `${engine}+ICU`;
-  const kindOf = (value: string) => rehearse(sqlCommand([[`UPDATE t SET label = ${value}`]]), other)?.kind;
-  for (const value of ["lower(label)", "upper(label, 'tr')", "label LIKE 'é'", "label REGEXP 'a'"])
-    assert.equal(kindOf(value), "differs", value);
-  assert.equal(kindOf("trim(label)"), undefined);
-});
-
-test("a date modifier is doubted if only one version knows it, wherever it comes from", NEEDS_SQLITE, (t) => {
-  const store = storesOf(t)("a.db");
-  store.script("CREATE TABLE bills (term, due); INSERT INTO bills VALUES ('', '')");
-  const other = store.column("SELECT date('now', 'end of month')")[0] === null ? FUTURE : ANCIENT;
-  function kindOf(term: string) {
-    store.call("UPDATE bills SET term = ?", [term]);
-    return store[STORE_VERSIONS].rehearse(sqlCommand([["UPDATE bills SET due = date('now', term)"]]), other)?.kind;
+  const other = store.column("SELECT 1.1 * 3 || ''")[0] === "3.3" ? FUTURE : ANCIENT;
+  for (const sql of ["UPDATE t SET label = ?", "INSERT INTO derived VALUES (?)"]) {
+    assert.equal(kindOf(sql, other, [1 / 3]), "differs", sql);
+    for (const harmless of [19.5, String(1 / 3)]) assert.equal(kindOf(sql, other, [harmless]), undefined, sql);
   }
-  for (const term of ["end of month", "weekday -1"]) assert.equal(kindOf(term), "differs", term);
-  for (const term of ["start of month", "weekday 1"]) assert.equal(kindOf(term), undefined, term);
+});
+
+test("a snapshot whose schema this engine cannot parse leaves the file as it is", NEEDS_SQLITE, async (t) => {
+  const store = storesOf(t)("a.db");
+  store.script("CREATE TABLE t (a INT) STRICT; INSERT INTO t VALUES (1)");
+  const snapshot = Buffer.concat(Array.from(store.save(), (chunk) => Buffer.from(chunk)));
+  snapshot.write("FUTURE", snapshot.indexOf("STRICT"));
+  await assert.rejects(store.load([snapshot]), /cannot read the snapshot/u);
+  assert.deepEqual(store.column("SELECT a FROM t"), [1]);
 });
 
 test("a file is suspected after a change of version, and without a checksum until it is cleared", NEEDS_SQLITE, (t) => {
@@ -219,7 +219,7 @@ test("a list after a seed is not named, because 0.5.0 cannot have run it", NEEDS
 
 const COUNTER = "CREATE TABLE t (n); INSERT INTO t VALUES (0)";
 
-/** Plays an engine with a difference that no list has: it takes 'quirk' for another string. */
+/** Plays an engine that takes 'quirk' for another string. */
 function withQuirk(store) {
   const versions = store[STORE_VERSIONS];
   const misread = (command) =>
@@ -230,7 +230,7 @@ function withQuirk(store) {
     [STORE_VERSIONS]: {
       ...versions,
       engine: `patched ${versions.engine}`,
-      rehearse: (command, engine) => versions.rehearse(misread(command), engine),
+      rehearse: (command, engine, hash) => versions.rehearse(misread(command), engine, hash),
     },
   };
 }

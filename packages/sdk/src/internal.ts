@@ -83,7 +83,14 @@ export { type Job, jobQueue } from "./recipes/index.ts";
 export type { LogEntry, ReplicatedLog } from "./logs/types.ts";
 export { LATCH, type LatchGuard, type LatchOptions, type LogLatch } from "./logs/latch.ts";
 export type { ReplicatedStore, ReplicateOptions, StoreReplica } from "./stores/shared/store-types.ts";
-export { type Doubt, STORE_VERSIONS, type StoreVersions, type Suspicion } from "./stores/shared/store-versions.ts";
+export {
+  type ApplyPlan,
+  type CallOutcome,
+  type Doubt,
+  STORE_VERSIONS,
+  type StoreVersions,
+  type Suspicion,
+} from "./stores/shared/store-versions.ts";
 export { POSITION_RULE } from "./logs/entries.ts";
 export type { Standstill } from "./stores/standstill.ts";
 export { StoreOperator, type StoreStatus } from "./stores/store-operator.ts";

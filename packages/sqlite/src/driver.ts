@@ -15,12 +15,18 @@ export interface Statement {
 
 export type Authorizer = (action: number, first: string | null, second: string | null, schema: string | null) => number;
 
+export interface Session {
+  changeset(): Uint8Array;
+  close(): void;
+}
+
 export interface Connection {
   readonly isOpen: boolean;
   readonly isTransaction: boolean;
   prepare(sql: string): Statement;
   exec(sql: string): void;
   function(name: string, options: object, run: (...values: SqlValue[]) => SqlValue): void;
+  createSession(options: { readonly table: string }): Session;
   setAuthorizer(authorizer: Authorizer): void;
   close(): void;
 }
@@ -39,6 +45,7 @@ export const ACTION = {
   transaction: 22,
   update: 23,
   attach: 24,
+  alterTable: 26,
   analyze: 28,
   createVirtualTable: 29,
   function: 31,

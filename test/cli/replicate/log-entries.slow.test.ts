@@ -155,6 +155,11 @@ test("the commands in the guide to stores show replicas, save a snapshot, skip a
     (await quorate(["status"], { ...env, QUORATE_TOKEN: adminToken })).stderr,
     /has halted .* quorate store status sum/u,
   );
+  const [node] = JSON.parse((await quorate(["status", "--json"], { ...env, QUORATE_TOKEN: adminToken })).stdout);
+  assert.deepEqual(
+    node.haltedReplicas.map((each) => [each.log, each.code]),
+    [["sum", "HALTED"]],
+  );
   assert.match((await run("trim", "sum", "--before", "9")).stderr, /belongs to a store/u);
   assert.match((await store("status", "sum")).stdout, /failed at entry 617.* halted +616@\S+ +1\n/su);
   assert.match((await store("snapshot", "sum")).stderr, /no replica .* can save a snapshot/u);

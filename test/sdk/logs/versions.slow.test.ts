@@ -6,22 +6,39 @@ import { startCluster } from "../../cluster/virtual-cluster.ts";
 import { assertCoverage, seededRandom } from "../../seeded-random.ts";
 import { listStore } from "./list-store.ts";
 
-/** A command that begins with "float" leaves the version that has run it. "syntax" needs version 2. */
+const REJECTED = 1;
+
+/** A command that begins with "float" leaves the version that has run it. "syntax" needs version 2, and "typo" always fails. */
 function versioned(version: number, disk?, suspicions = []) {
   const store = listStore(disk);
   const run = (value) => (String(value).startsWith("float") ? `${value} by ${version}` : value);
+  const rejects = (value) => value === "typo" || (value === "syntax" && version < 2);
+  let [plan, outcome] = [null, null];
+  function apply([entry]) {
+    if (plan?.kind === "fail" || rejects(entry.value)) {
+      outcome = REJECTED;
+      store.setPosition(entry.position);
+      return ["rejected"];
+    }
+    const isHashed = plan?.kind === "hash" || (plan?.kind === "sample" && plan.isAffordable());
+    outcome = isHashed ? JSON.stringify(run(entry.value)) : null;
+    return store.apply([{ ...entry, value: run(entry.value) }]);
+  }
   return {
     ...store,
-    apply: (entries) => store.apply(entries.map((entry) => ({ ...entry, value: run(entry.value) }))),
+    apply,
     [STORE_VERSIONS]: {
       engine: `version ${version}`,
       format: version,
       formatOf: (command) => command?.format ?? 1,
-      rehearse(command) {
-        if (command === "syntax" && version < 2) return { kind: "too-old", reason: "it is new" };
-        return run(command) === command ? null : { kind: "differs", reason: "it prints" };
+      codes: { conflict: 517, rejected: REJECTED },
+      hasOutcome: () => true,
+      rehearse(command, _engine, hash) {
+        if (rejects(command) && version < 2) return { kind: "too-old", reason: "it is new" };
+        return hash === null || hash === JSON.stringify(run(command)) ? null : { kind: "differs", reason: "it prints" };
       },
-      isConflict: () => false,
+      planNext: (next) => (plan = next),
+      lastOutcome: () => outcome,
       takeSuspicions: () => suspicions.splice(0),
       clearSuspicions: () => undefined,
     },
@@ -35,7 +52,13 @@ async function start(t, options = {}) {
   const [log, warnings] = [cluster.connect().log("db"), []];
   async function open(store, limits = {}) {
     const onWarning = (text: string) => warnings.push(text);
-    return { ...(await cluster.connect().replicate("db", store, { onWarning, ...limits })), disk: store.disk };
+    const client = cluster.connect();
+    return {
+      ...(await client.replicate("db", store, { onWarning, ...limits })),
+      client,
+      disk: store.disk,
+      counts: store.counts,
+    };
   }
   return { world: cluster.world, log, warnings, open, operator: new StoreOperator(log, undefined, {}) };
 }
@@ -55,13 +78,93 @@ test("a replica that is too old hands over its results, halts, and resumes after
   const { open } = await start(t);
   const [old, fresh] = [await open(versioned(1)), await open(versioned(2))];
   for (const { call } of [old, fresh]) await call("a");
-  await Promise.all([old.call("float"), fresh.call("syntax", PATIENT)]);
+  await old.call("float");
+  await fresh.call("syntax", PATIENT);
   await assert.rejects(old.barrier(PATIENT), { code: "HALTED", message: /with version 2 or later/u });
   const upgraded = await open(versioned(2, old.disk));
   for (const { barrier, disk } of [fresh, upgraded]) {
     await barrier(PATIENT);
     assert.deepEqual(disk.list, ["a", "a", "float by 1", "syntax"]);
   }
+});
+
+test("mixed versions that agree need no snapshot, and a call that fails does so everywhere", async (t) => {
+  const { open, warnings } = await start(t);
+  const [old, fresh] = [await open(versioned(1)), await open(versioned(2))];
+  for (let round = 0; round < 5; round++)
+    await Promise.all([old, fresh].flatMap(({ call }) => Array.from({ length: 40 }, () => call("a"))));
+  assert.deepEqual([await old.call("syntax"), await fresh.call("typo")], ["rejected", "rejected"]);
+  for (const { barrier, disk, counts } of [old, fresh]) {
+    await barrier();
+    assert.equal(disk.list.length, 400);
+    assert.equal(counts.loads, 0);
+  }
+  assert.deepEqual(warnings, []);
+});
+
+test("a rejected call stays rejected after an upgrade, even if its error has ended the caller", async (t) => {
+  const { world, open } = await start(t);
+  const old = await open(versioned(1));
+  await old.call("syntax");
+  world.isolate(old.client);
+  const fresh = await open(versioned(2));
+  await fresh.barrier();
+  assert.deepEqual(fresh.disk.list, []);
+});
+
+test("a caller that dies before it publishes delays the others only once", async (t) => {
+  const { world, open, warnings } = await start(t);
+  const old = await open(versioned(1));
+  for (const command of ["a", "b", "c"]) await old.call(command);
+  world.isolate(old.client);
+  const fresh = await open(versioned(2));
+  await fresh.barrier({ timeoutMs: 8_000 });
+  assert.deepEqual(fresh.disk.list, ["a", "b", "c"]);
+  assert.equal(warnings.filter((text) => text.includes("unverified")).length, 1);
+});
+
+test("calls beyond the sample reach a new version in a snapshot, and a trim deletes outcomes", async (t) => {
+  const { world, open, operator, warnings } = await start(t);
+  const old = await open(versioned(1));
+  await Promise.all([...Array.from({ length: 200 }, () => old.call("a")), old.call("float")]);
+  const fresh = await open(versioned(2));
+  await fresh.barrier();
+  assert.equal(fresh.disk.list.at(-1), "float by 1");
+  assert.deepEqual(warnings, []);
+  const countFirstPage = async () =>
+    (
+      await old.client
+        .tenants("log.db")
+        .at("snapshots")
+        .count({ prefix: `outcome/${"0".repeat(16)}` })
+    ).count;
+  assert.equal(await countFirstPage(), 1);
+  await old.call("b");
+  await operator.saveSnapshot(0);
+  await world.until(async () => (await countFirstPage()) === 0);
+});
+
+test("the calls of a replica of 0.7.0 are applied without a snapshot, unless it reports a conflict", async (t) => {
+  const { open, warnings } = await start(t);
+  const store = versioned(1);
+  store[STORE_VERSIONS].lastOutcome = () => null;
+  const old = await open(store);
+  for (const command of ["conflicting", "a"]) await old.call(command);
+  await old.close();
+  const report = {
+    owner: "old",
+    state: "following",
+    index: 2,
+    hasSnapshots: true,
+    holds: null,
+    engine: "version 1",
+    conflicts: [1],
+  };
+  await old.client.tenants("log.db").at("snapshots").put("replica/old", JSON.stringify(report));
+  const fresh = await open(versioned(2));
+  await fresh.barrier({ timeoutMs: 1_000 });
+  assert.deepEqual(fresh.disk.list, ["a"]);
+  assert.match(warnings.join(), /unverified/u);
 });
 
 test("a new replica halts while only a stopped one has a result, and loads it after that one's upgrade", async (t) => {
@@ -97,10 +200,11 @@ test("a writer that closes amid its upload does not delay the snapshot that a re
 test("a seed does not keep a later write that its version may misread", async (t) => {
   const q = (await startCluster(t, { nodes: 1, groups: 1 })).connect();
   const store = versioned(1);
-  const { call } = await q.replicate("db", store);
+  const { call, close } = await q.replicate("db", store);
   await call("a");
   const copy = structuredClone(store.disk);
   await call("float");
+  await close();
   const seed = (version: number) => q.seed("db", versioned(version, copy), { replace: true, laterWrites: "keep" });
   await assert.rejects(seed(2), { code: "REFUSED", message: /in a process with version 1/u });
   await seed(1);
@@ -111,7 +215,9 @@ test("a doubtful command that nobody has applied does not block an upgrade", asy
   const { open, warnings } = await start(t);
   const old = await open({ ...versioned(1), apply: () => assert.fail("killed") });
   await assert.rejects(old.call("float"), { code: "HALTED" });
-  const upgraded = await open(versioned(2, old.disk));
+  const store = versioned(2, old.disk);
+  store[STORE_VERSIONS].rehearse = () => ({ kind: "differs", reason: "it prints" });
+  const upgraded = await open(store);
   await upgraded.barrier(PATIENT);
   assert.deepEqual(upgraded.disk.list, ["float by 2"]);
   assert.match(warnings.at(-1), /no replica is known to have/u);

@@ -12,7 +12,7 @@
  * - A command that the store lacks is neither applied nor dropped, unless the caller has chosen that.
  */
 import { QuorateError, reasonOf } from "@quorate/base";
-import { LOG_START, parseLineage, type Place, type StoredEntry } from "../logs/entries.ts";
+import { LOG_START, parseLineage, type Place, type StoredEntry, toLogEntry } from "../logs/entries.ts";
 import { withOutcome } from "../logs/failures.ts";
 import type { StoredLog } from "../logs/stored-log.ts";
 import type { GuardedStore } from "./local/guarded-store.ts";
@@ -26,12 +26,13 @@ import { listStores, register } from "./shared/retention.ts";
 import { findRefusal } from "./shared/roster.ts";
 import { StoreKeys } from "./shared/store-keys.ts";
 import type { SeedOptions } from "./shared/store-types.ts";
-import { engineOf } from "./shared/store-versions.ts";
+import { type ApplyPlan, engineOf } from "./shared/store-versions.ts";
 import { fingerprintOf, readDispute, settleDispute } from "./shared/votes.ts";
 import { waitMs } from "./shared/waits.ts";
 import type { Candidate } from "./snapshots/comparer.ts";
 import { Snapshots } from "./snapshots/snapshots.ts";
 import type { AppendEntry } from "./store-replica.ts";
+import { OutcomeReader } from "./versions/outcomes.ts";
 
 export async function seedStore<Command, Result>(
   log: StoredLog,
@@ -137,22 +138,26 @@ class Seed<Command, Result> {
     // A store that is not yet a replica must not pass for one, if this seed is never finished either.
     const own = parseLineage(store.position);
     const isReplica = own === null || own.decision === findDecisionUpTo(lineage.manifest, store.place.index);
-    const batchEntriesMax = store.versions === null ? store.batchEntriesMax : 1;
+    const outcomes = new OutcomeReader(keys, lineage);
     const pacer = new Pacer(keys.log.connection.clock);
     for await (const entries of readEntries(keys, store.place, last)) {
       const commands = entries.filter((entry) => !isMarker(entry) && !lineage.isSkipped(entry));
       while (commands.length > 0) {
-        await this.#requireSameMeaning(commands[0]!);
-        await store.apply(commands.splice(0, batchEntriesMax), isReplica ? lineage.at : () => own);
+        const plan = await this.#requireSameMeaning(commands[0]!, outcomes);
+        await store.apply(commands.splice(0, store.batchEntriesMax), isReplica ? lineage.at : () => own, plan);
         if (pacer.isDue) await pacer.yield();
       }
     }
   }
 
   /** Otherwise all replicas would get another result than the one that the caller has seen. */
-  async #requireSameMeaning(entry: StoredEntry): Promise<void> {
-    const doubt = this.#store.isForeign(entry) ? await this.#store.rehearse(entry) : null;
-    if (doubt === null) return;
+  async #requireSameMeaning(entry: StoredEntry, outcomes: OutcomeReader): Promise<ApplyPlan | null> {
+    const store = this.#store;
+    if (!store.isForeign(entry) || !store.versions!.hasOutcome(toLogEntry(entry, null).value)) return null;
+    const outcome = await outcomes.find(entry);
+    if (typeof outcome === "number") return { kind: "fail", code: outcome };
+    const doubt = await store.rehearse(entry, outcome);
+    if (doubt === null) return outcome === null ? null : { kind: "succeed" };
     const message = `seed: entry ${entry.index} may have another result in this process: ${doubt.reason}. Seed from a store that has that entry, or in a process with ${engineOf(entry)!}.`;
     throw new QuorateError("REFUSED", "not-applied", message, { index: entry.index });
   }

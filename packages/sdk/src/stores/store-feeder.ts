@@ -28,18 +28,21 @@ import { register } from "./shared/retention.ts";
 import { findRefusal, type ReplicaReport, Reporter } from "./shared/roster.ts";
 import type { StoreKeys } from "./shared/store-keys.ts";
 import type { ReplicateOptions } from "./shared/store-types.ts";
+import type { ApplyPlan } from "./shared/store-versions.ts";
 import { waitMs } from "./shared/waits.ts";
 import { Comparer, type ComparerParts, type MarkerComparison } from "./snapshots/comparer.ts";
 import { type SaveOrder, SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import { SnapshotLoader } from "./snapshots/snapshot-loader.ts";
 import { Auditor } from "./versions/auditor.ts";
 import { Handover } from "./versions/handover.ts";
-import { Verdicts } from "./versions/verdicts.ts";
+import { OutcomeReader } from "./versions/outcomes.ts";
+import { Witness } from "./versions/witness.ts";
 
 /** What a feeder tells its replica. */
 export interface FeederListener<Result> {
   /** The position is checked, and the store is registered. */
   started(): void;
+  isOwnCall(entry: StoredEntry): boolean;
   applied(entries: readonly StoredEntry[], results: readonly Result[]): void;
   skipped(entry: StoredEntry): void;
   /** `place` has moved over these entries, or to a snapshot. */
@@ -50,6 +53,8 @@ export interface FeederListener<Result> {
 
 export class StoreFeeder<Command, Result> {
   readonly state: ReplicaState;
+  /** Null for a store without an engine. */
+  readonly witness: Witness | null;
   /** Unlike the place of the store, this passes markers too. */
   place: Place;
   /** The index of the last snapshot that was loaded. */
@@ -67,7 +72,6 @@ export class StoreFeeder<Command, Result> {
   readonly #loader: SnapshotLoader;
   readonly #auditor: Auditor;
   readonly #handover: Handover;
-  readonly #verdicts: Verdicts;
   /** Where a store had failed before this replica started. */
   #halt: Halt | null = null;
   /** The store may have voted at the markers up to this entry before. */
@@ -90,7 +94,11 @@ export class StoreFeeder<Command, Result> {
     this.#listener = listener;
     this.#trims = trim;
     this.#lineage = new StoreLineage(keys);
-    this.#reporter = new Reporter(keys, () => this.#describe());
+    this.#reporter = new Reporter(
+      keys,
+      () => this.#describe(),
+      (given) => this.witness?.publish(given),
+    );
     const parts: ComparerParts = {
       keys,
       store,
@@ -104,8 +112,8 @@ export class StoreFeeder<Command, Result> {
     this.#keeper = new SnapshotKeeper(parts, this.#comparer, snapshotBytes);
     this.#loader = new SnapshotLoader(parts, this.#lineage, this.#comparer, this.#reporter);
     this.#auditor = new Auditor(parts, this.#comparer, this.#keeper);
-    this.#verdicts = new Verdicts(parts, this.#reporter);
-    this.#handover = new Handover(parts, this.#reporter, this.#auditor, this.#verdicts);
+    this.witness = store.versions && new Witness(parts, this.#lineage, this.#reporter, this.#comparer);
+    this.#handover = new Handover(parts, this.#reporter, this.#auditor, new OutcomeReader(keys, this.#lineage));
   }
 
   /** Resolves when the replica has ended, and its store is closed. Only closing the store can make it reject. */
@@ -118,6 +126,7 @@ export class StoreFeeder<Command, Result> {
       const refusal = await this.#start();
       if (refusal !== null && refusal.code !== "DENIED") spawn(this.#registerLater());
       spawn(this.#reporter.run());
+      if (this.witness !== null) spawn(this.witness.run());
       if (this.place.index === 0) await this.#load();
       spawn(watchOrders(this.#keys, () => this.#readOrders()));
       this.#auditor.noteApplied([], this.#lineage.isSeeded);
@@ -157,6 +166,7 @@ export class StoreFeeder<Command, Result> {
         `could not register its store, so others may trim the entries that it needs: ${refusal.message}`,
       );
     await Promise.all([this.#reporter.flush(), findRefusal(succeedHalted(this.#keys, store.place.index))]);
+    await this.witness?.start();
     this.state.enter("following");
     this.#listener.started();
     return refusal;
@@ -177,12 +187,14 @@ export class StoreFeeder<Command, Result> {
   }
 
   async #readOrders(): Promise<void> {
-    const [comparison, order, audit, need] = await Promise.all([
+    const [comparison, order, audit, need, observation] = await Promise.all([
       this.#keys.read<Comparison>(KEY.compareOrder),
       this.#keys.read<SaveOrder>(KEY.saveOrder),
       this.#keys.read<Comparison>(KEY.auditOrder),
       this.#store.versions && this.#keys.read<number>(KEY.needOrder),
+      this.witness && this.#keys.readText(KEY.observeOrder),
     ]);
+    this.witness?.hear(observation !== null);
     if (this.#reporter.refusal?.code !== "DENIED") {
       if (comparison !== null) this.#comparer.hear(comparison, !this.#hasHeardOrders);
       this.#keeper.hear(order);
@@ -205,8 +217,11 @@ export class StoreFeeder<Command, Result> {
           const batch = next.slice(0, this.#countBatch(next));
           if (isMarker(batch[0]!) && (await this.#isSeededAt(batch[0]!))) return void (await this.#load());
           const isForeign = this.#store.isForeign(batch[0]!) && !this.#lineage.isSkipped(batch[0]!);
-          if (isForeign && (await this.#handover.replaces(batch[0]!))) return void (await this.#load());
-          await this.#take(batch);
+          const plan = isForeign
+            ? await this.#handover.judge(batch[0]!)
+            : this.witness?.plan(batch[0]!, this.#listener.isOwnCall(batch[0]!));
+          if (plan === "load") return void (await this.#load());
+          await this.#take(batch, plan ?? null);
           taken += batch.length;
           if (taken < entries.length && pacer.isDue) await pacer.yield();
         }
@@ -220,10 +235,7 @@ export class StoreFeeder<Command, Result> {
   #countBatch(entries: readonly StoredEntry[]): number {
     const { first = 0, last = 0 } = this.#halt ?? {};
     const goesAlone = (entry: StoredEntry): boolean =>
-      isMarker(entry) ||
-      this.#lineage.isSkipped(entry) ||
-      this.#store.isForeign(entry) ||
-      (entry.index >= first && entry.index <= last);
+      isMarker(entry) || this.#lineage.isSkipped(entry) || (entry.index >= first && entry.index <= last);
     const stop = this.#stops.next;
     const count = entries.findIndex((entry) => goesAlone(entry) || entry.index > stop);
     return count < 0 ? entries.length : Math.max(1, count);
@@ -245,13 +257,13 @@ export class StoreFeeder<Command, Result> {
     return isSeeded;
   }
 
-  async #take(batch: readonly StoredEntry[]): Promise<void> {
+  async #take(batch: readonly StoredEntry[], plan: ApplyPlan | null): Promise<void> {
     const [first, last] = [batch[0]!, batch.at(-1)!];
     must(first.index === this.place.index + 1, "a replica takes the entries of its log without a gap");
     // Otherwise the next position would claim a decision that the store has passed without obeying it.
     this.#lineage.requireCurrent(this.#store.position);
     const isSkipped = this.#lineage.isSkipped(first);
-    const applying = isMarker(first) || isSkipped ? null : this.#store.apply(batch, this.#lineage.at);
+    const applying = isMarker(first) || isSkipped ? null : this.#store.apply(batch, this.#lineage.at, plan);
     if (isMarker(first) && readMarker(first) === null && this.#store.hasDigest)
       this.lastComparison = this.#comparer.compareAt(first, first.index <= this.#endAtStart);
     this.#stops.pass(last.index);
@@ -259,10 +271,10 @@ export class StoreFeeder<Command, Result> {
     if (applying !== null) {
       const results = await applying;
       this.#lineage.requireCurrent(this.#store.position);
+      this.witness?.noteApplied(first);
       this.#listener.applied(batch, results);
       this.#keeper.noteApplied(batch);
       this.#auditor.noteApplied(batch, this.#lineage.isSeeded);
-      this.#verdicts.noteApplied(batch, results);
     }
     this.#advance(batch);
   }
@@ -315,7 +327,8 @@ export class StoreFeeder<Command, Result> {
       holds: this.#loader.holds,
       audits: true,
       awaitsSnapshot: this.state.current === "awaiting-snapshot",
-      conflicts: this.#verdicts.conflicts,
+      conflicts: this.witness?.conflicts ?? [],
+      publishesOutcomes: this.witness !== null,
       engine: versions?.engine,
       format: versions?.format,
     };

@@ -145,7 +145,8 @@ export class StoreOperator {
     for (const key of [KEY.dispute, KEY.reached]) await keys.remove(key);
     await forgetHalts(keys);
     const isForgotten = async (): Promise<boolean> => (await readManifest(keys)).number === emptied.number;
-    for (const prefix of [KEY.chunks, KEY.votes]) await keys.removeSpan(spanOfPrefix(prefix), isForgotten);
+    for (const prefix of [KEY.chunks, KEY.outcomes, KEY.votes])
+      await keys.removeSpan(spanOfPrefix(prefix), isForgotten);
     await unregister(keys);
   }
 

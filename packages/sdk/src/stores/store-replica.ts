@@ -7,7 +7,7 @@
  *   unless an operator has skipped it.
  */
 import { type Code, hasCode, QuorateError, reasonOf, warn } from "@quorate/base";
-import { limitWait, shareTimeLimit } from "@quorate/client";
+import { limitWait, pause, shareTimeLimit } from "@quorate/client";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
 import type { AppendOrder, Reservation } from "../logs/appender.ts";
 import { encodeLogValue, type Place } from "../logs/entries.ts";
@@ -19,6 +19,7 @@ import { encodeMarker } from "./shared/markers.ts";
 import { StoreKeys } from "./shared/store-keys.ts";
 import type { ReplicateOptions, StoreComparison } from "./shared/store-types.ts";
 import { type StoreVersions, tagOfCall } from "./shared/store-versions.ts";
+import { waitMs } from "./shared/waits.ts";
 import { type FeederListener, StoreFeeder } from "./store-feeder.ts";
 import { CallGate } from "./versions/call-gate.ts";
 
@@ -45,7 +46,10 @@ export class RunningReplica<Command, Result> {
   readonly #warn: (what: string) => void;
   readonly #running: Promise<void>;
   /** The open calls, by their tags. */
-  readonly #calls = new Map<string, { resolve(result: Result): void; reject(error: QuorateError): void }>();
+  readonly #calls = new Map<
+    string,
+    { resolve(result: Result | Promise<Result>): void; reject(error: QuorateError): void }
+  >();
   readonly #waits = new Set<Wait>();
   /** The open barriers. Each learns of every batch. */
   readonly #barriers = new Set<(entries: readonly Place[]) => void>();
@@ -98,7 +102,10 @@ export class RunningReplica<Command, Result> {
       const passed = this.#send(command, encodeLogValue(command, tag), options);
       return await Promise.race([
         applied,
-        passed.then((index) => (this.#calls.has(tag) ? this.#failPassed(index) : applied)),
+        passed.then(
+          (index) => (this.#calls.has(tag) ? this.#failPassed(index) : applied),
+          (error: Error) => (this.#calls.has(tag) ? Promise.reject(error) : applied),
+        ),
       ]);
     } finally {
       this.#calls.delete(tag);
@@ -214,6 +221,13 @@ export class RunningReplica<Command, Result> {
     return index;
   }
 
+  /** The error may end this process, and another engine cannot tell by itself that the call has failed. */
+  async #awaitPublication(): Promise<void> {
+    const published = new AbortController();
+    void this.#feeder.witness!.publish().then(() => published.abort());
+    await pause(this.#log.connection.clock, waitMs("publication"), published.signal);
+  }
+
   /** The store is past the entry of a call, but `apply` has not seen it. */
   #failPassed(index: number): never {
     if (index > this.#feeder.loadedTo) throw withOutcome(this.#haltForChange(), "unknown");
@@ -238,9 +252,12 @@ export class RunningReplica<Command, Result> {
   #listen(): FeederListener<Result> {
     return {
       started: () => this.#endStart(),
+      isOwnCall: ({ tag }) => this.#calls.has(tag),
       applied: (entries, results) => {
+        const isRejected = this.#versions !== null && this.#versions.lastOutcome() === this.#versions.codes.rejected;
         for (const [offset, { tag }] of entries.entries()) {
-          this.#calls.get(tag)?.resolve(results[offset] as Result);
+          const result = results[offset] as Result;
+          this.#calls.get(tag)?.resolve(isRejected ? this.#awaitPublication().then(() => result) : result);
           this.#calls.delete(tag);
         }
       },

@@ -30,9 +30,14 @@ const REFUSED_IN_LISTS: readonly number[] = [ACTION.savepoint, ACTION.analyze, A
 const WRITES: readonly number[] = [ACTION.insert, ACTION.update, ACTION.delete];
 const READS: readonly number[] = [ACTION.read, ACTION.select, ACTION.recursive, ACTION.function, ACTION.savepoint];
 
+export type StatementEffects = Readonly<Pick<CallAuthorizer, "changesSchema" | "altersTable" | "writtenTables">>;
+
 export class CallAuthorizer {
   /** Whether the last statement may change the schema or the statistics of the query planner. */
   changesSchema = false;
+  altersTable = false;
+  /** The tables that the last statement may write, also through triggers and foreign keys. */
+  readonly writtenTables: Set<string> = new Set();
   /** The tables into which the last statement may have inserted. */
   readonly insertedTables: Set<string> = new Set();
   /** Whether any statement of the command may have changed the database. */
@@ -68,6 +73,8 @@ export class CallAuthorizer {
   /** Compiles the next statement of the command. Returns null if there is none. */
   prepare(compile: () => Statement | null): Statement | null {
     this.changesSchema = false;
+    this.altersTable = false;
+    this.writtenTables.clear();
     this.insertedTables.clear();
     this.#internalPragmas.clear();
     this.#refusal = null;
@@ -123,6 +130,8 @@ export class CallAuthorizer {
       if (!this.#allowsMigrationSql) return this.#deny("a temporary object", "A restart would lose it");
       this.hasConnectionState = true;
     }
+    this.altersTable ||= action === ACTION.alterTable;
+    if (WRITES.includes(action) && schema === "main") this.writtenTables.add(given);
     if (WRITES.includes(action) && /^sqlite_(?:master|temp_master|stat)/u.test(first)) this.changesSchema = true;
     else if (action === ACTION.insert) this.insertedTables.add(given);
     return VERDICT.allow;

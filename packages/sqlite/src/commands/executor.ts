@@ -14,7 +14,7 @@
  * - No local read uses this connection.
  */
 import { argument } from "@quorate/base";
-import { CallAuthorizer, MIGRATION_FLAGS, OWN_TABLES } from "./authorizer.ts";
+import { CallAuthorizer, MIGRATION_FLAGS, OWN_TABLES, type StatementEffects } from "./authorizer.ts";
 import { COMMAND_OPTIONS, SEED_BYTES, SQL_RULE, STATEMENTS_RULE } from "./command.ts";
 import {
   COMMIT_FIELDS,
@@ -51,7 +51,6 @@ import { CREATE_CALLS, type StatementResult, StoredResults } from "./stored-resu
 import { isLockCommand } from "./lock-command.ts";
 import type { SqlCommand, SqlCommandResult, SqlListCommand } from "../types.ts";
 import { FORMAT_MAX } from "../versions/formats.ts";
-import type { Observer } from "../versions/rehearsal.ts";
 
 const COMMAND_FIELDS: argument.Signature = {
   sqlite: argument.wholeNumber(1, 1),
@@ -102,6 +101,19 @@ const FIND_INTRUDER = `SELECT name FROM sqlite_schema AS s WHERE lower(name) = '
 /** Bytecode has addresses in this process. */
 const EXPLAIN_COLUMNS = "addr,opcode,p1,p2,p3,p4,p5,comment";
 
+/** Watches one command. What a method throws counts as an error of the command, and rolls it back. */
+export interface Observer {
+  /** A command may begin twice. */
+  began?(): void;
+  prepared?(sql: string, values: readonly unknown[], effects: StatementEffects): void;
+  /** The function of a transaction may have caught this error. */
+  stepFailed?(error: Error): void;
+  /** Only the commit is left. */
+  finished?(): void;
+  /** If this throws, the position stays. */
+  failed?(error: Error): void;
+}
+
 export class Executor {
   readonly #db: Connection;
   readonly #slow: SlowCommands;
@@ -112,7 +124,7 @@ export class Executor {
   readonly #results: StoredResults;
   readonly #staged: StagedParts;
   readonly #own: Readonly<Record<"begin" | "commit" | "setPosition" | "resetChanges" | "counters", Statement>>;
-  /** While there is one, nothing is committed. */
+  #isDryRun = false;
   #observer: Observer | null = null;
   #rowidTrace = "";
   #hasChangedSchema = false;
@@ -127,7 +139,6 @@ export class Executor {
     this.#slow = slow;
     this.#db = db;
     this.#functions = new CallFunctions(db, native);
-    this.#functions.onDateCall = (values) => this.#observer?.calledDateFunction(values);
     this.#authorizer = new CallAuthorizer(db);
     this.#rowids = new RowidWatch(db);
     this.#results = new StoredResults(db);
@@ -154,9 +165,20 @@ export class Executor {
 
   /** Runs a command, and rolls it back. */
   rehearse(value: unknown, presentPosition: string, observer: Observer): void {
+    this.#isDryRun = true;
+    try {
+      this.applyObserved(value, presentPosition, observer);
+    } finally {
+      this.#isDryRun = false;
+      // The observer's triggers were part of the bytecode.
+      this.#purity.forgetSchema();
+    }
+  }
+
+  applyObserved(value: unknown, position: string, observer: Observer): SqlCommandResult {
     this.#observer = observer;
     try {
-      this.apply(value, presentPosition);
+      return this.apply(value, position);
     } finally {
       this.#observer = null;
     }
@@ -183,7 +205,7 @@ export class Executor {
       return { rows: [], results: [] };
     } catch (error) {
       if (!isFaultOfStatement(error)) throw error;
-      this.#observer?.failed(error as Error);
+      this.#observer?.failed?.(error as Error);
       this.#passFailed(value, position);
       const { message } = error as Error;
       return command === null
@@ -219,7 +241,7 @@ export class Executor {
       this.#own.begin.run();
       this.setPosition(position);
       change();
-      if (this.#observer === null) this.#own.commit.run();
+      if (!this.#isDryRun) this.#own.commit.run();
     } finally {
       this.#end();
     }
@@ -323,7 +345,7 @@ export class Executor {
     try {
       outcome = values === null ? [[], this.#runScript(sql), 0, 0] : this.#runOne(sql, toArguments(values));
     } catch (error) {
-      this.#observer?.failed(error as Error);
+      this.#observer?.stepFailed?.(error as Error);
       // SQLite would undo neither a statement that is refused after its run, nor what follows the BEGIN of a script.
       const isFatal = error instanceof Refusal || this.#authorizer.isAfterBegin || !this.#db.isTransaction;
       if (isFatal || !isFaultOfStatement(error)) throw error;
@@ -337,6 +359,7 @@ export class Executor {
   #transact(command: DatedCommand | null, position: string, run: () => SqlCommandResult): SqlCommandResult {
     const attempt = (): SqlCommandResult => {
       this.#begin(command && { ...command, sqlite: 1 }, position, command?.sqlite === 3 && isCommit(command));
+      this.#observer?.began?.();
       const result = run();
       if (this.#hasChangedSchema) this.#checkSchema();
       this.#staged.cleanUpAfter(command);
@@ -348,7 +371,8 @@ export class Executor {
       const trace = this.#rowidTrace;
       if (trace !== "") result = attempt();
       if (trace !== this.#rowidTrace) throw new Refusal(RANDOM_ROWID);
-      if (this.#observer === null) this.#own.commit.run();
+      this.#observer?.finished?.();
+      if (!this.#isDryRun) this.#own.commit.run();
       return result;
     } finally {
       this.#end();
@@ -473,7 +497,7 @@ export class Executor {
     const statement = authorizer.prepare(prepare);
     if (statement === null) return null;
     const { changesSchema } = authorizer;
-    this.#observer?.prepared(statement.sourceSQL, values, () => this.#purity.explain(statement.sourceSQL));
+    this.#observer?.prepared?.(statement.sourceSQL, values, authorizer);
     this.#hasChangedSchema ||= changesSchema;
     // Such a statement cannot be compiled again after it has run.
     const pure = changesSchema ? this.#purity.findPure(statement.sourceSQL) : null;

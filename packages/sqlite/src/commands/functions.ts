@@ -29,7 +29,6 @@ const ZONE = /^(?:localtime|utc)(?:\0|$)/i;
 export class CallFunctions {
   /** Whether the command has named the local time zone. */
   hasUsedZone = false;
-  onDateCall: ((values: readonly SqlValue[]) => void) | null = null;
   readonly #native: Connection;
   readonly #nativeStatements = new Map<string, Statement>();
   readonly #impure = new Set<DateFunction>();
@@ -81,7 +80,6 @@ export class CallFunctions {
   }
 
   #callDateFunction(name: DateFunction, given: readonly SqlValue[]): SqlValue {
-    this.onDateCall?.(given);
     const timeAt = DATE_FUNCTIONS[name];
     const values = given.length === timeAt ? [...given, "now"] : [...given];
     for (const [index, value] of [...values.entries()].slice(timeAt)) {

@@ -11,14 +11,12 @@ const CACHE_LENGTH_MAX = 1 << 20;
 const SET_CHANGES = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ?)
   INSERT INTO quorate_position (rowid) SELECT 0 FROM n WHERE true ON CONFLICT DO UPDATE SET position = position`;
 
-export interface Instruction {
+interface Instruction {
   readonly addr: number;
   readonly opcode: string;
   readonly p1: number;
   readonly p2: number;
-  readonly p3: number;
   readonly p4: string | null;
-  readonly p5: number;
 }
 
 export class PurityCheck {
@@ -43,7 +41,7 @@ export class PurityCheck {
   findPure(sql: string): readonly DateFunction[] {
     const known = this.#cache.get(sql);
     if (known !== undefined) return known;
-    const program = this.explain(sql);
+    const program = this.#explain(sql);
     const names = (Object.keys(DATE_FUNCTIONS) as DateFunction[]).filter((name) => mustBePure(name, program));
     if (this.#cachedLength > CACHE_LENGTH_MAX) this.forgetSchema();
     this.#cache.set(sql, names);
@@ -51,7 +49,7 @@ export class PurityCheck {
     return names;
   }
 
-  explain(sql: string): Instruction[] {
+  #explain(sql: string): Instruction[] {
     // EXPLAIN can precede neither an empty statement nor itself.
     const bare = skipBlanks(sql);
     if (/^explain/iu.test(bare)) return [];

@@ -10,7 +10,7 @@ export const DIGEST_VERSION = 1;
 /** The event loop gets a turn after this long. */
 const SLICE_MS = 4;
 /** The statistics of ANALYZE depend on how SQLite was built. */
-const IS_HASHED = "name <> 'quorate_position' AND name NOT GLOB 'sqlite_stat*'";
+export const IS_HASHED = "name <> 'quorate_position' AND name NOT GLOB 'sqlite_stat*'";
 /** A virtual table has no root page. Its data are in ordinary tables. */
 const TABLES = `SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage > 0 AND ${IS_HASHED} ORDER BY name`;
 
@@ -40,22 +40,29 @@ function* listQueries(view: Connection): Generator<string> {
   for (const { name } of view.prepare(TABLES).all<{ name: string }>()) yield selectRows(view, name);
 }
 
-function selectRows(view: Connection, table: string): string {
-  const stored = view.prepare("SELECT name FROM pragma_table_xinfo(?) WHERE hidden <> 2").all<{ name: string }>(table);
+/** Returns an expression for each stored column. */
+export function listCells(view: Connection, table: string, qualifier: string = ""): string[] {
+  const stored = view
+    .prepare("SELECT name FROM pragma_table_xinfo(?, 'main') WHERE hidden <> 2")
+    .all<{ name: string }>(table);
   // As a string, a text would lose bytes that are not valid UTF-8.
-  const cells = stored
-    .map(({ name }) => quoteName(name))
+  return stored
+    .map(({ name }) => qualifier + quoteName(name))
     .map((name) => `iif(typeof(${name}) = 'text', hex(${name}), ${name})`);
+}
+
+export function selectRows(view: Connection, table: string): string {
+  const cells = listCells(view, table);
   // Only a table without rowids is an index itself.
   const key = view
     .prepare("SELECT name, coll, desc FROM pragma_index_xinfo(?) WHERE key ORDER BY seqno")
     .all<{ name: string; coll: string; desc: number }>(table)
     .map(({ name, coll, desc }) => `${quoteName(name)} COLLATE ${quoteName(coll)}${desc === 1 ? " DESC" : ""}`);
-  if (key.length > 0) return `SELECT ${cells.join()} FROM ${quoteName(table)} ORDER BY ${key.join()}`;
-  return `SELECT ${findRowidName(view, table) ?? "NULL"}, ${cells.join()} FROM ${quoteName(table)} NOT INDEXED`;
+  if (key.length > 0) return `SELECT ${cells.join()} FROM main.${quoteName(table)} ORDER BY ${key.join()}`;
+  return `SELECT ${findRowidName(view, table) ?? "NULL"}, ${cells.join()} FROM main.${quoteName(table)} NOT INDEXED`;
 }
 
-function hashRow(hash: Hash, row: readonly SqlValue[]): void {
+export function hashRow(hash: Hash, row: readonly SqlValue[]): void {
   let text = "";
   for (const value of row) {
     if (value instanceof Uint8Array) {

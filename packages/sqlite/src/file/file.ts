@@ -8,11 +8,10 @@
  */
 import { closeSync, existsSync, openSync, statSync } from "node:fs";
 import { pathToFileURL } from "node:url";
-import type { Doubt, LogEntry } from "@quorate/sdk";
+import type { ApplyPlan, CallOutcome, Doubt, LogEntry } from "@quorate/sdk";
 import { SCHEMA_PRAGMAS } from "../commands/authorizer.ts";
 import { digestOf } from "./digest.ts";
-import { type Draft, isCommit } from "../commands/draft.ts";
-import { isPart } from "../commands/parts.ts";
+import type { Draft } from "../commands/draft.ts";
 import {
   ACTION,
   type Connection,
@@ -27,12 +26,11 @@ import { Executor } from "../commands/executor.ts";
 import { type Checkpoint, readPages } from "./pages.ts";
 import { checksumOf, readSeal, removeSeal, writeSeal } from "./seal.ts";
 import type { SlowCommands } from "../commands/slow-commands.ts";
-import { isLockCommand } from "../commands/lock-command.ts";
 import type { SqlCommandResult } from "../types.ts";
 import { isFromOtherVersion, recordVersion } from "../versions/engine.ts";
 import { findChangedMeaning } from "../versions/formats.ts";
-import { Rehearsal } from "../versions/rehearsal.ts";
 import { Suspicions } from "../versions/suspicions.ts";
+import { Verifier } from "../versions/verifier.ts";
 
 const READ_PRAGMAS = [...SCHEMA_PRAGMAS, "table_list", "integrity_check"];
 const REFUSED_IN_READS: readonly number[] = [ACTION.transaction, ACTION.savepoint, ACTION.attach];
@@ -51,6 +49,7 @@ export class DatabaseFile {
   readonly #digests = new Set<Promise<unknown>>();
   #reader: Connection | null = null;
   #executor: Executor | null = null;
+  #verifier: Verifier | null = null;
   #viewCount = 0;
   /** SQLite changes it when another connection writes. */
   #dataVersion: unknown;
@@ -94,10 +93,10 @@ export class DatabaseFile {
     return this.#reader;
   }
 
-  apply(entries: readonly LogEntry[]): SqlCommandResult[] {
+  apply(entries: readonly LogEntry[], plan: ApplyPlan | null): SqlCommandResult[] {
     return this.#useWriter((executor) =>
       entries.map(({ value, position }) => {
-        const result = this.#slow.timeCommand(position, () => executor.apply(value, position));
+        const result = this.#slow.timeCommand(position, () => this.#verifier!.apply(value, position, plan));
         this.position = position;
         const reason = findChangedMeaning(value, result, executor.hasUsedZone);
         if (reason !== null) this.suspicions.raise({ kind: "old-command", reason, position });
@@ -127,11 +126,12 @@ export class DatabaseFile {
     this.position = position;
   }
 
-  rehearse(command: unknown, callersEngine: string): Doubt | null {
-    const rehearsal = new Rehearsal(this.#writer, callersEngine);
-    if ((rehearsal.isNeeded || isCommit(command)) && !isPart(command) && !isLockCommand(command))
-      this.#write((executor) => executor.rehearse(command, this.position, rehearsal));
-    return rehearsal.doubt;
+  rehearse(command: unknown, callersEngine: string, callersHash: string | null): Doubt | null {
+    return this.#write(() => this.#verifier!.rehearse(command, callersEngine, callersHash));
+  }
+
+  get lastOutcome(): CallOutcome | null {
+    return this.#verifier?.lastOutcome ?? null;
   }
 
   /** Makes the file ready for writes, and lets it be sealed at its close. */
@@ -257,7 +257,9 @@ export class DatabaseFile {
     if (isFromOtherVersion(this.#descriptor)) recordVersion(this.#writer);
     const native = openConnection(":memory:");
     this.#others.add(native);
-    return new Executor(this.#writer, native, this.#slow);
+    const executor = new Executor(this.#writer, native, this.#slow);
+    this.#verifier = new Verifier(this.#writer, executor, () => this.position);
+    return executor;
   }
 
   #connectReader(): Connection {

@@ -8,7 +8,7 @@ import { existsSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { argument, QuorateError, reasonOf, warn } from "@quorate/base";
-import { type LogEntry, STORE_VERSIONS, type StoreVersions, type Suspicion } from "@quorate/sdk";
+import { type ApplyPlan, type LogEntry, STORE_VERSIONS, type StoreVersions, type Suspicion } from "@quorate/sdk";
 import { findSimulation } from "@quorate/server/connect";
 import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
 import { DIGEST_VERSION } from "./digest.ts";
@@ -20,8 +20,8 @@ import { placeDatabase, writeInRun } from "./simulated.ts";
 import { SlowCommands } from "../commands/slow-commands.ts";
 import { narrow, prepareOne, toArguments } from "../commands/statements.ts";
 import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "../types.ts";
-import { ownEngine } from "../versions/engine.ts";
-import { FENCE, FORMAT_MAX, formatOf } from "../versions/formats.ts";
+import { ownEngine, requireReadableSchema } from "../versions/engine.ts";
+import { FENCE, FORMAT_MAX, formatOf, hasOutcome } from "../versions/formats.ts";
 
 export const FILE_RULE: argument.ArgumentRule = (file) =>
   typeof file === "string" && file !== "" && file !== ":memory:" ? "" : "the path of a file";
@@ -51,7 +51,9 @@ export class FileKeeper {
     close: () => this.#close(),
     apply: (entries) => {
       this.onApplying?.(entries);
-      const results = blameThisReplica(() => this.#takeOver().apply(entries));
+      const plan = this.#nextPlan;
+      this.#nextPlan = null;
+      const results = blameThisReplica(() => this.#takeOver().apply(entries, plan));
       this.onApplied?.(entries, results);
       return results;
     },
@@ -78,6 +80,7 @@ export class FileKeeper {
   /** Without symbolic links. */
   #path = "";
   #file: DatabaseFile | null = null;
+  #nextPlan: ApplyPlan | null = null;
   #hadChanged = false;
   #scratchFolder: string | null = null;
 
@@ -90,8 +93,11 @@ export class FileKeeper {
       format: FORMAT_MAX,
       fence: FENCE,
       formatOf,
-      rehearse: (command, engine) => blameThisReplica(() => this.#takeOver().rehearse(command, engine)),
-      isConflict: (result) => (result as SqlCommandResult | undefined)?.sqliteCode === RESULT.busySnapshot,
+      codes: { conflict: RESULT.busySnapshot, rejected: RESULT.error },
+      hasOutcome,
+      rehearse: (command, engine, hash) => blameThisReplica(() => this.#takeOver().rehearse(command, engine, hash)),
+      planNext: (plan) => (this.#nextPlan = plan),
+      lastOutcome: () => this.#opened.lastOutcome,
       takeSuspicions: () => this.#takeSuspicions(),
       clearSuspicions: () => this.#file?.suspicions.clearTaken(),
     };
@@ -217,6 +223,7 @@ export class FileKeeper {
     try {
       if (findSimulation() === undefined) await writeFile(incoming, stream, { flush: true });
       else await writeInRun(incoming, stream);
+      requireReadableSchema(incoming);
     } catch (error) {
       rmSync(incoming, { force: true });
       throw error;

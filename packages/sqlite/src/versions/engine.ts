@@ -1,5 +1,7 @@
 /** The version of SQLite in this process, and the one that has last written a file. */
 import { readSync } from "node:fs";
+import { pathToFileURL } from "node:url";
+import { reasonOf } from "@quorate/base";
 import { type Connection, openConnection, valueOf } from "../driver.ts";
 
 const WRITER_VERSION_OFFSET = 96;
@@ -16,10 +18,6 @@ export function ownEngine(): string {
   return own;
 }
 
-export function hasIcu(engine: string): boolean {
-  return engine.endsWith("+ICU");
-}
-
 /** As SQLite writes it: 3_053_001 for 3.53.1. */
 export function versionOf(engine: string): number {
   const [major = 0, minor = 0, patch = 0] = (engine.match(/\d+/gu) ?? []).map(Number);
@@ -30,6 +28,21 @@ export function isFromOtherVersion(descriptor: number): boolean {
   const field = Buffer.alloc(4);
   readSync(descriptor, field, 0, field.length, WRITER_VERSION_OFFSET);
   return field.readUInt32BE() !== versionOf(ownEngine());
+}
+
+/** A newer engine may have written SQL into the schema of a snapshot that this one cannot parse. */
+export function requireReadableSchema(path: string): void {
+  const db = openConnection(`${pathToFileURL(path).href}?immutable=1`);
+  try {
+    db.exec("SELECT 1 FROM sqlite_schema");
+  } catch (cause) {
+    throw new Error(
+      `${ownEngine()} cannot read the snapshot (${reasonOf(cause)}). Use the Node of the other replicas`,
+      { cause },
+    );
+  } finally {
+    db.close();
+  }
 }
 
 /** In WAL mode, SQLite records its version only when the first page changes. */

@@ -9,7 +9,7 @@ import {
   toLogEntry,
 } from "../../logs/entries.ts";
 import type { ReplicatedStore, StoreSnapshot } from "../shared/store-types.ts";
-import { type Doubt, engineOf, type StoreVersions, versionsOf } from "../shared/store-versions.ts";
+import { type ApplyPlan, type Doubt, engineOf, type StoreVersions, versionsOf } from "../shared/store-versions.ts";
 import { must, type ReplicaState } from "./replica-state.ts";
 
 const CHUNK_BYTES = new Knob("logs.chunkBytes", 256 << 10);
@@ -52,7 +52,7 @@ export class GuardedStore<Command, Result> {
     this.hasDigest = store.digest !== undefined || store.beginDigest !== undefined;
     this.digestVersion = store.digestVersion ?? 0;
     this.versions = versionsOf(store);
-    this.batchEntriesMax = store.batchEntriesMax ?? Infinity;
+    this.batchEntriesMax = this.versions === null ? (store.batchEntriesMax ?? Infinity) : 1;
   }
 
   get place(): Place {
@@ -88,12 +88,17 @@ export class GuardedStore<Command, Result> {
     }
   }
 
-  apply(stored: readonly StoredEntry[], lineageAt: (index: number) => Lineage | null): Promise<readonly Result[]> {
+  apply(
+    stored: readonly StoredEntry[],
+    lineageAt: (index: number) => Lineage | null,
+    plan: ApplyPlan | null = null,
+  ): Promise<readonly Result[]> {
     this.#state?.assertMayApply();
     must(stored[0]!.index > this.place.index, "a store gets each command once");
     const entries = stored.map((entry) => toLogEntry<Command>(entry, lineageAt(entry.index)));
     const { index: last, position } = entries.at(-1)!;
     const apply = async (): Promise<readonly Result[]> => {
+      this.versions?.planNext(plan);
       const results = await this.#store.apply(entries);
       if (results !== undefined && !(Array.isArray(results) && results.length === stored.length))
         throw new TypeError(
@@ -111,9 +116,9 @@ export class GuardedStore<Command, Result> {
   }
 
   /** @param entry - must be the next one, and foreign. */
-  rehearse(entry: StoredEntry): Promise<Doubt | null> {
+  rehearse(entry: StoredEntry, hash: string | null): Promise<Doubt | null> {
     const { index, value } = toLogEntry(entry, null);
-    const rehearse = async (): Promise<Doubt | null> => this.versions!.rehearse(value, engineOf(entry)!);
+    const rehearse = async (): Promise<Doubt | null> => this.versions!.rehearse(value, engineOf(entry)!, hash);
     return this.#orHalt("apply", rehearse, { first: index, last: index });
   }
 

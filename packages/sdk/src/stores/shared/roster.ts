@@ -23,6 +23,8 @@ export interface ReplicaReport {
   readonly awaitsSnapshot?: boolean;
   /** The latest entries that it has rejected as conflicts (log rule 23). */
   readonly conflicts?: readonly number[];
+  /** Whether it is a witness for other engines, unlike a replica of 0.7.0. */
+  readonly publishesOutcomes?: boolean;
   /** See `StoreVersions`. */
   readonly engine?: string | undefined;
   readonly format?: number | undefined;
@@ -40,15 +42,22 @@ export class Reporter {
   refusal: QuorateError | null = null;
   readonly #keys: StoreKeys;
   readonly #describe: () => ReplicaReport;
+  readonly #beforeReport: (keys: StoreKeys) => Promise<void> | undefined;
   #changed = new AbortController();
   #hurried = new AbortController();
   #lastWrite: Promise<void> | null = null;
   #recordedPosition = "";
 
-  constructor(keys: StoreKeys, describe: () => ReplicaReport) {
+  /** @param beforeReport - writes what the readers of a report may expect to find. */
+  constructor(
+    keys: StoreKeys,
+    describe: () => ReplicaReport,
+    beforeReport: (keys: StoreKeys) => Promise<void> | undefined,
+  ) {
     this.id = keys.log.connection.newId();
     this.#keys = keys;
     this.#describe = describe;
+    this.#beforeReport = beforeReport;
   }
 
   /** False for a replica that has not passed its check, or may only read. */
@@ -68,7 +77,9 @@ export class Reporter {
   /** Reports now, after any report that is under way. */
   flush(): Promise<void> {
     this.#lastWrite = (this.#lastWrite ?? Promise.resolve()).then(async () => {
-      this.refusal = await findRefusal(this.#write(this.#keys, this.#describe()));
+      const report = this.#describe();
+      await this.#beforeReport(this.#keys);
+      this.refusal = await findRefusal(this.#write(this.#keys, report));
       if (this.refusal === null) await this.#recordProgress(this.#keys);
     });
     return this.#lastWrite;
@@ -96,6 +107,7 @@ export class Reporter {
     if (!this.hasJoined) return;
     await this.#lastWrite;
     const keys = this.#keys.forLastWords;
+    await this.#beforeReport(keys);
     const report = { ...this.#describe(), state: "halted", holds: null } as const;
     const farewell = hasHalted ? this.#write(keys, report) : keys.remove(KEY.reports + this.id);
     await Promise.all([findRefusal(farewell), this.#recordProgress(keys)]);

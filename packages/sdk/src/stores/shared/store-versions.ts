@@ -13,19 +13,38 @@ export interface StoreVersions {
   readonly fence: unknown;
   /** Returns null for a value that is not a command. */
   formatOf(command: unknown): number | null;
-  /** Finds out whether the next command may mean something else to `engine`. It changes nothing. */
-  rehearse(command: unknown, engine: string): Doubt | null;
-  /** Whether a command was rejected because it has not given the results that its caller saw. */
-  isConflict(result: unknown): boolean;
+  /** `conflict`: a transaction has not given the results that its caller saw. `rejected`: the engine may not know the SQL. */
+  readonly codes: { readonly conflict: number; readonly rejected: number };
+  /** False for a command that the engine does not run. */
+  hasOutcome(command: unknown): boolean;
+  /** Compares a dry run of the next command with the `hash` that it has on `engine`, if that is known. */
+  rehearse(command: unknown, engine: string, hash: string | null): Doubt | null;
+  /** Holds for the next `apply`, which gets one entry. */
+  planNext(plan: ApplyPlan | null): void;
+  /** That of the last `apply`; null for a success that was not hashed. */
+  lastOutcome(): CallOutcome | null;
   /** Returns those that have arisen since the last time. */
   takeSuspicions(): readonly Suspicion[];
   /** An audit has refuted all that were taken. Otherwise the store raises one again at its next start. */
   clearSuspicions(): void;
 }
 
+/** The code of a call's error, or the hash of its changes. */
+export type CallOutcome = number | string;
+
+export type ApplyPlan =
+  /** Hash the changes. */
+  | { readonly kind: "hash" }
+  /** Hash them if `isAffordable` agrees after a first run. */
+  | { readonly kind: "sample"; readonly isAffordable: () => boolean }
+  /** Return this error, and do not run the command. */
+  | { readonly kind: "fail"; readonly code: number }
+  /** Throw if the command fails, and keep the position. */
+  | { readonly kind: "succeed" };
+
 export interface Doubt {
   /**
-   * `too-old`: this engine may not understand the command. `differs`: it may give another result.
+   * `too-old`: this engine may not understand the command. `differs`: it gives another result.
    * `conflict`: it rejects the command, and the cause may be the engine instead of another write.
    */
   readonly kind: "too-old" | "differs" | "conflict";

@@ -30,6 +30,12 @@ const WAITS_MS = {
   /** A replica waits for one that can give it a snapshot in place of an entry. */
   handover: 10_000,
   handoverPoll: 200,
+  /** A replica without a doubt waits for a silent witness. */
+  witness: 5_000,
+  /** A rejected call waits until its outcome is published. */
+  publication: 1_000,
+  /** Witnesses go on hashing after the last sign of another engine, whose process may be restarting. */
+  observeLifetime: 120_000,
 } as const;
 
 /** A stream that stands still for this long no longer holds up the other replicas. */

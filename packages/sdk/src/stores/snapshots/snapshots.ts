@@ -19,7 +19,7 @@ import { padded, parsePlace, positionOfPlace } from "../../logs/entries.ts";
 import { isOutOfSpace, isTooLarge } from "../../logs/failures.ts";
 import type { Capture } from "../local/guarded-store.ts";
 import { recordHistory } from "../shared/history.ts";
-import { KEY } from "../shared/key-names.ts";
+import { KEY, outcomesOf } from "../shared/key-names.ts";
 import {
   chunksOf,
   findSeed,
@@ -272,6 +272,7 @@ export class Snapshots {
     this.isHeldBack ||= isHeld;
     this.absentStore = absent;
     if (kept === null) return;
+    await keys.removeSpan({ from: KEY.outcomes, end: outcomesOf(kept.index) }, isCurrent);
     await recordHistory(keys, kept).catch((error: unknown) => {
       // Only the trim can make space. Positions without a record are judged more strictly.
       if (!isOutOfSpace(error)) throw error;

@@ -1,84 +1,175 @@
 /**
- * Decides what a replica does with the call of another engine (log rule 23).
+ * Decides what a replica does with the call of another engine (docs/internals/protocol-sqlite-versions.md).
  *
- * 1. The store rehearses the command. It applies it if it has no doubt, or only a conflict that another replica confirms.
- * 2. Otherwise the replica stands still before the entry. It still saves snapshots for those that wait at earlier ones.
- * 3. If it may be too old, it halts once no other engine is behind it. If its result may differ, it awaits a snapshot.
+ * 1. It waits for the outcome of a witness. If that is an error, the call fails here too, without a run.
+ * 2. If a dry run has the same hash, the store applies the command.
+ * 3. Otherwise the replica awaits a snapshot. It still saves snapshots for those that wait at earlier entries.
+ * 4. If none comes, it halts, or applies the command unverified.
  *
- * Invariant: a doubtful command is applied only if no replica is known to have its result.
+ * Invariants:
+ * - No command is applied against an outcome that was read.
+ * - A doubtful command is applied only if no replica is known to have its result.
  */
-import { QuorateError } from "@quorate/base";
-import type { StoredEntry } from "../../logs/entries.ts";
+import { backoffMs, QuorateError } from "@quorate/base";
+import { type StoredEntry, toLogEntry } from "../../logs/entries.ts";
 import { KEY } from "../shared/key-names.ts";
 import { indexOf, readManifest } from "../shared/manifest.ts";
 import { readProgress } from "../shared/progress.ts";
-import { findRefusal, listReports, type ReplicaReport, type Reporter } from "../shared/roster.ts";
-import { type Doubt, engineOf } from "../shared/store-versions.ts";
+import { findRefusal, type ReplicaReport, type Reporter } from "../shared/roster.ts";
+import type { ApplyPlan, CallOutcome, Doubt } from "../shared/store-versions.ts";
 import { STALL_MS, waitMs } from "../shared/waits.ts";
 import type { ComparerParts } from "../snapshots/comparer.ts";
 import type { Auditor } from "./auditor.ts";
-import type { Verdicts } from "./verdicts.ts";
+import { Inquiry } from "./inquiry.ts";
+import type { OutcomeReader } from "./outcomes.ts";
+
+const FIRST_POLL_MS = 1;
+
+/** `load`: a snapshot takes the place of the entry. Null: the store applies it as it stands. */
+type Verdict = ApplyPlan | "load" | null;
 
 export class Handover {
   readonly #parts: ComparerParts;
   readonly #reporter: Reporter;
   readonly #auditor: Auditor;
-  readonly #verdicts: Verdicts;
+  readonly #outcomes: OutcomeReader;
+  /** For each engine, the entry up to which no further outcome is awaited. */
+  readonly #givenUpTo = new Map<string, number>();
   /** The writer of the last snapshot that was awaited. If the replica waits again, it could not load that one. */
   #triedWriter = "";
-  #hasWarned = false;
+  readonly #warned = new Set<string>();
 
-  constructor(parts: ComparerParts, reporter: Reporter, auditor: Auditor, verdicts: Verdicts) {
+  constructor(parts: ComparerParts, reporter: Reporter, auditor: Auditor, outcomes: OutcomeReader) {
     this.#parts = parts;
     this.#reporter = reporter;
     this.#auditor = auditor;
-    this.#verdicts = verdicts;
+    this.#outcomes = outcomes;
   }
 
-  /** Resolves with true once there is a snapshot that must take the place of the entry, and with false to apply it. */
-  async replaces(entry: StoredEntry): Promise<boolean> {
-    const { keys, store, state, warn } = this.#parts;
-    const doubt = await store.rehearse(entry);
-    const isConfirmed = doubt?.kind === "conflict" && (await this.#verdicts.confirmConflict(entry));
+  async judge(entry: StoredEntry): Promise<Verdict> {
+    const { keys, store, state } = this.#parts;
+    if (!store.versions!.hasOutcome(toLogEntry(entry, null).value)) return null;
+    const verdict = await this.#judge(new Inquiry(this.#parts, entry));
     keys.signal.throwIfAborted();
-    if (doubt === null || isConfirmed) return false;
-    state.enter("awaiting-snapshot");
-    await this.#reporter.flush();
-    if (doubt.kind === "too-old") {
-      await this.#serveOthers();
-      throw this.#halt(entry, doubt, `Start it again with ${engineOf(entry)!} or later, and it resumes at that entry`);
-    }
-    if (await this.#awaitSnapshot(entry, doubt)) return true;
-    warn(`applies an entry whose result no replica is known to have. ${this.#explain(entry, doubt)}`);
-    this.#auditor.suspect();
-    state.enter("following");
-    return false;
+    if (verdict !== "load" && state.current === "awaiting-snapshot") state.enter("following");
+    return verdict;
   }
 
-  async #awaitSnapshot(entry: StoredEntry, doubt: Doubt): Promise<boolean> {
-    const { keys, store, warn } = this.#parts;
+  async #judge(inquiry: Inquiry): Promise<Verdict> {
+    const { entry, engine } = inquiry;
+    const known = await this.#outcomes.find(entry);
+    const isGivenUp = known === null && entry.index <= (this.#givenUpTo.get(engine) ?? 0);
+    if (isGivenUp && (await inquiry.findDoubt()) === null) return this.#applyUnverified(inquiry, null);
+    const outcome = known ?? (await this.#awaitOutcome(inquiry));
+    if (typeof outcome === "number") return { kind: "fail", code: outcome };
+    inquiry.hash = outcome;
+    const doubt = await inquiry.findDoubt();
+    if (doubt !== null) return this.#resolveDoubt(inquiry, doubt);
+    return outcome === null ? this.#judgeWithoutOutcome(inquiry) : { kind: "succeed" };
+  }
+
+  async #awaitOutcome(inquiry: Inquiry): Promise<CallOutcome | null> {
+    const { store } = this.#parts;
+    const { entry } = inquiry;
+    const hasPassed = ({ index }: ReplicaReport): boolean => index >= entry.index;
+    // Only the caller may have the outcome, and it reports at its own pace.
+    let graceMs = waitMs("reportGap");
+    for (let polls = 0; ; polls++) {
+      // A witness publishes before it reports, so this read has all outcomes that the last reports promise.
+      await this.#outcomes.refresh(entry);
+      const outcome = await this.#outcomes.find(entry);
+      if (outcome !== null) return outcome;
+      const { witnesses, others } = inquiry;
+      if (polls > 0) {
+        if (others.some((report) => listsConflict(report, entry))) return store.versions!.codes.conflict;
+        if (witnesses.every(hasPassed) || graceMs <= 0 || (await inquiry.mayGiveUp())) return null;
+        if (inquiry.hasOnlyOldWitnesses && (await inquiry.findDoubt())?.kind !== "conflict") return null;
+        // The witness may need a snapshot of this replica first.
+        if (others.some(({ awaitsSnapshot, index }) => awaitsSnapshot && index < store.place.index))
+          await this.#standStill();
+        const pauseMs = backoffMs(FIRST_POLL_MS, polls - 1, waitMs("handoverPoll"));
+        if (witnesses.some(hasPassed)) graceMs -= pauseMs;
+        await inquiry.pause(pauseMs);
+      }
+      await inquiry.readReports();
+    }
+  }
+
+  async #judgeWithoutOutcome(inquiry: Inquiry): Promise<Verdict> {
+    const { keys, store } = this.#parts;
+    const mayAsk = store.hasSnapshots && this.#reporter.refusal === null;
+    // Replicas of 0.7.0 never publish, so each of their calls would cost a snapshot.
+    const isWorthAsking = mayAsk && !inquiry.hasOnlyOldWitnesses && (await this.#mayOtherHaveResult(inquiry));
+    if (isWorthAsking && (await this.#awaitSnapshot(inquiry, null))) return "load";
+    const reported = Math.max(0, ...inquiry.witnesses.map(({ index }) => index));
+    const hasWitness = !mayAsk && reported >= inquiry.entry.index;
+    this.#givenUpTo.set(
+      inquiry.engine,
+      hasWitness ? reported : (await keys.persist((options) => keys.log.end(options))).index,
+    );
+    return this.#applyUnverified(inquiry, null);
+  }
+
+  async #resolveDoubt(inquiry: Inquiry, doubt: Doubt): Promise<Verdict> {
+    const { engine, hash } = inquiry;
+    const lacksSql = doubt.kind === "too-old" && hash !== null;
+    if (!lacksSql && (await this.#awaitSnapshot(inquiry, doubt))) return "load";
+    if (doubt.kind === "too-old") {
+      await this.#serveOthers(inquiry);
+      throw this.#halt(inquiry, doubt, `Start it again with ${engine} or later, and it resumes at that entry`);
+    }
+    if (hash === null && !(await this.#mayOtherHaveResult(inquiry))) return this.#applyUnverified(inquiry, doubt);
+    const advice = `No running replica can give it a snapshot. Start one that has applied the entry, or any with ${engine}. Then start this one again`;
+    throw this.#halt(inquiry, doubt, advice);
+  }
+
+  #applyUnverified(inquiry: Inquiry, doubt: Doubt | null): null {
+    if (doubt === null)
+      this.#warnOnce("applies entries unverified, and will compare its data with the other replicas.", inquiry, null);
+    else
+      this.#parts.warn(`applies an entry whose result no replica is known to have. ${this.#explain(inquiry, doubt)}`);
+    this.#auditor.suspect();
+    return null;
+  }
+
+  async #mayOtherHaveResult({ entry, others, suppliers }: Inquiry): Promise<boolean> {
+    if (suppliers.length > 0 || others.some(({ index }) => index >= entry.index)) return true;
+    return (await readProgress(this.#parts.keys)) >= entry.index;
+  }
+
+  /** Resolves with false if no replica supplies one. */
+  async #awaitSnapshot(inquiry: Inquiry, doubt: Doubt | null): Promise<boolean> {
+    const { keys, store } = this.#parts;
     const { clock } = keys.log.connection;
+    const { entry } = inquiry;
+    await this.#standStill();
     // The other replicas may be restarting, or saving a large snapshot.
     let [sawSupplierMs, sawUploadMs] = [clock.nowMs(), clock.nowMs()];
-    for (; store.hasSnapshots; await keys.pause(waitMs("handoverPoll"))) {
+    for (; store.hasSnapshots; await inquiry.pause(waitMs("handoverPoll"))) {
       const [newest] = (await readManifest(keys)).snapshots;
       if (indexOf(newest) >= entry.index && newest!.writer !== this.#triedWriter) {
         this.#triedWriter = newest!.writer;
         return true;
       }
-      if (!this.#hasWarned) warn(`awaits a snapshot, here and at each such entry. ${this.#explain(entry, doubt)}`);
-      this.#hasWarned = true;
+      if (doubt !== null) this.#warnOnce("awaits a snapshot, here and at each such entry.", inquiry, doubt);
+      await inquiry.readReports();
+      if (await inquiry.mayGiveUp()) break;
       const refusal = await findRefusal(this.#ask(entry.index, indexOf(newest)));
-      if ((await this.#listOthers()).some((report) => maySupply(report, entry))) sawSupplierMs = clock.nowMs();
+      if (inquiry.suppliers.length > 0) sawSupplierMs = clock.nowMs();
       if ((await keys.readText(KEY.saving)) !== null) sawUploadMs = clock.nowMs();
       if (clock.nowMs() - sawSupplierMs > waitMs("handover")) break;
       if (clock.nowMs() - sawUploadMs > (refusal === null ? STALL_MS : waitMs("handover")))
-        throw this.#halt(entry, doubt, `Start it again after: ${keys.command("snapshot")}`);
+        throw this.#halt(inquiry, doubt, `Start it again after: ${keys.command("snapshot")}`);
     }
-    const mayHaveResult = (report: ReplicaReport): boolean => report.index >= entry.index || maySupply(report, entry);
-    if (!(await this.#listOthers()).some(mayHaveResult) && (await readProgress(keys)) < entry.index) return false;
-    const advice = `No running replica can give it a snapshot. Start one that has applied the entry, or any with ${engineOf(entry)!}. Then start this one again`;
-    throw this.#halt(entry, doubt, advice);
+    return false;
+  }
+
+  /** Lets this replica save snapshots where it stands, and tells the others not to wait for its vote. */
+  async #standStill(): Promise<void> {
+    const { state } = this.#parts;
+    if (state.current === "awaiting-snapshot") return;
+    state.enter("awaiting-snapshot");
+    await this.#reporter.flush();
   }
 
   /** The lowest open need stays, because the supplier of a higher one may itself be waiting for it. */
@@ -90,32 +181,38 @@ export class Handover {
   }
 
   /** This replica may be the last one that has the results of its own calls. */
-  async #serveOthers(): Promise<void> {
+  async #serveOthers(inquiry: Inquiry): Promise<void> {
     const { keys, store } = this.#parts;
     const { clock } = keys.log.connection;
     const isBehind = ({ state, engine, index }: ReplicaReport): boolean =>
       state !== "halted" && engine !== undefined && engine !== store.versions!.engine && index < store.place.index;
-    for (const endMs = clock.nowMs() + STALL_MS; clock.nowMs() < endMs; await keys.pause(waitMs("handoverPoll")))
-      if (!(await this.#listOthers()).some(isBehind)) return;
+    await this.#standStill();
+    for (const endMs = clock.nowMs() + STALL_MS; clock.nowMs() < endMs; await keys.pause(waitMs("handoverPoll"))) {
+      await inquiry.readReports();
+      if (!inquiry.others.some(isBehind)) return;
+    }
   }
 
-  async #listOthers(): Promise<ReplicaReport[]> {
-    const reports = await listReports(this.#parts.keys);
-    reports.delete(this.#parts.id);
-    return [...reports.values()];
+  #warnOnce(what: string, inquiry: Inquiry, doubt: Doubt | null): void {
+    if (!this.#warned.has(what)) this.#parts.warn(`${what} ${this.#explain(inquiry, doubt)}`);
+    this.#warned.add(what);
   }
 
-  #explain(entry: StoredEntry, { reason }: Doubt): string {
-    return `It has ${this.#parts.store.versions!.engine}, but the caller of entry ${entry.index} had ${engineOf(entry)!}, and ${reason}.`;
+  #explain({ entry, engine }: Inquiry, doubt: Doubt | null): string {
+    const reason = doubt?.reason ?? "no replica has published its outcome";
+    return `It has ${this.#parts.store.versions!.engine}, but the caller of entry ${entry.index} had ${engine}, and ${reason}.`;
   }
 
-  #halt(entry: StoredEntry, doubt: Doubt, advice: string): QuorateError {
-    const message = `This replica of ${this.#parts.keys.title} has halted, and keeps its store. ${this.#explain(entry, doubt)} ${advice}`;
-    return new QuorateError("HALTED", "not-applied", message, { index: entry.index - 1, cause: "other-engine" });
+  #halt(inquiry: Inquiry, doubt: Doubt | null, advice: string): QuorateError {
+    const message = `This replica of ${this.#parts.keys.title} has halted, and keeps its store. ${this.#explain(inquiry, doubt)} ${advice}`;
+    return new QuorateError("HALTED", "not-applied", message, {
+      index: inquiry.entry.index - 1,
+      cause: "other-engine",
+    });
   }
 }
 
-function maySupply({ state, engine, index, hasSnapshots }: ReplicaReport, entry: StoredEntry): boolean {
-  if (engine === undefined || !hasSnapshots || state === "halted" || state === "outvoted") return false;
-  return index >= entry.index || engine === engineOf(entry);
+/** This is the only outcome that a replica of 0.7.0 tells. */
+function listsConflict({ state, conflicts = [] }: ReplicaReport, { index }: StoredEntry): boolean {
+  return state !== "outvoted" && conflicts.includes(index);
 }

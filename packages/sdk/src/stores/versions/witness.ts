@@ -1,0 +1,145 @@
+/**
+ * Publishes the outcomes of the calls that have this replica's engine (docs/internals/protocol-sqlite-versions.md).
+ *
+ * 1. Before an entry, it decides whether the store hashes the changes: always while engines are mixed, and otherwise
+ *    for a sample of this replica's own calls.
+ * 2. After the entry, it adds the outcome to its page.
+ * 3. It writes the pages before each report, and at once while engines are mixed.
+ *
+ * Invariant: applying an entry never waits for a write of this class.
+ */
+import type { StoredEntry } from "../../logs/entries.ts";
+import type { StoreLineage } from "../local/store-lineage.ts";
+import { KEY, outcomesOf } from "../shared/key-names.ts";
+import { readProgress } from "../shared/progress.ts";
+import { findRefusal, listReports, type Reporter } from "../shared/roster.ts";
+import type { StoreKeys } from "../shared/store-keys.ts";
+import { type ApplyPlan, engineOf, type StoreVersions } from "../shared/store-versions.ts";
+import { waitMs } from "../shared/waits.ts";
+import type { Comparer, ComparerParts } from "../snapshots/comparer.ts";
+import { nameEntry, type OutcomePage } from "./outcomes.ts";
+
+/** A replica of 0.7.0 that lags by more conflicts needs a snapshot. */
+const REPORTED_CONFLICTS_MAX = 256;
+/** A token bucket. The minimum cost also bounds the stored hashes, to five a second. */
+const SAMPLES = { shareOfTime: 0.01, burstMs: 200, costMsMin: 2, callMsMax: 50 };
+
+export class Witness {
+  /** The indexes for this replica's report. */
+  conflicts: readonly number[] = [];
+  readonly #parts: ComparerParts;
+  readonly #versions: StoreVersions;
+  readonly #lineage: StoreLineage;
+  readonly #reporter: Reporter;
+  readonly #comparer: Comparer;
+  #isMixed = false;
+  /** Another replica had passed this entry at the start, so a replay up to there publishes nothing. */
+  #replaysTo = 0;
+  #current = { key: "", page: {} as OutcomePage };
+  readonly #unpublished = new Map<string, OutcomePage>();
+  #lastPublication: Promise<void> = Promise.resolve();
+  #bucketFullAtMs = -Infinity;
+  #sampleBeganMs: number | null = null;
+
+  constructor(parts: ComparerParts, lineage: StoreLineage, reporter: Reporter, comparer: Comparer) {
+    this.#parts = parts;
+    this.#versions = parts.store.versions!;
+    this.#lineage = lineage;
+    this.#reporter = reporter;
+    this.#comparer = comparer;
+  }
+
+  /** Must follow the first report, so that of two replicas that start together, one sees the other. */
+  async start(): Promise<void> {
+    [this.#replaysTo] = await Promise.all([readProgress(this.#parts.keys), this.#announceMix()]);
+  }
+
+  /** Resolves when the replica has ended. */
+  async run(): Promise<void> {
+    const { keys } = this.#parts;
+    for (;;) {
+      await keys.pause(waitMs("reportRenewal"));
+      if (keys.signal.aborted) return;
+      await this.#announceMix();
+    }
+  }
+
+  hear(isMixed: boolean): void {
+    if (isMixed && !this.#isMixed) this.#reporter.hurry();
+    this.#isMixed = isMixed;
+  }
+
+  plan(entry: StoredEntry, isOwnCall: boolean): ApplyPlan | null {
+    // The first call of an empty store may precede its start.
+    if (isOwnCall) this.#replaysTo = 0;
+    if (!this.#isWitnessOf(entry)) return null;
+    if (this.#isMixed) return { kind: "hash" };
+    const beganMs = this.#nowMs;
+    if (!isOwnCall || (this.#bucketFullAtMs - beganMs) * SAMPLES.shareOfTime > SAMPLES.burstMs) return null;
+    const isAffordable = (): boolean => {
+      if (this.#nowMs - beganMs > SAMPLES.callMsMax) return false;
+      this.#sampleBeganMs = this.#nowMs;
+      return true;
+    };
+    return { kind: "sample", isAffordable };
+  }
+
+  noteApplied(entry: StoredEntry): void {
+    this.#chargeSample();
+    const outcome = this.#versions.lastOutcome();
+    if (outcome === this.#versions.codes.conflict) {
+      this.conflicts = [...this.conflicts, entry.index].slice(-REPORTED_CONFLICTS_MAX);
+      if (this.#isMixed) this.#reporter.hurry();
+    }
+    if (outcome === null || !this.#isWitnessOf(entry)) return;
+    const key = outcomesOf(entry.index) + this.#parts.id;
+    const earlier = key === this.#current.key ? this.#current.page : {};
+    this.#current = { key, page: { ...earlier, [nameEntry(entry, this.#lineage)]: outcome } };
+    this.#unpublished.set(key, this.#current.page);
+    if (this.#isMixed) void this.publish();
+  }
+
+  /** Writes the outcomes so far, and never rejects. Those that the cluster refuses count as none. */
+  publish(keys: StoreKeys = this.#parts.keys): Promise<void> {
+    this.#lastPublication = this.#lastPublication.then(async () => {
+      await Promise.all([...this.#unpublished].map(([key, page]) => this.#write(keys, key, page)));
+    });
+    return this.#lastPublication;
+  }
+
+  async #write(keys: StoreKeys, key: string, page: OutcomePage): Promise<void> {
+    try {
+      await keys.write(key, page);
+    } catch (error) {
+      // A replica that ends tries once more.
+      if (keys.signal.aborted) return;
+      if (this.#isMixed) this.#parts.warnOfWrite("could not publish outcomes for replicas with another engine", error);
+    }
+    if (this.#unpublished.get(key) === page) this.#unpublished.delete(key);
+  }
+
+  async #announceMix(): Promise<void> {
+    const { keys } = this.#parts;
+    if (this.#reporter.refusal !== null) return;
+    const own = this.#versions.engine;
+    const reports = [...(await listReports(keys)).values()];
+    if (!reports.some(({ state, engine = own }) => state !== "halted" && engine !== own)) return;
+    if ((await findRefusal(keys.write(KEY.observeOrder, {}, waitMs("observeLifetime")))) === null) this.hear(true);
+  }
+
+  #isWitnessOf(entry: StoredEntry): boolean {
+    if (this.#comparer.isOutvoted || !this.#reporter.hasJoined) return false;
+    return entry.index > this.#replaysTo && engineOf(entry) === this.#versions.engine;
+  }
+
+  #chargeSample(): void {
+    if (this.#sampleBeganMs === null) return;
+    const costMs = Math.max(SAMPLES.costMsMin, this.#nowMs - this.#sampleBeganMs);
+    this.#bucketFullAtMs = Math.max(this.#bucketFullAtMs, this.#nowMs) + costMs / SAMPLES.shareOfTime;
+    this.#sampleBeganMs = null;
+  }
+
+  get #nowMs(): number {
+    return this.#parts.keys.log.connection.clock.nowMs();
+  }
+}
