@@ -12,6 +12,7 @@ const PROTOCOLS = [
   { prefix: "deploy rule", topic: "applications", page: "protocol-applications.md", anchor: "deploy-rules" },
   { prefix: "table rule", topic: "tables", page: "protocol-tables.md", anchor: "table-rules" },
   { prefix: "log rule", topic: "logs and stores", page: "protocol-logs.md", anchor: "log-rules" },
+  { prefix: "sqlite rule", topic: "SQLite", page: "protocol-sqlite.md", anchor: "safety" },
   { prefix: "actor rule", topic: "actors", page: "protocol-actors.md", anchor: "actor-rules" },
   { prefix: "lock rule", topic: "locks", page: "protocol-locks.md", anchor: "lock-rules" },
 ] as const;
