@@ -15,7 +15,7 @@ import { writeBackup } from "./file/backup.ts";
 import { COMMAND_OPTIONS, SQL_RULE, STATEMENTS_RULE, toStoredValues, VALUES_RULE } from "./commands/command.ts";
 import { Coordinator } from "./transactions/coordinator.ts";
 import { toUserError } from "./errors.ts";
-import { migrate, MIGRATIONS_RULE } from "./transactions/migrate.ts";
+import { migrate, MIGRATIONS_RULE } from "./migrations/migrate.ts";
 import { namesOf, prepareOne, readArrays, toArguments, toRows } from "./commands/statements.ts";
 import { FILE_RULE, FileKeeper } from "./file/store.ts";
 import { WriteLock } from "./transactions/write-lock.ts";

@@ -27,6 +27,8 @@ export interface MigrationOptions {
    * BEGIN and COMMIT, which has no effect, and turn foreign keys off for the whole of an open transaction.
    */
   readonly isWrapped: boolean;
+  /** Runs last, unless the migration has failed. */
+  readonly record?: Step | undefined;
   /** Stops the migration once another process has recorded one. */
   readonly readRecords?: ReadRecords;
 }
@@ -62,15 +64,17 @@ export function runMigration<T>(
 class MigrationConnection {
   readonly #chain: TransactionChain;
   readonly #isWrapped: boolean;
+  readonly #record: Step | undefined;
   #scope: Scope | null = null;
   #hasDeferredCommit = false;
   #failure: unknown = null;
   #hasEnded = false;
   #idle: Promise<void> = Promise.resolve();
 
-  constructor(transact: Transact, { isWrapped, readRecords }: MigrationOptions) {
+  constructor(transact: Transact, { isWrapped, readRecords, record }: MigrationOptions) {
     this.#chain = new TransactionChain(transact, readRecords);
     this.#isWrapped = isWrapped;
+    this.#record = record;
   }
 
   async run<T>(work: (connection: SqlTransaction) => T | PromiseLike<T>): Promise<T> {
@@ -92,6 +96,7 @@ class MigrationConnection {
       this.#requireUsable();
       if (this.#scope !== null && (!this.#isWrapped || this.#scope.hasNestedBegin))
         throw refusal("the migration has left a transaction open, which is rolled back. End it with COMMIT");
+      if (this.#record !== undefined) await this.#runStep(this.#record);
       this.#scope = null;
       return value;
     } finally {

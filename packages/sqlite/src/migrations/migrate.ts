@@ -1,11 +1,13 @@
-/** Runs each migration once: the check that it is due, its statements and its record are one transaction. */
+/** Runs each migration once: the check that it is due, its statements and its record are one transaction, unless it commits. */
 import { argument, QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import { SQL_RULE } from "../commands/command.ts";
-import { coordinatorOf } from "./coordinator.ts";
+import { type Coordinator, coordinatorOf } from "../transactions/coordinator.ts";
 import type { ReplicatedSqlite, SqlMigration, SqlTransaction } from "../types.ts";
+import { countRows, type MigrationOptions, runMigration } from "./migration-connection.ts";
 
 const CREATE = "CREATE TABLE IF NOT EXISTS quorate_migrations (name TEXT PRIMARY KEY, applied_at TEXT)";
+const RECORD = "INSERT OR IGNORE INTO quorate_migrations VALUES (?, datetime())";
 const MIGRATION_RULE = argument.fields({ name: argument.text(1), up: argument.anyOf(SQL_RULE, argument.callback) });
 
 export const MIGRATIONS_RULE: argument.ArgumentRule = (list) => {
@@ -26,7 +28,10 @@ export async function migrate(
   const applied: string[] = [];
   for (const migration of migrations.filter(({ name }) => !done.includes(name))) {
     try {
-      const wasDue = await coordinator.transact((tx) => runIfDue(tx, migration), { ...options, isMigration: true });
+      const wasDue = await migrateOnce(coordinator, "quorate_migrations", (tx) => runIfDue(tx, migration), {
+        ...options,
+        record: [RECORD, [migration.name]],
+      });
       if (wasDue) applied.push(migration.name);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
@@ -44,10 +49,23 @@ export async function migrate(
   return applied;
 }
 
+/** Runs `work` under the lock, and within a transaction. It must first check in `table` that it is due. */
+export function migrateOnce<T>(
+  coordinator: Coordinator,
+  table: string,
+  work: (tx: SqlTransaction) => Promise<T>,
+  { record, ...options }: CallOptions & Pick<MigrationOptions, "record"> = {},
+): Promise<T> {
+  const plan = { ...options, retry: true };
+  return coordinator.withLock(plan, (transact) =>
+    runMigration(transact, work, { isWrapped: true, readRecords: countRows(table), record }),
+  );
+}
+
 async function runIfDue(tx: SqlTransaction, migration: SqlMigration): Promise<boolean> {
   await tx.run(CREATE);
-  const { changes } = await tx.run("INSERT OR IGNORE INTO quorate_migrations VALUES (?, datetime())", [migration.name]);
-  if (changes === 0) return false;
+  const { rows } = await tx.read("SELECT 1 FROM quorate_migrations WHERE name = ?", [migration.name]);
+  if (rows.length > 0) return false;
   await (typeof migration.up === "string" ? tx.exec(migration.up) : migration.up(tx));
   return true;
 }
