@@ -2,7 +2,7 @@ import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** The reading of all wall clocks at the start of a run. */
-const WALL_START_MS = 1_700_000_000_000;
+export const WALL_START_MS = 1_700_000_000_000;
 /** The maximum drift that production code assumes: 2 %. */
 const DRIFT_MAX = 0.02;
 
