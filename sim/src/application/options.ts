@@ -94,6 +94,11 @@ export interface ProcessOptions {
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** If true, no fault kills or pauses it, or sets its clock. Its messages and connections still fail. */
   readonly spared?: boolean;
+  /**
+   * Real folders that it shares with the test. Its writes there are real, and get no faults. All others stay on its
+   * simulated host: with this setting, even if it is empty, so do the synchronous writes of a `main`.
+   */
+  readonly sharedFolders?: readonly (string | URL)[];
 }
 
 export interface CompiledProcess {

@@ -163,20 +163,20 @@ test("a client may write files synchronously, and one warning names the first", 
   }
 });
 
-test("no file is written asynchronously, and no process is started", async (t) => {
+test("no real file is written asynchronously, and no process is started", async (t) => {
   const folder = createFolder(t);
   const [kept, leak] = [join(folder, "kept"), join(folder, "leak")];
   const stream = fs.createWriteStream(kept);
   const [file] = await once(stream, "open");
-  await assertRefused("writes to a real file|uses a real file", [
+  for (const write of [
     () => promisify(fs.appendFile)(leak, "a"),
     () => fs.promises.copyFile(kept, leak),
     () => fs.promises.writeFile(leak, "a"),
     () => promisify(fs.mkdir)(leak),
     () => fs.promises.unlink(kept),
-    () => promisify(fs.write)(file, "a"),
-    () => stream.write("a"),
-  ]);
+  ])
+    assert.equal((await runAlone(write)).failure?.text, undefined);
+  await assertRefused("writes to a real file", [() => promisify(fs.write)(file, "a"), () => stream.write("a")]);
   const code = `require("fs").writeFileSync(${JSON.stringify(leak)}, "a")`;
   await assertRefused("starts a real process or thread", [
     () => execFileSync(process.execPath, ["-e", code]),

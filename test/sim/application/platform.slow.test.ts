@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
 import { randomBytes, randomInt } from "node:crypto";
 import { once } from "node:events";
+import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -82,8 +82,8 @@ test("the Date constructor is replaced only for the code of a run, where a store
 });
 
 test("real I/O fails with its line, and so does a clock in a machine", async () => {
-  const reading = await runAlone(() => readFile(process.argv[1]));
-  assert.match(reading.failure.witness, /uses a real file at \S+\.test\.ts(?:\.mjs)?:\d+/u);
+  const starting = await runAlone(async () => void execFileSync(process.execPath, ["-v"]));
+  assert.match(starting.failure.witness, /starts a real process or thread at \S+\.test\.ts(?:\.mjs)?:\d+/u);
   const clock = fromReducer({ name: "clock", version: 1, initial: 0, apply: () => [Date.now(), null] });
   const { failure } = await runAlone((q) => q.machine(clock).call(1), { machines: [clock] });
   assert.match(failure.text, /^X3 .*Date\.now was called/u);

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import dgram from "node:dgram";
 import { once } from "node:events";
-import { writeFile } from "node:fs/promises";
 import http from "node:http";
 import http2 from "node:http2";
 import https from "node:https";
@@ -13,6 +12,7 @@ import tls from "node:tls";
 import express from "express";
 import { simulate } from "quorate/sim";
 import { adviseOnTarget } from "../../../sim/src/application/platform/sockets/limits.ts";
+import { writeProject } from "../application/modules/project.ts";
 
 const ONE_RUN = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
 const HOST = "127.0.0.1";
@@ -42,7 +42,6 @@ test("each limit fails the run with advice, even if the code catches the error, 
       () => http2.createServer().listen(0, HOST),
     ],
     "UDP is not simulated: use": [() => dgram.createSocket("udp4").bind(0, HOST)],
-    "synchronous call. Files are not simulated": [() => writeFile(path, "")],
     "use a TCP port": [() => net.createServer().listen(path), () => http.get({ socketPath: path })],
   };
   for (const [advice, attempts] of Object.entries(attemptsByAdvice))
@@ -71,10 +70,14 @@ test("the advice on an unknown host lists the known ones", () => {
   assert.match(adviseOnTarget(tcp, "web", 80), /\(web-1, bank\)\. No process is named "web"/u);
 });
 
-test("a limit that only middleware meets names its packages", async () => {
+test("a limit that only middleware meets names its packages", async (t) => {
+  const library = writeProject(t, {
+    "node_modules/metrics/index.cjs": `module.exports = () => require("node:dgram").createSocket("udp4");`,
+  });
+  const { default: middleware } = await import(library.href);
   const witness = await findWitness(() => {
-    express().use(express.static("public")).listen(80);
+    express().use(middleware).listen(80);
     return fetch("http://web/");
   });
-  assert.match(witness, /uses a real file .*through send, serve-static/u);
+  assert.match(witness, /through metrics, router/u);
 });

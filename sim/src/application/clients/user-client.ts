@@ -6,6 +6,7 @@ import type { ClientMachine } from "../../world/virtual-world.ts";
 import { CallSteps } from "./call-steps.ts";
 import { scriptedFaults } from "../faults/client-faults.ts";
 import type { Stage } from "../faults/stage.ts";
+import type { FileSettings } from "../files/settings.ts";
 import type { LoadTools } from "../options.ts";
 import { mayGoOn } from "../platform/busy-loops.ts";
 import { findCallSite } from "../platform/call-site.ts";
@@ -58,6 +59,7 @@ export class UserClient {
   readonly connection: Quorate;
   /** Null for `begin` and the invariants, which no fault hits. */
   readonly steps: Steps | null;
+  readonly files: FileSettings;
   readonly #stage: ClientStage;
   readonly #number: number;
   readonly #watcher: CallWatcher;
@@ -94,6 +96,7 @@ export class UserClient {
     const connections =
       client && new Connections(stage, client, this.#watcher, counter === null ? {} : plan.limits, route);
     this.#connections = connections;
+    this.files = { access: { kind: counter === null ? "real" : "mixed" }, after: machine.process.clock.after };
     this.#enter = enterPlatform({
       clock: { ...machine.process.clock, after: (ms, then) => this.#after(ms, then) },
       random: () => random.fraction(),
@@ -101,6 +104,7 @@ export class UserClient {
       isAlive: () => machine.process.isAlive,
       whenEnded: (ended) => machine.process.whenEnded(ended),
       time: cluster.world.time,
+      files: this.files,
       tcp: stage.tcp.attach(name, machine, counter),
       ...(identity && { identity }),
       ...(connections && { connect: (create, given) => connections.open(create, given) }),

@@ -4,6 +4,7 @@
  * `sources.ts` resolves and compiles each file once for a simulation. A life evaluates these files in its own `registry.ts`.
  */
 import { QuorateError } from "@quorate/base";
+import { isolateFiles } from "../files/isolate.ts";
 import type { AnyOptions, CompiledProcess, ProcessOptions, ServiceOptions, SimulationOptions } from "../options.ts";
 import { setEnvironment } from "../platform/environment.ts";
 import { printToStderr } from "../platform/real-process.ts";
@@ -26,11 +27,17 @@ export function withCompiledModules({ processes, ...options }: SimulationOptions
   return { ...options, processes: Object.fromEntries(mains) };
 }
 
-function compileProcess(sources: Sources, name: string, { entry, main, env, spared }: ProcessOptions): CompiledProcess {
+function compileProcess(
+  sources: Sources,
+  name: string,
+  { entry, main, env, spared, sharedFolders }: ProcessOptions,
+): CompiledProcess {
   const program = (entry ?? main)!;
   const load = entry === undefined ? mainOfModule : mainOfEntry;
   const run = typeof program === "function" ? program : load(sources, name, new URL(program.href));
   const start: CompiledProcess = (tools) => {
+    if (entry !== undefined || sharedFolders !== undefined)
+      isolateFiles(name, sharedFolders ?? [], entry !== undefined);
     if (env !== undefined) setEnvironment(env);
     return run(tools);
   };

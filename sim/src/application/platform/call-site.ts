@@ -26,6 +26,7 @@ const OWN_FOLDER = /^(.*)[\\/](?:sim[\\/](?:src|dist)[\\/]application|dist(?![\\
 
 /** Source maps make the text of a stack expensive, so each distinct stack is formatted once. */
 const sites = new Map<string, CallSite>();
+let deferredSite: CallSite | undefined;
 let ownRoot: string | undefined;
 
 /** @param callee - the function whose caller is wanted. */
@@ -35,7 +36,25 @@ export function findCallSite(callee: PlatformFunction = findCallSite): CallSite 
 
 /** For a caller deep within Node or a library. */
 export function findDistantCallSite(): CallSite {
-  return findWithin(DISTANT_FRAMES_MAX, findDistantCallSite);
+  return deferredSite ?? findWithin(DISTANT_FRAMES_MAX, findDistantCallSite);
+}
+
+/** Runs the deferred work of an asynchronous call. Meanwhile, {@link findDistantCallSite} returns the site of that call. */
+export function onBehalfOf<T>(site: CallSite | undefined, work: () => T): T {
+  deferredSite = site;
+  try {
+    return work();
+  } finally {
+    deferredSite = undefined;
+  }
+}
+
+/** @param file - the name of a module of Node. */
+export function isCalledFrom(file: string): boolean {
+  const names = captureStack(FRAMES_MAX, isCalledFrom, (_error, frames) =>
+    frames.map((frame) => frame.getFileName()).join(),
+  );
+  return names.split(",").includes(file);
 }
 
 function findWithin(framesMax: number, callee: PlatformFunction): CallSite {

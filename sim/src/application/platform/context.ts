@@ -4,6 +4,8 @@ import type { Clock } from "@quorate/base";
 import type { Simulation } from "@quorate/server/portable";
 import type { RunningTime } from "../../world/running-time.ts";
 import type { PlatformFunction } from "../../world/traps.ts";
+import type { RunFiles } from "../files/run-files.ts";
+import type { FileSettings } from "../files/settings.ts";
 import { findCallSite, findDistantCallSite } from "./call-site.ts";
 import type { PrivateFiles } from "./private-files.ts";
 import type { TcpStack } from "./tcp-stack.ts";
@@ -31,6 +33,8 @@ export interface VirtualPlatform {
   readonly time?: Pick<RunningTime, "hold" | "endTask" | "nowMs">;
   /** Without it, each socket fails the run. */
   readonly tcp?: TcpStack;
+  /** Without it, the process uses files as a client does. */
+  readonly files?: FileSettings;
   /** Without it, `connect()` fails the run. */
   readonly connect?: Simulation["connect"];
 }
@@ -42,6 +46,7 @@ export interface RunScope {
   /** Whether an exception has stopped a dead process. */
   hasHalted: boolean;
   readonly files: PrivateFiles;
+  readonly volumes: RunFiles;
   /** They run when the run ends. */
   readonly cleanups: Set<() => void>;
   /** The run returns once these have resolved. Its cleanups may add more. */

@@ -119,6 +119,14 @@ function listFileFences(): Patch[] {
   const changes = Object.keys(binding).filter((name) => !FILE_READS.test(name));
   return [
     ...changes.map(fenceOf),
+    // Node 26 does a whole `writeFile` or `cp` in one such job.
+    ...Object.keys(binding)
+      .filter((name) => name.endsWith("Job") && !name.startsWith("Read"))
+      .map((name) => ({
+        target: (binding[name] as Method).prototype as object,
+        names: ["run"],
+        handle: () => undefined,
+      })),
     // The stream may be the test's, whose next write would flush the buffer.
     { target: fs.WriteStream.prototype, names: ["write", "end"], handle: ignore },
     ...listDatabaseGuards().map((guard) => ({ ...guard, handle: halt })),

@@ -14,6 +14,8 @@ import { QuorateError } from "@quorate/base";
 import { registerSimulator, type Simulation } from "@quorate/server/portable";
 import { seededCrypto } from "../../world/seeded-crypto.ts";
 import { keepTraps, type PlatformFunction, setTraps } from "../../world/traps.ts";
+import { RunFiles } from "../files/run-files.ts";
+import { listFilePatches } from "./files/patches.ts";
 import { exhaustBudget, mayGoOn } from "./busy-loops.ts";
 import { findCallSite } from "./call-site.ts";
 import {
@@ -29,6 +31,7 @@ import { isHalted } from "./death.ts";
 import { identityStandIns, realExitPatch, replacePid } from "./identity.ts";
 import { fenceLeftovers, findLeftoverStandIn } from "./leftovers.ts";
 import { applyPatches } from "./patches.ts";
+import { placeFile } from "./private-databases.ts";
 import { PrivateFiles } from "./private-files.ts";
 import { isRealFetch, listIoPatches } from "./real-io.ts";
 import { realTimers } from "./real-process.ts";
@@ -46,10 +49,7 @@ const simulation: Simulation = {
     findProcess()?.connect?.(create, options) ??
     refuse("calls connect()", "Only the processes of a simulation with nodes can connect"),
   refuse,
-  placeFile(name, suffixes) {
-    const { run, process } = findContext() ?? refuse(`opens ${name} after its end`, "Await that work within the run");
-    return outsideOfRun(() => run.files.place(name, suffixes, process?.identity));
-  },
+  placeFile,
   atEnd: (cleanUp) => void findContext()?.run.cleanups.add(cleanUp),
 };
 
@@ -60,6 +60,7 @@ let hasLastingGuards = false;
 export function preparePlatform(): void {
   keepTraps(findLeftoverStandIn);
   applyPatches([promisedLookupPatch]);
+  listFilePatches();
   syncBuiltinESMExports();
 }
 
@@ -75,6 +76,7 @@ export function withVirtualPlatform<T>(
       isOver: false,
       hasHalted: false,
       files: new PrivateFiles(),
+      volumes: new RunFiles(),
       cleanups: new Set(),
       endings: [],
       warnOfFile,

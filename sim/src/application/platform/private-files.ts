@@ -22,15 +22,25 @@ export class PrivateFiles {
     return this.#root !== null && path.startsWith(this.#root);
   }
 
-  place(name: string, suffixes: readonly string[], { host, pid }: typeof OF_TEST = OF_TEST): PrivateFile {
+  createFolder(): string {
+    this.#root ??= realpathSync(mkdtempSync(join(tmpdir(), "quorate-run-")));
+    const folder = join(this.#root, String(this.#count++));
+    mkdirSync(folder);
+    return folder;
+  }
+
+  /** @param original - the real file that has the content of `name`. */
+  place(
+    name: string,
+    original: string,
+    suffixes: readonly string[],
+    { host, pid }: typeof OF_TEST = OF_TEST,
+  ): PrivateFile {
     const keyOf = (owner: number): string => `${owner}\0${resolve(name)}`;
     const earlier = this.#latest.get(keyOf(host)) ?? this.#latest.get(keyOf(OF_TEST.host));
     if (earlier?.pid === pid) return { path: earlier.path, isCopyOfReal: false };
-    this.#root ??= realpathSync(mkdtempSync(join(tmpdir(), "quorate-run-")));
-    const folder = join(this.#root, String(this.#count++));
-    const path = join(folder, basename(name));
-    const source = earlier?.path ?? (existsSync(name) ? realpathSync(name) : name);
-    mkdirSync(folder);
+    const path = join(this.createFolder(), basename(name));
+    const source = earlier?.path ?? (existsSync(original) ? realpathSync(original) : original);
     for (const suffix of suffixes.filter((each) => existsSync(source + each))) {
       copyFileSync(source + suffix, path + suffix);
       chmodSync(path + suffix, 0o600);

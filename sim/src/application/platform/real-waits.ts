@@ -10,7 +10,6 @@
  */
 import { AsyncResource } from "node:async_hooks";
 import { tracingChannel } from "node:diagnostics_channel";
-import fs from "node:fs";
 import { MessagePort } from "node:worker_threads";
 import { findCallSite, findDistantCallSite } from "./call-site.ts";
 import {
@@ -113,8 +112,6 @@ export function listWaitPatches(): readonly Patch[] {
     { target: subtle, names: subtleMethods, handle: awaitComputation },
     { target: WebAssembly, names: ["compile", "compileStreaming"], handle: awaitComputation },
     { target: WebAssembly, names: ["instantiate", "instantiateStreaming"], handle: awaitComputation },
-    { target: fs, names: ["close"], handle: closeFile },
-    { target: fs.promises, names: ["readFile"], handle: readInstalledFile },
     { target: MessagePort.prototype, names: ["postMessage"], handle: postMessage },
     { target: vitest?.resolvingModules, names: ["add"], handle: awaitVitest },
   ];
@@ -126,27 +123,6 @@ function awaitComputation({ context: { process }, proceed }: PatchedCall): unkno
   const release = holdTime("a computation");
   work.then(release, release);
   return new Promise((resolve) => deliverLater(process, () => resolve(work)));
-}
-
-/** A library may await a file of its own, such as its WebAssembly. That file is the same in each run. */
-function readInstalledFile({ context: { process }, values, proceed }: PatchedCall): unknown {
-  const isInstalled = /[\\/]node_modules[\\/]/u.test(String(values[0]));
-  if (process === undefined || !isInstalled || findCallSite().isTooling) return proceed();
-  const read = (): unknown => Reflect.apply(fs.readFileSync, fs, values);
-  return new Promise<void>((resolve) => deliverLater(process, resolve)).then(read);
-}
-
-/** Libraries read a file synchronously, and close it in the background. */
-function closeFile({ context: { process }, values: [file, callback], proceed }: PatchedCall): unknown {
-  if (process === undefined) return proceed();
-  if (typeof callback !== "function") return fs.closeSync(file as number);
-  let failure: unknown = null;
-  try {
-    fs.closeSync(file as number);
-  } catch (error) {
-    failure = error;
-  }
-  return deliverLater(process, () => void (callback as Method)(failure));
 }
 
 function postMessage({ context, proceed }: PatchedCall): unknown {
@@ -190,5 +166,7 @@ export function holdDuringImports(): () => void {
 
 /** Holds virtual time until the module loader has no request to the file system left. */
 export function awaitLoader(): void {
-  holdForTurn("an import", () => realProcess.getActiveResourcesInfo().some((name) => /^(?:FS|Close)Req/u.test(name)));
+  holdForTurn("an import", () =>
+    realProcess.getActiveResourcesInfo().some((name) => /^(?:FSReqPromise|CloseReq)/u.test(name)),
+  );
 }

@@ -7,10 +7,10 @@ import type { MessagePort } from "node:worker_threads";
 import { findDistantCallSite } from "./call-site.ts";
 import { findContext, noteTick, reportEscape, type RunScope, USE_A_FAKE, type VirtualPlatform } from "./context.ts";
 import { type Method, shadow } from "./patches.ts";
-import { INSTEAD_OF_FILES } from "./files/patches.ts";
+import { adoptFileResource } from "./files/patches.ts";
 import { followAddon } from "./leftovers.ts";
 import { realTimers } from "./real-process.ts";
-import { adoptCryptoJob, adoptZlibHandle, awaitLoader, holdForTurn } from "./real-waits.ts";
+import { adoptCryptoJob, adoptZlibHandle, holdForTurn } from "./real-waits.ts";
 import { DELAY_MS_MAX, TURN_MS } from "./virtual-timers.ts";
 import { ADVICE, USES_NETWORK } from "./sockets/limits.ts";
 
@@ -26,7 +26,7 @@ interface RealImmediate {
 }
 
 const CRYPTO_JOB = /^(?!HTTP)[A-Z\d]+REQUEST$/u;
-const FILE = /^(?:FSREQ|FSEVENT|STATWATCHER)/u;
+const FILE = /^(?:FSREQ|FSEVENT|STATWATCHER|DIRHANDLE)/u;
 const NETWORK = /^(?:TCP|GETADDRINFO|QUERYWRAP|PIPECONNECT)/u;
 
 export const resourceHook: AsyncHook = createHook({
@@ -43,7 +43,7 @@ function adopt(id: number, type: string, resource: object, process: VirtualPlatf
   if (type === "ZLIB") return adoptZlibHandle(resource as Parameters<typeof adoptZlibHandle>[0], process);
   if (type.startsWith("UDP")) return void reportEscape(USES_NETWORK, ADVICE.UDP);
   if (NETWORK.test(type)) return void reportEscape(USES_NETWORK, USE_A_FAKE);
-  if (FILE.test(type)) return adoptFileRequest();
+  if (FILE.test(type)) return adoptFileResource(type, resource);
   const isKnownToNode = type in asyncWrapProviders;
   if (isKnownToNode && type !== "MESSAGEPORT") return;
   if (findDistantCallSite().isTooling) return;
@@ -55,11 +55,6 @@ function adopt(id: number, type: string, resource: object, process: VirtualPlatf
     followAddon(id);
     reportEscape(`waits for a native addon (${type})`, "Call its synchronous form, or use a fake in memory");
   }
-}
-
-function adoptFileRequest(): void {
-  if (!findDistantCallSite().isTooling) reportEscape("uses a real file", INSTEAD_OF_FILES);
-  else awaitLoader();
 }
 
 /** The real timer never fires. It remains as the handle that its owner can clear. */

@@ -40,6 +40,9 @@ const settings = argument.options({
   entry: (value) => (isUrl(value) ? "" : "the URL of a file"),
   main: mainOrModule,
   env: recordOf((value) => (value === undefined || typeof value === "string" ? "" : "a string")),
+  sharedFolders: argument.listOf((value) =>
+    (typeof value === "string" && value !== "") || isUrl(value) ? "" : "a path or the URL of a folder",
+  ),
   spared: (value) => (typeof value === "boolean" ? "" : "true or false"),
 });
 const oneProcess: argument.ArgumentRule = (value) => {

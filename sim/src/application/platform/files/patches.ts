@@ -1,88 +1,91 @@
+/** Gives each simulated process the files of its host (`files/process-files.ts`) through `node:fs`. */
 import { AsyncResource } from "node:async_hooks";
-import fs from "node:fs";
-import { findDistantCallSite } from "../call-site.ts";
-import { describeEscape, outsideOfRun, refuse, reportEscape, USE_A_FAKE } from "../context.ts";
+import fs, { type PathLike } from "node:fs";
+import { attempt } from "../../files/errors.ts";
+import { findFiles, type ProcessFiles } from "../../files/process-files.ts";
+import { ownFs } from "../../files/real-files.ts";
+import { findDistantCallSite, isCalledFrom } from "../call-site.ts";
+import { outsideOfRun, refuse, reportEscape } from "../context.ts";
 import type { Method, Patch, PatchedCall } from "../patches.ts";
-import { noteWrite } from "../real-databases.ts";
 import { findBinding } from "../real-process.ts";
-import { holdTime } from "../real-waits.ts";
+import { awaitLoader, holdTime } from "../real-waits.ts";
+import { callBack, listBindingPatches } from "./binding.ts";
+import { prepareOpendir } from "./directories.ts";
+import { forward, IMPORT_FIRST } from "./forwarders.ts";
+import { listGuards, listGuardsWithoutBinding, NEEDS_NODE } from "./guards.ts";
+import { listJobPatches } from "./jobs.ts";
+import { startWatching, unwatchFile, watchFile } from "./watchers.ts";
 
-export const INSTEAD_OF_FILES: string = `${USE_A_FAKE}, the disk of the process's tools, or a synchronous call. Files are not simulated`;
-const WRITES_FILE = "writes to a real file";
-const FILES_OUTLAST_RUNS = "Files get no faults, and outlast the run: if your code reads them, reset them in begin.";
+let patches: readonly Patch[] | undefined;
+let hasBinding = false;
 
-const { O_WRONLY, O_RDWR, O_CREAT, O_TRUNC } = fs.constants;
-const WRITE_FLAGS = O_WRONLY | O_RDWR | O_CREAT | O_TRUNC;
-const FILE_WRITES = "writeBuffer writeBuffers writeString writeFileUtf8".split(" ");
-const FILE_CHANGES = "chmod chown fchmod fchown ftruncate futimes lchown lutimes rmdir rmSync unlink utimes".split(" ");
-/** Their second argument is the file that they write. */
-const FILE_COPIES = "copyFile cpSyncCopyDir cpSyncOverrideFile link rename symlink".split(" ");
-
-export function listFilePatches(): Patch[] {
-  const target = findBinding("fs");
-  const isAsynchronous = (values: readonly unknown[]): boolean =>
-    values.some((value) => value === target!["kUsePromises"] || value instanceof (target!["FSReqCallback"] as Method));
-  /** `findFile` returns null if the call writes no file. */
-  const guard =
-    (findFile: (values: readonly unknown[]) => unknown): Patch["handle"] =>
-    (call) => {
-      const file = findFile(call.values);
-      if (file === null) return call.proceed();
-      return isAsynchronous(call.values) ? refuseIf(WRITES_FILE)(call) : writeWithWarning(call, file);
-    };
-  const findOpened = ([file, flags]: readonly unknown[]): unknown =>
-    (Number(flags) & WRITE_FLAGS) === 0 ? null : file;
-  return [
+/** The first call must come before libraries store the functions of `node:fs`. */
+export function listFilePatches(): readonly Patch[] {
+  if (patches !== undefined) return patches;
+  const binding = findBinding("fs");
+  hasBinding = binding?.["kUsePromises"] !== undefined;
+  patches = [
     { target: fs, names: ["write", "writev", "fsync"], handle: writeOutputByNumber },
-    { target, names: ["open", "openFileHandle"], handle: guard(findOpened) },
-    { target, names: FILE_WRITES, handle: guard(([file]) => (isOutput(file) ? null : file)) },
-    { target, names: FILE_CHANGES, handle: guard(([file]) => file) },
-    { target, names: FILE_COPIES, handle: guard(([, file]) => file) },
-    // The warning is kept for the file in the new folder.
-    { target, names: ["mkdir", "mkdtemp"], handle: refuseIf(WRITES_FILE, isAsynchronous) },
-    { target: fs.WriteStream.prototype, names: ["write", "end"], handle: dropWrite(WRITES_FILE) },
+    ...listGuards(),
+    ...(hasBinding
+      ? [...listBindingPatches(binding!), ...listJobPatches(binding!), ...listBypasses(binding!)]
+      : listGuardsWithoutBinding()),
+  ];
+  return patches;
+}
+
+/** Decides about a request or handle for files that Node creates in a simulated process. */
+export function adoptFileResource(type: string, resource: object): void {
+  const isOfOpendir = type === "DIRHANDLE" || (type === "FSREQCALLBACK" && isCalledFrom("node:internal/fs/dir"));
+  // Node creates these before it calls a patched function, which never starts them.
+  if (hasBinding && !isOfOpendir && type !== "FSREQPROMISE") return;
+  if (findDistantCallSite().isTooling) return awaitLoader();
+  const { settings, volume } = findFiles()!;
+  if (type === "DIRHANDLE" && (!hasBinding || (settings.access.kind !== "isolated" && !volume.tree.isChanged))) return;
+  reportEscape("uses a real file", hasBinding ? IMPORT_FIRST : `${NEEDS_NODE}. Here, use a synchronous call`);
+  // The process must not go on in real time.
+  if (isOfOpendir) Object.defineProperty(resource, "oncomplete", { get: () => () => undefined, set() {} });
+}
+
+/** The functions that bypass the binding. */
+function listBypasses(binding: Readonly<Record<string, unknown>>): Patch[] {
+  const callbacks = forward(fs, ["opendir", "opendirSync", "openAsBlob", "watchFile", "unwatchFile"]);
+  const promises = forward(fs.promises, ["opendir"]);
+  const prototypeOf = (type: unknown): object => (type as Method).prototype as object;
+  return [
+    inProcess(callbacks, "opendirSync", (files, { values }) => prepareOpendir(files, values[0], values[1])()),
+    inProcess(promises, "opendir", async (files, { values }) =>
+      files.promise(prepareOpendir(files, values[0], values[1])),
+    ),
+    inProcess(callbacks, "opendir", opendir),
+    inProcess(callbacks, "openAsBlob", openAsBlob),
+    inProcess(callbacks, "watchFile", watchFile),
+    inProcess(callbacks, "unwatchFile", unwatchFile),
+    inProcess(prototypeOf(findBinding("fs_event_wrap")!["FSEvent"]), "start", startWatching),
+    inProcess(prototypeOf(binding["StatWatcher"]), "start", () => refuse("calls watchFile", IMPORT_FIRST)),
   ];
 }
 
-function writeWithWarning({ context: { run }, proceed }: PatchedCall, file: unknown): unknown {
-  const { warnOfFile } = run;
-  if (run.files.has(pathOf(file) ?? "")) return proceed();
-  if (typeof file === "string") noteWrite(file);
-  if (warnOfFile !== null && !findDistantCallSite().isTooling) {
-    const warning = describeEscape(`writes to the real file ${nameFile(file)}`, FILES_OUTLAST_RUNS);
-    run.warnOfFile = null;
-    outsideOfRun(() => warnOfFile(warning));
-  }
-  return proceed();
-}
-
-function nameFile(file: unknown): string {
-  const path = pathOf(file);
-  return path === null ? `with the descriptor ${String(file)}` : `"${path}"`;
-}
-
-/** Only Linux tells the path of a file descriptor. */
-function pathOf(file: unknown): string | null {
-  if (typeof file !== "number") return String(file);
-  const link = `/proc/self/fd/${file}`;
-  return fs.existsSync(link) ? fs.readlinkSync(link) : null;
-}
-
-function refuseIf(what: string, applies: (values: readonly unknown[]) => boolean = () => true): Patch["handle"] {
-  return ({ values, proceed }) => {
-    if (!applies(values)) return proceed();
-    return findDistantCallSite().isTooling ? outsideOfRun(proceed) : refuse(what, INSTEAD_OF_FILES);
+function inProcess(target: object, name: string, handle: (files: ProcessFiles, call: PatchedCall) => unknown): Patch {
+  return {
+    target,
+    names: [name],
+    handle: (call) => (call.context.process === undefined ? call.proceed() : handle(findFiles()!, call)),
   };
 }
 
-/** An exception would leave the stream corked, or in the middle of a write, for its users outside of the run. */
-function dropWrite(what: string): Patch["handle"] {
-  return ({ context, proceed }) => {
-    if (findDistantCallSite().isTooling) return outsideOfRun(proceed);
-    if (context.process === undefined) refuse(what, INSTEAD_OF_FILES);
-    reportEscape(what, INSTEAD_OF_FILES);
-    return true;
-  };
+function opendir(files: ProcessFiles, { values: [path, second, third], proceed }: PatchedCall): unknown {
+  const [options, callback] = typeof second === "function" ? [undefined, second] : [second, third];
+  // Node throws its error.
+  if (typeof callback !== "function") return proceed();
+  return files.later(prepareOpendir(files, path, options), (outcome) => callBack(callback as Method, outcome));
+}
+
+function openAsBlob(_files: ProcessFiles, { values: [path, options], proceed }: PatchedCall): unknown {
+  const bytes = attempt(() => ownFs.readFileSync(path as PathLike));
+  // Node throws its error for a missing file.
+  if (bytes === undefined) return proceed(["", options]);
+  return Promise.resolve(new Blob([bytes], options as { type: string }));
 }
 
 function isOutput(file: unknown): boolean {

@@ -1,0 +1,92 @@
+/** `opendir`, whose own binding cannot be patched. A directory is listed when it is opened. */
+import fs, { type Dirent, type OpenDirOptions, type PathLike } from "node:fs";
+import { join } from "node:path";
+import { naming } from "../../files/errors.ts";
+import type { ProcessFiles } from "../../files/process-files.ts";
+import { ownFs, realFs } from "../../files/real-files.ts";
+import type { Method } from "../patches.ts";
+import { callBack } from "./binding.ts";
+import { validPathOf } from "./encoding.ts";
+
+/** Throws for a wrong argument, and returns the function that opens the directory. */
+export function prepareOpendir(files: ProcessFiles, given: unknown, options: unknown): () => object {
+  const path = validPathOf(given as PathLike);
+  const settings = (typeof options === "string" ? { encoding: options } : options) as OpenDirOptions | undefined;
+  if (options !== undefined) realFs.opendirSync(join(process.execPath, ".."), settings).closeSync();
+  const list = (folder: string): Dirent[] =>
+    ownFs.readdirSync(folder, { withFileTypes: true, encoding: settings?.encoding ?? "utf8" });
+  return () =>
+    naming({ syscall: "opendir", path }, () => {
+      const entries = list(path);
+      for (const entry of settings?.recursive ? entries : [])
+        if (entry.isDirectory()) for (const inner of list(join(entry.parentPath, entry.name))) entries.push(inner);
+      return new Dir(files, path, entries.values());
+    });
+}
+
+class Dir {
+  readonly #files: ProcessFiles;
+  readonly #path: string;
+  /** Null once it is closed. */
+  #entries: Iterator<Dirent, undefined> | null;
+
+  static {
+    if (typeof fs.Dir === "function") Object.setPrototypeOf(this.prototype, fs.Dir.prototype);
+  }
+
+  constructor(files: ProcessFiles, path: string, entries: Iterator<Dirent, undefined>) {
+    this.#files = files;
+    this.#path = path;
+    this.#entries = entries;
+  }
+
+  get path(): string {
+    return this.#path;
+  }
+
+  readSync(): Dirent | null {
+    return (this.#entries ?? failAsClosed()).next().value ?? null;
+  }
+
+  closeSync(): void {
+    if (this.#entries === null) failAsClosed();
+    this.#entries = null;
+  }
+
+  read(callback?: Method): unknown {
+    return this.#later(() => this.readSync(), callback);
+  }
+
+  close(callback?: Method): unknown {
+    return this.#later(() => this.closeSync(), callback);
+  }
+
+  async *entries(): AsyncGenerator {
+    try {
+      for (let entry = await this.read(); entry !== null; entry = await this.read()) yield entry;
+    } finally {
+      await this.close();
+    }
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator {
+    return this.entries();
+  }
+
+  [Symbol.dispose](): void {
+    this.#entries = null;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#entries !== null) await this.close();
+  }
+
+  #later(work: () => unknown, callback: Method | undefined): unknown {
+    if (callback === undefined) return this.#files.promise(work);
+    return this.#files.later(work, (outcome) => callBack(callback, outcome));
+  }
+}
+
+function failAsClosed(): never {
+  throw Object.assign(new Error("Directory handle was closed"), { code: "ERR_DIR_CLOSED" });
+}

@@ -1,0 +1,31 @@
+import { naming } from "../../files/errors.ts";
+import type { ProcessFiles } from "../../files/process-files.ts";
+import { refuse } from "../context.ts";
+
+/** Stands in for the native part of a `FileHandle`. */
+export class FileHandle {
+  readonly fd: number;
+  readonly #files: ProcessFiles;
+
+  constructor(files: ProcessFiles, fd: number) {
+    this.fd = fd;
+    this.#files = files;
+  }
+
+  getAsyncId(): number {
+    return this.fd;
+  }
+
+  close(): Promise<void> {
+    return this.#files.promise(() => this.closeSync());
+  }
+
+  closeSync(): void {
+    naming({ syscall: "close" }, () => this.#files.close(this.fd));
+  }
+
+  /** Only Node 20 reads a handle as a native stream. */
+  readStart(): never {
+    return refuse("calls readableWebStream() of a file", 'Pass { type: "bytes" }, or use Node 24');
+  }
+}

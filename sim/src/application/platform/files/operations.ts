@@ -1,0 +1,251 @@
+/**
+ * The functions of Node's native `fs` binding, for the files of a simulated process. Node's JavaScript has validated and
+ * normalized their arguments. None of these reaches native code, which aborts the process at a wrong one.
+ */
+import { constants } from "node:fs";
+import { dirname, sep } from "node:path";
+import { attempt, naming } from "../../files/errors.ts";
+import { type Attributes, isDirectory, type OpenFile, type Status } from "../../files/file-system.ts";
+import type { ProcessFiles, Route } from "../../files/process-files.ts";
+import { realFs } from "../../files/real-files.ts";
+import { bytesOf, direntTypeOf, type Encoding, encodeName, encodeStatus, type Path, textOf } from "./encoding.ts";
+import { checkCopy, copyFile, copyFolder, overwriteFile } from "./copies.ts";
+import { FileHandle } from "./file-handle.ts";
+import { makeFolders, readAll, removeTree, statOf, withFile, writeAll } from "./sequences.ts";
+
+type Operation = (files: ProcessFiles, ...values: never[]) => unknown;
+
+/** Their first argument is a descriptor. */
+export const ON_DESCRIPTORS: Readonly<Record<string, Operation>> = {
+  close: (files, fd: number) => naming({ syscall: "close" }, () => files.close(fd)),
+  fsync: (files, fd: number) => onFile(files, "fsync", fd, (file) => file.sync()),
+  fdatasync: (files, fd: number) => onFile(files, "fdatasync", fd, (file) => file.sync()),
+  fstat: (files, fd: number, isBig: unknown) => onFile(files, "fstat", fd, (file) => encodeStatus(file.stat(), isBig)),
+  read: (files, fd: number, view: ArrayBufferView, offset: number, length: number, position: number | bigint) =>
+    onFile(files, "read", fd, (file) =>
+      file.read(bytesOf(view).subarray(offset, offset + length), positionOf(Number(position))),
+    ),
+  readBuffers(files, fd: number, views: ArrayBufferView[], position: unknown) {
+    const start = positionOf(position);
+    return onFile(files, "read", fd, (file) =>
+      views.reduce((count, view) => count + file.read(bytesOf(view), start === null ? null : start + count), 0),
+    );
+  },
+  writeBuffer(files, fd: number, view: ArrayBufferView, offset: number | null, length: number | null, at: unknown) {
+    const rest = bytesOf(view).subarray(offset ?? 0);
+    return write(files, fd, rest.subarray(0, length ?? rest.length), at);
+  },
+  writeBuffers: (files, fd: number, views: ArrayBufferView[], position: unknown) =>
+    write(files, fd, Buffer.concat(views.map(bytesOf)), position),
+  writeString: (files, fd: number, text: string, position: unknown, encoding: string) =>
+    write(files, fd, Buffer.from(text, Buffer.isEncoding(encoding) ? encoding : "utf8"), position),
+  ftruncate: (files, fd: number, size: number) => changeFile(files, "ftruncate", fd, (file) => file.truncate(size)),
+  fchmod: (files, fd: number, mode: number) => changeFile(files, "fchmod", fd, (file) => file.setAttributes({ mode })),
+  fchown: (files, fd: number, uid: number, gid: number) =>
+    changeFile(files, "fchown", fd, (file) => file.setAttributes({ uid, gid })),
+  futimes: (files, fd: number, atime: number, mtime: number) =>
+    changeFile(files, "futime", fd, (file) => file.setAttributes(timesOf(atime, mtime))),
+};
+
+export const ON_PATHS: Readonly<Record<string, Operation>> = {
+  open,
+  openFileHandle: (files, path: Path, flags: number, mode: number) =>
+    new FileHandle(files, open(files, path, flags, mode)),
+  readFileUtf8: (files, file: Path | number, flags: number) =>
+    withPathOrFd(files, file, flags, 0o666, (fd) => onFile(files, "read", fd, readAll).toString()),
+  writeFileUtf8: (files, file: Path | number, text: string, flags: number, mode: number) =>
+    withPathOrFd(files, file, flags, mode, (fd) =>
+      changeFile(files, "write", fd, (opened) => writeAll(opened, Buffer.from(text))),
+    ),
+  stat: statOperation("stat"),
+  lstat: statOperation("lstat"),
+  statfs: (files, path: Path, isBig: unknown) =>
+    naming({ syscall: "statfs", path: textOf(path) }, () => {
+      statOf(files, textOf(path), true);
+      return describeDisk(isBig === true);
+    }),
+  existsSync: (files, path: Path) => findStatus(files, textOf(path)) !== undefined,
+  // Some versions pass the binding first.
+  internalModuleStat(files, ...values: Path[]) {
+    const status = findStatus(files, textOf(values.at(-1)!));
+    return status === undefined ? -2 : Number(isDirectory(status));
+  },
+  access: (files, given: Path, mode: number | null) =>
+    onPath(files, "access", given, true, ({ system, path }) => system.access(path, mode ?? 0)),
+  readlink: (files, given: Path, encoding: Encoding) =>
+    onPath(files, "readlink", given, false, ({ system, path }) => encodeName(system.readlink(path), encoding)),
+  realpath: (files, given: Path, encoding: Encoding) =>
+    onPath(files, "realpath", given, true, ({ system, path }) => encodeName(system.realpath(path), encoding)),
+  readdir(files, path: Path, encoding: Encoding, withTypes: boolean) {
+    const names = list(files, path);
+    const encoded = names.map((name) => encodeName(name, encoding));
+    return withTypes ? [encoded, names.map((name) => typeAt(files, textOf(path) + sep + name))] : encoded;
+  },
+  readdirRecursive,
+  mkdir: (files, given: Path, mode: number, isRecursive: boolean) =>
+    naming({ syscall: "mkdir", path: textOf(given) }, () => {
+      if (isRecursive) return makeFolders(files, textOf(given), mode);
+      const { system, path } = files.route(textOf(given), false, "mkdir");
+      return system.mkdir(path, mode);
+    }),
+  mkdtemp(files, prefix: Path, encoding: Encoding) {
+    const template = `${textOf(prefix)}XXXXXX`;
+    return naming({ syscall: "mkdtemp", path: template }, () => {
+      const { system, path } = files.route(template, false, "mkdir");
+      return encodeName(textOf(prefix) + system.mkdtemp(path.slice(0, -"XXXXXX".length)), encoding);
+    });
+  },
+  symlink: (files, target: Path, given: Path) =>
+    naming({ syscall: "symlink", path: textOf(target), dest: textOf(given) }, () => {
+      const { system, path } = files.route(textOf(given), false, "write");
+      system.symlink(textOf(target), path);
+    }),
+  link: linkOperation("link"),
+  rename: linkOperation("rename"),
+  unlink: (files, given: Path) => changePath(files, "unlink", given, false, ({ system, path }) => system.unlink(path)),
+  rmdir: (files, given: Path) => changePath(files, "rmdir", given, false, ({ system, path }) => system.rmdir(path)),
+  rmSync: (files, path: Path) => naming({ syscall: "rm", path: textOf(path) }, () => removeTree(files, textOf(path))),
+  chmod: attributeOperation("chmod", true, (mode) => ({ mode })),
+  chown: attributeOperation("chown", true, (uid, gid) => ({ uid, gid })),
+  lchown: attributeOperation("lchown", false, (uid, gid) => ({ uid, gid })),
+  utimes: attributeOperation("utime", true, timesOf),
+  lutimes: attributeOperation("lutime", false, timesOf),
+  copyFile,
+  cpSyncCheckPaths: checkCopy,
+  cpSyncOverrideFile: overwriteFile,
+  cpSyncCopyDir: copyFolder,
+};
+
+/** Node validates these arguments natively. Its own functions throw their errors here, and find no file otherwise. */
+export function validateArguments(name: string, [first, second, third]: readonly unknown[]): void {
+  const isFd = Number.isInteger(first) && (first as number) >= 0 && (first as number) < 2 ** 31;
+  if (name in ON_DESCRIPTORS && !isFd) realFs.fstatSync(first as number);
+  if (name === "access" && second !== undefined) attempt(() => realFs.accessSync("", second as number));
+  if (name === "copyFile" && third !== undefined) attempt(() => realFs.copyFileSync("", "", third as number));
+}
+
+function onFile<T>(files: ProcessFiles, syscall: string, fd: number, work: (file: OpenFile) => T): T {
+  return naming({ syscall }, () => work(files.fileOf(fd)));
+}
+
+function changeFile<T>(files: ProcessFiles, syscall: string, fd: number, work: (file: OpenFile) => T): T {
+  return naming({ syscall }, () => work(files.fileOf(fd, "write")));
+}
+
+function onPath<T>(files: ProcessFiles, syscall: string, path: Path, follows: boolean, work: (route: Route) => T): T {
+  return naming({ syscall, path: textOf(path) }, () => work(files.route(textOf(path), follows)));
+}
+
+function changePath(
+  files: ProcessFiles,
+  syscall: string,
+  path: Path,
+  follows: boolean,
+  work: (route: Route) => void,
+): void {
+  naming({ syscall, path: textOf(path) }, () => work(files.route(textOf(path), follows, "write")));
+}
+
+function open(files: ProcessFiles, path: Path, flags: number, mode: number): number {
+  return naming({ syscall: "open", path: textOf(path) }, () => files.open(textOf(path), flags, mode));
+}
+
+function withPathOrFd<T>(
+  files: ProcessFiles,
+  file: Path | number,
+  flags: number,
+  mode: number,
+  work: (fd: number) => T,
+): T {
+  return typeof file === "number" ? work(file) : withFile(files, open(files, file, flags, mode), work);
+}
+
+function write(files: ProcessFiles, fd: number, bytes: Uint8Array, position: unknown): number {
+  return changeFile(files, "write", fd, (file) => file.write(bytes, positionOf(position)));
+}
+
+function positionOf(given: unknown): number | null {
+  return Number.isSafeInteger(given) && (given as number) >= 0 ? (given as number) : null;
+}
+
+function timesOf(atimeSeconds: number, mtimeSeconds: number): Attributes {
+  return { atimeMs: Math.round(atimeSeconds * 1e6) / 1e3, mtimeMs: Math.round(mtimeSeconds * 1e6) / 1e3 };
+}
+
+function findStatus(files: ProcessFiles, path: string): Status | undefined {
+  return attempt(() => statOf(files, path, true));
+}
+
+function statOperation(syscall: "stat" | "lstat"): Operation {
+  return (files, given: Path, isBig: unknown, _request: unknown, throwsIfMissing: unknown) => {
+    const path = textOf(given);
+    const stat = (): unknown => encodeStatus(statOf(files, path, syscall === "stat"), isBig);
+    return naming({ syscall, path }, () =>
+      throwsIfMissing === false ? attempt(stat, listMissingCodes(syscall)) : stat(),
+    );
+  };
+}
+
+/** Versions of Node differ in whether a path below a file counts as missing. */
+function listMissingCodes(syscall: "stat" | "lstat"): string[] {
+  const probe = (): unknown => realFs[`${syscall}Sync`](`${process.execPath}/below`, { throwIfNoEntry: false }) ?? null;
+  missingCodes[syscall] ??= attempt(probe) === null ? ["ENOENT", "ENOTDIR"] : ["ENOENT"];
+  return missingCodes[syscall];
+}
+
+const missingCodes: Record<string, string[]> = {};
+
+function linkOperation(syscall: "link" | "rename"): Operation {
+  return (files, source: Path, target: Path) =>
+    naming({ syscall, path: textOf(source), dest: textOf(target) }, () => {
+      const { system, from, to } = files.routeBoth(textOf(source), textOf(target));
+      system[syscall](from, to);
+    });
+}
+
+function attributeOperation(
+  syscall: string,
+  follows: boolean,
+  decode: (one: number, other: number) => Attributes,
+): Operation {
+  return (files, given: Path, one: number, other: number) =>
+    changePath(files, syscall, given, follows, ({ system, path }) =>
+      system.setAttributes(path, follows, decode(one, other)),
+    );
+}
+
+function list(files: ProcessFiles, given: Path): string[] {
+  return onPath(files, "scandir", given, true, ({ system, path }) => system.list(path));
+}
+
+/** Another real process may have removed the entry since it was listed. */
+function typeAt(files: ProcessFiles, path: string): number {
+  return direntTypeOf(attempt(() => statOf(files, path, false)) ?? { mode: constants.S_IFREG });
+}
+
+/** Breadth first, and through links. With types, it also returns each folder and the number of its entries. */
+function readdirRecursive(files: ProcessFiles, base: Path, encoding: Encoding, withTypes: boolean): unknown {
+  const folders = [""];
+  const names: unknown[] = [];
+  const types: number[] = [];
+  const counts: number[] = [];
+  for (const folder of folders) {
+    const entries = list(files, folder === "" ? base : textOf(base) + sep + folder);
+    counts.push(entries.length);
+    for (const name of entries) {
+      const relative = folder === "" ? name : folder + sep + name;
+      const path = textOf(base) + sep + relative;
+      names.push(encodeName(withTypes ? name : relative, encoding));
+      types.push(typeAt(files, path));
+      if (isDirectory(findStatus(files, path))) folders.push(relative);
+    }
+  }
+  return withTypes ? [names, types, counts, folders.map((folder) => encodeName(folder, encoding))] : names;
+}
+
+/** An ext4 of 1 TiB, half of which is free. The real figures would differ between runs. */
+function describeDisk(isBig: boolean): Float64Array | BigInt64Array {
+  const hasFragmentSize = "frsize" in realFs.statfsSync(dirname(process.execPath));
+  const fields = [0xef53, 4096, ...(hasFragmentSize ? [4096] : []), 2 ** 28, 2 ** 27, 2 ** 27, 2 ** 26, 2 ** 25];
+  return isBig ? BigInt64Array.from(fields, BigInt) : Float64Array.from(fields);
+}
