@@ -1,14 +1,17 @@
 /**
- * The disk of one process: a list of records that outlives its crashes.
+ * The disk of one process: a list of records, and files, which outlive its crashes.
  *
  * Invariants:
  * - Records become durable whole, and in the order of their appends. An append resolves only after that.
  * - A crash decides the fate of all unsynced records at once. So a record that was read is never lost.
  */
 import type { VirtualTime } from "../../world/virtual-time.ts";
+import type { Journal } from "../files/journal.ts";
 
 export class Disk {
   readonly synced: unknown[] = [];
+  /** The unsynced changes of its files. Null until it changes one. */
+  journal: Journal | null = null;
   readonly #time: VirtualTime;
   #unsynced: unknown[] = [];
   #busyUntilMs = 0;
@@ -20,6 +23,10 @@ export class Disk {
 
   get unsyncedCount(): number {
     return this.#unsynced.length;
+  }
+
+  get hasUnsyncedWrites(): boolean {
+    return this.#unsynced.length > 0 || this.journal?.isEmpty === false;
   }
 
   append(record: unknown, ms: number, done: () => void): void {

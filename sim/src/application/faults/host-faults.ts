@@ -2,9 +2,10 @@
 import type { HostStep } from "./host-step.ts";
 import { Random } from "../../scenarios/random.ts";
 import { ClientFaults } from "./client-faults.ts";
+import { showPath } from "../files/names.ts";
 import type { AimedFault } from "../options.ts";
 import { COUNTED_OF_HOSTS } from "../story/story.ts";
-import type { HostControls, HostTarget, ProcessHit } from "./kinds/kind.ts";
+import type { HostControls, HostTarget, PowerLoss, ProcessHit } from "./kinds/kind.ts";
 import { hitsOperation, KINDS } from "./kinds/table.ts";
 import type { Links, Pair } from "./links.ts";
 import type { Roles } from "./roles.ts";
@@ -48,19 +49,21 @@ export class HostFaults implements HostControls {
     return undefined;
   }
 
-  /** Returns the number of lost writes. */
-  cutPower(hosts: readonly HostTarget[], ms: number, random: Random): number {
+  cutPower(hosts: readonly HostTarget[], ms: number, random: Random): PowerLoss {
     const { story } = this.#hosts.stage;
     let lost = 0;
+    const files: string[] = [];
     for (const { name, disk, machine } of hosts) {
       const kept = random.fraction() < 0.75 ? 0 : random.below(disk.unsyncedCount + 1);
       lost += disk.unsyncedCount - kept;
       disk.crash(kept);
+      for (const { what, path } of disk.journal?.cutPower(random) ?? [])
+        files.push(`${what} ${showPath(path)}${hosts.length > 1 ? ` on ${name}` : ""}`);
       if (machine.process.isAlive) this.#hosts.links.unpowered.add(name);
       machine.replace!(ms);
     }
-    if (lost > 0) story.count(COUNTED_OF_HOSTS.writesLost);
-    return lost;
+    if (lost > 0 || files.length > 0) story.count(COUNTED_OF_HOSTS.writesLost);
+    return { records: lost, files: [...new Set(files)] };
   }
 
   partition(pairs: readonly Pair[], ms: number, healsOthers: boolean): void {

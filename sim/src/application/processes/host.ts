@@ -1,5 +1,5 @@
 /**
- * The machine of one process: its `net` and its `disk`, and the steps that they add to the process's code.
+ * The machine of one process: its `net`, its `disk` and its files, and the steps that they add to the process's code.
  *
  * A fault may strike in the middle of synchronous code. That code runs on to its next `await` (`platform/death.ts`), with
  * its sends dropped if its process is dead, and held back if it is paused.
@@ -11,7 +11,7 @@
 import type { HostStep } from "../faults/host-step.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import type { AimedFault, ProcessTools } from "../options.ts";
-import { findCallSite } from "../platform/call-site.ts";
+import { findCallSite, findDistantCallSite } from "../platform/call-site.ts";
 import { haltIfDead } from "../platform/death.ts";
 import type { ClientStage } from "../clients/stage.ts";
 import type { StepCounter } from "../clients/steps.ts";
@@ -24,6 +24,9 @@ import type { HostFaults } from "../faults/host-faults.ts";
 import type { MessageHit } from "../faults/kinds/kind.ts";
 import { KINDS } from "../faults/kinds/table.ts";
 import type { Links } from "../faults/links.ts";
+import { showPath, topicOfPath } from "../files/names.ts";
+import { findFiles } from "../files/process-files.ts";
+import type { FileStep } from "../files/settings.ts";
 import { topicOf } from "./topic.ts";
 import type { Message } from "../story/traffic.ts";
 
@@ -67,7 +70,7 @@ export class Host {
     return this.#life!.machine;
   }
 
-  boot({ machine, steps }: UserClient): Pick<ProcessTools, "name" | "net" | "disk"> {
+  boot({ machine, steps, files }: UserClient): Pick<ProcessTools, "name" | "net" | "disk"> {
     const { stage } = this.#hosts;
     const life: Life = { machine, steps: steps!.counter, tasks: [], sends: [], inbox: [], listener: null };
     this.#life = life;
@@ -76,6 +79,10 @@ export class Host {
     machine.process.whenEnded(() => this.disk.crash());
     // With nodes, timers get the faults of clients, which outlast sessions and locks.
     if (stage.cluster.nodes.length === 0) steps!.prepareTimer = (ms) => this.#prepareTimer(life, ms);
+    files.faults = {
+      takeStep: (step) => this.#changeFile(life, step),
+      beginSync: (path) => this.#beginSync(life, path),
+    };
     const send = (to: unknown, message: unknown): void => {
       this.#send(life, String(to), message);
       haltIfDead(send);
@@ -204,24 +211,14 @@ export class Host {
   }
 
   #append(life: Life, given: unknown): Promise<void> {
-    const { stage, aim } = this.#hosts;
-    const { story, cluster } = stage;
+    const { story, cluster } = this.#hosts.stage;
     const record = copyArgument("disk.append", given);
     const topic = topicOf(record);
     const step = this.#stepOf(life, `write ${topic}`, "write");
     const fault = this.#take(life, step, `before it writes ${topic}`);
     return new Promise((resolve) => {
       if (!life.machine.process.isAlive) return;
-      let ms = aim.latencyMs(step, stage.isLoaded());
-      const definition = fault && KINDS[fault.kind].atProcesses;
-      if (definition?.family === "write") {
-        const tell = (what: string): void => void story.add("fault", this.name, what);
-        const delay = (moreMs: number): void => {
-          ms += moreMs;
-          stage.ledger.keepActive(ms);
-        };
-        definition.strike({ text: story.show(record), tell, delay }, fault!);
-      }
+      const ms = this.#syncMsOf(step, fault, () => story.show(record));
       cluster.hash.addText(step.site);
       story.count(COUNTED_OF_HOSTS.writes);
       const tellSync = story.traffic?.appended(this.name, record);
@@ -235,6 +232,39 @@ export class Host {
         this.#inTurn(life, resolve);
       });
     });
+  }
+
+  #changeFile(life: Life, { verb, path, from, bytes }: FileStep): void {
+    const { story } = this.#hosts.stage;
+    const what = `${verb} ${from === undefined ? "" : `${showPath(from)} to `}${showPath(path)}`;
+    const line = story.traffic === null ? "" : findDistantCallSite().line;
+    this.disk.journal ??= findFiles()!.volume.journal;
+    this.#take(life, this.#stepOf(life, `${verb} ${topicOfPath(path)}`), `before it ${what}`, line);
+    if (!life.machine.process.isAlive) return;
+    if (bytes !== undefined) story.count(COUNTED_OF_HOSTS.writes);
+    story.traffic?.changedFile(this.name, what, line, bytes);
+  }
+
+  #beginSync(life: Life, path: string): number {
+    const step = this.#stepOf(life, `begins to sync ${topicOfPath(path)}`, "write");
+    const fault = this.#take(life, step, `before it syncs ${showPath(path)}`);
+    return this.#syncMsOf(step, fault, () => showPath(path));
+  }
+
+  /** Returns the duration of a sync, which the fault of its step may extend. */
+  #syncMsOf(step: HostStep, fault: AimedFault | undefined, describe: () => string): number {
+    const { stage, aim } = this.#hosts;
+    let ms = aim.latencyMs(step, stage.isLoaded());
+    const definition = fault && KINDS[fault.kind].atProcesses;
+    if (definition?.family === "write") {
+      const tell = (what: string): void => void stage.story.add("fault", this.name, what);
+      const delay = (moreMs: number): void => {
+        ms += moreMs;
+        stage.ledger.keepActive(ms);
+      };
+      definition.strike({ text: describe(), tell, delay }, fault!);
+    }
+    return ms;
   }
 
   /** Runs a task of a life now, or after its pause, or never if it dies. */
@@ -255,7 +285,7 @@ export class Host {
       moment,
       name: this.name,
       peer,
-      hasUnsyncedWrites: this.disk.unsyncedCount > 0,
+      hasUnsyncedWrites: this.disk.hasUnsyncedWrites,
     };
   }
 

@@ -67,6 +67,13 @@ export class TrafficRecorder implements TrafficObserver {
     this.#story.add("traffic", name, `reads ${count} ${this.#story.show(records.at(-1))}`);
   }
 
+  changedFile(name: string, what: string, line: string, bytes?: Uint8Array): void {
+    const text = bytes && new TextDecoder().decode(bytes);
+    const content = text?.includes("\uFFFD") ? bytes : text;
+    this.#add("role", this.#laneOf(name), { text: what });
+    this.#story.add("traffic", name, content === undefined ? what : `${what}: ${this.#story.show(content)}`, line);
+  }
+
   /** The picture shows a write as a box, as it does a call. */
   appended(name: string, record: unknown): () => void {
     const text = this.#story.show(record);

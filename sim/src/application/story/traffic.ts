@@ -12,6 +12,8 @@ export interface TrafficObserver {
   received(message: Message): void;
   lost(message: Message): void;
   read(name: string, records: readonly unknown[]): void;
+  /** @param bytes - those of a write. */
+  changedFile(name: string, what: string, line: string, bytes?: Uint8Array): void;
   /** Returns the function that learns of the sync. */
   appended(name: string, record: unknown): () => void;
 }

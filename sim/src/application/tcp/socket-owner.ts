@@ -70,7 +70,7 @@ export class SocketOwner {
       moment: peer === this.#name ? "other" : moment,
       name: this.#name,
       peer,
-      hasUnsyncedWrites: host !== undefined && host.disk.unsyncedCount > 0,
+      hasUnsyncedWrites: host !== undefined && host.disk.hasUnsyncedWrites,
       operation,
       isOfClient: host === undefined,
     };

@@ -156,10 +156,17 @@ export interface HostTarget {
   readonly disk: Disk;
 }
 
+/** What was not synced, and is lost. */
+export interface PowerLoss {
+  readonly records: number;
+  /** Such as `the rename to orders.json`. */
+  readonly files: readonly string[];
+}
+
 /** See `HostFaults`. */
 export interface HostControls {
   readonly targets: readonly HostTarget[];
-  cutPower(hosts: readonly HostTarget[], ms: number, random: Random): number;
+  cutPower(hosts: readonly HostTarget[], ms: number, random: Random): PowerLoss;
   partition(pairs: readonly Pair[], ms: number, healsOthers: boolean): void;
   congest(pairs: readonly Pair[], ms: number): void;
 }

@@ -1,8 +1,10 @@
 /** The faults that end a life, or hit the disk of a process. */
 import { showSeconds } from "../../story/story.ts";
 import { TAKEOVER_MS } from "../habits.ts";
-import type { Kinds } from "./kind.ts";
+import type { Kinds, PowerLoss } from "./kind.ts";
 import { drawDowntimeMs } from "./lengths.ts";
+
+const SHOWN_FILES_MAX = 4;
 
 export const POWER: Kinds<"crash" | "power-cut" | "blackout" | "slow-disk"> = {
   crash: {
@@ -63,6 +65,9 @@ export const POWER: Kinds<"crash" | "power-cut" | "blackout" | "slow-disk"> = {
   },
 };
 
-function showLostWrites(count: number): string {
-  return count === 0 ? "" : ` and ${count} unsynced ${count === 1 ? "write" : "writes"}`;
+function showLostWrites({ records, files }: PowerLoss): string {
+  const losses = files.slice(0, SHOWN_FILES_MAX);
+  if (records > 0) losses.unshift(`${records} unsynced ${records === 1 ? "write" : "writes"}`);
+  if (files.length > SHOWN_FILES_MAX) losses.push(`${files.length - SHOWN_FILES_MAX} more`);
+  return losses.map((loss, index) => `${index === losses.length - 1 ? " and" : ","} ${loss}`).join("");
 }
