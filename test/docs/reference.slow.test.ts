@@ -43,9 +43,9 @@ function citationsIn(text) {
   const comments = (text.match(/^[ \t]*(?:\/\*\*[\s\S]*?\*\/|\/\/.*$)/gmu) ?? [])
     .join(" ")
     .replaceAll(/\s+(?:\*|\/\/) /gu, " ");
-  const rules = [...comments.matchAll(/\b(standby |deploy |actor )?rules? (\d+(?:(?:,| and| to) \d+)*)/giu)].flatMap(
-    ([, kind = "", numbers]) => numbers.match(/\d+/gu).map((number) => `${kind.toLowerCase()}rule ${number}`),
-  );
+  const rules = [
+    ...comments.matchAll(/\b(standby |deploy |actor |sqlite )?rules? (\d+(?:(?:,| and| to) \d+)*)/giu),
+  ].flatMap(([, kind = "", numbers]) => numbers.match(/\d+/gu).map((number) => `${kind.toLowerCase()}rule ${number}`));
   return [...rules, ...(comments.match(/(?<![\w"-])(?!V8)[A-Z]\d{1,2}\b/gu) ?? [])];
 }
 

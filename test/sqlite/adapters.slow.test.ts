@@ -76,25 +76,29 @@ test(
   },
 );
 
-test("Kysely's migrator keeps the migrations before a failed one, and nothing of that", NEEDS_SQLITE, async (t) => {
-  const { replicas } = await startReplicas(t, SCHEMA);
-  const up = (orm) => sql.raw(ADD).execute(orm);
-  const failing = (orm) => up(orm).then(() => Promise.reject(new Error("mine")));
-  const provider = { getMigrations: async () => ({ a: { up, down: up }, b: { up: failing } }) };
-  const migrators = replicas.map(
-    (db) =>
-      new Migrator({
-        db: new Kysely({ dialect: kyselyDialect(db, SqliteDialect) }),
-        provider,
-        migrationTableName: "done",
-      }),
-  );
-  for (const { error } of await Promise.all(migrators.map((migrator) => migrator.migrateToLatest())))
-    assert.equal(error.message, "mine");
-  assert.equal(await firstValue(replicas[0], READ), 1);
-  assert.ifError((await migrators[0].migrateDown()).error);
-  assert.equal(await firstValue(replicas[0], READ), 2);
-});
+test(
+  "Kysely's migrator runs each migration once, and a failed one rolls back its own transaction",
+  NEEDS_SQLITE,
+  async (t) => {
+    const { replicas } = await startReplicas(t, SCHEMA);
+    const up = (orm) => sql.raw(ADD).execute(orm);
+    const failing = (orm) => orm.transaction().execute((tx) => up(tx).then(() => Promise.reject(new Error("mine"))));
+    const provider = { getMigrations: async () => ({ a: { up, down: up }, b: { up: failing } }) };
+    const migrators = replicas.map(
+      (db) =>
+        new Migrator({
+          db: new Kysely({ dialect: kyselyDialect(db, SqliteDialect) }),
+          provider,
+          migrationTableName: "done",
+        }),
+    );
+    for (const { error } of await Promise.all(migrators.map((migrator) => migrator.migrateToLatest())))
+      assert.equal(error.message, "mine");
+    assert.equal(await firstValue(replicas[0], READ), 1);
+    assert.ifError((await migrators[0].migrateDown()).error);
+    assert.equal(await firstValue(replicas[0], READ), 2);
+  },
+);
 
 test("a failed batch within a transaction of Drizzle undoes no concurrent statement", NEEDS_SQLITE, async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;

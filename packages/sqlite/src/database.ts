@@ -16,7 +16,7 @@ import { COMMAND_OPTIONS, SQL_RULE, STATEMENTS_RULE, toStoredValues, VALUES_RULE
 import { Coordinator } from "./transactions/coordinator.ts";
 import { toUserError } from "./errors.ts";
 import { migrate, MIGRATIONS_RULE } from "./migrations/migrate.ts";
-import { namesOf, prepareOne, readArrays, toArguments, toRows } from "./commands/statements.ts";
+import { readRows } from "./commands/statements.ts";
 import { FILE_RULE, FileKeeper } from "./file/store.ts";
 import { WriteLock } from "./transactions/write-lock.ts";
 import type {
@@ -86,9 +86,7 @@ export async function replicateSqlite(
   function readLocal<Row>(sql: string, values: SqlValues = []): SqlRows<Row> {
     replica.ended.throwIfAborted();
     try {
-      const statement = prepareOne(keeper.reader, sql);
-      const arrays = readArrays(statement, toArguments(toStoredValues(values)));
-      return toRows(namesOf(statement), arrays) as SqlRows<Row>;
+      return readRows(keeper.reader, sql, toStoredValues(values)) as SqlRows<Row>;
     } catch (error) {
       throw toUserError(error);
     }

@@ -17,7 +17,8 @@
 
 export { sqlCommand } from "./commands/command.ts";
 export { replicateSqlite } from "./database.ts";
-export { type DrizzleBatch, drizzleMigrator, type DrizzleQuery, openDrizzle } from "./adapters/drizzle.ts";
+export { type DrizzleBatch, type DrizzleQuery, openDrizzle } from "./adapters/drizzle.ts";
+export { drizzleMigrator } from "./adapters/drizzle-migrator.ts";
 export { kyselyDialect } from "./adapters/kysely.ts";
 export { sqliteStore } from "./file/store.ts";
 export type {

@@ -6,10 +6,8 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { argument, isThenable, QuorateError } from "@quorate/base";
-import { coordinatorOf } from "../transactions/coordinator.ts";
-import { quoteName } from "../driver.ts";
-import { isQuery } from "../commands/outline.ts";
-import type { SqliteDatabase, SqlInput, SqlRow, SqlRows, SqlRunResult, SqlTransaction } from "../types.ts";
+import type { SqliteDatabase, SqlInput, SqlRow, SqlRunResult, SqlTransactionOptions } from "../types.ts";
+import { connectionOf, type OrmConnection, type OrmTransaction, parseQuery, type Query, runAll } from "./connection.ts";
 
 /** The first argument of Drizzle's `drizzle`. */
 export type DrizzleQuery = (sql: string, params: SqlInput[], method: string) => Promise<{ rows: unknown[] }>;
@@ -33,19 +31,24 @@ interface Session {
 
 /** As on a file, the ORM itself and its prepared queries join the transaction from whose function they are used. */
 interface Scope {
-  readonly attempt: { tx: SqlTransaction | null };
+  readonly tx: OrmTransaction;
+  readonly outer: Scope | undefined;
+  /** Whether its function still runs. Work that outlives the function belongs to the outer scope, or to none. */
+  isOpen: boolean;
   /** Statements and savepoints of one scope run in turn, or a rollback would undo the work of a sibling. */
   idle: Promise<void>;
 }
 
+const ARGUMENTS = {
+  create: argument.callback,
+  options: argument.exactOptions({ timeoutMs: argument.duration, retry: argument.flag }),
+};
 /** The rows of each result, as objects. */
 const objectsOf = new WeakMap<object, SqlRow[]>();
-/** Drizzle's migrator puts this after the statements of each migration. */
-const RECORD = /^INSERT INTO `(.+)` \("hash", "created_at"\) VALUES\('\w+', '(\d+)'\)$/u;
 
 /**
- * Returns the Drizzle database that `create` makes, with working transactions. After a conflict, the function of a
- * transaction runs again, unless its `behavior` is `immediate` or `exclusive`.
+ * Returns the Drizzle database that `create` makes, with working transactions. Each takes the write lock, and runs its
+ * function once.
  *
  * @example
  * import { drizzle } from "drizzle-orm/sqlite-proxy";
@@ -58,20 +61,25 @@ const RECORD = /^INSERT INTO `(.+)` \("hash", "created_at"\) VALUES\('\w+', '(\d
 export function openDrizzle<Orm extends object>(
   db: SqliteDatabase,
   create: (query: DrizzleQuery, batch: DrizzleBatch) => Orm,
+  options: {
+    /** The time limit of a transaction. The default is a minute. */
+    readonly timeoutMs?: number;
+    /** With true, transactions are optimistic, and their functions may run again, unless they are `immediate` or `exclusive`. */
+    readonly retry?: boolean;
+  } = {},
 ): Orm {
-  coordinatorOf(db, "openDrizzle");
-  argument.checkArguments("openDrizzle", { create: argument.callback }, [create]);
+  const connection = connectionOf(db, "openDrizzle");
+  argument.checkArguments("openDrizzle", ARGUMENTS, [create, options]);
   const scopes = new AsyncLocalStorage<Scope>();
   const query: DrizzleQuery = async (sql, params, method) => {
-    const tx = scopes.getStore()?.attempt.tx;
-    if (tx) return shape(await inTurn(scopes.getStore()!, () => tx.run(sql, params)), method);
-    return shape(await (isQuery(sql) ? db.read(sql, params) : db.run(sql, params)), method);
+    const scope = openScope(scopes.getStore());
+    const parsed = toQuery(sql, params, method);
+    return shape(await (scope ? enqueue(scope, () => scope.tx.query(parsed)) : connection.query(parsed)), method);
   };
   const orm = create(query, async (batch) => {
-    const tx = scopes.getStore()?.attempt.tx;
-    const results = await (tx
-      ? inSavepoint(scopes.getStore()!, () => Promise.all(batch.map(({ sql, params }) => tx.run(sql, params))))
-      : db.transaction(batch.map(({ sql, params }) => [sql, params] as const)));
+    const scope = openScope(scopes.getStore());
+    const queries = batch.map(({ sql, params, method }) => toQuery(sql, params, method));
+    const results = await (scope ? inSavepoint(scope, () => runAll(scope.tx, queries)) : connection.batch(queries));
     return results.map((result, index) => shape(result, batch[index]!.method));
   });
   const { session } = (orm ?? {}) as { session?: Session };
@@ -81,50 +89,61 @@ export function openDrizzle<Orm extends object>(
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   }
   returnRawRowsAsObjects(session);
-  replaceTransactions(db, session, scopes);
+  replaceTransactions(connection, session, scopes, options);
   return orm;
 }
 
-function replaceTransactions(db: SqliteDatabase, session: Session, scopes: AsyncLocalStorage<Scope>): void {
+function replaceTransactions(
+  connection: OrmConnection,
+  session: Session,
+  scopes: AsyncLocalStorage<Scope>,
+  options: SqlTransactionOptions,
+): void {
   const { transaction } = session;
-  function runOn(attempt: Scope["attempt"], work: (tx: unknown) => unknown): Promise<unknown> {
-    const tx = attempt.tx!;
-    const scope: Scope = { attempt, idle: Promise.resolve() };
-    const innermost = (): Scope => (scopes.getStore()?.attempt === attempt ? scopes.getStore()! : scope);
+  function runOn(tx: OrmTransaction, outer: Scope | undefined, work: (tx: unknown) => unknown): Promise<unknown> {
+    const scope: Scope = { tx, outer, isOpen: true, idle: Promise.resolve() };
     const own = Object.create(session) as Session;
     // Drizzle's own BEGIN, COMMIT and ROLLBACK go nowhere. Those of the function are refused.
     let isWorking = false;
-    own.client = async (sql, params, method) =>
-      !isWorking && ["begin", "commit", "rollback"].includes(sql)
-        ? { rows: [] }
-        : shape(await inTurn(innermost(), () => tx.run(sql, params)), method);
+    own.client = async (sql, params, method) => {
+      if (!isWorking && ["begin", "commit", "rollback"].includes(sql)) return { rows: [] };
+      const current = openScope(scopes.getStore());
+      const innermost = current?.tx === tx ? current : openScope(scope);
+      if (innermost === undefined) {
+        const message =
+          "The transaction has ended. Await each query of tx within its function, or use the database itself.";
+        throw new QuorateError("CLOSED", "not-applied", message);
+      }
+      const parsed = toQuery(sql, params, method);
+      return shape(await enqueue(innermost, () => tx.query(parsed)), method);
+    };
     return transaction.call(own, async (handle) => {
       isWorking = true;
       try {
         // A query that the function returns runs only when it is awaited, which must be within the scope.
         return await scopes.run(scope, async () => await callAsyncWork(scope, () => work(handle)));
       } finally {
+        scope.isOpen = false;
+        if (outer === undefined) tx.endFunction();
         await scope.idle;
         isWorking = false;
       }
     });
   }
   session.transaction = async (work, { behavior = "deferred" } = {}) => {
-    const outer = scopes.getStore();
-    if (outer?.attempt.tx) return inSavepoint(outer, () => runOn(outer.attempt, work));
-    let settled = null as Scope["attempt"] | null;
-    const attempt = (tx: SqlTransaction): Promise<unknown> => {
-      const current = { tx };
-      settled = null;
-      return runOn(current, work).finally(() => (settled = current));
-    };
-    try {
-      return await db.transaction(attempt, { retry: behavior === "deferred" });
-    } finally {
-      // Work that the function has left behind may use the ORM again, unless its attempt was repeated or abandoned.
-      if (settled !== null) settled.tx = null;
-    }
+    const outer = openScope(scopes.getStore());
+    if (outer !== undefined) return inSavepoint(outer, () => runOn(outer.tx, outer, work));
+    const retry = options.retry === true && behavior === "deferred";
+    return connection.transaction((tx) => runOn(tx, undefined, work), { ...options, retry });
   };
+}
+
+function openScope(scope: Scope | undefined): Scope | undefined {
+  return scope === undefined || scope.isOpen ? scope : openScope(scope.outer);
+}
+
+function toQuery(sql: string, params: SqlInput[], method: string): Query {
+  return parseQuery(sql, params, method === "get" ? "first" : "all");
 }
 
 /** A function written for `better-sqlite3` sees neither the rows nor the errors of its queries, so it must not commit. */
@@ -138,23 +157,23 @@ function callAsyncWork(scope: Scope, work: () => unknown): unknown {
   throw new QuorateError("BAD_OPTION", "not-applied", message);
 }
 
-function inTurn<T>(scope: Scope, work: () => Promise<T>): Promise<T> {
+function enqueue<T>(scope: Scope, work: () => Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     scope.idle = scope.idle.then(work).then(resolve, reject);
   });
 }
 
 function inSavepoint<T>(scope: Scope, work: () => Promise<T>): Promise<T> {
-  const tx = scope.attempt.tx!;
-  return inTurn(scope, async () => {
-    await tx.run("SAVEPOINT quorate_nested");
+  const { tx } = scope;
+  return enqueue(scope, async () => {
+    await tx.query(parseQuery("SAVEPOINT quorate_nested"));
     try {
       return await work();
     } catch (error) {
-      await tx.run("ROLLBACK TO quorate_nested");
+      await tx.query(parseQuery("ROLLBACK TO quorate_nested"));
       throw error;
     } finally {
-      await tx.run("RELEASE quorate_nested");
+      await tx.query(parseQuery("RELEASE quorate_nested"));
     }
   });
 }
@@ -176,8 +195,7 @@ function returnRawRowsAsObjects(session: Session): void {
   };
 }
 
-function shape(given: SqlRows & Partial<SqlRunResult>, method: string): { rows: unknown[] } {
-  const { rows, arrays, changes = 0, lastInsertRowid = 0 } = given;
+function shape({ rows, arrays, changes, lastInsertRowid }: SqlRunResult, method: string): { rows: unknown[] } {
   const result = { rows: pick(arrays, method), changes, rowsAffected: changes, lastInsertRowid };
   objectsOf.set(result, rows);
   return result;
@@ -185,44 +203,4 @@ function shape(given: SqlRows & Partial<SqlRunResult>, method: string): { rows: 
 
 function pick(rows: unknown[], method: string): unknown[] {
   return method === "get" ? (rows[0] as unknown[]) : rows;
-}
-
-/**
- * Returns the callback for Drizzle's `migrate`. It runs each migration once, also if several processes start together.
- *
- * @example
- * import { drizzle } from "drizzle-orm/sqlite-proxy";
- * import { migrate } from "drizzle-orm/sqlite-proxy/migrator";
- * import { connect } from "quorate";
- * import { drizzleMigrator, openDrizzle, replicateSqlite } from "quorate/sqlite";
- *
- * const db = await replicateSqlite(connect(), "shop", "shop.db");
- * const orm = openDrizzle(db, (query, batch) => drizzle(query, batch));
- * await migrate(orm, drizzleMigrator(db), { migrationsFolder: "drizzle" });
- */
-export function drizzleMigrator(db: SqliteDatabase): (queries: readonly string[]) => Promise<void> {
-  const coordinator = coordinatorOf(db, "drizzleMigrator");
-  return async (queries) => {
-    if (queries.length > 0 && !RECORD.test(queries.at(-1)!)) {
-      const message =
-        "drizzleMigrator: the statements do not end with the record of a migration. Pass this callback to migrate of Drizzle 0.45.";
-      throw new QuorateError("BAD_OPTION", "not-applied", message);
-    }
-    const scripts: string[] = [];
-    const dates: string[] = [];
-    for (const query of queries) {
-      scripts.push(query);
-      const [, table, date] = RECORD.exec(query) ?? [];
-      if (table === undefined || date === undefined) continue;
-      const migration = scripts.splice(0);
-      dates.push(date);
-      const runIfDue = async (tx: SqlTransaction): Promise<void> => {
-        const { rows } = await tx.read(`SELECT 1 FROM ${quoteName(table)} WHERE created_at = ?`, [date]);
-        // Drizzle knows a migration by its date, which several may share.
-        if (rows.length >= dates.filter((other) => other === date).length) return;
-        for (const script of migration) await tx.exec(script);
-      };
-      await coordinator.transact(runIfDue, { isMigration: true });
-    }
-  };
 }

@@ -1,19 +1,25 @@
 /**
  * The adapter for Kysely.
  *
- * A driver of Kysely cannot repeat the function of a transaction. So a transaction takes the lock first, and so does
- * every other write, in shared mode. A run of the migrator is one transaction, which includes its read of what is done.
+ * Kysely acquires a connection for each query or transaction. All of them stand for the one connection of the replica,
+ * and the write lock takes the place of Kysely's mutex. The migrator holds that lock for its whole run.
  */
-import { argument, QuorateError } from "@quorate/base";
+import { AsyncLocalStorage } from "node:async_hooks";
+import { argument } from "@quorate/base";
 import { OWN_TABLES } from "../commands/authorizer.ts";
-import { SQL_RULE, VALUES_RULE } from "../commands/command.ts";
-import { type Coordinator, coordinatorOf } from "../transactions/coordinator.ts";
+import { foreignKeysSetBy } from "../commands/outline.ts";
 import { quoteName } from "../driver.ts";
-import { isQuery } from "../commands/outline.ts";
-import type { TransactionPlan } from "../transactions/transaction.ts";
-import type { SqliteDatabase, SqlInput, SqlRow, SqlTransaction } from "../types.ts";
+import type {
+  SqliteDatabase,
+  SqlInput,
+  SqlRow,
+  SqlRunResult,
+  SqlTransaction,
+  SqlTransactionOptions,
+} from "../types.ts";
+import { connectionOf, type OrmConnection, type OrmTransaction, parseQuery, type Query } from "./connection.ts";
 
-interface Query {
+interface CompiledQuery {
   readonly sql: string;
   readonly parameters: readonly SqlInput[];
 }
@@ -34,6 +40,31 @@ interface BaseDialect {
   createIntrospector(kysely: unknown): { getTables(options?: unknown): Promise<{ readonly name: string }[]> };
 }
 
+/** What the connections of one dialect share. */
+interface Pool {
+  readonly connection: OrmConnection;
+  /** A connection that has set `foreign_keys` keeps the others waiting until its release, as on a file. */
+  owner: KyselyConnection | null;
+  readonly waiting: (() => void)[];
+}
+
+/** Kysely calls the user's function itself. This marks the asynchronous context in which it does. */
+interface Mark {
+  isOpen: boolean;
+}
+
+/** A transaction, or a run of the migrator. */
+interface Hold {
+  readonly kind: "transaction" | "migrator";
+  readonly tx: OrmTransaction;
+  readonly mark: Mark;
+  end(verdict: "commit" | "rollback"): Promise<void>;
+}
+
+const END_SAVEPOINT = {
+  commit: ["RELEASE quorate_nested"],
+  rollback: ["ROLLBACK TO quorate_nested", "RELEASE quorate_nested"],
+};
 /** The migrator begins with this query, which shows the name of its table. */
 const READ_RECORDS = /^select "name", "timestamp" from (".+")$/u;
 const ROLLBACK = Symbol("rollback");
@@ -54,33 +85,45 @@ export function kyselyDialect<Dialect extends object>(
   SqliteDialect: new (config: never) => Dialect,
   options: { /** The time limit of a transaction. The default is a minute. */ readonly timeoutMs?: number } = {},
 ): Dialect {
-  const coordinator = coordinatorOf(db, "kyselyDialect");
+  const pool: Pool = { connection: connectionOf(db, "kyselyDialect"), owner: null, waiting: [] };
   const rules = { SqliteDialect: argument.callback, options: argument.exactOptions({ timeoutMs: argument.duration }) };
   argument.checkArguments("kyselyDialect", rules, [SqliteDialect, options]);
   const base = new SqliteDialect({} as never) as BaseDialect;
   const onSavepoint = (verb: string) => async (connection: KyselyConnection, name: string) =>
     void (await connection.executeQuery({ sql: `${verb} ${quoteName(name)}`, parameters: [] }));
-  const onConnection = (use: (connection: KyselyConnection) => Promise<void>): PropertyDescriptor => ({
-    value: (kysely: BoundKysely) => kysely.getExecutor().provideConnection(use),
-  });
+  function markCaller(): Mark {
+    const { enclosing } = pool.connection;
+    const outer = enclosing.getStore()?.filter(({ isOpen }) => isOpen) ?? [];
+    const mark = { isOpen: false };
+    enclosing.enterWith([...outer, mark]);
+    return mark;
+  }
   return Object.assign(new SqliteDialect({} as never), {
     createDriver: () => ({
       init: async () => undefined,
-      acquireConnection: async () => new KyselyConnection(db, coordinator),
-      beginTransaction: (connection: KyselyConnection) => connection.begin(options),
-      commitTransaction: (connection: KyselyConnection) => connection.commit(),
-      rollbackTransaction: (connection: KyselyConnection) => connection.rollback(),
+      acquireConnection: async () => new KyselyConnection(pool),
+      beginTransaction: (connection: KyselyConnection) => connection.begin(options, markCaller()),
+      commitTransaction: (connection: KyselyConnection) => connection.endTransaction("commit"),
+      rollbackTransaction: (connection: KyselyConnection) => connection.endTransaction("rollback"),
       savepoint: onSavepoint("SAVEPOINT"),
       rollbackToSavepoint: onSavepoint("ROLLBACK TO"),
       releaseSavepoint: onSavepoint("RELEASE"),
-      releaseConnection: async () => undefined,
+      releaseConnection: async (connection: KyselyConnection) => connection.release(),
       destroy: () => db.close(),
     }),
     createAdapter: () =>
       Object.defineProperties(base.createAdapter(), {
         supportsMultipleConnections: { value: true },
-        acquireMigrationLock: onConnection((connection) => connection.beginMigration()),
-        releaseMigrationLock: onConnection((connection) => connection.endMigration()),
+        acquireMigrationLock: {
+          value(kysely: BoundKysely) {
+            const mark = markCaller();
+            return kysely.getExecutor().provideConnection((connection) => connection.beginMigration(mark));
+          },
+        },
+        releaseMigrationLock: {
+          value: (kysely: BoundKysely) =>
+            kysely.getExecutor().provideConnection((connection) => connection.end("commit")),
+        },
       }),
     createIntrospector(kysely: unknown) {
       const introspector = base.createIntrospector(kysely);
@@ -93,107 +136,112 @@ export function kyselyDialect<Dialect extends object>(
 }
 
 class KyselyConnection {
-  readonly #db: SqliteDatabase;
-  readonly #coordinator: Coordinator;
-  #open: { readonly tx: SqlTransaction; commit(): void; fail(reason: unknown): void } | null = null;
-  #ended: Promise<void> = Promise.resolve();
-  /** The transactions of a migration are savepoints. */
-  #nestedCount = 0;
-  /** Set while the migrator runs. */
-  #migration: { table: string | undefined } | null = null;
+  readonly #pool: Pool;
+  #hold: Hold | null = null;
+  /** How many transactions are open within the hold. */
+  #depth = 0;
+  /** With its quotes. */
+  #recordsTable: string | undefined;
 
-  constructor(db: SqliteDatabase, coordinator: Coordinator) {
-    this.#db = db;
-    this.#coordinator = coordinator;
+  constructor(pool: Pool) {
+    this.#pool = pool;
   }
 
-  async executeQuery(query: Query): Promise<QueryResult> {
-    const result = await this.#execute(query);
-    if (this.#migration === null) return result;
-    const table = (this.#migration.table ??= READ_RECORDS.exec(query.sql)?.[1]);
-    const isRecord = ["insert into", "delete from"].some((verb) => query.sql.startsWith(`${verb} ${table} `));
-    if (isRecord && this.#nestedCount === 0)
-      await this.#open!.tx.exec("RELEASE quorate_recorded; SAVEPOINT quorate_recorded");
-    return result;
+  async executeQuery({ sql, parameters }: CompiledQuery): Promise<QueryResult> {
+    const query = parseQuery(sql, parameters);
+    if (this.#hold?.kind === "migrator") this.#recordsTable ??= READ_RECORDS.exec(sql)?.[1] ?? "";
+    const result = await (this.#hold?.tx.query(query) ?? this.#whenFree(() => this.#autocommit(query)));
+    const rows = withBuffers(result.rows);
+    if (query.isRead) return { rows };
+    return { rows, numAffectedRows: BigInt(result.changes), insertId: BigInt(result.lastInsertRowid) };
   }
 
-  async #execute({ sql, parameters }: Query): Promise<QueryResult> {
-    const tx = this.#open?.tx;
-    if (isQuery(sql)) return { rows: withBuffers((await (tx ?? this.#db).read(sql, parameters)).rows) };
-    argument.checkArguments("a query of Kysely", { sql: SQL_RULE, values: VALUES_RULE }, [sql, parameters]);
-    const { rows, changes, lastInsertRowid } =
-      tx === undefined ? (await this.#coordinator.write([[sql, parameters]]))[0]! : await tx.run(sql, parameters);
-    return { rows: withBuffers(rows), numAffectedRows: BigInt(changes), insertId: BigInt(lastInsertRowid) };
-  }
-
-  async *streamQuery(query: Query): AsyncGenerator<QueryResult> {
+  async *streamQuery(query: CompiledQuery): AsyncGenerator<QueryResult> {
     yield await this.executeQuery(query);
   }
 
-  async begin(plan: TransactionPlan): Promise<void> {
-    if (this.#open !== null) {
-      await this.#open.tx.run("SAVEPOINT quorate_nested");
-      this.#nestedCount += 1;
-      return;
-    }
-    await new Promise<void>((begun, reject) => {
-      const hold = (tx: SqlTransaction): Promise<void> =>
-        new Promise((commit, fail) => {
-          this.#open = { tx, commit, fail };
+  async begin(options: SqlTransactionOptions, mark: Mark): Promise<void> {
+    if (this.#hold === null)
+      return this.#open("transaction", mark, (work) =>
+        this.#pool.connection.transaction(work, { ...options, retry: false }),
+      );
+    const isSavepoint = this.#hold.kind === "transaction" || this.#depth > 0;
+    await this.#hold.tx.query(parseQuery(isSavepoint ? "SAVEPOINT quorate_nested" : "BEGIN"));
+    this.#depth += 1;
+  }
+
+  async endTransaction(verdict: "commit" | "rollback"): Promise<void> {
+    if (this.#hold === null || this.#depth === 0) return this.end(verdict);
+    const isSavepoint = this.#hold.kind === "transaction" || this.#depth > 1;
+    const statements = isSavepoint ? END_SAVEPOINT[verdict] : [verdict];
+    // A failed commit leaves the transaction open, for Kysely's rollback.
+    if (verdict === "rollback") this.#depth -= 1;
+    for (const sql of statements) await this.#hold.tx.query(parseQuery(sql));
+    if (verdict === "commit") this.#depth -= 1;
+  }
+
+  beginMigration(mark: Mark): Promise<void> {
+    const readRecords = async (tx: SqlTransaction): Promise<unknown> =>
+      this.#recordsTable && (await tx.read(`SELECT count(*) FROM ${this.#recordsTable}`)).arrays;
+    this.#recordsTable = undefined;
+    return this.#open("migrator", mark, (work) =>
+      this.#pool.connection.migrate({ isWrapped: false, readRecords }, work),
+    );
+  }
+
+  /** Kysely also calls this after a failed beginning or commit. */
+  async end(verdict: "commit" | "rollback"): Promise<void> {
+    const hold = this.#hold;
+    if (hold === null) return;
+    this.#hold = null;
+    this.#depth = 0;
+    hold.mark.isOpen = false;
+    return hold.end(verdict);
+  }
+
+  release(): void {
+    if (this.#pool.owner !== this) return;
+    this.#pool.owner = null;
+    for (const resume of this.#pool.waiting.splice(0)) resume();
+  }
+
+  #autocommit(query: Query): Promise<SqlRunResult> {
+    const { connection } = this.#pool;
+    if (foreignKeysSetBy(query.tokens) === !connection.foreignKeys) this.#pool.owner = this;
+    return connection.query(query);
+  }
+
+  #whenFree<T>(call: () => Promise<T>): Promise<T> {
+    const { owner, waiting } = this.#pool;
+    if (owner === null || owner === this) return call();
+    return new Promise((resolve) => waiting.push(AsyncLocalStorage.bind(() => resolve(this.#whenFree(call)))));
+  }
+
+  #open(
+    kind: Hold["kind"],
+    mark: Mark,
+    start: (work: (tx: OrmTransaction) => Promise<void>) => Promise<void>,
+  ): Promise<void> {
+    return new Promise((begun, reject) => {
+      const work = (tx: OrmTransaction): Promise<void> =>
+        new Promise((commit, rollBack) => {
+          async function end(verdict: "commit" | "rollback"): Promise<void> {
+            if (verdict === "commit") {
+              commit();
+              return ended;
+            }
+            rollBack(ROLLBACK);
+            // Kysely would report an error of the rollback in place of its cause.
+            await Promise.allSettled([ended]);
+          }
+          this.#hold = { kind, tx, mark, end };
+          mark.isOpen = true;
           begun();
         });
-      this.#ended = this.#coordinator.transact(hold, { ...plan, retry: false });
+      const ended = this.#whenFree(() => start(work));
       // After the beginning, the next statement or the commit reports the error.
-      this.#ended.catch(reject);
+      ended.catch(reject);
     });
-  }
-
-  async commit(): Promise<void> {
-    if (this.#nestedCount > 0) {
-      await this.#open!.tx.run("RELEASE quorate_nested");
-      this.#nestedCount -= 1;
-      return;
-    }
-    this.#open?.commit();
-    this.#open = null;
-    await this.#ended;
-  }
-
-  /** Kysely also calls this after a failed commit, and would report an error here in place of the first one. */
-  async rollback(): Promise<void> {
-    if (this.#nestedCount > 0) {
-      this.#nestedCount -= 1;
-      return this.#open!.tx.exec("ROLLBACK TO quorate_nested; RELEASE quorate_nested");
-    }
-    this.#open?.fail(ROLLBACK);
-    this.#open = null;
-    await Promise.allSettled([this.#ended]);
-  }
-
-  async beginMigration(): Promise<void> {
-    await this.begin({ isMigration: true });
-    this.#migration = { table: undefined };
-    await this.#open!.tx.run("SAVEPOINT quorate_recorded");
-  }
-
-  /** Kysely does not say whether a migration has failed. If one has, its statements are those after the last record. */
-  async endMigration(): Promise<void> {
-    const [knowsRecords, isNested] = [this.#migration?.table !== undefined, this.#nestedCount > 0];
-    this.#migration = null;
-    this.#nestedCount = 0;
-    try {
-      if (isNested)
-        throw new QuorateError(
-          "REFUSED",
-          "not-applied",
-          "A migration has left a transaction open. Commit it, or roll it back.",
-        );
-      if (knowsRecords) await this.#open!.tx.run("ROLLBACK TO quorate_recorded");
-    } catch (error) {
-      await this.rollback();
-      throw error;
-    }
-    await this.commit();
   }
 }
 

@@ -119,8 +119,7 @@ export function foreignKeysSetBy(tokens: Tokens): boolean | null {
 }
 
 /** Whether a statement belongs in `read`, which refuses it if it writes after all. */
-export function isQuery(sql: string): boolean {
-  const [tokens = []] = statementsOf(sql);
+export function isQuery(tokens: Tokens): boolean {
   if (tokens[0] === "pragma") return !tokens.includes("=") && !tokens.includes("(");
   return ["select", "values", "explain", "with"].includes(tokens[0]!) && !changesRows(tokens);
 }

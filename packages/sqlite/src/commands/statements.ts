@@ -57,6 +57,18 @@ export function readArrays(statement: Statement, values: readonly unknown[]): Sq
   return arrays;
 }
 
+/** For reads outside of commands. */
+export function readRows(db: Connection, sql: string, values: SqlValues, wanted: "all" | "first" = "all"): SqlRows {
+  const statement = prepareOne(db, sql);
+  const arrays = (wanted === "all" ? readArrays : readFirstArray)(statement, toArguments(values));
+  return toRows(namesOf(statement), arrays);
+}
+
+function readFirstArray(statement: Statement, values: readonly unknown[]): SqlValue[][] {
+  const row = exact(statement).get<SqlValue[]>(...values);
+  return row === undefined ? [] : [row.map(narrow)];
+}
+
 export function namesOf(statement: Statement): string[] {
   return statement.columns().map(({ name }) => name);
 }

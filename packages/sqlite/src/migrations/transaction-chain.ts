@@ -70,7 +70,7 @@ export class TransactionChain {
     const open = this.#open ?? (await this.#begin());
     await this.#restoreCounters(open, tokens);
     open.bytes += encodeCbor([sql, values]).length;
-    open.mayHaveWritten ||= !isQuery(sql);
+    open.mayHaveWritten ||= !isQuery(tokens);
     if (!changesRows(tokens)) return values === null ? open.tx.exec(sql) : open.tx.run(sql, values);
     // A failed statement may have reset `changes`, and a new row may have the rowid 0.
     const { changes, rowid } = open.ifZero;

@@ -57,9 +57,9 @@ export class Coordinator {
     byReplica.set(replica, this);
   }
 
-  /** Whether the running code belongs to the function of a transaction or a migration. */
-  get isWithinFunction(): boolean {
-    return enclosingRuns(this.#host).length > 0;
+  /** The function of a transaction or a migration to which the running code belongs. */
+  get enclosingRun(): FunctionRun | undefined {
+    return enclosingRuns(this.#host)[0];
   }
 
   get file(): DatabaseFile {

@@ -1,0 +1,232 @@
+/**
+ * What the ORMs of one replica take for their connection to a file: it keeps the order of their calls, and its state.
+ *
+ * Replicas begin each command with a new connection. So this one carries `foreign_keys` and the last rowid of results from
+ * call to call, and refuses the SQL that would need more.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { argument, type QuorateError } from "@quorate/base";
+import { SCHEMA_PRAGMAS } from "../commands/authorizer.ts";
+import { SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
+import { calls, changesRows, foreignKeysSetBy, isQuery, splitScript, type Tokens } from "../commands/outline.ts";
+import { readRows } from "../commands/statements.ts";
+import { Refusal, RESULT } from "../driver.ts";
+import { toUserError } from "../errors.ts";
+import { type MigrationOptions, runMigration } from "../migrations/migration-connection.ts";
+import { type Coordinator, coordinatorOf } from "../transactions/coordinator.ts";
+import type { FunctionRun } from "../transactions/function-run.ts";
+import type {
+  SqliteDatabase,
+  SqlInput,
+  SqlRows,
+  SqlRunResult,
+  SqlTransaction,
+  SqlTransactionOptions,
+} from "../types.ts";
+import { CallOrder } from "./call-order.ts";
+import { oneValue, pragmaNameOf, TuningPragmas } from "./pragmas.ts";
+
+export interface Query {
+  readonly sql: string;
+  /** None, unless the SQL is exactly one statement. */
+  readonly tokens: Tokens;
+  readonly values: readonly SqlInput[];
+  readonly isRead: boolean;
+  readonly wanted: "all" | "first";
+}
+
+export interface OrmTransaction {
+  query(query: Query): Promise<SqlRunResult>;
+  /** Says that the user's function has ended. What that has left running no longer borrows the lock. */
+  endFunction(): void;
+}
+
+const ARGUMENTS = { sql: SQL_RULE, values: VALUES_RULE };
+const COUNTERS = ["last_insert_rowid", "changes", "total_changes"];
+const connections = new WeakMap<Coordinator, OrmConnection>();
+
+export function connectionOf(db: SqliteDatabase, caller: string): OrmConnection {
+  const coordinator = coordinatorOf(db, caller);
+  if (!connections.has(coordinator)) connections.set(coordinator, new OrmConnection(db, coordinator));
+  return connections.get(coordinator)!;
+}
+
+export function parseQuery(sql: string, values: readonly SqlInput[] = [], wanted: Query["wanted"] = "all"): Query {
+  argument.checkArguments("a query of the ORM", ARGUMENTS, [sql, values]);
+  const [first, second] = splitScript(sql);
+  const tokens = first !== undefined && second === undefined ? first.tokens : [];
+  const isRead = isQuery(tokens) || SCHEMA_PRAGMAS.includes(pragmaNameOf(tokens));
+  // The caller may change its values while the query waits.
+  return { sql, tokens, values: toStoredValues(values) as SqlInput[], isRead, wanted };
+}
+
+export class OrmConnection {
+  /** For an ORM that calls the user's function itself, outside the context of the transaction. */
+  readonly enclosing: AsyncLocalStorage<readonly { readonly isOpen: boolean }[]> = new AsyncLocalStorage();
+  foreignKeys = true;
+  readonly #db: SqliteDatabase;
+  readonly #coordinator: Coordinator;
+  readonly #order = new CallOrder();
+  readonly #tuning = new TuningPragmas();
+  /** That of the latest transaction among the ordered calls. */
+  #lastRun: FunctionRun | undefined;
+  #lastInsertRowid: number | bigint = 0;
+
+  constructor(db: SqliteDatabase, coordinator: Coordinator) {
+    this.#db = db;
+    this.#coordinator = coordinator;
+  }
+
+  /** Runs a statement outside a transaction. */
+  async query(query: Query): Promise<SqlRunResult> {
+    const answer = this.#answerPragma(query);
+    if (answer !== null) return this.#toResult(answer);
+    requireKnownCounters(query, []);
+    return query.isRead ? this.#toResult(await this.#read(query)) : (await this.#write([query]))[0]!;
+  }
+
+  batch(queries: readonly Query[]): Promise<SqlRunResult[]> {
+    const needsState = queries.some(({ tokens }) => tokens[0] === "pragma" || countersOf(tokens).length > 0);
+    return needsState ? this.transaction((tx) => runAll(tx, queries), { retry: false }) : this.#write(queries);
+  }
+
+  transaction<T>(work: (tx: OrmTransaction) => Promise<T>, options: SqlTransactionOptions): Promise<T> {
+    const plan = { ...options, foreignKeys: this.foreignKeys };
+    const start = (onLocked?: () => void): Promise<T> =>
+      this.#coordinator.transact((tx) => {
+        onLocked?.();
+        return work(this.#adapt(tx, []));
+      }, plan);
+    // An optimistic transaction has no place in the queue of the lock, so later calls may pass it.
+    return options.retry === true
+      ? this.#afterEarlierWrites(Promise.resolve(), () => null).then(() => start())
+      : this.#lockInOrder(start);
+  }
+
+  /** Runs `work` under the write lock. Its SQL begins and ends transactions, as on a file. Wrapped work may be repeated. */
+  migrate(options: MigrationOptions, work: (tx: OrmTransaction) => Promise<void>): Promise<void> {
+    const { foreignKeys } = this;
+    const { isWrapped } = options;
+    const run = async (tx: SqlTransaction): Promise<void> => {
+      if (!foreignKeys)
+        await tx.exec(isWrapped ? "COMMIT; PRAGMA foreign_keys = OFF; BEGIN" : "PRAGMA foreign_keys = OFF");
+      return work(this.#adapt(tx, COUNTERS));
+    };
+    return this.#lockInOrder((onLocked) =>
+      this.#coordinator.withLock({ retry: isWrapped }, (transact) => {
+        onLocked?.();
+        return runMigration(transact, run, options);
+      }),
+    );
+  }
+
+  #lockInOrder<T>(start: (onLocked?: () => void) => Promise<T>): Promise<T> {
+    if (this.#coordinator.enclosingRun !== undefined) return start();
+    return this.#order.write((runEarlierReads) =>
+      start(() => {
+        runEarlierReads?.();
+        this.#lastRun = this.#coordinator.enclosingRun;
+      }),
+    );
+  }
+
+  /** @param restored - the counters that `tx` itself keeps right, or refuses. */
+  #adapt(tx: SqlTransaction, restored: readonly string[]): OrmTransaction {
+    const run = this.#coordinator.enclosingRun;
+    const known = new Set(restored);
+    return {
+      query: async (query) => {
+        const answer = this.#tuning.answer(query.sql, query.tokens);
+        if (answer !== null) return this.#toResult(answer);
+        requireKnownCounters(query, [...known]);
+        const result = await tx.run(limitedSql(query), query.values);
+        if (result.lastInsertRowid !== 0) known.add("last_insert_rowid");
+        if (changesRows(query.tokens)) known.add("changes");
+        return this.#toResult(result);
+      },
+      endFunction() {
+        if (run !== undefined) run.isOpen = false;
+      },
+    };
+  }
+
+  #write(queries: readonly Query[]): Promise<SqlRunResult[]> {
+    const statements = queries.map((query) => [limitedSql(query), query.values] as const);
+    const start = async (beforeApply?: () => void): Promise<SqlRunResult[]> => {
+      const results = await this.#coordinator.write(statements, { foreignKeys: this.foreignKeys }, beforeApply);
+      return results.map((result) => this.#toResult(result));
+    };
+    return this.#coordinator.enclosingRun === undefined ? this.#order.write(start) : start();
+  }
+
+  #read({ sql, values, wanted }: Query): Promise<SqlRows> {
+    return this.#afterEarlierWrites(this.#db.replica.barrier(), () => {
+      try {
+        return readRows(this.#coordinator.file.reader, sql, values, wanted);
+      } catch (error) {
+        throw toUserError(error);
+      }
+    });
+  }
+
+  #afterEarlierWrites<T>(barrier: Promise<void>, read: () => T): Promise<T> {
+    // The earlier writes may wait for the function that awaits this read.
+    const isWithinFunction =
+      this.#coordinator.enclosingRun !== undefined || this.enclosing.getStore()?.some(({ isOpen }) => isOpen) === true;
+    const followsOnlyFunction = this.#order.writeCount === 1 && this.#lastRun?.isOpen === true;
+    return this.#order.read(barrier, !isWithinFunction && !followsOnlyFunction, read);
+  }
+
+  #answerPragma({ sql, tokens, isRead }: Query): SqlRows | null {
+    const name = pragmaNameOf(tokens);
+    if (name === "defer_foreign_keys" && !isRead)
+      throw refusal("PRAGMA defer_foreign_keys would not reach the next statement. Run both in one transaction");
+    if (name === "foreign_keys" && isRead) return oneValue(name, Number(this.foreignKeys));
+    const foreignKeys = foreignKeysSetBy(tokens);
+    if (foreignKeys === null) return this.#tuning.answer(sql, tokens);
+    this.foreignKeys = foreignKeys;
+    return { rows: [], arrays: [] };
+  }
+
+  #toResult({ rows, arrays, changes = 0, lastInsertRowid = 0 }: SqlRows & Partial<SqlRunResult>): SqlRunResult {
+    if (lastInsertRowid !== 0) this.#lastInsertRowid = lastInsertRowid;
+    return { rows, arrays, changes, lastInsertRowid: this.#lastInsertRowid };
+  }
+}
+
+export async function runAll(tx: OrmTransaction, queries: readonly Query[]): Promise<SqlRunResult[]> {
+  const results: SqlRunResult[] = [];
+  for (const query of queries) results.push(await tx.query(query));
+  return results;
+}
+
+function countersOf(tokens: Tokens): string[] {
+  const isDefinition =
+    tokens[0] === "create" && tokens.slice(1, 3).some((word) => word === "trigger" || word === "view");
+  return isDefinition ? [] : COUNTERS.filter((name) => calls(tokens, name));
+}
+
+function requireKnownCounters({ tokens }: Query, known: readonly string[]): void {
+  const name = countersOf(tokens).find((counter) => !known.includes(counter));
+  if (name === undefined) return;
+  throw refusal(
+    `${name}() does not know the writes of earlier transactions. Use the result of the write, or RETURNING`,
+  );
+}
+
+/** Replicas read all rows of a statement, so a select of which only the first row is wanted gets a limit. */
+function limitedSql({ sql, tokens, isRead, wanted }: Query): string {
+  if (wanted === "all" || !isRead || (tokens[0] !== "select" && tokens[0] !== "with")) return sql;
+  let depth = 0;
+  for (const token of tokens) {
+    if (token === "(") depth += 1;
+    if (token === ")") depth -= 1;
+    if (depth === 0 && (token === "limit" || token === "values")) return sql;
+  }
+  const [statement] = splitScript(sql);
+  return `${statement!.text.replace(/;$/u, "")}\nLIMIT 1`;
+}
+
+function refusal(message: string): QuorateError {
+  return toUserError(new Refusal(message, RESULT.auth));
+}
