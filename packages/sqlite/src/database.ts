@@ -147,7 +147,7 @@ async function startReplica(
   keeper.onApplied = (entries, results) => lock.observe(entries, results);
   const replica: Replica = await q.replicate(name, keeper.store, options);
   latch = replica[LATCH];
-  const coordinator = new Coordinator({ replica, clock, defaultTimeoutMs, lock, file: () => keeper.file });
+  const coordinator = new Coordinator({ replica, clock, defaultTimeoutMs, lock, onWarning, file: () => keeper.file });
   keeper.onApplying = (entries) => coordinator.noteApplying(entries);
   keeper.onLoaded = () => void lock.recover(keeper.index);
   if (keeper.index > 0) void lock.recover(keeper.index);

@@ -1,19 +1,19 @@
 /** Sends the writes and the transactions of one replica through its write lock, and ends them with the replica. */
-import { type Clock, onAbort, QuorateError } from "@quorate/base";
+import { type Clock, QuorateError } from "@quorate/base";
 import { limitWait, shareTimeLimit } from "@quorate/client";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
 import type { LogEntry, StoreReplica } from "@quorate/sdk";
 import { makeCommand } from "../commands/command.ts";
 import { splitCall } from "../commands/parts.ts";
-import { RESULT } from "../driver.ts";
 import { requireResults } from "../errors.ts";
 import type { DatabaseFile } from "../file/file.ts";
 import type { ReplicatedSqlite, SqlCallOptions, SqlCommand, SqlCommandResult, SqlRunResult } from "../types.ts";
-import { enclosingRuns, FunctionRun } from "./function-run.ts";
+import { enclosingRuns, type FunctionRun } from "./function-run.ts";
+import { runSeries, type SeriesOptions } from "./series.ts";
 import { runTransaction, type Transact, type TransactionPlan, type Work } from "./transaction.ts";
 import type { WriteLock } from "./write-lock.ts";
 import { databaseLocked, WriteQueue } from "./write-queue.ts";
-import { Writer, type WriterHost } from "./writer.ts";
+import { Writer, type WriterHost, type WriterOptions } from "./writer.ts";
 
 interface CoordinatorParts {
   readonly replica: StoreReplica<unknown, SqlCommandResult>;
@@ -21,6 +21,7 @@ interface CoordinatorParts {
   readonly defaultTimeoutMs: number;
   readonly lock: WriteLock;
   file(): DatabaseFile;
+  onWarning(message: string): void;
 }
 
 const byReplica = new WeakMap<object, Coordinator>();
@@ -40,13 +41,14 @@ export class Coordinator {
   readonly #beforeApply = new Map<string, () => void>();
   #endReason: QuorateError | null = null;
 
-  constructor({ replica, clock, defaultTimeoutMs, lock, file }: CoordinatorParts) {
+  constructor({ replica, clock, defaultTimeoutMs, lock, file, onWarning }: CoordinatorParts) {
     this.#replica = replica;
     this.#defaultTimeoutMs = defaultTimeoutMs;
     this.#host = {
       clock,
       lock,
       file,
+      onWarning,
       queue: new WriteQueue(clock, lock, defaultTimeoutMs),
       running: new Set(),
       long: new Set(),
@@ -90,43 +92,15 @@ export class Coordinator {
 
   async transact<T>(work: Work<T>, plan: TransactionPlan = {}): Promise<T> {
     if (this.#endReason !== null) throw this.#endReason;
+    if (plan.retry === false) return this.#runAlone(plan, (writer) => runTransaction(writer, work, plan));
     const writer = new Writer(this.#host, plan);
     return writer.run(() => runTransaction(writer, work, plan));
   }
 
   /** For migrations: keeps the lock while `work` runs. Each function that it gives to `transact` runs once. */
-  async withLock<T>(options: CallOptions, work: (transact: Transact) => Promise<T>): Promise<T> {
+  async withLock<T>(options: SeriesOptions, work: (transact: Transact) => Promise<T>): Promise<T> {
     if (this.#endReason !== null) throw this.#endReason;
-    const holder = new Writer(this.#host, { ...options, isMigration: true });
-    const run = new FunctionRun(holder);
-    let last: Promise<unknown> = Promise.resolve();
-    const transact: Transact = (inner, plan = {}) => {
-      const writer = new Writer(this.#host, { ...options, ...plan }, [run]);
-      const stopListening = onAbort(holder.signal, () => writer.stop(holder.signal.reason));
-      const whileLocked: typeof inner = async (tx) => {
-        if (holder.hasLostLock) throw lockLost();
-        const value = await inner(tx);
-        if (holder.hasLostLock) throw lockLost();
-        return value;
-      };
-      const ended = writer
-        .run(() => runTransaction(writer, whileLocked, { ...plan, retry: false }))
-        .finally(stopListening);
-      last = ended;
-      return ended;
-    };
-    return holder.run(async () => {
-      try {
-        await holder.lockIfWritable();
-        return await holder.unlessStopped(run.call(() => work(transact)).finally(() => run.awaitLoans()));
-      } catch (error) {
-        // The stop may have interrupted a commit, whose outcome is then unknown.
-        const failure = holder.signal.aborted ? await last.catch((cause: unknown) => cause) : null;
-        throw failure instanceof QuorateError && failure.outcome === "unknown" ? failure : error;
-      } finally {
-        run.isOpen = false;
-      }
-    });
+    return this.#runAlone({ ...options, isMigration: true }, (holder) => runSeries(holder, options, work));
   }
 
   async close(): Promise<void> {
@@ -138,15 +112,21 @@ export class Coordinator {
   #send(command: SqlCommand, options: CallOptions): Promise<SqlCommandResult> {
     const host = this.#host;
     const entries = splitCall(command);
-    if (entries.parts.length > 0) {
-      const writer = new Writer(host, options);
-      return writer.run(() => writer.commit(entries, false));
-    }
+    if (entries.parts.length > 0) return this.#runAlone(options, (writer) => writer.commit(entries, false));
     const [run] = enclosingRuns(host);
     if (run === undefined) return host.queue.write((limits) => host.send(command, limits), options);
     const remaining = shareTimeLimit(host.clock, options, this.#defaultTimeoutMs);
-    const locked = limitWait(host.clock, remaining().timeoutMs ?? 0, options.signal, run.lender.lock(), databaseLocked);
+    const turn = run.vacated.then(() => run.lender.lock());
+    const locked = limitWait(host.clock, remaining().timeoutMs ?? 0, options.signal, turn, databaseLocked);
     return run.lend(locked, () => host.send(command, remaining()));
+  }
+
+  /** For a writer that takes the lock first. */
+  #runAlone<T>(options: WriterOptions, work: (writer: Writer) => Promise<T>): Promise<T> {
+    const lender = this.enclosingRun;
+    const writer = new Writer(this.#host, options, lender);
+    if (lender === undefined) return writer.run(() => work(writer));
+    return lender.lendAlone((turn) => writer.run(() => writer.unlessStopped(turn).then(() => work(writer))));
   }
 
   #end(reason: QuorateError): Promise<void> {
@@ -155,10 +135,4 @@ export class Coordinator {
     for (const writer of this.#host.running) writer.stop(reason);
     return this.#host.lock.close(reason);
   }
-}
-
-function lockLost(): QuorateError {
-  const message =
-    "The migration has lost the write lock, because its process was blocked or cut off. What it has committed before stays. Check the data, and run the migrations again.";
-  return new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.busySnapshot });
 }

@@ -27,6 +27,8 @@ export class FunctionRun {
   readonly lender: Lender;
   isOpen = true;
   hasWrittenOutside = false;
+  /** Resolves when the last borrower that must be alone has ended. */
+  vacated: Promise<unknown> = Promise.resolve();
   readonly #outer: readonly FunctionRun[];
   readonly #validate: (() => void) | undefined;
   readonly #loans = new Set<Promise<unknown>>();
@@ -55,6 +57,15 @@ export class FunctionRun {
   /** The lender must keep its lock until this resolves. */
   async awaitLoans(): Promise<void> {
     await Promise.allSettled(this.#loans);
+  }
+
+  /** For a borrower that needs the lock to itself. `work` must first await `turn`. */
+  lendAlone<T>(work: (turn: Promise<void>) => Promise<T>): Promise<T> {
+    const turn = this.awaitLoans();
+    const loan: Promise<T> = work(turn).finally(() => this.#loans.delete(loan));
+    this.#loans.add(loan);
+    this.vacated = Promise.allSettled([turn, loan]);
+    return loan;
   }
 
   /** @param locked - the result of `lender.lock()`, within the limits of the borrower. */

@@ -26,8 +26,8 @@ export type Work<T> = (tx: SqlTransaction) => T | PromiseLike<T>;
 export type Transact = <T>(work: Work<T>, plan?: TransactionPlan) => Promise<T>;
 
 export async function runTransaction<T>(writer: Writer, work: Work<T>, plan: TransactionPlan): Promise<T> {
-  const { retry = true, isMigration = false } = plan;
-  if (!retry || isMigration || writer.host.long.size > 0) await writer.lockIfWritable();
+  const { retry = true } = plan;
+  if (!retry || writer.host.long.size > 0) await writer.lockIfWritable();
   await writer.catchUp();
   for (;;) {
     const attempt = newAttempt(writer, plan);

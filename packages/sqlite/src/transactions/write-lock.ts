@@ -5,6 +5,7 @@
  * 2. The claim is granted when no other has a lower ticket. Shared claims do not wait for each other.
  * 3. The commit of a transaction releases its claim, so the next holder has its writes without another round trip.
  * 4. A process renews its claims. A waiter expires those that stay silent while its own entries get through.
+ *    A process that reads of its own expiry queues again, at the end.
  * 5. A replica that begins in the middle of the log reads the preceding entries before it grants anything.
  *
  * Invariants:
@@ -34,12 +35,22 @@ export interface LockLog {
   readRecent(index: number): Promise<readonly LogEntry[]>;
 }
 
+export interface ClaimListener {
+  /** The claim holds the lock, and the replica has all that was written before. After a loss, that happens again. */
+  granted(): void;
+  failed(error: unknown): void;
+}
+
 export interface Claim {
-  readonly id: string;
-  /** Resolves when the claim holds the lock, and the replica has all that was written before. */
-  readonly granted: Promise<void>;
-  /** `lost`: another process has expired it while it held the lock. */
-  state: "waiting" | "holding" | "lost";
+  /** It changes when the claim queues again. */
+  id: string;
+  readonly isShared: boolean;
+  readonly listener: ClaimListener;
+  isHeld: boolean;
+  /** How often others have expired it. */
+  lossCount: number;
+  /** When the last of its entries that this replica has applied was sent. */
+  renewedAtMs: number;
   /** A renewal that follows the commit in the log would bring the claim back. */
   isCommitting: boolean;
   /** The next renewal announces a change. */
@@ -65,7 +76,7 @@ export class WriteLock {
   readonly #log: LockLog;
   /** In the order of the tickets. */
   readonly #queue: Queue = new Map();
-  readonly #own = new Map<string, { readonly claim: Claim; grant(): void; fail(error: unknown): void }>();
+  readonly #own = new Map<string, Claim>();
   /** Releases that are on their way to the log. */
   readonly #releases = new Set<Promise<void>>();
   /** Set during step 5. */
@@ -100,23 +111,25 @@ export class WriteLock {
     return { latchMax, refusal: null };
   }
 
-  claim(isShared: boolean, leaseMs: number = LEASE_MS): Claim {
-    const id = randomBytes(9).toString("base64");
-    let grant!: () => void;
-    let fail!: (error: unknown) => void;
-    const granted = new Promise<void>((resolve, reject) => ([grant, fail] = [resolve, reject]));
+  claim(isShared: boolean, leaseMs: number, listener: ClaimListener): Claim {
     const claim: Claim = {
-      id,
-      granted,
-      state: "waiting",
+      id: "",
+      isShared,
+      listener,
+      isHeld: false,
+      lossCount: 0,
+      renewedAtMs: this.#clock.nowMs(),
       isCommitting: false,
       leaseMs,
-      release: () => this.#release(id),
+      release: () => this.#release(claim.id),
     };
-    this.#own.set(id, { claim, grant, fail });
-    void this.#send({ sqlite: 2, claims: [[id, isShared, 0, leaseMs]] });
-    this.#scheduleRenewal();
+    this.#append(claim);
     return claim;
+  }
+
+  /** Whether the log may have an expiry of `claim` that this replica has not applied yet. */
+  mayHaveExpired(claim: Claim): boolean {
+    return this.#clock.nowMs() > claim.renewedAtMs + LEASE_MS - RENEWAL_MS;
   }
 
   /** Learns of the entries that the store has just applied. */
@@ -126,7 +139,7 @@ export class WriteLock {
       if (results[offset]!.sqliteCode === RESULT.busySnapshot) continue;
       for (const id of this.#replay(this.#queue, entry)) {
         this.#endedDuringRecovery?.add(id);
-        this.#forget(id);
+        this.#drop(id);
       }
     }
     this.#grant();
@@ -140,7 +153,7 @@ export class WriteLock {
     const entries = await this.#log.readRecent(index);
     if (this.#endedDuringRecovery !== endedMeanwhile) return;
     const found: Queue = new Map();
-    for (const entry of entries) this.#replay(found, entry);
+    for (const entry of entries) for (const id of this.#replay(found, entry)) this.#drop(id);
     for (const [id, claim] of found) if (!endedMeanwhile.has(id) && !this.#queue.has(id)) this.#queue.set(id, claim);
     sortByTicket(this.#queue);
     this.#endedDuringRecovery = null;
@@ -149,8 +162,8 @@ export class WriteLock {
 
   /** Releases all claims. Resolves when the log has that, or when waiting for it would save the others little. */
   async close(reason: unknown): Promise<void> {
-    for (const [id, { fail }] of this.#own) {
-      fail(reason);
+    for (const [id, { listener }] of this.#own) {
+      listener.failed(reason);
       this.#release(id);
     }
     if (this.#releases.size === 0) return;
@@ -160,19 +173,44 @@ export class WriteLock {
     });
   }
 
+  #append(claim: Claim): void {
+    claim.id = randomBytes(9).toString("base64");
+    this.#own.set(claim.id, claim);
+    void this.#send({ sqlite: 2, claims: [[claim.id, claim.isShared, 0, claim.leaseMs]] });
+    this.#scheduleRenewal();
+  }
+
+  /** All own claims move, so that they keep their order. The releases undo the renewals that are in flight. */
+  #queueAgain(): void {
+    for (const claim of Array.from(this.#own.values())) {
+      claim.release();
+      claim.isHeld = false;
+      claim.lossCount += 1;
+      this.#append(claim);
+    }
+  }
+
   /** Returns the ids of the claims that end with `entry`. */
   #replay(queue: Queue, { value, index }: LogEntry): string[] {
     const { release, expired } = (value ?? {}) as Partial<LockCommand>;
+    const ended: string[] = Array.isArray(expired) ? [...(expired as string[])] : [];
+    if (ended.some((id) => this.#own.has(id))) this.#queueAgain();
     if (isLockCommand(value)) this.#enqueue(queue, value, index);
-    const ended = release === undefined ? [] : [release];
-    for (const id of Array.isArray(expired) ? (expired as string[]) : []) {
-      // A process that was taken for dead regains its place with its next renewal.
-      const own = this.#own.get(id)?.claim;
-      if (own === undefined) ended.push(id);
-      else if (own.state === "holding") own.state = "lost";
+    else if (release !== undefined && queue.has(release)) {
+      // Replicas of 0.7.0 do not log an expiry. Their commit shows that they took the earlier claims for dead.
+      for (const id of queue.keys()) {
+        if (id === release) break;
+        if (!this.#own.has(id)) ended.push(id);
+      }
     }
+    if (release !== undefined) ended.push(release);
     for (const id of ended) queue.delete(id);
     return ended;
+  }
+
+  #drop(id: string): void {
+    this.#queue.delete(id);
+    this.#forget(id);
   }
 
   #enqueue(queue: Queue, { claims, isLatched }: LockCommand, index: number): void {
@@ -190,9 +228,10 @@ export class WriteLock {
     let isFirst = true;
     for (const [id, { isShared }] of this.#queue) {
       const own = this.#own.get(id);
-      if ((isShared || isFirst) && own?.claim.state === "waiting") {
-        own.claim.state = "holding";
-        own.grant();
+      if ((isShared || isFirst) && own?.isHeld === false) {
+        own.isHeld = true;
+        // This may run within the store's `apply`.
+        void Promise.resolve().then(own.listener.granted);
       }
       if (!isShared) return;
       isFirst = false;
@@ -214,10 +253,9 @@ export class WriteLock {
       if (claim.silentMs >= LEASE_MS && nowMs >= claim.heardAtMs + claim.leaseMs) expired.push(id);
     }
     this.#lastRoundTripAtMs = nowMs;
-    if (expired.length === 0) return;
-    for (const id of expired) this.#queue.delete(id);
-    void this.#send({ sqlite: 2, claims: [], expired });
-    this.#grant();
+    // A waiter whose replica lags is silent too, and harms nobody before it is the first.
+    const [first = ""] = this.#queue.keys();
+    if (expired.includes(first)) void this.#send({ sqlite: 2, claims: [], expired });
   }
 
   #scheduleRenewal(): void {
@@ -225,8 +263,8 @@ export class WriteLock {
       this.#cancelRenewal = null;
       this.#scheduleRenewal();
       const claims = [...this.#queue]
-        .filter(([id]) => this.#own.get(id)?.claim.isCommitting === false)
-        .map(([id, { isShared, ticket }]) => [id, isShared, ticket, this.#own.get(id)!.claim.leaseMs] as const);
+        .filter(([id]) => this.#own.get(id)?.isCommitting === false)
+        .map(([id, { isShared, ticket }]) => [id, isShared, ticket, this.#own.get(id)!.leaseMs] as const);
       if (claims.length > 0) void this.#send({ sqlite: 2, claims });
     });
   }
@@ -250,12 +288,14 @@ export class WriteLock {
     const isLatched = given.claims.some(([, isShared]) => !isShared) && this.#log.supportsLatch();
     const command = isLatched ? { ...given, isLatched } : given;
     const sentAtMs = this.#clock.nowMs();
+    const ownClaims = (): Claim[] => command.claims.flatMap(([id]) => this.#own.get(id) ?? []);
     try {
       await this.#log.send(command);
+      for (const claim of ownClaims()) claim.renewedAtMs = sentAtMs;
       this.#expireSilentClaims(sentAtMs);
     } catch (error) {
       if (hasCode(error, "RESULT_LOST")) this.#observeLost(command, Number((error as QuorateError).detail["index"]));
-      else for (const [id] of command.claims) this.#own.get(id)?.fail(error);
+      else for (const { isHeld, listener } of ownClaims()) if (!isHeld) listener.failed(error);
     }
   }
 

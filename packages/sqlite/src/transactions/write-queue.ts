@@ -17,7 +17,7 @@ import { LATCH, type LatchGuard, type LatchOptions } from "@quorate/sdk";
 import { RESULT } from "../driver.ts";
 import { notLocked } from "../errors.ts";
 import type { SqlCommandResult } from "../types.ts";
-import type { Claim, WriteLock } from "./write-lock.ts";
+import { type Claim, LEASE_MS, type WriteLock } from "./write-lock.ts";
 
 /** Bounds the rate of claims that fail. */
 const CLAIM_AGAIN_MS = 100;
@@ -25,7 +25,7 @@ const CLAIM_AGAIN_MS = 100;
 export interface LockRequest {
   readonly claim: Claim;
   /** Resolves when the claim is granted, and all earlier writes of this replica have ended. */
-  readonly held: Promise<void>;
+  held(): Promise<void>;
   release(): void;
 }
 
@@ -40,9 +40,8 @@ interface QueuedWrite {
 
 interface QueuedRequest {
   readonly kind: "request";
-  isGranted: boolean;
-  hasBegun: boolean;
-  begin(): void;
+  readonly claim: Claim;
+  readonly waiters: { resolve(): void; reject(error: unknown): void }[];
 }
 
 export class WriteQueue {
@@ -57,7 +56,7 @@ export class WriteQueue {
   #refusedCount = 0;
   #guard: LatchGuard;
   #inFlightCount = 0;
-  #shared: { readonly claim: Claim; isGranted: boolean } | null = null;
+  #shared: Claim | null = null;
 
   constructor(clock: Clock, lock: WriteLock, defaultTimeoutMs: number) {
     this.#clock = clock;
@@ -81,28 +80,26 @@ export class WriteQueue {
   }
 
   requestLock(leaseMs: number): LockRequest {
-    const claim = this.#lock.claim(false, leaseMs);
-    let request!: QueuedRequest;
-    let fail!: (error: unknown) => void;
-    const held = new Promise<void>((begin, reject) => {
-      request = { kind: "request", isGranted: false, hasBegun: false, begin };
-      fail = reject;
-    });
-    this.#waiting.add(request);
-    this.#requests.add(request);
-    claim.granted.then(() => {
-      request.isGranted = true;
-      this.#advance();
-    }, fail);
-    const release = (): void => {
-      // A borrower may still wait for a request that its owner no longer needs.
-      if (!request.hasBegun) fail(new QuorateError("CLOSED", "not-applied", "The transaction has ended."));
+    let failure: unknown = null;
+    const end = (error: unknown): void => {
+      failure ??= error;
+      for (const { reject } of request.waiters.splice(0)) reject(failure ?? transactionEnded());
       claim.release();
       this.#waiting.delete(request);
       this.#requests.delete(request);
       this.#advance();
     };
-    return { claim, held, release };
+    const claim = this.#lock.claim(false, leaseMs, { granted: () => this.#advance(), failed: end });
+    const request: QueuedRequest = { kind: "request", claim, waiters: [] };
+    this.#waiting.add(request);
+    this.#requests.add(request);
+    const held = (): Promise<void> =>
+      new Promise((resolve, reject) => {
+        request.waiters.push({ resolve, reject });
+        if (this.#requests.has(request)) this.#advance();
+        else end(null);
+      });
+    return { claim, held, release: () => end(null) };
   }
 
   /** Fails the writes that have not left. */
@@ -117,13 +114,12 @@ export class WriteQueue {
   #advance(): void {
     for (const job of this.#waiting) {
       if (job.kind === "request") {
-        job.hasBegun ||= job.isGranted && this.#inFlightCount === 0;
-        if (job.hasBegun) job.begin();
+        if (job.claim.isHeld && this.#inFlightCount === 0) for (const { resolve } of job.waiters.splice(0)) resolve();
         break;
       }
       if (!this.#trySend(job)) return;
     }
-    this.#shared?.claim.release();
+    this.#shared?.release();
     this.#shared = null;
   }
 
@@ -135,7 +131,7 @@ export class WriteQueue {
     }
     if (nextRequest === undefined && this.#shared === null) this.#claimShared();
     // A guarded write may still be refused, and must then go first.
-    if (this.#guarded.size > 0 || (this.#shared ?? nextRequest)?.isGranted !== true) return false;
+    if (this.#guarded.size > 0 || (this.#shared ?? nextRequest?.claim)?.isHeld !== true) return false;
     this.#guard = this.#lock.newGuard();
     void this.#send(write, null);
     return true;
@@ -169,18 +165,16 @@ export class WriteQueue {
   }
 
   #claimShared(): void {
-    const shared = { claim: this.#lock.claim(true), isGranted: false };
     const claimedAtMs = this.#clock.nowMs();
-    this.#shared = shared;
-    const onFailure = (error: unknown): void => {
-      if (this.#shared !== shared) return;
-      shared.claim.release();
+    const failed = (error: unknown): void => {
+      this.#shared?.release();
       this.#shared = null;
       // After a long wait, the writes that are left have longer time limits than a claim, so they get another one.
       if (this.#clock.nowMs() < claimedAtMs + Math.max(CLAIM_AGAIN_MS, this.#defaultTimeoutMs / 2))
         this.rejectWaiting(notLocked(error));
+      this.#advance();
     };
-    void shared.claim.granted.then(() => (shared.isGranted = true), onFailure).then(() => this.#advance());
+    this.#shared = this.#lock.claim(true, LEASE_MS, { granted: () => this.#advance(), failed });
   }
 
   #limitWait(write: QueuedWrite): void {
@@ -202,4 +196,9 @@ export class WriteQueue {
 export function databaseLocked(code: Code, why: string): QuorateError {
   const message = `The database is locked: the write has waited for a transaction or for the cluster, and ${why}. Try again, or raise timeoutMs. Within a transaction, write through its own handle.`;
   return new QuorateError(code, "not-applied", message, { sqliteCode: RESULT.busy });
+}
+
+/** A borrower may still wait for a lock that its lender no longer needs. */
+function transactionEnded(): QuorateError {
+  return new QuorateError("CLOSED", "not-applied", "The transaction has ended.");
 }

@@ -3,7 +3,7 @@
  * It keeps the time limit, takes or borrows the lock, and appends the commit.
  *
  * Invariants:
- * - Once it has the lock, it keeps it until its commit or its end.
+ * - Once it has the lock, it keeps it until its commit or its end. If its lease runs out, it waits for the lock again before it writes.
  * - Only an error of the commit has another outcome than `not-applied`.
  */
 import { type Clock, hasCode, lacksRight, onAbort, QuorateError } from "@quorate/base";
@@ -30,6 +30,7 @@ export interface WriterHost {
   /** These have spent too much on replays. New transactions queue behind them, instead of evicting their drafts. */
   readonly long: Set<Writer>;
   file(): DatabaseFile;
+  onWarning(message: string): void;
   barrier(options: CallOptions): Promise<void>;
   send(command: object, options: LatchOptions): Promise<SqlCommandResult>;
 }
@@ -44,14 +45,18 @@ export class Writer implements Lender {
   readonly #stop = new AbortController();
   readonly #requestOptions: CallOptions;
   readonly #outerRuns: readonly FunctionRun[];
+  readonly #lender: FunctionRun | undefined;
   #request: LockRequest | null = null;
-  #locked: Promise<void> | null = null;
+  /** Concurrent callers share one wait, and so keep their order. */
+  #locking: Promise<void> | null = null;
   #isHolding = false;
 
-  constructor(host: WriterHost, options: WriterOptions, outerRuns: readonly FunctionRun[] = enclosingRuns(host)) {
+  /** @param lender - a run that keeps its lock until this writer has ended. */
+  constructor(host: WriterHost, options: WriterOptions, lender?: FunctionRun) {
     this.host = host;
     this.#options = options;
-    this.#outerRuns = outerRuns;
+    this.#outerRuns = enclosingRuns(host);
+    this.#lender = lender;
     // Without a limit of the caller, each request has that of the connection.
     this.#requestOptions = { signal: this.signal, ...(options.timeoutMs === undefined ? {} : { timeoutMs: 0 }) };
   }
@@ -64,13 +69,13 @@ export class Writer implements Lender {
     return this.#outerRun?.lender.hasLock ?? this.#isHolding;
   }
 
-  get hasLostLock(): boolean {
-    return this.#request?.claim.state === "lost";
+  get lossCount(): number {
+    return this.#request?.claim.lossCount ?? 0;
   }
 
   /** The function from which this writer was started, while that still runs. */
   get #outerRun(): FunctionRun | undefined {
-    return this.#outerRuns.find((run) => run.isOpen);
+    return this.#lender ?? this.#outerRuns.find((run) => run.isOpen);
   }
 
   stop(reason: unknown): void {
@@ -103,12 +108,12 @@ export class Writer implements Lender {
     for (let outer; (outer = this.#outerRun) !== undefined;) {
       try {
         await this.unlessStopped(outer.lender.lock());
-        if (outer.isOpen) return;
+        if (outer === this.#outerRun) return;
       } catch (error) {
-        if (outer.isOpen || this.signal.aborted) throw error;
+        if (outer === this.#outerRun || this.signal.aborted) throw error;
       }
     }
-    await (this.#locked ??= this.#requestLock());
+    await (this.#locking ??= this.#awaitLock().finally(() => (this.#locking = null)));
   }
 
   /** A transaction that only reads must also run without the right to write, and on a full disk. */
@@ -164,13 +169,18 @@ export class Writer implements Lender {
     });
   }
 
-  async #requestLock(): Promise<void> {
-    this.#request = this.host.queue.requestLock(this.#options.isMigration === true ? LONG_LEASE_MS : LEASE_MS);
+  async #awaitLock(): Promise<void> {
+    const { host } = this;
+    const request = (this.#request ??= host.queue.requestLock(
+      this.#options.isMigration === true ? LONG_LEASE_MS : LEASE_MS,
+    ));
     try {
-      await this.unlessStopped(this.#request.held);
+      do {
+        await this.unlessStopped(request.held());
+        if (host.lock.mayHaveExpired(request.claim)) await this.unlessStopped(host.barrier(this.#requestOptions));
+      } while (!request.claim.isHeld);
       this.#isHolding = true;
     } catch (error) {
-      this.#request.release();
       throw notLocked(error);
     }
   }
