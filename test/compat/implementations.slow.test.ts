@@ -2,8 +2,18 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { IS_ABRIDGED } from "../abridged.ts";
 import { compile } from "./programs.ts";
-import { type Commit, isSince, packageOf, RELEASES, ROOT, SIXTH_RELEASE, withoutHistory } from "./releases.ts";
+import {
+  type Commit,
+  isSince,
+  packageOf,
+  RECENT_RELEASES,
+  RELEASES,
+  ROOT,
+  SIXTH_RELEASE,
+  withoutHistory,
+} from "./releases.ts";
 import { exportedTypes } from "./surface.ts";
 
 /** The required members that 0.6.0 has added. Its programs use them, so they cannot become optional. */
@@ -25,7 +35,7 @@ function implementEachType(commit: Commit): string {
   return [MEMBERS, ...lines].join("\n");
 }
 
-for (const commit of RELEASES.filter((each) => isSince(SIXTH_RELEASE, each))) {
+for (const commit of IS_ABRIDGED ? RECENT_RELEASES : RELEASES.filter((each) => isSince(SIXTH_RELEASE, each))) {
   const skip = withoutHistory(commit);
 
   test(`the implementations for ${commit} compile against that release and this one`, { skip }, () => {

@@ -4,11 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, freePorts, startTestCluster } from "quorate";
+import { releaseTest } from "../abridged.ts";
 import { listStore } from "../sdk/logs/list-store.ts";
 import { Processes } from "./processes.ts";
 import { PRESENT, SEVENTH_RELEASE, SIXTH_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
-test(
+releaseTest(
   "appends keep their conditions and their transactions before, during and after the upgrade from the sixth release",
   { skip: withoutHistory(SIXTH_RELEASE) },
   async (t) => {
