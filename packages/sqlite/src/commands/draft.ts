@@ -120,6 +120,7 @@ function checkStep(text: unknown, values: unknown): Step {
 
 /** What this hashes is part of the stored format. */
 export class OutcomeHash {
+  hasPageNumbers = false;
   readonly #hash: Hash = createHash("sha256");
 
   add(outcome: StepOutcome, rowidTrace: string): void {
@@ -129,6 +130,7 @@ export class OutcomeHash {
       return this.#addRow([rowidTrace, extendedCodeOf(outcome), message]);
     }
     const [names, arrays, changes, lastInsertRowid] = outcome;
+    this.hasPageNumbers ||= names.includes("rootpage");
     this.#addRow([rowidTrace, arrays.length, changes, lastInsertRowid, ...names]);
     for (const row of arrays) this.#addRow(row);
   }

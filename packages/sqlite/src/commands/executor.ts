@@ -92,6 +92,8 @@ const RESET_CONNECTION = [
   .map((setting) => `PRAGMA ${setting}`)
   .join(";");
 
+const PAGE_NUMBERS =
+  "a transaction over 1 MB has got other results at its commit. Do not select the column rootpage of sqlite_schema in it";
 const RANDOM_ROWID = "a table has the largest rowid, so SQLite would pick a random one. Give each new row its rowid";
 
 /** The authorizer is not asked about the target of a foreign key, or the new name of a table. */
@@ -321,14 +323,14 @@ export class Executor {
     return this.#transact(command, position, () => {
       const stored = this.#results.once({ ...command, sqlite: 1, sql: null }, () => {
         const steps = parts === undefined ? stepsOf(command) : stepsOfRecords(this.#staged.recordsOf(parts));
-        this.#replay(steps, command.expected);
+        this.#replay(steps, command.expected, parts !== undefined);
         return [[["value"], [[command.value ?? null]], 0, 0]];
       });
       return { rows: [], results: stored.map(toRunResult) };
     });
   }
 
-  #replay(steps: Iterable<Step>, expected: string): void {
+  #replay(steps: Iterable<Step>, expected: string, isStaged: boolean = false): void {
     const outcomes = new OutcomeHash();
     try {
       for (const step of steps) this.#runStep(step, outcomes);
@@ -336,7 +338,9 @@ export class Executor {
       // No step has ended the transaction when the function ran it.
       throw isFaultOfStatement(error) ? new Conflict() : error;
     }
-    if (outcomes.digest() !== expected) throw new Conflict();
+    if (outcomes.digest() === expected) return;
+    // The parts take the pages that the draft gave to its new tables, so a repetition would conflict for ever.
+    throw isStaged && outcomes.hasPageNumbers ? new Refusal(PAGE_NUMBERS) : new Conflict();
   }
 
   #runStep([sql, values]: Step, outcomes: OutcomeHash): StepOutcome {
