@@ -30,13 +30,7 @@ test("each limit fails the run with advice, even if the code catches the error, 
   const path = join(tmpdir(), `quorate-limits-${process.pid}.sock`);
   const lookup = (_host, _options, done) => done(null, HOST, 4);
   const attemptsByAdvice = {
-    "TLS is not simulated: give": [
-      () => fetch(`https://${HOST}:${port}`),
-      () => https.get(`https://${HOST}:${port}`),
-      () => tls.connect(port, HOST),
-      () => tls.connect({ socket: net.connect(port, HOST) }),
-      () => https.createServer().listen(0, HOST),
-    ],
+    "TLSSocket of your own is not simulated: use": [() => new tls.TLSSocket(net.connect(port, HOST))],
     "HTTP/2 is not simulated: use": [
       () => http2.connect(`http://${HOST}:${port}`),
       () => http2.createServer().listen(0, HOST),
@@ -49,7 +43,13 @@ test("each limit fails the run with advice, even if the code catches the error, 
       const witness = await findWitness(() => net.createServer().listen(port, HOST) && attempt());
       assert.match(witness, new RegExp(String.raw`test\.ts\S+ .*${advice}`, "u"), String(attempt));
     }
-  for (const attempt of [() => fetch(`http://${HOST}:${port}`), () => net.connect({ host: "web", port, lookup })])
+  for (const attempt of [
+    () => fetch(`https://${HOST}:${port}`),
+    () => https.get(`https://${HOST}:${port}`),
+    () => tls.connect(port, HOST),
+    () => fetch(`http://${HOST}:${port}`),
+    () => net.connect({ host: "web", port, lookup }),
+  ])
     assert.match(await findWitness(attempt), /by its name \(web\).* has never listened at port/u);
 });
 

@@ -41,6 +41,7 @@ import { microtaskPatch, strayErrorPatch } from "./stray-errors.ts";
 import { virtualTimers } from "./virtual-timers.ts";
 import { guardThreads } from "./threads.ts";
 import { guardStoredLookups, promisedLookupPatch } from "./sockets/dns.ts";
+import { tlsConnectPatch } from "./sockets/tls.ts";
 import { guardFetch } from "./sockets/fetch.ts";
 import { isPoolOfMasks } from "./sockets/masks.ts";
 
@@ -59,7 +60,7 @@ let hasLastingGuards = false;
 /** Replaces for good the functions that libraries store, or import by name. Call this once. */
 export function preparePlatform(): void {
   keepTraps(findLeftoverStandIn);
-  applyPatches([promisedLookupPatch]);
+  applyPatches([promisedLookupPatch, tlsConnectPatch]);
   listFilePatches();
   syncBuiltinESMExports();
 }

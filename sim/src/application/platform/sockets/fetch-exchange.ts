@@ -23,6 +23,10 @@ export interface Dispatch {
 
 const LIMITS_MS = { Connect: 10_000, Headers: 300_000, Body: 300_000 };
 
+export function targetOf({ hostname, port, protocol }: URL): { readonly host: string; readonly port: number } {
+  return { host: hostname.replace(/^\[|\]$/gu, ""), port: Number(port || (protocol === "https:" ? 443 : 80)) };
+}
+
 export class Exchange {
   readonly #body: Dispatch["body"];
   readonly #handler: Handler;
@@ -41,8 +45,7 @@ export class Exchange {
     this.#body = body;
     this.#handler = handler;
     this.#request = new http.ClientRequest({
-      host: url.hostname.replace(/^\[|\]$/gu, ""),
-      port: url.port,
+      ...targetOf(url),
       path: query ? `${path}?${stringify(query)}` : path,
       method,
       agent,

@@ -8,8 +8,8 @@ import http from "node:http";
 import { runInThisContext } from "node:vm";
 import type { Context, VirtualPlatform } from "../context.ts";
 import type { Patch, PatchedCall } from "../patches.ts";
-import { type Dispatch, Exchange } from "./fetch-exchange.ts";
-import { checkTarget, refuseFeature, requireStack } from "./limits.ts";
+import { type Dispatch, Exchange, targetOf } from "./fetch-exchange.ts";
+import { checkTarget, requireStack } from "./limits.ts";
 import type { PlatformFunction } from "../../../world/traps.ts";
 import { type ControlledHandler, type Handler, toHandler } from "./fetch-handler.ts";
 
@@ -47,10 +47,8 @@ export function guardFetch(context: Context, realFetch: PlatformFunction): Platf
 
 /** Fails the run unless a simulated process can serve `url`. */
 function checkUrl(context: Context, url: URL): void {
-  const isSecure = url.protocol === "https:";
-  const port = Number(url.port || (isSecure ? 443 : 80));
-  checkTarget(context, url.hostname.replace(/^\[|\]$/gu, ""), port, "calls fetch");
-  if (isSecure) refuseFeature("TLS");
+  const { host, port } = targetOf(url);
+  checkTarget(context, host, port, "calls fetch");
 }
 
 function dispatch({ context, values }: PatchedCall): boolean {

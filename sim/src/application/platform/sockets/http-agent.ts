@@ -2,7 +2,7 @@
 import http from "node:http";
 import { contexts, type RunScope } from "../context.ts";
 import type { Patch } from "../patches.ts";
-import { checkTarget, refuseFeature, requireStack } from "./limits.ts";
+import { requireStack } from "./limits.ts";
 
 const createTable = (): unknown => Object.create(null);
 const POOL_FIELDS = {
@@ -16,13 +16,8 @@ const divided = new WeakSet<http.Agent>();
 export const agentPatch: Patch = {
   target: http.Agent.prototype,
   names: ["addRequest"],
-  handle({ context, self, values, proceed }) {
-    const [request, { port }] = values as [http.ClientRequest, http.RequestOptions];
+  handle({ context, self, proceed }) {
     requireStack(context);
-    if (request.protocol === "https:") {
-      checkTarget(context, request.host, Number(port));
-      refuseFeature("TLS");
-    }
     if (!divided.has(self as http.Agent)) divide(self as http.Agent, context.run);
     return proceed();
   },

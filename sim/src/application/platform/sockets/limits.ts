@@ -6,7 +6,7 @@ import { hasKnownInternals } from "./internals.ts";
 export const USES_NETWORK = "uses the real network";
 
 export const ADVICE = {
-  TLS: "TLS is not simulated: give your code http:// or ws:// addresses in tests, and listen with node:http or node:net",
+  TLS: "A TLSSocket of your own is not simulated: use connect or createServer of node:tls, and import quorate/sim before their callers",
   "HTTP/2": "HTTP/2 is not simulated: use HTTP/1.1 in tests, or a fake in memory",
   UDP: "UDP is not simulated: use net.send of the process's tools, which also loses and reorders messages, or a fake in memory",
   path: "Unix sockets and file descriptors are not simulated: use a TCP port",

@@ -11,6 +11,7 @@ import { findSymbol, Handle, normalizeArguments, REPLACE_HANDLE } from "./intern
 import { checkTarget, refuseFeature, requireStack, USES_NETWORK } from "./limits.ts";
 import { ListenerHandle } from "./listener-handle.ts";
 import { StreamHandle } from "./stream-handle.ts";
+import { acceptPlainly } from "./tls.ts";
 
 interface Socket extends net.Socket {
   _handle: object | null;
@@ -102,7 +103,7 @@ function checkListen({ context, self, values, proceed }: PatchedCall): unknown {
   // A worker would ask its primary for a real port.
   if (cluster.isWorker) refuseFeature("runtime");
   if ("updateSettings" in (self as object)) refuseFeature("HTTP/2");
-  if (self instanceof tls.Server) refuseFeature("TLS");
+  if (self instanceof tls.Server) acceptPlainly(self, context.run);
   // With a host, Node binds only after a lookup, and the process may connect to itself before that.
   tcp.ownPorts.add(Number(normalizeArguments(values)[0]["port"]));
   return proceed();
