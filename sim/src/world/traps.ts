@@ -47,6 +47,7 @@ const TIMER_FUNCTIONS = [
 /** These cannot make two runs differ, so they stay real where they have no stand-in. */
 const HARMLESS = /clear|^process\.(?:exit|abort|kill)$|^os\./u;
 const RANDOM_FUNCTIONS = ["getRandomValues", "randomUUID"];
+export const NAMES_OF_RANDOM_BYTES: readonly string[] = ["randomBytes", "pseudoRandomBytes", "prng", "rng"];
 
 /** Returns the forbidden functions. Those that this platform lacks have no target. */
 function listForbidden(): readonly Forbidden[] {
@@ -68,7 +69,14 @@ function listForbidden(): readonly Forbidden[] {
     {
       target: findBuiltinModule("node:crypto"),
       object: "crypto",
-      names: [...RANDOM_FUNCTIONS, "randomBytes", "pseudoRandomBytes", "randomInt", "randomFill", "randomFillSync"],
+      names: [
+        ...RANDOM_FUNCTIONS,
+        ...NAMES_OF_RANDOM_BYTES,
+        "randomInt",
+        "randomFill",
+        "randomFillSync",
+        "randomUUIDv7",
+      ],
     },
   ];
 }

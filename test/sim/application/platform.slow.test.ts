@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
-import { randomBytes, randomInt } from "node:crypto";
+import nodeCrypto, { randomBytes, randomInt } from "node:crypto";
 import { once } from "node:events";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -59,6 +59,33 @@ test("chance follows the seed in concurrent simulations, and all is real outside
   assert.deepEqual(one, same);
   assert.ok(one.every((value, index) => value !== other[index]));
   assert.ok(Date.now() >= beganMs && new Date().constructor === Date);
+});
+
+test("each function of node:crypto for random values follows the seed", async () => {
+  const calls = {
+    getRandomValues: [() => [new Uint32Array(4)]],
+    randomFillSync: [
+      () => [new ArrayBuffer(8)],
+      () => [new DataView(new ArrayBuffer(16)), 2, 8],
+      () => [new BigInt64Array(3), 1],
+    ],
+    randomFill: [() => [new ArrayBuffer(8)]],
+    randomInt: [() => [2 ** 40]],
+    randomUUID: [() => []],
+    randomUUIDv7: [() => []],
+  };
+  const names = Object.getOwnPropertyNames(nodeCrypto).filter((name) => /random|rng/iu.test(name));
+  const draw = (name) => {
+    const source = name === "randomFill" ? promisify(nodeCrypto[name]) : nodeCrypto[name];
+    return (calls[name] ?? [() => [8]]).map(async (values) => ({ name, value: await source(...values()) }));
+  };
+  const runs = [];
+  const client = async () => void runs.push(await Promise.all(names.flatMap(draw)));
+  const { failure } = await runAlone(client, { nodes: 0, seeds: 2 });
+  assert.equal(failure, null, failure?.text);
+  const [first, repeated, other] = runs;
+  assert.deepEqual(first, repeated);
+  for (const [index, drawn] of first.entries()) assert.notDeepEqual(drawn, other[index]);
 });
 
 test("the Date constructor is replaced only for the code of a run, where a stored Date.now is virtual", async () => {

@@ -12,7 +12,6 @@
 import { syncBuiltinESMExports } from "node:module";
 import { QuorateError } from "@quorate/base";
 import { registerSimulator, type Simulation } from "@quorate/server/portable";
-import { seededCrypto } from "../../world/seeded-crypto.ts";
 import { keepTraps, type PlatformFunction, setTraps } from "../../world/traps.ts";
 import { RunFiles } from "../files/run-files.ts";
 import { listFilePatches } from "./files/patches.ts";
@@ -37,13 +36,13 @@ import { isRealFetch, listIoPatches } from "./real-io.ts";
 import { realTimers } from "./real-process.ts";
 import { holdDuringImports, listWaitPatches } from "./real-waits.ts";
 import { resourceHook } from "./resources.ts";
+import { seededSources } from "./seeded-sources.ts";
 import { microtaskPatch, strayErrorPatch } from "./stray-errors.ts";
 import { virtualTimers } from "./virtual-timers.ts";
 import { guardThreads } from "./threads.ts";
 import { guardStoredLookups, promisedLookupPatch } from "./sockets/dns.ts";
 import { tlsConnectPatch } from "./sockets/tls.ts";
 import { guardFetch } from "./sockets/fetch.ts";
-import { isPoolOfMasks } from "./sockets/masks.ts";
 
 const simulation: Simulation = {
   connect: (create, options) =>
@@ -190,32 +189,5 @@ function virtualClocks(clock: VirtualPlatform["clock"]): Record<string, Platform
       const passed = nanoseconds() - seconds * 1e9 - rest;
       return [Math.floor(passed / 1e9), passed % 1e9];
     },
-  };
-}
-
-function seededSources(random: () => number): Record<string, PlatformFunction> {
-  const { getRandomValues, randomUUID } = seededCrypto(random);
-  const fill = (array: Uint8Array, offset: number = 0, size: number = array.length - offset): Uint8Array => {
-    if (isPoolOfMasks(size)) return array.fill(1, offset, offset + size);
-    getRandomValues(array.subarray(offset, offset + size));
-    return array;
-  };
-  const orCallback =
-    (draw: PlatformFunction) =>
-    (...values: unknown[]): unknown => {
-      const done = typeof values.at(-1) === "function" ? (values.pop() as (error: null, value: unknown) => void) : null;
-      const value = draw(...(values as never[]));
-      return done === null ? value : queueMicrotask(() => done(null, value));
-    };
-  return {
-    "Math.random": random,
-    "crypto.getRandomValues": getRandomValues,
-    "crypto.randomUUID": randomUUID,
-    "crypto.randomBytes": orCallback((size: number) => getRandomValues(Buffer.alloc(size))),
-    "crypto.randomInt": orCallback((first: number, second?: number) =>
-      second === undefined ? Math.floor(random() * first) : first + Math.floor(random() * (second - first)),
-    ),
-    "crypto.randomFillSync": fill,
-    "crypto.randomFill": orCallback(fill),
   };
 }
