@@ -46,7 +46,11 @@ export const APPLICATION_FAULTS = [
   "compaction",
 ] as const;
 
-export type ApplicationFault = (typeof APPLICATION_FAULTS)[number];
+/**
+ * `sigterm` is one of the ways in which `kill` and `client-kill` end a process. `APPLICATION_FAULTS` lacks it, so that a
+ * test which filters those two out of that list meets no restart.
+ */
+export type ApplicationFault = (typeof APPLICATION_FAULTS)[number] | "sigterm";
 
 /** Options of `simulate` for a whole application: keyed and other machines, and clients that use all of Quorate. */
 export interface ApplicationOptions extends ApplicationRunOptions {
@@ -92,6 +96,10 @@ export interface ProcessOptions {
   readonly main?: ((tools: ProcessTools) => void | Promise<void>) | URL;
   /** Its `process.env` has these variables besides those of the test. Undefined removes one. */
   readonly env?: Readonly<Record<string, string | undefined>>;
+  /** For an `entry`: what follows the file in `process.argv`. */
+  readonly args?: readonly string[];
+  /** For an `entry`: its working directory. The default is that of the test. */
+  readonly cwd?: string | URL;
   /** If true, no fault kills or pauses it, or sets its clock. Its messages and connections still fail. */
   readonly spared?: boolean;
   /**
@@ -106,6 +114,7 @@ export interface CompiledProcess {
   /** The same in processes that run the same program. */
   readonly code?: string;
   readonly isSpared?: boolean;
+  readonly isEntry?: boolean;
 }
 
 /** The options once the modules of `processes` are compiled. */
@@ -195,6 +204,8 @@ export interface ApplicationRun {
   readonly hasSchedule?: boolean;
   /** Whether the run omits the fault `compaction`, because an invariant reads the history. */
   readonly keepsHistory?: boolean;
+  /** Whether the invariants wait for minutes until the top level of each entry has ended. */
+  readonly awaitsEntries?: boolean;
   /** For how long `isLoaded()` is true, if shrinking has changed that. */
   readonly loadMs?: number;
   /** The number of nodes, if shrinking has changed that. */
@@ -258,6 +269,7 @@ export interface AimedFault {
     | "time-jump"
     | "restart"
     | "cut-off"
+    | "sigterm"
     | HostFaultKind;
   readonly ms: number;
   /** Selects the node or the write that it hits, or the step that ends it. */

@@ -43,6 +43,8 @@ export interface ClientMachine extends DiallingEnd {
   name?: string;
   /** Kills the client abruptly, and starts another one in its place. Without it, no fault kills the client. */
   replace?: (downMs?: number) => void;
+  /** Like `replace`, but the process first gets SIGTERM and a grace time. */
+  terminate?: (downMs: number) => void;
   /** Whether no fault may kill or pause it. */
   isSpared?: boolean;
   /** Aborts the signals of its calls, or closes it and starts another one. */

@@ -17,6 +17,7 @@ import type { Habits } from "../faults/habits.ts";
 import type { Story } from "../story/story.ts";
 import { type CallWatcher, WatchedCalls } from "../story/watched-calls.ts";
 import { findCallSite } from "../platform/call-site.ts";
+import { Reference } from "../platform/event-loop.ts";
 import { findContext, findProcess, refuse } from "../platform/context.ts";
 
 type Route = Pick<ConnectOptions, "endpoints" | "staysAtOneNode">;
@@ -75,6 +76,7 @@ export class Connections {
       { ...options, ...this.#route, ...(ttlMs === undefined ? {} : { sessionTtlMs: ttlMs }) },
     );
     this.opened.push(connection);
+    keepAliveUntilClosed(connection);
     return new WatchedCalls(this.#guardedWatcher(), machines).wrap(
       connection as QuorateLite as Quorate,
     ) as QuorateLite as T;
@@ -104,4 +106,13 @@ export class Connections {
       },
     };
   }
+}
+
+/** A real connection keeps its process alive by its sockets. */
+function keepAliveUntilClosed(connection: QuorateLite): void {
+  const reference = new Reference(findProcess()!.loop).setActive(true);
+  const closeConnection = connection.close.bind(connection);
+  const close: QuorateLite["close"] = (...values) =>
+    closeConnection(...values).finally(() => reference.setActive(false));
+  Object.assign(connection, { close, [Symbol.asyncDispose]: close });
 }

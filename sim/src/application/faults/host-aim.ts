@@ -106,7 +106,8 @@ export class HostAim {
     // Most services have no leader.
     const needsLeader = huntsLeaders && (step.operation === undefined || this.roles.hasLeader(nowMs));
     if (needsLeader && !this.roles.leads(name, nowMs)) return undefined;
-    const kind = isExposed ? "power-cut" : random.pick(processKinds);
+    let kind = isExposed ? "power-cut" : random.pick(processKinds);
+    if (!isExposed && this.roles.entries.includes(name) && random.fraction() < this.mix.signalShare) kind = "sigterm";
     // A partition matters only from the next send on.
     if (isPartition(kind) && moment !== "send" && (moment !== "sent" || huntsLeaders)) return undefined;
     return this.#takeRation(kind, step, nowMs) ? kind : undefined;

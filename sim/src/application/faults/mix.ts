@@ -4,12 +4,13 @@
  */
 import { isAllowed } from "./permission.ts";
 import { Random } from "../../scenarios/random.ts";
-import { APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
+import type { ApplicationFault } from "../options.ts";
 import type { Kind } from "./kinds/kind.ts";
 import { KINDS, listFamily } from "./kinds/table.ts";
+import { NAMES } from "./names.ts";
 
 /** The entries of the option `faults` that hit processes. */
-export const HOST_FAULTS: readonly ApplicationFault[] = APPLICATION_FAULTS.filter((name) =>
+export const HOST_FAULTS: readonly ApplicationFault[] = (Object.keys(NAMES) as ApplicationFault[]).filter((name) =>
   Object.values(KINDS).some(({ atProcesses }) => isAllowed(atProcesses, [name])),
 );
 
@@ -53,6 +54,8 @@ export interface Mix extends Settings {
   readonly thinKinds: readonly Kind[];
   readonly connectionKinds: readonly Kind[];
   readonly connectionRate: number;
+  /** The share of an entry's faults that become SIGTERM, in any theme. */
+  readonly signalShare: number;
 }
 
 type Choices = { readonly [Name in keyof Settings]: readonly Settings[Name][] };
@@ -148,8 +151,9 @@ const THEMES = [SUCCESSION, AMNESIA, STALLED, MESSAGES, PARTED, CRASHED, SUCCESS
 export function drawMix(seed: number, allowed: readonly ApplicationFault[]): Mix {
   const random = new Random(seed, "mix of the processes");
   const allows = (kind: Kind): boolean => isAllowed(KINDS[kind].atProcesses, allowed);
+  const orSignal = (kind: Kind): Kind => (kind === "crash" && !allows(kind) ? "sigterm" : kind);
   const themes = THEMES.filter((each) =>
-    [...each.kinds, ...(each === MESSAGES ? listFamily("message") : [])].some(allows),
+    [...each.kinds.map(orSignal), ...(each === MESSAGES ? listFamily("message") : [])].some(allows),
   );
   const { kinds, ...choices } = themes[seed % themes.length] ?? MIXED;
   const drawn = Object.entries({ ...USUAL, ...choices }).map(([name, values]) => [name, random.pick<unknown>(values)]);
@@ -158,12 +162,13 @@ export function drawMix(seed: number, allowed: readonly ApplicationFault[]): Mix
     ...(!allows("late-message") && { linkMs: 1, reorders: false }),
     ...(!allows("slow-disk") && { diskMs: 1, stallRate: 0 }),
     ...(!allows("short-pause") && { stagger: 0 }),
-    processKinds: random.some(kinds.filter(allows)),
+    processKinds: random.some(kinds.map(orSignal).filter(allows)),
     sequelKinds: (["isolation", "power-cut", "crash"] as const).filter(allows),
     messageKinds: random.some(listFamily("message").filter(allows)),
     thinKinds: random.some((["lost-message", "late-message"] as const).filter(allows)),
     connectionKinds: random.some(listFamily("connection").filter(allows)),
     connectionRate: random.pick([0.01, 0.04, 0.1, 0.25]),
+    signalShare: allows("sigterm") ? random.pick([0, 0, 0.2, 0.6]) : 0,
   };
 }
 
@@ -172,6 +177,7 @@ export function narrowMix(mix: Mix, allowed: readonly ApplicationFault[]): Mix {
   const allows = (kind: Kind): boolean => isAllowed(KINDS[kind].atProcesses, allowed);
   return {
     ...mix,
+    signalShare: allows("sigterm") ? mix.signalShare : 0,
     stallRate: allows("slow-disk") ? mix.stallRate : 0,
     processKinds: mix.processKinds.filter(allows),
     sequelKinds: mix.sequelKinds.filter(allows),

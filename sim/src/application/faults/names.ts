@@ -17,6 +17,12 @@ interface FaultName {
 
 export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
   kill: { meaning: "A node or process is killed, and starts again.", scheduledAs: "kill", needs: "nodes or processes" },
+  sigterm: {
+    meaning:
+      "A process gets SIGTERM, is killed unless it ends within 30 s, and starts again. `kill` and `client-kill` include this for entries.",
+    scheduledAs: null,
+    needs: "processes",
+  },
   "power-loss": {
     meaning: "A node or process loses power, and may lose its unsynced writes.",
     scheduledAs: "power-loss",

@@ -8,11 +8,13 @@ export class Roles {
   /** The largest set of processes that have the same module, or main functions with the same text. */
   readonly replicas: readonly string[];
   readonly spared: readonly string[];
+  readonly entries: readonly string[];
   readonly #lastSends = new Map<string, { readonly atMs: number; readonly peer: string }>();
   readonly #broadcastsMs = new Map<string, number>();
 
   constructor(mains: Readonly<Record<string, CompiledProcess>>) {
     this.spared = Object.keys(mains).filter((name) => mains[name]!.isSpared);
+    this.entries = Object.keys(mains).filter((name) => mains[name]!.isEntry);
     const groups = new Map<string, string[]>();
     for (const [name, main] of Object.entries(mains)) {
       const code = main.code ?? String(main);

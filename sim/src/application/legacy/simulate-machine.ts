@@ -92,7 +92,7 @@ function runsAsApplication<S extends Shape>(options: SimulateOptions<S>): boolea
   if (positions !== undefined || ["kv", "lock"].includes(name)) return false;
   // In an application, only the messages of processes are duplicated.
   if (faults.includes("duplicate")) return false;
-  return seconds <= SECONDS_MAX && faults.every((fault) => APPLICATION_FAULTS.includes(fault));
+  return seconds <= SECONDS_MAX && faults.every((fault) => APPLICATION_FAULTS.some((known) => known === fault));
 }
 
 function settingsOf<S extends Shape>(options: SimulateOptions<S>): Settings {

@@ -1,9 +1,4 @@
-/** The global variables of one life. What its modules store in `globalThis` or `process` ends with it. */
-import { EventEmitter } from "node:events";
-
-const EMITTER_METHODS = Object.getOwnPropertyNames(EventEmitter.prototype).filter(
-  (name) => name !== "constructor" && typeof Reflect.get(EventEmitter.prototype, name) === "function",
-);
+/** The global variables of one life. What its modules store in `globalThis` ends with it. */
 
 /** The globals that hot code uses, and that only the life itself replaces while it lasts. */
 export const BUILT_IN_GLOBALS: ReadonlySet<string> = new Set(
@@ -21,12 +16,10 @@ export class OwnGlobals {
   readonly view: object;
   readonly #followers: (() => void)[] = [];
 
-  /** @param getBuiltinModule - returns the life's view of a module of Node. */
-  constructor(getBuiltinModule: (name: string) => unknown) {
+  constructor(process: object) {
     this.view = overlay(globalThis, this.own, (name) => {
       if (BUILT_IN_GLOBALS.has(String(name))) for (const refresh of this.#followers) refresh();
     });
-    const process = Object.assign(createOwnProcess(), { getBuiltinModule });
     Object.assign(this.own, { globalThis: this.view, global: this.view, process });
   }
 
@@ -43,36 +36,6 @@ export class OwnGlobals {
     if (isStrict) throw new ReferenceError(`${name} is not defined`);
     return this.view;
   }
-}
-
-/** A listener on the real process would keep all modules of its life in memory, and run when the tests end. */
-function createOwnProcess(): object {
-  const own = Object.create(null) as Record<string, unknown>;
-  const ownProcess = overlay(process, own);
-  const events = new EventEmitter();
-  for (const name of EMITTER_METHODS) {
-    own[name] = (...values: unknown[]): unknown => {
-      const result: unknown = Reflect.apply(Reflect.get(events, name) as () => unknown, events, values);
-      return result === events ? ownProcess : result;
-    };
-  }
-  own["env"] = { ...process.env };
-  let isExiting = false;
-  own["exitCode"] = undefined;
-  own["exit"] = (code: unknown = own["exitCode"]): never => {
-    own["exitCode"] = code;
-    if (!isExiting) {
-      isExiting = true;
-      events.emit("exit", code ?? 0);
-    }
-    return process.exit(own["exitCode"] as number | undefined);
-  };
-  own["kill"] = (pid: number, signal: string = "SIGTERM"): true => {
-    if (pid !== process.pid || events.listenerCount(signal) === 0) return process.kill(pid, signal);
-    setImmediate(() => events.emit(signal, signal));
-    return true;
-  };
-  return ownProcess;
 }
 
 /** Returns a view of `shared` whose changes go to `own`. */

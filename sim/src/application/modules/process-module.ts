@@ -3,11 +3,16 @@
  *
  * `sources.ts` resolves and compiles each file once for a simulation. A life evaluates these files in its own `registry.ts`.
  */
+import { realpathSync, statSync } from "node:fs";
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import { QuorateError } from "@quorate/base";
 import { isolateFiles } from "../files/isolate.ts";
 import type { AnyOptions, CompiledProcess, ProcessOptions, ServiceOptions, SimulationOptions } from "../options.ts";
 import { setEnvironment } from "../platform/environment.ts";
 import { printToStderr } from "../platform/real-process.ts";
+import { runEntry } from "./entry.ts";
+import { OwnProcess } from "./own-process.ts";
 import { Registry } from "./registry.ts";
 import { Sources, USE_ENTRY } from "./sources.ts";
 
@@ -27,32 +32,41 @@ export function withCompiledModules({ processes, ...options }: SimulationOptions
   return { ...options, processes: Object.fromEntries(mains) };
 }
 
-function compileProcess(
-  sources: Sources,
-  name: string,
-  { entry, main, env, spared, sharedFolders }: ProcessOptions,
-): CompiledProcess {
+function compileProcess(sources: Sources, name: string, settings: ProcessOptions): CompiledProcess {
+  const { entry, main, env, spared, sharedFolders } = settings;
   const program = (entry ?? main)!;
-  const load = entry === undefined ? mainOfModule : mainOfEntry;
-  const run = typeof program === "function" ? program : load(sources, name, new URL(program.href));
+  let run: CompiledProcess;
+  if (typeof program === "function") run = program;
+  else if (entry === undefined) run = mainOfModule(sources, name, new URL(program.href));
+  else run = mainOfEntry(sources, name, settings);
   const start: CompiledProcess = (tools) => {
     if (entry !== undefined || sharedFolders !== undefined)
       isolateFiles(name, sharedFolders ?? [], entry !== undefined);
     if (env !== undefined) setEnvironment(env);
     return run(tools);
   };
-  return Object.assign(start, { code: String(program), isSpared: spared === true });
+  return Object.assign(start, { code: String(program), isSpared: spared === true, isEntry: entry !== undefined });
 }
 
-function mainOfEntry(sources: Sources, name: string, url: URL): () => Promise<void> {
-  const source = sources.prepare(name, url, false);
-  return async () => void (await new Registry(sources, source.path).import(source, false));
+function mainOfEntry(
+  sources: Sources,
+  name: string,
+  { entry, args = [], cwd = "." }: ProcessOptions,
+): () => Promise<void> {
+  const source = sources.prepare(name, new URL(entry!.href), false);
+  const folder = typeof cwd === "string" ? resolve(cwd) : fileURLToPath(cwd.href);
+  if (!statSync(folder, { throwIfNoEntry: false })?.isDirectory()) {
+    const message = `simulate: the cwd of the process "${name}" must be a folder, but there is none at ${folder}.`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
+  const launch = { args, cwd: realpathSync(folder) };
+  return () => runEntry(sources, source, launch);
 }
 
 export function mainOfModule(sources: Sources, name: string, url: URL): (tools: unknown) => Promise<void> {
   const source = sources.prepare(name, url);
   return async (tools) => {
-    const { default: main } = await new Registry(sources).import(source, false);
+    const { default: main } = await new Registry(sources, new OwnProcess().view).import(source, false);
     if (typeof main !== "function") {
       const message = `simulate: the default export of ${source.path} must be the function main(tools) of the process "${name}". ${USE_ENTRY}`;
       throw new QuorateError("BAD_OPTION", "not-applied", message, { file: url.href });

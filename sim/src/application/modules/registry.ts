@@ -37,21 +37,36 @@ interface EsInstance {
   failure?: { readonly error: unknown };
 }
 
+interface RegistryOptions {
+  /** The path of the file that counts as the main module. */
+  readonly entry?: string;
+  /** What `require` returns for these specifiers. */
+  readonly replacements?: ReadonlyMap<string, unknown>;
+}
+
 export class Registry {
   readonly #sources: Sources;
-  readonly #globals = new OwnGlobals((name) => (isBuiltin(name) ? this.#require(name, process.execPath) : undefined));
+  readonly #globals: OwnGlobals;
   readonly #guard = new DeathGuard();
   readonly #commonJs: CommonJs;
   readonly #instances = new Map<EsFile, EsInstance>();
   readonly #namespaces = new Map<EsFile, Exports>();
   readonly #entry: string | undefined;
+  readonly #replacements: RegistryOptions["replacements"];
 
-  /** @param entry - the path of the file that counts as the main module. */
-  constructor(sources: Sources, entry?: string) {
+  /** @param ownProcess - what the modules see as `process`. */
+  constructor(sources: Sources, ownProcess: object, { entry, replacements }: RegistryOptions = {}) {
+    const getBuiltinModule = (name: string): unknown =>
+      isBuiltin(name) ? this.require(name, process.execPath) : undefined;
+    this.#globals = new OwnGlobals(Object.assign(ownProcess, { getBuiltinModule }));
+    Object.defineProperty(ownProcess, "mainModule", {
+      configurable: true,
+      get: () => this.#commonJs.cache[entry ?? ""],
+    });
     this.#entry = entry;
-    if (entry !== undefined) Object.assign(this.#globals.own["process"]!, { argv: [process.execPath, entry] });
+    this.#replacements = replacements;
     this.#sources = sources;
-    this.#commonJs = new CommonJs(sources, (specifier, importer) => this.#require(specifier, importer), entry);
+    this.#commonJs = new CommonJs(sources, (specifier, importer) => this.require(specifier, importer), entry);
   }
 
   /** Evaluates a module, and resolves to its namespace. */
@@ -120,7 +135,8 @@ export class Registry {
     return instance.pending;
   }
 
-  #require(specifier: string, importer: string): unknown {
+  require(specifier: string, importer: string): unknown {
+    if (this.#replacements?.has(specifier) === true) return this.#replacements.get(specifier);
     const source = this.#sources.find(specifier, importer, "require");
     if (this.#evaluate(source, importer) !== undefined) {
       const error = new Error(`${importer} cannot require ${source.path}, which has a top-level await. Use import().`);

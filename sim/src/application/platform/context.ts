@@ -8,6 +8,7 @@ import type { RunFiles } from "../files/run-files.ts";
 import type { FileSettings } from "../files/settings.ts";
 import { findCallSite, findDistantCallSite } from "./call-site.ts";
 import type { PrivateFiles } from "./private-files.ts";
+import type { EventLoop } from "./event-loop.ts";
 import type { TcpStack } from "./tcp-stack.ts";
 
 export interface Identity {
@@ -17,11 +18,24 @@ export interface Identity {
   readonly pid: number;
   /** Ends the life. */
   readonly exit: (code: number) => void;
+  /** Tells the report of an uncaught error that the process has handled. */
+  readonly noteHandled: (error: unknown) => void;
+  /** Set by a life that has its own `process` object. */
+  handlers?: ProcessHandlers;
+}
+
+/** Each calls the listeners on `process`, and returns whether there were any. */
+export interface ProcessHandlers {
+  signal(name: NodeJS.Signals): boolean;
+  exception(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): boolean;
+  rejection(reason: unknown, promise: unknown): boolean;
 }
 
 /** What the code of one simulated process gets in place of the platform. */
 export interface VirtualPlatform {
   readonly clock: Pick<Clock, "after" | "nowMs" | "wallMs">;
+  /** Each timer of `clock` keeps it alive. */
+  readonly loop: EventLoop;
   readonly random: () => number;
   readonly fail: (witness: string) => void;
   readonly isAlive: () => boolean;

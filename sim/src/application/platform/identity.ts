@@ -17,7 +17,7 @@ export function identityStandIns(identity: Identity | undefined): Record<string,
   const exit = (code?: number | string | null): never => {
     if (identity === undefined)
       refuse("ends the process", "Only clients and processes can exit: throw an error instead");
-    identity.exit(Number(code ?? 0));
+    identity.exit(Number(code ?? 0) & 0xff);
     return halt();
   };
   return {

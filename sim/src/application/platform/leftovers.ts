@@ -23,6 +23,7 @@ import type { PlatformFunction } from "../../world/traps.ts";
 import { findDistantCallSite } from "./call-site.ts";
 import { type Context, contexts, findLeftover, outsideOfRun } from "./context.ts";
 import { halt } from "./death.ts";
+import { EventLoop } from "./event-loop.ts";
 import { applyPatches, type Method, type Patch, type PatchedCall } from "./patches.ts";
 import { listDatabaseGuards } from "./real-databases.ts";
 import { findHttp2Prototypes } from "./real-io.ts";
@@ -39,7 +40,7 @@ const WRITE_FLAGS = fs.constants.O_WRONLY | fs.constants.O_RDWR | fs.constants.O
 
 const never = (): Promise<never> => new Promise(() => undefined);
 const STAND_INS: Readonly<Record<string, PlatformFunction>> = {
-  ...virtualTimers(() => () => undefined),
+  ...virtualTimers(new EventLoop(() => () => undefined)),
   fetch: never,
   "process.exit": halt,
   "process.abort": halt,

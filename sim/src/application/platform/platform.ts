@@ -27,6 +27,7 @@ import {
   type VirtualPlatform,
 } from "./context.ts";
 import { isHalted } from "./death.ts";
+import { EventLoop } from "./event-loop.ts";
 import { identityStandIns, realExitPatch, replacePid } from "./identity.ts";
 import { fenceLeftovers, findLeftoverStandIn } from "./leftovers.ts";
 import { applyPatches } from "./patches.ts";
@@ -37,7 +38,7 @@ import { realTimers } from "./real-process.ts";
 import { holdDuringImports, listWaitPatches } from "./real-waits.ts";
 import { resourceHook } from "./resources.ts";
 import { seededSources } from "./seeded-sources.ts";
-import { microtaskPatch, strayErrorPatch } from "./stray-errors.ts";
+import { isHandled, microtaskPatch, strayErrorPatch } from "./stray-errors.ts";
 import { virtualTimers } from "./virtual-timers.ts";
 import { guardThreads } from "./threads.ts";
 import { guardStoredLookups, promisedLookupPatch } from "./sockets/dns.ts";
@@ -136,25 +137,24 @@ function findStandIn(name: string, original: PlatformFunction): PlatformFunction
 }
 
 /** Returns a function that runs code, and all that it starts, on `platform`. */
-export function enterPlatform(platform: VirtualPlatform): <T>(run: () => T) => T {
+export function enterPlatform(platform: Omit<VirtualPlatform, "loop">): <T>(run: () => T) => T {
   const { random, time } = platform;
-  const clock: VirtualPlatform["clock"] = {
-    ...platform.clock,
-    after(ms, then) {
-      findContext()?.releaseImport?.();
-      return platform.clock.after(ms, then);
-    },
-  };
+  const loop = new EventLoop((ms, then) => {
+    findContext()?.releaseImport?.();
+    return platform.clock.after(ms, then);
+  });
+  const clock: VirtualPlatform["clock"] = { ...platform.clock, after: (ms, then) => loop.after(ms, then) };
   const process: VirtualPlatform = {
     ...platform,
     clock,
+    loop,
     fail(witness) {
       platform.fail(witness);
       exhaustBudget(process);
     },
   };
   const standIns = {
-    ...virtualTimers(clock.after),
+    ...virtualTimers(loop),
     ...virtualClocks(clock),
     ...seededSources(random),
     ...identityStandIns(platform.identity),
@@ -166,7 +166,8 @@ export function enterPlatform(platform: VirtualPlatform): <T>(run: () => T) => T
     try {
       return contexts.run(context, run);
     } catch (error) {
-      if (!isHalted(process)) throw error;
+      if (!isHalted(process) && !contexts.run(context, () => isHandled(process, "uncaughtException", error)))
+        throw error;
       // Only the steps of a process throw synchronously, and they have no result.
       return undefined as never;
     }

@@ -8,6 +8,7 @@ import { findDistantCallSite } from "./call-site.ts";
 import { findContext, noteTick, reportEscape, type RunScope, USE_A_FAKE, type VirtualPlatform } from "./context.ts";
 import { type Method, shadow } from "./patches.ts";
 import { adoptFileResource } from "./files/patches.ts";
+import { Reference } from "./event-loop.ts";
 import { followAddon } from "./leftovers.ts";
 import { realTimers } from "./real-process.ts";
 import { adoptCryptoJob, adoptZlibHandle, holdForTurn } from "./real-waits.ts";
@@ -58,7 +59,7 @@ function adopt(id: number, type: string, resource: object, process: VirtualPlatf
 }
 
 /** The real timer never fires. It remains as the handle that its owner can clear. */
-function adoptTimeout(timer: RealTimeout, { clock }: VirtualPlatform, run: RunScope): void {
+function adoptTimeout(timer: RealTimeout, { loop }: VirtualPlatform, run: RunScope): void {
   const ms = timer._idleTimeout;
   const fire = AsyncResource.bind(() => {
     const callback = Reflect.get(timer, "_onTimeout") as Method | null;
@@ -66,11 +67,20 @@ function adoptTimeout(timer: RealTimeout, { clock }: VirtualPlatform, run: RunSc
     if (timer._repeat !== null) timer.refresh();
     callback.apply(timer, timer._timerArgs ?? []);
   });
-  let cancel = clock.after(ms, fire);
+  const reference = new Reference(loop);
+  if (!timer.hasRef()) reference.unref();
+  for (const name of ["ref", "unref"] as const) {
+    const change = timer[name].bind(timer);
+    shadow(timer, name, () => {
+      reference[name]();
+      return change();
+    });
+  }
+  let cancel = loop.after(ms, fire, reference);
   timer._idleTimeout = DELAY_MS_MAX;
   shadow(timer, "refresh", () => {
     cancel();
-    cancel = clock.after(ms, fire);
+    cancel = loop.after(ms, fire, reference);
     return timer;
   });
   run.cleanups.add(() => realTimers.clearTimeout(timer));

@@ -1,9 +1,11 @@
-/** Turns the errors that would end a real process into failures of the run, and hides them from the test runner. */
+/** Gives uncaught errors to the handlers of their process, or else fails the run. The test runner never sees them. */
 import { describeError } from "../../world/run-result.ts";
 import { withoutOwnFrames } from "./call-site.ts";
-import { outsideOfRun } from "./context.ts";
+import { outsideOfRun, type VirtualPlatform } from "./context.ts";
 import type { Method, Patch } from "./patches.ts";
 import { realProcess, realTimers } from "./real-process.ts";
+
+type Origin = NodeJS.UncaughtExceptionOrigin;
 
 const EVENTS: Readonly<Record<string, string>> = {
   unhandledRejection: "an unhandled rejection",
@@ -18,11 +20,30 @@ export function noteOrigin(error: unknown, call: string): void {
   if (typeof error === "object" && error !== null) origins.set(error, call);
 }
 
+/**
+ * Calls the process's own handlers, and returns whether it has any. The caller has the async context of that process.
+ *
+ * @param promise - the rejected one. Without it, only the handlers of exceptions apply, as at the top level of a module.
+ */
+export function isHandled(process: VirtualPlatform, origin: Origin, error: unknown, promise?: unknown): boolean {
+  const { handlers, noteHandled } = process.identity ?? {};
+  if (handlers === undefined || !process.isAlive()) return false;
+  const isRejection = origin === "unhandledRejection" && promise !== undefined;
+  try {
+    if (!(isRejection ? handlers.rejection(error, promise) : handlers.exception(error, origin))) return false;
+  } catch (thrown) {
+    // A handler that exits is stopped by an exception.
+    if (process.isAlive()) process.fail(`a handler of uncaught errors has thrown: ${describeError(thrown)}`);
+  }
+  noteHandled!(error);
+  return true;
+}
+
 /** Node emits these events in the async context of the error. */
 export const strayErrorPatch: Patch = {
   target: realProcess,
   names: ["emit"],
-  handle({ context: { process, run }, values: [event, error], proceed }) {
+  handle({ context: { process, run }, values: [event, error, promise], proceed }) {
     const what = typeof event === "string" && Object.hasOwn(EVENTS, event) ? EVENTS[event] : undefined;
     // Without real turns between the steps, the error comes after its run has passed.
     if (process === undefined || (process.time === undefined && !run.isOver) || what === undefined) return proceed();
@@ -30,7 +51,8 @@ export const strayErrorPatch: Patch = {
     const text =
       origin === undefined ? withoutOwnFrames(describeError(error)) : `${origin} failed with ${String(error)}`;
     // A dead process is stopped by an exception.
-    if (process.isAlive() && !run.isOver) process.fail(`${what} would end the process: ${text}`);
+    if (process.isAlive() && !run.isOver && !isHandled(process, event as Origin, error, promise))
+      process.fail(`${what} would end the process: ${text}`);
     // Node sets an immediate to run the remaining ticks, but here it would get a virtual one.
     outsideOfRun(() => realTimers.setImmediate(() => undefined));
     return true;

@@ -1,33 +1,33 @@
 /** The timers of Node, on the clock of a simulated process. */
 import { AsyncResource } from "node:async_hooks";
-import type { Clock } from "@quorate/base";
 import { limitCall } from "@quorate/client";
 import type { PlatformFunction } from "../../world/traps.ts";
+import { type EventLoop, Reference } from "./event-loop.ts";
 
 /** Node runs a timer with a longer delay after one millisecond. */
 export const DELAY_MS_MAX: number = 2 ** 31 - 1;
 /** A turn of the event loop takes some time, or a loop that only yields would stop the clock. */
 export const TURN_MS = 0.05;
 
-type After = Clock["after"];
 type Callback = (...values: unknown[]) => void;
 
 interface WaitOptions {
   readonly signal?: AbortSignal;
+  readonly ref?: boolean;
 }
 
-class VirtualTimer {
+class VirtualTimer extends Reference {
   readonly #start: () => () => void;
   readonly #register: (timer: VirtualTimer) => number;
   #cancel: () => void;
   #id = 0;
   #isClosed = false;
-  #hasRef = true;
 
-  constructor(start: () => () => void, register: (timer: VirtualTimer) => number) {
-    this.#start = start;
+  constructor(loop: EventLoop, ms: number, run: () => void, register: (timer: VirtualTimer) => number) {
+    super(loop);
+    this.#start = () => loop.after(ms, run, this);
     this.#register = register;
-    this.#cancel = start();
+    this.#cancel = this.#start();
   }
 
   refresh(): this {
@@ -41,20 +41,6 @@ class VirtualTimer {
     return this.refresh();
   }
 
-  ref(): this {
-    this.#hasRef = true;
-    return this;
-  }
-
-  unref(): this {
-    this.#hasRef = false;
-    return this;
-  }
-
-  hasRef(): boolean {
-    return this.#hasRef;
-  }
-
   [Symbol.toPrimitive](): number {
     return (this.#id ||= this.#register(this));
   }
@@ -65,12 +51,14 @@ class VirtualTimer {
 }
 
 /** Returns the timers by the names of their traps. */
-export function virtualTimers(after: After): Record<string, PlatformFunction> {
+export function virtualTimers(loop: EventLoop): Record<string, PlatformFunction> {
   const numbered: VirtualTimer[] = [];
   const start = (ms: number, run: () => void): VirtualTimer => {
     const resource = new AsyncResource("VirtualTimer");
     return new VirtualTimer(
-      () => after(ms, () => resource.runInAsyncScope(run)),
+      loop,
+      ms,
+      () => resource.runInAsyncScope(run),
       (timer) => numbered.push(timer),
     );
   };
@@ -96,16 +84,18 @@ export function virtualTimers(after: After): Record<string, PlatformFunction> {
     ...withCallbacks,
     ...Object.fromEntries(Object.entries(withCallbacks).map(([name, each]) => [`timers.${name}`, each])),
     "timers/promises.setTimeout": (ms?: number, value?: unknown, options?: WaitOptions) =>
-      wait(after, delayOf(ms), value, options),
-    "timers/promises.setImmediate": (value?: unknown, options?: WaitOptions) => wait(after, TURN_MS, value, options),
+      wait(loop, delayOf(ms), value, options),
+    "timers/promises.setImmediate": (value?: unknown, options?: WaitOptions) => wait(loop, TURN_MS, value, options),
     async *"timers/promises.setInterval"(ms?: number, value?: unknown, options?: WaitOptions) {
-      for (;;) yield await wait(after, delayOf(ms), value, options);
+      for (;;) yield await wait(loop, delayOf(ms), value, options);
     },
-    "scheduler.wait": (ms?: number, options?: WaitOptions) => wait(after, delayOf(ms), undefined, options),
-    "scheduler.yield": () => wait(after, TURN_MS, undefined),
+    "scheduler.wait": (ms?: number, options?: WaitOptions) => wait(loop, delayOf(ms), undefined, options),
+    "scheduler.yield": () => wait(loop, TURN_MS, undefined),
     "AbortSignal.timeout"(ms: number) {
       const controller = new AbortController();
-      start(ms, () => controller.abort(new DOMException("The operation was aborted due to timeout", "TimeoutError")));
+      start(ms, () =>
+        controller.abort(new DOMException("The operation was aborted due to timeout", "TimeoutError")),
+      ).unref();
       return controller.signal;
     },
   };
@@ -115,9 +105,10 @@ function delayOf(ms: number = 1): number {
   return ms >= 1 && ms <= DELAY_MS_MAX ? Number(ms) : 1;
 }
 
-function wait(after: After, ms: number, value: unknown, { signal }: WaitOptions = {}): Promise<unknown> {
+function wait(loop: EventLoop, ms: number, value: unknown, { signal, ref = true }: WaitOptions = {}): Promise<unknown> {
+  const reference = ref ? new Reference(loop) : new Reference(loop).unref();
   return new Promise((resolve, reject) => {
-    limitCall({ after }, ms, signal, (code) => {
+    limitCall({ after: (delayMs, run) => loop.after(delayMs, run, reference) }, ms, signal, (code) => {
       if (code === "DEADLINE") return resolve(value);
       const error = new Error("The operation was aborted", { cause: signal?.reason });
       reject(Object.assign(error, { name: "AbortError", code: "ABORT_ERR" }));

@@ -2,13 +2,13 @@
  * The phases of one run:
  * 1. The nodes start, and `begin` runs.
  * 2. Clients and processes run under faults, until the load ends.
- * 3. All faults end, and all clients and processes return.
+ * 3. All faults end, and all clients and processes return. An entry may stay at its top level.
  * 4. `settleSeconds` pass, and effects are delivered.
  * 5. The invariants run.
  */
 import type { RunPlan } from "../faults/run-plan.ts";
 import { Draws } from "../../clients/draws.ts";
-import { eventually } from "../../facts/patience.ts";
+import { eventually, STUCK_MS } from "../../facts/patience.ts";
 import type { ScenarioRun } from "../../scenarios/scenario.ts";
 import { Habits } from "../faults/habits.ts";
 import { HostAim } from "../faults/host-aim.ts";
@@ -29,6 +29,9 @@ import { Ttls } from "../faults/ttls.ts";
 import { UserClient } from "../clients/user-client.ts";
 import { TcpNetwork } from "../tcp/network.ts";
 
+/** After the load, the top level of an entry counts as endless once it has run for this long. */
+const TOP_LEVEL_MS = { usual: 10_000, patient: STUCK_MS };
+
 export class Application {
   readonly story: Story;
   readonly draws: Draws;
@@ -38,6 +41,8 @@ export class Application {
   readonly ttls: Ttls;
   readonly ledger: FaultLedger;
   lastInvariant = -1;
+  hasUnfinishedEntry = false;
+  readonly #topLevelMs: number;
   readonly #run: ScenarioRun;
   readonly #options: AnyOptions;
   readonly #stage: ClientStage;
@@ -51,6 +56,7 @@ export class Application {
   ) {
     const { world } = run;
     this.#run = run;
+    this.#topLevelMs = replay.awaitsEntries === true ? TOP_LEVEL_MS.patient : TOP_LEVEL_MS.usual;
     this.#options = options;
     const ledger = new FaultLedger(plan, world.time);
     const habits = new Habits(plan.lifetimeMs);
@@ -120,7 +126,9 @@ export class Application {
     // A process serves on after it has returned.
     while (this.#stage.isLoaded() && (processes !== undefined || lives.running.size > 0)) await world.sleep(100);
     await nodes.awaitRecovery();
-    await eventually(world, "K1", () => lives.findStuck());
+    const endlessAtMs = world.nowMs + this.#topLevelMs;
+    await eventually(world, "K1", () => lives.findStuck(world.nowMs < endlessAtMs ? Infinity : TOP_LEVEL_MS.usual));
+    this.hasUnfinishedEntry = lives.running.size > 0;
     ledger.close();
     await world.until(() => !ledger.hasActiveFaults);
     await nodes.awaitRecovery();

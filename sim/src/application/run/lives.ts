@@ -1,8 +1,10 @@
 /** Starts each entry of the options `clients` and `processes`, and starts it again whenever it is killed. */
+import { describeError } from "../../world/run-result.ts";
 import type { HostAim } from "../faults/host-aim.ts";
 import { drawDowntimeMs } from "../faults/kinds/lengths.ts";
 import type { AnyOptions } from "../options.ts";
 import { findCallSite } from "../platform/call-site.ts";
+import type { Identity } from "../platform/context.ts";
 import { PID_BASE } from "../platform/identity.ts";
 import { Hosts } from "../processes/hosts.ts";
 import { StepCounter } from "../clients/steps.ts";
@@ -13,11 +15,14 @@ import { hostNameOf } from "../tcp/addresses.ts";
 
 const RESTART_MS = 1;
 const RESTART_AFTER_EXIT_MS = 1_000;
+/** From SIGTERM to SIGKILL, as in Kubernetes. */
+const GRACE_MS = 30_000;
 
 /** One entry of `clients` or `processes`. */
 interface Program {
   /** Null for a client, whose lives are named by their numbers. */
   readonly name: string | null;
+  readonly isEntry?: boolean;
   readonly steps: StepCounter;
   /** Prepares a life, and returns the function that runs the user's code in it. */
   readonly boot: (life: UserClient) => () => Promise<void>;
@@ -30,6 +35,9 @@ export class Lives {
   readonly hosts: Hosts;
   readonly #stage: ClientStage;
   readonly #programs: readonly Program[];
+  readonly #entryStartsMs = new Map<UserClient, number>();
+  /** The lives that have got SIGTERM, each with the time from its end to the start of its successor. */
+  readonly #stopping = new Map<UserClient, number>();
 
   constructor(stage: ClientStage, { clients = [], processes = {} }: AnyOptions, hostAim: HostAim) {
     const hosts = new Hosts(stage, Object.keys(processes), hostAim);
@@ -39,6 +47,7 @@ export class Lives {
       ...clients.map((client) => ({ name: null, boot: (life: UserClient) => () => life.perform(client) })),
       ...Object.entries(processes).map(([name, main]) => ({
         name,
+        isEntry: main.isEntry === true,
         boot(life: UserClient) {
           life.machine.isSpared = main.isSpared === true;
           const parts = hosts.boot(name, life);
@@ -58,40 +67,84 @@ export class Lives {
     }
   }
 
-  /** Names a life that keeps the run from ending. */
-  findStuck(): string | undefined {
-    const [stuck] = this.running;
+  /**
+   * Names a life that keeps the run from ending.
+   *
+   * @param endlessMs - an entry of this age need not return. A younger one may be about to fail at each start.
+   */
+  findStuck(endlessMs: number): string | undefined {
+    const { nowMs } = this.#stage.cluster.time;
+    const isEndless = (life: UserClient): boolean =>
+      life.machine.process.isAlive && nowMs - (this.#entryStartsMs.get(life) ?? nowMs) >= endlessMs;
+    const [stopping] = this.#stopping.keys();
+    if (stopping !== undefined) return `${stopping.name} has not ended after SIGTERM`;
+    const stuck = [...this.running].find((life) => !isEndless(life));
     if (stuck === undefined) return undefined;
+    if (this.#entryStartsMs.has(stuck)) return `${stuck.name} exits with an error at each start`;
     const isProcess = this.#programs.some(({ name }) => name === stuck.name);
     const hint = isProcess ? ". A server should return, because its listener and its timers go on" : "";
     return `${stuck.name} has not returned after isLoaded() became false${hint}`;
   }
 
-  /** As under a supervisor, only a process that has failed starts again. */
+  /** As under a supervisor, a process starts again if it has failed, or was told to stop. */
   #exit(life: UserClient, code: number): void {
     const { cluster, story } = this.#stage;
     const { machine } = life;
     if (!machine.process.isAlive) return;
     story.add("note", life.name, `exits with the code ${code}`, findCallSite().line).isNotable = true;
     story.count(`exits with the code ${code}`);
-    if (code !== 0) machine.replace!(RESTART_AFTER_EXIT_MS);
+    if (code !== 0 || this.#stopping.has(life)) machine.replace!(this.#stopping.get(life) ?? RESTART_AFTER_EXIT_MS);
     if (!machine.process.isAlive) return;
     machine.process.end();
     cluster.observer.processDied(machine.address);
     this.running.delete(life);
   }
 
+  #terminate(life: UserClient, identity: Identity, downMs: number): void {
+    const { cluster, story } = this.#stage;
+    const { machine } = life;
+    if (this.#stopping.has(life)) return;
+    this.#stopping.set(life, downMs);
+    story.count("stops by SIGTERM");
+    machine.process.whenEnded(() => this.#stopping.delete(life));
+    machine.process.clock.after(0, () => {
+      if (identity.handlers?.signal("SIGTERM") === true) return;
+      story.add("note", life.name, "has no listener for SIGTERM, and ends at once").isNotable = true;
+      machine.replace!(downMs);
+    });
+    cluster.time.after(GRACE_MS, () => {
+      if (!machine.process.isAlive) return;
+      story.add("note", life.name, `is killed ${GRACE_MS / 1000} s after SIGTERM`).isNotable = true;
+      story.count("kills after the grace time");
+      machine.replace!(downMs);
+    });
+  }
+
   /** Returns the function that starts it. */
   #createLife(program: Program, number: number): () => void {
     const { cluster, story, run } = this.#stage;
     const isClient = program.name === null;
-    const life: UserClient = new UserClient(this.#stage, program.name ?? `client ${number}`, number, program.steps, {
+    const identity: Identity = {
       host: program.steps.client + 1,
       hostname: hostNameOf(program.name ?? `client ${program.steps.client + 1}`),
       pid: PID_BASE + number,
       exit: (code) => this.#exit(life, code),
-    });
+      noteHandled(error) {
+        const [text] = describeError(error).split("\n");
+        story.add("note", life.name, `has handled an uncaught ${text}`).isNotable = true;
+        story.count("uncaught errors handled");
+      },
+    };
+    const life: UserClient = new UserClient(
+      this.#stage,
+      program.name ?? `client ${number}`,
+      number,
+      program.steps,
+      identity,
+    );
     const { machine } = life;
+    if (program.isEntry === true) this.#entryStartsMs.set(life, cluster.time.nowMs);
+    machine.terminate = (downMs) => this.#terminate(life, identity, downMs);
     cluster.clients[program.steps.client] = machine;
     this.all.push(life);
     this.running.add(life);

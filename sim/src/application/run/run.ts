@@ -38,6 +38,8 @@ export interface RunOutcome extends Omit<RunResult, "calls"> {
   readonly schedule: readonly Fault[];
   /** The index of the application's invariant that ran last; −1 if the run ended before them. */
   readonly lastInvariant: number;
+  /** Whether the calm time has begun before the top level of an entry had ended. */
+  readonly hasUnfinishedEntry: boolean;
 }
 
 export interface RunExtras {
@@ -109,6 +111,7 @@ export async function runApplication(
     config,
     schedule,
     lastInvariant,
+    hasUnfinishedEntry: application.hasUnfinishedEntry,
   };
 }
 

@@ -1,12 +1,12 @@
 import { argument, QuorateError } from "@quorate/base";
 import type { Repro } from "../../report/repro.ts";
+import { NAMES } from "../faults/names.ts";
 import { hasClusterFault, hasSchedule, planRun } from "../faults/plan.ts";
 import { explainUnstruck } from "../faults/unstruck.ts";
 import { CallTally } from "../story/call-tally.ts";
 import { loadModule } from "../run/deploys.ts";
 import {
   type AnyOptions,
-  APPLICATION_FAULTS,
   type ApplicationFault,
   type ApplicationResult,
   type ApplicationRun,
@@ -32,6 +32,10 @@ const seconds: argument.ArgumentRule = (value) =>
 const isUrl = (value: unknown): boolean => typeof (value as Partial<URL> | null | undefined)?.href === "string";
 const mainOrModule: argument.ArgumentRule = (value) =>
   typeof value === "function" || isUrl(value) ? "" : "a function or the URL of a module";
+const folder: argument.ArgumentRule = (value) =>
+  (typeof value === "string" && value !== "") || (isUrl(value) && (value as URL).protocol === "file:")
+    ? ""
+    : "a path or the URL of a folder";
 const recordOf =
   (rule: argument.ArgumentRule): argument.ArgumentRule =>
   (value) =>
@@ -40,14 +44,15 @@ const settings = argument.options({
   entry: (value) => (isUrl(value) ? "" : "the URL of a file"),
   main: mainOrModule,
   env: recordOf((value) => (value === undefined || typeof value === "string" ? "" : "a string")),
-  sharedFolders: argument.listOf((value) =>
-    (typeof value === "string" && value !== "") || isUrl(value) ? "" : "a path or the URL of a folder",
-  ),
+  sharedFolders: argument.listOf(folder),
+  args: argument.listOf((value) => (typeof value === "string" ? "" : "a string")),
+  cwd: folder,
   spared: (value) => (typeof value === "boolean" ? "" : "true or false"),
 });
 const oneProcess: argument.ArgumentRule = (value) => {
   if (typeof value !== "object" || value === null || isUrl(value)) return mainOrModule(value);
-  const { entry, main } = value as ProcessOptions;
+  const { entry, main, args, cwd } = value as ProcessOptions;
+  if (entry === undefined && (args ?? cwd) !== undefined) return "an object with entry, if it has args or cwd";
   return (entry === undefined) === (main === undefined) ? "an object with either entry or main" : settings(value);
 };
 const processes: argument.ArgumentRule = (value) =>
@@ -64,7 +69,7 @@ const ARGUMENTS = {
     clients: argument.listOf(argument.callback),
     processes,
     invariants: argument.listOf(argument.callback),
-    faults: argument.listOf(argument.oneOf(...APPLICATION_FAULTS)),
+    faults: argument.listOf(argument.oneOf(...Object.keys(NAMES))),
     seed: argument.wholeNumber(0),
     seeds: argument.wholeNumber(1),
     seconds,
@@ -189,7 +194,7 @@ async function searchSeeds(options: AnyOptions, struck: Set<ApplicationFault>): 
     result.simulatedSeconds += outcome.simulatedMs / 1000;
     addCounts(result.counts, outcome.story.counts);
     result.tally.add(outcome.story.tally);
-    const judged = await judgeSkippedInvariants(options, run, outcome);
+    const judged = await judgeAgain(options, run, outcome);
     if (judged.violation !== null) return { ...result, failure: await shrinkFailure(options, judged) };
     const differing =
       result.runs % REPEAT_EVERY === 1 ? compareRuns(outcome, await runApplication(options, run)) : null;
@@ -218,7 +223,7 @@ async function searchUnderClusterFaults(
     const { mode, names, nodes } = planRun(run, options);
     if (hasSchedule(mode) || !hasClusterFault(names, nodes)) continue;
     const scheduled = { ...run, hasSchedule: true };
-    const outcome = await judgeSkippedInvariants(options, scheduled, await runApplication(options, scheduled));
+    const outcome = await judgeAgain(options, scheduled, await runApplication(options, scheduled));
     simulatedSeconds += outcome.simulatedMs / 1000;
     for (const name of outcome.struckNames) struck.add(name);
     addCounts(counts, new Map([...outcome.story.counts].filter(([name]) => (before.counts[name] ?? 0) === 0)));
@@ -228,12 +233,16 @@ async function searchUnderClusterFaults(
   return { ...before, counts, simulatedSeconds };
 }
 
-/** Repeats a passed run without compaction, if that fault has kept an invariant from judging it. */
-async function judgeSkippedInvariants(
-  options: AnyOptions,
-  run: ApplicationRun,
-  outcome: RunOutcome,
-): Promise<RunOutcome> {
+/**
+ * Repeats a run whose invariants could not judge it: without compaction if that fault has made one skip, and with more
+ * patience if one has failed while an entry was still at its top level. That entry may be slow, and not endless.
+ */
+async function judgeAgain(options: AnyOptions, run: ApplicationRun, outcome: RunOutcome): Promise<RunOutcome> {
+  if (outcome.violation !== null && outcome.hasUnfinishedEntry) {
+    const patientRun = { ...run, awaitsEntries: true };
+    const patient = await runApplication(options, patientRun);
+    return patient.hasUnfinishedEntry ? outcome : judgeAgain(options, patientRun, patient);
+  }
   const skipped = outcome.story.counts.get(COUNTED_IF_USED.invariantsSkipped) ?? 0;
   if (outcome.violation !== null || skipped === 0) return outcome;
   return runApplication(options, { ...run, keepsHistory: true });
@@ -271,7 +280,8 @@ function judgeTally({ faults }: AnyOptions, tally: CallTally, last: RunOutcome):
 function compareRuns(first: RunOutcome, second: RunOutcome): RunOutcome | null {
   const [before, after] = [first, second].map(({ story }) => story.events.map(showEvent)) as [string[], string[]];
   const index = before.findIndex((line, place) => line !== after[place]);
-  if (index < 0 && first.hash === second.hash && second.violation === null) return null;
+  if (index < 0 && first.hash === second.hash && second.violation?.invariant === first.violation?.invariant)
+    return null;
   const difference = index < 0 ? "" : `\n  first: ${before[index]}\n  then:  ${after[index] ?? "nothing"}`;
   const witness = `the same seed gave two different runs. Reset all variables in begin, and import quorate/sim before any library that stores Date.now or Math.random. A Date constructor that was stored outside of the run reads the real clock.${difference}`;
   return { ...first, story: { ...first.story, events: [] }, violation: { invariant: "L1", witness, atMs: 0 } };

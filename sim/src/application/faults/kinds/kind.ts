@@ -79,7 +79,7 @@ export interface CallFault {
 
 /** How a kind hits `processes`. Its family decides which themes have it, and what `strike` gets. */
 export type AtProcesses =
-  | OfFamily<"crash" | "partition" | "stall", ProcessHit>
+  | OfFamily<"crash" | "signal" | "partition" | "stall", ProcessHit>
   | OfFamily<"message", MessageHit>
   | OfFamily<"write", WriteHit>
   | AtConnections;

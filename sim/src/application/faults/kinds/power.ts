@@ -6,7 +6,7 @@ import { drawDowntimeMs } from "./lengths.ts";
 
 const SHOWN_FILES_MAX = 4;
 
-export const POWER: Kinds<"crash" | "power-cut" | "blackout" | "slow-disk"> = {
+export const POWER: Kinds<"crash" | "sigterm" | "power-cut" | "blackout" | "slow-disk"> = {
   crash: {
     lasts: "briefly",
     atClients: {
@@ -25,6 +25,18 @@ export const POWER: Kinds<"crash" | "power-cut" | "blackout" | "slow-disk"> = {
       family: "crash",
       drawMs: (_random, usual) => usual.downtimeMs(),
       strike: ({ faults }, { ms }) => faults.kill(ms),
+    },
+  },
+  sigterm: {
+    lasts: "briefly",
+    atProcesses: {
+      allowedBy: ["sigterm", "kill", "client-kill"],
+      family: "signal",
+      drawMs: (_random, usual) => usual.downtimeMs(),
+      strike({ host, tell }, { ms }) {
+        tell("gets SIGTERM");
+        host.machine.terminate!(ms);
+      },
     },
   },
   "power-cut": {

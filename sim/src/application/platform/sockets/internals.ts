@@ -6,6 +6,7 @@ import { AsyncResource } from "node:async_hooks";
 import net from "node:net";
 import { getSystemErrorMap } from "node:util";
 import { type Context, findContext, type RunScope } from "../context.ts";
+import { Reference } from "../event-loop.ts";
 import { findBinding, realProcess } from "../real-process.ts";
 import type { TcpAddress, TcpStack } from "../tcp-stack.ts";
 
@@ -57,14 +58,14 @@ export function normalizeArguments(values: readonly unknown[]): [Record<string, 
 }
 
 /** What all handles have. It belongs to the process that creates it. */
-export class Handle {
+export class Handle extends Reference {
   readonly run: RunScope;
   protected readonly tcp: TcpStack;
   readonly #context: Context = findContext()!;
   #resource = new AsyncResource("VirtualTcp");
-  #hasRef = true;
 
   constructor() {
+    super(findContext()!.process!.loop);
     this.run = this.#context.run;
     this.tcp = this.#context.process!.tcp!;
     // A module may wait for the network at its top level.
@@ -84,18 +85,6 @@ export class Handle {
     this.#resource = new AsyncResource("VirtualTcp");
   }
 
-  ref(): void {
-    this.#hasRef = true;
-  }
-
-  unref(): void {
-    this.#hasRef = false;
-  }
-
-  hasRef(): boolean {
-    return this.#hasRef;
-  }
-
   /** Steps run in promise callbacks. From a tick, further ticks precede promises, as they do after real I/O. */
   callBack(callback: () => void): void {
     this.#resource.runInAsyncScope(() =>
@@ -107,7 +96,11 @@ export class Handle {
 
   callBackLater(callback: () => void, ms: number = 0): void {
     // A test may close after its run what the run has left open.
-    if (this.run.isOver) realProcess.nextTick(callback);
-    else this.tcp.after(ms, () => this.callBack(callback));
+    if (this.run.isOver) return realProcess.nextTick(callback);
+    const request = new Reference(this.#context.process!.loop).setActive(true);
+    this.tcp.after(ms, () => {
+      request.setActive(false);
+      this.callBack(callback);
+    });
   }
 }

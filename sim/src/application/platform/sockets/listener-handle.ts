@@ -21,6 +21,7 @@ export class ListenerHandle extends Handle {
     const result = this.tcp.listen(this.#at, (socket) => this.callBack(() => this.#accept(new StreamHandle(socket))));
     if (typeof result === "string") return statusOf(result);
     this.#listener = result;
+    this.setActive(true);
     return 0;
   }
 
@@ -30,6 +31,7 @@ export class ListenerHandle extends Handle {
 
   close(): void {
     this.#listener?.close();
+    this.setActive(false);
   }
 
   #accept(handle: StreamHandle): void {

@@ -131,6 +131,7 @@ export class StreamHandle extends Handle {
   close(done?: () => void): void {
     this.#socket?.close("orderly");
     this.callBackLater(() => {
+      this.setActive(false);
       this.#endWrite("ECANCELED");
       done?.();
     });
@@ -144,6 +145,7 @@ export class StreamHandle extends Handle {
 
   #attach(socket: TcpSocket): void {
     this.#given = socket;
+    this.setActive(true);
     socket.events = {
       connected: (error) => this.callBack(() => this.#endConnect(error)),
       received: (bytes) => this.callBack(() => this.#read(bytes)),
