@@ -146,7 +146,17 @@ export class UserClient {
   }
 
   #after(ms: number, then: () => void): () => void {
-    return (this.steps ?? this.machine.process.clock).after(ms, then);
+    if (this.steps === null) return this.machine.process.clock.after(ms, then);
+    const noteEnd = this.#stage.story.tally.timers.noteStart(ms);
+    if (noteEnd === undefined) return this.steps.after(ms, then);
+    const cancel = this.steps.after(ms, () => {
+      noteEnd("fired");
+      then();
+    });
+    return () => {
+      noteEnd("cleared");
+      cancel();
+    };
   }
 
   #createTools(): LoadTools {

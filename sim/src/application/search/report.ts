@@ -105,6 +105,7 @@ export function summarize(
   unstruck: readonly string[] = [],
 ): string {
   const refusing = tally?.ports.listRefusing() ?? [];
+  const neverDue = tally?.timers.listNeverDue() ?? [];
   const unanswered = tally?.listUnanswered() ?? [];
   const {
     [COUNTED.calls]: calls,
@@ -122,6 +123,8 @@ export function summarize(
   return [
     `simulate: no failure in ${runs} ${runs === 1 ? "run" : "runs"} ${calls === undefined ? "without nodes" : `with ${calls} calls, of which ${successes} succeeded`}`,
     ...(met.length === 0 ? [] : [`  ${met.map(([name, count]) => `${show(name)}: ${count}`).join(", ")}`]),
+    ...(tally?.replies.listServers() ?? []).map((line) => `  ${line}`),
+    ...(neverDue.length === 0 ? [] : [`  These timers never came due: ${neverDue.join(", ")}`]),
     ...(unanswered.length === 0 ? [] : [`  These calls never reached their machine: ${unanswered.join(", ")}`]),
     ...(unstruck.length === 0 ? [] : [`  These faults never struck: ${unstruck.join("; ")}`]),
     ...(refusing.length === 0 ? [] : [`  These ports refused all connections: ${refusing.join(", ")}`]),

@@ -1,6 +1,8 @@
 /** Finds out whether the calls of the clients reach their machines. A simulation in which none does has tested nothing. */
 import { QuorateError } from "@quorate/base";
 import { PortTally } from "./port-tally.ts";
+import { ReplyTally } from "./reply-tally.ts";
+import { TimerTally } from "./timer-tally.ts";
 import type { WatchedCall } from "./watched-calls.ts";
 
 interface Miss {
@@ -15,6 +17,10 @@ const SHOWN_SHAPES_MAX = 5;
 
 export class CallTally {
   readonly ports: PortTally = new PortTally();
+  readonly replies: ReplyTally = new ReplyTally();
+  /** The summary leaves these out, because they meet no faults. */
+  readonly repliesToInvariants: ReplyTally = new ReplyTally();
+  readonly timers: TimerTally = new TimerTally();
   /** The shapes of the calls that a machine has answered, if only by a refusal. */
   readonly #answered = new Set<string>();
   /** By shape and code. */
@@ -35,14 +41,21 @@ export class CallTally {
 
   add(other: CallTally): void {
     this.ports.add(other.ports);
+    this.replies.add(other.replies);
+    this.repliesToInvariants.add(other.repliesToInvariants);
+    this.timers.add(other.timers);
     for (const shape of other.#answered) this.#answered.add(shape);
     for (const miss of other.#misses.values()) this.#addMiss(miss);
   }
 
-  /** Returns null if a call has reached its machine, or none was made. */
+  /** Returns null unless all calls, all connections or all requests have failed. */
   describeTotalMiss(): string | null {
     const [usual] = this.#findUnanswered();
-    if (usual === undefined || this.#answered.size > 0) return this.ports.describeTotalMiss();
+    if (usual === undefined || this.#answered.size > 0)
+      return (
+        this.ports.describeTotalMiss() ??
+        (this.repliesToInvariants.hasSuccess ? null : this.replies.describeTotalMiss())
+      );
     const hint = usual.code === "UNKNOWN_MACHINE" ? " Pass it to simulate in the option machines or app." : "";
     return `no call has reached its machine, so nothing was tested. The usual error is ${showMiss(usual)}: ${usual.message}${hint}`;
   }

@@ -10,7 +10,7 @@ import { covers } from "./addresses.ts";
 import { type Attachment, Endpoint } from "./endpoint.ts";
 import type { SocketOwner, Surroundings } from "./socket-owner.ts";
 import type { Station } from "./station.ts";
-import { Topics } from "./topics.ts";
+import { classifyHttp, Topics } from "./topics.ts";
 import { type Segment, Wire } from "./wire.ts";
 
 const OTHER = { client: "server", server: "client" } as const;
@@ -37,6 +37,7 @@ export class TcpConnection {
   /** Once the network has forgotten the connection, it drops all segments until this time, and then answers with resets. */
   #silentUntilMs: number | null = null;
   #isReset = false;
+  #isOfCheck = false;
 
   constructor(hosts: Surroundings, id: number, client: Station, server: Station, port: number) {
     const halfOf = (side: Side, station: Station): Half => {
@@ -54,6 +55,7 @@ export class TcpConnection {
   /** Returns the end of the client. */
   open(owner: SocketOwner, local: TcpAddress, remote: TcpAddress): Endpoint {
     const { server } = this.#shown;
+    this.#isOfCheck = owner.isCheck;
     this.#prepareSend("client", owner, owner.stepOf("connect", "socket", server), `before it connects to ${server}`);
     const endpoint = this.#createEndpoint("client", owner, local, remote);
     if (!owner.process.isAlive) return endpoint;
@@ -76,6 +78,7 @@ export class TcpConnection {
         if (!owner.process.isAlive) return;
         story.count(COUNTED_OF_HOSTS.messages);
         story.connections?.wrote(this.#shown, side, bytes);
+        this.#tally(side, bytes);
         write(topic);
         owner.take(owner.stepOf("wrote", topic, peer), `right after it sends ${topic} to ${peer}`);
       },
@@ -102,6 +105,15 @@ export class TcpConnection {
     this.#halves[side].endpoint = endpoint;
     owner.endpoints.add(endpoint);
     return endpoint;
+  }
+
+  #tally(side: Side, bytes: Uint8Array): void {
+    const { tally } = this.#hosts.stage.story;
+    const replies = this.#isOfCheck ? tally.repliesToInvariants : tally.replies;
+    const kind = classifyHttp(bytes);
+    if (kind === undefined) return;
+    if (side === "client" && kind === "request") replies.noteRequest(this.#shown.server);
+    if (side === "server" && kind !== "request") replies.noteReply(this.#shown.server, kind);
   }
 
   #prepareSend(side: Side, owner: SocketOwner, step: HostStep, when: string): void {

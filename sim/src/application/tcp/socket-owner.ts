@@ -45,6 +45,11 @@ export class SocketOwner {
     });
   }
 
+  /** Whether it is `begin` or an invariant. */
+  get isCheck(): boolean {
+    return this.#counter === null;
+  }
+
   later(task: () => void): void {
     this.#tasks.push(task);
     this.#hosts.stage.cluster.time.after(0, () => this.process.enter(() => this.#tasks.shift()!()));
