@@ -12,6 +12,7 @@ interface ModuleInternals {
   _nodeModulePaths(folder: string): string[];
 }
 
+const COMPILE_CACHE_DISABLED = 3;
 const internals = Module as unknown as ModuleInternals;
 
 export class CommonJs {
@@ -19,7 +20,15 @@ export class CommonJs {
   readonly cache = Object.create(null) as Record<string, Module>;
   /** This is `node:module`. The properties that a library sets on it reach neither the test nor the next life. */
   readonly moduleClass: typeof Module;
-  readonly #extensions = { ...internals._extensions };
+  readonly #extensions = new Proxy(
+    { ...internals._extensions },
+    {
+      set: (handlers, ending, handler) => {
+        this.#warnOfHook("require.extensions");
+        return Reflect.set(handlers, ending, handler);
+      },
+    },
+  );
   readonly #sources: Sources;
   readonly #load: Load;
   /** Without a parent, an older program takes itself for the main module. */
@@ -56,7 +65,7 @@ export class CommonJs {
   createModule(path: string, parent: Module = this.#root): Module {
     const names = { id: path, filename: path, path: dirname(path) };
     const state = { parent, children: [], exports: {}, loaded: false, require: this.#createRequire(path) };
-    return Object.assign(Object.create(this.moduleClass.prototype) as Module, names, state);
+    return Object.setPrototypeOf({ ...names, ...state }, this.moduleClass.prototype) as Module;
   }
 
   #createRequire(path: string): NodeJS.Require {
@@ -87,10 +96,22 @@ export class CommonJs {
       createRequire: createOwnRequire,
       _cache: this.cache,
       _extensions: this.#extensions,
+      // These would change the loader of the test for good.
+      register: () => this.#warnOfHook("module.register"),
+      ...("registerHooks" in Module && {
+        registerHooks: () => {
+          this.#warnOfHook("module.registerHooks");
+          return { deregister: () => undefined };
+        },
+      }),
+      enableCompileCache: () => ({ status: COMPILE_CACHE_DISABLED }),
     };
     for (const [name, value] of [...Object.entries(Module), ...Object.entries(own)])
       if (name !== "prototype") define(OwnModule, name, value);
     define(OwnModule.prototype, "parent", undefined);
+    this.#watchHook(OwnModule, "_load");
+    this.#watchHook(OwnModule, "_resolveFilename");
+    this.#watchHook(OwnModule.prototype, "require");
     // Few modules read their search paths.
     Object.defineProperty(OwnModule.prototype, "paths", {
       get(this: Module): string[] {
@@ -101,5 +122,23 @@ export class CommonJs {
       },
     });
     return OwnModule;
+  }
+
+  #watchHook(holder: object, name: string): void {
+    let hook: unknown = Reflect.get(holder, name);
+    Object.defineProperty(holder, name, {
+      configurable: true,
+      get: () => hook,
+      set: (given: unknown) => {
+        hook = given;
+        this.#warnOfHook(`Module.${name}`);
+      },
+    });
+  }
+
+  #warnOfHook(name: string): void {
+    const advice =
+      "If your code needs it, use the paths of tsconfig.json for aliases, or bundle the service and pass that file";
+    this.#sources.warn(`a process hooks into ${name}, which has no effect on the modules of a simulation. ${advice}`);
   }
 }

@@ -11,6 +11,7 @@ import type { findEsbuild } from "@quorate/server/find-esbuild";
 import type { DeathGuard } from "../platform/death.ts";
 import { realProcess } from "../platform/real-process.ts";
 import { nameCompiledFile } from "../platform/source-maps.ts";
+import type { DecoratorMetadata } from "./decorator-metadata.ts";
 import type { OwnGlobals } from "./own-globals.ts";
 import { type ModuleShape, rewrite } from "./rewrite.ts";
 
@@ -82,9 +83,14 @@ export function isLibrary(path: string): boolean {
  * @param isDeclaredModule - whether its ending, or the `type` of its package, declares an ES module.
  * @throws the error of esbuild or V8 if the file has a syntax error.
  */
-export function compileFile(esbuild: Esbuild, path: string, isDeclaredModule: boolean): SourceFile {
+export function compileFile(
+  esbuild: Esbuild,
+  path: string,
+  isDeclaredModule: boolean,
+  metadata: DecoratorMetadata,
+): SourceFile {
   const named = { path, url: pathToFileURL(path).href, hasNodeInterop: isDeclaredModule };
-  if (/\.(?:[cm]?ts|[jt]sx)$/u.test(path)) return compile(named, translateTypeScript(esbuild, path));
+  if (/\.(?:[cm]?ts|[jt]sx)$/u.test(path)) return compileTypeScript(esbuild, named, metadata);
   const text = readFileSync(path, "utf8").replace(/^\uFEFF/u, "");
   const known = libraries.get(path);
   if (known?.text === text) return known.file;
@@ -120,7 +126,7 @@ function compileJson(esbuild: Esbuild, file: CompiledFile, text: string): Common
   return { ...file, format: "commonjs", bind: () => body };
 }
 
-function compileJavaScript(esbuild: Esbuild, file: CompiledFile, text: string): SourceFile {
+function compileJavaScript(esbuild: Esbuild, file: CompiledFile, text: string, map: string | null = null): SourceFile {
   const formats: SourceFile["format"][] = file.hasNodeInterop ? [] : ["commonjs"];
   if (extname(file.path) !== ".cjs") formats.push("module");
   // Without its comment, the file's own source map cannot lead to the lines of another file.
@@ -128,7 +134,7 @@ function compileJavaScript(esbuild: Esbuild, file: CompiledFile, text: string): 
   for (const format of formats) {
     try {
       const hasNodeInterop = file.hasNodeInterop || isLibrary(file.path);
-      return compile({ ...file, hasNodeInterop }, { code: source, map: null, format });
+      return compile({ ...file, hasNodeInterop }, { code: source, map, format });
     } catch (error) {
       // Under jest, the class of the error may belong to another realm.
       if ((error as Error).name !== "SyntaxError") throw error;
@@ -138,6 +144,15 @@ function compileJavaScript(esbuild: Esbuild, file: CompiledFile, text: string): 
   const format = formats.at(-1)!;
   const options = { ...OPTIONS, sourcefile: file.path, ...(format === "module" && { format: "esm" as const }) };
   return compile(file, { ...esbuild.transformSync(source, options), format });
+}
+
+function compileTypeScript(esbuild: Esbuild, file: CompiledFile, metadata: DecoratorMetadata): SourceFile {
+  const translation = translateTypeScript(esbuild, file.path);
+  // esbuild adds this helper for `experimentalDecorators`.
+  const emitted = translation.code.includes("__decorateClass") ? metadata.emit(file.path) : undefined;
+  if (emitted === undefined) return compile(file, translation);
+  // tsconfig.json decides on the format, whatever the package declares.
+  return { ...compileJavaScript(esbuild, { ...file, hasNodeInterop: false }, emitted.code, emitted.map), ...file };
 }
 
 /** Only a build reads `tsconfig.json`. */

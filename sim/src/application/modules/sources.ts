@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { QuorateError, reasonOf } from "@quorate/base";
 import { findEsbuild } from "@quorate/server/find-esbuild";
 import { compileDataUrl, compileFile, type Esbuild, type EsFile, firstMistakeOf, type SourceFile } from "./compile.ts";
+import { DecoratorMetadata } from "./decorator-metadata.ts";
 import { type ImportKind, resolveImport } from "./resolve.ts";
 
 /** A module that the processes share with the test: one of Node, `quorate`, or a native addon. */
@@ -32,6 +33,8 @@ export class Sources {
   /** Reading and compiling happen outside of the run that first needs a file, so that this run is like any other. */
   readonly #outsideOfRuns = AsyncLocalStorage.snapshot();
   readonly #warn: (text: string) => void;
+  readonly #warned = new Set<string>();
+  readonly #metadata = new DecoratorMetadata((text) => this.warn(text));
   readonly #byPath = new Map<string, Source>();
   /** A failure is kept too, because each life tries the same optional dependencies. */
   readonly #byImport = new Map<string, Record<ImportKind, Map<string, string | { readonly error: unknown }>>>();
@@ -43,6 +46,12 @@ export class Sources {
 
   constructor(warn: (text: string) => void) {
     this.#warn = warn;
+  }
+
+  /** Prints each text once. */
+  warn(text: string): void {
+    if (!this.#warned.has(text)) this.#outsideOfRuns(() => this.#warn(text));
+    this.#warned.add(text);
   }
 
   /**
@@ -128,7 +137,7 @@ export class Sources {
       throw new Error(`${importer} imports ${other}, but the test uses another copy of Quorate. Install only one.`);
     }
     if (path.endsWith(".node"))
-      this.#warn(`the native addon ${path} cannot be loaded anew, so all processes and runs share its state`);
+      this.warn(`the native addon ${path} cannot be loaded anew, so all processes and runs share its state`);
     return { format: "shared", path, exports: require(path) };
   }
 
@@ -137,7 +146,7 @@ export class Sources {
     if (path.startsWith("file:")) return { ...this.#compile(fileURLToPath(path)), url: path };
     try {
       if (path.startsWith("data:")) return compileDataUrl(this.#esbuild!, path);
-      return compileFile(this.#esbuild!, path, this.#isDeclaredModule(path));
+      return compileFile(this.#esbuild!, path, this.#isDeclaredModule(path), this.#metadata);
     } catch (cause) {
       const { text, location } = firstMistakeOf(cause);
       throw new SyntaxError(`${path}${location === null ? "" : `:${location.line}:${location.column + 1}`}: ${text}`, {

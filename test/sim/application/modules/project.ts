@@ -5,7 +5,19 @@ import type { TestContext } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
-const LIBRARIES = ["pino", "zod", "lodash", "date-fns", "fast-check", "express", "fastify", "axios", "ws", "cbor-x"];
+const LIBRARIES = [
+  "pino",
+  "zod",
+  "lodash",
+  "date-fns",
+  "fast-check",
+  "express",
+  "fastify",
+  "axios",
+  "ws",
+  "cbor-x",
+  "typescript",
+];
 
 /** Writes a project that has `quorate` and some libraries installed. Returns the URL of its first file. */
 export function writeProject(t: TestContext, files: Readonly<Record<string, string>>): URL {
