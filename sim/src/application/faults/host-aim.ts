@@ -25,6 +25,8 @@ const IDLE_MS = 120;
 const REFILL_MS = 200;
 /** A fault before a connect or a read mostly keeps a request from its effect, and would use up the ration. */
 const EARLY_SHARE = 0.3;
+/** For the entries of one run, beside the faults of its theme. */
+const SIGNALS_MAX = 3;
 const FAULT_MS_MAX = 10_000;
 /** The assumed number of receivers of a first broadcast. */
 const FIRST_FAN_OUT = 3;
@@ -43,6 +45,7 @@ export class HostAim {
   readonly #timersMs: number[] = [];
   /** When the token bucket for faults of processes is full again. */
   #refilledAtMs = 0;
+  #signals = 0;
   #sequel: { readonly name: string; stepsLeft: number } | null = null;
   #lasting: { readonly fault: AimedFault; readonly endMs: number }[] = [];
 
@@ -94,7 +97,9 @@ export class HostAim {
   #drawForProcess(step: HostStep, random: Random, nowMs: number): Kind | undefined {
     const { moment, topic, name } = step;
     const { processKinds, processRate, focus, payloadFocus, huntsLeaders, huntsReplies } = this.mix;
-    if (processKinds.length === 0 || this.#isSpared(step)) return undefined;
+    if (this.#isSpared(step)) return undefined;
+    if (this.#drawsSignal(step, random, nowMs)) return "sigterm";
+    if (processKinds.length === 0) return undefined;
     const isAtReply = moment === "sent" || step.operation === "write";
     if (huntsReplies && (!isAtReply || !this.roles.mayBeReplica(name))) return undefined;
     // The message may promise what the disk does not have yet.
@@ -106,11 +111,21 @@ export class HostAim {
     // Most services have no leader.
     const needsLeader = huntsLeaders && (step.operation === undefined || this.roles.hasLeader(nowMs));
     if (needsLeader && !this.roles.leads(name, nowMs)) return undefined;
-    let kind = isExposed ? "power-cut" : random.pick(processKinds);
-    if (!isExposed && this.roles.entries.includes(name) && random.fraction() < this.mix.signalShare) kind = "sigterm";
+    const kind = isExposed ? "power-cut" : random.pick(processKinds);
     // A partition matters only from the next send on.
     if (isPartition(kind) && moment !== "send" && (moment !== "sent" || huntsLeaders)) return undefined;
     return this.#takeRation(kind, step, nowMs) ? kind : undefined;
+  }
+
+  /** A signal arrives after its step, so at a read it meets the work that has just begun. */
+  #drawsSignal(step: HostStep, random: Random, nowMs: number): boolean {
+    const { signalRate } = this.mix;
+    if (signalRate === 0 || !this.roles.entries.includes(step.name)) return false;
+    const rate = step.operation === "read" ? signalRate : signalRate / 4;
+    if (this.#signals === SIGNALS_MAX || random.fraction() >= rate || !this.#takeRation("sigterm", step, nowMs))
+      return false;
+    this.#signals += 1;
+    return true;
   }
 
   #isSpared({ name, isOfClient = false }: HostStep): boolean {

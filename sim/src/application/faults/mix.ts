@@ -54,8 +54,8 @@ export interface Mix extends Settings {
   readonly thinKinds: readonly Kind[];
   readonly connectionKinds: readonly Kind[];
   readonly connectionRate: number;
-  /** The share of an entry's faults that become SIGTERM, in any theme. */
-  readonly signalShare: number;
+  /** The chance that an entry gets SIGTERM at a read, in any theme. */
+  readonly signalRate: number;
 }
 
 type Choices = { readonly [Name in keyof Settings]: readonly Settings[Name][] };
@@ -168,7 +168,7 @@ export function drawMix(seed: number, allowed: readonly ApplicationFault[]): Mix
     thinKinds: random.some((["lost-message", "late-message"] as const).filter(allows)),
     connectionKinds: random.some(listFamily("connection").filter(allows)),
     connectionRate: random.pick([0.01, 0.04, 0.1, 0.25]),
-    signalShare: allows("sigterm") ? random.pick([0, 0, 0.2, 0.6]) : 0,
+    signalRate: allows("sigterm") ? random.pick([0, 0, 0.03, 0.2]) : 0,
   };
 }
 
@@ -177,7 +177,7 @@ export function narrowMix(mix: Mix, allowed: readonly ApplicationFault[]): Mix {
   const allows = (kind: Kind): boolean => isAllowed(KINDS[kind].atProcesses, allowed);
   return {
     ...mix,
-    signalShare: allows("sigterm") ? mix.signalShare : 0,
+    signalRate: allows("sigterm") ? mix.signalRate : 0,
     stallRate: allows("slow-disk") ? mix.stallRate : 0,
     processKinds: mix.processKinds.filter(allows),
     sequelKinds: mix.sequelKinds.filter(allows),
