@@ -162,3 +162,21 @@ test("half a surrogate pair is stored as on a file", NEEDS_SQLITE, async (t) => 
   await db.transaction((tx) => tx.run(INSERT, ["😀😀".slice(0, 3), null]));
   assert.equal(await firstValue(db, "SELECT name FROM files"), "😀\uFFFD");
 });
+
+test("a large transaction that depends on page numbers is refused, and not repeated", NEEDS_SQLITE, async (t) => {
+  const [db] = (await startReplicas(t, SCHEMA, NODES)).replicas;
+  const listing = (columns: string) => async (tx) => {
+    await tx.run("CREATE TABLE copy AS SELECT ?", [MB]);
+    await tx.read(`SELECT ${columns} FROM sqlite_schema`);
+  };
+  await assert.rejects(db.transaction(listing("*")), /rootpage/u);
+  await db.transaction(listing("name, sql"));
+});
+
+test("large writes through db from within a function keep their order", NEEDS_SQLITE, async (t) => {
+  const [db] = (await startReplicas(t, SCHEMA, NODES)).replicas;
+  await db.transaction(() =>
+    Promise.all([db.run(INSERT, ["a", MB]), db.run(INSERT, ["b", MB]), db.run(INSERT, ["c", null])]),
+  );
+  assert.deepEqual((await db.read("SELECT name FROM files ORDER BY rowid")).arrays.flat(), ["a", "b", "c"]);
+});

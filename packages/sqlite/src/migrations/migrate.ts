@@ -4,7 +4,7 @@ import type { CallOptions } from "@quorate/machine";
 import { SQL_RULE } from "../commands/command.ts";
 import { type Coordinator, coordinatorOf } from "../transactions/coordinator.ts";
 import type { ReplicatedSqlite, SqlMigration, SqlTransaction } from "../types.ts";
-import { countRows, type MigrationOptions, runMigration } from "./migration-connection.ts";
+import { countRows, runMigration } from "./migration-connection.ts";
 
 const CREATE = "CREATE TABLE IF NOT EXISTS quorate_migrations (name TEXT PRIMARY KEY, applied_at TEXT)";
 const RECORD = "INSERT OR IGNORE INTO quorate_migrations VALUES (?, datetime())";
@@ -28,11 +28,7 @@ export async function migrate(
   const applied: string[] = [];
   for (const migration of migrations.filter(({ name }) => !done.includes(name))) {
     try {
-      const wasDue = await migrateOnce(coordinator, "quorate_migrations", (tx) => runIfDue(tx, migration), {
-        ...options,
-        record: [RECORD, [migration.name]],
-      });
-      if (wasDue) applied.push(migration.name);
+      if (await migrateOnce(coordinator, migration, options)) applied.push(migration.name);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       const message = `The migration ${JSON.stringify(migration.name)} has failed: ${error.message}`;
@@ -49,16 +45,14 @@ export async function migrate(
   return applied;
 }
 
-/** Runs `work` under the lock, and within a transaction. It must first check in `table` that it is due. */
-export function migrateOnce<T>(
-  coordinator: Coordinator,
-  table: string,
-  work: (tx: SqlTransaction) => Promise<T>,
-  { record, ...options }: CallOptions & Pick<MigrationOptions, "record"> = {},
-): Promise<T> {
-  const plan = { ...options, retry: true };
-  return coordinator.withLock(plan, (transact) =>
-    runMigration(transact, work, { isWrapped: true, readRecords: countRows(table), record }),
+/** Returns whether the migration was due. */
+function migrateOnce(coordinator: Coordinator, migration: SqlMigration, options: CallOptions): Promise<boolean> {
+  return coordinator.withLock({ ...options, retry: true }, (transact) =>
+    runMigration(transact, (tx) => runIfDue(tx, migration), {
+      isWrapped: true,
+      readRecords: countRows("quorate_migrations"),
+      record: [RECORD, [migration.name]],
+    }),
   );
 }
 

@@ -28,7 +28,7 @@ export interface MigrationOptions {
    */
   readonly isWrapped: boolean;
   /** Runs last, unless the migration has failed. */
-  readonly record?: Step | undefined;
+  readonly record?: Step;
   /** Stops the migration once another process has recorded one. */
   readonly readRecords?: ReadRecords;
 }
