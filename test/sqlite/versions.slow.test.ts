@@ -27,6 +27,7 @@ const WRITES = [
   "DELETE FROM keyless WHERE rowid = $",
   "INSERT INTO nullable VALUES (NULL, $)",
   "INSERT INTO nullable (rowid, a) VALUES ($, 'a')",
+  "INSERT INTO t VALUES (1, '') ON CONFLICT DO UPDATE SET label = $",
   "REPLACE INTO keyed VALUES ($, 'b')",
   "INSERT INTO wide (c1199) VALUES ($)",
   "INSERT INTO search VALUES ('word$')",

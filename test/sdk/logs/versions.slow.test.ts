@@ -123,6 +123,19 @@ test("a caller that dies before it publishes delays the others only once", async
   assert.equal(warnings.filter((text) => text.includes("unverified")).length, 1);
 });
 
+test("the progress of an upgraded caller does not keep the others waiting for its dead process", async (t) => {
+  const { world, open } = await start(t);
+  const old = await open(versioned(1));
+  await old.call("float");
+  world.isolate(old.client);
+  const [upgraded, other] = [await open(versioned(2, old.disk)), await open(versioned(2))];
+  async function work() {
+    for (let left = 20; left > 0; left--) await Promise.all([upgraded.call("a"), world.sleep(500)]);
+  }
+  await Promise.all([work(), other.barrier({ timeoutMs: 8_000 })]);
+  assert.equal(other.disk.list[0], "float by 1");
+});
+
 test("calls beyond the sample reach a new version in a snapshot, and a trim deletes outcomes", async (t) => {
   const { world, open, operator, warnings } = await start(t);
   const old = await open(versioned(1));

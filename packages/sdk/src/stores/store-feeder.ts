@@ -327,6 +327,7 @@ export class StoreFeeder<Command, Result> {
       holds: this.#loader.holds,
       audits: true,
       awaitsSnapshot: this.state.current === "awaiting-snapshot",
+      silentEngine: this.#handover.silentEngine,
       conflicts: this.witness?.conflicts ?? [],
       publishesOutcomes: this.witness !== null,
       engine: versions?.engine,

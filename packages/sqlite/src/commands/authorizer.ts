@@ -36,8 +36,8 @@ export class CallAuthorizer {
   /** Whether the last statement may change the schema or the statistics of the query planner. */
   changesSchema = false;
   altersTable = false;
-  /** The tables that the last statement may write, also through triggers and foreign keys. */
-  readonly writtenTables: Set<string> = new Set();
+  /** The tables that the last statement may write, also through triggers and foreign keys, with the actions on each. */
+  readonly writtenTables: Map<string, Set<number>> = new Map();
   /** The tables into which the last statement may have inserted. */
   readonly insertedTables: Set<string> = new Set();
   /** Whether any statement of the command may have changed the database. */
@@ -131,7 +131,8 @@ export class CallAuthorizer {
       this.hasConnectionState = true;
     }
     this.altersTable ||= action === ACTION.alterTable;
-    if (WRITES.includes(action) && schema === "main") this.writtenTables.add(given);
+    if (WRITES.includes(action) && schema === "main")
+      this.writtenTables.set(given, (this.writtenTables.get(given) ?? new Set<number>()).add(action));
     if (WRITES.includes(action) && /^sqlite_(?:master|temp_master|stat)/u.test(first)) this.changesSchema = true;
     else if (action === ACTION.insert) this.insertedTables.add(given);
     return VERDICT.allow;

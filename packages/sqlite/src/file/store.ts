@@ -95,7 +95,8 @@ export class FileKeeper {
       formatOf,
       codes: { conflict: RESULT.busySnapshot, rejected: RESULT.error },
       hasOutcome,
-      rehearse: (command, engine, hash) => blameThisReplica(() => this.#takeOver().rehearse(command, engine, hash)),
+      rehearse: (command, engine, hash = null) =>
+        blameThisReplica(() => this.#takeOver().rehearse(command, engine, hash)),
       planNext: (plan) => (this.#nextPlan = plan),
       lastOutcome: () => this.#opened.lastOutcome,
       takeSuspicions: () => this.#takeSuspicions(),

@@ -12,13 +12,18 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { StatementEffects } from "../commands/authorizer.ts";
 import { findRowidName } from "../commands/rowids.ts";
-import { type Connection, exact, quoteName, Refusal, type Session, valueOf } from "../driver.ts";
+import { ACTION, type Connection, exact, quoteName, Refusal, type Session, valueOf } from "../driver.ts";
 import { hashRow, IS_HASHED, listCells, selectRows } from "../file/digest.ts";
 import type { SqlValue } from "../types.ts";
 
 const TRIGGER_PREFIX = "quorate_watch_";
 /** SQLite limits the arguments of a function. */
 const CELLS_PER_CALL = 100;
+const EVENTS: Readonly<Record<number, string>> = {
+  [ACTION.insert]: "INSERT",
+  [ACTION.update]: "UPDATE",
+  [ACTION.delete]: "DELETE",
+};
 const SUM_BITS = 128;
 const TABLE = "SELECT type, wr FROM pragma_table_list(?) WHERE schema = 'main'";
 const SHADOW_TABLES =
@@ -70,7 +75,7 @@ export class ChangeHash {
     if (changesSchema) this.#schemaBefore = this.#readSchema();
     // A trigger would keep a column from being dropped, and miss a new one.
     if (altersTable) this.#dropTriggers();
-    else for (const table of writtenTables) this.#watch(table);
+    else for (const [table, actions] of writtenTables) for (const action of actions) this.#watch(table, action);
   }
 
   digest(): string {
@@ -97,29 +102,32 @@ export class ChangeHash {
     this.#cells = [];
   }
 
-  #watch(table: string): void {
-    if (this.#watched.has(table) || table.startsWith("sqlite_")) return;
-    this.#watched.add(table);
+  #watch(table: string, action: number): void {
+    const key = `${action} ${table}`;
+    if (this.#watched.has(key) || table.startsWith("sqlite_")) return;
+    this.#watched.add(key);
     const db = this.#db;
     const found = db.prepare(TABLE).get<{ type: string; wr: number }>(table);
-    if (found?.type === "table") this.#createTriggers(table, found.wr === 0 ? findRowidName(db, table) : undefined);
+    if (found?.type === "table")
+      this.#createTrigger(table, action, found.wr === 0 ? findRowidName(db, table) : undefined);
     if (found?.type !== "virtual") return;
     for (const { name } of db.prepare(SHADOW_TABLES).all<{ name: string }>(table))
       if (!this.#sessions.has(name)) this.#sessions.set(name, db.createSession({ table: name }));
   }
 
-  #createTriggers(table: string, rowid: string | undefined): void {
+  #createTrigger(table: string, action: number, rowid: string | undefined): void {
     const id = Buffer.from(table).toString("hex");
     const pass = (row: "old" | "new", sign: number): string => {
       const cells = [rowid === undefined ? "NULL" : `${row}.${rowid}`, ...listCells(this.#db, table, `${row}.`)];
-      let body = "";
-      while (cells.length > 0) body += `SELECT ${this.#functionName}(NULL, ${cells.splice(0, CELLS_PER_CALL).join()});`;
-      return `${body} SELECT ${this.#functionName}(${sign}, '${id}');`;
+      let calls = "";
+      while (cells.length > 0)
+        calls += `SELECT ${this.#functionName}(NULL, ${cells.splice(0, CELLS_PER_CALL).join()});`;
+      return `${calls} SELECT ${this.#functionName}(${sign}, '${id}');`;
     };
-    const [remove, add] = [pass("old", -1), pass("new", 1)];
-    for (const [event, body] of Object.entries({ INSERT: add, UPDATE: remove + add, DELETE: remove }))
-      this.#db.exec(`CREATE TEMP TRIGGER IF NOT EXISTS ${TRIGGER_PREFIX}${event}_${id}
-        AFTER ${event} ON main.${quoteName(table)} BEGIN ${body} END`);
+    const event = EVENTS[action]!;
+    const body = (event === "INSERT" ? "" : pass("old", -1)) + (event === "DELETE" ? "" : pass("new", 1));
+    this.#db.exec(`CREATE TEMP TRIGGER IF NOT EXISTS ${TRIGGER_PREFIX}${event}_${id}
+      AFTER ${event} ON main.${quoteName(table)} BEGIN ${body} END`);
   }
 
   #dropTriggers(): void {

@@ -21,6 +21,8 @@ export interface ReplicaReport {
   readonly audits?: boolean;
   /** Whether it stands still after `index`, until it has a snapshot (log rule 23). */
   readonly awaitsSnapshot?: boolean;
+  /** The engine whose replicas it has awaited in vain, so that the writer of its snapshot need not await them again. */
+  readonly silentEngine?: string | undefined;
   /** The latest entries that it has rejected as conflicts (log rule 23). */
   readonly conflicts?: readonly number[];
   /** Whether it is a witness for other engines, unlike a replica of 0.7.0. */

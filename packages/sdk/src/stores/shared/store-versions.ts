@@ -18,7 +18,7 @@ export interface StoreVersions {
   /** False for a command that the engine does not run. */
   hasOutcome(command: unknown): boolean;
   /** Compares a dry run of the next command with the `hash` that it has on `engine`, if that is known. */
-  rehearse(command: unknown, engine: string, hash: string | null): Doubt | null;
+  rehearse(command: unknown, engine: string, hash?: string | null): Doubt | null;
   /** Holds for the next `apply`, which gets one entry. */
   planNext(plan: ApplyPlan | null): void;
   /** That of the last `apply`; null for a success that was not hashed. */

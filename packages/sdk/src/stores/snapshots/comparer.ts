@@ -234,6 +234,7 @@ export class Comparer {
     const endMs = clock.nowMs() + 2 * (clock.nowMs() - beganMs) + waitMs("votes");
     await this.#cast(comparison, digest);
     const voters = await this.listVoters();
+    const silentEngines = new Set([...voters.values()].flatMap(({ silentEngine }) => silentEngine ?? []));
     for (let pauseMs = POLL_MS.first; ; pauseMs = nextBackoffMs(pauseMs, POLL_MS.max)) {
       const votes = await keys.list<Vote>(votesOf(comparison));
       const tally = countVotes(votes.values(), digest);
@@ -245,8 +246,10 @@ export class Comparer {
         silent: silent.map(([, { owner }]) => owner),
         isOutvoted: tally.isOutvoted,
       };
-      const isAwaited = ([other, { index, awaitsSnapshot = false }]: [string, ReplicaReport]): boolean =>
-        !(awaitsSnapshot && index < comparison.index) && !this.#silent.has(`${other} ${index}`);
+      const isAwaited = ([other, { index, awaitsSnapshot = false, engine = "" }]: [string, ReplicaReport]): boolean =>
+        !(awaitsSnapshot && index < comparison.index) &&
+        !silentEngines.has(engine) &&
+        !this.#silent.has(`${other} ${index}`);
       if (clock.nowMs() >= endMs || !silent.some(isAwaited)) {
         this.#silent = new Set(silent.map(([other, { index }]) => `${other} ${index}`));
         await this.#conclude(comparison, tally);

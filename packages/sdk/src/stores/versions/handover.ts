@@ -20,21 +20,26 @@ import type { ApplyPlan, CallOutcome, Doubt } from "../shared/store-versions.ts"
 import { STALL_MS, waitMs } from "../shared/waits.ts";
 import type { ComparerParts } from "../snapshots/comparer.ts";
 import type { Auditor } from "./auditor.ts";
-import { Inquiry } from "./inquiry.ts";
+import { Inquiry, Silence } from "./inquiry.ts";
 import type { OutcomeReader } from "./outcomes.ts";
 
 const FIRST_POLL_MS = 1;
+/** Dry runs make a replica slower than callers of 0.7.0, so a snapshot must bound its lag. */
+const UNVERIFIED_LAG_MAX = 500;
 
 /** `load`: a snapshot takes the place of the entry. Null: the store applies it as it stands. */
 type Verdict = ApplyPlan | "load" | null;
 
 export class Handover {
+  /** For the report, while the witnesses of the next entry seem dead. */
+  silentEngine: string | undefined;
   readonly #parts: ComparerParts;
   readonly #reporter: Reporter;
   readonly #auditor: Auditor;
   readonly #outcomes: OutcomeReader;
   /** For each engine, the entry up to which no further outcome is awaited. */
   readonly #givenUpTo = new Map<string, number>();
+  readonly #silenceOfWitnesses = new Silence();
   /** The writer of the last snapshot that was awaited. If the replica waits again, it could not load that one. */
   #triedWriter = "";
   readonly #warned = new Set<string>();
@@ -49,7 +54,8 @@ export class Handover {
   async judge(entry: StoredEntry): Promise<Verdict> {
     const { keys, store, state } = this.#parts;
     if (!store.versions!.hasOutcome(toLogEntry(entry, null).value)) return null;
-    const verdict = await this.#judge(new Inquiry(this.#parts, entry));
+    const verdict = await this.#judge(new Inquiry(this.#parts, entry, this.#silenceOfWitnesses));
+    this.silentEngine = undefined;
     keys.signal.throwIfAborted();
     if (verdict !== "load" && state.current === "awaiting-snapshot") state.enter("following");
     return verdict;
@@ -61,6 +67,7 @@ export class Handover {
     const isGivenUp = known === null && entry.index <= (this.#givenUpTo.get(engine) ?? 0);
     if (isGivenUp && (await inquiry.findDoubt()) === null) return this.#applyUnverified(inquiry, null);
     const outcome = known ?? (await this.#awaitOutcome(inquiry));
+    if (outcome !== null) this.#silenceOfWitnesses.ms = 0;
     if (typeof outcome === "number") return { kind: "fail", code: outcome };
     inquiry.hash = outcome;
     const doubt = await inquiry.findDoubt();
@@ -69,7 +76,7 @@ export class Handover {
   }
 
   async #awaitOutcome(inquiry: Inquiry): Promise<CallOutcome | null> {
-    const { store } = this.#parts;
+    const { keys, store } = this.#parts;
     const { entry } = inquiry;
     const hasPassed = ({ index }: ReplicaReport): boolean => index >= entry.index;
     // Only the caller may have the outcome, and it reports at its own pace.
@@ -82,14 +89,18 @@ export class Handover {
       const { witnesses, others } = inquiry;
       if (polls > 0) {
         if (others.some((report) => listsConflict(report, entry))) return store.versions!.codes.conflict;
-        if (witnesses.every(hasPassed) || graceMs <= 0 || (await inquiry.mayGiveUp())) return null;
+        if (witnesses.every(hasPassed) || graceMs <= 0) return null;
+        if (await inquiry.seemDead("witnesses")) {
+          this.silentEngine = inquiry.engine;
+          return null;
+        }
         if (inquiry.hasOnlyOldWitnesses && (await inquiry.findDoubt())?.kind !== "conflict") return null;
         // The witness may need a snapshot of this replica first.
         if (others.some(({ awaitsSnapshot, index }) => awaitsSnapshot && index < store.place.index))
           await this.#standStill();
         const pauseMs = backoffMs(FIRST_POLL_MS, polls - 1, waitMs("handoverPoll"));
         if (witnesses.some(hasPassed)) graceMs -= pauseMs;
-        await inquiry.pause(pauseMs);
+        await keys.pause(pauseMs);
       }
       await inquiry.readReports();
     }
@@ -98,15 +109,14 @@ export class Handover {
   async #judgeWithoutOutcome(inquiry: Inquiry): Promise<Verdict> {
     const { keys, store } = this.#parts;
     const mayAsk = store.hasSnapshots && this.#reporter.refusal === null;
+    const end = await keys.persist((options) => keys.log.end(options));
     // Replicas of 0.7.0 never publish, so each of their calls would cost a snapshot.
-    const isWorthAsking = mayAsk && !inquiry.hasOnlyOldWitnesses && (await this.#mayOtherHaveResult(inquiry));
+    const isLive = inquiry.hasOnlyOldWitnesses && end.index - inquiry.entry.index < UNVERIFIED_LAG_MAX;
+    const isWorthAsking = mayAsk && !isLive && (await this.#mayOtherHaveResult(inquiry));
     if (isWorthAsking && (await this.#awaitSnapshot(inquiry, null))) return "load";
     const reported = Math.max(0, ...inquiry.witnesses.map(({ index }) => index));
     const hasWitness = !mayAsk && reported >= inquiry.entry.index;
-    this.#givenUpTo.set(
-      inquiry.engine,
-      hasWitness ? reported : (await keys.persist((options) => keys.log.end(options))).index,
-    );
+    this.#givenUpTo.set(inquiry.engine, hasWitness ? reported : end.index);
     return this.#applyUnverified(inquiry, null);
   }
 
@@ -144,8 +154,9 @@ export class Handover {
     const { entry } = inquiry;
     await this.#standStill();
     // The other replicas may be restarting, or saving a large snapshot.
-    let [sawSupplierMs, sawUploadMs] = [clock.nowMs(), clock.nowMs()];
-    for (; store.hasSnapshots; await inquiry.pause(waitMs("handoverPoll"))) {
+    const beganMs = clock.nowMs();
+    let [sawSupplierMs, sawUploadMs] = [beganMs, beganMs];
+    for (; store.hasSnapshots; await keys.pause(waitMs("handoverPoll"))) {
       const [newest] = (await readManifest(keys)).snapshots;
       if (indexOf(newest) >= entry.index && newest!.writer !== this.#triedWriter) {
         this.#triedWriter = newest!.writer;
@@ -153,10 +164,11 @@ export class Handover {
       }
       if (doubt !== null) this.#warnOnce("awaits a snapshot, here and at each such entry.", inquiry, doubt);
       await inquiry.readReports();
-      if (await inquiry.mayGiveUp()) break;
       const refusal = await findRefusal(this.#ask(entry.index, indexOf(newest)));
       if (inquiry.suppliers.length > 0) sawSupplierMs = clock.nowMs();
       if ((await keys.readText(KEY.saving)) !== null) sawUploadMs = clock.nowMs();
+      const isUploading = sawUploadMs > beganMs && clock.nowMs() - sawUploadMs < waitMs("witness");
+      if (doubt === null && !isUploading && (await inquiry.seemDead("helpers"))) break;
       if (clock.nowMs() - sawSupplierMs > waitMs("handover")) break;
       if (clock.nowMs() - sawUploadMs > (refusal === null ? STALL_MS : waitMs("handover")))
         throw this.#halt(inquiry, doubt, `Start it again after: ${keys.command("snapshot")}`);

@@ -1,6 +1,5 @@
 /** What a replica knows while it stands before one foreign entry: who can help, for how long they are silent, and its own doubt. */
 import type { StoredEntry } from "../../logs/entries.ts";
-import { KEY } from "../shared/key-names.ts";
 import { listReports, type ReplicaReport } from "../shared/roster.ts";
 import { type Doubt, engineOf } from "../shared/store-versions.ts";
 import { waitMs } from "../shared/waits.ts";
@@ -9,6 +8,18 @@ import type { ComparerParts } from "../snapshots/comparer.ts";
 /** A witness runs the command twice, once with triggers, and cannot report meanwhile. */
 const DRY_RUN_FACTOR = 5;
 
+/** Measures for how long some replicas have reported no progress. */
+export class Silence {
+  ms = 0;
+  #progress = "";
+
+  note(reports: readonly ReplicaReport[], elapsedMs: number): void {
+    const progress = reports.map(({ owner, state, index }) => `${owner} ${state} ${index}`).join();
+    this.ms = progress === this.#progress ? this.ms + elapsedMs : 0;
+    this.#progress = progress;
+  }
+}
+
 export class Inquiry {
   readonly entry: StoredEntry;
   readonly engine: string;
@@ -16,13 +27,15 @@ export class Inquiry {
   hash: string | null = null;
   /** The reports of the other replicas, as of the last `readReports`. */
   others: readonly ReplicaReport[] = [];
-  /** Only pauses count, because an outage of the cluster keeps the others from reporting too. */
-  #silentMs = 0;
+  readonly #silences: Readonly<Record<"witnesses" | "helpers", Silence>>;
   readonly #parts: ComparerParts;
   #dryRun: { readonly hash: string | null; readonly doubt: Doubt | null; readonly ms: number } | null = null;
-  #progress = "";
+  #lastReadMs: number;
 
-  constructor(parts: ComparerParts, entry: StoredEntry) {
+  /** @param ofWitnesses - outlasts this inquiry, so that a dead witness is awaited only once. */
+  constructor(parts: ComparerParts, entry: StoredEntry, ofWitnesses: Silence) {
+    this.#silences = { witnesses: ofWitnesses, helpers: new Silence() };
+    this.#lastReadMs = parts.keys.log.connection.clock.nowMs();
     this.#parts = parts;
     this.entry = entry;
     this.engine = engineOf(entry)!;
@@ -52,14 +65,12 @@ export class Inquiry {
     const reports = await listReports(this.#parts.keys);
     reports.delete(this.#parts.id);
     this.others = [...reports.values()];
-    const progress = this.#helpers.map(({ state, index }) => `${state} ${index}`).join();
-    if (progress !== this.#progress) this.#silentMs = 0;
-    this.#progress = progress;
-  }
-
-  async pause(ms: number): Promise<void> {
-    await this.#parts.keys.pause(ms);
-    this.#silentMs += ms;
+    const nowMs = this.#parts.keys.log.connection.clock.nowMs();
+    // A longer gap is an outage of the cluster, which keeps the others from reporting too.
+    const elapsedMs = Math.min(nowMs - this.#lastReadMs, waitMs("reportGap"));
+    this.#lastReadMs = nowMs;
+    this.#silences.witnesses.note(this.witnesses, elapsedMs);
+    this.#silences.helpers.note(this.#helpers, elapsedMs);
   }
 
   async findDoubt(): Promise<Doubt | null> {
@@ -71,10 +82,10 @@ export class Inquiry {
     return doubt;
   }
 
-  /** Whether the others seem dead, and nothing speaks against applying the entry. */
-  async mayGiveUp(): Promise<boolean> {
-    if (this.#silentMs < waitMs("witness") || (await this.findDoubt()) !== null) return false;
-    if ((await this.#parts.keys.readText(KEY.saving)) !== null) this.#silentMs = 0;
-    return this.#silentMs >= waitMs("witness") + DRY_RUN_FACTOR * this.#dryRun!.ms;
+  async seemDead(who: "witnesses" | "helpers"): Promise<boolean> {
+    const { ms } = this.#silences[who];
+    if (ms < waitMs("witness")) return false;
+    await this.findDoubt();
+    return ms >= waitMs("witness") + DRY_RUN_FACTOR * this.#dryRun!.ms;
   }
 }
