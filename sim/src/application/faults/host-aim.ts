@@ -109,7 +109,8 @@ export class HostAim {
     const rate = step.operation === "read" || step.operation === "connect" ? EARLY_SHARE * processRate : processRate;
     if (random.fraction() >= rate * this.#noveltyOf(step, nowMs)) return undefined;
     // Most services have no leader.
-    const needsLeader = huntsLeaders && (step.operation === undefined || this.roles.hasLeader(nowMs));
+    const isOfService = step.operation !== undefined || step.isAtFile === true;
+    const needsLeader = huntsLeaders && (!isOfService || this.roles.hasLeader(nowMs));
     if (needsLeader && !this.roles.leads(name, nowMs)) return undefined;
     const kind = isExposed ? "power-cut" : random.pick(processKinds);
     // A partition matters only from the next send on.

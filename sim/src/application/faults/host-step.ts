@@ -11,6 +11,7 @@ export interface HostStep extends StepId {
   readonly hasUnsyncedWrites: boolean;
   /** What it does with a TCP connection, if it uses one. */
   readonly operation?: "connect" | "write" | "wrote" | "read";
+  readonly isAtFile?: boolean;
   /** At such a step, only the connection can be hit. `Aim` draws the faults of clients themselves. */
   readonly isOfClient?: boolean;
 }

@@ -38,7 +38,7 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
     meaning: "A disk syncs slowly.",
     scheduledAs: "disk-stall",
     needs: "nodes or processes",
-    occasionWithoutNodes: "a call of disk.append",
+    occasionWithoutNodes: "a call of disk.append, or an asynchronous sync of a file",
   },
   "wall-jump": {
     meaning: "A wall clock is wrong from the start, or jumps.",

@@ -13,14 +13,14 @@ import { realFs } from "./real-files.ts";
 
 export type Undo = () => void;
 
+const OWNER = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
 const BLOCK_BYTES = 4096;
 /** A changed file is held in one buffer. */
 const FILE_BYTES_MAX = 2 ** 31 - 1;
 
 export function createStatus(ino: number, mode: number, nowMs: number): Status {
-  const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   const times = { atimeMs: nowMs, mtimeMs: nowMs, ctimeMs: nowMs, birthtimeMs: nowMs };
-  return { dev: 1, rdev: 0, ino, mode, nlink: 0, size: 0, blocks: 0, blksize: BLOCK_BYTES, ...owner, ...times };
+  return { dev: 1, rdev: 0, ino, mode, nlink: 0, size: 0, blocks: 0, blksize: BLOCK_BYTES, ...OWNER, ...times };
 }
 
 /** This class itself stands for real devices, pipes and sockets. */
@@ -151,6 +151,10 @@ export class Directory extends Inode {
     return this.#own.has(name);
   }
 
+  findMirrored(name: string): Inode | undefined {
+    return this.#mirrored.get(name)?.inode;
+  }
+
   /** Looks at the real directory each time, because the test may change it during a run. */
   find(name: string): Inode | null {
     const own = this.#own.get(name);
@@ -160,8 +164,10 @@ export class Directory extends Inode {
     const path = join(this.#backing, name);
     const real = realFs.lstatSync(path, { throwIfNoEntry: false });
     if (real === undefined) return null;
-    if (known?.realIno === real.ino && known.inode.status.mode === real.mode && !real.isSymbolicLink())
+    if (known?.realIno === real.ino && isSameKind(known.inode, path, real)) {
+      Object.assign(known.inode.status, mirrorStatus(known.inode.status.ino, real));
       return known.inode;
+    }
     const inode = mirror(path, real);
     inode.origin = this;
     this.#mirrored.set(name, { inode, realIno: real.ino });
@@ -192,11 +198,19 @@ export class Directory extends Inode {
   }
 }
 
+/** A file system reuses the number of a removed inode. */
+function isSameKind(inode: Inode, path: string, real: Stats): boolean {
+  if (typeOf(inode.status) !== typeOf(real)) return false;
+  return !(inode instanceof Link) || inode.target === realFs.readlinkSync(path);
+}
+
+function mirrorStatus(ino: number, { mode, uid, gid, size, mtimeMs }: Stats): Status {
+  return Object.assign(createStatus(ino, mode, Math.min(mtimeMs, WALL_START_MS)), { uid, gid, size, nlink: 1 });
+}
+
 /** Its number and its times do not depend on when the file was checked out or last read, so that runs repeat. */
 export function mirror(path: string, real: Stats): Inode {
-  const { mode, uid, gid, size } = real;
-  const ino = 2 ** 48 + createHash("sha256").update(path).digest().readUIntBE(0, 6);
-  const status = { ...createStatus(ino, mode, Math.min(real.mtimeMs, WALL_START_MS)), uid, gid, size, nlink: 1 };
+  const status = mirrorStatus(2 ** 48 + createHash("sha256").update(path).digest().readUIntBE(0, 6), real);
   switch (typeOf(real)) {
     case constants.S_IFDIR:
       return new Directory(status, path);

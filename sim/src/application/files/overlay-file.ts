@@ -12,6 +12,7 @@ const { O_APPEND, O_DSYNC, O_RDWR, O_SYNC, O_WRONLY } = constants;
 /** One life as the author of changes. */
 export interface Writer {
   readonly volume: Volume;
+  readonly umask: () => number;
   readonly wallMs: () => number;
   /** Precedes each change. Throws if the life is dead afterwards. */
   readonly takeStep: (step: FileStep) => void;

@@ -26,7 +26,6 @@ import { OverlayFile, setAttributes, type Writer } from "./overlay-file.ts";
 import { isDots, type Location, type Tree } from "./tree.ts";
 
 const { O_CREAT, O_DIRECTORY, O_EXCL, O_TRUNC, S_IFDIR, S_IFLNK, S_IFREG, X_OK } = constants;
-const UMASK = 0o022;
 
 export class Overlay implements FileSystem {
   readonly #writer: Writer;
@@ -43,7 +42,7 @@ export class Overlay implements FileSystem {
       const at = this.#tree.locate(path, follows && !path.endsWith(sep));
       if (at.endsInSlash && !isDots(at.name)) fail("EISDIR");
       if (at.inode === null) {
-        const created = new File(this.#createStatus(S_IFREG | (mode & 0o7777 & ~UMASK)), null);
+        const created = new File(this.#createStatus(S_IFREG | (mode & 0o7777 & ~this.#writer.umask())), null);
         this.#create(at, created);
         return new OverlayFile(this.#writer, created, flags);
       }
@@ -54,6 +53,8 @@ export class Overlay implements FileSystem {
       if ((flags & WRITE_FLAGS) !== 0) fail("EISDIR");
     } else if (hasFlags(flags, O_DIRECTORY)) fail("ENOTDIR");
     else if (!(inode instanceof File)) fail(inode instanceof Link ? "ELOOP" : "ENXIO");
+    // From now on, the synchronous calls of a client must find the same file.
+    if ((flags & WRITE_FLAGS) !== 0) inode.markChanged();
     if (hasFlags(flags, O_TRUNC)) new OverlayFile(this.#writer, inode, constants.O_WRONLY).truncate(0);
     return new OverlayFile(this.#writer, inode, flags);
   }
@@ -84,7 +85,7 @@ export class Overlay implements FileSystem {
   mkdir(path: string, mode: number): void {
     const at = this.#tree.locate(path, false);
     if (at.inode !== null) fail("EEXIST");
-    this.#create(at, new Directory(this.#createStatus(S_IFDIR | (mode & 0o1777 & ~UMASK)), null));
+    this.#create(at, new Directory(this.#createStatus(S_IFDIR | (mode & 0o1777 & ~this.#writer.umask())), null));
   }
 
   mkdtemp(prefix: string): string {

@@ -10,8 +10,9 @@
 import { AsyncResource } from "node:async_hooks";
 import { isAbsolute, resolve, sep } from "node:path";
 import { findDistantCallSite, onBehalfOf } from "../platform/call-site.ts";
-import { atEndOfLife, findContext, type RunScope, type VirtualPlatform } from "../platform/context.ts";
+import { atEndOfLife, findContext, findProcess, type RunScope, type VirtualPlatform } from "../platform/context.ts";
 import { halt } from "../platform/death.ts";
+import { Reference } from "../platform/event-loop.ts";
 import { findDevice, STANDARD_STREAMS } from "./devices.ts";
 import { attempt, fail } from "./errors.ts";
 import { type FileSystem, followsOnOpen, isWithin, type OpenFile, WRITE_FLAGS } from "./file-system.ts";
@@ -53,6 +54,9 @@ export class ProcessFiles {
   readonly volume: Volume;
   readonly overlay: Overlay;
   readonly settings: FileSettings;
+  umask = 0o022;
+  /** Keeps the process alive while a call is pending. */
+  readonly #reference: Reference;
   readonly #run: RunScope;
   readonly #process: VirtualPlatform;
   readonly #open = new Map<number, OpenFile>();
@@ -64,6 +68,7 @@ export class ProcessFiles {
   constructor(run: RunScope, process: VirtualPlatform) {
     const { clock, time, identity } = process;
     const volume = run.volumes.volumeOf(identity?.host ?? 0, () => time?.nowMs ?? clock.nowMs());
+    this.#reference = new Reference(findProcess()!.loop);
     this.#run = run;
     this.#process = process;
     this.#firstFd = FIRST_FD + FDS_PER_LIFE * ((identity?.pid ?? 0) % FD_RANGES);
@@ -71,6 +76,7 @@ export class ProcessFiles {
     this.volume = volume;
     this.overlay = new Overlay({
       volume,
+      umask: () => this.umask,
       wallMs: () => clock.wallMs(),
       takeStep: (step) => {
         if (process.isAlive()) this.settings.faults?.takeStep(step);
@@ -91,7 +97,13 @@ export class ProcessFiles {
       const outcome = onBehalfOf(site, () => this.perform("asynchronous", work));
       if (this.#process.isAlive()) done(outcome);
     });
+    // The calls of `begin` depend on what earlier runs have left behind, so they must take no virtual time.
+    if (this.settings.access.kind === "real") {
+      this.#process.time?.endTask();
+      return process.nextTick(complete);
+    }
     findContext()?.releaseImport?.();
+    this.#reference.setActive(true);
     this.#calls.push({ ms, complete });
     if (this.#calls.length === 1) this.#beginCall();
   }
@@ -210,6 +222,7 @@ export class ProcessFiles {
     this.settings.after(this.#calls[0]!.ms, () => {
       const { complete } = this.#calls.shift()!;
       if (this.#calls.length > 0) this.#beginCall();
+      else this.#reference.setActive(false);
       complete();
     });
   }

@@ -29,6 +29,17 @@ export class Tree {
     return [...this.#roots.values()].some((root) => root.isChanged);
   }
 
+  /** A quick test, without system calls, for a path without dots. */
+  mayBeChanged(absolute: string): boolean {
+    let inode: Inode | undefined = this.#roots.get(parse(absolute).root);
+    for (const name of namesOf(absolute)) {
+      if (!(inode instanceof Directory && inode.isChanged)) break;
+      if (inode.hasSet(name)) return true;
+      inode = inode.findMirrored(name);
+    }
+    return inode instanceof Link || inode?.isChanged === true;
+  }
+
   locate(absolute: string, follows: boolean): Location {
     let ancestors = [this.#rootOf(absolute)];
     const names = namesOf(absolute);

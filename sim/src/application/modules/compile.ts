@@ -99,6 +99,14 @@ export function compileFile(
   return file;
 }
 
+/** The same for a file that only a simulated host has. `tsconfig.json` does not apply to it. */
+export function compileText(esbuild: Esbuild, path: string, isDeclaredModule: boolean, text: string): SourceFile {
+  const named = { path, url: pathToFileURL(path).href, hasNodeInterop: isDeclaredModule };
+  if (path.endsWith(".json")) return compileJson(esbuild, named, text.replace(/^\uFEFF/u, ""));
+  const code = /\.[cm]?ts$/u.test(path) ? esbuild.transformSync(text, { ...OPTIONS, loader: "ts" }).code : text;
+  return compileJavaScript(esbuild, named, code);
+}
+
 export function compileDataUrl(esbuild: Esbuild, url: string): SourceFile {
   const type = url.slice(0, url.indexOf(","));
   const data = decodeURIComponent(url.slice(type.length + 1));

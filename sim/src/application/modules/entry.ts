@@ -11,6 +11,7 @@ import fs from "node:fs";
 import { resolve } from "node:path";
 import { PassThrough } from "node:stream";
 import { parseEnv } from "node:util";
+import { findFiles } from "../files/process-files.ts";
 import { findProcess, refuse, type VirtualPlatform } from "../platform/context.ts";
 import { setOwnProperties } from "../platform/environment.ts";
 import { isHandled } from "../platform/stray-errors.ts";
@@ -48,7 +49,7 @@ export async function runEntry(sources: Sources, source: Source, launch: Launch)
 
 function prepareProcess(view: NodeJS.Process, path: string, { args, cwd }: Launch): void {
   let folder = cwd;
-  let mask = 0o022;
+  const files = findFiles()!;
   setOwnProperties({ env: view.env, argv: [process.execPath, path, ...args], execArgv: [], cwd: () => folder });
   Object.assign(view, NO_CHANNEL, {
     stdin: Object.assign(new PassThrough(), { fd: 0, ref: () => view.stdin, unref: () => view.stdin }),
@@ -57,9 +58,9 @@ function prepareProcess(view: NodeJS.Process, path: string, { args, cwd }: Launc
       fs.statSync(`${resolve(folder, to)}/.`);
       folder = fs.realpathSync(resolve(folder, to));
     },
-    umask(next: number | string = mask) {
-      const previous = mask;
-      mask = typeof next === "string" ? Number.parseInt(next, 8) : next;
+    umask(next: number | string = files.umask) {
+      const previous = files.umask;
+      files.umask = typeof next === "string" ? Number.parseInt(next, 8) : next;
       return previous;
     },
     loadEnvFile(file: fs.PathLike = ".env") {

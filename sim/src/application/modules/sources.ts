@@ -6,9 +6,19 @@ import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { QuorateError, reasonOf } from "@quorate/base";
 import { findEsbuild } from "@quorate/server/find-esbuild";
-import { compileDataUrl, compileFile, type Esbuild, type EsFile, firstMistakeOf, type SourceFile } from "./compile.ts";
+import { findProcess } from "../platform/context.ts";
+import {
+  compileDataUrl,
+  compileFile,
+  compileText,
+  type Esbuild,
+  type EsFile,
+  firstMistakeOf,
+  type SourceFile,
+} from "./compile.ts";
 import { DecoratorMetadata } from "./decorator-metadata.ts";
 import { type ImportKind, resolveImport } from "./resolve.ts";
+import { readWritten, resolveWritten } from "./written-files.ts";
 
 /** A module that the processes share with the test: one of Node, `quorate`, or a native addon. */
 interface SharedModule {
@@ -38,6 +48,8 @@ export class Sources {
   readonly #byPath = new Map<string, Source>();
   /** A failure is kept too, because each life tries the same optional dependencies. */
   readonly #byImport = new Map<string, Record<ImportKind, Map<string, string | { readonly error: unknown }>>>();
+  /** By life and path: the files that its host has written. */
+  readonly #written = new WeakMap<object, Map<string, { readonly text: string; readonly file: SourceFile }>>();
   readonly #exportTables = new Map<EsFile, ExportTable>();
   readonly #checked = new Set<Source>();
   /** By folder: the `type` of its package. */
@@ -83,6 +95,8 @@ export class Sources {
   /** Returns a real path, or the name of a module of Node or Quorate. */
   resolve(specifier: string, importer: string, kind: ImportKind): string {
     if (isQuorate(specifier)) return specifier;
+    const written = resolveWritten(specifier, importer, kind);
+    if (written !== undefined) return written;
     if (!this.#byImport.has(importer)) this.#byImport.set(importer, { import: new Map(), require: new Map() });
     const known = this.#byImport.get(importer)![kind];
     let found = known.get(specifier);
@@ -99,7 +113,9 @@ export class Sources {
   }
 
   find(specifier: string, importer: string, kind: ImportKind): Source {
-    return this.#load(this.resolve(specifier, importer, kind), importer);
+    const path = this.resolve(specifier, importer, kind);
+    const text = readWritten(path);
+    return text === undefined ? this.#load(path, importer) : this.#loadWritten(path, text);
   }
 
   exportTableOf(file: EsFile): ExportTable {
@@ -130,6 +146,18 @@ export class Sources {
     return source;
   }
 
+  /** An ES module keeps its first text for the whole life. CommonJS is read again if it has left `require.cache`. */
+  #loadWritten(path: string, text: string): SourceFile {
+    const life = findProcess()!;
+    if (!this.#written.has(life)) this.#written.set(life, new Map());
+    const files = this.#written.get(life)!;
+    const known = files.get(path);
+    if (known !== undefined && (known.text === text || known.file.format === "module")) return known.file;
+    const file = this.#outsideOfRuns(() => this.#compile(path, text));
+    files.set(path, { text, file });
+    return file;
+  }
+
   #share(path: string, importer: string): SharedModule {
     const require = createRequire(resolve(importer));
     if (isQuorate(path) && (require("quorate") as { QuorateError: unknown }).QuorateError !== QuorateError) {
@@ -141,11 +169,12 @@ export class Sources {
     return { format: "shared", path, exports: require(path) };
   }
 
-  #compile(path: string): SourceFile {
+  #compile(path: string, written?: string): SourceFile {
     // Each query names another instance of an ES module.
-    if (path.startsWith("file:")) return { ...this.#compile(fileURLToPath(path)), url: path };
+    if (path.startsWith("file:")) return { ...this.#compile(fileURLToPath(path), written), url: path };
     try {
       if (path.startsWith("data:")) return compileDataUrl(this.#esbuild!, path);
+      if (written !== undefined) return compileText(this.#esbuild!, path, this.#isDeclaredModule(path), written);
       return compileFile(this.#esbuild!, path, this.#isDeclaredModule(path), this.#metadata);
     } catch (cause) {
       const { text, location } = firstMistakeOf(cause);

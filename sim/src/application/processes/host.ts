@@ -239,7 +239,8 @@ export class Host {
     const what = `${verb} ${from === undefined ? "" : `${showPath(from)} to `}${showPath(path)}`;
     const line = story.traffic === null ? "" : findDistantCallSite().line;
     this.disk.journal ??= findFiles()!.volume.journal;
-    this.#take(life, this.#stepOf(life, `${verb} ${topicOfPath(path)}`), `before it ${what}`, line);
+    const step = { ...this.#stepOf(life, `${verb} ${topicOfPath(path)}`), isAtFile: true };
+    this.#take(life, step, `before it ${what}`, line);
     if (!life.machine.process.isAlive) return;
     if (bytes !== undefined) story.count(COUNTED_OF_HOSTS.writes);
     story.traffic?.changedFile(this.name, what, line, bytes);

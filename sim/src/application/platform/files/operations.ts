@@ -15,6 +15,9 @@ import { makeFolders, readAll, removeTree, statOf, withFile, writeAll } from "./
 
 type Operation = (files: ProcessFiles, ...values: never[]) => unknown;
 
+/** The results of {@link listMissingCodes}. */
+const missingCodes: Record<string, string[]> = {};
+
 /** Their first argument is a descriptor. */
 export const ON_DESCRIPTORS: Readonly<Record<string, Operation>> = {
   close: (files, fd: number) => naming({ syscall: "close" }, () => files.close(fd)),
@@ -193,11 +196,11 @@ function listMissingCodes(syscall: "stat" | "lstat"): string[] {
   return missingCodes[syscall];
 }
 
-const missingCodes: Record<string, string[]> = {};
-
 function linkOperation(syscall: "link" | "rename"): Operation {
   return (files, source: Path, target: Path) =>
     naming({ syscall, path: textOf(source), dest: textOf(target) }, () => {
+      // An error of the source comes first.
+      if (syscall === "link") statOf(files, textOf(source), false);
       const { system, from, to } = files.routeBoth(textOf(source), textOf(target));
       system[syscall](from, to);
     });

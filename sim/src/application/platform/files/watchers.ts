@@ -8,6 +8,7 @@ import { type ChangeListener, isWithin } from "../../files/file-system.ts";
 import type { ProcessFiles } from "../../files/process-files.ts";
 import { ownFs, realFs } from "../../files/real-files.ts";
 import { atEndOfLife } from "../context.ts";
+import { Reference } from "../event-loop.ts";
 import { type Method, type PatchedCall, shadow } from "../patches.ts";
 import { type Encoding, encodeName, type Path, textOf, validPathOf } from "./encoding.ts";
 
@@ -29,7 +30,7 @@ const pollers = new WeakMap<ProcessFiles, Map<string, Poller>>();
 /** Takes over the native handle of `fs.watch`. Returns an error number, or 0. */
 export function startWatching(files: ProcessFiles, { context, self, values, proceed }: PatchedCall): number {
   const handle = self as Record<"onchange" | "close", Method>;
-  const [given, , isRecursive, encoding] = values as [Path, boolean, boolean, Encoding];
+  const [given, isPersistent, isRecursive, encoding] = values as [Path, boolean, boolean, Encoding];
   // Node frees only a handle that was started and closed.
   proceed([process.execPath, false, false, "utf8"]);
   handle.close();
@@ -49,11 +50,17 @@ export function startWatching(files: ProcessFiles, { context, self, values, proc
     if (isSeen) files.settings.after(EVENT_MS, () => deliver(event, relative(watched, path) || basename(path)));
   };
   const watcher = { volume: files.volume, listener };
-  const close = (): void => void watchers.delete(watcher);
+  const reference = new Reference(context.process!.loop).setActive(true);
+  if (!isPersistent) reference.unref();
   watchers.add(watcher);
-  atEndOfLife(context, close);
+  atEndOfLife(context, () => watchers.delete(watcher));
   shadow(handle, "initialized", true);
-  shadow(handle, "close", close);
+  shadow(handle, "ref", () => reference.ref());
+  shadow(handle, "unref", () => reference.unref());
+  shadow(handle, "close", () => {
+    watchers.delete(watcher);
+    reference.setActive(false);
+  });
   return 0;
 }
 
