@@ -62,8 +62,8 @@ function adopt(id: number, type: string, resource: object, process: VirtualPlatf
 function adoptTimeout(timer: RealTimeout, { loop }: VirtualPlatform, run: RunScope): void {
   const ms = timer._idleTimeout;
   const fire = AsyncResource.bind(() => {
-    const callback = Reflect.get(timer, "_onTimeout") as Method | null;
-    if (callback === null) return;
+    const callback = Reflect.get(timer, "_onTimeout") as Method | null | undefined;
+    if (typeof callback !== "function") return;
     if (timer._repeat !== null) timer.refresh();
     callback.apply(timer, timer._timerArgs ?? []);
   });

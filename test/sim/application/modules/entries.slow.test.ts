@@ -35,6 +35,11 @@ const PROGRAMS = {
   "handles without references.mjs": `serve().unref(); setInterval(fail, 9e4).unref(); AbortSignal.timeout(9e4);
     load("timers/promises").setTimeout(9e4, 0, { ref: false }); clearTimeout(setTimeout(fail, 9e4));`,
   "pending work.mjs": `load("zlib").gzip("a", () => load("crypto").pbkdf2("a", "b", 1, 8, "sha1", () => say("done")));`,
+  "pending file calls.cjs": `load("fs").readFile(".env", () => load("fs/promises").stat(".env").then(() => say("done")));`,
+  "a watcher.mjs": `const watcher = load("fs").watch("."); setTimeout(() => say(watcher.close()), 5).unref();`,
+  "watchers without references.mjs": `const fs = load("fs"); fs.watch(".").unref(); fs.watch(".", { persistent: false });
+    fs.watchFile(".env", fail).unref();`,
+  "loadEnvFile.mjs": `process.loadEnvFile(); say(process.env.COLOUR);`,
   "a signal without a listener.mjs": `serve(); process.kill(process.pid, "SIGWINCH"); say(); process.kill(process.pid);`,
   "a signal that is sent again.mjs": `serve(); process.once("SIGINT", (...all) => { say(all); process.kill(process.pid, 2); });
     process.kill(process.pid, 2);`,

@@ -1,5 +1,5 @@
 /** What Node's native code does in several system calls. A fault may strike between them. */
-import { dirname, resolve, sep } from "node:path";
+import { dirname, sep } from "node:path";
 import { attempt, fail, systemCodeOf } from "../../files/errors.ts";
 import { isDirectory, type OpenFile, type Status } from "../../files/file-system.ts";
 import type { ProcessFiles } from "../../files/process-files.ts";
@@ -43,7 +43,7 @@ export function makeFolders(files: ProcessFiles, given: string, mode: number): s
     try {
       const { system, path } = files.route(given, false, "mkdir");
       system.mkdir(path, mode);
-      return resolve(given);
+      return given;
     } catch (error) {
       if (systemCodeOf(error) !== "EEXIST") throw error;
       return isDirectory(statOf(files, given, true)) ? undefined : fail("EEXIST");
