@@ -135,7 +135,15 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   "large-group": () => measureLargeGroup(folder, numberOr("mebibytes", 2_048) * MEBI),
   grow: () => measureGrowth(folder, numberOr("mebibytes", 1_024) * MEBI, valueBytes),
   logs: () => measureAppends({ folder, rounds: numberOr("rounds", 7), seconds: numberOr("seconds", 2), valueBytes }),
-  store: () => measureStore(folder, numberOr("megabytes", 500), numberOr("rounds", 5)),
+  store: () =>
+    measureStore({
+      folder,
+      megabytes: numberOr("megabytes", 500),
+      rounds: numberOr("rounds", 5),
+      seconds: numberOr("seconds", 4),
+      only: values.only,
+      against: values.against,
+    }),
   window: () => ({ valueBytes, lines: windowLines(valueBytes) }),
   put: () => runLoad({ name: "put", ...loadSizes(), oneNode }),
   get: () => runLoad({ name: "get", ...loadSizes(), oneNode }),

@@ -17,7 +17,7 @@ grow: the cost of growing from three nodes to six
 logs: appends to a log against puts
     [--rounds N] [--seconds N] [--value-bytes N] [--folder PATH]
 store: the transactions, restarts and snapshots of a replicated SQLite
-    [--megabytes N] [--rounds N] [--folder PATH]
+    [--only mix] [--against CHECKOUT] [--seconds N] [--megabytes N] [--rounds N] [--folder PATH]
 window: slots a second by window and round trip
     [--value-bytes N]
 put, get, lock: the rate, latency and CPU time of one load

@@ -6,14 +6,24 @@ import { connect, type Quorate, startTestCluster } from "quorate";
 import { Load } from "../../packages/cli/src/tools/bench/load.ts";
 import { roundToHundredths } from "../idle-cost.ts";
 import { median } from "../median.ts";
+import { measureBankMix, type MixPlan } from "./bank-mix.ts";
 import { measureContendedRow } from "./contended-row.ts";
 
 interface Figures {
   readonly ms: number;
 }
 
-/** Measures quorate/sqlite: a contended row, its restart after a kill, and the saving and loading of its snapshot. */
-export async function measureStore(folder: string, megabytes: number, rounds: number): Promise<object> {
+interface StorePlan extends MixPlan {
+  readonly megabytes: number;
+  readonly only: string | undefined;
+}
+
+/** Measures quorate/sqlite: its ORMs, a contended row, its restart after a kill, and the saving and loading of its snapshot. */
+export async function measureStore(plan: StorePlan): Promise<object> {
+  const { folder, megabytes, rounds, only } = plan;
+  if (only !== undefined && only !== "mix") throw new Error(`--only ${only}: only "mix" runs alone`);
+  const mix = await measureBankMix(plan);
+  if (only === "mix") return { mix };
   await using cluster = await startTestCluster({ folder, groups: 1 });
   await using q = connect(cluster.endpoints);
   const { endpoints } = cluster;
@@ -29,6 +39,7 @@ export async function measureStore(folder: string, megabytes: number, rounds: nu
     largeMs.push((await runReplica("restart", large)).ms);
   }
   return {
+    mix,
     contendedRow,
     restart: { smallMs, largeMs, ratio: roundToHundredths(median(largeMs) / median(smallMs)) },
     save: await withBystander(q, () => runReplica("save", large)),
