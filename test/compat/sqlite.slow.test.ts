@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { startTestCluster } from "quorate";
+import { connect, startTestCluster } from "quorate";
+import { replicateSqlite } from "quorate/sqlite";
 import { limitMs } from "../real-time.ts";
 import { NEEDS_SQLITE } from "../sqlite/stores.ts";
 import { EIGHTH_RELEASE, packageOf, ROOT, withoutHistory } from "./releases.ts";
@@ -75,5 +76,25 @@ test(
     await assert.rejects(late.read("SELECT 1"), { code: "HALTED", message: /Upgrade Quorate/u });
     await late.close();
     await assertEqual([present, await open(ROOT, "old.db"), await open(ROOT, "replayed.db")], 46);
+  },
+);
+
+test(
+  "the write lock works on nodes of the eighth release, which lack the latch",
+  { skip: NEEDS_SQLITE.skip || withoutHistory(EIGHTH_RELEASE) },
+  async () => {
+    const old = await import(pathToFileURL(join(packageOf(EIGHTH_RELEASE), "dist/index.js")).href);
+    await using cluster = await old.startTestCluster({ nodes: 1, groups: 1 });
+    const options = { endpoints: cluster.endpoints, defaultTimeoutMs: limitMs(60_000) };
+    await using q = connect(options);
+    await using otherQ = connect(options);
+    await using db = await replicateSqlite(q, "db", join(cluster.folder, "one.db"));
+    await using other = await replicateSqlite(otherQ, "db", join(cluster.folder, "two.db"));
+    await db.exec(SCHEMA);
+    await db.transaction(deposit, { retry: false });
+    await other.replica.barrier();
+    for (let round = 0; round < 10; round++)
+      await Promise.all([db.transaction(deposit, { retry: false }), other.run(ADD)]);
+    assert.deepEqual((await other.read("SELECT cents FROM account")).rows, [{ cents: 21 }]);
   },
 );

@@ -5,6 +5,7 @@ import { drizzle } from "drizzle-orm/sqlite-proxy";
 import { Kysely, sql, SqliteDialect } from "kysely";
 import { Migrator } from "kysely/migration";
 import { drizzleMigrator, kyselyDialect, openDrizzle, sqlCommand } from "../../packages/sqlite/src/index.ts";
+import { ORMS } from "./orm-handles.ts";
 import { NEEDS_SQLITE } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
@@ -126,4 +127,92 @@ test("a synchronous function does not commit half of its transaction", NEEDS_SQL
   );
   assert.equal(await orm.transaction(() => "no query"), "no query");
   assert.equal(await firstValue(db, READ), 0);
+});
+
+const FAMILY = `${SCHEMA}; CREATE TABLE parents (id INTEGER PRIMARY KEY); CREATE TABLE children (parent REFERENCES parents ON DELETE CASCADE);
+  INSERT INTO parents VALUES (1), (2), (3); INSERT INTO children SELECT id FROM parents`;
+const isRefused = (error) => (error.code ?? error.cause.code) === "REFUSED";
+
+for (const [name, { onReplica }] of Object.entries(ORMS))
+  test(`with ${name}, the state of the connection is right or refused`, NEEDS_SQLITE, async (t) => {
+    const [db] = (await startReplicas(t, FAMILY)).replicas;
+    const orm = onReplica(db);
+    assert.deepEqual(await orm.rows("PRAGMA journal_mode = WAL"), [["wal"]]);
+    for (const pragma of ["busy_timeout = 5000", "main.synchronous(NORMAL)", "mmap_size = 1000", "optimize;"])
+      await orm.run(`PRAGMA ${pragma}`);
+    assert.deepEqual(await orm.rows("PRAGMA busy_timeout"), [[5000]]);
+    for (const text of [
+      "PRAGMA recursive_triggers = ON",
+      "PRAGMA defer_foreign_keys = ON",
+      `PRAGMA optimize; ${ADD}`,
+      "BEGIN",
+      "SELECT total_changes()",
+    ])
+      await assert.rejects(orm.run(text), isRefused, text);
+
+    await orm.run("PRAGMA foreign_keys = OFF");
+    assert.deepEqual(await orm.rows("PRAGMA foreign_keys"), [[0]]);
+    await orm.run("DELETE FROM parents WHERE id = 1");
+    await orm.migrate("done", [["DELETE FROM parents WHERE id = 2"]]);
+    await orm.run("PRAGMA foreign_keys = ON");
+    await orm.run("DELETE FROM parents");
+    assert.deepEqual(await orm.rows("SELECT * FROM children"), [[1], [2]]);
+
+    const counters = "SELECT last_insert_rowid(), changes()";
+    await orm.run("INSERT INTO parents VALUES (7)");
+    assert.equal((await orm.run(ADD)).rowid, 7);
+    await assert.rejects(orm.rows(counters), isRefused);
+    const inserting = orm.transaction(async (tx) => {
+      await assert.rejects(tx.rows(counters), isRefused);
+      await tx.run("INSERT INTO parents VALUES (8)");
+      assert.deepEqual(await tx.rows(counters), [[8, 1]]);
+      assert.deepEqual(await orm.rows(READ), [[1]], "it does not wait for the write that waits for this function");
+    });
+    await Promise.all([inserting, orm.run(ADD)]);
+  });
+
+test("a connection of Kysely that turns foreign keys off keeps the others waiting", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db],
+    world,
+  } = await startReplicas(t, FAMILY);
+  const orm = new Kysely({ dialect: kyselyDialect(db, SqliteDialect) });
+  let deleting;
+  await orm.connection().execute(async (own) => {
+    await sql`PRAGMA foreign_keys = OFF`.execute(own);
+    deleting = orm.deleteFrom("parents").execute();
+    await world.sleep(100);
+    await sql`PRAGMA foreign_keys = ON`.execute(own);
+  });
+  await deleting;
+  assert.equal(await firstValue(db, "SELECT count(*) FROM children"), 0);
+});
+
+test(
+  "a rebuild of drizzle-kit keeps dependent rows, and its neighbours keep their cascades",
+  NEEDS_SQLITE,
+  async (t) => {
+    const [db] = (await startReplicas(t, FAMILY)).replicas;
+    const orm = ORMS.Drizzle.onReplica(db);
+    const rebuild = `PRAGMA foreign_keys=OFF; CREATE TABLE next (id INTEGER PRIMARY KEY); INSERT INTO next SELECT * FROM parents;
+    DROP TABLE parents; ALTER TABLE next RENAME TO parents; PRAGMA foreign_keys=ON`;
+    await orm.migrate("done", [["DELETE FROM parents WHERE id = 1"], [rebuild], ["DELETE FROM parents WHERE id = 3"]]);
+    assert.deepEqual(await orm.rows("SELECT * FROM children"), [[2]]);
+  },
+);
+
+test("Drizzle's get reads one row, and only the option retry repeats a function", NEEDS_SQLITE, async (t) => {
+  const [db, other] = (await startReplicas(t, FAMILY)).replicas;
+  const orm = openDrizzle(db, drizzle, { retry: true });
+  const failsAtSecondRow = "SELECT json(iif(id = 1, '1', 'malformed')) AS one FROM parents -- comment";
+  assert.deepEqual(await orm.get(failsAtSecondRow), { one: "1" });
+  assert.deepEqual(await orm.batch([orm.get(failsAtSecondRow)]), [{ one: "1" }]);
+  assert.deepEqual(await orm.transaction((tx) => tx.get(failsAtSecondRow)), { one: "1" });
+  const seen = [];
+  await orm.transaction(async (tx) => {
+    seen.push((await tx.get(`${READ} LIMIT 5;`)).n);
+    if (seen.length === 1) await other.run(ADD);
+    await tx.run(ADD);
+  });
+  assert.deepEqual(seen, [0, 1]);
 });

@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { entryKey } from "@quorate/kv";
 import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
+import { LATCH } from "@quorate/sdk";
 import { collect, startRanges } from "../../cluster/ranges/range-cluster.ts";
 import { startCluster } from "../../cluster/virtual-cluster.ts";
+import { listStore } from "./list-store.ts";
 
 const PREFIX = tenantPrefix("log.events", "");
 const EVENTS = { machine: KEYSPACE_MACHINE, ...spanOfPrefix(PREFIX) };
@@ -89,6 +91,28 @@ for (const isSplit of [false, true])
     await assert.rejects(log.append("other", once), { code: "REFUSED", outcome: "not-applied", detail: { index: 2 } });
     const receipt = await quorate.keyspace("log.events").get("once/order 7");
     assert.ok(receipt.expiresAtMs >= 86_400_000);
+  });
+
+for (const isSplit of [false, true])
+  test(`a latch in ${isSplit ? "another" : "the same"} group refuses only the appends whose guard is behind it`, async (t) => {
+    const { quorate, operator } = await startRanges(t, { nodes: 1 });
+    const store = listStore();
+    const replica = await quorate.replicate("events", store);
+    await replica.call("first");
+    if (isSplit) await operator.split(EVENTS, `${PREFIX}latch`);
+    let seenIndex = 1;
+    const newGuard = () => ({ [LATCH]: { latchMax: () => seenIndex, refusal: null } });
+    const guarded = newGuard();
+    await Promise.all([
+      replica.call("before", guarded),
+      replica.call("claim", { [LATCH]: "set" }),
+      assert.rejects(replica.call("behind", guarded), { code: "REFUSED", outcome: "not-applied" }),
+      replica.call("unguarded"),
+    ]);
+    seenIndex = 3;
+    await assert.rejects(replica.call("after a refusal", guarded), { code: "REFUSED" });
+    await replica.call("informed", newGuard());
+    assert.deepEqual(store.disk.list, ["first", "before", "claim", "unguarded", "informed"]);
   });
 
 test("an append checks its expected end, and refuses the conditions that it cannot check", async (t) => {

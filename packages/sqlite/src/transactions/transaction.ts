@@ -70,7 +70,8 @@ async function finish<T>(writer: Writer, attempt: Attempt, run: FunctionRun, wor
   if (first !== null) return decodeCbor(first) as T;
   let value: T;
   try {
-    const running = attempt.run((tx) => run.call(() => work(tx)));
+    // Borrowers that outlive the function need the connection.
+    const running = attempt.run((tx) => run.call(() => work(tx))).finally(() => attempt.drop());
     value = await writer.unlessStopped(running.finally(() => run.awaitLoans()));
   } finally {
     attempt.drop();
