@@ -329,6 +329,12 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
     node: ["", "disk", "transport"],
     suite: ["", "disk", "transport"],
   },
+  // The top has both the driver and the types, which all folders share, and the public methods.
+  sqlite: {
+    "": ["commands", "file", "transactions", "migrations"],
+    ...above([""], { commands: ["versions"], versions: ["commands"] }),
+    ...above(["", "commands", "versions"], layers("file", "transactions", "migrations", "adapters")),
+  },
   // The folders form layers. Each may import only those above it in this list.
   sim: layers(
     ...["facts", "ghost", "invariants", "world", "model", "clients", "faults", "scenarios"],
