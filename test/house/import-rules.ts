@@ -279,6 +279,7 @@ function above(base: readonly string[], arrows: Record<string, readonly string[]
 }
 
 const APPLICATION_LAYERS = [
+  "files",
   "platform",
   "modules",
   "story",

@@ -2,7 +2,7 @@
 import type { HostStep } from "./host-step.ts";
 import { Random } from "../../scenarios/random.ts";
 import { ClientFaults } from "./client-faults.ts";
-import { showPath } from "../files/names.ts";
+import { showPath } from "../platform/files/names.ts";
 import type { AimedFault } from "../options.ts";
 import { COUNTED_OF_HOSTS } from "../story/story.ts";
 import type { HostControls, HostTarget, PowerLoss, ProcessHit } from "./kinds/kind.ts";

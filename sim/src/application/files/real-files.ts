@@ -1,6 +1,6 @@
 /** The real file system. Each call is synchronous, so none is pending when a run ends. */
+import { AsyncLocalStorage } from "node:async_hooks";
 import fs from "node:fs";
-import { outsideOfRun } from "../platform/context.ts";
 import {
   type Attributes,
   type ChangeListener,
@@ -11,6 +11,9 @@ import {
 } from "./file-system.ts";
 
 type SyncFunctions = Pick<typeof fs, Extract<keyof typeof fs, `${string}Sync`>>;
+
+/** This module is loaded before any run. */
+const outsideOfRun = AsyncLocalStorage.snapshot();
 
 const SYNC_NAMES = Object.keys(fs).filter((name) => name.endsWith("Sync")) as (keyof SyncFunctions)[];
 

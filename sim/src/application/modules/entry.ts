@@ -11,7 +11,7 @@ import fs from "node:fs";
 import { resolve } from "node:path";
 import { PassThrough } from "node:stream";
 import { parseEnv } from "node:util";
-import { findFiles } from "../files/process-files.ts";
+import { findFiles } from "../platform/files/process-files.ts";
 import { findProcess, refuse, type VirtualPlatform } from "../platform/context.ts";
 import { setOwnProperties } from "../platform/environment.ts";
 import { isHandled } from "../platform/stray-errors.ts";

@@ -7,7 +7,7 @@ import { realpathSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { QuorateError } from "@quorate/base";
-import { isolateFiles } from "../files/isolate.ts";
+import { isolateFiles } from "../platform/files/isolate.ts";
 import type { AnyOptions, CompiledProcess, ProcessOptions, ServiceOptions, SimulationOptions } from "../options.ts";
 import { setEnvironment } from "../platform/environment.ts";
 import { printToStderr } from "../platform/real-process.ts";

@@ -3,7 +3,7 @@ import { dirname, isAbsolute, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { attempt } from "../files/errors.ts";
 import { File } from "../files/inodes.ts";
-import { findFiles } from "../files/process-files.ts";
+import { findFiles } from "../platform/files/process-files.ts";
 import { ownFs, realFs } from "../files/real-files.ts";
 import type { ImportKind } from "./resolve.ts";
 

@@ -37,7 +37,9 @@ function replaceProperty(target: NodeJS.Process, name: Name): () => void {
   };
   Object.defineProperty(target, name, {
     get: () => findHolder()[name],
-    set: (value: unknown) => void (findHolder()[name] = value),
+    set(value: unknown) {
+      findHolder()[name] = value;
+    },
   });
   return () => void Object.defineProperty(target, name, { value: shared[name], writable: true });
 }

@@ -8,7 +8,7 @@ import { pathToFileURL } from "node:url";
 import type { PrivateFile } from "@quorate/server/portable";
 import { attempt } from "../files/errors.ts";
 import { File } from "../files/inodes.ts";
-import { findFiles } from "../files/process-files.ts";
+import { findFiles } from "./files/process-files.ts";
 import { ownFs, realFs } from "../files/real-files.ts";
 import { atEndOfLife, findContext, findLeftover, outsideOfRun, refuse } from "./context.ts";
 import { halt } from "./death.ts";

@@ -8,8 +8,8 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { isWithin } from "../files/file-system.ts";
-import { findFiles } from "../files/process-files.ts";
-import { createdByRuns, noteCreation } from "../files/real-writes.ts";
+import { findFiles } from "./files/process-files.ts";
+import { createdByRuns, noteCreation } from "./files/real-writes.ts";
 import { findLeftover, outsideOfRun, refuse, type RunScope } from "./context.ts";
 import { halt } from "./death.ts";
 import { IMPORT_FIRST } from "./files/forwarders.ts";

@@ -4,7 +4,7 @@
  * Nearly all of `node:fs` is JavaScript on top of this binding. So validation, streams, `FileHandle`, `rm` and `glob` are
  * Node's own, and it does not matter when a library has stored a function. `patches.ts` lists what bypasses the binding.
  */
-import { findFiles, type Outcome, type ProcessFiles } from "../../files/process-files.ts";
+import { findFiles, type Outcome, type ProcessFiles } from "./process-files.ts";
 import { ownFs } from "../../files/real-files.ts";
 import { findDistantCallSite } from "../call-site.ts";
 import { outsideOfRun, refuse } from "../context.ts";

@@ -3,7 +3,7 @@ import { constants } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { attempt, fail, naming } from "../../files/errors.ts";
 import { hasFlags, isDirectory, isWithin, type Status } from "../../files/file-system.ts";
-import type { ProcessFiles } from "../../files/process-files.ts";
+import type { ProcessFiles } from "./process-files.ts";
 import { ownFs } from "../../files/real-files.ts";
 import { type Path, textOf } from "./encoding.ts";
 import { makeFolders, readChunk, statOf, withFile, writeAll } from "./sequences.ts";

@@ -2,7 +2,7 @@
 import fs, { type Dirent, type OpenDirOptions, type PathLike } from "node:fs";
 import { join } from "node:path";
 import { naming } from "../../files/errors.ts";
-import type { ProcessFiles } from "../../files/process-files.ts";
+import type { ProcessFiles } from "./process-files.ts";
 import { ownFs, realFs } from "../../files/real-files.ts";
 import type { Method } from "../patches.ts";
 import { callBack } from "./binding.ts";

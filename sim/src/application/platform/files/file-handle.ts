@@ -1,5 +1,5 @@
 import { naming } from "../../files/errors.ts";
-import type { ProcessFiles } from "../../files/process-files.ts";
+import type { ProcessFiles } from "./process-files.ts";
 import { refuse } from "../context.ts";
 
 /** Stands in for the native part of a `FileHandle`. */

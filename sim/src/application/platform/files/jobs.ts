@@ -3,7 +3,7 @@
  * creates it notes them.
  */
 import fs, { type WriteFileOptions } from "node:fs";
-import { findFiles, type Outcome } from "../../files/process-files.ts";
+import { findFiles, type Outcome } from "./process-files.ts";
 import { ownFs } from "../../files/real-files.ts";
 import { refuse } from "../context.ts";
 import type { Method, Patch, PatchedCall } from "../patches.ts";

@@ -6,7 +6,7 @@ import { constants } from "node:fs";
 import { dirname, sep } from "node:path";
 import { attempt, naming } from "../../files/errors.ts";
 import { type Attributes, isDirectory, type OpenFile, type Status } from "../../files/file-system.ts";
-import type { ProcessFiles, Route } from "../../files/process-files.ts";
+import type { ProcessFiles, Route } from "./process-files.ts";
 import { realFs } from "../../files/real-files.ts";
 import { bytesOf, direntTypeOf, type Encoding, encodeName, encodeStatus, type Path, textOf } from "./encoding.ts";
 import { checkCopy, copyFile, copyFolder, overwriteFile } from "./copies.ts";

@@ -1,8 +1,8 @@
-/** Gives each simulated process the files of its host (`files/process-files.ts`) through `node:fs`. */
+/** Gives each simulated process the files of its host (`process-files.ts`) through `node:fs`. */
 import { AsyncResource } from "node:async_hooks";
 import fs, { type PathLike } from "node:fs";
 import { attempt } from "../../files/errors.ts";
-import { findFiles, type ProcessFiles } from "../../files/process-files.ts";
+import { findFiles, type ProcessFiles } from "./process-files.ts";
 import { ownFs } from "../../files/real-files.ts";
 import { findDistantCallSite, isCalledFrom } from "../call-site.ts";
 import { outsideOfRun, refuse, reportEscape } from "../context.ts";

@@ -2,7 +2,7 @@
 import { dirname, sep } from "node:path";
 import { attempt, fail, systemCodeOf } from "../../files/errors.ts";
 import { isDirectory, type OpenFile, type Status } from "../../files/file-system.ts";
-import type { ProcessFiles } from "../../files/process-files.ts";
+import type { ProcessFiles } from "./process-files.ts";
 
 const CHUNK_BYTES = 65_536;
 

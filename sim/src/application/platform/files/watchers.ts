@@ -5,7 +5,7 @@ import type { BigIntStats, PathLike, Stats } from "node:fs";
 import { basename, dirname, relative, resolve } from "node:path";
 import { attempt, systemCodeOf } from "../../files/errors.ts";
 import { type ChangeListener, isWithin } from "../../files/file-system.ts";
-import type { ProcessFiles } from "../../files/process-files.ts";
+import type { ProcessFiles } from "./process-files.ts";
 import { ownFs, realFs } from "../../files/real-files.ts";
 import { atEndOfLife } from "../context.ts";
 import { Reference } from "../event-loop.ts";

@@ -1,7 +1,7 @@
 /** How faults and reports name files. */
 import { basename, relative } from "node:path";
-import { outsideOfRun } from "../platform/context.ts";
-import { isWithin } from "./file-system.ts";
+import { outsideOfRun } from "../context.ts";
+import { isWithin } from "../../files/file-system.ts";
 
 /** Relative to the test's working directory, if it lies within that. */
 export function showPath(path: string): string {

@@ -9,19 +9,19 @@
  */
 import { AsyncResource } from "node:async_hooks";
 import { isAbsolute, resolve, sep } from "node:path";
-import { findDistantCallSite, onBehalfOf } from "../platform/call-site.ts";
-import { atEndOfLife, findContext, findProcess, type RunScope, type VirtualPlatform } from "../platform/context.ts";
-import { halt } from "../platform/death.ts";
-import { Reference } from "../platform/event-loop.ts";
-import { findDevice, STANDARD_STREAMS } from "./devices.ts";
-import { attempt, fail } from "./errors.ts";
-import { type FileSystem, followsOnOpen, isWithin, type OpenFile, WRITE_FLAGS } from "./file-system.ts";
-import { Overlay } from "./overlay.ts";
-import type { FileSettings } from "./settings.ts";
-import { RealFile } from "./real-files.ts";
+import { findDistantCallSite, onBehalfOf } from "../call-site.ts";
+import { atEndOfLife, findContext, findProcess, type RunScope, type VirtualPlatform } from "../context.ts";
+import { halt } from "../death.ts";
+import { Reference } from "../event-loop.ts";
+import { findDevice, STANDARD_STREAMS } from "../../files/devices.ts";
+import { attempt, fail } from "../../files/errors.ts";
+import { type FileSystem, followsOnOpen, isWithin, type OpenFile, WRITE_FLAGS } from "../../files/file-system.ts";
+import { Overlay } from "../../files/overlay.ts";
+import type { FileSettings } from "../../files/settings.ts";
+import { RealFile } from "../../files/real-files.ts";
 import { noteRealWrite, refuseRealWrite } from "./real-writes.ts";
-import { isDots, type Location } from "./tree.ts";
-import type { Volume } from "./volume.ts";
+import { isDots, type Location } from "../../files/tree.ts";
+import type { Volume } from "../../files/volume.ts";
 
 /** The duration of a call that the page cache serves. */
 const CALL_MS = 0.05;

@@ -1,8 +1,8 @@
 /** What a run says and remembers about its writes to real files. */
 import { basename, dirname, join } from "node:path";
-import { findDistantCallSite } from "../platform/call-site.ts";
-import { describeEscape, outsideOfRun, refuse, type RunScope } from "../platform/context.ts";
-import { realFs } from "./real-files.ts";
+import { findDistantCallSite } from "../call-site.ts";
+import { describeEscape, outsideOfRun, refuse, type RunScope } from "../context.ts";
+import { realFs } from "../../files/real-files.ts";
 
 export const WRITES_FILE = "writes to a real file";
 export const OPEN_IT_WITHIN = "Open the file within the client or process, or use a synchronous call";

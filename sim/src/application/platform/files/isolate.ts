@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { QuorateError } from "@quorate/base";
 import { findFiles } from "./process-files.ts";
-import { realFs } from "./real-files.ts";
+import { realFs } from "../../files/real-files.ts";
 
 /** Sends all writes of the calling life to its host's overlay, except those in `folders`. */
 export function isolateFiles(name: string, folders: readonly (string | URL)[], isEntry: boolean): void {
