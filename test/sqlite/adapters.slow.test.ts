@@ -177,7 +177,7 @@ test("a connection of Kysely that turns foreign keys off keeps the others waitin
     world,
   } = await startReplicas(t, FAMILY);
   const orm = new Kysely({ dialect: kyselyDialect(db, SqliteDialect) });
-  let deleting;
+  let deleting: Promise<unknown> | undefined;
   await orm.connection().execute(async (own) => {
     await sql`PRAGMA foreign_keys = OFF`.execute(own);
     deleting = orm.deleteFrom("parents").execute();

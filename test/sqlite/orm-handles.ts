@@ -53,7 +53,7 @@ function kyselyHandle(orm): Handle {
       });
       const provider = { getMigrations: async () => Object.fromEntries(migrations.map(toMigration).entries()) };
       const { error } = await new Migrator({ db: orm, provider, migrationTableName }).migrateToLatest();
-      if (error !== undefined) throw error;
+      if (error !== undefined) throw error as Error;
     },
   };
   return handle;

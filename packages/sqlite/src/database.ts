@@ -130,7 +130,7 @@ async function startReplica(
   const defaultTimeoutMs = defaultTimeoutOf((q as Quorate).client);
   const { onWarning = (message) => warn(new Error(message)) } = options;
   const setLatch: LatchOptions = { [LATCH]: "set" };
-  let latch: LogLatch | undefined;
+  let latch: LogLatch | null = null;
   const lock = new WriteLock(clock, {
     send: (command) => replica.call(command, command.isLatched === true ? setLatch : {}),
     supportsLatch: () => latch?.isSupported ?? false,
@@ -146,7 +146,7 @@ async function startReplica(
   });
   keeper.onApplied = (entries, results) => lock.observe(entries, results);
   const replica: Replica = await q.replicate(name, keeper.store, options);
-  latch = replica[LATCH];
+  latch = replica[LATCH] ?? null;
   const coordinator = new Coordinator({ replica, clock, defaultTimeoutMs, lock, onWarning, file: () => keeper.file });
   keeper.onApplying = (entries) => coordinator.noteApplying(entries);
   keeper.onLoaded = () => void lock.recover(keeper.index);

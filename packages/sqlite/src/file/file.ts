@@ -10,7 +10,7 @@ import { closeSync, existsSync, openSync, statSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import type { ApplyPlan, CallOutcome, Doubt, LogEntry } from "@quorate/sdk";
 import { SCHEMA_PRAGMAS } from "../commands/authorizer.ts";
-import { digestOf } from "./digest.ts";
+import { digestOf } from "../versions/digest.ts";
 import type { Draft } from "../commands/draft.ts";
 import {
   ACTION,

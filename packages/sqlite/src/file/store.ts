@@ -11,7 +11,7 @@ import { argument, QuorateError, reasonOf, warn } from "@quorate/base";
 import { type ApplyPlan, type LogEntry, STORE_VERSIONS, type StoreVersions, type Suspicion } from "@quorate/sdk";
 import { findSimulation } from "@quorate/server/connect";
 import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
-import { DIGEST_VERSION } from "./digest.ts";
+import { DIGEST_VERSION } from "../versions/digest.ts";
 import { type Connection, requireDriver, RESULT } from "../driver.ts";
 import { DatabaseFile } from "./file.ts";
 import { copyDatabase, makeScratchFolder } from "./scratch-copy.ts";

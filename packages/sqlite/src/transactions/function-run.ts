@@ -54,14 +54,22 @@ export class FunctionRun {
     }
   }
 
-  /** The lender must keep its lock until this resolves. */
-  async awaitLoans(): Promise<void> {
+  /** Settles like `running`, once all borrowers have ended too. The lender must keep its lock until then. */
+  async withLoans<T>(running: Promise<T>): Promise<T> {
+    try {
+      return await running;
+    } finally {
+      await this.#awaitLoans();
+    }
+  }
+
+  async #awaitLoans(): Promise<void> {
     await Promise.allSettled(this.#loans);
   }
 
   /** For a borrower that needs the lock to itself. `work` must first await `turn`. */
   lendAlone<T>(work: (turn: Promise<void>) => Promise<T>): Promise<T> {
-    const turn = this.awaitLoans();
+    const turn = this.#awaitLoans();
     const loan: Promise<T> = work(turn).finally(() => this.#loans.delete(loan));
     this.#loans.add(loan);
     this.vacated = Promise.allSettled([turn, loan]);

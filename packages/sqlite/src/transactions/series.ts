@@ -36,7 +36,7 @@ export async function runSeries<T>(
     );
     try {
       const running = run.call(() => work(transactUnder(holder, commits, options)));
-      return await holder.unlessStopped(running.finally(() => run.awaitLoans()));
+      return await holder.unlessStopped(run.withLoans(running));
     } catch (error) {
       if (!(error instanceof QuorateError) || error.outcome !== "not-applied") throw error;
       if (holder.signal.aborted && commits.hasWrittenOutside)

@@ -72,7 +72,7 @@ async function finish<T>(writer: Writer, attempt: Attempt, run: FunctionRun, wor
   try {
     // Borrowers that outlive the function need the connection.
     const running = attempt.run((tx) => run.call(() => work(tx))).finally(() => attempt.drop());
-    value = await writer.unlessStopped(running.finally(() => run.awaitLoans()));
+    value = await writer.unlessStopped(run.withLoans(running));
   } finally {
     attempt.drop();
   }

@@ -13,7 +13,7 @@ import { createHash, randomBytes } from "node:crypto";
 import type { StatementEffects } from "../commands/authorizer.ts";
 import { findRowidName } from "../commands/rowids.ts";
 import { ACTION, type Connection, exact, quoteName, Refusal, type Session, valueOf } from "../driver.ts";
-import { hashRow, IS_HASHED, listCells, selectRows } from "../file/digest.ts";
+import { hashRow, IS_HASHED, listCells, selectRows } from "./digest.ts";
 import type { SqlValue } from "../types.ts";
 
 const TRIGGER_PREFIX = "quorate_watch_";
