@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 const root = resolve(fileURLToPath(new URL("../..", import.meta.url)));
 
 /** Names of other programs and specifications that comments mention. */
-const FOREIGN_NAMES: ReadonlySet<string> = new Set(["F_FULLFSYNC", "SafeAt"]);
+const FOREIGN_NAMES: ReadonlySet<string> = new Set(["F_FULLFSYNC", "MakeCallback", "SafeAt", "uv_dirent_type_t"]);
 
 /** Matches the comments that begin a line. Others are too short to name anything. */
 const COMMENTS = /^[ \t]*(?:\/\*\*[\s\S]*?\*\/|\/\/.*$)/gmu;

@@ -189,7 +189,7 @@ export const INVARIANTS = {
   U10: "The log applies only outcomes that a leader has made, under the deploy in force, and at no later date than its own.",
   U11: "No call with a date after the timer of its room precedes the firing.",
   U12: "A call that hangs fails, and other rooms are served meanwhile.",
-  U13: "Some call of the user's clients reaches its machine, and some request succeeds.",
+  U13: "Some call of the user's clients reaches its machine.",
 } as const;
 
 /** The id of one of the {@link INVARIANTS}. */

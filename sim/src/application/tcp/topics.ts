@@ -9,7 +9,7 @@ const ID = /\/(?!v\d+(?:\/|$))[^/]*\d[^/]*/gu;
 
 /** Returns "request", the status of a reply, or undefined if `bytes` do not begin an HTTP message. */
 export function classifyHttp(bytes: Uint8Array): string | undefined {
-  const start = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1", 0, LINE_BYTES_MAX);
+  const start = String.fromCharCode(...bytes.subarray(0, LINE_BYTES_MAX));
   return REQUEST_LINE.test(start) ? "request" : REPLY.exec(start)?.[1];
 }
 

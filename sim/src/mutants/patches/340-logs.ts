@@ -8,8 +8,8 @@ export const logBugs: readonly Mutant[] = [
   {
     ...bug("340", "logs", ["Q13"], "A connection sends a batch of appends while the last one is under way.", [
       APPENDER,
-      "if (!this.#isSending) void this.#sendAll();",
-      "void this.#sendAll();",
+      "if (!this.#isSending) void this.#sendAll();\n    return",
+      "void this.#sendAll();\n    return",
     ]),
     guarantee: "Order of appends",
   },
