@@ -123,6 +123,36 @@ test("a caller that dies before it publishes delays the others only once", async
   assert.equal(warnings.filter((text) => text.includes("unverified")).length, 1);
 });
 
+test("a witness that needs long for an earlier entry is not taken for dead", async (t) => {
+  for (const step of ["load", "apply"]) {
+    const { world, open, warnings } = await start(t);
+    function slow(store, ms: number) {
+      const isSlow = (given) => step !== "apply" || given[0].value === "long";
+      return { ...store, [step]: (given) => world.sleep(isSlow(given) ? ms : 0).then(() => store[step](given)) };
+    }
+    const [old, fresh] = [await open(slow(versioned(1), 4_000)), await open(slow(versioned(2), 20_000))];
+    for (const { call } of [old, fresh]) await call("a");
+    const first = step === "apply" ? "long" : "float";
+    await Promise.all([old.call(first, PATIENT), world.sleep(1).then(() => fresh.call("float", PATIENT))]);
+    await old.barrier(PATIENT);
+    assert.equal(old.disk.list.at(-1), "float by 2", step);
+    assert.doesNotMatch(warnings.join(), /unverified/u, step);
+    await Promise.all([old.close(), fresh.close()]);
+    world.close();
+  }
+});
+
+test("a typo halts nobody if its caller seems dead, and then publishes and closes", async (t) => {
+  const { world, open } = await start(t);
+  const store = versioned(2);
+  const late = await open({ ...store, apply: (entries) => world.sleep(7_000).then(() => store.apply(entries)) });
+  const ending = late.call("typo", PATIENT).then(() => late.close());
+  await world.sleep(100);
+  const old = await open(versioned(1));
+  await Promise.all([ending, old.barrier(PATIENT)]);
+  assert.deepEqual(old.disk.list, []);
+});
+
 test("the progress of an upgraded caller does not keep the others waiting for its dead process", async (t) => {
   const { world, open } = await start(t);
   const old = await open(versioned(1));

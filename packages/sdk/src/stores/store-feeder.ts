@@ -263,6 +263,8 @@ export class StoreFeeder<Command, Result> {
     // Otherwise the next position would claim a decision that the store has passed without obeying it.
     this.#lineage.requireCurrent(this.#store.position);
     const isSkipped = this.#lineage.isSkipped(first);
+    const { clock } = this.#keys.log.connection;
+    const beganMs = clock.nowMs();
     const applying = isMarker(first) || isSkipped ? null : this.#store.apply(batch, this.#lineage.at, plan);
     if (isMarker(first) && readMarker(first) === null && this.#store.hasDigest)
       this.lastComparison = this.#comparer.compareAt(first, first.index <= this.#endAtStart);
@@ -272,6 +274,7 @@ export class StoreFeeder<Command, Result> {
       const results = await applying;
       this.#lineage.requireCurrent(this.#store.position);
       this.witness?.noteApplied(first);
+      this.#handover.noteApplied(first, clock.nowMs() - beganMs);
       this.#listener.applied(batch, results);
       this.#keeper.noteApplied(batch);
       this.#auditor.noteApplied(batch, this.#lineage.isSeeded);

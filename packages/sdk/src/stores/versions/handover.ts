@@ -51,6 +51,10 @@ export class Handover {
     this.#outcomes = outcomes;
   }
 
+  noteApplied({ index }: StoredEntry, durationMs: number): void {
+    this.#silenceOfWitnesses.noteApplied(index, durationMs);
+  }
+
   async judge(entry: StoredEntry): Promise<Verdict> {
     const { keys, store, state } = this.#parts;
     if (!store.versions!.hasOutcome(toLogEntry(entry, null).value)) return null;
@@ -124,6 +128,7 @@ export class Handover {
     const { engine, hash } = inquiry;
     const lacksSql = doubt.kind === "too-old" && hash !== null;
     if (!lacksSql && (await this.#awaitSnapshot(inquiry, doubt))) return "load";
+    if (hash === null && (await this.#hasLateOutcome(inquiry))) return this.#judge(inquiry);
     if (doubt.kind === "too-old") {
       await this.#serveOthers(inquiry);
       throw this.#halt(inquiry, doubt, `Start it again with ${engine} or later, and it resumes at that entry`);
@@ -131,6 +136,12 @@ export class Handover {
     if (hash === null && !(await this.#mayOtherHaveResult(inquiry))) return this.#applyUnverified(inquiry, doubt);
     const advice = `No running replica can give it a snapshot. Start one that has applied the entry, or any with ${engine}. Then start this one again`;
     throw this.#halt(inquiry, doubt, advice);
+  }
+
+  /** A witness that seemed dead may have published, and closed without a snapshot. */
+  async #hasLateOutcome({ entry }: Inquiry): Promise<boolean> {
+    await this.#outcomes.refresh(entry);
+    return (await this.#outcomes.find(entry)) !== null;
   }
 
   #applyUnverified(inquiry: Inquiry, doubt: Doubt | null): null {

@@ -2,16 +2,31 @@
 import type { StoredEntry } from "../../logs/entries.ts";
 import { listReports, type ReplicaReport } from "../shared/roster.ts";
 import { type Doubt, engineOf } from "../shared/store-versions.ts";
-import { waitMs } from "../shared/waits.ts";
+import { STALL_MS, waitMs } from "../shared/waits.ts";
 import type { ComparerParts } from "../snapshots/comparer.ts";
 
 /** A witness runs the command twice, once with triggers, and cannot report meanwhile. */
 const DRY_RUN_FACTOR = 5;
+const SLOW_ENTRIES_MAX = 16;
 
 /** Measures for how long some replicas have reported no progress. */
 export class Silence {
   ms = 0;
   #progress = "";
+  #slowEntries: readonly { readonly index: number; readonly ms: number }[] = [];
+
+  /** An entry that was slow here keeps the others silent too. */
+  noteApplied(index: number, ms: number): void {
+    if (DRY_RUN_FACTOR * ms < waitMs("witness")) return;
+    this.#slowEntries = [...this.#slowEntries, { index, ms }].slice(-SLOW_ENTRIES_MAX);
+  }
+
+  /** For how long earlier entries may keep one of these replicas silent. */
+  excusedMs(reports: readonly ReplicaReport[]): number {
+    if (reports.some(({ state, awaitsSnapshot }) => state === "loading" || awaitsSnapshot)) return STALL_MS;
+    const ahead = this.#slowEntries.filter((slow) => reports.some(({ index }) => index < slow.index));
+    return DRY_RUN_FACTOR * Math.max(0, ...ahead.map(({ ms }) => ms));
+  }
 
   note(reports: readonly ReplicaReport[], elapsedMs: number): void {
     const progress = reports.map(({ owner, state, index }) => `${owner} ${state} ${index}`).join();
@@ -83,7 +98,8 @@ export class Inquiry {
   }
 
   async seemDead(who: "witnesses" | "helpers"): Promise<boolean> {
-    const { ms } = this.#silences[who];
+    const silence = this.#silences[who];
+    const ms = silence.ms - (who === "witnesses" ? silence.excusedMs(this.witnesses) : 0);
     if (ms < waitMs("witness")) return false;
     await this.findDoubt();
     return ms >= waitMs("witness") + DRY_RUN_FACTOR * this.#dryRun!.ms;
