@@ -180,3 +180,31 @@ test("large writes through db from within a function keep their order", NEEDS_SQ
   );
   assert.deepEqual((await db.read("SELECT name FROM files ORDER BY rowid")).arrays.flat(), ["a", "b", "c"]);
 });
+
+test("a write that has lost the lock during its upload does not pass its successor", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db, other],
+    world,
+  } = await startReplicas(t, SCHEMA, NODES);
+  await other.replica.barrier();
+  const large = db.transaction(
+    [
+      [INSERT, ["x", MB]],
+      [INSERT, ["y", MB]],
+    ],
+    { timeoutMs: 0 },
+  );
+  await world.until(() => other.readLocal("SELECT 1 FROM quorate_position").rows.length > 1);
+  db.client.process.stop();
+  async function insertSlowly(tx) {
+    await tx.run(INSERT, ["successor", null]);
+    db.client.process.resume();
+    await world.sleep(2000);
+  }
+  await other.transaction(insertSlowly, { retry: false });
+  await large;
+  assert.deepEqual(
+    (await db.read("SELECT * FROM files ORDER BY rowid")).arrays.map(([name]) => name),
+    ["successor", "x", "y"],
+  );
+});

@@ -149,6 +149,8 @@ export class Writer implements Lender {
       const claim = this.#request?.claim;
       if (claim !== undefined && parts.length > 0) claim.leaseMs = LONG_LEASE_MS;
       await sendParts(parts, (part) => this.unlessStopped(this.host.send(part, this.#requestOptions)));
+      // The lease may have run out during the upload.
+      if (claim !== undefined && parts.length > 0) await this.lock();
       if (claim === undefined || !canRelease) return this.#send(last, this.#requestOptions);
       claim.isCommitting = true;
       try {
