@@ -64,6 +64,27 @@ test("a plain write is one entry, which no later append overtakes, also after a 
   assert.equal((await log.end()).index, index + 5);
 });
 
+test("a plain write takes one round trip, also after transactions of any replica", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db, other],
+    world,
+  } = await startReplicas(t, SCHEMA);
+  for (const holder of [null, db, other]) {
+    if (holder !== null) await noteLocked(holder, "holder");
+    await db.replica.barrier();
+    await world.sleep(100);
+    const count = (await notes(other)).length;
+    const replies = world.traffic.intercept("hold", ({ to }) => to === db.client);
+    const written = db.run(NOTE, ["plain"], { timeoutMs: 1000 });
+    await world.sleep(100);
+    assert.equal((await notes(other)).length, count + 1, "the write has waited for an answer before it left");
+    const requests = world.traffic.intercept("hold", ({ from }) => from === db.client);
+    replies.end();
+    assert.equal((await written).changes, 1);
+    requests.end();
+  }
+});
+
 test("a replica that restarts behind a claim waits for its holder", NEEDS_SQLITE, async (t) => {
   const {
     replicas: [db, other],
