@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import dgram from "node:dgram";
+import dns from "node:dns";
 import { once } from "node:events";
 import http from "node:http";
 import http2 from "node:http2";
@@ -51,6 +52,26 @@ test("each limit fails the run with advice, even if the code catches the error, 
     () => net.connect({ host: "web", port, lookup }),
   ])
     assert.match(await findWitness(attempt), /by its name \(web\).* has never listened at port/u);
+});
+
+test("a server that checks whether its port is free gets a remedy that works", async () => {
+  const probe = () => once(net.connect(80, HOST), "connect");
+  assert.match(await findWitness(probe), /createServer\(\)\.listen\(80\)\.close\(\)/u);
+  const codes = new Set();
+  const withRemedy = () => net.createServer().listen(80).close() && probe().catch(({ code }) => codes.add(code));
+  assert.equal(await findWitness(withRemedy), "none");
+  assert.deepEqual([...codes], ["ECONNREFUSED"]);
+});
+
+test("the address of a simulated peer has no name", async () => {
+  const codes = new Set();
+  const witness = await findWitness(async () => {
+    dns.reverse(`::ffff:${HOST}`, (error) => codes.add(`callback ${error?.code}`));
+    const { address } = await dns.promises.lookup("web");
+    await dns.promises.reverse(address).catch(({ code }) => codes.add(`promise ${code}`));
+  });
+  assert.equal(witness, "none");
+  assert.deepEqual([...codes], ["callback ENOTFOUND", "promise ENOTFOUND"]);
 });
 
 test("a connection of an earlier run fails the next one", async () => {

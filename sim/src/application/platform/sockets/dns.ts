@@ -20,12 +20,13 @@ export function listDnsPatches(): Patch[] {
   const handle = (): never => refuse(USES_NETWORK, USE_A_FAKE);
   const binding = findBinding("cares_wrap");
   const resolver = findPrototype("ChannelWrap");
-  const queries = Object.getOwnPropertyNames(resolver ?? {}).filter((name) => /^(?:query|getHost)/u.test(name));
+  const queries = Object.getOwnPropertyNames(resolver ?? {}).filter((name) => name.startsWith("query"));
   return [
     { target: binding, names: ["getaddrinfo"], handle: lookUp },
     { target: binding, names: ["getnameinfo"], handle },
     { target: dns.promises, names: ["lookupService"], handle },
     { target: resolver, names: queries, handle },
+    { target: resolver, names: ["getHostByAddr"], handle: reverse },
   ];
 }
 
@@ -50,6 +51,14 @@ export function guardStoredLookups(): void {
 
 function findPrototype(name: string): object | undefined {
   return (findBinding("cares_wrap")?.[name] as Method | undefined)?.prototype as object | undefined;
+}
+
+/** Servers ask for the name of each peer. As in most private networks, the addresses have no PTR records. */
+function reverse({ context, values }: PatchedCall): number {
+  const [request, address] = values as [Request, string];
+  if (requireStack(context).resolve(address.replace(/^::ffff:/u, "")) === undefined) checkTarget(context, address, 0);
+  new Handle().callBackLater(() => request.oncomplete("ENOTFOUND"), TURN_MS);
+  return 0;
 }
 
 function lookUp({ context, values }: PatchedCall): number {

@@ -16,7 +16,7 @@ type StreamBinding = Record<StreamField, number> & { readonly streamBaseState: I
 
 /** A connect, a write, a shutdown or a lookup. */
 export interface Request {
-  oncomplete(status: number, ...results: unknown[]): void;
+  oncomplete(status: number | string, ...results: unknown[]): void;
 }
 
 let streams: StreamBinding | undefined;

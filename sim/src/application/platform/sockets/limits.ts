@@ -32,7 +32,7 @@ export function adviseOnTarget(tcp: TcpStack, host: string, port: number): strin
   const isForeignPort = address !== undefined && tcp.isLoopback(address) && !tcp.ownPorts.has(port);
   if (address !== undefined && !isForeignPort) return null;
   const reason = isForeignPort
-    ? `${host} is the caller itself, which has never listened at port ${port}`
+    ? `${host} is the caller itself, which has never listened at port ${port}. If it only checks that the port is free, let the entry be a file that calls createServer().listen(${port}).close() of node:net, and then imports the server with await import()`
     : `No process is named "${host}"`;
   const names = tcp.hostNames.length === 0 ? "" : ` (${tcp.hostNames.join(", ")})`;
   return `${USE_A_FAKE}, or connect to one of the option processes by its name${names}. ${reason}`;
