@@ -40,7 +40,8 @@ export class RealFile implements OpenFile {
   }
 
   read(target: Uint8Array, position: number | null): number {
-    return realFs.readSync(this.fd, target, 0, target.length, position);
+    // With an empty buffer, `readSync` would skip the system call, and so its errors.
+    return realFs.readvSync(this.fd, [target], position ?? undefined);
   }
 
   write(bytes: Uint8Array, position: number | null): number {

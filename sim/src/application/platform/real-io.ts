@@ -1,9 +1,9 @@
 /**
- * Keeps a run away from the real network, from files and from other processes: an attempt fails the run before it has an effect.
+ * Keeps a run away from the real network and from other processes: an attempt fails the run before it has an effect.
  *
  * The guards are on prototypes and on Node's native bindings, because a library may have stored the public functions
  * before the simulator was loaded. Three things stay allowed:
- * - Synchronous access to files, which takes no virtual time. The first write gets a warning.
+ * - Access to files, which `files/` sends to the overlay of the host, or to the real ones.
  * - Writes to standard output and standard error.
  * - What module loaders and test runners do on behalf of a client, such as writing their caches.
  */

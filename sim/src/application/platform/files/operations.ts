@@ -4,7 +4,7 @@
  */
 import { constants } from "node:fs";
 import { dirname, sep } from "node:path";
-import { attempt, naming } from "../../files/errors.ts";
+import { attempt, fail, naming } from "../../files/errors.ts";
 import { type Attributes, isDirectory, type OpenFile, type Status } from "../../files/file-system.ts";
 import type { ProcessFiles, Route } from "./process-files.ts";
 import { realFs } from "../../files/real-files.ts";
@@ -29,6 +29,7 @@ export const ON_DESCRIPTORS: Readonly<Record<string, Operation>> = {
       file.read(bytesOf(view).subarray(offset, offset + length), positionOf(Number(position))),
     ),
   readBuffers(files, fd: number, views: ArrayBufferView[], position: unknown) {
+    if (views.length === 0) fail("EINVAL", { syscall: "read" });
     const start = positionOf(position);
     return onFile(files, "read", fd, (file) =>
       views.reduce((count, view) => count + file.read(bytesOf(view), start === null ? null : start + count), 0),
@@ -57,9 +58,9 @@ export const ON_PATHS: Readonly<Record<string, Operation>> = {
   readFileUtf8: (files, file: Path | number, flags: number) =>
     withPathOrFd(files, file, flags, 0o666, (fd) => onFile(files, "read", fd, readAll).toString()),
   writeFileUtf8: (files, file: Path | number, text: string, flags: number, mode: number) =>
-    withPathOrFd(files, file, flags, mode, (fd) =>
-      changeFile(files, "write", fd, (opened) => writeAll(opened, Buffer.from(text))),
-    ),
+    withPathOrFd(files, file, flags, mode, (fd) => {
+      if (text !== "") changeFile(files, "write", fd, (opened) => writeAll(opened, Buffer.from(text)));
+    }),
   stat: statOperation("stat"),
   lstat: statOperation("lstat"),
   statfs: (files, path: Path, isBig: unknown) =>
