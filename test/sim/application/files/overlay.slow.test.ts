@@ -1,0 +1,136 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { simulate } from "quorate/sim";
+import { writeProject } from "../modules/project.ts";
+
+const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 3, settleSeconds: 0, shrinkSeconds: 0, print() {} };
+
+/** Writes an entry beside `data.txt` and a folder `shared`. */
+function writeService(t, code: string) {
+  const entry = writeProject(t, {
+    "service.mjs": `import fs from "node:fs"; ${code}`,
+    "data.txt": "real",
+    "shared/old.txt": "real",
+  });
+  const folder = dirname(fileURLToPath(entry));
+  const read = (name: string): string => fs.readFileSync(join(folder, name), "utf8");
+  return { service: { entry, cwd: folder }, folder, read };
+}
+
+/** Returns what the processes have pushed to `globalThis.seen` in the last run. */
+async function observe(t, options) {
+  const seen = (globalThis.seen = []);
+  t.after(() => delete globalThis.seen);
+  const { failure } = await simulate({ ...CALM, begin: () => void (seen.length = 0), ...options });
+  assert.equal(failure, null, failure?.text);
+  return seen;
+}
+
+test("a host's files survive its crash, and reach no other host, no later run and no real file", async (t) => {
+  const { service, read } = writeService(
+    t,
+    `const [mark] = process.argv.slice(2);
+    const text = fs.readFileSync("data.txt", "utf8");
+    seen.push(mark + " reads " + text);
+    await fs.promises.appendFile("data.txt", mark);
+    if (text === "real") process.exit(1);`,
+  );
+  const processes = { a: { ...service, args: ["A"] }, b: { ...service, args: ["B"] } };
+  const seen = await observe(t, { seeds: 3, processes });
+  assert.deepEqual(new Set(seen), new Set(["A reads real", "A reads realA", "B reads real", "B reads realB"]));
+  assert.equal(read("data.txt"), "real");
+});
+
+test("an asynchronous call that is pending at a crash never happens", async (t) => {
+  const { service } = writeService(
+    t,
+    `seen.push(fs.existsSync("data.txt"));
+    if (seen.length === 1) fs.unlink("data.txt", () => seen.push("called back")), process.exit(1);`,
+  );
+  assert.deepEqual(await observe(t, { processes: { service } }), [true, true]);
+});
+
+test("only the writes within sharedFolders are real, also through a link", async (t) => {
+  const { service, folder, read } = writeService(
+    t,
+    `fs.writeFileSync("shared/sync.txt", "new");
+    await fs.promises.writeFile("shared/promise.txt", "new");
+    fs.createWriteStream("shared/stream.txt").end("new");
+    fs.unlinkSync("shared/old.txt");
+    fs.symlinkSync("../data.txt", "shared/link");
+    fs.writeFileSync("shared/link", "private");
+    fs.writeFileSync("shared/../private.txt", "private");
+    seen.push(fs.readFileSync("data.txt", "utf8"));
+    await fs.promises.rename("private.txt", "shared/moved.txt").catch((error) => seen.push(error.code));`,
+  );
+  const shared = join(folder, "shared");
+  const begin = () => {
+    globalThis.seen.length = 0;
+    fs.rmSync(join(shared, "link"), { force: true });
+    fs.writeFileSync(join(shared, "old.txt"), "real");
+  };
+  const seen = await observe(t, { begin, processes: { service: { ...service, sharedFolders: [shared] } } });
+  assert.deepEqual(seen, ["private", "EXDEV"]);
+  assert.deepEqual(fs.readdirSync(shared), ["link", "promise.txt", "stream.txt", "sync.txt"]);
+  for (const name of ["promise", "stream", "sync"]) assert.equal(read(`shared/${name}.txt`), "new");
+  assert.equal(read("data.txt"), "real");
+  assert.equal(fs.existsSync(join(folder, "private.txt")), false);
+});
+
+test("a shared folder that does not exist is named", async (t) => {
+  const { service, folder } = writeService(t, "");
+  const processes = { service: { ...service, sharedFolders: [join(folder, "missing")] } };
+  const text = await simulate({ ...CALM, processes }).then(({ failure }) => failure?.text, String);
+  assert.match(text, /sharedFolders of the process "service" names .*missing, which is not a folder/u);
+});
+
+for (const { who, optionsOf, expected } of [
+  { who: "a client", optionsOf: (write) => ({ clients: [write] }), expected: "new" },
+  { who: "a main function", optionsOf: (main) => ({ processes: { main } }), expected: "new" },
+  {
+    who: "a main function with sharedFolders",
+    optionsOf: (main) => ({ processes: { job: { main, sharedFolders: [] } } }),
+    expected: "real",
+  },
+]) {
+  test(`a synchronous write of ${who} is ${expected === "new" ? "real" : "private"}, and an asynchronous one private`, async (t) => {
+    const { folder, read } = writeService(t, "");
+    async function write() {
+      fs.writeFileSync(join(folder, "data.txt"), "new");
+      await fs.promises.writeFile(join(folder, "shared/old.txt"), "private");
+      globalThis.seen.push(await fs.promises.readFile(join(folder, "data.txt"), "utf8"), read("shared/old.txt"));
+    }
+    assert.deepEqual(await observe(t, optionsOf(write)), ["new", "private"]);
+    assert.deepEqual([read("data.txt"), read("shared/old.txt")], [expected, "real"]);
+  });
+}
+
+test("no wrong argument of a function of node:fs aborts Node, or changes a real file", async (t) => {
+  const { service, folder, read } = writeService(
+    t,
+    `const WRONG = [undefined, null, -1, 1.5, 2 ** 53, "", {}, Buffer.alloc(1)];
+    const SKIPPED = /^[A-Z_]|watch|Stream$|^mount/;
+    // The differential test compares the errors. Node throws some outside of the call, as when close has no callback.
+    const ignore = () => {};
+    process.on("uncaughtException", ignore);
+    for (const target of [fs, fs.promises])
+      for (const name of Object.keys(target).filter((each) => typeof target[each] === "function" && !SKIPPED.test(each))) {
+        for (const each of ["data.txt", "other"]) fs.rmSync(each, { recursive: true, force: true });
+        const fd = fs.openSync("data.txt", "w+");
+        const callback = target === fs && name + "Sync" in fs ? [ignore] : [];
+        for (const wrong of WRONG)
+          for (const values of [[wrong], ["data.txt", wrong], ["data.txt", "other", wrong], [fd, wrong], [fd, Buffer.alloc(4), wrong, wrong, wrong]])
+            await (async () => target[name](...values, ...callback))().catch(ignore);
+        // The calls of a process complete in their order.
+        await fs.promises.access(".");
+      }
+    seen.push("done");`,
+  );
+  const before = fs.readdirSync(folder);
+  const seen = await observe(t, { seconds: 20, processes: { service } });
+  assert.deepEqual(seen, ["done"]);
+  assert.deepEqual([fs.readdirSync(folder), read("data.txt")], [before, "real"]);
+});
