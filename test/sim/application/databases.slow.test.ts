@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "quorate";
 import { simulate } from "quorate/sim";
 import { replicateSqlite, sqliteStore } from "quorate/sqlite";
+import { writeProject } from "./modules/project.ts";
 
 const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
 const { DatabaseSync } = process.getBuiltinModule("node:sqlite") ?? {};
@@ -39,6 +40,30 @@ test("a write to a real database fails the run, and changes nothing", { skip }, 
     );
   }
   assert.equal(prepared.run().changes, 1);
+});
+
+test("the database of an entry is private, and a crash keeps exactly its commits", { skip }, async (t) => {
+  const { path, real } = createShop(t);
+  const entry = writeProject(t, {
+    "shop.mjs": `import { DatabaseSync } from "node:sqlite";
+      const db = new DatabaseSync(process.argv[2]);
+      counts.push(db.prepare("${COUNT}").get().count);
+      db.exec("INSERT INTO orders VALUES (2); BEGIN; INSERT INTO orders VALUES (3)");
+      if (counts.length === 1) process.exit(1);`,
+  });
+  const counts = (globalThis.counts = []);
+  t.after(() => delete globalThis.counts);
+  const begin = () => void (counts.length = 0);
+  const { failure } = await simulate({
+    ...CALM,
+    seeds: 2,
+    seconds: 3,
+    begin,
+    processes: { shop: { entry, args: [path] } },
+  });
+  assert.equal(failure, null, failure?.text);
+  assert.deepEqual(counts, [1, 2]);
+  assert.equal(real.prepare(COUNT).get().count, 1);
 });
 
 test("a run may read a real database, and write to memory, to a new file and to a copy", { skip }, async (t) => {

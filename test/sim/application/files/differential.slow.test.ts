@@ -6,7 +6,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { simulate } from "quorate/sim";
 import { IS_ABRIDGED } from "../../../abridged.ts";
-import { createFiles, describeTree, programs, runProgram } from "./programs.ts";
+import { avoidNativeCopy, createFiles, describeTree, programs, runProgram } from "./programs.ts";
 
 const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
 
@@ -39,7 +39,7 @@ for (const { where, isShared, numRuns } of [
     async function compare(steps) {
       reset();
       const before = describeTree("..");
-      const expected = await runProgram(steps);
+      const expected = await runProgram(steps.map(avoidNativeCopy));
       reset();
       let outcomes;
       const main = async () => void (outcomes = await runProgram(steps));

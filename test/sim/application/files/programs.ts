@@ -131,6 +131,13 @@ export const programs: fc.Arbitrary<Step[]> = fc.array(
   { maxLength: 80, size: "max" },
 );
 
+/** Node's native copy of a folder drops modes and resolves links, unlike its other copies. A filter avoids it. */
+export function avoidNativeCopy(step: Step): Step {
+  const options = step.values[2] as fs.CopySyncOptions | undefined;
+  if (step.name !== "cp" || options?.recursive !== true) return step;
+  return { ...step, values: step.values.with(2, { ...options, filter: () => true }) };
+}
+
 /** Creates the files with which each program begins. */
 export function createFiles(): void {
   fs.mkdirSync("dir");
@@ -159,9 +166,14 @@ export async function runProgram(steps: readonly Step[]): Promise<unknown[]> {
     const values = step.values.map(copy);
     try {
       const result = await (step.on === "path" ? onPath : onDescriptor)(step, values, opened);
-      outcomes.push({ step: step.name, result: describe(result), buffers: describe(values.flat()) });
+      outcomes.push({
+        step: step.name,
+        result: describe(result),
+        buffers: describe(values.flat().filter(Buffer.isBuffer)),
+      });
     } catch (error) {
-      outcomes.push({ step: step.name, error: error.code ?? error.name });
+      // Node's native rmSync has an empty code for EINVAL.
+      outcomes.push({ step: step.name, error: error.code === "" ? "EINVAL" : (error.code ?? error.name) });
     }
   }
   for (const file of opened) {
