@@ -10,6 +10,19 @@ import { avoidNativeCopy, createFiles, describeTree, programs, runProgram } from
 
 const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
 
+const step = (style, name, ...values) => ({ on: "path", name, style, file: 0, values });
+const onFile = (name, ...values) => ({ ...step("sync", name, ...values), on: "descriptor" });
+/** Cases that are rarely drawn. */
+const RARE = [
+  step("promise", "mkdir", "dangling/a", { recursive: true }),
+  step("sync", "mkdir", "dangling/a", { recursive: true }),
+  step("sync", "cp", "a", "link", {}),
+  onFile("writeFile", ""),
+  step("sync", "open", "dir", "r"),
+  onFile("readv", [], 0),
+  onFile("readv", [Buffer.alloc(0)], 0),
+];
+
 /** Returns a new folder, and the function that resets the working directory within it. */
 function prepareFolder(t) {
   const root = realpathSync(mkdtempSync(join(tmpdir(), "quorate-files-")));
@@ -49,6 +62,6 @@ for (const { where, isShared, numRuns } of [
       for (const [index, outcome] of expected.entries()) assert.deepEqual(outcomes[index], outcome);
       assert.deepEqual(describeTree(".."), isShared ? expected.at(-1) : before, "the real files");
     }
-    await fc.assert(fc.asyncProperty(programs, compare), { numRuns });
+    await fc.assert(fc.asyncProperty(programs, compare), { numRuns, examples: [[RARE]] });
   });
 }

@@ -41,7 +41,9 @@ export function checkCopy(files: ProcessFiles, from: Path, to: Path, follows: bo
   const source = naming({ syscall: follows ? "stat" : "lstat", path }, () => statOf(files, path, follows));
   const target = attempt(() => statOf(files, dest, follows));
   if (target !== undefined) {
-    if (isSameFile(source, target)) refuse("ERR_FS_CP_EINVAL", `src and dest cannot be the same ${dest}`);
+    // Node follows links here, even if the copy does not.
+    const [one = source, other = target] = [path, dest].map((each) => attempt(() => statOf(files, each, true)));
+    if (isSameFile(one, other)) refuse("ERR_FS_CP_EINVAL", `src and dest cannot be the same ${dest}`);
     if (isDirectory(source) && !isDirectory(target))
       refuse("ERR_FS_CP_DIR_TO_NON_DIR", `Cannot overwrite non-directory ${dest} with directory ${path}`);
     if (!isDirectory(source) && isDirectory(target))

@@ -89,6 +89,10 @@ export class ProcessFiles {
     atEndOfLife(findContext()!, () => this.#closeAll());
   }
 
+  get isAsynchronous(): boolean {
+    return this.#caller === "asynchronous";
+  }
+
   /** Makes an asynchronous call, whose system calls `work` makes synchronously. */
   later<T>(work: () => T, done: (outcome: Outcome<T>) => void, ms: number = CALL_MS): void {
     // A stack is slow, and only reports and the messages about real files need it.

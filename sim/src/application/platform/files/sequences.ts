@@ -38,7 +38,12 @@ export function writeAll(file: OpenFile, bytes: Uint8Array): void {
 }
 
 /** Returns the first folder that it has created. */
-export function makeFolders(files: ProcessFiles, given: string, mode: number): string | undefined {
+export function makeFolders(
+  files: ProcessFiles,
+  given: string,
+  mode: number,
+  isParent: boolean = false,
+): string | undefined {
   const make = (): string | undefined => {
     try {
       const { system, path } = files.route(given, false, "mkdir");
@@ -46,7 +51,10 @@ export function makeFolders(files: ProcessFiles, given: string, mode: number): s
       return given;
     } catch (error) {
       if (systemCodeOf(error) !== "EEXIST") throw error;
-      return isDirectory(statOf(files, given, true)) ? undefined : fail("EEXIST");
+      const stat = (): Status => statOf(files, given, true);
+      // Only in an asynchronous call, Node takes a dangling link among the parents for a file.
+      if (isDirectory(isParent && files.isAsynchronous ? attempt(stat) : stat())) return undefined;
+      return fail(isParent ? "ENOTDIR" : "EEXIST");
     }
   };
   try {
@@ -54,7 +62,7 @@ export function makeFolders(files: ProcessFiles, given: string, mode: number): s
   } catch (error) {
     if (systemCodeOf(error) !== "ENOENT" || dirname(given) === given) throw error;
   }
-  const first = makeFolders(files, dirname(given), mode);
+  const first = makeFolders(files, dirname(given), mode, true);
   const last = make();
   return first ?? last;
 }
