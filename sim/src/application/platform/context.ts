@@ -67,6 +67,7 @@ export interface RunScope {
   readonly endings: Promise<unknown>[];
   /** Gets the warning about the first write to a real file, and is null afterwards. */
   warnOfFile: ((warning: string) => void) | null;
+  readonly warnings: Set<string>;
 }
 
 export interface Context {

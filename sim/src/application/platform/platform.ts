@@ -69,6 +69,7 @@ export function withVirtualPlatform<T>(
   work: () => Promise<T>,
   warnOfFile: RunScope["warnOfFile"],
   tracesTicks: boolean = true,
+  warnings: Set<string> = new Set(),
 ): Promise<T> {
   if (findContext() !== undefined)
     throw new QuorateError("BAD_OPTION", "not-applied", "simulate cannot be called within a simulated run.");
@@ -81,6 +82,7 @@ export function withVirtualPlatform<T>(
       cleanups: new Set(),
       endings: [],
       warnOfFile,
+      warnings,
       tracesTicks,
     };
     const restorePlatform = replacePlatform();

@@ -23,6 +23,7 @@ import {
   type VirtualPlatform,
 } from "./context.ts";
 import { type Method, type Patch, type PatchedCall, shadow } from "./patches.ts";
+import { keyPatches } from "./real-keys.ts";
 import { realProcess, realTimers } from "./real-process.ts";
 
 /** Computation takes some virtual time, or a loop that only computes would stop the clock. */
@@ -114,6 +115,8 @@ export function listWaitPatches(): readonly Patch[] {
     { target: WebAssembly, names: ["instantiate", "instantiateStreaming"], handle: awaitComputation },
     { target: MessagePort.prototype, names: ["postMessage"], handle: postMessage },
     { target: vitest?.resolvingModules, names: ["add"], handle: awaitVitest },
+    // These come last, so that they see a call before it leaves the run.
+    ...keyPatches,
   ];
 }
 

@@ -82,10 +82,12 @@ export async function runApplication(
   };
   const observers = extras.recorder === undefined ? [] : [extras.recorder];
   let fileWarning: string | null = null;
+  const warnings = new Set<string>();
   const result = await withVirtualPlatform(
     () => runScenario({ run }, { ...config, plan: scenarioPlan }, seed, schedule, observers),
     (warning) => (fileWarning = warning),
     extras.recorder !== undefined,
+    warnings,
   );
   const { story, draws, lastInvariant, ledger } = application;
   const { upgrade, deploys } = application.nodes;
@@ -105,7 +107,7 @@ export async function runApplication(
     aimedAtMs: ledger.struck.map(({ atMs }) => atMs),
     struckNames: new Set([...scheduledNames, ...ledger.struck.flatMap(({ names }) => names)]),
     draws: draws.all,
-    warnings: [...(deploys?.warnings ?? []), ...application.leaks.warnings],
+    warnings: [...(deploys?.warnings ?? []), ...application.leaks.warnings, ...warnings],
     fileWarning,
     skippedTtls: application.ttls.listEndedBySkips(),
     config,
