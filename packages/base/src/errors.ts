@@ -243,7 +243,7 @@ const MEANINGS: { readonly [C in Code]: Explanation } = {
   ],
   DISK_FULL: [
     "Too few nodes have disk space for more data.",
-    "The command `quorate status` says how much data to delete, or space to add. Writes then resume by themselves. Reads always work.",
+    "The command `quorate status` says how much data to delete, or space to add. Writes then resume by themselves. Reads always work. Locks and the workers of queues go on within a margin.",
   ],
   MEMORY_FULL: [
     "The command needs memory, and the memory of a node is full. Or it would read too much from disk at once.",

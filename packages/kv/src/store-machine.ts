@@ -18,6 +18,7 @@ import { toPlainOperation } from "./etcd/plain-operation.ts";
 import { EtcdState } from "./etcd/state.ts";
 import { kvCommands } from "./machine/codecs.ts";
 import type { Command, KvShape } from "./machine/command.ts";
+import { coordinatesInKv } from "./machine/coordination.ts";
 import { History } from "./machine/history.ts";
 import { createKvImage, KvRestore } from "./machine/image.ts";
 import { KV_LIMITS, type KvLimits } from "./machine/limits.ts";
@@ -120,6 +121,10 @@ export class StoreMachine implements StateMachine<StoreShape> {
     if (plain !== null) return this.#kv.freesSpace(plain);
     // Without `open`, no client could delete anything.
     return command.kind === "etcd" && ["revoke", "compact", "open"].includes(command.body.kind);
+  }
+
+  coordinates(command: StoreShape["command"]): boolean {
+    return command.kind !== "etcd" && coordinatesInKv(command);
   }
 
   history(): StateHistory<Command> {

@@ -140,6 +140,10 @@ export class ObservedComposite implements Required<Composite> {
     return this.inner.freesSpace?.(request, machine, command) ?? false;
   }
 
+  coordinates(request: RequestId, machine: string, command: Uint8Array): boolean {
+    return this.inner.coordinates?.(request, machine, command) ?? false;
+  }
+
   weighReducers(): number {
     return this.inner.weighReducers?.() ?? 0;
   }

@@ -1,6 +1,6 @@
 /** An application fills the disks of a simulated cluster, and goes on for a while. Then an operator follows the status. */
 import assert from "node:assert/strict";
-import { PersistentMap } from "@quorate/base";
+import { hasClass, PersistentMap } from "@quorate/base";
 import { fromReducer, keyed } from "@quorate/machine";
 import { hostLimitsOf } from "../../../sim/src/world/node-options.ts";
 import { type VirtualClient, VirtualCluster, type VirtualNode, VirtualWorld } from "../virtual-cluster.ts";
@@ -67,10 +67,10 @@ export interface Story {
   readonly waitMs: number;
 }
 
-function isAccepted(call: Promise<unknown>): Promise<boolean> {
+export function isAccepted(call: Promise<unknown>): Promise<boolean> {
   return call.then(
     () => true,
-    (error) => (error.code === "DISK_FULL" ? false : Promise.reject(error)),
+    (error) => (hasClass(error, "full") ? false : Promise.reject(error)),
   );
 }
 
@@ -107,7 +107,7 @@ class Application {
 }
 
 /** Rule 65, judged by the sizes of the files and of the disk, without the node's account. */
-function assertRewritable({ id, replicas, disk }: VirtualNode): void {
+export function assertRewritable({ id, replicas, disk }: VirtualNode): void {
   const sizes = replicas.map((replica) => replica.state().snapshotBytes);
   const neededBytes = sizes.reduce((sum, bytes) => sum + bytes, Math.max(...sizes) + 3 * SEGMENT_BYTES);
   assert.ok(neededBytes <= disk.memory.bytesMax, `node ${id} could not rewrite its snapshots of ${sizes.join()} bytes`);

@@ -240,14 +240,28 @@ class ComposedMachine implements Composite {
   }
 
   freesSpace(request: RequestId, machine: string, command: Uint8Array): boolean {
-    const active = this.#activeMachines.find(machineNameOf(machine));
+    if (machine !== SESSION_MACHINE) return this.#ask("freesSpace", request, machine, command);
     try {
       // Idle clients would use up the rest of the log with their renewals.
-      if (active === undefined) return machine === SESSION_MACHINE && sessionCommands.decode(command).kind !== "renew";
+      return sessionCommands.decode(command).kind !== "renew";
+    } catch {
+      return false;
+    }
+  }
+
+  coordinates(request: RequestId, machine: string, command: Uint8Array): boolean {
+    const isSmall = this.#activeMachines.find(machineNameOf(machine))?.definition.ignoresFullMemory === true;
+    return isSmall || this.#ask("coordinates", request, machine, command);
+  }
+
+  #ask(question: "freesSpace" | "coordinates", request: RequestId, machine: string, command: Uint8Array): boolean {
+    const active = this.#activeMachines.find(machineNameOf(machine));
+    if (active?.machine[question] === undefined) return false;
+    try {
       const decoded = decodeCommand(active, command, this.#activeMachines.logVersion);
       const at = { ...this.#step.at(active, request.session), revision: this.revision + 1 };
       return (
-        !("reason" in decoded) && traceTrial(active, () => active.machine.freesSpace?.(decoded.command, at)) === true
+        !("reason" in decoded) && traceTrial(active, () => active.machine[question]?.(decoded.command, at)) === true
       );
     } catch {
       // A command that throws changes nothing.

@@ -96,6 +96,8 @@ export interface Composite {
    * Changes nothing, and never throws.
    */
   freesSpace?(request: RequestId, machine: string, command: Uint8Array): boolean;
+  /** Returns whether a command may use the margin of full disks or memory. Changes nothing, and never throws. */
+  coordinates?(request: RequestId, machine: string, command: Uint8Array): boolean;
   /** Returns the rough size of the states of all reducers without rooms, in bytes. */
   weighReducers?(): number;
   listHistories?(): readonly MachineHistory[];

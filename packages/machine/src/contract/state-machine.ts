@@ -35,9 +35,14 @@ export interface StateMachine<S extends Shape> {
   needsMemory?(command: S["command"], at: At): boolean;
   /**
    * Returns whether `command` would make the present state smaller, without changing it. While too few
-   * nodes have disk space, the leader refuses all other commands with `DISK_FULL`.
+   * nodes have disk space, the leader refuses all other commands with `DISK_FULL`, unless `coordinates` accepts them.
    */
   freesSpace?(command: S["command"], at: At): boolean;
+  /**
+   * Returns whether `command` is a small write on the way to freeing space, such as the claim of a job. It must not change
+   * the state. While disks or memory are full, the leader accepts such commands until the nodes' margin is used up.
+   */
+  coordinates?(command: S["command"], at: At): boolean;
   /** Describes old data that the state can do without. A node that is short of disk space has it dropped. */
   history?(): StateHistory<S["command"]>;
   /**
@@ -265,7 +270,10 @@ export interface MachineDefinition<S extends Shape> {
   versionFor?(command: S["command"]): number;
   /** Returns the lowest `MachineContext.logVersion` under which the machine understands `command`. */
   logVersionFor?(command: S["command"]): number;
-  /** Whether all commands are accepted while memory is full. Only for small states. The default is false. */
+  /**
+   * Whether all commands are accepted while memory is full, and within the margin of full disks. Only for small states.
+   * The default is false.
+   */
   readonly ignoresFullMemory?: boolean;
   /** Encodes and decodes the six message types. */
   readonly codecs: { readonly [K in keyof S]: Codec<S[K]> };

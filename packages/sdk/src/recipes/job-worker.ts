@@ -2,6 +2,7 @@ import {
   backoffMs,
   describeThrown,
   forwardAbort,
+  hasClass,
   Knob,
   leasedRunsOf,
   onAbort,
@@ -290,8 +291,30 @@ export class JobWorker<T> {
           () => undefined,
         );
       void this.#reportFailure(error, job);
+      if (hasClass(error, "full")) await this.#awaitSpace();
     } finally {
       limit.stop();
+    }
+  }
+
+  /** A full cluster still grants claims. So jobs that add data would use up their attempts, one job after the other. */
+  async #awaitSpace(): Promise<void> {
+    const { counter } = this.#keys;
+    const stop = new AbortController();
+    const stopForwarding = forwardAbort([this.#lockLost, this.#options.signal], stop);
+    // The leader refuses this like any write that adds data, but its condition never holds.
+    const probe = (): Promise<TransactionResult> =>
+      this.#quorate.kv
+        .transaction()
+        .when(compare.version(counter, "<", 0))
+        .do(operation.append(counter, "0"))
+        .commit({ signal: stop.signal });
+    try {
+      await retryWhileDiskFull(this.#tools, probe, () => !stop.signal.aborted);
+    } catch (thrown) {
+      if (!isTransient(thrown) && !stop.signal.aborted) warn(toError(thrown));
+    } finally {
+      stopForwarding();
     }
   }
 

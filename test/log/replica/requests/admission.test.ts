@@ -26,6 +26,7 @@ function refusalOf({
       node: 1,
       directory,
       heardNodes,
+      memoryShortage: () => "severe",
       clock: { nowMs: () => 0 },
       limits: { waitingCommandsMax: 5, waitingBytesMax: 50 },
     } as never,

@@ -19,6 +19,7 @@ import {
 } from "@quorate/machine";
 import { hasKey, isOneKey, ROUTING_END, type Span } from "@quorate/ranges";
 import type { Command, Result, WatchRequest } from "../../machine/command.ts";
+import { coordinatesInKeyspace } from "../../machine/coordination.ts";
 import { History } from "../../machine/history.ts";
 import { createImageWithoutKeys, KvRestore } from "../../machine/image.ts";
 import { countBytes, type KeyState } from "../../machine/key-state.ts";
@@ -193,6 +194,10 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
 
   freesSpace(command: KeyspaceShape["command"]): boolean {
     return !isAppend(command) && this.#kv.freesSpace(asKvCommand(command));
+  }
+
+  coordinates(command: KeyspaceShape["command"]): boolean {
+    return !isAppend(command) && coordinatesInKeyspace(asKvCommand(command));
   }
 
   history(): StateHistory<Command> {

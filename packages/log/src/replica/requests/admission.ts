@@ -2,11 +2,12 @@ import type { QuorateError, RequestId } from "@quorate/base";
 import { DATE_MACHINE, MACHINE_ADDRESS_LENGTH_MAX, SESSION_MACHINE } from "@quorate/machine";
 import { malformed, noLeader, overloaded, tooLarge } from "../../errors.ts";
 import type { Applier } from "../apply/applier.ts";
-import type { Batcher } from "./batcher.ts";
+import { type Batcher, LOW_SPACE_BATCH_SHARE } from "./batcher.ts";
 import type { EngineView } from "../engine/engine-view.ts";
 import type { FullDiskPolicy } from "./full-disk.ts";
 import { findMemoryRefusal, findReadRefusal } from "./full-memory.ts";
 import type { PendingRequests } from "./pending-requests.ts";
+import { admits, type CommandTraits, type Shortage } from "./shortage-policy.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 
 /** A new leader must set the date before a room with dates can be deleted. Each query would set it too. */
@@ -19,7 +20,8 @@ export class Admission {
   readonly #batcher: Batcher;
   readonly #fullDisk: FullDiskPolicy;
   readonly #applier: Applier;
-  #lackedSpace = false;
+  /** As of the last turn. */
+  #diskShortage: Shortage | null = null;
   #dateAdmittedMs = -Infinity;
 
   constructor(context: ReplicaContext, view: EngineView, batcher: Batcher, fullDisk: FullDiskPolicy, applier: Applier) {
@@ -61,25 +63,21 @@ export class Admission {
       rows?.isWhole === false ? findReadRefusal(this.#context, rows.weigh(machine, command), request) : null;
     if (readRefusal !== null || !this.#context.directory.hasFullMemory) return readRefusal;
     const { members } = this.#view.membership;
-    return findMemoryRefusal(this.#context, members, this.#applier.composite, {
-      request,
-      releasedTo,
-      machine,
-      command,
-    });
+    return findMemoryRefusal(this.#context, members, request, this.#traitsOf(request, machine, command));
   }
 
   /**
-   * Slows the batches while space is low. When the disks become full, checks the waiting commands again,
-   * because they could exceed the margin. Call in each turn.
+   * Slows the batches while space is low. When the disks become full or overdrawn, checks the waiting commands
+   * again, because they could exceed the margin. Call in each turn.
    */
   followSpace(requests: PendingRequests): void {
     const { members } = this.#view.membership;
     this.#batcher.mustSaveSpace = this.#fullDisk.isSpaceLow(members);
     this.#batcher.isOverdrawn = this.#fullDisk.isOverdrawn(members);
-    const lackedSpace = this.#lackedSpace;
-    this.#lackedSpace = this.#fullDisk.lacksQuorum(members);
-    if (lackedSpace || !this.#lackedSpace) return;
+    const before = this.#diskShortage;
+    const ifFull = this.#batcher.isOverdrawn ? "beyond-margin" : "within-margin";
+    this.#diskShortage = this.#fullDisk.lacksQuorum(members) ? ifFull : null;
+    if (this.#diskShortage === null || this.#diskShortage === before || before === "beyond-margin") return;
     for (const pending of this.#batcher.removeWaiting()) {
       const { request, machine, command, isProposed, isSettled } = pending;
       const refusal = isProposed || isSettled ? null : this.#findSpaceRefusal(request, machine, command);
@@ -88,7 +86,7 @@ export class Admission {
     }
   }
 
-  /** Full disks still take the commands that add no data, because checkpoints regain the log (rule 65). */
+  /** Full disks still take some commands, because checkpoints regain the log (rule 65). */
   #findSpaceRefusal(request: RequestId, machine: string, command: Uint8Array): QuorateError | null {
     const { members } = this.#view.membership;
     const refusal = this.#fullDisk.findRefusal(members, request);
@@ -96,10 +94,24 @@ export class Admission {
     const isOverdrawn = this.#fullDisk.isOverdrawn(members);
     const hasLogSpace = this.#fullDisk.hasLogSpace(members);
     if (isOverdrawn && !hasLogSpace) return refusal;
-    const isUpkeep = !isOverdrawn && (machine === SESSION_MACHINE || machine === DATE_MACHINE);
-    if (!isUpkeep && !this.#helpsToFreeSpace(request, machine, command)) return refusal;
+    const shortage = isOverdrawn ? "beyond-margin" : "within-margin";
+    if (!admits("disk", shortage, this.#traitsOf(request, machine, command))) return refusal;
     // The client repeats the command until the checkpoints have freed a segment.
     return hasLogSpace ? null : noLeader(this.#context.group, 0, "not-applied", request);
+  }
+
+  #traitsOf(request: RequestId, machine: string, command: Uint8Array): CommandTraits {
+    const { composite } = this.#applier;
+    return {
+      freesSpace: () => this.#helpsToFreeSpace(request, machine, command),
+      needsMemory: () => composite.needsMemory(request, machine, command),
+      coordinates: () => {
+        if (machine === SESSION_MACHINE || machine === DATE_MACHINE) return true;
+        // The margin is planned for batches of this size.
+        const isSmall = command.length <= this.#batcher.entryBytesMax * LOW_SPACE_BATCH_SHARE;
+        return isSmall && composite.coordinates?.(request, machine, command) === true;
+      },
+    };
   }
 
   #helpsToFreeSpace(request: RequestId, machine: string, command: Uint8Array): boolean {

@@ -1,8 +1,8 @@
 import type { QuorateError, RequestId } from "@quorate/base";
-import type { BatchCommand, Composite } from "@quorate/machine";
 import { isSynchronous, type Member, type Members, quorumOf, standbyReplicasOf } from "@quorate/paxos";
 import { memoryFull, readsTooMuch } from "../../errors.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
+import { admits, type CommandTraits } from "./shortage-policy.ts";
 
 /** A command may always read this much. */
 const COMMAND_BYTES_MIN = 8 << 20;
@@ -14,11 +14,14 @@ const COMMAND_BYTES_MIN = 8 << 20;
 export function findMemoryRefusal(
   context: ReplicaContext,
   members: Members,
-  composite: Composite,
-  { request, machine, command }: BatchCommand,
+  request: RequestId,
+  command: CommandTraits,
 ): QuorateError | null {
   const node = findNeededFullMember(context, members);
-  if (node === 0 || !composite.needsMemory(request, machine, command)) return null;
+  if (node === 0) return null;
+  // Peers do not announce how much of their margin is left. So only a leader that is full itself has one to give.
+  const hasMargin = context.directory.ownAnnouncement.memoryFull === true && context.memoryShortage() === "none";
+  if (admits("memory", hasMargin ? "within-margin" : "beyond-margin", command)) return null;
   return memoryFull(context.group, node, request);
 }
 

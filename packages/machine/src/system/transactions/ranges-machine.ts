@@ -147,9 +147,20 @@ class RangesMachine implements SystemMachine<RangesShape> {
   /** The steps of a transaction that only frees space, those that finish any attempt, and those of a backup. */
   freesSpace(command: RangesCommand, at: At): boolean {
     if (!hasParts(command)) return FULL_DISK_KINDS.has(command.kind);
+    return this.#allowsParts(command, (part) => this.#tryPart("freesSpace", part, at));
+  }
+
+  /** The steps of a transaction that adds only records of coordination, such as an idempotent delete. */
+  coordinates(command: RangesCommand, at: At): boolean {
+    const isAllowed = (part: InnerCommand): boolean =>
+      this.#tryPart("coordinates", part, at) || this.#tryPart("freesSpace", part, at);
+    return hasParts(command) && this.#allowsParts(command, isAllowed);
+  }
+
+  #allowsParts(command: RangesCommand, isAllowed: (part: InnerCommand) => boolean): boolean {
     // An abort carries its parts. If it is refused, the driver frees the participants all the same.
     if (command.kind === "decide" && command.abort?.cause === "DISK_FULL") return false;
-    return this.inner(command).every((part) => this.#tryPart("freesSpace", part, at));
+    return this.inner(command).every(isAllowed);
   }
 
   dueMs(): number {
@@ -179,7 +190,7 @@ class RangesMachine implements SystemMachine<RangesShape> {
     return rangesImage(this.#state, this.#version, this.#machines?.position.revision ?? 0);
   }
 
-  #tryPart(question: "needsMemory" | "freesSpace", part: InnerCommand, at: At): boolean {
+  #tryPart(question: "needsMemory" | "freesSpace" | "coordinates", part: InnerCommand, at: At): boolean {
     const ifUnknown = question === "needsMemory";
     const machines = this.#machines!;
     const active = machines.find(machineNameOf(part.address));

@@ -1,0 +1,24 @@
+/**
+ * Decides which commands a group takes while its disks or its memory are full (rules 63 and 65).
+ *
+ * A node counts as full while it still has a margin. Coordination may use that margin, because every way out needs it:
+ * a worker claims a job before it deletes it, and a new disk gets its groups through the catalog.
+ *
+ * Invariant: once the margin is used up, no admitted command adds data.
+ */
+
+export type Resource = "disk" | "memory";
+export type Shortage = "within-margin" | "beyond-margin";
+
+/** What the machines say about a command. Each answer may cost a trial run, so only those that matter are asked for. */
+export interface CommandTraits {
+  freesSpace(): boolean;
+  needsMemory(): boolean;
+  coordinates(): boolean;
+}
+
+export function admits(resource: Resource, shortage: Shortage, command: CommandTraits): boolean {
+  if (shortage === "within-margin" && command.coordinates()) return true;
+  // A command that keeps the size of the state costs no memory, but it does cost log.
+  return resource === "disk" ? command.freesSpace() : !command.needsMemory();
+}
