@@ -7,8 +7,8 @@ const STORIES = "test/cluster/disk-space/known-stories.slow.test.ts";
 export const SPACE: readonly Removal[] = [
   removal(65, "growth is accepted until a write fails", STORIES, [
     "log/src/host/upkeep/space-account.ts",
-    "isFull: hasFailedWrite || slackBytes < 0",
-    "isFull: hasFailedWrite",
+    "if (!checkpointsFit) return",
+    'if (!isBlockedBy(facts)) return facts.isLogExhausted ? "regaining" : "low";\n  if (!checkpointsFit) return',
   ]),
   removal(65, "the log takes the space of checkpoints", "test/log/wal/disk-full.test.ts", [
     "log/src/wal/segment.ts",

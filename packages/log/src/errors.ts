@@ -95,6 +95,17 @@ export function writesPaused(group: number, request: RequestId): QuorateError {
   );
 }
 
+/** Creates the refusal of a write that fits once checkpoints have ended. Clients of every release retry it. */
+export function writesWait(group: number, request: RequestId): QuorateError {
+  return new QuorateError(
+    "OVERLOADED",
+    "not-applied",
+    `group ${group} delays writes until checkpoints have regained disk space. Retry a little later; larger disks make this rarer`,
+    { group },
+    request,
+  );
+}
+
 /** Creates the error for a write that needs memory while the memory of `node` is full. */
 export function memoryFull(group: number, node: number, request: RequestId): QuorateError {
   return new QuorateError(

@@ -182,20 +182,64 @@ function usedUp() {
   for (let slot = 1; vote(3, slot);) slot++;
   for (let ballot = B2; log.write(4, promised(ballot)) > 0;) ballot += 1_024;
   assert.equal(countSegments(), 3);
-  return { wal, countSegments };
+  return { log, wal, countSegments };
 }
 
-test("a trim that frees no segment waits until a loan is allowed", () => {
+test("a trim that frees no segment waits until the log may grow", () => {
   const { wal, countSegments } = usedUp();
   wal.group(1).trim(1, FORMED);
   assert.equal(countSegments(), 3);
   assert.ok(wal.group(1).liveBytes > 0);
 
-  wal.allowLoan(true);
-  assert.deepEqual([countSegments(), wal.group(1).liveBytes], [4, 0]);
+  wal.allowGrowth(true);
+  assert.ok(countSegments() > 3);
+  assert.equal(wal.group(1).liveBytes, 0);
 });
 
-test("a log that has borrowed a segment gives back the one that it frees", () => {
+test("a group that takes no checkpoint does not keep the trims of others waiting", () => {
+  const { wal, countSegments } = usedUp();
+  wal.group(1).trim(1, FORMED);
+  countSegments();
+  assert.deepEqual([wal.isPinned(() => 0), wal.isPinned(() => Infinity)], [true, false]);
+  assert.deepEqual(
+    wal.findPinningGroups().map(({ group }) => group),
+    [2],
+  );
+  const [oldest] = wal.paths;
+  const { liveBytes } = wal.group(2);
+  wal.freeOldestSegment();
+  countSegments();
+  assert.deepEqual([wal.paths.includes(oldest), wal.group(1).liveBytes, wal.group(2).liveBytes], [false, 0, liveBytes]);
+});
+
+test("a log that finds no space for the segment of a trim pauses between its attempts", () => {
+  const { log, wal, countSegments } = usedUp();
+  let attempts = 0;
+  log.disk.fault = ({ kind }) => (kind === "create" && ++attempts < 100 ? { kind: "full", position: 0 } : null);
+  wal.group(2).trim(1_000, FORMED);
+  countSegments();
+  log.turns.advance(3 * SMALL.fullRetryMs);
+  assert.ok(attempts >= 2 && attempts <= 5, `${attempts} attempts`);
+
+  log.disk.fault = () => null;
+  log.turns.advance(2 * SMALL.fullRetryMs);
+  assert.deepEqual([countSegments(), wal.group(2).liveBytes], [3, 0]);
+});
+
+test("a log that an earlier process has made longer than its ration gives back each segment that it frees", () => {
+  const first = new Process();
+  for (let slot = 1; slot <= 60; slot++) first.write(1, accepted(slot, B1, "f".repeat(700)));
+  const log = first.reopen();
+  const { wal } = log.opened;
+  wal.allowGrowth(false);
+  for (let slot = 61; !wal.isDiskFull; slot++) log.write(1, accepted(slot, B1, "f".repeat(700)));
+  const bytesBefore = wal.bytes;
+  wal.group(1).trim(wal.findPinningGroups()[0].slot, FORMED);
+  log.turns.run();
+  assert.equal(wal.bytes, bytesBefore - SMALL.segmentBytes);
+});
+
+test("a log that has taken a segment for a trim gives back the one that it frees", () => {
   const { wal, countSegments } = usedUp();
   wal.group(1).trim(1, FORMED);
   countSegments();

@@ -100,6 +100,7 @@ test("an announcement tells of full memory, and whether its timeline is open", (
     {},
     { memoryFull: true },
     { diskLow: true },
+    { regainsSpace: true },
     { logExhausted: true },
     { nodeJs: "24.1.0" },
     { rareHeartbeats: true },

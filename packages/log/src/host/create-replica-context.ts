@@ -88,7 +88,7 @@ function createRetention(
     logBytes: () => wal.bytes,
     store,
     totalSnapshotBytes: context.wholeSnapshotBytes,
-    isDiskFull: () => wal.isDiskFull || context.space.isFull || context.space.account.needsCheckpoints,
+    isDiskFull: () => wal.isDiskFull || context.space.isFull || context.space.account.bytesToRegain > 0,
     awaitedMembers: () => (context.pressure().mayHoldEntries && !wal.hasDamagedSegment ? otherMembers() : []),
   });
 }

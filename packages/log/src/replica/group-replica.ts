@@ -115,6 +115,11 @@ export class GroupReplica implements Replica {
     return this.isServing && this.#parts.checkpoints.error?.code === "DISK_FULL";
   }
 
+  /** False if it cannot save its state, for another reason than a lack of space. */
+  get takesCheckpoints(): boolean {
+    return this.isServing && (this.#parts.checkpoints.error === null || this.lacksCheckpointSpace);
+  }
+
   get store(): GroupStore {
     return this.#context.store;
   }

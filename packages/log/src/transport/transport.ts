@@ -139,6 +139,8 @@ export interface Announcement {
   readonly diskFull: boolean;
   /** Set if the disk may be full once the batches on their way have arrived. */
   readonly diskLow?: true;
+  /** Set if the disk is full only until its checkpoints have ended. Releases before 0.8.0 never set it. */
+  readonly regainsSpace?: true;
   /** Set if the disk is full, but checkpoints will regain what the log writes. Releases before 0.7.0 never set it. */
   readonly regainsLog?: true;
   /** Set if the log has no space even for commands that free some. */

@@ -77,8 +77,8 @@ export interface GroupCommitOptions {
   readonly unit: number;
   /** Returns the number of the oldest segment that is still needed. */
   readonly oldestSegment: () => number;
-  /** Whether the trims that wait may get a segment beyond the ration. */
-  readonly mayBorrowForTrims: () => boolean;
+  /** Whether the oldest segment can go once the trims that wait are written. */
+  readonly trimsFreeOldest: () => boolean;
   readonly lastWrites: LastWrites;
   /** Whether the log has several groups. A single group needs no witness: all later records are its own. */
   readonly isShared: () => boolean;
@@ -305,7 +305,7 @@ export class GroupCommit {
       this.#fillNextUnit();
       if (this.#offsets.length > 0) return true;
       next = supply.nextSegment(true);
-      if (next === null && this.#mustBorrowSegment()) supply.demand();
+      if (next === null && this.#waitsToFreeSegment()) supply.demand();
     }
     if (next === null) return false;
     this.#continueIn(next);
@@ -313,10 +313,10 @@ export class GroupCommit {
   }
 
   /** A trim may free nothing, and its segment could take the space of the snapshot that would (rule 65). */
-  #mustBorrowSegment(): boolean {
+  #waitsToFreeSegment(): boolean {
     const helping = this.#waiting.filter(({ makesSpace }) => makesSpace);
     const isFreeing = this.#onOldestRecorded.length > 0 || helping.some(({ record }) => record?.kind !== "trim");
-    return isFreeing || (helping.length > 0 && this.#options.mayBorrowForTrims());
+    return isFreeing || (helping.length > 0 && this.#options.trimsFreeOldest());
   }
 
   /** Moves on from a damaged segment, so that it can be removed. A seal first takes up the rest of it. */

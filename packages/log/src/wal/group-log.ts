@@ -78,9 +78,11 @@ export interface Wal {
   readonly groups: Iterable<GroupLog>;
   /**
    * The groups whose entries prevent the removal of the oldest segment. Once all of them have made
-   * a checkpoint, the segment can be removed.
+   * a checkpoint, the segment can be removed. A group whose trim waits to be written is not among them.
    */
   findPinningGroups(): readonly PinningGroup[];
+  /** Whether an old segment would stay even if each group were trimmed up to the slot that `findBase` returns. */
+  isPinned(findBase: (group: number) => number): boolean;
   /**
    * Makes the oldest segment removable without a checkpoint: copies all records in it that are
    * still needed to the end of the log. Without this call, the log does that only if they are small
@@ -99,10 +101,8 @@ export interface Wal {
    * Returns false if no write is in progress.
    */
   afterWrite(written: () => void): boolean;
-  /** Says whether the log may take space for more than three segments. If not, it also gives up those kept for reuse. */
+  /** Says whether the log may take space for more than three segments. If not, it also gives up those that become free. */
   allowGrowth(isAllowed: boolean): void;
-  /** Says whether a log that is used up may borrow a segment for any trim, or only for those that free its oldest one. */
-  allowLoan(isAllowed: boolean): void;
   /** Whether the log has no space for its next segment. Entries that need it wait until there is some. */
   readonly isDiskFull: boolean;
   /** Whether that is because the disk has refused a write, and not because of `allowGrowth`. */

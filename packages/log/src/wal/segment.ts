@@ -112,8 +112,6 @@ export class SegmentSupply {
   #segmentToRecycle: { readonly segment: Segment; readonly done: Done } | null = null;
   #isCreating = false;
   #isDemanded = false;
-  /** How many segments were created beyond the ration, and are not given back yet. */
-  #borrowedCount = 0;
   /** Why a spare segment is missing: the node needs the space for checkpoints, or the disk has refused it. */
   #shortage: "none" | "rationed" | "failed" = "none";
   #isClosed = false;
@@ -154,7 +152,8 @@ export class SegmentSupply {
    */
   nextSegment(mayUseReserve: boolean): Segment | null {
     if (this.#spares.length < (mayUseReserve ? 1 : SPARE_SEGMENTS)) {
-      this.createSpares();
+      // After a failure, the retry is scheduled. Each failure wakes the writer, which would otherwise ask without a pause.
+      if (this.#shortage !== "failed") this.createSpares();
       return null;
     }
     const segment = this.#spares.shift()!;
@@ -187,8 +186,8 @@ export class SegmentSupply {
       const { segment, done } = this.#segmentToRecycle;
       this.#segmentToRecycle = null;
       const isReusable = segment.bytes === limits.segmentBytes && !this.#options.isDamaged(segment.number);
-      const sparesMax = SPARE_SEGMENTS + (this.#options.mayGrow() ? limits.recycledMax : 0);
-      if (this.#repayLoan() || this.#spares.length >= sparesMax || !isReusable) {
+      const sparesMax = SPARE_SEGMENTS + limits.recycledMax;
+      if (this.#hasWholeRation || this.#spares.length >= sparesMax || !isReusable) {
         disk.remove(segmentPath(segment.number), (error) => {
           done(error, undefined);
           // If the disk was full, no retry is scheduled yet.
@@ -206,15 +205,13 @@ export class SegmentSupply {
     }
     if (this.#spares.length >= SPARE_SEGMENTS) return;
     this.#cancelRetry();
-    const isLoan = this.#hasWholeRation;
-    if (isLoan && !this.#isDemanded) return this.#ration();
+    if (this.#hasWholeRation && !this.#isDemanded) return this.#ration();
     if (this.#shortage === "rationed" && !this.#isDemanded) {
       this.#shortage = "none";
       this.#options.onSpaceChanged?.();
     }
     this.#isCreating = true;
     createSegment(disk, cluster, number, limits.segmentBytes, this.#mayContinue, (error, made) => {
-      if (error === null && isLoan) this.#borrowedCount += 1;
       this.#finishCreatingSpare(number, error, made);
     });
   }
@@ -226,15 +223,9 @@ export class SegmentSupply {
     this.createSpares();
   }
 
+  /** While this holds, any further space belongs to checkpoints. So a segment that becomes free is removed. */
   get #hasWholeRation(): boolean {
     return this.#usedCount + this.#spares.length >= SEGMENTS_MIN && !this.#options.mayGrow();
-  }
-
-  /** Returns whether a segment that has become free must be removed, because its space belongs to checkpoints. */
-  #repayLoan(): boolean {
-    if (this.#borrowedCount === 0) return false;
-    this.#borrowedCount -= 1;
-    return this.#hasWholeRation;
   }
 
   #ration(): void {

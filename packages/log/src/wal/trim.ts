@@ -6,6 +6,7 @@ import type { GroupPart } from "./group-part.ts";
 import type { WalLimits } from "./limits.ts";
 import type { OpenSegments } from "./open-segments.ts";
 import type { Segment } from "./segment.ts";
+import type { IndexedEntry } from "./slot-index.ts";
 
 /** Options of {@link Trimmer}. */
 export interface TrimmerOptions {
@@ -62,16 +63,19 @@ export class Trimmer {
     this.#removeOldest(1);
   }
 
-  /** Whether the trims that were appended leave so few votes in the oldest segment that it can go. */
-  willFreeOldest(): boolean {
+  /**
+   * Whether the oldest segment has too many votes to go, even after the trims that were appended, and after each group
+   * has been trimmed up to `findBase`.
+   */
+  isPinned(findBase: (group: number) => number): boolean {
     const { segments, limits } = this.#options;
     let bytes = 0;
-    for (const { index, trimmingTo, isLeaving, waitsForSpace } of this.#findPinningParts(segments.oldest)) {
-      if (isLeaving && !waitsForSpace) continue;
-      const kept = index.listLiveVotes(segments.oldest).filter(({ slot }) => slot > trimmingTo);
+    for (const part of this.#findPinningParts(segments.oldest)) {
+      if (part.isLeaving && !part.waitsForSpace) continue;
+      const kept = listKeptVotes(part, segments.oldest, findBase(part.group));
       bytes += kept.reduce((sum, { payloadBytes }) => sum + RECORD_HEADER_BYTES + payloadBytes, 0);
     }
-    return bytes <= limits.liveFractionMax * limits.segmentBytes;
+    return bytes > limits.liveFractionMax * limits.segmentBytes;
   }
 
   /** Keeps all segments until the returned function is called. */
@@ -107,9 +111,9 @@ export class Trimmer {
    */
   findPinningGroups(): readonly PinningGroup[] {
     const { oldest } = this.#options.segments;
-    return this.#findPinningParts(oldest).flatMap(({ group, index }) => {
+    return this.#findPinningParts(oldest).flatMap(({ group, index, trimmingTo }) => {
       const { votes, slotLast } = index.countLiveVotes(oldest);
-      return votes === 0 ? [] : [{ group, slot: slotLast }];
+      return votes === 0 || slotLast <= trimmingTo ? [] : [{ group, slot: slotLast }];
     });
   }
 
@@ -125,7 +129,7 @@ export class Trimmer {
   }
 
   #move(segment: number, pinning: readonly GroupPart[]): void {
-    const votesByPart = new Map(pinning.map((part) => [part, part.index.listLiveVotes(segment)]));
+    const votesByPart = new Map(pinning.map((part) => [part, listKeptVotes(part, segment, 0)]));
     // If a newer vote is being written for one of the slots, the segment must stay until that vote
     // is durable.
     if ([...votesByPart.values()].some((votes) => votes.some((vote) => vote.segment !== segment))) return;
@@ -178,4 +182,11 @@ export class Trimmer {
       });
     });
   }
+}
+
+/** The votes in `segment` above `base`, and above the trims that were appended. These are written before any later copy. */
+function listKeptVotes({ index, trimmingTo }: GroupPart, segment: number, base: number): readonly IndexedEntry[] {
+  const trimmedTo = Math.max(base, trimmingTo);
+  if (index.countLiveVotes(segment).slotLast <= trimmedTo) return [];
+  return index.listLiveVotes(segment).filter(({ slot }) => slot > trimmedTo);
 }

@@ -142,7 +142,6 @@ class SharedWal implements Wal {
   /** This segment is damaged, so it must go, and all older ones before it. */
   #retiredTo = 0;
   #mayGrow: boolean;
-  #mayBorrow = false;
   #isClosed = false;
   /** Callback of the `close` in progress; `null` if there is none. */
   #onClosed: Done | null = null;
@@ -182,7 +181,7 @@ class SharedWal implements Wal {
       position: recovery.position,
       unit: recovery.lastUnitNumber,
       oldestSegment: () => this.#segments.oldest,
-      mayBorrowForTrims: () => this.#mayBorrow || this.#trimmer.willFreeOldest(),
+      trimsFreeOldest: () => !this.#trimmer.isPinned(() => 0),
       lastWrites: recovery.lastWrites ?? new LastWrites(logSectorOf(current.number, recovery.position)),
       isShared: () => this.#parts.size > 1,
       onRolled: (segment, previous, previousEnd) => {
@@ -243,6 +242,10 @@ class SharedWal implements Wal {
     return this.#trimmer.findPinningGroups();
   }
 
+  isPinned(findBase: (group: number) => number): boolean {
+    return this.#segments.count > 1 && this.#trimmer.isPinned(findBase);
+  }
+
   freeOldestSegment(): void {
     this.#trimmer.freeOldest();
   }
@@ -294,12 +297,6 @@ class SharedWal implements Wal {
     this.#mayGrow = isAllowed;
     if (!isAllowed) this.#supply.removeSurplus();
     else if (!wasAllowed) this.#supply.createSpares();
-  }
-
-  allowLoan(isAllowed: boolean): void {
-    const wasAllowed = this.#mayBorrow;
-    this.#mayBorrow = isAllowed;
-    if (isAllowed && !wasAllowed && this.#supply.isDiskFull) this.#commit.segmentSupplyChanged();
   }
 
   get isNearlyFull(): boolean {

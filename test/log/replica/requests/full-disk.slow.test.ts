@@ -7,6 +7,7 @@ import { type ClusterOptions, MemoryCluster } from "../../memory-cluster.ts";
 import { announcementOf, assertCases, Calls, membersOf, senderOf } from "../fakes.ts";
 
 const KIB = 1024;
+const REGAINING = { diskFull: true, regainsLog: true, regainsSpace: true };
 
 /** Returns a cluster with small segments, so that a full disk takes effect after a few writes. */
 function smallLog(options: Partial<ClusterOptions> = {}): MemoryCluster {
@@ -124,6 +125,7 @@ test("a write that comes before the leader could hand over is sent to another no
   const members = membersOf([1, 2, 3]);
   const engine = { avoidLeading: () => undefined, transferTo: () => ({ why: "it does not answer" }) };
   const directory = new PeerDirectory(1);
+  directory.setOwnAnnouncement(announcementOf({ diskFull: true }));
   const fullDisk = new FullDiskPolicy({
     group: 1,
     node: 1,
@@ -135,14 +137,19 @@ test("a write that comes before the leader could hand over is sent to another no
   assert.equal(fullDisk.findRefusal(members, request)?.code, "NO_LEADER");
   for (let second = 1; second <= 3; second++) fullDisk.turn(second * 1_000, true, members);
   assert.equal(fullDisk.findRefusal(members, request)?.code, "DISK_FULL", "nobody takes over");
+  directory.setOwnAnnouncement(announcementOf(REGAINING));
+  assert.equal(fullDisk.findRefusal(members, request)?.code, "OVERLOADED", "its own checkpoints will help");
 });
 
 /** The policy of node 1, one of three voters. */
-function startPolicy(fullNodes: number[]) {
+function startPolicy(fullNodes: number[], regainingNodes: number[] = []) {
   const calls = new Calls();
-  const world = { isFull: fullNodes.includes(1), isRefused: false };
+  const world = { isFull: [...fullNodes, ...regainingNodes].includes(1), isRefused: false };
   const directory = new PeerDirectory(1);
-  for (const node of [2, 3]) directory.receive(senderOf(node), announcementOf({ diskFull: fullNodes.includes(node) }));
+  const announce = (node: number) =>
+    announcementOf(regainingNodes.includes(node) ? REGAINING : { diskFull: fullNodes.includes(node) });
+  directory.setOwnAnnouncement(announce(1));
+  for (const node of [2, 3]) directory.receive(senderOf(node), announce(node));
   const engine = {
     avoidLeading: (avoids: boolean) => calls.of(avoids ? "avoids" : "may lead")(),
     transferTo: (node: number) => (world.isRefused ? { why: "it lags" } : (calls.of("to")(node), null)),
@@ -212,3 +219,14 @@ test("writes go on as long as a quorum has space, and go to a voter that has", (
     ],
   ]);
 });
+
+for (const { full, regaining, code } of [
+  { full: [], regaining: [2], code: undefined },
+  { full: [], regaining: [1], code: "NO_LEADER" },
+  { full: [], regaining: [1, 2, 3], code: "OVERLOADED" },
+  { full: [3], regaining: [2], code: "OVERLOADED" },
+  { full: [1], regaining: [2], code: "OVERLOADED" },
+  { full: [2, 3], regaining: [1], code: "DISK_FULL" },
+])
+  test(`with the nodes [${full.join()}] full and [${regaining.join()}] regaining space, a write gets ${code ?? "through"}`, () =>
+    assert.equal(startPolicy(full, regaining).refusal()?.code, code));

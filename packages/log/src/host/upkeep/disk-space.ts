@@ -8,17 +8,21 @@ import type { Announcement } from "../../transport/transport.ts";
 import type { GroupLog, Wal } from "../../wal/group-log.ts";
 import { entryBytesMax, type WalLimits } from "../../wal/limits.ts";
 import { limitHistories, type ShortenHistory } from "./history-limit.ts";
-import { balance, type GroupSpace, snapshotBytesMaxOf, type SpaceAccount } from "./space-account.ts";
+import {
+  balance,
+  type GroupSpace,
+  hasReached,
+  snapshotBytesMaxOf,
+  type SpaceAccount,
+  type SpaceFacts,
+} from "./space-account.ts";
 
 /** Other programs use the disk too, so it is measured this often even if the log does not grow. */
 const MEASURE_MS = 1_000;
 /** No node uses up its slack faster than this. So the account of a large disk is rarely drawn up. */
 const SPENT_BYTES_PER_MS_MAX = 4 << 20;
-/** If no checkpoint runs for this long, none will free an exhausted log: a replica cannot apply its entries. */
-const STUCK_LOG_MS = 30_000;
 
-const FLAGS = ["diskLow", "regainsLog", "logExhausted"] as const;
-const NOTED_FIELDS = ["needsCheckpoints", "isLow", "isFull", "isOverdrawn"] as const;
+const FLAGS = ["diskLow", "regainsSpace", "regainsLog", "logExhausted"] as const;
 
 /** What `DiskSpace` needs from the host. */
 interface DiskSpaceContext {
@@ -37,26 +41,22 @@ interface DiskSpaceContext {
   noteSpace(): void;
 }
 
-/** Measures the disk, and keeps the node's account of it (space-account.ts). All other parts ask here. */
+/** Gathers the facts of the disk, and keeps the account that follows from them (space-account.ts). All other parts ask here. */
 export class DiskSpace implements SnapshotSpace {
   dueMs: number = -Infinity;
-  /** From this time on, a turn must call `rebalance`. Nothing grows without a turn, so this wakes nobody. */
-  outdatedMs: number = Infinity;
   readonly #context: DiskSpaceContext;
   #account: SpaceAccount;
   #capacityBytes = Infinity;
   #isMeasuring = false;
   #measuredMs = -Infinity;
-  #exhaustedSinceMs = Infinity;
-  /** When a snapshot has last lacked space; `null` before the first look. */
-  #lackedSpaceMs: number | null = null;
+  #outdatedMs = Infinity;
   /** `Wal.bytes` and `Wal.bytesWritten` at the last measurement. */
   #logBytes = 0;
   #writtenBytes = 0;
 
   constructor(context: DiskSpaceContext) {
     this.#context = context;
-    this.#account = this.#balance([], false);
+    this.#account = balance(this.#factsOf([]));
     context.snapshots.space = this;
   }
 
@@ -64,17 +64,24 @@ export class DiskSpace implements SnapshotSpace {
     return this.#account;
   }
 
-  /** Whether this node takes no growth. */
-  get isFull(): boolean {
+  /** From this time on, a turn must call `rebalance`. Nothing grows without a turn, so this wakes nobody. */
+  get outdatedMs(): number {
     const { wal } = this.#context;
-    return this.#account.isFull || wal.isExhausted || wal.hasFailedWrite;
+    return wal.isExhausted || wal.hasFailedWrite ? -Infinity : this.#outdatedMs;
+  }
+
+  /** Whether this node takes no growth, for now or until data is deleted. */
+  get isFull(): boolean {
+    return hasReached(this.#account.state, "regaining");
   }
 
   /** What the node announces besides `isFull`. */
   get flags(): Pick<Announcement, (typeof FLAGS)[number]> {
+    const { state } = this.#account;
     return {
-      ...(this.#account.isLow ? { diskLow: true } : {}),
-      ...(this.isFull && !this.#account.isOverdrawn ? { regainsLog: true } : {}),
+      ...(hasReached(state, "low") ? { diskLow: true } : {}),
+      ...(state === "regaining" ? { regainsSpace: true } : {}),
+      ...(state === "regaining" || state === "full" ? { regainsLog: true } : {}),
       ...(this.#context.wal.isExhausted ? { logExhausted: true } : {}),
     };
   }
@@ -93,15 +100,15 @@ export class DiskSpace implements SnapshotSpace {
   get isLogTooLong(): boolean {
     const { wal, options } = this.#context;
     const hasOldSegment = wal.bytesWritten > options.walLimits.segmentBytes;
-    return wal.isDiskFull || (hasOldSegment && this.#account.needsCheckpoints);
+    return wal.isDiskFull || (hasOldSegment && this.#account.bytesToRegain > 0);
   }
 
   get isTight(): boolean {
-    return this.#account.isTight;
+    return this.#account.spareSnapshots < 2;
   }
 
   get checkpointsFit(): boolean {
-    return this.#account.checkpointsFit;
+    return this.#account.state !== "outgrown";
   }
 
   snapshotBytesMax(otherBytes: readonly number[]): number {
@@ -115,7 +122,8 @@ export class DiskSpace implements SnapshotSpace {
     // A voter's, or one that replaces damaged files, is no new burden.
     if (snapshots.groups.has(group) || this.#isVoter(replica)) return true;
     const others = [...wal.groups].filter((log) => log.group !== group).map((log) => this.#spaceOf(log));
-    return !this.#balance([...others, { hasRows: true, savedBytes: 0, nextBytes: bytes }], false).isOverdrawn;
+    const facts = this.#factsOf([...others, { hasRows: true, savedBytes: 0, nextBytes: bytes, dataBytes: bytes }]);
+    return !hasReached(balance(facts).state, "overdrawn");
   }
 
   #isVoter(replica: GroupReplica | undefined): replica is GroupReplica {
@@ -128,7 +136,7 @@ export class DiskSpace implements SnapshotSpace {
     const hasChanged =
       wal.bytes !== this.#logBytes ||
       8 * Math.abs(wal.bytesWritten - this.#writtenBytes) > options.walLimits.segmentBytes ||
-      (wal.hasFailedWrite && !this.#account.isOverdrawn);
+      (wal.hasFailedWrite && !hasReached(this.#account.state, "overdrawn"));
     if (!this.#isMeasuring) this.dueMs = this.#measuredMs + (hasChanged ? options.limits.tickMs : MEASURE_MS);
   }
 
@@ -149,48 +157,45 @@ export class DiskSpace implements SnapshotSpace {
   }
 
   rebalance(nowMs: number): void {
-    const { wal, noteSpace } = this.#context;
+    const { wal, snapshots, replicas, noteSpace } = this.#context;
     const before = this.#account;
     const isMeasured = this.#capacityBytes < Infinity;
     const groups = isMeasured ? Array.from(wal.groups, (log) => this.#spaceOf(log)) : [];
-    const account = this.#balance(groups, wal.hasFailedWrite || (isMeasured && this.#isStuck(nowMs)));
+    const hasFailedCheckpoint = isMeasured && [...replicas().values()].some((one) => one.lacksCheckpointSpace);
+    const account = balance({
+      ...this.#factsOf(groups),
+      hasFailedWrite: wal.hasFailedWrite,
+      hasFailedCheckpoint,
+      hasOlderFiles: hasFailedCheckpoint && snapshots.hasOlderFiles,
+      isLogExhausted: wal.isExhausted,
+      isLogPinned: isMeasured && wal.isPinned((group) => this.#findCoverableSlot(group)),
+    });
     this.#account = account;
-    this.outdatedMs = nowMs + (account.isLow ? 0 : account.slackBytes / SPENT_BYTES_PER_MS_MAX);
-    wal.allowGrowth(account.mayAddSegment);
-    wal.allowLoan(!account.isTight || !this.#mayLackSnapshotSpace(nowMs));
-    if (NOTED_FIELDS.some((field) => account[field] !== before[field])) noteSpace();
+    this.#outdatedMs = nowMs + (account.state === "ample" ? account.slackBytes / SPENT_BYTES_PER_MS_MAX : 0);
+    wal.allowGrowth(account.spareSegments > 0);
+    if (account.state !== before.state || account.bytesToRegain > 0 !== before.bytesToRegain > 0) noteSpace();
   }
 
-  /** Whether a snapshot has lacked space lately. A node that has just started must assume so, until its replicas have tried. */
-  #mayLackSnapshotSpace(nowMs: number): boolean {
-    const lacksSpace = [...this.#context.replicas().values()].some(
-      (one) => one.failure === null && (one.lacksCheckpointSpace || this.#refusedBytesOf(one) > 0),
-    );
-    if (lacksSpace || this.#lackedSpaceMs === null) this.#lackedSpaceMs = nowMs;
-    return nowMs - this.#lackedSpaceMs < STUCK_LOG_MS;
+  /** The last slot of `group` that a checkpoint of this node can cover, without a snapshot from a peer. */
+  #findCoverableSlot(group: number): number {
+    const { wal, snapshots, replicas } = this.#context;
+    const replica = replicas().get(group);
+    if (replica?.takesCheckpoints !== true) return snapshots.latest(group)?.slot ?? 0;
+    if (replica.isPaused) return replica.appliedTo;
+    // An exhausted log cannot store the entries that fill a gap, or that replace a vote.
+    return wal.isExhausted ? replica.state().chosenTo : Infinity;
   }
 
   #refusedBytesOf(replica: GroupReplica | undefined): number {
     return this.#isVoter(replica) ? replica.store.refusedBytes(replica.appliedTo) : 0;
   }
 
-  /** Whether checkpoints fail to free the log, whatever the figures say. */
-  #isStuck(nowMs: number): boolean {
-    const { wal, snapshots } = this.#context;
-    const replicas = [...this.#context.replicas().values()];
-    const isBeingFreed =
-      !wal.isExhausted || replicas.some((one) => one.checkpointingTo > 0 && !one.lacksCheckpointSpace);
-    this.#exhaustedSinceMs = isBeingFreed ? Infinity : Math.min(this.#exhaustedSinceMs, nowMs);
-    if (nowMs - this.#exhaustedSinceMs >= STUCK_LOG_MS) return true;
-    // Pinned files will give their space back.
-    return replicas.some((one) => one.lacksCheckpointSpace) && !snapshots.hasOlderFiles;
-  }
-
-  #balance(groups: readonly GroupSpace[], hasFailedWrite: boolean): SpaceAccount {
+  /** The facts of a disk with these groups, on which nothing has gone wrong. */
+  #factsOf(groups: readonly GroupSpace[]): SpaceFacts {
     const { limits, walLimits } = this.#context.options;
     const { bytes, bytesWritten } = this.#context.wal;
     const undecidedBytesMax = limits.batchesUndecidedMax * Math.max(limits.batchBytesMax, limits.commandBytesMax);
-    return balance({
+    return {
       capacityBytes: this.#capacityBytes,
       logBytes: bytes,
       oldLogBytes: bytesWritten - (bytesWritten % walLimits.segmentBytes),
@@ -198,8 +203,12 @@ export class DiskSpace implements SnapshotSpace {
       batchBytesMax: Math.max(limits.commandBytesMax, LOW_SPACE_BATCH_SHARE * entryBytesMax(walLimits)),
       unwrittenBytesMax: Math.min(walLimits.unwrittenBytesMax, groups.length * undecidedBytesMax),
       groups,
-      hasFailedWrite,
-    });
+      hasFailedWrite: false,
+      hasFailedCheckpoint: false,
+      hasOlderFiles: false,
+      isLogExhausted: false,
+      isLogPinned: false,
+    };
   }
 
   /** The entries count from the vote on. The state shows what small commands and timers have made of them. */
@@ -208,11 +217,18 @@ export class DiskSpace implements SnapshotSpace {
     const replica = this.#context.replicas().get(group);
     const store = replica?.isServing === true ? replica.store : null;
     const savedBytes = snapshot?.bytes ?? 0;
+    const unsavedBytes = store?.unsavedBytes ?? 0;
     const refusedBytes = this.#refusedBytesOf(replica);
+    const nextBytes = Math.max(refusedBytes, savedBytes + Math.max(liveBytes, unsavedBytes));
+    // A slot has only one snapshot, so even dead data stays until another entry is applied.
+    const hasUnsavedEntries = (replica?.appliedTo ?? 0) > (snapshot?.head.slot ?? 0);
+    const deletedBytes = hasUnsavedEntries ? Math.min(savedBytes, Math.max(0, -unsavedBytes)) : 0;
+    const canRegain = replica?.takesCheckpoints === true && refusedBytes === 0;
     return {
       hasRows: store === null ? snapshot?.hasRows === true : store.rows !== null,
       savedBytes,
-      nextBytes: Math.max(refusedBytes, savedBytes + Math.max(liveBytes, store?.unsavedBytes ?? 0)),
+      nextBytes,
+      dataBytes: canRegain ? savedBytes - deletedBytes : nextBytes,
     };
   }
 }

@@ -67,7 +67,7 @@ export interface GroupFacts {
   readonly checkpointCost: number;
   /** The size of its snapshot if it is cold; otherwise 0. */
   readonly coldBytes: number;
-  /** See `SpaceUse`. Both are 0 unless the occasion is `second`. */
+  /** See `SpaceUse`. Both are 0 unless the occasion is `second` or `full-disk`. */
   readonly storedBytes: number;
   readonly liveBytes: number;
   /** The memory for the entries that a start would apply again, and how long it took to apply them. */
@@ -111,6 +111,12 @@ const RULES: readonly Rule[] = [
     why: "log-size",
     on: "long-log",
     choose: (groups) => groups.filter(pinsOldestSegment),
+  },
+  {
+    // The next rule would save only the changes, and leave no slot for the full checkpoint.
+    why: "dead-data",
+    on: "full-disk",
+    choose: (groups, node) => groups.filter((one) => hasDeadData(one, node)),
   },
   {
     // Deleted data leaves the disk only with the next snapshot of its group, which may need no old segment.

@@ -8,8 +8,13 @@
  * 3. a margin for the commands that are on their way when the disk becomes full, and for sessions;
  * 4. more data, more log and histories. This rest is the _slack_.
  *
- * Invariant: as long as the capacity does not fall, every group can take a checkpoint, and then another one.
+ * `balance` names the node's state (`SpaceState`), and says what the slack pays for. It keeps nothing between two calls,
+ * so a node that restarts finds the same state in the same files.
+ *
+ * Invariant: while there is slack, every group can take a checkpoint, and then another one. A node accepts growth only
+ * then, so this holds as long as the capacity does not fall.
  */
+import { must } from "@quorate/paxos";
 import { reservedBytesFor } from "../../store/reserves.ts";
 import { SEGMENTS_MIN } from "../../wal/segment.ts";
 import { sum } from "./plan.ts";
@@ -22,6 +27,26 @@ const COPIES = 3;
 const MARGIN_SHARE_MAX = 1 / 4;
 /** Less than a block frees nothing. */
 const DEAD_BYTES_MIN = 4096;
+/** With less to gain, renewals of sessions could use up the slack after each checkpoint, and writes would wait for ever. */
+const REGAINED_MARGIN_SHARE_MIN = 1 / 16;
+
+/**
+ * From the best to the worst. Each state also has the restrictions of those before it.
+ *
+ * - `ample`: nothing is restricted.
+ * - `low`: a full pipeline could use up the slack, so leaders propose one small batch at a time.
+ * - `regaining`: the slack or the log is used up, but the data fits. Growth waits for checkpoints.
+ * - `full`: the data does not fit, or no checkpoint can make it fit now. Growth is refused.
+ * - `overdrawn`: the margin is used up too, or checkpoints fail to free space. Only deletes may take any.
+ * - `outgrown`: a checkpoint would not fit even in the reserves of all groups.
+ */
+const STATES = ["ample", "low", "regaining", "full", "overdrawn", "outgrown"] as const;
+export type SpaceState = (typeof STATES)[number];
+
+/** Whether `state` is `least`, or worse. */
+export function hasReached(state: SpaceState, least: SpaceState): boolean {
+  return STATES.indexOf(state) >= STATES.indexOf(least);
+}
 
 export interface GroupSpace {
   readonly hasRows: boolean;
@@ -29,6 +54,8 @@ export interface GroupSpace {
   readonly savedBytes: number;
   /** An estimate of its next snapshot; at least `savedBytes`. */
   readonly nextBytes: number;
+  /** The least that a full checkpoint would write. Unlike `nextBytes`, it takes all entries in the log for overwrites. */
+  readonly dataBytes: number;
 }
 
 export interface SpaceFacts {
@@ -44,36 +71,39 @@ export interface SpaceFacts {
   /** How much may have been proposed and not be in the log yet, while space is not low. */
   readonly unwrittenBytesMax: number;
   readonly groups: readonly GroupSpace[];
-  /** Whether the log or a checkpoint has found no space, or nothing frees the log. That outweighs the figures, which know no quota. */
+  /** Whether the log has found no space. That outweighs the figures, which know no quota. */
   readonly hasFailedWrite: boolean;
+  /** The same for the last checkpoint of any group, unless older files explain it. */
+  readonly hasFailedCheckpoint: boolean;
+  /** See `Snapshots.hasOlderFiles`. They count as capacity, but nobody knows when they will be released. */
+  readonly hasOlderFiles: boolean;
+  /** See `Wal.isExhausted`. */
+  readonly isLogExhausted: boolean;
+  /** Whether the oldest segment has too many votes that no checkpoint of this node can cover. */
+  readonly isLogPinned: boolean;
 }
 
 export interface SpaceAccount {
+  readonly state: SpaceState;
   readonly slackBytes: number;
-  /** Checkpoints run one at a time, in the space of a reserve. */
-  readonly isTight: boolean;
-  /** Checkpoints would regain more than the slack. */
-  readonly needsCheckpoints: boolean;
-  /** Leaders propose one small batch at a time. */
-  readonly isLow: boolean;
-  readonly mayAddSegment: boolean;
-  /** Leaders refuse growth. */
-  readonly isFull: boolean;
-  /** The margin is used up too, so only deletes and what they need may take space. */
-  readonly isOverdrawn: boolean;
-  /** Whether the figures meet the invariant. */
-  readonly checkpointsFit: boolean;
+  /** How many more segments the log may take. */
+  readonly spareSegments: number;
+  /** How many checkpoints of the largest group fit beside the reserves. */
+  readonly spareSnapshots: number;
+  /** What checkpoints must regain now; 0 while they can wait. */
+  readonly bytesToRegain: number;
   readonly historyBytesMax: number;
   /** How much deleted data the files of one group may keep. */
   readonly deadBytesMax: number;
-  /** Deleting this much data ends `isFull`. It is 0 if checkpoints alone will, and null if deletes may not. */
+  /** Deleting this much data lets writes resume. It is 0 if checkpoints alone will, and null if deletes may not. */
   readonly bytesToDelete: number | null;
   /** So does this much more capacity. */
   readonly bytesToAdd: number;
 }
 
 export function balance(facts: SpaceFacts): SpaceAccount {
-  const { capacityBytes, segmentBytes, groups, hasFailedWrite } = facts;
+  const { capacityBytes, segmentBytes, groups } = facts;
+  const isBlocked = isBlockedBy(facts);
   const usableBytes = capacityBytes - SEGMENTS_MIN * segmentBytes;
   const extraLogBytes = Math.max(0, facts.logBytes - SEGMENTS_MIN * segmentBytes);
   const saved = measure(groups, (group) => group.savedBytes);
@@ -84,28 +114,62 @@ export function balance(facts: SpaceFacts): SpaceAccount {
   /** The slack once the log is as short as it can be. */
   const lastingBytes = usableBytes - next.withReserves - marginBytes;
   const slackBytes = lastingBytes - extraLogBytes;
-  const regainableBytes = Math.min(extraLogBytes, facts.oldLogBytes) + next.withReserves - saved.withReserves;
+  const deadBytesMax =
+    isBlocked || lastingBytes < 0 ? Math.max(DEAD_BYTES_MIN, marginBytes / 16 / (groups.length + 1)) : Infinity;
+  // No checkpoint is taken for less dead data.
+  const data = measure(groups, ({ savedBytes, dataBytes }) =>
+    savedBytes - dataBytes > deadBytesMax ? dataBytes : Math.max(savedBytes, dataBytes),
+  );
+  /** The most slack that checkpoints can lead to. */
+  const bestSlackBytes = usableBytes - data.withReserves - marginBytes;
   const checkpointsFit = next.total + Math.max(next.largest, extraLogBytes + saved.largest) <= usableBytes;
-  const canShrink = checkpointsFit && !hasFailedWrite;
+  must(slackBytes < 0 || checkpointsFit, "while there is slack, every group can take a checkpoint");
+  const state = findState(facts, { checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes });
+
+  const regainableBytes = Math.min(extraLogBytes, facts.oldLogBytes) + next.withReserves - saved.withReserves;
+  const worthwhileBytes = regainableBytes > Math.max(slackBytes, marginBytes / 4) ? regainableBytes : 0;
+  const canShrink = checkpointsFit && !isBlocked;
   // Some deleted values stay in histories and files. They must fit in the half of the margin that is deleted in addition.
   const historyBytesMin = canShrink ? marginBytes / 8 : segmentBytes / 2;
   const excessBytes = lastingBytes >= 0 ? 0 : Math.min(next.total, marginBytes / 2 - lastingBytes);
-  const missingBytes = Math.max(-slackBytes, hasFailedWrite ? next.largest : 0);
+  const missingBytes = Math.max(-slackBytes, isBlocked ? next.largest : 0);
   return {
+    state,
     slackBytes,
-    isTight: hasFailedWrite || slackBytes < 2 * next.largest,
-    needsCheckpoints: regainableBytes > Math.max(slackBytes, marginBytes / 4),
-    isLow: hasFailedWrite || slackBytes < COPIES * (OPEN_SEGMENTS * segmentBytes + facts.unwrittenBytesMax),
-    mayAddSegment: slackBytes >= OPEN_SEGMENTS * segmentBytes,
-    isFull: hasFailedWrite || slackBytes < 0,
-    isOverdrawn: !canShrink || lastingBytes < -marginBytes,
-    checkpointsFit,
-    historyBytesMax: Math.max(historyBytesMin, hasFailedWrite ? 0 : lastingBytes / COPIES),
-    deadBytesMax:
-      hasFailedWrite || lastingBytes < 0 ? Math.max(DEAD_BYTES_MIN, marginBytes / 16 / (groups.length + 1)) : Infinity,
+    // The entries in a segment also add to the next snapshots.
+    spareSegments: Math.max(0, Math.floor(slackBytes / segmentBytes) - (OPEN_SEGMENTS - 1)),
+    spareSnapshots: isBlocked || slackBytes < 0 ? 0 : Math.floor(slackBytes / Math.max(1, next.largest)),
+    bytesToRegain: Math.max(worthwhileBytes, state === "regaining" ? -slackBytes : 0),
+    historyBytesMax: Math.max(historyBytesMin, isBlocked ? 0 : lastingBytes / COPIES),
+    deadBytesMax,
     bytesToDelete: canShrink ? Math.ceil(excessBytes) : null,
     bytesToAdd: Math.ceil(missingBytes + wholeMarginBytes - marginBytes + OPEN_SEGMENTS * segmentBytes),
   };
+}
+
+interface Figures {
+  readonly checkpointsFit: boolean;
+  readonly marginBytes: number;
+  readonly lastingBytes: number;
+  readonly slackBytes: number;
+  readonly bestSlackBytes: number;
+}
+
+/** The table of rule 65. */
+function findState(facts: SpaceFacts, figures: Figures): SpaceState {
+  const { checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes } = figures;
+  if (!checkpointsFit) return "outgrown";
+  if (isBlockedBy(facts) || lastingBytes < -marginBytes) return "overdrawn";
+  if (slackBytes >= 0 && !facts.isLogExhausted)
+    return slackBytes < COPIES * (OPEN_SEGMENTS * facts.segmentBytes + facts.unwrittenBytesMax) ? "low" : "ample";
+  const dataFits = slackBytes >= 0 || bestSlackBytes >= REGAINED_MARGIN_SHARE_MIN * marginBytes;
+  return dataFits && !facts.isLogPinned && !facts.hasFailedCheckpoint ? "regaining" : "full";
+}
+
+/** Whether deletes may be unable to free space, whatever the figures say. */
+function isBlockedBy(facts: SpaceFacts): boolean {
+  const { hasFailedWrite, hasFailedCheckpoint, hasOlderFiles, isLogExhausted, isLogPinned } = facts;
+  return hasFailedWrite || (hasFailedCheckpoint && !hasOlderFiles) || (isLogExhausted && isLogPinned);
 }
 
 /**

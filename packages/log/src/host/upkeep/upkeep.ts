@@ -162,7 +162,7 @@ export class Upkeep {
   /** Deleted and overwritten data counts until its group has taken a checkpoint, even if no segment waits for that. */
   #checkFullDisk(nowMs: number): void {
     const { space, replicas, nodeStore, options } = this.#context;
-    const isUrgent = space.account.needsCheckpoints && !space.isLogTooLong;
+    const isUrgent = space.account.bytesToRegain > 0 && !space.isLogTooLong;
     this.#fullCheckpointMs = Infinity;
     if (!isUrgent && !space.isFull) return;
     const restMs = nodeStore.snapshots.totalBytes / FULL_CHECKPOINT_BYTES_PER_MS;
@@ -176,7 +176,7 @@ export class Upkeep {
     if (!isDue) return;
     this.#request(
       "full-disk",
-      Array.from(replicas.values(), (replica) => factsOf(replica)),
+      Array.from(replicas.values(), (replica) => factsOf(replica, 0, spaceUseOf(replica))),
     );
   }
 
@@ -205,7 +205,7 @@ export class Upkeep {
     const pinning = this.#nodeFacts.isQuiet && this.#nodeFacts.extraLogBytes > 0 ? wal.findPinningGroups() : [];
     const pinnedSlots = new Map(pinning.map(({ group, slot }) => [group, slot]));
     const groups = Array.from(replicas.values(), (replica) =>
-      factsOf(replica, pinnedSlots.get(replica.group), replica.isServing ? replica.store.spaceUse : NO_SPACE_USE),
+      factsOf(replica, pinnedSlots.get(replica.group), spaceUseOf(replica)),
     );
     this.#countQuietSecond(groups);
     this.#request("second", groups);
@@ -297,6 +297,10 @@ export class Upkeep {
 
 function tablesOf({ store }: GroupReplica): readonly RowTable[] {
   return store.rows?.tables ?? NO_TABLES;
+}
+
+function spaceUseOf({ isServing, store }: GroupReplica): SpaceUse {
+  return isServing ? store.spaceUse : NO_SPACE_USE;
 }
 
 function factsOf(replica: GroupReplica, pinnedSlot: number = 0, spaceUse: SpaceUse = NO_SPACE_USE): GroupFacts {

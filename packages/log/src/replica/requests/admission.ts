@@ -90,7 +90,7 @@ export class Admission {
   #findSpaceRefusal(request: RequestId, machine: string, command: Uint8Array): QuorateError | null {
     const { members } = this.#view.membership;
     const refusal = this.#fullDisk.findRefusal(members, request);
-    if (refusal?.code !== "DISK_FULL") return refusal;
+    if (refusal === null || refusal.code === "NO_LEADER") return refusal;
     const isOverdrawn = this.#fullDisk.isOverdrawn(members);
     const hasLogSpace = this.#fullDisk.hasLogSpace(members);
     if (isOverdrawn && !hasLogSpace) return refusal;

@@ -1,6 +1,7 @@
 import type { QuorateError, RequestId } from "@quorate/base";
 import { type Engine, type Member, type Members, quorumOf } from "@quorate/paxos";
-import { noLeader, writesPaused } from "../../errors.ts";
+import { noLeader, writesPaused, writesWait } from "../../errors.ts";
+import type { Announcement } from "../../transport/transport.ts";
 import type { HeardNodes } from "../context/heard-nodes.ts";
 import type { PeerDirectory } from "../context/peer-directory.ts";
 
@@ -22,7 +23,16 @@ export interface FullDiskContext {
   isDiskFull(): boolean;
 }
 
-type SpaceFlag = "diskLow" | "diskFull" | "diskOverdrawn" | "logExhausted";
+/** How an announcement shows that a node has reached a `SpaceState`, or that its log is exhausted. */
+const SHOWS = {
+  low: ({ diskLow }) => diskLow === true,
+  regaining: ({ diskFull }) => diskFull,
+  full: ({ diskFull, regainsSpace }) => diskFull && regainsSpace !== true,
+  overdrawn: ({ diskFull, regainsLog }) => diskFull && regainsLog !== true,
+  exhausted: ({ logExhausted }) => logExhausted === true,
+} satisfies Record<string, (announcement: Announcement) => boolean>;
+
+type Shortage = keyof typeof SHOWS;
 
 /**
  * Keeps a group writable while some of its nodes have no disk space. A leader with a full disk
@@ -75,57 +85,59 @@ export class FullDiskPolicy {
   /** Whether too few voters have space, so that no leader can accept writes. */
   lacksQuorum(members: Members): boolean {
     const { directory, isDiskFull } = this.#context;
-    return (isDiskFull() || directory.hasFullDisk) && this.#needsVoterWith("diskFull", members);
+    return (isDiskFull() || directory.hasFullDisk) && this.#needsVoterWith("regaining", members);
   }
 
-  /** Why a leader cannot accept this write now; `null` if it can. */
+  /** Why a leader cannot accept this write now; `null` if it can. The code is `DISK_FULL` only if waiting would not help. */
   findRefusal(members: Members, request: RequestId): QuorateError | null {
-    const { group, isDiskFull } = this.#context;
-    if (this.lacksQuorum(members)) return writesPaused(group, request);
+    const { group, directory, isDiskFull } = this.#context;
+    if (this.lacksQuorum(members))
+      return this.#needsVoterWith("full", members) ? writesPaused(group, request) : writesWait(group, request);
     if (!isDiskFull()) return null;
     // Another voter has space. Refer the client to it, unless several attempts to hand over have
     // failed.
     if (this.#failedAttempts >= HANDOVER_ATTEMPTS_MAX || this.#findSuccessors(members).length === 0)
-      return writesPaused(group, request);
+      return SHOWS.full(directory.ownAnnouncement) ? writesPaused(group, request) : writesWait(group, request);
     return noLeader(group, this.#successor, "not-applied", request);
   }
 
   isSpaceLow(members: Members): boolean {
-    return this.#context.directory.hasLowDisk && this.#needsVoterWith("diskLow", members);
+    return this.#context.directory.hasLowDisk && this.#needsVoterWith("low", members);
   }
 
   isOverdrawn(members: Members): boolean {
-    return this.#context.directory.hasFullDisk && this.#needsVoterWith("diskOverdrawn", members);
+    return this.#context.directory.hasFullDisk && this.#needsVoterWith("overdrawn", members);
   }
 
   /** Whether this node and a quorum can still store commands that add no data. */
   hasLogSpace(members: Members): boolean {
     const { logExhausted } = this.#context.directory.ownAnnouncement;
-    return logExhausted !== true && !this.#needsVoterWith("logExhausted", members);
+    return logExhausted !== true && !this.#needsVoterWith("exhausted", members);
   }
 
-  /** Whether a living voter has `flag`, and the other living voters are no quorum. */
-  #needsVoterWith(flag: SpaceFlag, members: Members): boolean {
+  /** Whether a living voter has `shortage`, and the other living voters are no quorum. */
+  #needsVoterWith(shortage: Shortage, members: Members): boolean {
     const quorum = quorumOf(members);
     const living = quorum.voters.filter((voter) => !this.#isDown(voter));
-    const others = living.filter((voter) => !this.#has(flag, voter));
+    const others = living.filter((voter) => !this.#has(shortage, voter));
     const bits = others.reduce((all, { node, incarnation }) => all | quorum.bit(node, incarnation), 0);
     return others.length < living.length && !quorum.isAcceptQuorum(bits);
   }
 
   /** While no leader could accept growth, a voter qualifies only if it could store deletes, and this node never will. */
   #findSuccessors(members: Members): readonly number[] {
-    const flag = this.lacksQuorum(members) && this.#context.directory.isOwnDiskStuck ? "logExhausted" : "diskFull";
-    if (this.#needsVoterWith(flag, members)) return [];
-    return members.voters.filter((voter) => !this.#has(flag, voter) && !this.#isDown(voter)).map(({ node }) => node);
+    const shortage = this.lacksQuorum(members) && this.#context.directory.isOwnDiskStuck ? "exhausted" : "regaining";
+    if (this.#needsVoterWith(shortage, members)) return [];
+    return members.voters
+      .filter((voter) => !this.#has(shortage, voter) && !this.#isDown(voter))
+      .map(({ node }) => node);
   }
 
-  #has(flag: SpaceFlag, { node, incarnation }: Member): boolean {
+  #has(shortage: Shortage, { node, incarnation }: Member): boolean {
     const { node: self, directory, isDiskFull } = this.#context;
-    if (node === self && flag === "diskFull") return isDiskFull();
+    if (node === self && shortage === "regaining") return isDiskFull();
     const announced = directory.announcementOf(node, incarnation);
-    if (announced === null) return false;
-    return flag === "diskOverdrawn" ? announced.diskFull && announced.regainsLog !== true : announced[flag] === true;
+    return announced !== null && SHOWS[shortage](announced);
   }
 
   #isDown({ node, incarnation }: Member): boolean {

@@ -1,0 +1,103 @@
+/** The table of rule 65. Sizes are in MiB: a segment has 16, and the margin of one group 3. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { balance, hasReached, type SpaceAccount } from "../../../../packages/log/src/host/upkeep/space-account.ts";
+
+const MIB = 1 << 20;
+
+/** One group with a reserve of its own, so that its snapshot counts 2.125 times. On 300 MiB, 117.2 MiB of it fit. */
+const USUAL = {
+  disk: 300,
+  segments: 3,
+  saved: 30,
+  /** The entries in the log, and what they are known to have deleted. */
+  logged: 0,
+  deleted: 0,
+  hasFailedWrite: false,
+  hasFailedCheckpoint: false,
+  hasOlderFiles: false,
+  isLogExhausted: false,
+  isLogPinned: false,
+};
+
+function accountOf(given: Partial<typeof USUAL>): SpaceAccount {
+  const { disk, segments, saved, logged, deleted, ...troubles } = { ...USUAL, ...given };
+  const dataBytes = Math.max(0, saved - deleted) * MIB;
+  return balance({
+    capacityBytes: disk * MIB,
+    logBytes: segments * 16 * MIB,
+    oldLogBytes: (segments - 3) * 16 * MIB,
+    segmentBytes: 16 * MIB,
+    batchBytesMax: MIB,
+    unwrittenBytesMax: 64 * MIB,
+    groups: [{ hasRows: false, savedBytes: saved * MIB, nextBytes: (saved + logged) * MIB, dataBytes }],
+    ...troubles,
+  });
+}
+
+const PINNED_FILES = { hasFailedCheckpoint: true, hasOlderFiles: true };
+
+const TABLE = [
+  { what: "a large disk", disk: 1_000, state: "ample" },
+  { what: "a disk that cannot be measured", disk: Infinity, state: "ample" },
+  { what: "a large disk with a failed replica", disk: 1_000, isLogPinned: true, state: "ample" },
+  { what: "less slack than a pipeline takes", state: "low" },
+  { what: "the most data that fits", saved: 117, state: "low" },
+  { what: "entries that may be overwrites", segments: 7, logged: 60, state: "regaining" },
+  { what: "a long log that a snapshot covers", segments: 15, state: "regaining" },
+  { what: "an exhausted log that checkpoints free", saved: 110, isLogExhausted: true, state: "regaining" },
+  { what: "deletes that no checkpoint has saved yet", saved: 118, deleted: 5, state: "regaining" },
+  { what: "too much data", saved: 118, state: "full" },
+  { what: "too much data, and an exhausted log", saved: 118, isLogExhausted: true, state: "full" },
+  { what: "too few deletes", saved: 118, deleted: 0.5, state: "full" },
+  { what: "data that leaves next to nothing", saved: 117.15, logged: 0.1, state: "full" },
+  { what: "a long log that a failed replica pins", segments: 15, isLogPinned: true, state: "full" },
+  { what: "a backup that pins files beside enough slack", ...PINNED_FILES, state: "low" },
+  { what: "a backup that pins the space of a checkpoint", segments: 15, ...PINNED_FILES, state: "full" },
+  { what: "a failed checkpoint, whatever the figures say", hasFailedCheckpoint: true, state: "overdrawn" },
+  { what: "data in the whole margin", saved: 119, state: "overdrawn" },
+  { what: "a failed write, whatever the figures say", disk: 1_000, hasFailedWrite: true, state: "overdrawn" },
+  { what: "an exhausted log that is pinned", isLogExhausted: true, isLogPinned: true, state: "overdrawn" },
+  { what: "a snapshot that cannot be rewritten", saved: 127, state: "outgrown" },
+  { what: "a log in the space of a checkpoint", segments: 16, state: "outgrown" },
+  { what: "a disk below three segments", disk: 40, saved: 0, state: "outgrown" },
+];
+
+for (const { what, state, ...given } of TABLE)
+  test(`${state}: ${what}`, () => assert.equal(accountOf(given).state, state));
+
+const disks = fc.record({
+  disk: fc.integer({ min: 40, max: 500 }),
+  segments: fc.integer({ min: 3, max: 8 }),
+  saved: fc.nat(200),
+  logged: fc.nat(40),
+  deleted: fc.nat(20),
+  isLogPinned: fc.boolean(),
+});
+const RUNS = { numRuns: 5_000, seed: 1 };
+
+test("writes wait only for checkpoints that are due, and that end the wait", () =>
+  fc.assert(
+    fc.property(disks, fc.boolean(), (given, hasGrown) => {
+      const { state, bytesToRegain } = accountOf(given);
+      if (state !== "regaining") return;
+      assert.ok(bytesToRegain > 0);
+      const saved = hasGrown ? given.saved + given.logged : Math.max(0, given.saved - given.deleted);
+      const after = accountOf({ disk: given.disk, saved }).state;
+      assert.notEqual(after, "regaining");
+      if (!hasGrown) assert.ok(!hasReached(after, "full"));
+    }),
+    RUNS,
+  ));
+
+test("the space that the account asks for lets writes resume", () =>
+  fc.assert(
+    fc.property(disks, (given) => {
+      const { state, bytesToAdd } = accountOf(given);
+      if (!hasReached(state, "regaining")) return;
+      const after = accountOf({ ...given, disk: given.disk + bytesToAdd / MIB });
+      assert.ok(!hasReached(after.state, "regaining") && after.spareSegments > 0);
+    }),
+    RUNS,
+  ));
