@@ -76,6 +76,17 @@ test("beyond the margin of memory, records are refused, and locks go on", async 
   await q.lock.acquire("report");
 });
 
+test("records that use up their part of the margin cost no lock", async (t) => {
+  const { world, q } = await start(t, "disk", 3);
+  const held = await q.lock.acquire("leader");
+  for (let count = 0, refusals = 0; refusals < 20; count++) {
+    refusals = (await isAccepted(q.kv.put(`quorate/runs/${count}`, "x".repeat(200)))) ? 0 : refusals + 1;
+    await world.sleep(refusals === 0 ? 20 : 1_500);
+  }
+  assert.equal(held.state, "held");
+  await q.lock.acquire("another");
+});
+
 for (const nodes of [1, 3])
   test(`a flood of coordination ends at the margin of ${nodes} disks, and deletes still lead out`, async (t) => {
     const { cluster, world, q } = await start(t, "disk", nodes);

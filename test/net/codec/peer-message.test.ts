@@ -101,6 +101,7 @@ test("an announcement tells of full memory, and whether its timeline is open", (
     { memoryFull: true },
     { diskLow: true },
     { regainsSpace: true },
+    { diskStrained: true },
     { logExhausted: true },
     { nodeJs: "24.1.0" },
     { rareHeartbeats: true },

@@ -143,6 +143,8 @@ export interface Announcement {
   readonly regainsSpace?: true;
   /** Set if the disk is full, but checkpoints will regain what the log writes. Releases before 0.7.0 never set it. */
   readonly regainsLog?: true;
+  /** Set if the disk is full, and has used most of its margin but not all. */
+  readonly diskStrained?: true;
   /** Set if the log has no space even for commands that free some. */
   readonly logExhausted?: true;
   /** Present while the node has no memory for more state. */

@@ -56,6 +56,7 @@ const TABLE = [
   { what: "a backup that pins files beside enough slack", ...PINNED_FILES, state: "low" },
   { what: "a backup that pins the space of a checkpoint", segments: 15, ...PINNED_FILES, state: "full" },
   { what: "a failed checkpoint, whatever the figures say", hasFailedCheckpoint: true, state: "overdrawn" },
+  { what: "data in most of the margin", saved: 118.4, state: "strained" },
   { what: "data in the whole margin", saved: 119, state: "overdrawn" },
   { what: "a failed write, whatever the figures say", disk: 1_000, hasFailedWrite: true, state: "overdrawn" },
   { what: "an exhausted log that is pinned", isLogExhausted: true, isLogPinned: true, state: "overdrawn" },

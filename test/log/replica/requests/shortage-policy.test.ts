@@ -12,6 +12,7 @@ const COMMANDS = {
 
 for (const { resource, shortage, admitted } of [
   { resource: "disk", shortage: "within-margin", admitted: ["delete", "lock", "claim"] },
+  { resource: "disk", shortage: "end-of-margin", admitted: ["delete", "lock"] },
   { resource: "disk", shortage: "beyond-margin", admitted: ["delete"] },
   { resource: "memory", shortage: "within-margin", admitted: ["delete", "overwrite", "lock", "claim"] },
   { resource: "memory", shortage: "beyond-margin", admitted: ["delete", "overwrite", "lock"] },

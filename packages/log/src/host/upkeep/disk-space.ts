@@ -22,7 +22,7 @@ const MEASURE_MS = 1_000;
 /** No node uses up its slack faster than this. So the account of a large disk is rarely drawn up. */
 const SPENT_BYTES_PER_MS_MAX = 4 << 20;
 
-const FLAGS = ["diskLow", "regainsSpace", "regainsLog", "logExhausted"] as const;
+const FLAGS = ["diskLow", "regainsSpace", "regainsLog", "diskStrained", "logExhausted"] as const;
 
 /** What `DiskSpace` needs from the host. */
 interface DiskSpaceContext {
@@ -81,7 +81,8 @@ export class DiskSpace implements SnapshotSpace {
     return {
       ...(hasReached(state, "low") ? { diskLow: true } : {}),
       ...(state === "regaining" ? { regainsSpace: true } : {}),
-      ...(state === "regaining" || state === "full" ? { regainsLog: true } : {}),
+      ...(this.isFull && !hasReached(state, "overdrawn") ? { regainsLog: true } : {}),
+      ...(state === "strained" ? { diskStrained: true } : {}),
       ...(this.#context.wal.isExhausted ? { logExhausted: true } : {}),
     };
   }

@@ -29,6 +29,7 @@ const MARGIN_SHARE_MAX = 1 / 4;
 const DEAD_BYTES_MIN = 4096;
 /** With less to gain, renewals of sessions could use up the slack after each checkpoint, and writes would wait for ever. */
 const REGAINED_MARGIN_SHARE_MIN = 1 / 16;
+const STRAINED_MARGIN_SHARE = 3 / 4;
 
 /**
  * From the best to the worst. Each state also has the restrictions of those before it.
@@ -37,10 +38,11 @@ const REGAINED_MARGIN_SHARE_MIN = 1 / 16;
  * - `low`: a full pipeline could use up the slack, so leaders propose one small batch at a time.
  * - `regaining`: the slack or the log is used up, but the data fits. Growth waits for checkpoints.
  * - `full`: the data does not fit, or no checkpoint can make it fit now. Growth is refused.
+ * - `strained`: most of the margin is used. Records of coordination are refused too, so that sessions keep the rest.
  * - `overdrawn`: the margin is used up too, or checkpoints fail to free space. Only deletes may take any.
  * - `outgrown`: a checkpoint would not fit even in the reserves of all groups.
  */
-const STATES = ["ample", "low", "regaining", "full", "overdrawn", "outgrown"] as const;
+const STATES = ["ample", "low", "regaining", "full", "strained", "overdrawn", "outgrown"] as const;
 export type SpaceState = (typeof STATES)[number];
 
 /** Whether `state` is `least`, or worse. */
@@ -127,7 +129,9 @@ export function balance(facts: SpaceFacts): SpaceAccount {
   const state = findState(facts, { checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes });
 
   const regainableBytes = Math.min(extraLogBytes, facts.oldLogBytes) + next.withReserves - saved.withReserves;
-  const worthwhileBytes = regainableBytes > Math.max(slackBytes, marginBytes / 4) ? regainableBytes : 0;
+  // Refused workers write nothing more, so a strained node cannot wait for its log to grow.
+  const worthwhileShare = state === "strained" ? REGAINED_MARGIN_SHARE_MIN : 1 / 4;
+  const worthwhileBytes = regainableBytes > Math.max(slackBytes, worthwhileShare * marginBytes) ? regainableBytes : 0;
   const canShrink = checkpointsFit && !isBlocked;
   // Some deleted values stay in histories and files. They must fit in the half of the margin that is deleted in addition.
   const historyBytesMin = canShrink ? marginBytes / 8 : segmentBytes / 2;
@@ -163,7 +167,8 @@ function findState(facts: SpaceFacts, figures: Figures): SpaceState {
   if (slackBytes >= 0 && !facts.isLogExhausted)
     return slackBytes < COPIES * (OPEN_SEGMENTS * facts.segmentBytes + facts.unwrittenBytesMax) ? "low" : "ample";
   const dataFits = slackBytes >= 0 || bestSlackBytes >= REGAINED_MARGIN_SHARE_MIN * marginBytes;
-  return dataFits && !facts.isLogPinned && !facts.hasFailedCheckpoint ? "regaining" : "full";
+  if (dataFits && !facts.isLogPinned && !facts.hasFailedCheckpoint) return "regaining";
+  return lastingBytes < -STRAINED_MARGIN_SHARE * marginBytes ? "strained" : "full";
 }
 
 /** Whether deletes may be unable to free space, whatever the figures say. */

@@ -1,5 +1,6 @@
 import type { QuorateError, RequestId } from "@quorate/base";
 import { DATE_MACHINE, MACHINE_ADDRESS_LENGTH_MAX, SESSION_MACHINE } from "@quorate/machine";
+import type { Members } from "@quorate/paxos";
 import { malformed, noLeader, overloaded, tooLarge } from "../../errors.ts";
 import type { Applier } from "../apply/applier.ts";
 import { type Batcher, LOW_SPACE_BATCH_SHARE } from "./batcher.ts";
@@ -67,7 +68,7 @@ export class Admission {
   }
 
   /**
-   * Slows the batches while space is low. When the disks become full or overdrawn, checks the waiting commands
+   * Slows the batches while space is low. When a shortage begins or grows, checks the waiting commands
    * again, because they could exceed the margin. Call in each turn.
    */
   followSpace(requests: PendingRequests): void {
@@ -75,8 +76,7 @@ export class Admission {
     this.#batcher.mustSaveSpace = this.#fullDisk.isSpaceLow(members);
     this.#batcher.isOverdrawn = this.#fullDisk.isOverdrawn(members);
     const before = this.#diskShortage;
-    const ifFull = this.#batcher.isOverdrawn ? "beyond-margin" : "within-margin";
-    this.#diskShortage = this.#fullDisk.lacksQuorum(members) ? ifFull : null;
+    this.#diskShortage = this.#fullDisk.lacksQuorum(members) ? this.#findDiskShortage(members) : null;
     if (this.#diskShortage === null || this.#diskShortage === before || before === "beyond-margin") return;
     for (const pending of this.#batcher.removeWaiting()) {
       const { request, machine, command, isProposed, isSettled } = pending;
@@ -91,13 +91,17 @@ export class Admission {
     const { members } = this.#view.membership;
     const refusal = this.#fullDisk.findRefusal(members, request);
     if (refusal === null || refusal.code === "NO_LEADER") return refusal;
-    const isOverdrawn = this.#fullDisk.isOverdrawn(members);
+    const shortage = this.#findDiskShortage(members);
     const hasLogSpace = this.#fullDisk.hasLogSpace(members);
-    if (isOverdrawn && !hasLogSpace) return refusal;
-    const shortage = isOverdrawn ? "beyond-margin" : "within-margin";
+    if (shortage === "beyond-margin" && !hasLogSpace) return refusal;
     if (!admits("disk", shortage, this.#traitsOf(request, machine, command))) return refusal;
     // The client repeats the command until the checkpoints have freed a segment.
     return hasLogSpace ? null : noLeader(this.#context.group, 0, "not-applied", request);
+  }
+
+  #findDiskShortage(members: Members): Shortage {
+    if (this.#fullDisk.isOverdrawn(members)) return "beyond-margin";
+    return this.#fullDisk.isStrained(members) ? "end-of-margin" : "within-margin";
   }
 
   #traitsOf(request: RequestId, machine: string, command: Uint8Array): CommandTraits {

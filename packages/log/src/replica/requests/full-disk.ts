@@ -28,6 +28,7 @@ const SHOWS = {
   low: ({ diskLow }) => diskLow === true,
   regaining: ({ diskFull }) => diskFull,
   full: ({ diskFull, regainsSpace }) => diskFull && regainsSpace !== true,
+  strained: ({ diskFull, regainsLog, diskStrained }) => diskFull && (diskStrained === true || regainsLog !== true),
   overdrawn: ({ diskFull, regainsLog }) => diskFull && regainsLog !== true,
   exhausted: ({ logExhausted }) => logExhausted === true,
 } satisfies Record<string, (announcement: Announcement) => boolean>;
@@ -103,6 +104,10 @@ export class FullDiskPolicy {
 
   isSpaceLow(members: Members): boolean {
     return this.#context.directory.hasLowDisk && this.#needsVoterWith("low", members);
+  }
+
+  isStrained(members: Members): boolean {
+    return this.#context.directory.hasFullDisk && this.#needsVoterWith("strained", members);
   }
 
   isOverdrawn(members: Members): boolean {

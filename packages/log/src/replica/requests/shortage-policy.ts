@@ -2,13 +2,14 @@
  * Decides which commands a group takes while its disks or its memory are full (rules 63 and 65).
  *
  * A node counts as full while it still has a margin. Coordination may use that margin, because every way out needs it:
- * a worker claims a job before it deletes it, and a new disk gets its groups through the catalog.
+ * a worker claims a job before it deletes it, and a new disk gets its groups through the catalog. The end of the margin
+ * is kept for sessions and small machines, such as locks and the catalog, whose commands never count as needing memory.
  *
  * Invariant: once the margin is used up, no admitted command adds data.
  */
 
 export type Resource = "disk" | "memory";
-export type Shortage = "within-margin" | "beyond-margin";
+export type Shortage = "within-margin" | "end-of-margin" | "beyond-margin";
 
 /** What the machines say about a command. Each answer may cost a trial run, so only those that matter are asked for. */
 export interface CommandTraits {
@@ -19,6 +20,7 @@ export interface CommandTraits {
 
 export function admits(resource: Resource, shortage: Shortage, command: CommandTraits): boolean {
   if (shortage === "within-margin" && command.coordinates()) return true;
+  if (shortage === "end-of-margin" && command.coordinates() && !command.needsMemory()) return true;
   // A command that keeps the size of the state costs no memory, but it does cost log.
   return resource === "disk" ? command.freesSpace() : !command.needsMemory();
 }
