@@ -59,6 +59,7 @@ export function connectFrom(platform: Platform, options: ConnectArgument, surplu
       sender: new LogSender(keyspaces),
       transact: (run, callOptions) => transact(transactions, run, callOptions),
       settle: (request, callOptions) => client.settle(request, callOptions),
+      askAnyNode: (topic, callOptions) => client.askNode(null, topic, new Uint8Array(0), callOptions),
       newId: () => partsOf({ client }).newId(),
       owner,
       onWarning,

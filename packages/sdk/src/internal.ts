@@ -73,6 +73,7 @@ export {
 } from "./app/tables/stored-tenant.ts";
 export { deleteJob, type ListedJob, listJobs, listQueues, type QueueCounts, retryJob } from "./recipes/queue-admin.ts";
 export { UntypedRooms } from "./untyped-rooms.ts";
+export { GROWTH_TOPIC, growthCodec } from "./stores/snapshots/growth-gauge.ts";
 export { DATE_TOPIC, dateCodec } from "./recipes/cluster-date.ts";
 export { NAME_RULE } from "./recipes/name-rule.ts";
 export { hasMissedTime, parseCalendar } from "./recipes/calendar.ts";

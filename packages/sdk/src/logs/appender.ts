@@ -173,8 +173,8 @@ export class Appender implements KnownEnd {
     // The caller may append more before it waits.
     await (this.#hold ?? Promise.resolve());
     while (this.#ready().next().done !== true || (this.#doubt?.open.size ?? 0) > 0) {
-      if (this.#doubt === null) await this.#sendBatch(this.#takeBatch());
-      else await this.#settle(this.#doubt);
+      if (this.#doubt !== null) await this.#settle(this.#doubt);
+      else await (this.#hold ?? this.#sendBatch(this.#takeBatch()));
     }
     this.#isSending = false;
   }

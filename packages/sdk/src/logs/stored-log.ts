@@ -30,6 +30,8 @@ export interface LogConnection {
   readonly router: KeyspaceRouter;
   readonly transact: Transact;
   readonly settle: Caller["settle"];
+  /** Sends a node request without content. */
+  readonly askAnyNode: (topic: string, options: CallOptions) => Promise<Uint8Array>;
   readonly newId: () => string;
   /** Names this process to operators. */
   readonly owner: string;

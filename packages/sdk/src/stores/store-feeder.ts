@@ -47,6 +47,8 @@ export interface FeederListener<Result> {
   skipped(entry: StoredEntry): void;
   /** `place` has moved over these entries, or to a snapshot. */
   advanced(places: readonly Place[]): void;
+  /** Further entries may take the space that the running snapshot needs. */
+  outranSnapshot(saved: Promise<void>): void;
   failed(error: unknown): void;
   warn(what: string): void;
 }
@@ -130,6 +132,7 @@ export class StoreFeeder<Command, Result> {
       if (this.place.index === 0) await this.#load();
       spawn(watchOrders(this.#keys, () => this.#readOrders()));
       this.#auditor.noteApplied([], this.#lineage.isSeeded);
+      spawn(this.#keeper.watchSpace());
       spawn(this.#auditor.run(() => this.#reporter.refusal === null));
       while (!signal.aborted) await this.#follow();
     } catch (error) {
@@ -306,6 +309,7 @@ export class StoreFeeder<Command, Result> {
     this.#listener.advanced(places);
     this.#reporter.noteChange();
     this.#keeper.saveIfDue();
+    if (this.#keeper.isOutrun) this.#listener.outranSnapshot(this.#keeper.saving!);
   }
 
   /** A replica may be meant only to read, so a missing right is reported once. */

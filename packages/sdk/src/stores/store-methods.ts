@@ -87,7 +87,7 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
             "Any further replica begins with an empty store, not with a copy of the data.",
         );
       }
-      const replica = new RunningReplica(log, appendTo(log), () => appenderOf(log).reserve(), guarded, options);
+      const replica = new RunningReplica(log, appendTo(log), () => appenderOf(log), guarded, options);
       // The replica may be about to draw the origin. Readers and replicas of 0.7.0 get it only for later entries.
       if (guarded.place.index === 0) appenderOf(log).holdUntil(replica.started);
       return {

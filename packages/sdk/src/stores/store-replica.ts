@@ -9,7 +9,7 @@
 import { type Code, hasCode, QuorateError, reasonOf, warn } from "@quorate/base";
 import { limitWait, pause, shareTimeLimit } from "@quorate/client";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
-import type { AppendOrder, Reservation } from "../logs/appender.ts";
+import type { Appender, AppendOrder } from "../logs/appender.ts";
 import { encodeLogValue, type Place } from "../logs/entries.ts";
 import { withOutcome } from "../logs/failures.ts";
 import type { LatchOptions } from "../logs/latch.ts";
@@ -38,7 +38,7 @@ export class RunningReplica<Command, Result> {
   readonly #log: StoredLog;
   readonly #title: string;
   readonly #append: AppendEntry;
-  readonly #reserve: () => Reservation;
+  readonly #appender: () => Pick<Appender, "reserve" | "holdUntil">;
   readonly #hasDigest: boolean;
   readonly #versions: StoreVersions | null;
   readonly #gate: CallGate | null;
@@ -60,7 +60,7 @@ export class RunningReplica<Command, Result> {
   constructor(
     log: StoredLog,
     append: AppendEntry,
-    reserve: () => Reservation,
+    appender: () => Pick<Appender, "reserve" | "holdUntil">,
     store: GuardedStore<Command, Result>,
     options: ReplicateOptions,
   ) {
@@ -70,7 +70,7 @@ export class RunningReplica<Command, Result> {
     this.#log = log;
     this.#title = keys.title;
     this.#append = append;
-    this.#reserve = reserve;
+    this.#appender = appender;
     this.#hasDigest = store.hasDigest;
     this.#versions = store.versions;
     this.#gate =
@@ -202,7 +202,7 @@ export class RunningReplica<Command, Result> {
     if (this.#gate === null) return this.#appendAndWait(entry, options);
     const remaining = this.#limitTime(options);
     // Otherwise later appends of the connection would overtake a call that waits at the gate.
-    const reservation = this.#gate.isOpenFor(command) && !this.#mustAwaitStart ? undefined : this.#reserve();
+    const reservation = this.#gate.isOpenFor(command) && !this.#mustAwaitStart ? undefined : this.#appender().reserve();
     const send = (): Promise<number> => this.#appendAndWait(entry, { ...options, ...remaining() }, reservation);
     return this.#gate.pass(command, remaining, send).finally(reservation?.cancel);
   }
@@ -270,6 +270,7 @@ export class RunningReplica<Command, Result> {
         for (const note of this.#barriers) note(places);
         for (const wait of this.#waits) if (wait.index <= this.#place.index) wait.end(null);
       },
+      outranSnapshot: (saved) => this.#appender().holdUntil(saved),
       failed: (error) => {
         const message = `${this.#subject} has halted: ${reasonOf(error)}`;
         this.#end(

@@ -8,10 +8,12 @@ const WAITS_MS = {
   /** The key `saving` expires after this, unless its writer renews it. */
   savingLifetime: 30_000,
   savingRenewal: 10_000,
-  /** After another writer was in the way, or a joining replica has held back a trim. */
+  /** After another writer was in the way, a joining replica has held back a trim, or an upload has first lacked space. */
   saveRetry: 3_000,
   /** The first pause after a snapshot has failed. */
   saveBackoff: 30_000,
+  /** An idle replica asks this often whether the cluster is short of space. */
+  spaceCheck: 30_000,
   /** A writer that does not reach the entry of its comparison within this leaves the snapshot to another. */
   capture: 10_000,
   /** For the votes of the other replicas, besides the time that their digests take. */

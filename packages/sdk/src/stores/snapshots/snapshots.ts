@@ -42,6 +42,7 @@ import type { Candidate } from "./comparer.ts";
 export interface SnapshotWriter {
   /** @param order - the id of the last order to save that was carried out. */
   isDue(newest: Snapshot | undefined, order: string | undefined): boolean;
+  isShortOfSpace(): boolean;
   /** `order` is the id of the order that the capture fulfils. Null means that it cannot be taken now. */
   capture(): Promise<(Candidate & { readonly order?: string }) | null>;
 }
@@ -84,6 +85,7 @@ export class Snapshots {
     const usable = await this.#listUsable(manifest);
     await this.#cleanUp(manifest, usable[1]);
     if (!source.isDue(usable[0], manifest.order)) return true;
+    if (source.isShortOfSpace()) await this.makeSpace(indexOf(usable[0]));
     return this.#asWriter((writer) => this.#saveAs(writer, source));
   }
 
@@ -107,10 +109,23 @@ export class Snapshots {
     });
   }
 
-  /** Gives up the older snapshot, so that a full group has space for the next one. */
-  async makeSpace(): Promise<void> {
+  /**
+   * Gives up the older snapshot, so that a full group has space for the next one. Returns false if there is more to do later.
+   *
+   * @param indexMax - it waits if the newest snapshot is beyond this entry, which other replicas may not have reached.
+   */
+  async makeSpace(indexMax: number = Infinity): Promise<boolean> {
     const manifest = await readManifest(this.#keys);
-    await this.#cleanUp(manifest, (await this.#listUsable(manifest))[0]);
+    const [newest, older] = await this.#listUsable(manifest);
+    if (indexOf(newest) > indexMax) return false;
+    await this.#cleanUp(manifest, newest);
+    if (older === undefined) return !this.isHeldBack;
+    // The manifest still lists it, because a full disk would refuse that change.
+    const { log, persist } = this.#keys;
+    const isUseless = async (): Promise<boolean> =>
+      (await persist((options) => log.first(options))).index > indexOf(older) + 1;
+    await this.#keys.removeSpan(spanOfPrefix(chunksOf(older)), isUseless);
+    return !this.isHeldBack;
   }
 
   async #asWriter(write: (writer: string) => Promise<boolean>): Promise<boolean> {
