@@ -57,10 +57,15 @@ groups:
         for: 1m
         annotations:
           summary: Nodes cannot use the arbiter, so the loss of either site may stop all writes. "quorate site status" says why.
+      - alert: QuorateDiskIsNearlyFull
+        expr: quorate_disk_used_ratio > 0.8
+        for: 1m
+        annotations:
+          summary: At 100 % of its usable space, the node refuses writes, although the file system has free space. Delete data, or add space and raise the node's disk budget, if it has one.
       - alert: QuorateDiskIsFull
         expr: quorate_disk_full == 1
         annotations:
-          summary: The node refuses writes until its disk has space. "quorate status" says how much is missing.
+          summary: The node refuses writes until its disk has space. "quorate status" says what to do.
       - alert: QuorateDiskHasDamage
         expr: quorate_damaged_blocks_total > 0
         annotations:

@@ -25,6 +25,7 @@ import { NodePlacement } from "./node-placement.ts";
 import { handOverAll } from "./hand-over.ts";
 import { addEntry } from "./add-entry.ts";
 import { StoppedTimers } from "./groups/stopped-timers.ts";
+import { DiskReport } from "./disk-report.ts";
 import { HistoryTrimmer } from "./history-trimmer.ts";
 import { MachineErrors } from "./machine-errors.ts";
 import { hasLeft, memberIncarnation, mustReach } from "./must-reach.ts";
@@ -153,6 +154,7 @@ export class AssembledNode {
       deploys,
       this.etcd,
       new StoppedTimers(context),
+      new DiskReport(context, () => this.#host, options.diskBudgetBytes),
     ];
     this.clients = this.#createClientPort();
   }
@@ -493,6 +495,7 @@ export class AssembledNode {
       join,
       autoRejoin: this.#options.autoRejoin === true,
       disk,
+      diskBudgetBytes: this.#options.diskBudgetBytes,
       transport,
       clock,
       seed,

@@ -30,6 +30,8 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly initialNodes: readonly number[];
   readonly join: boolean;
   readonly autoRejoin?: boolean | undefined;
+  /** See `HostOptions.diskBudgetBytes`. */
+  readonly diskBudgetBytes?: number | undefined;
   /** Empty if it is not set. */
   readonly zone: string;
   readonly site?: string | undefined;

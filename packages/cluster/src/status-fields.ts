@@ -37,7 +37,6 @@ export function statusFields(
     logDiskBytes: hostStatus?.walBytes ?? 0,
     ...dataFields(hostStatus?.data),
     diskFull: hostStatus?.diskFull === true ? 1 : 0,
-    ...shortageFields(hostStatus?.diskShortage),
     ...(hostStatus?.groupsPausedForMemory === undefined
       ? {}
       : { groupsPausedForMemory: hostStatus.groupsPausedForMemory }),
@@ -105,12 +104,4 @@ function supportedVersions({ name, versionMin, versionMax }: SupportedMachine): 
 function describeUpgrade({ versions, lacking }: PendingUpgrade): string {
   if (lacking.length === 0) return `${versions} can be activated`;
   return `${versions} waits for ${nameNodes(lacking)} to run a release that supports it`;
-}
-
-function shortageFields(
-  shortage: HostStatus["diskShortage"],
-): Pick<ReplicaReport, "diskBytesToAdd" | "diskBytesToDelete"> {
-  if (shortage === undefined) return {};
-  const { bytesToAdd, bytesToDelete } = shortage;
-  return { diskBytesToAdd: bytesToAdd, ...(bytesToDelete === null ? {} : { diskBytesToDelete: bytesToDelete }) };
 }

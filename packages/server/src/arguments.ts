@@ -25,6 +25,7 @@ const nodeRules: Rules<NodeOptions> = {
   },
   join: optional(flag),
   autoRejoin: optional(flag),
+  diskBudgetBytes: optional(wholeNumber(1)),
   listen: optional(text(1)),
   etcd: optional(text(1)),
   etcdUrl: optional(text(1, 1_024)),

@@ -9,7 +9,7 @@
  */
 export { createNode, type EmbeddedNode, type QuorateNode } from "./create-node.ts";
 export { CONTROL_URL_VARIABLE } from "./live/live-view.ts";
-export { NODE_LIMITS, type NodeLimits } from "./node-limits.ts";
+export { BUDGET_SEGMENTS_MIN, NODE_LIMITS, type NodeLimits } from "./node-limits.ts";
 export type { NodeOptions } from "./node-options.ts";
 export { originOf } from "./node-settings.ts";
 export { LOG_LEVELS, type LogLevel } from "./observe/event-lines.ts";

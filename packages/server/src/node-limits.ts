@@ -32,6 +32,9 @@ export type NodeLimits = LogLimits &
 /** Far below what any node needs to take a write. Such a `memoryBytesMax` was probably meant in another unit. */
 export const WRITING_MEMORY_BYTES_MIN: number = 1_000_000;
 
+/** The log needs three segments, and the fourth is for data. */
+export const BUDGET_SEGMENTS_MIN = 4;
+
 /** By default, the cache of the log takes at most this share of `memoryBytesMax`. */
 const LOG_CACHE_SHARE = 1 / 32;
 /** A restore and some repairs hold a whole group in memory. A larger group also takes too long to copy and to split. */

@@ -34,6 +34,12 @@ export interface NodeOptions {
    * The default is false.
    */
   readonly autoRejoin?: boolean;
+  /**
+   * How much disk space the node may use for its log, snapshots and reserves; at least four segments of the log (64 MiB).
+   * The node then behaves as on a disk of that size. Set it if several nodes share a file system. To change it, create the
+   * node again. By default, the node counts all free space as its own.
+   */
+  readonly diskBudgetBytes?: number;
   /** Address to listen on, as `host:port`. The default is this node's address in `peers`. */
   readonly listen?: string;
   /**

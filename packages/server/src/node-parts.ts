@@ -307,6 +307,7 @@ export class NodeParts {
       initialNodes,
       join,
       autoRejoin: this.#options.autoRejoin,
+      diskBudgetBytes: this.#options.diskBudgetBytes,
       zone,
       site,
       connectArbiter: (options) =>

@@ -2,7 +2,7 @@ import { QuorateError } from "@quorate/base";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { endpointOf, isWildcard } from "@quorate/sdk";
 import { checkEtcdOptions } from "./etcd-listener.ts";
-import { type NodeLimits, nodeLimits } from "./node-limits.ts";
+import { BUDGET_SEGMENTS_MIN, type NodeLimits, nodeLimits } from "./node-limits.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { checkAddresses } from "./security/node-security.ts";
 
@@ -54,6 +54,8 @@ export function nodeSettings(options: NodeOptions): NodeSettings {
   for (const [node, peer] of addresses) if (isWildcard(peer)) throw unreachable(node, peer);
   const peerEndpoint = (peer: string): string =>
     options.tls === undefined ? endpointOf(peer) : endpointOf(peer, "wss").replace(/^ws:/, "wss:");
+  const limits = nodeLimits(options.limits ?? {});
+  checkDiskBudget(options.diskBudgetBytes, limits);
   return {
     address,
     initialNodes: [...peers.keys()].sort((one, other) => one - other),
@@ -62,8 +64,15 @@ export function nodeSettings(options: NodeOptions): NodeSettings {
     leaseMs,
     zone: options.zone ?? "",
     electionTimeoutMs,
-    limits: nodeLimits(options.limits ?? {}),
+    limits,
   };
+}
+
+function checkDiskBudget(bytes: number | undefined, { segmentBytes }: NodeLimits): void {
+  const bytesMin = BUDGET_SEGMENTS_MIN * segmentBytes;
+  if (bytes === undefined || bytes >= bytesMin) return;
+  const message = `a disk budget of ${bytes} bytes leaves no space for data. Give at least ${bytesMin}, which is ${BUDGET_SEGMENTS_MIN} segments of the log`;
+  throw new QuorateError("BAD_OPTION", "not-applied", message);
 }
 
 /** Browsers send an origin in lower case, without a slash and without a default port. */

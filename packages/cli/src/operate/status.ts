@@ -37,8 +37,10 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...[answer["dataBytes"], answer["cacheBytes"]].map((bytes) =>
           bytes === undefined ? "-" : showBytes(Number(bytes)),
         ),
+        answer["diskUsedPercent"] === undefined ? "-" : `${answer["diskUsedPercent"]} %`,
+        answer["diskBudgetBytes"] === undefined ? "-" : showBytes(Number(answer["diskBudgetBytes"])),
       ]);
-      printTable(["endpoint", ...COLUMNS, "dataOnDisk", "cache"], rows);
+      printTable(["endpoint", ...COLUMNS, "dataOnDisk", "cache", "diskUsed", "diskBudget"], rows);
       for (const line of [
         ...unreachableIn(answers),
         ...differencesIn(answers),

@@ -123,6 +123,15 @@ export function durationWithWarning(flag: string, belowMs: number): (text: strin
   };
 }
 
+/** Parses a size such as `500MiB` or `1.5 TB`; a plain number is in bytes. */
+export function parseBytes(text: string): number {
+  const [, number, prefix, binary] = /^(\d+(?:\.\d+)?) *(?:([KMGT])(i?)B|B)?$/i.exec(text.trim()) ?? [];
+  const power = prefix === undefined ? 0 : "KMGT".indexOf(prefix.toUpperCase()) + 1;
+  const bytes = Math.ceil(Number(number) * (binary === "" ? 1000 : 1024) ** power);
+  if (!Number.isSafeInteger(bytes) || bytes === 0) throw new InvalidArgumentError("not a size such as 500MiB or 20GiB");
+  return bytes;
+}
+
 /**
  * Expands `~`, which no shell does in a file, a unit of systemd or `--data=~/x`. A path that exists
  * under a folder called `~` stays, because it may hold the data of a node.

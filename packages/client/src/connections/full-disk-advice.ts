@@ -1,11 +1,22 @@
 /** Says what ends the shortage of a node whose `ReplicaReport` shows a full disk. Earlier releases report no figures. */
 export function adviseOnFullDisk(report: Readonly<Record<string, unknown>>): string {
-  const { diskBytesToAdd, diskBytesToDelete } = report;
+  const { diskRemedy, diskBytesToAdd, diskBytesToDelete, diskBudgetBytesNeeded } = report;
   if (typeof diskBytesToAdd !== "number") return "free some space, or delete data";
-  const add = `add ${showRoundedUp(diskBytesToAdd)} of free space`;
+  const add = describeGrowth(diskBytesToAdd, diskBudgetBytesNeeded);
   if (typeof diskBytesToDelete !== "number") return `${add}. It has too little to rewrite its snapshots`;
-  if (diskBytesToDelete === 0) return `its checkpoints are freeing space. If that happens often, ${add}`;
-  return `delete ${showRoundedUp(diskBytesToDelete)} of the data that it stores, or ${add}`;
+  if (diskRemedy === "wait" || diskBytesToDelete === 0)
+    return `its checkpoints are freeing space. If that happens often, ${add}`;
+  const amount = showRoundedUp(diskBytesToDelete);
+  if (diskRemedy === "delete" || diskRemedy === undefined)
+    return `delete ${amount} of the data that it stores, or ${add}`;
+  return `${add}. Stores and some state machines cannot delete on a full disk, so deletes help only if you have ${amount} of other data`;
+}
+
+function describeGrowth(bytesToAdd: number, budgetBytes: unknown): string {
+  const add = `add ${showRoundedUp(bytesToAdd)} of free space`;
+  if (typeof budgetBytes !== "number") return add;
+  const raise = `restart it with a disk budget of at least ${showRoundedUp(budgetBytes)}`;
+  return bytesToAdd === 0 ? raise : `${add} and ${raise}`;
 }
 
 function showRoundedUp(bytes: number): string {

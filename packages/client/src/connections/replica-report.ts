@@ -34,9 +34,24 @@ export interface ReplicaReport {
   readonly checkpointBytes?: number;
   /** 1 while writes wait for disk space; else 0. */
   readonly diskFull: number;
-  /** While the disk is full: this much more free space ends that. */
+  /** How much of the usable space the data takes. At 100, the node refuses more. Absent if the capacity is unknown. */
+  readonly diskUsedPercent?: number;
+  /** Absent if the node has no budget. */
+  readonly diskBudgetBytes?: number;
+  /**
+   * While the disk is full: what ends that.
+   *
+   * - `wait`: checkpoints are about to free enough.
+   * - `delete`: delete `diskBytesToDelete` of data.
+   * - `add-space`: add `diskBytesToAdd` of free space.
+   * - `raise-budget`: restart the node with `diskBudgetBytesNeeded`, and add `diskBytesToAdd` of free space, which may be 0.
+   */
+  readonly diskRemedy?: "wait" | "delete" | "add-space" | "raise-budget";
+  /** While the disk is full: the free space to add, so that writes resume without deletes. */
   readonly diskBytesToAdd?: number;
-  /** So does deleting this much data; 0 if checkpoints are about to free enough. Absent if deletes may not help. */
+  /** While the disk is full: the budget with which writes resume without deletes. Absent if the present one suffices. */
+  readonly diskBudgetBytesNeeded?: number;
+  /** While the disk is full: the data to delete; 0 if checkpoints are about to free enough. Absent if deletes may not help. */
   readonly diskBytesToDelete?: number;
   /** 1 if the disk has work, and has completed no write for 5 s; otherwise absent. */
   readonly diskStalled?: number;

@@ -139,6 +139,6 @@ function isInKeyedGroups(machine: MachineDefinition<Shape>): boolean {
 }
 
 /** Returns whether a machine was made by `keyed`. */
-function isKeyed({ positions }: MachineDefinition<Shape>): boolean {
+export function isKeyed({ positions }: MachineDefinition<Shape>): boolean {
   return positions !== undefined;
 }

@@ -7,10 +7,16 @@ export interface Capacity {
   readonly bytesMax: number;
 }
 
-/** A disk that knows the sizes of the files in some folders, so that a node can tell its own use from that of others. */
+/**
+ * A disk that knows the sizes of the files in some folders, so that a node can tell its own use from that of others.
+ * A budget bounds the capacity and the free space that it reports. It fails no write.
+ */
 export class MeteredDisk implements Disk {
   readonly readNow: Disk["readNow"];
+  /** The last measured capacity without the budget; Infinity if it is unknown. */
+  fileSystemBytes: number = Infinity;
   readonly #disk: Disk;
+  readonly #budgetBytes: number;
   /** The folders that were not listed yet. A later list may name files that are gone when it arrives. */
   readonly #unlisted: Set<string>;
   readonly #folders: readonly string[];
@@ -24,8 +30,9 @@ export class MeteredDisk implements Disk {
   #bytesMin = 0;
   #bytesMax = 0;
 
-  constructor(disk: Disk, folders: readonly string[]) {
+  constructor(disk: Disk, folders: readonly string[], budgetBytes: number = Infinity) {
     this.#disk = disk;
+    this.#budgetBytes = budgetBytes;
     this.#folders = folders;
     this.#unlisted = new Set(folders);
     this.readNow = disk.readNow?.bind(disk);
@@ -36,13 +43,17 @@ export class MeteredDisk implements Disk {
     return this.#bytes;
   }
 
-  /** One measurement runs at a time. `done` may run at once, and gets Infinity if the free space is unknown. */
+  /** One measurement runs at a time. `done` may run at once, and gets Infinity if nothing is known to bound the capacity. */
   measureCapacity(done: (capacity: Capacity) => void): void {
     this.#bytesMin = this.#bytes - this.#shrinkingBytes;
     this.#bytesMax = this.#bytes + this.#growingBytes;
-    this.measureFree((freeBytes) => {
-      const end = (): void => done({ bytesMin: freeBytes + this.#bytesMin, bytesMax: freeBytes + this.#bytesMax });
-      if (freeBytes === Infinity) return end();
+    this.#measureFileSystem((freeBytes) => {
+      const bound = (ownBytes: number): number => Math.min(this.#budgetBytes, freeBytes + ownBytes);
+      const end = (): void => {
+        this.fileSystemBytes = freeBytes + this.#bytesMin;
+        done({ bytesMin: bound(this.#bytesMin), bytesMax: bound(this.#bytesMax) });
+      };
+      if (freeBytes === Infinity && this.#budgetBytes === Infinity) return end();
       const unopened = [...this.#files].filter(([, size]) => size.bytes === null);
       if (unopened.length === 0) return end();
       runInOrder(unopened, ([path], next) => this.#learnSize(path, () => next(null, undefined)), end);
@@ -55,6 +66,10 @@ export class MeteredDisk implements Disk {
   }
 
   measureFree(done: (bytes: number) => void): void {
+    this.#measureFileSystem((freeBytes) => done(Math.min(freeBytes, Math.max(0, this.#budgetBytes - this.#bytes))));
+  }
+
+  #measureFileSystem(done: (freeBytes: number) => void): void {
     if (this.#disk.measureFree === undefined) done(Infinity);
     else this.#disk.measureFree(done);
   }

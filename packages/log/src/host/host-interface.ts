@@ -25,6 +25,17 @@ export interface StoredGroup {
   readonly hasLeft: boolean;
 }
 
+export interface DiskUse {
+  /** What the log, the snapshots and the reserves may take: the lower of `fileSystemBytes` and the budget. */
+  readonly capacityBytes: number;
+  /** The size of these files plus the free space; Infinity if that is unknown. */
+  readonly fileSystemBytes: number;
+  /** The share of the usable space that the data takes, from 0 to 1. At 1, the node refuses more data. */
+  readonly usedShare: number;
+  /** At least this much more data fits. */
+  readonly growthBytesMax: number;
+}
+
 /** The state of a host at one moment. */
 export interface HostStatus {
   readonly cluster: string;
@@ -54,6 +65,8 @@ export interface HostStatus {
    * drop deleted data, and 0 if its checkpoints are about to free enough.
    */
   readonly diskShortage?: { readonly bytesToDelete: number | null; readonly bytesToAdd: number };
+  /** Absent while the capacity of the disk is unknown. */
+  readonly diskUse?: DiskUse;
   /** Whether a replica has records that are not durable yet, although the disk has space. */
   readonly waitsForDisk?: boolean;
   /** The sum of the notable delays of the host's timer, during which the event loop was busy or did not run. */

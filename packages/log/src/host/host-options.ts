@@ -39,6 +39,8 @@ export interface HostOptions {
    */
   readonly autoRejoin?: boolean;
   readonly disk: Disk;
+  /** The host plans as if the disk had at most this size for its log, snapshots and reserves. By default, it has no budget. */
+  readonly diskBudgetBytes?: number | undefined;
   readonly transport: Transport;
   readonly clock: Clock;
   /**

@@ -40,7 +40,7 @@ import { DataFolder, type OpenedFolder } from "./data-folder.ts";
 import { calmHeartbeatMsOf } from "./heard-process.ts";
 import { stopsOnlyGroup, withGroup } from "./failure-scope.ts";
 import { checkOptions, type HostOptions, type ReplicaOptions } from "./host-options.ts";
-import type { Host, HostStatus, StoredGroup } from "./host-interface.ts";
+import type { DiskUse, Host, HostStatus, StoredGroup } from "./host-interface.ts";
 import { afterIdentityWrites, clusterIdOf, writeIdentityInOrder } from "./identity.ts";
 import { InvitationWait } from "./invitation.ts";
 import { random48Bits } from "./keyed-random.ts";
@@ -108,7 +108,7 @@ class RunningHost implements Host {
   #hasGroupsToOpen = false;
 
   constructor(given: HostOptions) {
-    this.#meter = new MeteredDisk(given.disk, [WAL_FOLDER, SNAPSHOT_FOLDER]);
+    this.#meter = new MeteredDisk(given.disk, [WAL_FOLDER, SNAPSHOT_FOLDER], given.diskBudgetBytes);
     this.#disk = new RetryingDisk(this.#meter, given.clock);
     const options = { ...given, disk: this.#disk };
     this.#options = options;
@@ -167,6 +167,7 @@ class RunningHost implements Host {
       walBytesWritten: wal?.bytesWritten ?? 0,
       diskFull: this.#isDiskFull(),
       ...(parts?.space.isFull === true ? { diskShortage: parts.space.shortage } : {}),
+      ...(parts === null || parts.space.capacityBytes === Infinity ? {} : { diskUse: this.#diskUse(parts.space) }),
       waitsForDisk: !this.#isDiskFull() && [...this.#replicas()].some((one) => one.waitsForDisk),
       pausedMs: this.#schedule.alarm.pausedMs,
       longestPauseMs: this.#schedule.alarm.findLongestPauseMs(nowMs),
@@ -457,6 +458,10 @@ class RunningHost implements Host {
     transport.announce(this.#sender(), this.#directory.ownAnnouncement);
     // Limits and upgrades of all groups depend on what this node has announced.
     this.#schedule.visitAll();
+  }
+
+  #diskUse({ capacityBytes, account: { usedShare, growthBytesMax } }: DiskSpace): DiskUse {
+    return { capacityBytes, fileSystemBytes: this.#meter.fileSystemBytes, usedShare, growthBytesMax };
   }
 
   #isDiskFull(): boolean {

@@ -110,6 +110,10 @@ export class GroupReplica implements Replica {
     return this.#refusal === null ? (this.#parts.applier.composite.listHistories?.() ?? []) : [];
   }
 
+  get leadsOverdrawnPeer(): boolean {
+    return this.isServing && this.#parts.fullDisk.hasOverdrawnPeer(this.members) && this.state().role === "leader";
+  }
+
   /** Whether its last checkpoint has found no disk space. */
   get lacksCheckpointSpace(): boolean {
     return this.isServing && this.#parts.checkpoints.error?.code === "DISK_FULL";

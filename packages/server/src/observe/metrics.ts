@@ -401,6 +401,15 @@ export const METRICS: readonly Metric[] = [
     read: ({ host }) => singleSample(host.status().walBytesWritten),
   },
   {
+    name: "quorate_disk_used_ratio",
+    type: "gauge",
+    help: "Share of the usable disk space, or of the budget, that the data and its reserves take. At 1, the node refuses more data.",
+    read: ({ host }) => {
+      const { diskUse } = host.status();
+      return diskUse === undefined ? [] : singleSample(diskUse.usedShare);
+    },
+  },
+  {
     name: "quorate_disk_full",
     type: "gauge",
     help: "1 if the disk has no space for the log, so that the node refuses writes, otherwise 0.",

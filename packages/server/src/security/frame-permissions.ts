@@ -13,7 +13,7 @@ import {
   SESSION_MACHINE,
   turnRequests,
 } from "@quorate/machine";
-import { DATE_TOPIC } from "@quorate/sdk";
+import { DATE_TOPIC, GROWTH_TOPIC } from "@quorate/sdk";
 import { commitPermissions, turnPermissions } from "./commit-permissions.ts";
 import {
   keyspaceCommandPermissions,
@@ -122,7 +122,7 @@ export function framePermissions(frame: ClientFrame): readonly Permission[] {
       // Every client of keyed machines needs the map. It says which group has which keys.
       if (frame.topic === LOCATE_TOPIC) return lookupPermissions(frame.content);
       if (frame.topic === NAMES_TOPIC) return listingPermissions(frame.content);
-      return frame.topic === "map" || frame.topic === DATE_TOPIC ? NO_PERMISSIONS : ADMIN;
+      return ["map", DATE_TOPIC, GROWTH_TOPIC].includes(frame.topic) ? NO_PERMISSIONS : ADMIN;
     // A status contains folder names, addresses and errors of the node. A snapshot contains all
     // data. The other two frames change the whole cluster.
     case "status":

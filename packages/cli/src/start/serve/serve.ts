@@ -21,6 +21,7 @@ import {
 } from "../../shared/load-machines.ts";
 import {
   durationWithWarning,
+  parseBytes,
   parseDurationMs,
   parsePath,
   readToken,
@@ -37,6 +38,7 @@ interface ServeOptions {
   readonly cluster: string;
   readonly id: number;
   readonly data: string;
+  readonly diskBudget?: number;
   readonly listen?: string;
   readonly etcd?: string;
   readonly etcdUrl?: string;
@@ -152,6 +154,11 @@ export function addServe(program: Command): void {
     .option("--cluster <name>", "name of the cluster; required")
     .option("--id <node>", "id of this node, from 1 to 1023; required", wholeNumber(1, 1023))
     .option("--data <folder>", "data folder, for this node alone; required", parsePath)
+    .option(
+      "--disk-budget <size>",
+      "disk space that this node may use, such as 20GiB (default: all that is free)",
+      parseBytes,
+    )
     .option("--peers <list>", "addresses of all nodes: 1=host:port,2=host:port,…; required", parsePeers)
     .option("--join", "join the running cluster in --peers; then run quorate node add, or quorate member add", false)
     .option("--auto-rejoin", "after a failover that has lost nothing, set the old data aside and join again", false)
@@ -330,6 +337,7 @@ function nodeOptions(options: ServeOptions): NodeOptions {
     allowDeploy: options.allowDeploy,
     skippedSteps: options.skipStep ?? [],
     trustedGroups: options.trustState ?? [],
+    ...(options.diskBudget === undefined ? {} : { diskBudgetBytes: options.diskBudget }),
     ...(listen === undefined ? {} : { listen }),
     ...(options.etcd === undefined ? {} : { etcd: options.etcd }),
     ...(options.etcdUrl === undefined ? {} : { etcdUrl: options.etcdUrl }),

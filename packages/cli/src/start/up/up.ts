@@ -11,8 +11,9 @@ import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { connect } from "@quorate/server/connect";
 import { CONTROL_URL_VARIABLE, originOf } from "@quorate/server";
 import { actorsOption, allowDeployOption, groupsOption, machineOption } from "../../shared/load-machines.ts";
-import { parsePath, splitList, wholeNumber } from "../../shared/options.ts";
+import { parseBytes, parsePath, splitList, wholeNumber } from "../../shared/options.ts";
 import { print, printJson, printMessage } from "../../shared/output.ts";
+import { planBudget } from "./up-budget.ts";
 import { LOCAL_CLUSTER, UpCluster } from "./up-cluster.ts";
 import { serveControl } from "./up-control.ts";
 import { ARBITER_SITE, type LayoutOptions, layoutOf, UP_NODES_MAX, type UpLayout } from "./up-layout.ts";
@@ -30,6 +31,7 @@ import {
 
 interface UpOptions extends LayoutOptions, UpSiteOptions {
   readonly data?: string;
+  readonly diskBudget?: number;
   readonly without?: number;
   readonly machine: readonly string[];
   readonly actors: boolean;
@@ -55,6 +57,7 @@ export function addUp(program: Command): void {
       parsePorts("--etcd", text),
     )
     .option("--data <folder>", `create one folder per node in this folder (default: in ${DATA_FOLDER})`, parsePath)
+    .option("--disk-budget <size>", "disk space for each node, such as 20GiB (default: an equal share)", parseBytes)
     .option(
       "--without <id>",
       "do not start this node, for example because its folder is lost",
@@ -138,6 +141,7 @@ async function up(options: UpOptions): Promise<void> {
     throw new QuorateError("BAD_OPTION", "not-applied", `--without ${without} must name one of several nodes`);
   await refuseForeignFolders(data, layout);
   const needs = await findNeeds(data, options);
+  const budget = planBudget(data, layout, options.diskBudget);
   const endpoints = layout.nodes.map(({ address }) => `ws://${address}`);
   const controlUrl = await serveControl({ endpoints, cluster: () => cluster });
   let stopping = false;
@@ -156,6 +160,7 @@ async function up(options: UpOptions): Promise<void> {
     without,
     args: [
       ...flagsOf(data, needs),
+      ...budget.args,
       ...(options.groups === undefined ? [] : ["--groups", `${options.groups}`]),
       ...(sites === undefined ? [] : SITE_ARGUMENTS),
       ...originArguments(options, layout),
@@ -171,6 +176,7 @@ async function up(options: UpOptions): Promise<void> {
   try {
     await untilAllReady(cluster.processes, data);
     await rememberNeeds(data, needs);
+    await budget.remember();
     await announce(cluster, options, startedMs);
     if (options.app !== undefined)
       await (await import("./up-app.ts")).deployOnSave(options.app, cluster.endpoints, options.json);

@@ -7,7 +7,7 @@ import type { Snapshots } from "../../store/snapshots.ts";
 import type { Announcement } from "../../transport/transport.ts";
 import type { GroupLog, Wal } from "../../wal/group-log.ts";
 import { entryBytesMax, type WalLimits } from "../../wal/limits.ts";
-import { limitHistories, type ShortenHistory } from "./history-limit.ts";
+import { limitHistories, limitHistoriesForPeers, type ShortenHistory } from "./history-limit.ts";
 import {
   balance,
   type GroupSpace,
@@ -92,6 +92,11 @@ export class DiskSpace implements SnapshotSpace {
     return announcement.diskFull === this.isFull && FLAGS.every((flag) => announcement[flag] === flags[flag]);
   }
 
+  /** Infinity if it is unknown. */
+  get capacityBytes(): number {
+    return this.#capacityBytes;
+  }
+
   get shortage(): Pick<SpaceAccount, "bytesToDelete" | "bytesToAdd"> {
     const { bytesToDelete, bytesToAdd } = this.#account;
     return { bytesToDelete, bytesToAdd };
@@ -154,6 +159,7 @@ export class DiskSpace implements SnapshotSpace {
       this.rebalance(nowMs);
       this.reschedule();
       limitHistories(replicas().values(), this.#account.historyBytesMax, options.onHistoryTooLong);
+      limitHistoriesForPeers(replicas().values(), options.walLimits.segmentBytes, options.onHistoryTooLong);
     });
   }
 

@@ -21,3 +21,16 @@ export function limitHistories(
       shorten?.(group, history, (history.bytes * bytesMax) / (2 * bytes));
   }
 }
+
+/**
+ * A member with an overdrawn disk falls behind, so it cannot see the histories that keep its peers' snapshots too large for
+ * it. The leader therefore applies the limit of such a disk in its place.
+ */
+export function limitHistoriesForPeers(
+  replicas: Iterable<GroupReplica>,
+  segmentBytes: number,
+  shorten: ShortenHistory | undefined,
+): void {
+  const led = [...replicas].filter((replica) => replica.leadsOverdrawnPeer);
+  limitHistories(led, segmentBytes / 2, shorten);
+}

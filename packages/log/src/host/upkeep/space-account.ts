@@ -101,6 +101,10 @@ export interface SpaceAccount {
   readonly bytesToDelete: number | null;
   /** So does this much more capacity. */
   readonly bytesToAdd: number;
+  /** The share of the usable space that the next snapshots and their reserves take. It is 1 only while growth is refused. */
+  readonly usedShare: number;
+  /** This much more data fits, even with all its copies. */
+  readonly growthBytesMax: number;
 }
 
 export function balance(facts: SpaceFacts): SpaceAccount {
@@ -148,6 +152,10 @@ export function balance(facts: SpaceFacts): SpaceAccount {
     deadBytesMax,
     bytesToDelete: canShrink ? Math.ceil(excessBytes) : null,
     bytesToAdd: Math.ceil(missingBytes + wholeMarginBytes - marginBytes + OPEN_SEGMENTS * segmentBytes),
+    usedShare: hasReached(state, "full")
+      ? 1
+      : Math.min(0.99, next.withReserves / Math.max(1, usableBytes - marginBytes)),
+    growthBytesMax: isBlocked ? 0 : Math.max(0, Math.floor(lastingBytes / COPIES)),
   };
 }
 

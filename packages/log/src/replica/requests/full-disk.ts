@@ -114,6 +114,14 @@ export class FullDiskPolicy {
     return this.#context.directory.hasFullDisk && this.#needsVoterWith("overdrawn", members);
   }
 
+  /** Whether another living member has an overdrawn disk, even if the group can do without it. */
+  hasOverdrawnPeer({ voters, nonVoters }: Members): boolean {
+    const { directory, node } = this.#context;
+    const isOverdrawnPeer = (member: Member): boolean =>
+      member.node !== node && this.#has("overdrawn", member) && !this.#isDown(member);
+    return directory.hasFullDisk && [...voters, ...nonVoters].some(isOverdrawnPeer);
+  }
+
   /** Whether this node and a quorum can still store commands that add no data. */
   hasLogSpace(members: Members): boolean {
     const { logExhausted } = this.#context.directory.ownAnnouncement;

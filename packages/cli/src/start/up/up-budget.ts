@@ -1,0 +1,52 @@
+/** The nodes of `quorate up` share one file system, so each gets an equal part of it as its disk budget. */
+import { existsSync, readdirSync, statfsSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+
+import { replaceFile } from "@quorate/io";
+import { BUDGET_SEGMENTS_MIN, NODE_LIMITS } from "@quorate/server";
+import type { UpLayout } from "./up-layout.ts";
+
+/** Marks a folder whose nodes have had budgets from the start. Those of another may hold more than their parts allow. */
+const MARK = "up-budgets";
+
+interface BudgetPlan {
+  /** For `quorate serve`. */
+  readonly args: readonly string[];
+  /** Call it once the nodes serve. */
+  remember(): Promise<void>;
+}
+
+export function planBudget(data: string, { nodes }: UpLayout, givenBytes: number | undefined): BudgetPlan {
+  const folders = nodes.map(({ id }) => join(data, String(id))).filter((folder) => existsSync(folder));
+  const isNew = folders.length === 0;
+  const isShared = nodes.length > 1 && (isNew || existsSync(join(data, MARK)));
+  const bytes = givenBytes ?? (isShared ? measureShare(data, folders, nodes.length) : Infinity);
+  return {
+    args: bytes === Infinity ? [] : ["--disk-budget", String(bytes)],
+    remember: async () => {
+      if (isNew && givenBytes === undefined)
+        await replaceFile(join(data, MARK), "Each node gets an equal share of the disk.\n");
+    },
+  };
+}
+
+/** Counts the nodes' own files as well, so that a restart does not lower the share. */
+function measureShare(data: string, folders: readonly string[], count: number): number {
+  const paths = folders.flatMap((folder) =>
+    readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)),
+  );
+  const ownBytes = paths.reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0);
+  const share = Math.floor((measureFree(resolve(data)) + ownBytes) / count);
+  return Math.max(share, BUDGET_SEGMENTS_MIN * NODE_LIMITS.segmentBytes);
+}
+
+function measureFree(folder: string): number {
+  if (!existsSync(folder) && dirname(folder) !== folder) return measureFree(dirname(folder));
+  try {
+    const { blocks, bavail, bsize } = statfsSync(folder);
+    return blocks === 0 ? Infinity : bavail * bsize;
+  } catch {
+    // Some network and FUSE file systems fail here, or report no blocks. The nodes cannot measure these either.
+    return Infinity;
+  }
+}
