@@ -19,7 +19,7 @@ export const NO_SPACE_USE: SpaceUse = { storedBytes: 0, liveBytes: 0 };
 export class DeadData {
   /** By table: the bytes that a row takes in a file, for each byte in memory. */
   readonly #scales = new Map<string, number>();
-  /** The part of the image that is no history. */
+  /** The size of the image, less that of the histories in memory. It is negative if their values are small. */
   #otherImageBytes = 0;
 
   /** Returns the function that must get the snapshot of this state. */
@@ -29,7 +29,7 @@ export class DeadData {
     const sizes = whole.map(({ name, loadedRowBytes }) => [name, loadedRowBytes] as const);
     return ({ files }) => {
       const part = files[0]!.parts[0];
-      this.#otherImageBytes = Math.max(0, (part?.imageEnd ?? 0) - historyBytes);
+      this.#otherImageBytes = (part?.imageEnd ?? 0) - historyBytes;
       for (const [name, bytes] of sizes)
         this.#scales.set(name, (part?.tables.get(name)?.totals.bytes ?? bytes) / bytes);
     };
@@ -51,7 +51,7 @@ export class DeadData {
   }
 
   #measureLive(composite: Composite): number {
-    const imageBytes = this.#otherImageBytes + historyBytesOf(composite);
+    const imageBytes = Math.max(0, this.#otherImageBytes + historyBytesOf(composite));
     return Math.ceil(composite.rows!.tables.reduce((sum, table) => sum + this.#liveBytesOf(table), imageBytes));
   }
 
