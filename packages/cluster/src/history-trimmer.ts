@@ -1,3 +1,4 @@
+import { sameBytes } from "@quorate/base";
 import { routerOf } from "@quorate/client";
 import type { MachineHistory } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
@@ -9,6 +10,13 @@ const WARNING_INTERVAL_MS = 600_000;
 
 type Shortage = "disk space" | "memory";
 
+/** A history of `bytes` was shortened to `bytesMax` by `command`. */
+interface Trim {
+  readonly bytes: number;
+  readonly bytesMax: number;
+  readonly command: Uint8Array;
+}
+
 /**
  * Shortens the histories that do not fit on the disk or into the memory of this node. It does so by commands, so that all
  * replicas drop the same revisions.
@@ -17,7 +25,7 @@ export class HistoryTrimmer {
   readonly #node: NodeContext;
   /** These three are by group and machine. */
   readonly #running = new Set<string>();
-  readonly #trimmedAtBytes = new Map<string, number>();
+  readonly #lastTrims = new Map<string, Trim>();
   readonly #warnedMs = new Map<string, number>();
 
   constructor(node: NodeContext) {
@@ -32,17 +40,20 @@ export class HistoryTrimmer {
     shortage: Shortage = "disk space",
   ): Promise<void> {
     const what = `the history of "${machine}" in group ${group}`;
-    // A replica that cannot store entries does not see the effect of the last command.
-    if (this.#running.has(what) || this.#trimmedAtBytes.get(what) === bytes) return;
+    if (this.#running.has(what)) return;
     this.#running.add(what);
     try {
+      // A replica that cannot store entries does not see the effect of the last command. The size alone does not show
+      // that, because uniform writes make a history grow back to the same one.
+      const last = this.#lastTrims.get(what);
+      if (last?.bytes === bytes && sameBytes(planShortening(last.bytesMax), last.command)) return;
       const command = planShortening(bytesMax);
       await this.#node.client.use(({ client }) =>
         (group === MAIN_GROUP ? client : routerOf(client).callerOf(group)).call(machine, command, {
           timeoutMs: TIMEOUT_MS,
         }),
       );
-      this.#trimmedAtBytes.set(what, bytes);
+      this.#lastTrims.set(what, { bytes, bytesMax, command });
       this.#warnRarely(
         "history-shortened",
         shortage,
