@@ -1,3 +1,5 @@
+import { brandClass } from "./copies.ts";
+
 /**
  * Encodes values as bytes, and decodes them. Equal values must give equal bytes. `decode` must copy
  * the bytes that it keeps, and throw for invalid input.
@@ -16,5 +18,9 @@ export class SizeExceeded extends RangeError {
   constructor(bytesMax: number) {
     super(`the value needs more than ${bytesMax} bytes`);
     this.name = "SizeExceeded";
+  }
+
+  static {
+    brandClass(this, "SizeExceeded");
   }
 }

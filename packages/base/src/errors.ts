@@ -1,3 +1,4 @@
+import { brandClass } from "./copies.ts";
 import { readReason, type Reason } from "./reasons.ts";
 
 /**
@@ -192,6 +193,10 @@ export class QuorateError extends Error {
     this.outcome = outcome;
     this.request = request;
     this.detail = detail;
+  }
+
+  static {
+    brandClass(this, "QuorateError");
   }
 }
 

@@ -4,6 +4,7 @@
  */
 /* oxlint-disable no-restricted-globals -- clients call this, machines never do */
 import { checkArguments } from "./arguments.ts";
+import { sharedByCopies } from "./copies.ts";
 import { idempotencyKeyIn, refuseIdempotencyKey } from "./idempotency-option.ts";
 
 /** The names of the methods that write, over all kinds of handles. */
@@ -25,7 +26,7 @@ const WRITES: readonly unknown[] = [
 ];
 const DELETES: readonly unknown[] = ["cancel", "delete", "deleteRange", "deleteTenant", "dropIndex", "trim"];
 
-const optionsByHandle = /* @__PURE__ */ new WeakMap<object, unknown>();
+const optionsByHandle = /* @__PURE__ */ sharedByCopies("optionsByHandle", new WeakMap<object, unknown>());
 
 /**
  * Returns `handle` itself if `options` has no key. Its method `at` passes the key on.

@@ -1,3 +1,5 @@
+import { brandClass } from "./copies.ts";
+
 /** Smallest number of places in a table. */
 const PLACES_MIN = 8;
 /**
@@ -133,5 +135,9 @@ export class IdMap<V extends object | number> {
       this.#ids[place] = ids[index]!;
       this.#values[place] = value;
     }
+  }
+
+  static {
+    brandClass(this, "IdMap");
   }
 }

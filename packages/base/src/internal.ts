@@ -74,6 +74,7 @@ export {
 } from "./command-union.ts";
 export { type Limit, LIMIT_TABLE, type LimitPart } from "./limit-table.ts";
 export { defaultLimits, describeRange, usableLimits } from "./limits.ts";
+export { brandClass, sharedByCopies, sharedInRelease } from "./copies.ts";
 export { nameNodes } from "./name-nodes.ts";
 export { namedLimits } from "./named-limits.ts";
 export { nearMissesOf } from "./near-miss.ts";

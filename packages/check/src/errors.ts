@@ -1,3 +1,5 @@
+import { brandClass } from "./brand-class.ts";
+
 /**
  * Stable codes of `CheckError`.
  * - `BAD_FORMAT`: a line of a history cannot be read.
@@ -22,5 +24,9 @@ export class CheckError extends Error {
     this.name = "CheckError";
     this.code = code;
     this.line = line;
+  }
+
+  static {
+    brandClass(this, "CheckError");
   }
 }

@@ -1,3 +1,4 @@
+import { brandClass } from "./brand-class.ts";
 import { CheckError } from "./errors.ts";
 import type { Operation, OperationOutcome, Value } from "./operation.ts";
 
@@ -103,6 +104,10 @@ export class HistoryRecorder {
   /** Returns the history recorded so far. Calls that have not ended have the outcome `unknown`. */
   history(): History {
     return { operations: this.#operations.slice(), events: this.#events };
+  }
+
+  static {
+    brandClass(this, "HistoryRecorder");
   }
 }
 

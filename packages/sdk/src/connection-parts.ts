@@ -1,4 +1,4 @@
-import { type argument, type Clock, LeaseClock } from "@quorate/base";
+import { type argument, type Clock, LeaseClock, sharedInRelease } from "@quorate/base";
 import { type Client, keyedFraction } from "@quorate/client";
 import type { Kv } from "@quorate/kv";
 
@@ -23,7 +23,7 @@ export interface KvConnection {
 export const ID_LENGTH = 24;
 
 /** By `client`, which also the copy of a connection in a `QuorateNode` has. */
-const partsByClient = new WeakMap<Client, ConnectionParts>();
+const partsByClient = /* @__PURE__ */ sharedInRelease("connectionParts", new WeakMap<Client, ConnectionParts>());
 
 export function attachParts(client: Client, clock: Clock, seed: number, onWarning: (message: string) => void): void {
   const hex = (value: number): string => value.toString(16).padStart(ID_LENGTH / 2, "0");
@@ -54,4 +54,4 @@ export function findParts({ client }: { readonly client: Client }): ConnectionPa
 export const CONNECTION_RULE: argument.ArgumentRule = (value) =>
   partsByClient.has((value as { readonly client: Client } | null | undefined)?.client as Client)
     ? ""
-    : "a connection that connect() of the same copy of Quorate returned";
+    : "a connection that connect() of the same release of Quorate returned";

@@ -1,4 +1,4 @@
-import { argument, describeThrown, hasCode, QuorateError } from "@quorate/base";
+import { argument, describeThrown, hasCode, QuorateError, sharedInRelease } from "@quorate/base";
 import type { Replica } from "@quorate/log";
 
 type Work = (signal: AbortSignal) => unknown;
@@ -10,7 +10,7 @@ interface Leadership {
   readonly report: (error: QuorateError) => void;
 }
 
-const leaderships = new WeakMap<Replica, Leadership>();
+const leaderships = /* @__PURE__ */ sharedInRelease("leaderships", new WeakMap<Replica, Leadership>());
 
 /** Makes `onLeader` work for the node of `replica`, until `ended` aborts. */
 export function trackLeadership(
@@ -49,7 +49,8 @@ export function trackLeadership(
  * ```
  */
 export function onLeader(node: { readonly replica: Replica }, work: (signal: AbortSignal) => unknown): () => void {
-  const isNode = (): string => (leaderships.has(node?.replica) ? "" : "the result of createNode");
+  const isNode = (): string =>
+    leaderships.has(node?.replica) ? "" : "the result of createNode, from the same release of Quorate";
   argument.checkArguments("onLeader", { node: isNode, work: argument.callback }, [node, work]);
   const { leads, listeners, report } = leaderships.get(node.replica)!;
   let term: AbortController | null = null;

@@ -1,5 +1,5 @@
 /** The part of `node:sqlite` that this module uses. It is loaded on demand, because older versions of Node lack it. */
-import { QuorateError } from "@quorate/base";
+import { brandClass, QuorateError } from "@quorate/base";
 import type { SqlValue } from "./types.ts";
 
 export interface Statement {
@@ -78,6 +78,10 @@ export class Refusal extends Error {
   constructor(message: string, errcode: number = RESULT.error) {
     super(message);
     this.errcode = errcode;
+  }
+
+  static {
+    brandClass(this, "sqlite.Refusal");
   }
 }
 

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { brandClass } from "@quorate/base";
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS } from "../facts/fault.ts";
 import { isKnownLimit } from "../facts/low-limits.ts";
@@ -24,6 +25,10 @@ export class ReproError extends Error {
     super(message);
     this.name = "ReproError";
     this.code = code;
+  }
+
+  static {
+    brandClass(this, "ReproError");
   }
 }
 

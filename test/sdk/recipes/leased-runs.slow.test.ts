@@ -1,9 +1,14 @@
-/** Crosses each recipe that runs a function under a lease with each event, and with each way to treat the signal. */
+/**
+ * Crosses each recipe that runs a function under a lease with each event, and with each way to treat the signal. The
+ * recipes come from the client's own copy of the package, and from another.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queue, typed } from "@quorate/app";
-import { election } from "@quorate/lock";
+import { election, lock } from "@quorate/lock";
 import { actor, actorsMachine, serveActors } from "@quorate/sdk";
+import * as built from "quorate";
+import * as builtLock from "quorate/lock";
 import { announce, jobQueue, oncePer, whileLeader } from "../../../packages/sdk/src/recipes/index.ts";
 import { WorkerNetwork } from "../../../sim/src/scenarios/workloads/worker-network.ts";
 import { TokensFile } from "../../../sim/src/world/tokens-file.ts";
@@ -15,7 +20,11 @@ const SESSION_MS = 3_000;
 const WORK_MS = 4_500;
 const HOUR_MS = 3_600_000;
 
+const OWN_COPY = { actor, jobQueue, lock, oncePer, queue, serveActors, typed, whileLeader };
+const COPIES = { own: OWN_COPY, other: { ...built, ...builtLock } };
+
 interface Process {
+  readonly copy: typeof OWN_COPY;
   readonly q: VirtualClient;
   readonly name: string;
   readonly signal: AbortSignal;
@@ -37,9 +46,9 @@ interface Recipe {
 
 const sleep = (q: VirtualClient, ms: number) => new Promise<void>((resolve) => q.process.clock.after(ms, resolve));
 const onFailed = () => undefined;
-const queueOf = ({ q, name }: Process) => q.queue(queue({ name, job: typed<string>() }));
-const actorOf = ({ name, work }: Process) =>
-  actor({
+const queueOf = ({ copy, q, name }: Process) => q.queue(copy.queue({ name, job: copy.typed<string>() }));
+const actorOf = ({ copy, name, work }: Process) =>
+  copy.actor({
     name,
     initial: 0,
     timeoutMs: 60_000,
@@ -48,18 +57,22 @@ const actorOf = ({ name, work }: Process) =>
 
 const RECIPES: Record<string, Recipe> = {
   withLock: {
-    start: ({ q, name, signal, work }) => q.lock.withLock(name, (held) => work(held.signal), { signal, timeoutMs: 0 }),
+    start: ({ copy, q, name, signal, work }) =>
+      (copy === OWN_COPY ? q.lock : copy.lock(q.client, q.process.clock)).withLock(name, (held) => work(held.signal), {
+        signal,
+        timeoutMs: 0,
+      }),
     runCount: () => 2,
     rejects: true,
   },
   whileLeader: {
-    start: ({ q, name, signal, work }) => whileLeader(q, name, work, { signal }),
+    start: ({ copy, q, name, signal, work }) => copy.whileLeader(q, name, work, { signal }),
     runCount: (wasAborted, event) => (wasAborted && event !== "a stop" && event !== "a close" ? 3 : 2),
     aborts: { "a stop": true },
   },
   oncePer: {
-    async start({ q, name, signal, work }) {
-      while (!(await oncePer(q, name, HOUR_MS, work, { signal }))) await sleep(q, 1_000);
+    async start({ copy, q, name, signal, work }) {
+      while (!(await copy.oncePer(q, name, HOUR_MS, work, { signal }))) await sleep(q, 1_000);
     },
     rejects: true,
   },
@@ -68,8 +81,9 @@ const RECIPES: Record<string, Recipe> = {
       q.schedule(name, { cron: "0 * * * *", timeZone: "UTC", signal, onFailed }, work),
   },
   jobQueue: {
-    start: ({ q, name, signal, work }) => jobQueue(q, name).work((_, lost) => work(lost), { signal, onFailed }),
-    provide: ({ q, name }) => jobQueue(q, name).add(""),
+    start: ({ copy, q, name, signal, work }) =>
+      copy.jobQueue(q, name).work((_, lost) => work(lost), { signal, onFailed }),
+    provide: ({ copy, q, name }) => copy.jobQueue(q, name).add(""),
   },
   queue: {
     start: (process) => queueOf(process).work((_, lost) => process.work(lost), { signal: process.signal, onFailed }),
@@ -88,7 +102,7 @@ const RECIPES: Record<string, Recipe> = {
     async start(process) {
       const { q, signal, network } = process;
       const url = `http://worker-${q.address}/`;
-      const worker = await serveActors(q, [actorOf(process)], { url, onError: onFailed });
+      const worker = await process.copy.serveActors(q, [actorOf(process)], { url, onError: onFailed });
       network.listen(url, q.process, worker);
       signal.addEventListener("abort", () => void worker.close());
     },
@@ -161,7 +175,7 @@ for (const [event, { aborts, hit }] of Object.entries(EVENTS))
     const network = new WorkerNetwork(world.time);
     const eventMs = world.nowMs + 5_000;
 
-    const check = async (name: string, recipe: Recipe, conduct: string): Promise<void> => {
+    const check = async (copy: typeof OWN_COPY, name: string, recipe: Recipe, conduct: string): Promise<void> => {
       const runs: { signal: AbortSignal; beganMs: number; endedMs?: number; wasAborted?: boolean }[] = [];
       const work = async (signal: AbortSignal): Promise<void> => {
         const run = { signal, beganMs: world.nowMs };
@@ -172,7 +186,7 @@ for (const [event, { aborts, hit }] of Object.entries(EVENTS))
       };
       const stop = new AbortController();
       const q = cluster.connect({ sessionTtlMs: SESSION_MS, token: "admin", onWarning: onFailed });
-      const rival = { q: cluster.connect(), name, signal: new AbortController().signal, network, work };
+      const rival = { copy, q: cluster.connect(), name, signal: new AbortController().signal, network, work };
       let error;
       recipe.start({ ...rival, q, signal: stop.signal }).catch((thrown) => (error = thrown));
       const provided = recipe.provide?.(rival);
@@ -197,9 +211,11 @@ for (const [event, { aborts, hit }] of Object.entries(EVENTS))
     };
     const failures: string[] = [];
     const checks = Object.entries(RECIPES).flatMap(([what, recipe], index) =>
-      CONDUCTS.map((conduct) =>
-        check(`r${index}-${conduct}`, recipe, conduct).catch((error) =>
-          failures.push(`${what}, ${conduct}: ${error.message}`),
+      CONDUCTS.flatMap((conduct) =>
+        Object.entries(COPIES).map(([whose, copy]) =>
+          check(copy, `r${index}-${conduct}-${whose}`, recipe, conduct).catch((error) =>
+            failures.push(`${what} of the ${whose} copy, ${conduct}: ${error.message}`),
+          ),
         ),
       ),
     );

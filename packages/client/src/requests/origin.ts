@@ -7,7 +7,7 @@ export interface Origin {
 }
 
 /** A symbol, because this option is not for users. */
-export const ORIGIN: unique symbol = Symbol("origin");
+export const ORIGIN: unique symbol = Symbol.for("quorate.origin");
 
 export interface OptionsWithOrigin extends CallOptions {
   readonly [ORIGIN]?: Origin | undefined;

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { brandClass, QuorateError } from "@quorate/base";
 import type { CallOptions, ReadOptions } from "@quorate/machine";
 import type { KeyRange, KeyTuple } from "../machine/command.ts";
 
@@ -48,6 +48,10 @@ export class KvEntry {
   /** The value as text. Throws TypeError if it is not valid UTF-8. */
   get text(): string {
     return textOfValue(this.value);
+  }
+
+  static {
+    brandClass(this, "KvEntry");
   }
 }
 

@@ -1,4 +1,4 @@
-import { type Code, QuorateError } from "@quorate/base";
+import { brandClass, type Code, QuorateError } from "@quorate/base";
 import type { Refused, RefusalCode } from "../machine/command.ts";
 
 /**
@@ -13,6 +13,10 @@ export class KvError extends QuorateError {
     super(toCode(refusal), "not-applied", message, { refusal, subject, size, limit });
     this.name = "KvError";
     this.refusal = refusal;
+  }
+
+  static {
+    brandClass(this, "KvError");
   }
 }
 

@@ -1,4 +1,4 @@
-import { argument } from "@quorate/base";
+import { argument, brandClass } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import {
   type ComparedNumber,
@@ -238,5 +238,9 @@ export class TransactionBuilder {
   async commit(options: CallOptions = {}): Promise<TransactionResult> {
     argument.checkArguments("transaction.commit", BUILDER_ARGUMENTS.commit, [options]);
     return this.#send(createTransaction(this.#when, this.#do, this.#otherwise), options);
+  }
+
+  static {
+    brandClass(this, "TransactionBuilder");
   }
 }

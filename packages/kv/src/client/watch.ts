@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { brandClass, QuorateError } from "@quorate/base";
 import { type Caller, type CallOptions, endingWithCluster, isClusterReplaced, lineageOf } from "@quorate/machine";
 import { kvCodecs } from "../machine/codecs.ts";
 import {
@@ -180,6 +180,10 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
     if (changes === null) return null;
     this.#reportedTo = revision;
     return withType({ kind: "changes", revision, changes: changes.map(toKvChange) });
+  }
+
+  static {
+    brandClass(this, "KvWatch");
   }
 }
 

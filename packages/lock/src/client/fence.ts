@@ -1,4 +1,4 @@
-import { argument, errorAfterWorkBegan, QuorateError } from "@quorate/base";
+import { argument, brandClass, errorAfterWorkBegan, QuorateError } from "@quorate/base";
 import { FENCE_ARGUMENTS } from "./arguments.ts";
 
 /** Options of `Fence`. */
@@ -91,6 +91,10 @@ export class Fence {
       `A write under fencing token ${token} was refused: ${this.#highest} was seen. Somebody else holds the lock now; stop.`,
       { token, highestToken: this.#highest },
     );
+  }
+
+  static {
+    brandClass(this, "Fence");
   }
 }
 

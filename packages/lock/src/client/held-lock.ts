@@ -1,4 +1,4 @@
-import { type AsyncClosable, type LeaseTime, QuorateError } from "@quorate/base";
+import { type AsyncClosable, brandClass, type LeaseTime, QuorateError, sharedByCopies } from "@quorate/base";
 import { LocalLease, localLeaseMs } from "@quorate/machine";
 
 import { encodeCommand, decodeResult } from "../machine/command.ts";
@@ -17,7 +17,7 @@ export const JEOPARDY_FRACTION: number = 1 / 3;
 const WAS_RELEASED = "it was released";
 
 /** See `interruptHolder`. It is not a method, because users get the class. */
-const interruptedLocks = new WeakSet<HeldLock>();
+const interruptedLocks = /* @__PURE__ */ sharedByCopies("interruptedLocks", new WeakSet<HeldLock>());
 
 /**
  * Tells the holder that its lock is lost, because its client closes. The log keeps the claim until the session ends, so
@@ -313,5 +313,9 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
       confirmer.withdraw(claim);
       throw pendingReleaseError(this.names.join(", "), error);
     }
+  }
+
+  static {
+    brandClass(this, "HeldLock");
   }
 }

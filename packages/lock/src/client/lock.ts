@@ -6,6 +6,7 @@ import {
   type LeasedRuns,
   leasedRunsOf,
   QuorateError,
+  sharedByCopies,
   waitBriefly,
   warn,
 } from "@quorate/base";
@@ -56,7 +57,7 @@ export interface LockClientOptions {
  * The last number that was given to a claim (a request for locks), per caller. All lock clients of
  * one caller share its session, so they must not reuse each other's numbers.
  */
-const claimNumbers = new WeakMap<Caller, number>();
+const claimNumbers = /* @__PURE__ */ sharedByCopies("claimNumbers", new WeakMap<Caller, number>());
 
 /**
  * Creates a lock client. Its locks belong to the session of `caller`, and are lost when that

@@ -1,3 +1,4 @@
+import { brandClass } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "./disk.ts";
 import { diskFailed, diskFull, folderInUse, unreadable } from "./disk-errors.ts";
 import { canHit, type DiskFault, type DiskOperation, errorOf, IO_ERROR } from "./disk-fault.ts";
@@ -420,6 +421,10 @@ export class MemoryDisk implements Disk {
     const file = this.#files.get(path);
     if (file === undefined) throw new RangeError(`there is no file ${path} on this disk`);
     return file;
+  }
+
+  static {
+    brandClass(this, "MemoryDisk");
   }
 }
 

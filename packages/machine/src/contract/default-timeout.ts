@@ -1,7 +1,8 @@
 /** The default time limit of a caller, for the libraries on top of it whose calls consist of several requests. */
+import { sharedByCopies } from "@quorate/base";
 import type { Caller } from "./caller.ts";
 
-const timeoutsMs = new WeakMap<Caller, number>();
+const timeoutsMs = /* @__PURE__ */ sharedByCopies("defaultTimeoutsMs", new WeakMap<Caller, number>());
 
 export function setDefaultTimeout(caller: Caller, timeoutMs: number | undefined): void {
   if (timeoutMs !== undefined) timeoutsMs.set(caller, timeoutMs || Infinity);

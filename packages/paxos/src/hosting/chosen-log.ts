@@ -1,3 +1,4 @@
+import { brandClass } from "../brand-class.ts";
 import type { DurableState } from "../acceptor/record.ts";
 import type { Ballot } from "../ballot.ts";
 import { ENGINE_DEFAULTS, type EngineLimits } from "../config.ts";
@@ -59,5 +60,9 @@ export class ChosenLog {
       floors.push(floor);
     }
     return { to: [to], message: { kind: "learn", entries, floors, chosenTo: this.entries.length } };
+  }
+
+  static {
+    brandClass(this, "ChosenLog");
   }
 }

@@ -1,3 +1,4 @@
+import { brandClass } from "../brand-class.ts";
 import { type Ballot, NO_BALLOT } from "../ballot.ts";
 import { must } from "../invariants.ts";
 import type { Quorum } from "../quorum/quorum.ts";
@@ -58,6 +59,10 @@ export class SynodAcceptor<Value> {
     this.vote = { ballot, value };
     return true;
   }
+
+  static {
+    brandClass(this, "SynodAcceptor");
+  }
 }
 
 /**
@@ -112,5 +117,9 @@ export class SynodProposer<Value> {
   accepted(node: number, incarnation: number, ballot: Ballot): boolean {
     if (this.proposal !== null && ballot === this.ballot) this.acceptingVoters |= this.quorum.bit(node, incarnation);
     return this.quorum.isAcceptQuorum(this.acceptingVoters);
+  }
+
+  static {
+    brandClass(this, "SynodProposer");
   }
 }

@@ -1,3 +1,4 @@
+import { sharedInRelease } from "@quorate/base";
 import type { Client } from "@quorate/client";
 
 /** The place of one job at a gate, from before its claim until its end. */
@@ -7,7 +8,7 @@ export interface Turn {
   readonly wake: () => void;
 }
 
-const GATES = new WeakMap<Client, JobGate>();
+const GATES = /* @__PURE__ */ sharedInRelease("jobGates", new WeakMap<Client, JobGate>());
 
 /** All workers of a connection share one gate, because a job that kills the process ends the jobs of all queues. */
 export function gateOf(client: Client): JobGate {

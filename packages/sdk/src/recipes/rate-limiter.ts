@@ -1,4 +1,4 @@
-import { argument, asWrite, guardHandle, onAbort, QuorateError } from "@quorate/base";
+import { argument, asWrite, guardHandle, onAbort, QuorateError, sharedInRelease } from "@quorate/base";
 import type { Kv } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { pauseAfter } from "./holding.ts";
@@ -40,7 +40,7 @@ interface Caller {
 }
 
 /** The queues that have callers, by connection, and by name and limit. */
-const queuesByKv = new WeakMap<Kv, Map<string, CallerQueue>>();
+const queuesByKv = /* @__PURE__ */ sharedInRelease("rateLimiterQueues", new WeakMap<Kv, Map<string, CallerQueue>>());
 
 /**
  * Creates a rate limiter that all processes with the same `name` share. There are never more than

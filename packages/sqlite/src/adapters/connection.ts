@@ -5,7 +5,7 @@
  * call to call, and refuses the SQL that would need more.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { argument, type QuorateError } from "@quorate/base";
+import { argument, type QuorateError, sharedInRelease } from "@quorate/base";
 import { SCHEMA_PRAGMAS } from "../commands/authorizer.ts";
 import { SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
 import { calls, changesRows, foreignKeysSetBy, isQuery, splitScript, type Tokens } from "../commands/outline.ts";
@@ -43,7 +43,7 @@ export interface OrmTransaction {
 
 const ARGUMENTS = { sql: SQL_RULE, values: VALUES_RULE };
 const COUNTERS = ["last_insert_rowid", "changes", "total_changes"];
-const connections = new WeakMap<Coordinator, OrmConnection>();
+const connections = /* @__PURE__ */ sharedInRelease("sqlite.ormConnections", new WeakMap<Coordinator, OrmConnection>());
 
 export function connectionOf(db: SqliteDatabase, caller: string): OrmConnection {
   const coordinator = coordinatorOf(db, caller);

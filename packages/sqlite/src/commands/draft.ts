@@ -1,6 +1,6 @@
 /** The statements that a transaction has run so far, and a hash of what they have returned (docs/internals/protocol-sqlite.md). */
 import { createHash, type Hash } from "node:crypto";
-import { argument } from "@quorate/base";
+import { argument, brandClass } from "@quorate/base";
 import { SQL_RULE, VALUES_RULE } from "./command.ts";
 import { extendedCodeOf, primaryCodeOf, Refusal, RESULT } from "../driver.ts";
 import { type Entries, ENTRY_BYTES_MAX, exceedsEntry, requireWithinLimit, split, type Upload } from "./parts.ts";
@@ -46,6 +46,10 @@ export function isCommit(value: unknown): value is CommitCommand {
 export class Conflict extends Refusal {
   constructor() {
     super("another write has changed what this transaction has read. Run it again", RESULT.busySnapshot);
+  }
+
+  static {
+    brandClass(this, "sqlite.Conflict");
   }
 }
 

@@ -7,7 +7,7 @@
 import { existsSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { argument, QuorateError, reasonOf, warn } from "@quorate/base";
+import { argument, QuorateError, reasonOf, sharedByCopies, warn } from "@quorate/base";
 import { type ApplyPlan, type LogEntry, STORE_VERSIONS, type StoreVersions, type Suspicion } from "@quorate/sdk";
 import { findSimulation } from "@quorate/server/connect";
 import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
@@ -28,7 +28,7 @@ export const FILE_RULE: argument.ArgumentRule = (file) =>
 
 const ARGUMENTS = { file: FILE_RULE, options: argument.exactOptions({ onWarning: argument.callback }) };
 /** The lock of a file does not keep out a second store of the same process. */
-const openPaths = new Set<string>();
+const openPaths = /* @__PURE__ */ sharedByCopies("sqlite.openPaths", new Set<string>());
 
 /**
  * Returns a SQLite file as a store for `seed` and `replicate`, which open it.

@@ -1,5 +1,5 @@
 /** Sends the writes and the transactions of one replica through its write lock, and ends them with the replica. */
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, QuorateError, sharedInRelease } from "@quorate/base";
 import { limitWait, shareTimeLimit } from "@quorate/client";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
 import type { LogEntry, StoreReplica } from "@quorate/sdk";
@@ -24,13 +24,17 @@ interface CoordinatorParts {
   onWarning(message: string): void;
 }
 
-const byReplica = new WeakMap<object, Coordinator>();
+const byReplica = /* @__PURE__ */ sharedInRelease("sqlite.coordinators", new WeakMap<object, Coordinator>());
 
 /** For the adapters, which need more than the public methods. */
 export function coordinatorOf(db: ReplicatedSqlite, caller: string): Coordinator {
   const coordinator = byReplica.get(db?.replica);
   if (coordinator !== undefined) return coordinator;
-  throw new QuorateError("BAD_OPTION", "not-applied", `${caller}: db must be the awaited result of replicateSqlite.`);
+  throw new QuorateError(
+    "BAD_OPTION",
+    "not-applied",
+    `${caller}: db must be the awaited result of replicateSqlite, from the same release of Quorate.`,
+  );
 }
 
 export class Coordinator {

@@ -1,3 +1,5 @@
+import { sharedInRelease } from "@quorate/base";
+
 /**
  * One run of a user's function that holds the write lock, or may come to.
  *
@@ -17,7 +19,10 @@ export interface Lender {
 }
 
 /** The runs that have led to the running code, the innermost first. */
-const enclosing = new AsyncLocalStorage<readonly FunctionRun[]>();
+const enclosing = /* @__PURE__ */ sharedInRelease(
+  "sqlite.functionRuns",
+  new AsyncLocalStorage<readonly FunctionRun[]>(),
+);
 
 export function enclosingRuns(host: object): FunctionRun[] {
   return enclosing.getStore()?.filter((run) => run.isOpen && run.lender.host === host) ?? [];
