@@ -18,6 +18,7 @@ const REASON_MEANINGS: { readonly [R in Reason]: string } = {
   "lock-busy": "Another client holds the lock or is ahead in its queue, or a lock delay is running.",
   "lock-held-by-self": "The client has waited for a lock that it holds. Locks are not re-entrant.",
   "lock-unanswered": "The cluster is unreachable, has no leader, or is too slow. The lock may be free.",
+  "lock-held-too-long": "The holder has not released the lock within `holdMsMax`.",
   "record-exists": "`insert` found that a record with this key already exists.",
   "record-missing": "`update` found no record with this key.",
   "not-unique": "Another record of the tenant has the same values in a unique index.",

@@ -56,6 +56,7 @@ const flag = fc.boolean();
 const mostlyFalse = fc.constantFrom(false, false, false, true);
 const waiting = {
   holdMs: fc.constantFrom(0, 5, 40, 40, 300, 900, 2_500),
+  holdMsMax: fc.constantFrom(...Array<undefined>(5), 0, 20, 250, 1_300),
   exit: fc.constantFrom("release", "release", "dispose"),
   timeoutMs: fc.constantFrom(0, 0, 0, 1, 4, 30, 200, 600),
   delayMs: fc.constantFrom(undefined, 0, 100, 100),
@@ -99,6 +100,7 @@ const COMMANDS = {
   crowd: [4, name, fc.array(acquiring[1]!, { minLength: 2, maxLength: 4 }), flag, fc.option(some({ now: flag }))],
   tangle: [3, fc.array(tangled, { minLength: 2, maxLength: 4, size: "max" })],
   holdSeveral: [1, fc.array(fc.record(waiting), { minLength: 2, maxLength: 3 }), fc.constantFrom(0, 1_300)],
+  runSeveral: [2, fc.array(fc.record(waiting), { minLength: 2, maxLength: 3 }), fc.constantFrom(10, 10, 400), flag],
   compete: [3, name, fc.constantFrom(1, 3)],
   waitAfterStall: [1, name, flag],
   judgeLeases: [2],
@@ -411,6 +413,20 @@ class LocksModel {
     for (const [index, wish] of wishes.entries())
       this.#begin(caller, "acquire", [MORE_NAMES[index]!], { ...wish, holdMs: 1_200 + wish.holdMs }, true);
     await caller.sleep(pauseMs);
+  }
+
+  /** Functions run together in one client, which may then close. Each must learn of its own loss, and of no other. */
+  async runSeveral(caller: Caller, wishes, pauseMs: number, closes: boolean): Promise<void> {
+    const runs = wishes.map((wish, index) =>
+      this.#begin(caller, "withLock", [MORE_NAMES[index]!], { ...wish, holdMs: 40 + wish.holdMs }, true),
+    );
+    await caller.sleep(pauseMs);
+    if (!closes) return;
+    const running = runs.filter(({ held }) => held?.state === "held");
+    if (running.length > 1) this.run.hit("a client closes while several functions run");
+    const closing = this.close(caller);
+    for (const { held, what } of running) assert.ok(held.signal.aborted, `${what} misses the close`);
+    await closing;
   }
 
   judgeLeases(): void {
@@ -726,6 +742,8 @@ testModel("locks and elections agree with a list of claims", {
     "a claim is refused at a limit",
     "a late acquisition names the holder",
     "a lock is in doubt",
+    "a holder exceeds its time",
+    "a client closes while several functions run",
     "a waiter leaves its queue before its deadline",
     "clients compete for a lock that cannot serve them all",
   ],
@@ -734,6 +752,9 @@ testModel("locks and elections agree with a list of claims", {
     "a waiter's first reply is slow": { commands: [["waitAfterStall", "l/a", true]] },
     "a grant is forced before its caller has seen it": { commands: [["forceUnseenGrant"]] },
     "a caller finds its own lock busy in its next session": { commands: [["blameNextSession"]] },
+    "one of several functions exceeds its time, and then their client closes": {
+      commands: [["runSeveral", [250, 0, 0].map((holdMsMax) => ({ holdMsMax, holdMs: 900, timeoutMs: 0 })), 400, true]],
+    },
     "a power cut leaves a block unreadable": { world: "cluster", seed: 552_081_223, commands: [["loseBlock"]] },
   },
   limits: LIMITS,

@@ -37,7 +37,7 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
 };
 
 /** Options that joined a released function. Programs may already pass similar fields, such as `node`, so those only warn. */
-const ADDED_LATER = ["mode", "ifAvailable", "print", "conditions", "defaultTimeoutMs"];
+const ADDED_LATER = ["mode", "ifAvailable", "print", "conditions", "defaultTimeoutMs", "holdMsMax"];
 
 const REMEMBERED_MAX = 256;
 

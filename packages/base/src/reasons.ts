@@ -20,6 +20,7 @@ export type Reason =
   | "lock-busy"
   | "lock-held-by-self"
   | "lock-unanswered"
+  | "lock-held-too-long"
   | "record-exists"
   | "record-missing"
   | "not-unique"
@@ -87,6 +88,10 @@ export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
   "lock-unanswered": {
     code: "DEADLINE",
     words: "the cluster did not answer about the lock",
+  },
+  "lock-held-too-long": {
+    code: "LOCK_LOST",
+    words: "its holder has kept it for longer than holdMsMax",
   },
   "record-exists": {
     code: "REFUSED",

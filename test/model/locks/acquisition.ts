@@ -16,6 +16,8 @@ const JEOPARDY_MS = localLeaseMs(SESSION_TTL_MS) / 3;
 const DIAGNOSIS_MS = 200;
 /** How far the age of a grant may be off without faults. */
 const AGE_ERROR_MS = 100;
+/** The uptime is coarse, so the lease clock may gain this much. */
+const CLOCK_GAIN_MS = 10;
 
 export interface Context {
   readonly run: Run;
@@ -68,6 +70,9 @@ export class Acquisition {
   readonly #abort = new AbortController();
   readonly #tokens: number[] = [];
   #leave = (): void => undefined;
+  readonly #holdMsMax: number;
+  /** When that time is over. */
+  #holdEndMs = Infinity;
   #isAnswered = false;
   #wasRevoked = false;
   /** Whether the claim has ended otherwise than by a command of its holder. */
@@ -87,6 +92,7 @@ export class Acquisition {
     const { mode, shared = mode === "shared", permits, delayMs = 1_000 } = options;
     this.#isStubborn = isStubborn;
     this.#abortsAt = abortsAt;
+    this.#holdMsMax = options.holdMsMax || Infinity;
     this.#number = number;
     this.beganMs = context.run.world.nowMs;
     this.#firstState = context.states.length - 1;
@@ -139,6 +145,10 @@ export class Acquisition {
     const confirmedMs = this.confirmations.findLast(({ arrivalMs }) => arrivalMs <= nowMs)?.atMs ?? -Infinity;
     const allowedMs = Math.max(0, confirmedMs + LEASE_MS - nowMs);
     assert.ok(remainingMs <= allowedMs + 0.001, `${this.what} counts on ${remainingMs} ms, not on ${allowedMs}`);
+    const holdLeftMs = Math.max(0, this.#holdEndMs - nowMs);
+    assert.ok(remainingMs <= holdLeftMs + CLOCK_GAIN_MS, `${this.what} counts on more than its holdMsMax`);
+    // Then `remainingMs` says nothing about the lease.
+    if (remainingMs >= holdLeftMs - CLOCK_GAIN_MS) return;
     if (held.state === "held") assert.ok(remainingMs > 0.95 * (LEASE_MS / 3), `${this.what} is not in jeopardy`);
     else if (!held.revoked) assert.ok(remainingMs < LEASE_MS / 3, `${this.what} is ${held.state} too early`);
   }
@@ -152,7 +162,11 @@ export class Acquisition {
     assert.notEqual(held.state, "held");
     run.hit("a lock is in doubt");
     const sinceMs = run.world.nowMs - SESSION_TTL_MS;
-    const hasReason = () => this.#wasRevoked || this.wasForcedNow || patience.wasTroubled(this.caller.client, sinceMs);
+    const hasReason = () =>
+      this.#wasRevoked ||
+      this.wasForcedNow ||
+      this.#isTooLong(held) ||
+      patience.wasTroubled(this.caller.client, sinceMs);
     const isOut = () => ["held", "released"].includes(held.state) || hasReason() || this.caller.isClosed;
     this.#expect("the end of its doubt", isOut);
   }
@@ -199,6 +213,10 @@ export class Acquisition {
     this.#context.run.hit("a frozen holder loses its lock");
     assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" }, `${this.what} is trusted too long`);
     assert.deepEqual([held.state, held.remainingMs()], ["lost", 0]);
+  }
+
+  #isTooLong(held: HeldLock): boolean {
+    return held.signal.reason?.reason === "lock-held-too-long";
   }
 
   #hasEnded(held: HeldLock): boolean {
@@ -265,6 +283,7 @@ export class Acquisition {
     // Only the lock client calls the others.
     const held = (this.held = run.cover("HeldLock", granted, ["handleStatus", "checkClocks"]));
     this.#isAnswered = true;
+    this.#holdEndMs = run.world.nowMs + this.#holdMsMax;
     assert.deepEqual([held.names, held.token], [this.wish.names, this.#tokens.at(-1)], `${this.what} is granted`);
     assert.ok(holds(this.claim) || this.wasForcedNow || this.#isExcused(), `${this.what} has an old grant`);
     if (!holds(this.claim)) this.#judgeEnd();
@@ -274,6 +293,8 @@ export class Acquisition {
       if (state === "held" && states.at(-1) === "jeopardy") run.hit("a lock in jeopardy is held again");
       states.push(state);
       if (state === "lost") this.withdrawsAtMs = run.world.nowMs + this.wish.delayMs;
+      if (this.#isTooLong(held))
+        this.#expect("its end in the log", () => !holds(this.claim) || this.#isExcused(), this.wish.delayMs);
       run.spawn(Promise.resolve().then(() => this.#judgeState(states, held)));
     });
     held.onState(() => states.push("a listener that has unsubscribed"))();
@@ -293,12 +314,13 @@ export class Acquisition {
     const gainMs = ended.elapsedMsMax - began.elapsedMsMax - (ended.nowMs - began.nowMs);
     const isEarlyJeopardy =
       heard === "held" && state === "jeopardy" && held.remainingMs() + gainMs > JEOPARDY_MS - 0.002;
-    const isEarlyLoss = heard === "jeopardy" && state === "lost" && gainMs > 0.001;
+    const isEarlyLoss = (heard === "jeopardy" || this.#isTooLong(held)) && state === "lost" && gainMs > 0.001;
     if (isOnTime && !isEarlyJeopardy && !isEarlyLoss) assert.equal(heard, state, `${this.what}: a timer is late`);
     this.judgeLease();
     assert.equal(state, states.at(-1), "onState misses a change");
     assert.equal(held.signal.aborted, state === "lost");
     if (state === "lost") return;
+    assert.ok(run.world.nowMs <= this.#holdEndMs + CLOCK_GAIN_MS, `${this.what} outlasts its holdMsMax`);
     assert.ok(state === "jeopardy" || !held.revoked);
     if (held.remainingMs() > 0) held.assertHeld();
     else assert.ok(this.#context.hasOddClock(this.caller), `${this.what} is in doubt without a reason`);
@@ -308,6 +330,10 @@ export class Acquisition {
   #judgeState(states: string[], held: HeldLock): void {
     assert.match(states.join(" "), /^(?:jeopardy )?(?:held jeopardy )*(?:held )?(?:held|jeopardy|lost|released)$/u);
     assert.ok(this.#wasRevoked || !held.revoked);
+    if (this.#isTooLong(held)) {
+      this.#context.run.hit("a holder exceeds its time");
+      return assert.ok(this.#context.run.world.nowMs >= this.#holdEndMs - CLOCK_GAIN_MS, `${this.what} is lost early`);
+    }
     if (this.wasForcedNow || this.#isExcused() || ["held", "released"].includes(states.at(-1)!)) return;
     assert.ok(held.revoked, `${this.what} became ${states.at(-1)} without a reason`);
   }

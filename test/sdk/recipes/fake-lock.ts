@@ -1,9 +1,12 @@
+import { QuorateError } from "@quorate/base";
 import type { HeldLockState } from "quorate";
 
 /** A lock whose state the test sets. */
 export class FakeLock {
   readonly names = ["demo"];
   readonly token = 1;
+  readonly #loss = new AbortController();
+  readonly signal = this.#loss.signal;
   state: HeldLockState = "held";
   #listener: () => void = () => undefined;
 
@@ -14,6 +17,7 @@ export class FakeLock {
 
   become(state: HeldLockState): void {
     this.state = state;
+    if (state === "lost") this.#loss.abort(new QuorateError("LOCK_LOST", "not-applied", "The lock demo is not held."));
     this.#listener();
   }
 

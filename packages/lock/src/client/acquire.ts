@@ -38,6 +38,7 @@ export interface Acquisition extends DiagnosedClaim {
   readonly getConfirmer: (lease: SessionLease) => ClaimConfirmer;
   readonly ifBusy: "wait" | "return-null" | "throw";
   readonly delayMs: number;
+  readonly holdMsMax: number;
   readonly value: Uint8Array;
   readonly signal: AbortSignal | undefined;
   readonly onDelayed: ((remainingMs: number) => void) | undefined;
@@ -236,9 +237,10 @@ function findShortLease(
 }
 
 function holdClaim(acquisition: Acquisition, confirmer: ClaimConfirmer, { token, sentAt }: Grant): HeldLock {
-  const { claim, wants, delayMs, drift } = acquisition;
+  const { claim, wants, delayMs, holdMsMax, drift } = acquisition;
   const { lastRenewal, ttlMs } = confirmer.lease;
-  const held = new HeldLock(confirmer, { names: wants.map(({ lock }) => lock), claim, token, sentAt, delayMs, drift });
+  const names = wants.map(({ lock }) => lock);
+  const held = new HeldLock(confirmer, { names, claim, token, sentAt, delayMs, holdMsMax, drift });
   // The claim has missed the confirmation after that renewal, and could be in jeopardy before the next one.
   if (lastRenewal !== undefined && lastRenewal.sent.elapsedMsMax - sentAt.elapsedMsMax > ttlMs / 10)
     confirmer.confirm();

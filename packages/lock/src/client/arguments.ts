@@ -21,6 +21,7 @@ const value = argument.bytes(VALUE_BYTES_MAX);
 const waitOptions = {
   ...CALL_OPTIONS,
   delayMs: wholeNumber(0, DELAY_MS_MAX),
+  holdMsMax: duration,
   onDelayed: callback,
   ifAvailable: anything,
 };

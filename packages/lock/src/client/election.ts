@@ -70,9 +70,9 @@ class LockElection implements Election {
 
   async campaign(value: Uint8Array, options: Partial<IfAvailableOptions> = {}): Promise<Leadership> {
     argument.checkArguments("campaign", CAMPAIGN_ARGUMENTS, [value, options]);
-    const { delayMs, onDelayed, ifAvailable } = options;
-    const acquireOptions = { ...callOptionsOf(options), delayMs, onDelayed, ifAvailable, value } as IfAvailableOptions;
-    const held = await this.#locks.acquire(this.#name, acquireOptions);
+    const { delayMs, holdMsMax, onDelayed, ifAvailable } = options;
+    const acquireOptions = { ...callOptionsOf(options), delayMs, holdMsMax, onDelayed, ifAvailable, value };
+    const held = await this.#locks.acquire(this.#name, acquireOptions as IfAvailableOptions);
     return {
       held,
       proclaim: (next, callOptions = {}) => this.#proclaim(held, next, callOptions),

@@ -1,4 +1,4 @@
-import { type AsyncClosable, brandClass, type LeaseTime, QuorateError, sharedByCopies } from "@quorate/base";
+import { type AsyncClosable, brandClass, type LeaseTime, QuorateError, REASONS, sharedByCopies } from "@quorate/base";
 import { LocalLease, localLeaseMs } from "@quorate/machine";
 
 import { encodeCommand, decodeResult } from "../machine/command.ts";
@@ -52,6 +52,8 @@ export interface GrantedClaim {
   readonly sentAt: LeaseTime;
   /** The lock delay in milliseconds (`AcquireOptions.delayMs`). */
   readonly delayMs: number;
+  /** See `AcquireOptions.holdMsMax`. */
+  readonly holdMsMax?: number;
   /** Upper bound on clock drift (`LockClientOptions.drift`). */
   readonly drift: number;
 }
@@ -81,6 +83,9 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   /** How long the holder may rely on one confirmation, in milliseconds of log time. */
   readonly #confirmationTtlMs: number;
   readonly #delayMs: number;
+  readonly #holdMsMax: number;
+  /** When `holdMsMax` is over, as `elapsedMsMin`: a sleep counts, but a step of the wall clock does not. */
+  readonly #holdEndMs: number;
   readonly #drift: number;
   readonly #lossController: AbortController = new AbortController();
   readonly #listeners = new Set<(state: HeldLockState) => void>();
@@ -99,7 +104,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   #releasing: Promise<void> | null = null;
 
   /** Called by the lock client only; use `acquire` to get a lock. */
-  constructor(confirmer: ClaimConfirmer, { names, claim, token, sentAt, delayMs, drift }: GrantedClaim) {
+  constructor(confirmer: ClaimConfirmer, { names, claim, token, sentAt, delayMs, holdMsMax = 0, drift }: GrantedClaim) {
     const { clock, ttlMs } = confirmer.lease;
     this.#confirmer = confirmer;
     this.names = names;
@@ -107,6 +112,8 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     this.token = token;
     this.#confirmationTtlMs = ttlMs;
     this.#delayMs = delayMs;
+    this.#holdMsMax = holdMsMax;
+    this.#holdEndMs = holdMsMax === 0 ? Infinity : clock.read().elapsedMsMin + holdMsMax;
     this.#drift = drift;
     this.#localLease = new LocalLease(clock, sentAt, ttlMs, drift);
     confirmer.add(this);
@@ -144,11 +151,13 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
 
   /**
    * How long the client may still assume that it holds the lock, in milliseconds. Each confirmation
-   * by the log extends this time. At 0, the client must not assume any more that it holds the lock.
+   * by the log extends this time, up to `holdMsMax`. At 0, the client must not assume any more that it holds the lock.
    */
   remainingMs(): number {
     const { state } = this;
-    return state === "lost" || state === "released" ? 0 : Math.max(0, this.#leaseLeftMs());
+    return state === "lost" || state === "released"
+      ? 0
+      : Math.max(0, Math.min(this.#leaseLeftMs(), this.#holdLeftMs()));
   }
 
   /**
@@ -228,6 +237,8 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     const { lease } = this.#confirmer;
     if (lease.ended.aborted) return this.#markLost("its session is over");
     if (interruptedLocks.has(this)) return this.#markLost("its client is closing");
+    const holdLeftMs = this.#holdLeftMs();
+    if (holdLeftMs <= 0) return this.#markLost(`${REASONS["lock-held-too-long"].words} (${this.#holdMsMax} ms)`);
     const endsInMs = Math.min(lease.endsInMs(), this.#localLease.endsInMs());
     if (!(endsInMs > 0)) return this.#markLost("the log did not confirm it in time");
     const leftMs = this.#leaseLeftMs();
@@ -238,8 +249,8 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     this.#changeState(leftMs < jeopardyMs || this.#isRevoked ? "jeopardy" : "held");
     // Check again when the state can change next. Without the added microsecond, rounding could
     // make the timer fire too early, again and again.
-    if (!this.#isOver())
-      this.#scheduleCheck((leftMs >= jeopardyMs ? leftMs - jeopardyMs : leftMs > 0 ? leftMs : endsInMs) + 0.001);
+    const changeInMs = leftMs >= jeopardyMs ? leftMs - jeopardyMs : leftMs > 0 ? leftMs : endsInMs;
+    if (!this.#isOver()) this.#scheduleCheck(Math.min(changeInMs, holdLeftMs) + 0.001);
   }
 
   #scheduleCheck(ms: number): void {
@@ -263,6 +274,11 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
 
   #leaseLeftMs(): number {
     return Math.min(this.#confirmer.lease.remainingMs(), this.#localLease.remainingMs());
+  }
+
+  #holdLeftMs(): number {
+    if (this.#holdEndMs === Infinity) return Infinity;
+    return this.#holdEndMs - this.#confirmer.lease.clock.read().elapsedMsMin;
   }
 
   #isOver(): boolean {

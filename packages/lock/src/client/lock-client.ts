@@ -18,7 +18,7 @@ export interface AcquireOptions extends CallOptions {
   readonly mode?: any;
   /**
    * Acquires permits of a counting semaphore instead of the whole lock. `take` is the number of
-   * permits to acquire, and `of` is the size of the semaphore.
+   * permits to acquire, and `of` is the size of the semaphore. All holders and waiters must give the same size.
    */
   readonly permits?: { readonly take: number; readonly of: number };
   /**
@@ -28,6 +28,11 @@ export interface AcquireOptions extends CallOptions {
    * not confirm it in time, or if it does not release a revoked lock in time. The default is 1,000.
    */
   readonly delayMs?: number;
+  /**
+   * The longest time to hold the lock, in milliseconds from when the caller gets it. The lock is then lost: its signal
+   * aborts, `assertHeld` throws, and the next waiter gets it after `delayMs`. The default is 0, which means no limit.
+   */
+  readonly holdMsMax?: number;
   /**
    * Data that other clients get from `describe`, `list` and `Election.observe`; at most 4,096
    * bytes. The default is the `owner` option of the client.
@@ -83,7 +88,8 @@ export interface LockClient {
    *
    * If you pass several names, you get all of these locks together or none. So such calls never
    * deadlock with each other. But a client that already holds a lock while it waits for another one
-   * can still cause a deadlock.
+   * can still cause a deadlock. A list has at most 16 different names. While it waits, later calls for any of
+   * them wait behind it, even if that lock is free.
    *
    * Locks are not re-entrant: a second acquisition by the same session waits like any other.
    * `timeoutMs` includes the time in the queue (by default that of the connection; 0 means no limit). After it,
@@ -118,6 +124,7 @@ export interface LockClient {
    * that outcome, the call throws a copy with the outcome `applied`, whose `cause` is the original.
    *
    * `timeoutMs` and `signal` limit only the wait for the lock: it must not pass on while `work` runs.
+   * After `holdMsMax` it does pass on, and this call still waits for `work` to end.
    */
   withLock<T>(
     names: string | readonly string[],

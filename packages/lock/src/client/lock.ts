@@ -197,6 +197,7 @@ class CallerLocks implements LockClient {
       ifBusy,
       listings: this.#listings,
       delayMs,
+      holdMsMax: options.holdMsMax ?? 0,
       value,
       timeoutMs,
       signal,

@@ -8,7 +8,7 @@ import {
   QuorateError,
   waitBriefly,
 } from "@quorate/base";
-import { type HeldLock, interruptHolder } from "@quorate/lock";
+import { type AcquireOptions, type HeldLock, interruptHolder } from "@quorate/lock";
 import type { Quorate } from "../connection.ts";
 import { PLATFORM_TOOLS, type RecipeTools, toolsOf } from "./tools.ts";
 
@@ -79,6 +79,13 @@ export async function retryWhileDiskFull<T>(
   }
 }
 
+export type HoldLimit = Pick<AcquireOptions, "holdMsMax">;
+
+/** Returns the part of a recipe's options that goes to its lock. */
+export function holdLimitOf({ holdMsMax }: HoldLimit): HoldLimit {
+  return holdMsMax === undefined ? {} : { holdMsMax };
+}
+
 /**
  * Acquires a lock and runs `work` while it is held. If the lock is lost, waits until `work` has
  * ended, and then acquires the lock and runs `work` again. Returns once `work` has ended without
@@ -91,11 +98,12 @@ export async function whileHolding(
   name: string,
   signal: AbortSignal,
   work: (stop: AbortSignal, held: HeldLock) => Promise<void>,
+  limit: HoldLimit = {},
 ): Promise<void> {
   while (!signal.aborted) {
     let held: HeldLock;
     try {
-      held = await quorate.lock.acquire(name, { timeoutMs: 0, signal });
+      held = await quorate.lock.acquire(name, { ...limit, timeoutMs: 0, signal });
     } catch (error) {
       await pauseAfter(error, signal, toolsOf(quorate));
       continue;
@@ -165,8 +173,8 @@ export class HoldingGuard {
     // The state is also `jeopardy` if the lock has expired by the wall clock, but not by the other
     // clocks. The work must stop in this case, too. If this is a virtual machine, it may have been
     // paused, and another client may have the lock by now.
-    const mustEnd = state === "jeopardy" || state === "lost";
-    if (mustEnd && !this.#stop.signal.aborted)
+    if (state === "lost") this.#stop.abort(this.#held.signal.reason);
+    else if (state === "jeopardy" && !this.#stop.signal.aborted)
       this.#stop.abort(mustStopError(this.#held, "the cluster no longer confirms the lock"));
     return !this.#stop.signal.aborted;
   }

@@ -5,12 +5,12 @@ import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from 
 import type { Quorate } from "../connection.ts";
 import { checkCalendar, parseCalendar } from "./calendar.ts";
 import type { Calendar } from "./calendar-types.ts";
-import { HoldingGuard } from "./holding.ts";
+import { HoldingGuard, holdLimitOf } from "./holding.ts";
 import { PERIOD_MS_MIN, checkPeriod } from "./period.ts";
 import { toolsOf } from "./tools.ts";
 
 /** `delayMs` goes to the lock, which checks it. */
-const OPTIONS = argument.options({ ...CALL_OPTIONS, delayMs: argument.anything });
+const OPTIONS = argument.options({ ...CALL_OPTIONS, delayMs: argument.anything, holdMsMax: argument.duration });
 
 /**
  * Runs `job` unless it has already run in this period, on any machine. Returns whether this call
@@ -27,7 +27,8 @@ const OPTIONS = argument.options({ ...CALL_OPTIONS, delayMs: argument.anything }
  * since its last run began. The very first call only starts the calendar.
  * @param job - should end when its signal aborts, because another machine may then run the job
  * soon.
- * @param options - limit the requests before the job. The lock stays until `job` ends, so that no second run overlaps it.
+ * @param options - limit the requests before the job. The lock stays until `job` ends, so that no second run overlaps it,
+ * but at most for `holdMsMax`.
  * @throws what `job` throws, and QuorateError `LOCK_LOST` if the signal of `job` aborted before it returned, or
  *   the lock was lost. In both cases, the job is due again. The outcome `not-applied` means that `job` has not begun.
  * @example
@@ -44,7 +45,7 @@ export async function oncePer(
   name: string,
   periodMs: number | Calendar,
   job: (signal: AbortSignal, held: HeldLock) => void | Promise<void>,
-  options: CallOptions = {},
+  options: CallOptions | (CallOptions & Pick<AcquireOptions, "holdMsMax">) = {},
 ): Promise<boolean> {
   return (await tryOncePer(quorate, name, periodMs, job, options)) ?? false;
 }
@@ -63,7 +64,8 @@ export async function tryOncePer(
   const { clock } = toolsOf(quorate);
   const remaining = shareTimeLimit(clock, callOptionsOf(options), defaultTimeoutOf(quorate.client));
   const { delayMs } = options as AcquireOptions;
-  const held = await quorate.lock.tryAcquire(name, delayMs === undefined ? remaining() : { ...remaining(), delayMs });
+  const lockOptions = { ...remaining(), ...holdLimitOf(options as AcquireOptions) };
+  const held = await quorate.lock.tryAcquire(name, delayMs === undefined ? lockOptions : { ...lockOptions, delayMs });
   if (held === null) return null;
   const guard = new HoldingGuard(held);
   let hasBegun = false;

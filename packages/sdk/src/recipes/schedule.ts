@@ -3,7 +3,7 @@ import type { Quorate } from "../connection.ts";
 import { parseCalendar } from "./calendar.ts";
 import type { Calendar, ScheduleOptions } from "./calendar-types.ts";
 import { readClusterDate } from "./cluster-date.ts";
-import { recipeWaitsOut, sleep } from "./holding.ts";
+import { type HoldLimit, holdLimitOf, recipeWaitsOut, sleep } from "./holding.ts";
 import { tryOncePer } from "./once-per.ts";
 import { toolsOf } from "./tools.ts";
 
@@ -15,13 +15,14 @@ const SECOND_LOOK_MS = 200;
 /** The date of the cluster is a lower bound, so a check right at the time might come too early. */
 const LATE_MS = 50;
 
-const { abortSignal, callback, knownFields, optional, text } = argument;
+const { abortSignal, callback, duration, knownFields, optional, text } = argument;
 const ARGUMENTS = asWrite({
   name: text(1, 128),
   options: knownFields({
     cron: text(1, 256),
     timeZone: text(1, 256),
     signal: optional(abortSignal),
+    holdMsMax: optional(duration),
     onFailed: optional(callback),
   }),
   run: callback,
@@ -49,7 +50,7 @@ export async function schedule(
     };
     try {
       const beforeMs = await readClusterDate(quorate, { signal });
-      const wasLocked = await runIfDue(quorate, locks(), name, { cron, timeZone }, begin, signal);
+      const wasLocked = await runIfDue(quorate, locks(), name, { cron, timeZone }, begin, signal, holdLimitOf(options));
       hasBegun = false;
       isSecondLook = wasLocked && !isSecondLook;
       if (isSecondLook) pauseMs = SECOND_LOOK_MS;
@@ -75,11 +76,12 @@ async function runIfDue(
   calendar: Calendar,
   run: (signal: AbortSignal) => Promise<void>,
   stop: AbortSignal,
+  limit: HoldLimit,
 ): Promise<boolean> {
   let noteEnd: (running: Promise<void>) => void;
   const ended = new Promise<void>((resolve) => (noteEnd = resolve));
   const job = (lost: AbortSignal): Promise<void> => (noteEnd(run(lost)), ended);
-  const once = tryOncePer(quorate, locks + name, calendar, job, { signal: stop });
+  const once = tryOncePer(quorate, locks + name, calendar, job, { ...limit, signal: stop });
   await Promise.race([once, ended.catch(() => undefined)]);
   const hasRun = await waitBriefly<unknown>(toolsOf(quorate).clock, stop, once, async () => {
     await ended.catch((error: unknown) => {

@@ -1,7 +1,7 @@
 import { argument, errorAfterWorkBegan, forwardAbort } from "@quorate/base";
 import type { HeldLock } from "@quorate/lock";
 import type { Quorate } from "../connection.ts";
-import { whileHolding } from "./holding.ts";
+import { holdLimitOf, whileHolding } from "./holding.ts";
 
 /** Options of {@link whileLeader}. */
 export interface WhileLeaderOptions {
@@ -10,6 +10,11 @@ export interface WhileLeaderOptions {
    * `work` received then aborts too, and `whileLeader` resolves when `work` has ended.
    */
   readonly signal?: AbortSignal;
+  /**
+   * The longest time to lead without a new election, in milliseconds. The signal of `work` then aborts, and another process
+   * can lead a second later, even if `work` hangs. The default is 0, which means no limit.
+   */
+  readonly holdMsMax?: number;
 }
 
 /**
@@ -42,7 +47,10 @@ export async function whileLeader(
   work: (signal: AbortSignal, held: HeldLock) => void | Promise<void>,
   options: WhileLeaderOptions = {},
 ): Promise<void> {
-  const rules = { work: argument.callback, options: argument.options({ signal: argument.abortSignal }) };
+  const rules = {
+    work: argument.callback,
+    options: argument.options({ signal: argument.abortSignal, holdMsMax: argument.duration }),
+  };
   argument.checkArguments("whileLeader", rules, [work, options]);
   const { signal = new AbortController().signal } = options;
   let hasBegun = false;
@@ -59,7 +67,7 @@ export async function whileLeader(
     }
   };
   try {
-    await whileHolding(quorate, name, signal, lead);
+    await whileHolding(quorate, name, signal, lead, holdLimitOf(options));
   } catch (error) {
     throw hasBegun ? errorAfterWorkBegan(error) : error;
   }

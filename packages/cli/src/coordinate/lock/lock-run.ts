@@ -1,7 +1,7 @@
 import { constants } from "node:os";
 
 import { isLaterRefusal, isOutage, QuorateError, waitBriefly } from "@quorate/base";
-import type { HeldLock, LockClient, LockListing } from "@quorate/lock";
+import { type HeldLock, JEOPARDY_FRACTION, type LockClient, type LockListing } from "@quorate/lock";
 import { createNodeClock } from "@quorate/log/node";
 import type { CallOptions } from "@quorate/machine";
 
@@ -46,6 +46,8 @@ export interface LockRunOptions extends CommonOptions {
   readonly try: boolean;
   /** Milliseconds in which there may be only one successful run. */
   readonly oncePer?: number;
+  /** Milliseconds after which the command is stopped; 0 means no limit. */
+  readonly holdMax?: number;
   readonly quiet: boolean;
   /** Called if the session ends while this process waits for the lock. The wait continues. */
   readonly onSessionEnded?: () => void;
@@ -102,8 +104,9 @@ async function acquireAndRun(
 ): Promise<number> {
   const held = await acquire(quorate, name, command, options);
   if (typeof held === "number") return held;
-  const { oncePer } = options;
-  if (oncePer === undefined) return runHolding(held, command);
+  const { oncePer, holdMax } = options;
+  const endMs = performance.now() + (holdMax || Infinity);
+  if (oncePer === undefined) return runHolding(held, command, endMs);
   const period = await checkPeriod(quorate, held, oncePer, timeoutOf(options));
   if (!period.isDue) {
     await release(held);
@@ -112,7 +115,7 @@ async function acquireAndRun(
     if (!options.quiet) printMessage(`${name} has already run in this period, at ${at} on ${by}`);
     return 0;
   }
-  return runHolding(held, command, async (wasInterrupted) => {
+  return runHolding(held, command, endMs, async (wasInterrupted) => {
     // A command may obey a signal by exiting with 0.
     if (wasInterrupted)
       return printMessage(`the command was told to stop, so the run was not recorded: ${name} is still due`);
@@ -151,7 +154,9 @@ async function acquire(
   for (const signal of END_SIGNALS) process.on(signal, stopWaiting);
   const value = new TextEncoder().encode(`${owner} ${command.join(" ")}`).subarray(0, 256);
   const { timeoutMs } = timeoutOf(options);
-  const lockOptions = { signal: waitController.signal, value };
+  // After SIGTERM, the command has as long to end as under a lock in jeopardy.
+  const holdMsMax = options.holdMax ? options.holdMax + Math.ceil(options.ttl * JEOPARDY_FRACTION) : 0;
+  const lockOptions = { signal: waitController.signal, value, holdMsMax };
   const waitsForRun = options.oncePer !== undefined && !options.try && options.timeout === undefined;
   // `describeBusy` asks the cluster who holds the lock. If this query fails, this process exits
   // with the error that no cluster can be reached. A process that waits for a long run on another
@@ -236,18 +241,20 @@ function describeHolders({ occupants, logTimeMs }: LockListing): string {
  *
  * While the command runs, it gets these signals:
  *
- * - SIGTERM if the cluster stops confirming the lock, or if a forced release revokes the lock.
+ * - SIGTERM if the cluster stops confirming the lock, if a forced release revokes the lock, or at `endMs`.
  * - SIGKILL if the lock is lost.
  * - SIGSTOP if the lock has expired according to the wall clock, but not according to the monotonic
  *   clock and the uptime. Either somebody has set the wall clock, or this virtual machine was
  *   paused. When the cluster confirms the lock again, the command gets SIGCONT.
  *
+ * @param endMs - when `--hold-max` is over, by `performance.now()`.
  * @param onSuccess - called before the release if the command exits with 0. It learns whether one of
  *   `END_SIGNALS` has arrived.
  */
 async function runHolding(
   held: HeldLock,
   command: readonly string[],
+  endMs: number,
   onSuccess: (wasInterrupted: boolean) => Promise<void> = () => Promise.resolve(),
 ): Promise<number> {
   const atTerminal = sharesTerminal();
@@ -272,17 +279,27 @@ async function runHolding(
   };
   const stopListening = held.onState(signalCommand);
   if (held.state !== "held") signalCommand();
+  const clock = createNodeClock();
+  let isTimeOver = false;
+  const cancelTimer = clock.after(Math.max(0, endMs - performance.now()), () => {
+    isTimeOver = true;
+    guardedCommand.signal("SIGTERM");
+  });
   const code = await guardedCommand.exitCode;
+  cancelTimer();
   stopListening();
-  isLost ||= guardedCommand.isOverdue;
+  // The timer is late if this process was frozen, or its machine slept.
+  isTimeOver ||= held.state === "lost" && (held.signal.reason as QuorateError).reason === "lock-held-too-long";
+  isLost ||= isTimeOver || guardedCommand.isOverdue;
   // Processes that a killed command leaves behind must not keep running without the lock.
   if (isLost || (code > SIGNAL_EXIT_CODE && code < SIGNAL_EXIT_CODE + 32)) await guardedCommand.kill();
   guardedCommand.release();
   for (const signal of FORWARDED_SIGNALS) process.off(signal, forward);
   if (code === 0 && !isLost) await onSuccess(stop.signal.aborted);
-  await waitBriefly(createNodeClock(), stop.signal, release(held), () => undefined);
+  await waitBriefly(clock, stop.signal, release(held), () => undefined);
   if (!isLost) return code;
-  printMessage("the cluster did not confirm the lock in time, so the command was stopped (LOCK_LOST)");
+  const why = isTimeOver ? "the time of --hold-max was over" : "the cluster did not confirm the lock in time";
+  printMessage(`${why}, so the command was stopped (LOCK_LOST)`);
   return EXIT_LOCK_LOST;
 }
 

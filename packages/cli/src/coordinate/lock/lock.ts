@@ -38,7 +38,7 @@ groups. On Linux, this includes daemons that it has started. Work that it hands 
 The exit code is that of the command, or:
   69   no cluster can be reached
   75   the lock is busy (with --try immediately, otherwise after --timeout)
-  76   the lock was lost, and the command was stopped
+  76   the lock was lost or --hold-max was over, and the command was stopped
   126  the command cannot be started
   127  the command does not exist
 
@@ -129,6 +129,11 @@ function withRunOptions(command: Command): Command {
       new Option("--ttl <duration>", "if this machine dies, release the lock after this time")
         .argParser(durationWithWarning("--ttl", 1_000))
         .default(10_000, "10s"),
+    )
+    .option(
+      "--hold-max <duration>",
+      "stop the command after this time: SIGTERM, and a third of --ttl later SIGKILL (default: no limit)",
+      durationWithWarning("--hold-max", 10_000),
     )
     .option("--quiet", "if the command does not run, print nothing unless there is an error", false)
     .passThroughOptions(false);
