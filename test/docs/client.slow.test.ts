@@ -15,10 +15,13 @@ const PAGES = {
     ...[
       "written: true",
       "held null",
+      "the first holder: lost lock-held-too-long",
       "lock-held-by-self",
       "skipped: null",
       "a writer gets: null",
       "two more of three: null",
+      "old and new size: held held",
+      "granted: true,true,true,false",
     ],
     ...["the read with token 8 runs", "FENCED"],
   ],

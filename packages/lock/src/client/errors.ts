@@ -11,7 +11,7 @@ const REFUSALS: { readonly [R in LockRefusal]: readonly [code: Code, words: stri
   ],
   "permits-differ": [
     "BAD_COMMAND",
-    "the semaphore is in use with a different size. Use the size that `describe` returns.",
+    'the semaphore is in use with a different size. Use the size that `describe` returns. To change the size, put it into the name, as in "gpus/5": the old holders then count separately until they release.',
   ],
   "locks-max": [
     "OVERLOADED",
