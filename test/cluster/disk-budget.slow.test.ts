@@ -112,6 +112,13 @@ test("the used share passes 80 % well before the first refusal, and the status a
   await world.until(() => !node.isDiskFull, 60_000);
 });
 
+test("a full node finds its remedy without creating keyed groups", async (t) => {
+  const { node, q, fill } = await start(t, [8], { groups: undefined });
+  await fill((key) => q.kv.put(`${key}`, VALUE));
+  assert.equal(statusOf(node).diskRemedy, "delete");
+  assert.deepEqual(node.assembled.host!.status().groups, [1]);
+});
+
 test("a small store writes many times the size of the disk, and a new replica can join", async (t) => {
   const { world, q } = await start(t, [16]);
   const [store, other, late] = [createRing(5), createRing(5), createRing(5)];

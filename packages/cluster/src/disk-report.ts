@@ -95,8 +95,11 @@ export class DiskReport implements NodePart {
   async #searchIfFull(): Promise<number> {
     const nowMs = this.#node.clock.nowMs();
     if (!this.#host()!.status().diskFull) this.#stores = null;
-    else if (this.#stores === null || nowMs - this.#stores.searchedMs > SEARCH_LIFETIME_MS)
-      this.#stores = { exist: await this.#node.client.use(mayHaveStores), searchedMs: nowMs };
+    else if (this.#stores === null || nowMs - this.#stores.searchedMs > SEARCH_LIFETIME_MS) {
+      // Stores are in keyed groups. In a cluster that has none, a search would create them.
+      const hasKeyedGroups = this.#node.replicas().length > 1;
+      this.#stores = { exist: hasKeyedGroups && (await this.#node.client.use(mayHaveStores)), searchedMs: nowMs };
+    }
     return CHECK_MS;
   }
 }
