@@ -15,6 +15,7 @@ import { COMMANDS as TABLE_COMMANDS } from "../model/tables/commands.ts";
 import { SEED } from "../seeded-random.ts";
 import { QUEUE_APP, QueueClient } from "./clients/queue-client.ts";
 import { BasicTableClient, TableClient } from "./clients/table-client.ts";
+import { until } from "./processes.ts";
 import { type Commit, FOURTH_RELEASE, PRESENT, RELEASES, ROOT, useRelease, withoutHistory } from "./releases.ts";
 
 const LAST_RELEASE = RELEASES.at(-1)!;
@@ -60,6 +61,44 @@ test("tables answer as in the last release", { skip: withoutHistory(LAST_RELEASE
 releaseTest("basic tables answer as in 0.3.0", { skip: withoutHistory(FOURTH_RELEASE) }, (t) =>
   compare(t, FOURTH_RELEASE, BasicTableClient, TABLE_COMMANDS, 300),
 );
+
+test("workers of the last release share a queue with new ones", { skip: withoutHistory(LAST_RELEASE) }, async (t) => {
+  const folder = mkdtempSync(join(ROOT, "quorate-test-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const [old, present] = [await useRelease(LAST_RELEASE, join(folder, "old")).library(), await PRESENT.library()];
+  await using cluster = await startTestCluster({ nodes: 1 });
+  const stop = new AbortController();
+  const [running, failed] = [new Set<number>(), new Set<number>()];
+  const libraries = [old, present, present, present, present, old];
+  const [clients, working] = [libraries.map((library) => library.connect(cluster.endpoints)), [] as Promise<void>[]];
+  const queues = libraries.map((library, index) => library.jobQueue<number>(clients[index], "shared"));
+  const [busyWorkers, overlaps] = [new Set<number>(), [] as number[]];
+  for (const [index, queue] of queues.entries()) {
+    const handle = async ({ data }) => {
+      if (running.has(data)) overlaps.push(data);
+      running.add(data);
+      busyWorkers.add(index);
+      await until("each worker has a job", async () => busyWorkers.size === queues.length);
+      running.delete(data);
+      if (data % 3 === 0 && !failed.has(data) && failed.add(data)) throw new Error("on purpose");
+      return [libraries[index].operation.increment(`done/${data}`)];
+    };
+    working.push(queue.work(handle, { signal: stop.signal, retryMs: 1, onFailed: () => undefined }));
+  }
+  const numbers = Array.from({ length: 30 }, (_, number) => number);
+  for (const number of numbers) {
+    const [one, other] = [queues[number % 2], queues[(number + 1) % 2]];
+    if (number % 5 === 0) await other.add(-1, { key: `${number}`, delayMs: 3_600_000 });
+    await one.add(number, number % 5 < 3 ? { key: `${number}` } : {});
+  }
+  const read = async (prefix: string) => (await clients[1].kv.range({ prefix })).entries;
+  await until("only the counter is left", async () => (await read("quorate/queues/shared/")).length === 1);
+  const done = (await read("done/")).map(({ text }) => text);
+  assert.deepEqual({ done, overlaps }, { done: numbers.map(() => "1"), overlaps: [] });
+  stop.abort();
+  await Promise.all(working);
+  await Promise.all(clients.map((client) => client.close()));
+});
 
 test("queues answer as in the last release", { skip: withoutHistory(LAST_RELEASE) }, (t) =>
   compare(t, LAST_RELEASE, QueueClient, QUEUE_COMMANDS, 80),

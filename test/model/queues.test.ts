@@ -76,8 +76,9 @@ class QueuesModel {
 
   /** @param added - the job that takes the key. */
   async #cancelling<T>(name: string, key: string, added: Job | null, call: () => Promise<T>): Promise<T> {
-    if (added !== null) added.key = key;
-    const others = () => this.#jobs.filter((job) => job.name === name && job.key === key && job !== added);
+    const namesakes = () => this.#jobs.filter((job) => job.name === name && job.key === key);
+    if (added !== null) Object.assign(added, { key, namesakes });
+    const others = () => namesakes().filter((job) => job !== added);
     const earlier = others().filter(({ readyMs }) => readyMs < Infinity);
     const running = earlier.flatMap(({ attempts }) => attempts.filter(isRunning));
     const result = await call();

@@ -57,6 +57,7 @@ const COMMANDS = {
   addJob: [5, plan, fc.constantFrom(0, 0, 300), fc.constantFrom(false, false, true), conduct],
   work: [2, fc.constantFrom(1, 3)],
   stopWork: [1],
+  deploy: [1, fc.constantFrom(1, 2, 3, 4), fc.nat(6), conduct],
   retryFailed: [1],
   pause: [3, fc.constantFrom(30, 150, 600)],
   vanish: [2],
@@ -85,6 +86,7 @@ function startRecipes(run: Run) {
     addJob: ({ client }: Caller, ...rest) => jobs.add(client, ...rest),
     work: ({ client }: Caller, concurrency) => jobs.work(client, concurrency),
     stopWork: ({ client }: Caller) => jobs.stop(client),
+    deploy: (caller: Caller, ...rest) => caller.shield(() => jobs.deploy(...rest)),
     retryFailed: async ({ client }: Caller) => void (await jobs.retryFailed(client)),
     pause: (caller: Caller, ms: number) => caller.sleep(ms),
     /** The process stalls for about as long as its session lasts. */
@@ -130,6 +132,7 @@ testModel("the recipes keep the promises of their pages", {
     "a handler returns after its signal",
     "a job of a dead worker runs again",
     "a failed job is put back and runs",
+    "a client closes while it runs several functions",
   ],
   start: startRecipes,
   client: { sessionTtlMs: SESSION_TTL_MS },

@@ -149,8 +149,8 @@ export const GUARANTEES: readonly Removal[] = [
     patches: [
       {
         file: "packages/base/src/leased-runs.ts",
-        anchor: "this.#waitUntilIdle(clock).then(closeClient)",
-        replacement: "closeClient()",
+        anchor: "this.#waitUntilIdle(clock).then(end)",
+        replacement: "end()",
       },
     ],
     test: "test/sdk/recipes/leased-runs.slow.test.ts",

@@ -45,6 +45,7 @@ interface RunSteps<T> {
 
 export class LeasedRuns {
   readonly #closing: AbortController = new AbortController();
+  readonly #ended: AbortController = new AbortController();
   readonly #running: Set<RunLease> = new Set();
   #closed: Promise<void> | null = null;
   #onIdle: (() => void) | null = null;
@@ -58,6 +59,11 @@ export class LeasedRuns {
 
   get isClosing(): boolean {
     return this.#closed !== null;
+  }
+
+  /** Aborts once the client refuses all requests. A timer that outlasts this only keeps the process alive. */
+  get ended(): AbortSignal {
+    return this.#ended.signal;
   }
 
   /** @throws what a step throws, or the reason of the signal if the run was interrupted. */
@@ -81,9 +87,14 @@ export class LeasedRuns {
   /** Interrupts the runs, waits for them, and then calls `closeClient` once. Without runs, it does so before it returns. */
   close(clock: Pick<Clock, "after">, closeClient: () => Promise<void>): Promise<void> {
     if (this.#closed !== null) return this.#closed;
-    if (this.#running.size === 0) this.#closed = closeClient();
+    const end = (): Promise<void> => {
+      const closed = closeClient();
+      this.#ended.abort();
+      return closed;
+    };
+    if (this.#running.size === 0) this.#closed = end();
     else {
-      this.#closed = this.#waitUntilIdle(clock).then(closeClient);
+      this.#closed = this.#waitUntilIdle(clock).then(end);
       this.#closing.abort();
     }
     return this.#closed;

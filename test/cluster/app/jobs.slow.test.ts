@@ -195,6 +195,6 @@ test("a worker gives back a claim that arrives while it doubts its session", asy
     stop.abort();
   };
   await jobs.work(handle, { ...QUICK, concurrency: 2, signal: stop.signal });
-  assert.equal(attempts, 2);
+  assert.equal(attempts, 1);
   assert.ok(world.nowMs < beganMs + 10_000, "it does not wait for the visibility timeout");
 });

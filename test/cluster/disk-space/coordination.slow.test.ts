@@ -17,9 +17,10 @@ async function start(t, resource: "disk" | "memory", nodes: number = 1) {
   const hostLimits = { ...hostLimitsOf({}), isMemoryFull: () => memory.isFull, memoryShortage: () => memory.shortage };
   const cluster = await startCluster(t, { nodes, groups: 3, limitMs: 120_000, hostLimits });
   for (const { disk } of cluster.nodes) disk.memory.bytesMax = 1_600 * KIB;
-  const [{ world }, q] = [cluster, cluster.connect()];
+  const warnings: string[] = [];
+  const [{ world }, q] = [cluster, cluster.connect({ onWarning: (message) => warnings.push(message) })];
   const queue = jobQueue<string>(q, "mails");
-  for (let count = 0; count < JOBS; count++) await queue.add("");
+  for (let count = 0; count < JOBS; count++) await queue.add("", count % 2 === 0 ? {} : { key: `${count}` });
   await q.keyspace("files").put("old", "1");
   memory.isFull = resource === "memory";
   for (let key = 0, refusals = 0; refusals < 3; key++) {
@@ -28,7 +29,7 @@ async function start(t, resource: "disk" | "memory", nodes: number = 1) {
   }
   const stop = new AbortController();
   t.after(() => stop.abort());
-  return { cluster, world, q, queue, memory, signal: stop.signal };
+  return { cluster, world, q, queue, memory, warnings, signal: stop.signal };
 }
 
 for (const resource of ["disk", "memory"] as const) {
@@ -57,12 +58,13 @@ for (const resource of ["disk", "memory"] as const) {
   });
 
   test(`on full ${resource}, jobs that add data wait instead of using up their attempts`, async (t) => {
-    const { world, q, queue, memory, signal } = await start(t, resource);
+    const { world, q, queue, memory, warnings, signal } = await start(t, resource);
     let [failures, successes] = [0, 0];
     const handle = ({ id }) => q.kv.put(`mail/${id}`, "sent").then(() => void successes++);
     void queue.work(handle, { signal, concurrency: 2, onFailed: () => failures++ });
     await world.sleep(20_000);
     assert.deepEqual({ failures, successes }, { failures: 2, successes: 0 });
+    assert.equal(warnings.filter((text) => text.includes("waits until the cluster has space")).length, 1);
     memory.isFull = false;
     await q.kv.deleteRange({ prefix: "ballast/" });
     await world.until(() => successes === JOBS, 60_000);

@@ -16,6 +16,8 @@ export interface Job {
   id?: number;
   isDeleted?: boolean;
   key?: string;
+  /** All jobs of its queue that have its key, including itself. */
+  namesakes?: () => readonly Job[];
   /** Whether another call with its key has ended since its `add` began. */
   mayBeCancelled?: boolean;
   /** The end of the first call with its key that began after its `add` had ended. */
@@ -74,7 +76,7 @@ export function assertMayStart({ job, worker, number, startMs }: Attempt, retrie
   if (last !== undefined && number <= last.number)
     assert.ok(lastRetryMs(job, retries) > last.startMs, `${what}, after attempt ${last.number}`);
   // A process that stalls cannot fire its signals.
-  const others = job.attempts.filter((each) => isRunning(each) && each.worker.host.client.process.isRunning);
+  const others = attemptsWithKeyOf(job).filter((each) => isRunning(each) && each.worker.host.client.process.isRunning);
   assert.equal(others.length, 0, `${what}, while another one is valid`);
   assert.ok(worker.attempts.filter(isRunning).length < worker.concurrency, `${what}, in a worker that is full`);
   assert.ok(!worker.hasEnded, `${what}, after the end of its worker`);
@@ -94,6 +96,7 @@ export function assertStartsOnTime({ job, worker, number, startMs }: Attempt, re
     // An attempt that has lost its claim cannot record a pause.
     if (last!.failure !== TOO_LATE) assert.ok(startMs >= readyMs - 2, `${what}, before ${readyMs}`);
   }
+  for (const earlier of attemptsWithKeyOf(job)) readyMs = Math.max(readyMs, earlier.endMs!);
   assert.ok(startMs < Math.max(readyMs, worker.freeMs) + SOON_MS, `${what}, though it could at ${readyMs}`);
 }
 
@@ -108,6 +111,10 @@ export function assertReported({ attempts, failures }: Worker): void {
     assert.equal(reports.length, same.length, `the failures of attempt ${number} of job ${job.data.number}`);
     for (const [index, { message }] of reports.entries()) assert.ok(message.includes(same[index]!.failure!), message);
   }
+}
+
+function attemptsWithKeyOf(job: Job): Attempt[] {
+  return (job.namesakes?.() ?? [job]).flatMap(({ attempts }) => attempts);
 }
 
 function lastRetryMs({ name }: Job, retries: readonly Retry[]): number {

@@ -12,12 +12,13 @@ const OPTIONS = { attemptsMax: 3, retryMs: 100, visibilityTimeoutMs: 1_000 };
 interface Attempt extends Work {
   readonly number: number;
   readonly beganMs: number;
+  readonly hangs: boolean;
   threwAtMs?: number;
 }
 
 interface Job {
   /** What its attempts do. The later ones succeed. */
-  readonly plan: readonly ("throws" | "hangs" | "is slow" | "is revoked")[];
+  readonly plan: readonly ("throws" | "hangs" | "is slow" | "is long" | "is revoked")[];
   readonly conduct: Conduct;
   readonly earliestMs: number;
   readonly attempts: Attempt[];
@@ -30,7 +31,7 @@ export class Jobs {
   readonly #jobs: Job[] = [];
   readonly #workers: { client: VirtualClient; stop: AbortController; isOver: boolean }[] = [];
   #retryCount = 0;
-  #wasRevoked = false;
+  readonly #closed = new Set<VirtualClient>();
 
   constructor(scene: Scene) {
     this.#scene = scene;
@@ -58,17 +59,18 @@ export class Jobs {
     const reported = new Set<Attempt>();
     const handle = async ({ id, data: index, attempt: number }, signal: AbortSignal) => {
       const job = this.#jobs[index]!;
-      const attempt: Attempt = { client, signal, number, beganMs: this.#scene.nowMs, hasEnded: false };
+      const action = job.plan[job.attempts.length];
+      const [beganMs, hangs] = [this.#scene.nowMs, action === "hangs"];
+      const attempt: Attempt = { client, signal, number, beganMs, hangs, hasEnded: false };
       // The worker would take a failed assertion for a failed job.
       this.#scene.run.spawn(this.#judgeBeginning(job, attempt, id, concurrency - own.filter(goesOn).length));
       if (job.attempts.at(-1)?.client.process.isAlive === false)
         this.#scene.run.hit("a job of a dead worker runs again");
       if (number <= job.attempts.at(-1)?.number && job.attempts.at(-1)!.number === OPTIONS.attemptsMax)
         this.#scene.run.hit("a failed job is put back and runs");
-      const action = job.plan[job.attempts.length];
       for (const list of [own, job.attempts]) list.push(attempt);
       if (action === "is revoked") this.#scene.run.spawn(this.#revokeWorkers());
-      const workMs = { hangs: Infinity, "is revoked": 700, "is slow": 80 }[action] ?? 0;
+      const workMs = { hangs: Infinity, "is revoked": 700, "is long": 400, "is slow": 80 }[action] ?? 0;
       await workUntil(sleep(client, workMs), signal, job.conduct);
       attempt.hasEnded = true;
       if (job.conduct === "throws") signal.throwIfAborted();
@@ -92,13 +94,41 @@ export class Jobs {
       assert.ok(worker.stop.signal.aborted && !own.some(goesOn), "a worker ends too early");
     };
     this.#workers.push(worker);
-    this.#scene.run.spawn(this.#queueOf(client).work(handle, options).then(judgeEnd));
+    const allowClose = (error) => {
+      if (error.code !== "CLOSED" || !this.#closed.has(client)) throw error;
+      assert.ok(own.length === 0 || error.outcome === "applied", "a handler has begun");
+      worker.stop.abort();
+    };
+    this.#scene.run.spawn(this.#queueOf(client).work(handle, options).catch(allowClose).then(judgeEnd));
+  }
+
+  /** A process with two workers closes its client, `afterMs` after it has begun `count` jobs. It may be claiming more. */
+  async deploy(count: number, afterMs: number, conduct: Conduct): Promise<void> {
+    const { run, admin } = this.#scene;
+    const client = run.connect();
+    await Promise.all(Array.from({ length: 4 }, () => this.add(admin, ["is long"], 0, false, conduct)));
+    for (const concurrency of [1, 3]) this.work(client, concurrency);
+    const beganMs = this.#scene.nowMs;
+    const own = () => this.#jobs.flatMap(({ attempts }) => attempts).filter((each) => each.client === client);
+    while (own().length < count && this.#scene.nowMs < beganMs + 100) await run.world.sleep(1);
+    await run.world.sleep(afterMs);
+    const running = own().filter(goesOn);
+    if (running.length > 1) run.hit("a client closes while it runs several functions");
+    this.#closed.add(client);
+    await client.close();
+    assert.ok(!own().some(goesOn), "a handler goes on after its client has closed");
+    if (this.#scene.isShaken(client, beganMs)) return;
+    for (const { hasEnded, hangs } of running) assert.ok(hasEnded || hangs, "close does not wait for each handler");
+  }
+
+  /** A worker that loses the cluster just after a claim uses up an attempt without running it. */
+  get #isCalm(): boolean {
+    return !this.#workers.some(({ client }) => this.#scene.isShaken(client, 0));
   }
 
   /** Aborts the signals of all handlers, while their claims stay valid. */
   async #revokeWorkers(): Promise<void> {
     const { lock } = this.#scene.admin;
-    this.#wasRevoked = true;
     for (const { name } of (await lock.list({ prefix: `quorate/queues/${QUEUE}/workers/` })).locks)
       await lock.forceRelease(name, { reason: "" });
   }
@@ -110,6 +140,8 @@ export class Jobs {
     assert.ok(number <= OPTIONS.attemptsMax, `job ${id} is tried too often`);
     assert.ok(!job.attempts.some(goesOn), `job ${id} runs twice at a time`);
     const last = job.attempts.at(-1);
+    const expected = ((last?.number ?? 0) % OPTIONS.attemptsMax) + 1;
+    assert.ok(!this.#isCalm || number === expected, `job ${id} begins attempt ${number} instead of ${expected}`);
     if (last === undefined || this.#scene.patience.wasTroubled(last.client, last.beganMs)) return;
     assert.ok(last.threwAtMs !== undefined || last.signal.aborted, `job ${id} runs again after its success`);
     if (number <= last.number) return assert.ok(this.#retryCount > 0, `job ${id} repeats attempt ${number}`);
@@ -147,9 +179,7 @@ export class Jobs {
       assert.deepEqual(await scene.read("interrupted/"), new Map(), "an interrupted attempt counts as done");
       const [added, done] = [await scene.read("added/"), await scene.read("done/")];
       const failed = [...added.keys()].filter((index) => !done.has(index)).map((index) => this.#jobs[index]);
-      // A worker that is revoked just after a claim uses up an attempt without running it.
-      const isCalm = !this.#wasRevoked && !this.#workers.some(({ client }) => scene.isShaken(client, 0));
-      assert.ok(!isCalm || failed.every(({ attempts }) => attempts.at(-1)?.number === OPTIONS.attemptsMax));
+      assert.ok(!this.#isCalm || failed.every(({ attempts }) => attempts.at(-1)?.number === OPTIONS.attemptsMax));
       failedCount = failed.length;
       assert.equal(await this.retryFailed(scene.admin), failedCount);
     }

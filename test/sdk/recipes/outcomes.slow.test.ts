@@ -60,6 +60,39 @@ test("a loop whose client is closed reports not-applied only if its function has
   }
 });
 
+test("a sleeping schedule ends with its client", async (t) => {
+  const cluster = await startCluster(t, { nodes: 1 });
+  const [{ world }, q] = [cluster, cluster.connect()];
+  const sleeping = q.schedule("night", { cron: "0 3 1 1 *", timeZone: "UTC" }, assert.fail);
+  const ended = assert.rejects(sleeping, { code: "CLOSED", outcome: "not-applied" });
+  await world.sleep(1_000);
+  const closedMs = world.nowMs;
+  await Promise.all([q.close(), ended]);
+  assert.ok(world.nowMs < closedMs + 1_000);
+});
+
+test("onFailed never hears not-applied of a function that has run", async (t) => {
+  const cluster = await startCluster(t, { nodes: 1 });
+  const aborted = (signal) => new Promise((resolve) => signal.addEventListener("abort", resolve));
+  const endings = {
+    "throws a refusal": (q) => q.kv.put("k", "text").then(() => q.kv.increment("k")),
+    "returns at a close": (q, signal) => (void q.close(), aborted(signal)),
+    "throws at a close": (q, signal) => (void q.close(), signal.throwIfAborted()),
+    "is late": (_q, signal) => aborted(signal).then(() => signal.throwIfAborted()),
+  };
+  for (const [name, end] of Object.entries(endings)) {
+    const q = cluster.connect();
+    await jobQueue(q, name).add(1);
+    const { outcome } = await new Promise<Error & { outcome?: string }>((onFailed) => {
+      const options = { onFailed, attemptsMax: 1, visibilityTimeoutMs: 1_000 };
+      jobQueue(q, name)
+        .work((_, signal) => end(q, signal), options)
+        .catch((error) => assert.equal(error.code, "CLOSED"));
+    });
+    assert.equal(outcome, "applied", name);
+  }
+});
+
 test("an old holder cannot write between the next holder's read and write", async (t) => {
   const q = (await startCluster(t)).connect();
   const old = await q.lock.acquire("a");

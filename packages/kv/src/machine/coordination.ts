@@ -5,7 +5,7 @@
 import type { Command } from "./command.ts";
 
 /** The claim, the attempts and the last failure of a job; the last run of a schedule or of `oncePer`. */
-const RECIPE_RECORD = /^quorate\/(queues\/[^/]+\/(taken|tries|reported)|runs)\//;
+const RECIPE_RECORD = /^quorate\/(queues\/[^/]+\/(taken|running|tries|reported)|runs)\//;
 const JOB = /^quorate\/queues\/[^/]+\/jobs\//;
 /** The routing keys of the results of idempotent transactions, and of the endings of jobs. */
 const KEYSPACE_RECORD = /^[0-9a-f]{4}\/quorate\.(once(\.[^/]+)?|jobs)\//;

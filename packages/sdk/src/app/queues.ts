@@ -88,8 +88,11 @@ class CompletingRunner<Data> implements JobRunner<Data> {
     this.#handle = handle;
   }
 
+  async isDone(key: string, signal: AbortSignal): Promise<boolean> {
+    return (await this.#endings.get(key, { signal }))?.text === COMPLETED;
+  }
+
   async run(job: Job<Data>, signal: AbortSignal, key: string): Promise<typeof COMMITTED | null> {
-    if (job.attempt > 1 && (await this.#endings.get(key, { signal }))?.text === COMPLETED) return COMMITTED;
     let completion: Promise<void> | undefined;
     const complete: QueueJob<Data>["complete"] = (run) => {
       if (completion !== undefined) throw misuse("complete: it may be called only once for a job.");

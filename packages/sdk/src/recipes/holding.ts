@@ -1,4 +1,5 @@
 import {
+  describeThrown,
   hasClass,
   hasCode,
   isLaterRefusal,
@@ -6,6 +7,7 @@ import {
   leasedRunsOf,
   onAbort,
   QuorateError,
+  sharedInRelease,
   waitBriefly,
 } from "@quorate/base";
 import { type AcquireOptions, type HeldLock, interruptHolder } from "@quorate/lock";
@@ -14,6 +16,11 @@ import { PLATFORM_TOOLS, type RecipeTools, toolsOf } from "./tools.ts";
 
 /** Milliseconds to wait after an error before the next attempt. */
 const RETRY_MS = 500;
+/** A refusal that follows the last one within this time belongs to the same shortage. */
+const SHORTAGE_GAP_MS = 60_000;
+
+/** For each connection, when a full cluster last refused one of its recipes. */
+const lastRefusalMs = /* @__PURE__ */ sharedInRelease("lastRefusalMs", new WeakMap<RecipeTools, number>());
 
 /**
  * Returns whether a retry may succeed soon: the session or a lock was lost, a watch missed too many changes, or the
@@ -30,6 +37,17 @@ export function recipeWaitsOut(error: unknown): boolean {
   return isOutage(error) || isTransient(error);
 }
 
+/** Full disks or memory may need an operator, so recipes do not wait for them in silence. Warns once for each shortage. */
+export function warnIfFull(tools: RecipeTools, error: unknown): void {
+  if (!hasClass(error, "full")) return;
+  const nowMs = tools.clock.nowMs();
+  if (nowMs - (lastRefusalMs.get(tools) ?? -Infinity) > SHORTAGE_GAP_MS)
+    tools.warn(
+      `Background work, such as jobs and schedules, waits until the cluster has space. ${describeThrown(error)}`,
+    );
+  lastRefusalMs.set(tools, nowMs);
+}
+
 /**
  * Waits for `RETRY_MS` after an error that recipes wait out, and rethrows any other. Returns immediately
  * if `signal` has aborted.
@@ -41,6 +59,7 @@ export async function pauseAfter(
 ): Promise<void> {
   if (signal.aborted) return;
   if (!recipeWaitsOut(error)) throw error;
+  warnIfFull(tools, error);
   await sleep(tools, RETRY_MS, signal);
 }
 
@@ -64,7 +83,7 @@ export async function sleep({ clock }: RecipeTools, ms: number, signal: AbortSig
  * every `RETRY_MS` while `mayRetry` returns true. Otherwise the work would be done a second time.
  */
 export async function retryWhileDiskFull<T>(
-  { clock }: RecipeTools,
+  tools: RecipeTools,
   send: () => Promise<T>,
   mayRetry: () => boolean,
 ): Promise<T> {
@@ -74,8 +93,9 @@ export async function retryWhileDiskFull<T>(
     } catch (error) {
       const isFull = error instanceof QuorateError && hasClass(error, "full");
       if (!isFull || error.outcome !== "not-applied" || !mayRetry()) throw error;
+      warnIfFull(tools, error);
     }
-    await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+    await new Promise<void>((resolve) => tools.clock.after(RETRY_MS, resolve));
   }
 }
 

@@ -15,6 +15,8 @@ export class JobKeys {
   readonly jobsPrefix: string;
   /** Each running worker holds a lock of its own, whose name has this prefix. */
   readonly workerLocksPrefix: string;
+  /** The semaphore whose holders watch the queue for the workers that sleep. */
+  readonly seatsLock: string;
   readonly #prefix: string;
 
   constructor(queue: string) {
@@ -22,11 +24,12 @@ export class JobKeys {
     this.counter = `${this.#prefix}last`;
     this.jobsPrefix = `${this.#prefix}jobs/`;
     this.workerLocksPrefix = `${this.#prefix}workers/`;
+    this.seatsLock = `${this.workerLocksPrefix}seats`;
   }
 
   /**
-   * The range of keys that each worker watches: all keys that `jobKey`, `labelKey`, `reportedKey` and `takenKey`
-   * return. The key `counter` sorts between them, so it is also part of the range.
+   * The range of keys that each worker watches: all keys that `jobKey`, `labelKey`, `reportedKey`, `runningKey` and
+   * `takenKey` return. The key `counter` sorts between them, so it is also part of the range.
    */
   get watchedRange(): { readonly from: string; readonly end: string } {
     return { from: this.jobsPrefix, end: `${this.#prefix}tries/` };
@@ -63,6 +66,14 @@ export class JobKeys {
   /** Holds the job's label: the `key` that `add` was given. */
   labelKey(name: string): string {
     return `${this.#prefix}label/${name}`;
+  }
+
+  /**
+   * Exists as long as a claim on a job with this label, even if that job has been replaced or cancelled. Workers up to
+   * 0.7.0 neither write nor obey it.
+   */
+  runningKey(label: string): string {
+    return `${this.#prefix}running/${label}`;
   }
 
   /** Holds the name of the job that has this label. A worker of an earlier release leaves both keys behind. */

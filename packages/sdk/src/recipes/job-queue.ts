@@ -1,6 +1,6 @@
 import { argument, asWrite, errorAfterWorkBegan, findJsonLoss, guardHandle, QuorateError, warn } from "@quorate/base";
 import { shareTimeLimit } from "@quorate/client";
-import { compare, type Operation, operation } from "@quorate/kv";
+import { type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { whileHolding } from "./holding.ts";
@@ -10,7 +10,7 @@ import { JobKeys, jobName } from "./job-keys.ts";
 import { type JobRunner, JobWorker } from "./job-worker.ts";
 import { NAME_RULE } from "./name-rule.ts";
 import { retryRecord, scanPresent } from "./queue-admin.ts";
-import { hasRemovedJob, removeJob, removeLabel } from "./stored-job.ts";
+import { replaceJob } from "./replace-job.ts";
 import { toolsOf } from "./tools.ts";
 
 /** Options of `JobQueue.add`. */
@@ -21,7 +21,7 @@ export interface AddJobOptions extends CallOptions {
   readonly dueDateMs?: number;
   /**
    * A name of 1 to 200 characters. The job replaces the one that has this key in its queue, as if by `cancel`, and in
-   * the same step.
+   * the same step. If a worker is running that job, the new one waits for the end of the attempt.
    */
   readonly key?: string;
   /** Operations on keys, applied in the transaction that adds the job. The default is none. */
@@ -139,35 +139,13 @@ class KvJobQueue<T> implements JobQueue<T> {
         operation.put(this.#keys.labelKey(jobName(id)), key),
         operation.put(this.#keys.indexKey(key), jobName(id)),
       ];
-      await this.#replace(key, [...all, ...labels], remaining);
+      await replaceJob(this.#quorate, this.#keys, key, [...all, ...labels], remaining);
     }
     return id;
   }
 
   cancel(key: string, options: CallOptions = {}): Promise<boolean> {
-    return this.#replace(key, [], this.#shareTimeLimit(options));
-  }
-
-  /** Deletes the job that has a label, and applies `operations` in the same step. Returns what `cancel` does. */
-  async #replace(label: string, operations: readonly Operation[], remaining: () => CallOptions): Promise<boolean> {
-    const [{ kv }, keys] = [this.#quorate, this.#keys];
-    for (;;) {
-      const index = await kv.get(keys.indexKey(label), remaining());
-      if (index === null && operations.length === 0) return false;
-      const removal = (name: string): readonly Operation[] => [
-        // A claim has a session. It stays, so that its worker can finish the attempt.
-        operation.transaction([compare.session(keys.takenKey(name), "=", 0)], [operation.delete(keys.takenKey(name))]),
-        ...removeJob(keys, name),
-        ...removeLabel(keys, name, label),
-      ];
-      const { succeeded, results } = await kv
-        .transaction()
-        .when(compare.modRevision(keys.indexKey(label), "=", index?.modRevision ?? 0))
-        .do(...(index === null ? [] : removal(index.text)), ...operations)
-        .commit(remaining());
-      const [unclaimed, ...removed] = results;
-      if (succeeded) return unclaimed?.kind === "transaction" && unclaimed.succeeded && hasRemovedJob(removed);
-    }
+    return replaceJob(this.#quorate, this.#keys, key, [], this.#shareTimeLimit(options));
   }
 
   #shareTimeLimit(options: CallOptions): () => CallOptions {
@@ -230,6 +208,7 @@ export async function runWorker<T>(
   const name = `${keys.workerLocksPrefix}${toolsOf(quorate).newId()}`;
   let hasBegun = false;
   const watchedRunner: JobRunner<T> = {
+    ...(runner.isDone && { isDone: runner.isDone.bind(runner) }),
     ...(runner.giveUp && { giveUp: runner.giveUp.bind(runner) }),
     ...(runner.forget && { forget: runner.forget.bind(runner) }),
     run: (...values) => {

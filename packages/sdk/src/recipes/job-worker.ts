@@ -1,6 +1,7 @@
 import {
   backoffMs,
   describeThrown,
+  errorAfterWorkBegan,
   forwardAbort,
   hasClass,
   Knob,
@@ -12,6 +13,7 @@ import {
 } from "@quorate/base";
 import {
   compare,
+  type FollowedChange,
   type FollowedMap,
   type KvEntry,
   type Operation,
@@ -27,6 +29,7 @@ import type { Job, WorkOptions } from "./job.ts";
 import { gateOf, type JobGate, type Turn } from "./job-gate.ts";
 import { JobIndex } from "./job-index.ts";
 import type { JobKeys } from "./job-keys.ts";
+import { JobLookout } from "./job-lookout.ts";
 import { operationsIn, parseJob, removeLabel, storeFailure } from "./stored-job.ts";
 import { type RecipeTools, toolsOf } from "./tools.ts";
 
@@ -35,6 +38,8 @@ export const COMMITTED: unique symbol = Symbol("committed");
 
 /** What a worker does with its jobs. `identity` names one job for good; its number repeats after a restore. */
 export interface JobRunner<T> {
+  /** Called before each attempt but the first. Returns whether an earlier one has succeeded. */
+  isDone?(identity: string, signal: AbortSignal): Promise<boolean>;
   /** Returns what a `JobHandler` may, or `COMMITTED`. */
   run(job: Job<T>, signal: AbortSignal, identity: string): unknown;
   /** Called before a job fails for good. Returns false if it has succeeded after all. */
@@ -49,6 +54,8 @@ interface Claim {
   readonly name: string;
   readonly label: string | undefined;
   readonly attempt: number;
+  /** Whether the claim has deleted the job's `reportedKey`. */
+  readonly wasReported: boolean;
   /** Revision in which the claim was created. Each claim on a job has a different one. */
   readonly revision: number;
   /** How long this worker may rely on the claim. */
@@ -57,6 +64,11 @@ interface Claim {
 
 function identityOf({ entry, name }: Claim): string {
   return `${entry.createRevision}/${name}`;
+}
+
+/** Among the keys that a worker watches, only claims have a session. */
+function isClaim({ entry }: FollowedChange): boolean {
+  return entry !== null && entry.session !== 0;
 }
 
 class StoppedError extends QuorateError {
@@ -82,12 +94,15 @@ const REPORTED_TTL_MS = 24 * RETRY_MS_MAX;
 const CANDIDATES_MAX = new Knob("queues.candidatesMax", 64);
 
 /**
- * Processes the jobs of a queue while one session lives. It watches the keys of the queue, so it
- * sends no requests while it waits for a job.
+ * Processes the jobs of a queue while one session lives. It watches the keys of the queue, unless its `JobLookout` finds
+ * that enough other workers do.
  *
  * To take a job, a worker creates a key, the claim. The cluster deletes this key when the
  * visibility timeout is over or the worker's session ends. Every later change of the job has the
  * condition that the claim still exists. So a worker that was too slow changes nothing.
+ *
+ * The claim on a job with a label has a second key, `runningKey`, which begins and ends with the first. It keeps the
+ * next job with that label waiting.
  */
 export class JobWorker<T> {
   readonly #quorate: Quorate;
@@ -98,10 +113,13 @@ export class JobWorker<T> {
   readonly #lockLost: AbortSignal;
   readonly #held: HeldLock;
   readonly #gate: JobGate;
+  readonly #lookout: JobLookout;
   /** By the key of the job. The watch may still show these as free. */
   readonly #running = new Map<string, Promise<void>>();
   /** Jobs that this worker tried to take since the last change of the queue. */
   readonly #tried = new Set<string>();
+  /** The job whose claim is on its way. */
+  #claimingKey: string | null = null;
   /** The next job is chosen at random among this many free jobs. */
   #candidateCount = 1;
   #wake: () => void = () => undefined;
@@ -123,6 +141,7 @@ export class JobWorker<T> {
     this.#lockLost = lost;
     this.#held = held;
     this.#gate = gateOf(quorate.client);
+    this.#lookout = new JobLookout(quorate, keys);
   }
 
   /**
@@ -136,55 +155,83 @@ export class JobWorker<T> {
     try {
       while (!stop.aborted) {
         try {
-          await this.#startJobs(stop);
+          if ((await this.#startJobs(stop)) === "surplus") await this.#lookout.sleep(stop);
         } catch (error) {
+          this.#lookout.leaveSeat();
           await pauseAfter(error, stop, this.#tools);
         }
       }
     } finally {
       stopForwarding();
+      this.#lookout.leaveSeat();
       await Promise.all(this.#running.values());
     }
   }
 
-  /** Starts jobs until `stop` aborts. */
-  async #startJobs(stop: AbortSignal): Promise<void> {
+  /** Starts jobs until `stop` aborts, the watch ends, or this worker may sleep. */
+  async #startJobs(stop: AbortSignal): Promise<"surplus" | "ended"> {
     this.#tried.clear();
     let dueJobs: DueJobs | null = null;
-    const index = new JobIndex(this.#keys);
+    const [index, lookout] = [new JobIndex(this.#keys), this.#lookout];
+    const noteQueue = (map: FollowedMap): void =>
+      lookout.noteQueue(map.size, () => this.#readyJobs(index, map, 1).length > 0);
     const queue = await this.#quorate.kv.follow(this.#keys.watchedRange, {
       signal: stop,
-      onChange: (changes) => {
+      onChange: (changes, map) => {
         for (const change of changes) index.noteChange(change);
         this.#tried.clear();
         dueJobs?.noteChange();
+        if (this.#hasCapacity && changes.some(isClaim)) lookout.noteChance();
+        noteQueue(map);
         this.#wake();
       },
     });
     dueJobs = new DueJobs(this.#quorate, index);
     onAbort(queue.ended, () => this.#wake());
+    // In a burst, each worker wakes the next one without delay.
+    const enough = this.#options.concurrency - this.#running.size + 1;
+    if (this.#readyJobs(index, queue, enough).length === enough) lookout.leaveSeat();
     try {
       while (!queue.ended.aborted && !stop.aborted) {
-        const key = this.#running.size < this.#options.concurrency ? this.#chooseJob(index) : null;
-        // There must be no `await` between `#chooseJob` and the assignment to `#wake`. Otherwise,
-        // the worker could miss a change of the queue, and continue to wait.
-        if (key === null) await new Promise<void>((resolve) => (this.#wake = resolve));
-        else if ((await this.#start(key, queue, stop, false)) === "suspect") await this.#start(key, queue, stop, true);
+        const key = this.#hasCapacity ? this.#chooseJob(index, queue) : null;
+        if (key !== null) {
+          if ((await this.#start(key, queue, stop, false)) === "suspect") await this.#start(key, queue, stop, true);
+        } else if (this.#hasCapacity && lookout.isSurplus) {
+          if (!(await lookout.mustWatch(stop))) return "surplus";
+          noteQueue(queue);
+        } else {
+          // There must be no `await` between `#chooseJob` and the assignment to `#wake`. Otherwise,
+          // the worker could miss a change of the queue, and continue to wait.
+          await new Promise<void>((resolve) => (this.#wake = resolve));
+        }
       }
+      return "ended";
     } finally {
       dueJobs.close();
       await queue.close();
     }
   }
 
+  get #hasCapacity(): boolean {
+    return this.#running.size < this.#options.concurrency;
+  }
+
   /** Returns the key of a job to start; null if there is none. */
-  #chooseJob(index: JobIndex): string | null {
-    const free: string[] = [];
+  #chooseJob(index: JobIndex, queue: FollowedMap): string | null {
+    const ready = this.#readyJobs(index, queue, this.#candidateCount);
+    return ready[Math.floor(this.#tools.random() * ready.length)] ?? null;
+  }
+
+  /** Returns the keys of the oldest jobs that this worker could try to claim. */
+  #readyJobs(index: JobIndex, queue: FollowedMap, countMax: number): readonly string[] {
+    const ready: string[] = [];
     for (const key of index.freeJobs()) {
-      if (free.length === this.#candidateCount) break;
-      if (!this.#tried.has(key) && !this.#running.has(key)) free.push(key);
+      if (ready.length === countMax) break;
+      if (this.#tried.has(key) || this.#running.has(key) || key === this.#claimingKey) continue;
+      const label = queue.get(this.#keys.labelKey(this.#keys.nameOf(key)))?.text;
+      if (label === undefined || !queue.has(this.#keys.runningKey(label))) ready.push(key);
     }
-    return free[Math.floor(this.#tools.random() * free.length)] ?? null;
+    return ready;
   }
 
   /** Takes a job and starts it once the gate admits it, unless another worker is faster. */
@@ -196,8 +243,10 @@ export class JobWorker<T> {
     this.#gate.enter(turn);
     try {
       while (isWanted() && !this.#gate.admits(turn)) await new Promise<void>((resolve) => (this.#wake = resolve));
+      this.#claimingKey = key;
       if (isWanted()) claim = await this.#claim(key, queue, isAlone);
     } finally {
+      this.#claimingKey = null;
       if (claim === null || claim === "suspect") this.#gate.leave(turn);
     }
     if (claim === null || claim === "suspect") return claim;
@@ -215,44 +264,53 @@ export class JobWorker<T> {
   async #claim(key: string, queue: FollowedMap, isAlone: boolean): Promise<Claim | "suspect" | null> {
     const name = this.#keys.nameOf(key);
     const [entry, label] = [queue.get(key)!, queue.get(this.#keys.labelKey(name))?.text];
-    const [takenKey, attemptsKey, reportedKey] = [
-      this.#keys.takenKey(name),
-      this.#keys.attemptsKey(name),
-      this.#keys.reportedKey(name),
-    ];
+    const [attemptsKey, reportedKey] = [this.#keys.attemptsKey(name), this.#keys.reportedKey(name)];
+    const claimKeys = [this.#keys.takenKey(name), ...this.#runningKeys(label)];
     const { visibilityTimeoutMs: ttlMs, attemptsMax } = this.#options;
-    const isCleared = isAlone || attemptsMax === 1 || queue.has(reportedKey);
+    const wasReported = queue.has(reportedKey);
+    const isCleared = isAlone || attemptsMax === 1 || wasReported;
     // The version of this key is the number of attempts so far.
     const isEarly = compare.version(attemptsKey, "<", Math.min(ALONE_SINCE_ATTEMPT, attemptsMax) - 1);
     const take = [
       operation.increment(attemptsKey),
-      operation.put(takenKey, "", { ephemeral: true, ttlMs }),
+      ...claimKeys.map((each) => operation.put(each, "", { ephemeral: true, ttlMs })),
       operation.delete(reportedKey),
     ];
     this.#tried.add(key);
     const { clock } = await this.#quorate.client.session({ signal: this.#options.signal });
-    const sent = clock.read();
+    const [sent, sentMs] = [clock.read(), this.#tools.clock.nowMs()];
     const claiming = this.#quorate.kv
       .transaction()
       .when(
         compare.modRevision(key, "=", entry.modRevision),
-        compare.absent(takenKey),
+        ...claimKeys.map((each) => compare.absent(each)),
         // The claim must belong to the same session as the lock of this worker. Otherwise the claim
         // could end before `#lockLost` aborts.
         compare.lockHeld(this.#held.names[0]!, this.#held.token),
       )
       .do(operation.transaction(isCleared ? [] : [isEarly], take))
-      .commit();
-    const { succeeded, results, revision } = await this.#waitBriefly(claiming, Number(name));
+      .commit()
+      .then(({ succeeded, results, revision }): Claim | "suspect" | null => {
+        if (!succeeded) return null;
+        const [counted] = results[0]?.kind === "transaction" ? results[0].results : [];
+        if (counted?.kind !== "increment") return "suspect";
+        const localLease = new LocalLease(clock, sent, ttlMs);
+        return { entry, name, label, attempt: counted.value, wasReported, revision, localLease };
+      });
+    const claim = await waitBriefly(this.#tools.clock, this.#options.signal, claiming, () => {
+      // The worker has stopped, so nobody needs the error. But the claim may still succeed.
+      claiming.then(
+        (late) => (late === null || late === "suspect" ? undefined : this.#handBack(late)),
+        () => undefined,
+      );
+      return null;
+    });
+    this.#lookout.noteClaim(claim !== null, this.#tools.clock.nowMs() - sentMs);
     // If another worker was faster, choose among more jobs next time, so that the workers stop
     // competing for the same job.
-    this.#candidateCount = succeeded
-      ? Math.ceil(this.#candidateCount / 2)
-      : Math.min(this.#candidateCount * 2, CANDIDATES_MAX.value);
-    if (!succeeded) return null;
-    const [counted] = results[0]?.kind === "transaction" ? results[0].results : [];
-    if (counted?.kind !== "increment") return "suspect";
-    return { entry, name, label, attempt: counted.value, revision, localLease: new LocalLease(clock, sent, ttlMs) };
+    this.#candidateCount =
+      claim === null ? Math.min(this.#candidateCount * 2, CANDIDATES_MAX.value) : Math.ceil(this.#candidateCount / 2);
+    return claim;
   }
 
   /** Processes a job, and records how it ended. Never rejects. */
@@ -261,18 +319,21 @@ export class JobWorker<T> {
     const parsed = parseJob(entry);
     const job: Job<T> = { id: Number(name), data: (parsed instanceof Error ? undefined : parsed.data) as T, attempt };
     const limit = limitJob(this.#tools, localLease, this.#lockLost, job.id);
-    // Do not start the job if the signal has already aborted, for example because the reply to the
-    // claim came late. Another worker may have the job by now.
-    if (limit.signal.aborted) {
-      // The session may outlive the doubt about it, and would then keep the claim until its time limit.
-      this.#commit(claim, [operation.delete(this.#keys.takenKey(name))]).catch(() => undefined);
-      return limit.stop();
-    }
+    let hasBegun = false;
+    const work = async (): Promise<unknown> => {
+      const identity = identityOf(claim);
+      if (attempt > 1 && this.#runner.isDone && (await this.#runner.isDone(identity, limit.signal))) return COMMITTED;
+      limit.signal.throwIfAborted();
+      hasBegun = true;
+      return this.#runner.run(job, limit.signal, identity);
+    };
     try {
+      // The reply to the claim may have come so late that another worker has the job by now.
+      limit.signal.throwIfAborted();
       if (parsed instanceof Error) throw parsed;
       if (attempt > this.#options.attemptsMax) throw new Error("its workers died or took too long");
       await leasedRunsOf(this.#quorate.client).run(limit, {
-        work: () => Promise.race([this.#runner.run(job, limit.signal, identityOf(claim)), limit.expired]),
+        work: () => Promise.race([work(), limit.expired]),
         isCommitted: (returned) => returned === COMMITTED,
         record: async (returned) => {
           if (!(await this.#waitBriefly(this.#finish(claim, operationsIn(returned)), job.id)))
@@ -280,21 +341,49 @@ export class JobWorker<T> {
         },
       });
     } catch (thrown) {
+      if (!hasBegun && limit.signal.aborted) return await this.#awaitBriefly(this.#handBack(claim));
       const error = toError(thrown);
       const isFinal = parsed instanceof Error || attempt >= this.#options.attemptsMax;
       // Without an answer, the claim expires, and the job is then tried again.
-      if (!(error instanceof StoppedError))
-        await waitBriefly(
-          this.#tools.clock,
-          this.#options.signal,
-          this.#recordFailure(claim, error, isFinal),
-          () => undefined,
-        );
-      void this.#reportFailure(error, job);
+      if (!(error instanceof StoppedError)) await this.#awaitBriefly(this.#recordFailure(claim, error, isFinal));
+      void this.#reportFailure(hasBegun ? toError(errorAfterWorkBegan(error)) : error, job);
       if (hasClass(error, "full")) await this.#awaitSpace();
     } finally {
       limit.stop();
     }
+  }
+
+  /** Undoes a claim whose handler has not begun, so that the job keeps the attempt. Never rejects. */
+  async #handBack({ name, label, attempt, wasReported, revision }: Claim): Promise<void> {
+    const [attemptsKey, takenKey] = [this.#keys.attemptsKey(name), this.#keys.takenKey(name)];
+    // `#claim` reads the first attempts from the version of the key, which only a deletion can lower.
+    const uncount = [operation.delete(attemptsKey)];
+    const earlyCount = Math.min(attempt - 1, ALONE_SINCE_ATTEMPT);
+    for (let count = 0; count < earlyCount; count++)
+      uncount.push(operation.increment(attemptsKey, count === 0 ? attempt - earlyCount : 1));
+    if (wasReported) uncount.push(this.#report(name));
+    const release = [takenKey, ...this.#runningKeys(label)].map((key) => operation.delete(key));
+    try {
+      await this.#quorate.kv
+        .transaction()
+        .do(
+          // This holds even after the claim has ended, unless the job was claimed again or cancelled.
+          operation.transaction([compare.modRevision(attemptsKey, "=", revision)], uncount),
+          operation.transaction([compare.createRevision(takenKey, "=", revision)], release),
+        )
+        .commit();
+    } catch (thrown) {
+      // The claim expires, and the job is then tried again.
+      if (!isTransient(thrown) && !this.#lockLost.aborted) warn(toError(thrown));
+    }
+  }
+
+  #runningKeys(label: string | undefined): readonly string[] {
+    return label === undefined ? [] : [this.#keys.runningKey(label)];
+  }
+
+  #report(name: string): Operation {
+    return operation.put(this.#keys.reportedKey(name), "", { ttlMs: REPORTED_TTL_MS });
   }
 
   /** A full cluster still grants claims. So jobs that add data would use up their attempts, one job after the other. */
@@ -324,20 +413,27 @@ export class JobWorker<T> {
     });
   }
 
+  /** Like `#waitBriefly`, but the request then goes on in the background. */
+  #awaitBriefly(request: Promise<void>): Promise<void> {
+    return waitBriefly(this.#tools.clock, this.#options.signal, request, () => undefined);
+  }
+
   async #recordFailure(claim: Claim, error: Error, isFinal: boolean): Promise<void> {
     const ttlMs = backoffMs(this.#options.retryMs, claim.attempt - 1, RETRY_MS_MAX);
     const [keys, { name, attempt, localLease }] = [this.#keys, claim];
     // The count of attempts is gone if the job was cancelled meanwhile.
     const isCurrent = [compare.value(keys.attemptsKey(name), "=", String(attempt))];
-    const report = operation.put(keys.reportedKey(name), "", { ttlMs: REPORTED_TTL_MS });
+    const report = this.#report(name);
     try {
       if (isFinal) {
         const hasFailed = (await this.#runner.giveUp?.(identityOf(claim))) ?? true;
         const failure = operation.transaction(isCurrent, storeFailure(keys, claim.entry, error));
         if (await (hasFailed ? this.#remove(claim, [failure], []) : this.#finish(claim, []))) return;
       } else {
-        const pause = operation.put(keys.takenKey(name), "failed", { ttlMs });
-        const retry = operation.transaction(isCurrent, [pause, report], [operation.delete(keys.takenKey(name))]);
+        const release = operation.delete(keys.takenKey(name));
+        // If the worker was interrupted, as in a deploy, the job is not at fault, and needs no backoff.
+        const pause = this.#lockLost.aborted ? release : operation.put(keys.takenKey(name), "failed", { ttlMs });
+        const retry = operation.transaction(isCurrent, [pause, report], [release]);
         if (await this.#commit(claim, [retry])) return;
       }
       // An attempt that was only too slow is no suspect. One that has stalled the process until its session ended is.
@@ -380,14 +476,14 @@ export class JobWorker<T> {
     return true;
   }
 
-  /** Applies `operations` if the claim still exists; otherwise returns false. */
-  async #commit({ name, revision, localLease }: Claim, operations: readonly Operation[]): Promise<boolean> {
+  /** Applies `operations`, which must end the claim, if the claim still exists; otherwise returns false. */
+  async #commit({ name, label, revision, localLease }: Claim, operations: readonly Operation[]): Promise<boolean> {
     if (!(localLease.remainingMs() > 0)) return false;
     const commit = (): Promise<TransactionResult> =>
       this.#quorate.kv
         .transaction()
         .when(compare.createRevision(this.#keys.takenKey(name), "=", revision))
-        .do(...operations)
+        .do(...this.#runningKeys(label).map((key) => operation.delete(key)), ...operations)
         .commit({ timeoutMs: Math.max(1, localLease.remainingMs()) });
     const mayRetry = (): boolean => localLease.remainingMs() > 0 && !this.#lockLost.aborted;
     const { succeeded } = await retryWhileDiskFull(this.#tools, commit, mayRetry);

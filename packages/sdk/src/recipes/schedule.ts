@@ -1,9 +1,19 @@
-import { argument, asWrite, describeThrown, errorAfterWorkBegan, QuorateError, waitBriefly, warn } from "@quorate/base";
+import {
+  argument,
+  asWrite,
+  describeThrown,
+  errorAfterWorkBegan,
+  forwardAbort,
+  leasedRunsOf,
+  QuorateError,
+  waitBriefly,
+  warn,
+} from "@quorate/base";
 import type { Quorate } from "../connection.ts";
 import { parseCalendar } from "./calendar.ts";
 import type { Calendar, ScheduleOptions } from "./calendar-types.ts";
 import { readClusterDate } from "./cluster-date.ts";
-import { type HoldLimit, holdLimitOf, recipeWaitsOut, sleep } from "./holding.ts";
+import { type HoldLimit, holdLimitOf, recipeWaitsOut, sleep, warnIfFull } from "./holding.ts";
 import { tryOncePer } from "./once-per.ts";
 import { toolsOf } from "./tools.ts";
 
@@ -58,11 +68,22 @@ export async function schedule(
     } catch (error) {
       if (hasBegun) reportFailure(name, options, error);
       else if (signal.aborted) return;
-      else if (recipeWaitsOut(error)) pauseMs = RETRY_MS;
-      else throw hasEverBegun ? errorAfterWorkBegan(error) : error;
+      else if (!recipeWaitsOut(error)) throw hasEverBegun ? errorAfterWorkBegan(error) : error;
+      else {
+        warnIfFull(toolsOf(quorate), error);
+        pauseMs = RETRY_MS;
+      }
     }
-    await sleep(toolsOf(quorate), Math.max(0, pauseMs), signal);
+    await sleepWhileOpen(quorate, Math.max(0, pauseMs), signal);
   }
+}
+
+/** Also resolves when the client has closed. The next request then fails with `CLOSED`. */
+async function sleepWhileOpen(quorate: Quorate, ms: number, signal: AbortSignal): Promise<void> {
+  const wake = new AbortController();
+  const stopForwarding = forwardAbort([signal, leasedRunsOf(quorate.client).ended], wake);
+  await sleep(toolsOf(quorate), ms, wake.signal);
+  stopForwarding();
 }
 
 /**
