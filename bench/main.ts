@@ -12,6 +12,7 @@ import { measureDisk } from "./disk/acceptance.ts";
 import { measureDrains } from "./drain.ts";
 import { measureGrowth } from "./grow.ts";
 import { measureIdleGroups } from "./idle-groups.ts";
+import { measureIdleWorkers } from "./idle-workers.ts";
 import { measureJoins } from "./join.ts";
 import { runKeyedLoad } from "./keyed-load.ts";
 import { measureKilledLeader } from "./killed-leader.ts";
@@ -232,6 +233,13 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       watchers: numberOr("callers", 500),
       connections: (values.connections ?? "1,50,500").split(",").map(Number),
       changes: numberOr("rounds", 20),
+    }),
+  "idle-workers": () =>
+    measureIdleWorkers({
+      folder,
+      checkouts: values.against === undefined ? [THIS_CHECKOUT] : [THIS_CHECKOUT, resolve(values.against)],
+      workers: (values.connections ?? "2,200").split(",").map(Number),
+      jobs: numberOr("rounds", 300),
     }),
   page: () => pageCost(folder, seconds),
 };

@@ -56,6 +56,8 @@ scale-repair: the time of a repair in a simulated large cluster
     [--nodes N,...] [--groups PER_NODE]
 watchers: the CPU time that one change costs many watchers
     [--callers N] [--connections N,...] [--rounds N] [--against CHECKOUT] [--folder PATH]
+idle-workers: the CPU time that one job costs the nodes, beside few and many idle workers
+    [--connections N,...] [--rounds N] [--against CHECKOUT] [--folder PATH]
 page: the cost of the live page
     [--seconds N] [--folder PATH]
 
