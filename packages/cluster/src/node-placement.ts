@@ -86,7 +86,7 @@ export class NodePlacement implements NodePart {
         const quorate = connect();
         return { catalog: quorate.machine(catalogMachine), lock: quorate.lock, close: () => quorate.close() };
       },
-      lacksSpace: () => context.mainReplica()?.lacksSpace?.() === true,
+      lacksSpace: () => context.mainReplica()?.lacksMargin?.() === true,
       catalog,
       ask,
       explain: (error) => bugs.triage(DUTY, error).message,

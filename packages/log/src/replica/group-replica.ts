@@ -287,6 +287,10 @@ export class GroupReplica implements Replica {
     return this.#parts.fullDisk.lacksQuorum(this.members);
   }
 
+  lacksMargin(): boolean {
+    return this.#parts.fullDisk.isOverdrawn(this.members);
+  }
+
   status(): ReplicaStatus {
     const busiestSessions = this.#parts.batcher.gate.findBusiest();
     return { ...this.state(), counters: replicaCounters(this.#context, this.#parts), busiestSessions };

@@ -170,8 +170,10 @@ export interface Replica {
    * hour, until its last part was read. Errors: `TOO_STALE` if no state can be frozen now.
    */
   freeze?(done: Done<number>): void;
-  /** Whether too few voters have disk space, so that the group takes only commands that free some. */
+  /** Whether too few voters have disk space, so that the group takes no more data. */
   lacksSpace?(): boolean;
+  /** Whether too few voters have any disk margin left, so that the group also refuses locks. */
+  lacksMargin?(): boolean;
   /**
    * Starts a change of the group's members.
    *

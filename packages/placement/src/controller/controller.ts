@@ -55,7 +55,7 @@ export interface ControllerOptions {
    * control.
    */
   readonly connect: () => ControllerClient;
-  /** Whether the disks of the main group are full. */
+  /** Whether the disks of the main group are overdrawn. */
   readonly lacksSpace?: () => boolean;
   /** The catalog in this node's replica; null if only a read can tell. It spares an idle node the client. */
   readonly catalog?: () => CatalogState | null;
@@ -160,7 +160,7 @@ export class PlacementController {
    * group.
    */
   async #acquireControl(): Promise<Control | null> {
-    // Full disks refuse the lock, but each attempt's session would use up the space that the log keeps for deletes.
+    // Overdrawn disks refuse the lock, but each attempt's session would use up the space that the log keeps for deletes.
     if (this.#options.lacksSpace?.() === true) return null;
     const catalog = this.#options.catalog?.() ?? null;
     if (catalog !== null && !needsControl(catalog)) return null;
