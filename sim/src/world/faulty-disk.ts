@@ -91,6 +91,7 @@ export class FaultyDisk {
   /** Number of active faults that stall the disk. */
   #stalls = 0;
   #writtenBytesPerMs = Infinity;
+  #limitedPrefix = "";
   /** Operations that wait for the end of the stall, in order. */
   #stalledOperations: (() => void)[] = [];
   #slowShare = 0;
@@ -220,8 +221,9 @@ export class FaultyDisk {
     };
   }
 
-  /** Limits the speed at which each file is written, until the returned function is called. */
-  limitWrites(bytesPerMs: number): () => void {
+  /** Limits the speed at which each file under `prefix` is written, until the returned function is called. */
+  limitWrites(bytesPerMs: number, prefix: string = ""): () => void {
+    this.#limitedPrefix = prefix;
     this.#writtenBytesPerMs = bytesPerMs;
     return () => {
       this.#writtenBytesPerMs = Infinity;
@@ -310,7 +312,8 @@ export class FaultyDisk {
     const durationMs = isDurableWhenDone(kind) ? 0.5 + 2.5 * fraction : 0.02 + 0.1 * fraction;
     const begunMs = Math.max(world.time.nowMs, this.#completedMs.get(path) ?? 0);
     // A write-through is scheduled as one sync, with the size of its write.
-    const writingMs = kind === "write" || kind === "sync" ? bytes / this.#writtenBytesPerMs : 0;
+    const isLimited = (kind === "write" || kind === "sync") && path.startsWith(this.#limitedPrefix);
+    const writingMs = isLimited ? bytes / this.#writtenBytesPerMs : 0;
     const atMs = begunMs + durationMs + writingMs;
     this.#completedMs.set(path, atMs);
     const { observer } = world;

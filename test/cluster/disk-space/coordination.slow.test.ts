@@ -6,7 +6,7 @@ import { jobQueue } from "../../../packages/sdk/src/recipes/job-queue.ts";
 import { oncePer } from "../../../packages/sdk/src/recipes/once-per.ts";
 import { hostLimitsOf } from "../../../sim/src/world/node-options.ts";
 import { startCluster } from "../virtual-cluster.ts";
-import { assertRewritable, isAccepted, KIB } from "./story.ts";
+import { assertRewritable, isAccepted, KIB } from "./application.ts";
 
 const TEXT = "x".repeat(2 * KIB);
 const JOBS = 40;

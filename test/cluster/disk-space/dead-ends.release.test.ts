@@ -5,5 +5,5 @@ import { tell } from "./story.ts";
 
 const DAY_MS = 86_400_000;
 
-test("after a wait of up to a day on full disks, deleting what the status asks for lets writes resume", () =>
+test("after a wait of up to a day on full disks, the advice of the status lets writes resume", () =>
   fc.assert(fc.asyncProperty(stories(DAY_MS), tell), { numRuns: 2, endOnFailure: true, unbiased: true }));

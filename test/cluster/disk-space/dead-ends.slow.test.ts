@@ -6,7 +6,7 @@ import { tell } from "./story.ts";
 
 const MINUTE_MS = 60_000;
 
-test("whatever has filled the disks, deleting what the status asks for lets writes resume", () =>
+test("disks hold what the manual plans, and whatever has filled them, the advice of the status lets writes resume", () =>
   fc.assert(fc.asyncProperty(stories(3 * MINUTE_MS), tell), {
     numRuns: IS_ABRIDGED ? 4 : 20,
     endOnFailure: true,

@@ -27,3 +27,17 @@ test("the log of a follower with a small disk leaves the space for the snapshot 
     traffic: ["expiries", "absentDeletes", "shortLivedClients", "elections", "powerCuts", "moreData"],
     waitMs: 80_826,
   }));
+
+test("a full cluster moves to larger disks, also if the node of the placement controller goes first", () =>
+  tell({
+    seed: 665_128,
+    diskBytes: [3_064_004, 3_064_004, 3_064_004],
+    groups: 1,
+    isCold: false,
+    kinds: ["kv", "keyspace"],
+    valueBytes: 40_080,
+    writers: 1,
+    traffic: [],
+    waitMs: 1_000,
+    remedy: "move",
+  }));

@@ -1,5 +1,7 @@
 import fc from "fast-check";
-import { DATA, KIB, type Story, TRAFFIC } from "./story.ts";
+import { DATA, KIB } from "./application.ts";
+import { REMEDIES } from "./operator.ts";
+import { type Story, TRAFFIC } from "./story.ts";
 
 const diskSizes = fc.integer({ min: 1_500 * KIB, max: 8_000 * KIB });
 
@@ -18,5 +20,8 @@ export function stories(waitMsMax: number): fc.Arbitrary<Story> {
     writers: fc.constantFrom(1, 4, 40),
     traffic: fc.subarray(Object.keys(TRAFFIC)),
     waitMs: fc.integer({ min: 0, max: waitMsMax }),
+    overwrites: fc.boolean(),
+    checkpointBytesPerMs: fc.option(fc.integer({ min: 300, max: 3_000 }), { nil: undefined, freq: 2 }),
+    remedy: fc.constantFrom(...REMEDIES),
   });
 }

@@ -1,0 +1,178 @@
+/** An application that keeps values of one size in several kinds of storage, and knows what the manual plans for them. */
+import assert from "node:assert/strict";
+import { hasClass, PersistentMap } from "@quorate/base";
+import { fromReducer, keyed } from "@quorate/machine";
+import { jobQueue } from "../../../packages/sdk/src/recipes/job-queue.ts";
+import type { VirtualClient, VirtualCluster, VirtualNode } from "../virtual-cluster.ts";
+
+export const KIB = 1024;
+export const SEGMENT_BYTES = 256 * KIB;
+/** A job is a value of `kv`, which has at most a sixteenth of a default segment. */
+const JOB_BYTES_MAX = SEGMENT_BYTES / 16;
+/** For the key, the revisions and the like. */
+const OVERHEAD_BYTES = 200;
+/** Writes may have to wait for several slow checkpoints. */
+const TIMEOUT_MS = 60_000;
+
+const notes = keyed(
+  fromReducer({ name: "notes", version: 1, initial: "", apply: (_state, text) => [text ?? undefined, null] }),
+);
+
+/** Its state is twice as large as its commands. */
+const archive = fromReducer({
+  name: "archive",
+  version: 1,
+  initial: PersistentMap.empty<string, string>(),
+  apply: (state, [key, half]) => [half === null ? state.without(key) : state.with(key, half + half), null],
+});
+
+function mapStore() {
+  let state = { position: "", values: {} };
+  return {
+    open: () => state.position,
+    apply(entries) {
+      for (const { value } of entries) state.values[value[0]] = value[1] ?? undefined;
+      state.position = entries.at(-1).position;
+      return entries.map(() => null);
+    },
+    save: () => [JSON.stringify(state)],
+    async load(stream) {
+      const chunks = [];
+      for await (const chunk of stream) chunks.push(chunk);
+      state = JSON.parse(Buffer.concat(chunks).toString());
+    },
+  };
+}
+
+async function workOff(q: VirtualClient, count: number): Promise<void> {
+  const stop = new AbortController();
+  const handle = (): void => {
+    if (--count === 0) stop.abort();
+  };
+  if (count > 0) await jobQueue(q, "mails").work(handle, { signal: stop.signal, concurrency: 8 });
+}
+
+interface Storage {
+  /** How many times the manual counts a value, in the main group and in keyed groups. */
+  readonly copies: { readonly main?: number; readonly keyed?: number };
+  /** Stores `text`, or deletes the key if that is null. Only workers remove jobs. */
+  write(application: Application, q: VirtualClient, key: string, text: string | null): Promise<unknown>;
+}
+
+export const DATA = {
+  kv: { copies: { main: 1 }, write: (_, q, key, text) => (text === null ? q.kv.delete(key) : q.kv.put(key, text)) },
+  keyspace: {
+    copies: { keyed: 1 },
+    write: (_, q, key, text) => (text === null ? q.keyspace("files").delete(key) : q.keyspace("files").put(key, text)),
+  },
+  rooms: { copies: { keyed: 1 }, write: (_, q, key, text) => q.keyed(notes).at(key).call(text) },
+  reducer: {
+    copies: { main: 1 },
+    write: (_, q, key, text) => q.machine(archive).call([key, text?.slice(text.length / 2) ?? null]),
+  },
+  jobs: {
+    copies: { main: 1 },
+    write: (_, q, _key, text) => jobQueue(q, "mails").add(text),
+  },
+  store: {
+    copies: { keyed: 5 },
+    write: async (application, _q, key, text) => (await application.replica).call([key, text]),
+  },
+} satisfies Record<string, Storage>;
+
+export type Kind = keyof typeof DATA;
+
+export function machinesFor(kinds: readonly Kind[]) {
+  return kinds.includes("reducer") ? [notes, archive] : [notes];
+}
+
+export interface Value {
+  readonly kind: Kind;
+  readonly key: string;
+  readonly bytes: number;
+}
+
+export function isAccepted(call: Promise<unknown>): Promise<boolean> {
+  return call.then(
+    () => true,
+    (error) => (hasClass(error, "full") ? false : Promise.reject(error)),
+  );
+}
+
+/** Rule 65, judged by the sizes of the files and of the disk, without the node's account. */
+export function assertRewritable({ id, replicas, disk }: VirtualNode): void {
+  const sizes = replicas.map((replica) => replica.state().snapshotBytes);
+  const neededBytes = sizes.reduce((sum, bytes) => sum + bytes, Math.max(...sizes) + 3 * SEGMENT_BYTES);
+  assert.ok(neededBytes <= disk.memory.bytesMax, `node ${id} could not rewrite its snapshots of ${sizes.join()} bytes`);
+}
+
+/** The size of the smallest disk in the best majority. The others may outgrow a smaller one. */
+export function majorityBytesOf({ nodes }: VirtualCluster): number {
+  return nodes.map(({ disk }) => disk.memory.bytesMax).toSorted((one, other) => one - other)[nodes.length >> 1]!;
+}
+
+export class Application {
+  readonly cluster: VirtualCluster;
+  readonly q: VirtualClient;
+  readonly replica: ReturnType<VirtualClient["replicate"]> | null;
+  /** The values that are stored or on their way, the oldest first. */
+  readonly values = new Set<Value>();
+  /** The size of the keys that the story adds to `kv` by itself. */
+  otherBytes = 0;
+  /** The manual says that their space comes back only after a checkpoint, so they still count for the plan. */
+  readonly #deleted: Value[] = [];
+  readonly #kinds: readonly Kind[];
+  readonly #valueBytes: number;
+  #count = 0;
+
+  constructor(cluster: VirtualCluster, kinds: readonly Kind[], valueBytes: number) {
+    this.cluster = cluster;
+    this.q = cluster.connect({ defaultTimeoutMs: TIMEOUT_MS });
+    this.replica = kinds.includes("store") ? this.q.replicate("map", mapStore(), { onWarning() {} }) : null;
+    this.#kinds = kinds;
+    this.#valueBytes = valueBytes;
+  }
+
+  /** Lets each writer add a value. Returns whether any was accepted. */
+  async add(writers: number): Promise<boolean> {
+    const addOne = async (): Promise<boolean> => {
+      const kind = this.#kinds[this.#count % this.#kinds.length]!;
+      const bytes = kind === "jobs" ? Math.min(this.#valueBytes, JOB_BYTES_MAX) : this.#valueBytes;
+      const value = { kind, key: `value ${this.#count++}`, bytes };
+      this.values.add(value);
+      if (await this.put(value)) return true;
+      this.values.delete(value);
+      return false;
+    };
+    const results = await Promise.all(Array.from({ length: writers }, addOne));
+    for (const node of this.cluster.nodes) assertRewritable(node);
+    return results.includes(true);
+  }
+
+  /** Returns whether it was accepted. Fails if it is refused on disks of the planned size. */
+  async put({ kind, key, bytes }: Value): Promise<boolean> {
+    if (await isAccepted(DATA[kind].write(this, this.q, key, "x".repeat(bytes)))) return true;
+    const [planned, actual] = [Math.round(this.#plannedBytes), majorityBytesOf(this.cluster)];
+    assert.ok(planned > actual, `${key} was refused by disks of ${actual} bytes, although the manual plans ${planned}`);
+    return false;
+  }
+
+  async delete(values: readonly Value[]): Promise<void> {
+    const q = this.cluster.connect({ defaultTimeoutMs: TIMEOUT_MS });
+    for (const { kind, key } of values) if (kind !== "jobs") await DATA[kind].write(this, q, key, null);
+    await workOff(q, values.filter(({ kind }) => kind === "jobs").length);
+    for (const value of values) this.values.delete(value);
+    this.#deleted.push(...values);
+  }
+
+  /** By "Plan memory and disk" in `docs/operating/cluster.md`. All keyed data may be in one group. */
+  get #plannedBytes(): number {
+    let [mainBytes, keyedBytes] = [this.otherBytes, 0];
+    for (const { kind, bytes } of [...this.values, ...this.#deleted]) {
+      const { main = 0, keyed = 0 }: Storage["copies"] = DATA[kind].copies;
+      mainBytes += main * (bytes + OVERHEAD_BYTES);
+      keyedBytes += keyed * (bytes + OVERHEAD_BYTES);
+    }
+    return (1.6 + 1.5) * keyedBytes + 2.2 * mainBytes + 5 * SEGMENT_BYTES;
+  }
+}
