@@ -8,7 +8,7 @@ export const SPACE: readonly Removal[] = [
   removal(65, "growth is accepted until a write fails", STORIES, [
     "log/src/host/upkeep/space-account.ts",
     "if (!checkpointsFit) return",
-    'if (!isBlockedBy(facts)) return facts.isLogExhausted ? "regaining" : "low";\n  if (!checkpointsFit) return',
+    'if (!isBlocked) return facts.isLogExhausted ? "regaining" : "low";\n  if (!checkpointsFit) return',
   ]),
   removal(65, "the log takes the space of checkpoints", "test/log/wal/disk-full.test.ts", [
     "log/src/wal/segment.ts",

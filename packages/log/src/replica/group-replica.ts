@@ -114,14 +114,15 @@ export class GroupReplica implements Replica {
     return this.isServing && this.#parts.fullDisk.hasOverdrawnPeer(this.members) && this.state().role === "leader";
   }
 
-  /** Whether its last checkpoint has found no disk space. */
+  /** See `Checkpoints.lacksSpace`. */
   get lacksCheckpointSpace(): boolean {
-    return this.isServing && this.#parts.checkpoints.error?.code === "DISK_FULL";
+    return this.isServing && this.#parts.checkpoints.lacksSpace;
   }
 
   /** False if it cannot save its state, for another reason than a lack of space. */
   get takesCheckpoints(): boolean {
-    return this.isServing && (this.#parts.checkpoints.error === null || this.lacksCheckpointSpace);
+    const { error } = this.#parts.checkpoints;
+    return this.isServing && (error === null || error.code === "DISK_FULL");
   }
 
   get store(): GroupStore {

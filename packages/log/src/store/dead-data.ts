@@ -67,6 +67,6 @@ function storedBytesOf({ imageEnd, tables }: Part): number {
   return [...tables.values()].reduce((sum, { rowBytes }) => sum + rowBytes, imageEnd);
 }
 
-function historyBytesOf(composite: Composite): number {
+export function historyBytesOf(composite: Composite): number {
   return (composite.listHistories?.() ?? []).reduce((sum, { bytes }) => sum + bytes, 0);
 }

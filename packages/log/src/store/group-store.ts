@@ -22,7 +22,7 @@ import type { SnapshotHead } from "../wal/group-log.ts";
 import { BackupPins } from "./backup-pins.ts";
 import type { BlockReader } from "./block-reader.ts";
 import { findDamage } from "./damage.ts";
-import { DeadData, NO_SPACE_USE, type SpaceUse } from "./dead-data.ts";
+import { DeadData, historyBytesOf, NO_SPACE_USE, type SpaceUse } from "./dead-data.ts";
 import { ImageReader } from "./image-reader.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import { Reading } from "./reading.ts";
@@ -99,6 +99,7 @@ export class GroupStore {
   #pin: Pin | undefined;
   /** The weight of the state in the newest snapshot. */
   #savedWeight = 0;
+  #savedHistoryBytes = 0;
   /** Null unless a replica runs. */
   #listener: DamageListener | null = null;
 
@@ -135,6 +136,12 @@ export class GroupStore {
     const composite = this.#composite!;
     if (this.rows === null) return weightOf(composite) - this.#savedWeight;
     return this.#deadData.measureGrowth(composite, this.#node.snapshots.newest(this.#group));
+  }
+
+  /** Roughly how much of the newest snapshot is history, or has been deleted. No step may be running, or have torn the state. */
+  get droppableBytes(): number {
+    if (this.rows === null) return this.#savedHistoryBytes + Math.max(0, -this.unsavedBytes);
+    return Math.max(0, historyBytesOf(this.#composite!) - this.unsavedBytes);
   }
 
   /** See `Snapshots.refusedBytes`. */
@@ -200,6 +207,7 @@ export class GroupStore {
       this.durableTo = Math.max(this.durableTo, head.slot);
       this.#deadData.calibrate(composite)(snapshot);
       this.#savedWeight = weightOf(composite);
+      this.#savedHistoryBytes = historyBytesOf(composite);
       done({ kind: "restored", head, composite, files, release });
     };
     snapshots.read(this.#group, (chunk) => image.push(chunk), onRead, leavesRows);
@@ -248,6 +256,7 @@ export class GroupStore {
     const { rows } = this;
     const { image, imageFor } = rows === null ? captureImage(this.#composite!) : this.#captureRows(rows, mayDetach);
     const weight = weightOf(this.#composite!);
+    const historyBytes = historyBytesOf(this.#composite!);
     let isUsed = false;
     const markUsed = (): void => {
       must(!isUsed, "a capture is saved or released only once");
@@ -261,6 +270,7 @@ export class GroupStore {
           if (error === null) {
             this.durableTo = Math.max(this.durableTo, head.slot);
             this.#savedWeight = weight;
+            this.#savedHistoryBytes = historyBytes;
           }
           done(error, undefined);
           this.backups.settle(head.slot);

@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { balance, hasReached, type SpaceAccount } from "../../../../packages/log/src/host/upkeep/space-account.ts";
+import {
+  balance,
+  hasReached,
+  isPassing,
+  type SpaceAccount,
+} from "../../../../packages/log/src/host/upkeep/space-account.ts";
 
 const MIB = 1 << 20;
 
@@ -14,6 +19,8 @@ const USUAL = {
   /** The entries in the log, and what they are known to have deleted. */
   logged: 0,
   deleted: 0,
+  /** The part of the snapshot that is history. */
+  history: 0,
   hasFailedWrite: false,
   hasFailedCheckpoint: false,
   hasOlderFiles: false,
@@ -22,8 +29,9 @@ const USUAL = {
 };
 
 function accountOf(given: Partial<typeof USUAL>): SpaceAccount {
-  const { disk, segments, saved, logged, deleted, ...troubles } = { ...USUAL, ...given };
-  const dataBytes = Math.max(0, saved - deleted) * MIB;
+  const { disk, segments, saved, logged, deleted, history, ...troubles } = { ...USUAL, ...given };
+  const dataBytes = Math.max(0, saved - deleted - history) * MIB;
+  const historyBytes = history * MIB;
   return balance({
     capacityBytes: disk * MIB,
     logBytes: segments * 16 * MIB,
@@ -31,7 +39,7 @@ function accountOf(given: Partial<typeof USUAL>): SpaceAccount {
     segmentBytes: 16 * MIB,
     batchBytesMax: MIB,
     unwrittenBytesMax: 64 * MIB,
-    groups: [{ hasRows: false, savedBytes: saved * MIB, nextBytes: (saved + logged) * MIB, dataBytes }],
+    groups: [{ hasRows: false, savedBytes: saved * MIB, nextBytes: (saved + logged) * MIB, dataBytes, historyBytes }],
     ...troubles,
   });
 }
@@ -48,20 +56,24 @@ const TABLE = [
   { what: "a long log that a snapshot covers", segments: 15, state: "regaining" },
   { what: "an exhausted log that checkpoints free", saved: 110, isLogExhausted: true, state: "regaining" },
   { what: "deletes that no checkpoint has saved yet", saved: 118, deleted: 5, state: "regaining" },
+  { what: "a history that can be shortened", saved: 118, history: 5, state: "regaining" },
+  { what: "a history that is as short as it gets", saved: 117.5, history: 0.375, state: "full" },
   { what: "too much data", saved: 118, state: "full" },
   { what: "too much data, and an exhausted log", saved: 118, isLogExhausted: true, state: "full" },
   { what: "too few deletes", saved: 118, deleted: 0.5, state: "full" },
   { what: "data that leaves next to nothing", saved: 117.15, logged: 0.1, state: "full" },
   { what: "a long log that a failed replica pins", segments: 15, isLogPinned: true, state: "full" },
+  { what: "data in most of the margin", saved: 118.4, state: "strained" },
+  { what: "entries that would use up the margin, unless they are overwrites", logged: 90, state: "backlogged" },
+  { what: "a log in the space of a checkpoint, which may use a reserve", segments: 16, state: "backlogged" },
   { what: "a backup that pins files beside enough slack", ...PINNED_FILES, state: "low" },
   { what: "a backup that pins the space of a checkpoint", segments: 15, ...PINNED_FILES, state: "full" },
   { what: "a failed checkpoint, whatever the figures say", hasFailedCheckpoint: true, state: "overdrawn" },
-  { what: "data in most of the margin", saved: 118.4, state: "strained" },
   { what: "data in the whole margin", saved: 119, state: "overdrawn" },
   { what: "a failed write, whatever the figures say", disk: 1_000, hasFailedWrite: true, state: "overdrawn" },
   { what: "an exhausted log that is pinned", isLogExhausted: true, isLogPinned: true, state: "overdrawn" },
   { what: "a snapshot that cannot be rewritten", saved: 127, state: "outgrown" },
-  { what: "a log in the space of a checkpoint", segments: 16, state: "outgrown" },
+  { what: "a log that leaves a checkpoint no space", segments: 16, hasFailedWrite: true, state: "outgrown" },
   { what: "a disk below three segments", disk: 40, saved: 0, state: "outgrown" },
 ];
 
@@ -82,11 +94,11 @@ test("writes wait only for checkpoints that are due, and that end the wait", () 
   fc.assert(
     fc.property(disks, fc.boolean(), (given, hasGrown) => {
       const { state, bytesToRegain } = accountOf(given);
-      if (state !== "regaining") return;
+      if (!isPassing(state)) return;
       assert.ok(bytesToRegain > 0);
       const saved = hasGrown ? given.saved + given.logged : Math.max(0, given.saved - given.deleted);
       const after = accountOf({ disk: given.disk, saved }).state;
-      assert.notEqual(after, "regaining");
+      assert.ok(!isPassing(after));
       if (!hasGrown) assert.ok(!hasReached(after, "full"));
     }),
     RUNS,

@@ -44,13 +44,17 @@ test("with all disks full somebody leads, reads go on, and writes are refused fo
   const codes = new Set<string>();
   for (let number = 1_000; number < 1_200 && codes.size === 0; number++) {
     let isAnswered = false;
+    let mustWait = false;
     const command = encodeCbor(`${number} ${"x".repeat(2 * KIB)}`);
     const leader = cluster.node(cluster.awaitLeader()).replica!;
     leader.submit({ session: client.session, number }, 0, "words", command, (error) => {
       isAnswered = true;
-      if (error !== null) codes.add(`${error.code} ${error.outcome}`);
+      // Only a checkpoint shows that the entries were no overwrites. A client would retry meanwhile.
+      if (error !== null && error.code !== "OVERLOADED") codes.add(`${error.code} ${error.outcome}`);
+      mustWait = error?.code === "OVERLOADED";
     });
     cluster.time.until("an answer", () => isAnswered);
+    if (mustWait) cluster.time.run(20);
   }
   assert.deepEqual([...codes], ["DISK_FULL not-applied"]);
   // A node notices that its disk is full only when its log needs the next segment. Until then it

@@ -8,10 +8,12 @@ import type { Announcement } from "../../transport/transport.ts";
 import type { GroupLog, Wal } from "../../wal/group-log.ts";
 import { entryBytesMax, type WalLimits } from "../../wal/limits.ts";
 import { limitHistories, limitHistoriesForPeers, type ShortenHistory } from "./history-limit.ts";
+import { sum } from "./plan.ts";
 import {
   balance,
   type GroupSpace,
   hasReached,
+  isPassing,
   snapshotBytesMaxOf,
   type SpaceAccount,
   type SpaceFacts,
@@ -80,8 +82,8 @@ export class DiskSpace implements SnapshotSpace {
     const { state } = this.#account;
     return {
       ...(hasReached(state, "low") ? { diskLow: true } : {}),
-      ...(state === "regaining" ? { regainsSpace: true } : {}),
-      ...(this.isFull && !hasReached(state, "overdrawn") ? { regainsLog: true } : {}),
+      ...(isPassing(state) ? { regainsSpace: true } : {}),
+      ...(this.isFull && !hasReached(state, "backlogged") ? { regainsLog: true } : {}),
       ...(state === "strained" ? { diskStrained: true } : {}),
       ...(this.#context.wal.isExhausted ? { logExhausted: true } : {}),
     };
@@ -128,8 +130,11 @@ export class DiskSpace implements SnapshotSpace {
     // A voter's, or one that replaces damaged files, is no new burden.
     if (snapshots.groups.has(group) || this.#isVoter(replica)) return true;
     const others = [...wal.groups].filter((log) => log.group !== group).map((log) => this.#spaceOf(log));
-    const facts = this.#factsOf([...others, { hasRows: true, savedBytes: 0, nextBytes: bytes, dataBytes: bytes }]);
-    return !hasReached(balance(facts).state, "overdrawn");
+    const facts = this.#factsOf([
+      ...others,
+      { hasRows: true, savedBytes: 0, nextBytes: bytes, dataBytes: bytes, historyBytes: 0 },
+    ]);
+    return !hasReached(balance(facts).state, "backlogged");
   }
 
   #isVoter(replica: GroupReplica | undefined): replica is GroupReplica {
@@ -224,19 +229,24 @@ export class DiskSpace implements SnapshotSpace {
     const replica = this.#context.replicas().get(group);
     const store = replica?.isServing === true ? replica.store : null;
     const savedBytes = snapshot?.bytes ?? 0;
-    const unsavedBytes = store?.unsavedBytes ?? 0;
     const refusedBytes = this.#refusedBytesOf(replica);
-    const nextBytes = Math.max(refusedBytes, savedBytes + Math.max(liveBytes, unsavedBytes));
+    const nextBytes = Math.max(refusedBytes, savedBytes + Math.max(liveBytes, store?.unsavedBytes ?? 0));
+    const hasRows = store === null ? snapshot?.hasRows === true : store.rows !== null;
+    if (replica?.takesCheckpoints !== true || refusedBytes > 0)
+      return { hasRows, savedBytes, nextBytes, dataBytes: nextBytes, historyBytes: 0 };
+    const historyBytes = sum(replica.histories, ({ bytes }) => bytes);
     // A slot has only one snapshot, so even dead data stays until another entry is applied.
-    const hasUnsavedEntries = (replica?.appliedTo ?? 0) > (snapshot?.head.slot ?? 0);
-    const deletedBytes = hasUnsavedEntries ? Math.min(savedBytes, Math.max(0, -unsavedBytes)) : 0;
-    const canRegain = replica?.takesCheckpoints === true && refusedBytes === 0;
-    return {
-      hasRows: store === null ? snapshot?.hasRows === true : store.rows !== null,
-      savedBytes,
-      nextBytes,
-      dataBytes: canRegain ? savedBytes - deletedBytes : nextBytes,
-    };
+    const hasUnsavedEntries = replica.appliedTo > (snapshot?.head.slot ?? 0);
+    const dataBytes = Math.max(0, savedBytes - (hasUnsavedEntries ? replica.store.droppableBytes : historyBytes));
+    if (this.#context.options.onHistoryTooLong === undefined)
+      return {
+        hasRows,
+        savedBytes,
+        nextBytes,
+        dataBytes: Math.min(savedBytes, dataBytes + historyBytes),
+        historyBytes: 0,
+      };
+    return { hasRows, savedBytes, nextBytes, dataBytes, historyBytes };
   }
 }
 

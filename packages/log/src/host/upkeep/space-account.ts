@@ -30,24 +30,32 @@ const DEAD_BYTES_MIN = 4096;
 /** With less to gain, renewals of sessions could use up the slack after each checkpoint, and writes would wait for ever. */
 const REGAINED_MARGIN_SHARE_MIN = 1 / 16;
 const STRAINED_MARGIN_SHARE = 3 / 4;
+/** The histories that even a full disk keeps. */
+const HISTORY_MARGIN_SHARE = 1 / 8;
 
 /**
- * From the best to the worst. Each state also has the restrictions of those before it.
+ * In the order of what a leader admits, from everything to deletes only.
  *
  * - `ample`: nothing is restricted.
  * - `low`: a full pipeline could use up the slack, so leaders propose one small batch at a time.
  * - `regaining`: the slack or the log is used up, but the data fits. Growth waits for checkpoints.
- * - `full`: the data does not fit, or no checkpoint can make it fit now. Growth is refused.
+ * - `full`: the same, but checkpoints cannot end it. Growth is refused.
  * - `strained`: most of the margin is used. Records of coordination are refused too, so that sessions keep the rest.
- * - `overdrawn`: the margin is used up too, or checkpoints fail to free space. Only deletes may take any.
- * - `outgrown`: a checkpoint would not fit even in the reserves of all groups.
+ * - `backlogged`: the margin is used up too, but the data fits. All but deletes wait for checkpoints.
+ * - `overdrawn`: the same, but checkpoints cannot end it, or a write has failed. All but deletes are refused.
+ * - `outgrown`: beyond that, a checkpoint would not fit even in the reserves of all groups.
  */
-const STATES = ["ample", "low", "regaining", "full", "strained", "overdrawn", "outgrown"] as const;
+const STATES = ["ample", "low", "regaining", "full", "strained", "backlogged", "overdrawn", "outgrown"] as const;
 export type SpaceState = (typeof STATES)[number];
 
-/** Whether `state` is `least`, or worse. */
+/** Whether `state` is `least`, or a later one. */
 export function hasReached(state: SpaceState, least: SpaceState): boolean {
   return STATES.indexOf(state) >= STATES.indexOf(least);
+}
+
+/** Whether `state` is a shortage that the node's checkpoints will end, unless they show that the data has grown. */
+export function isPassing(state: SpaceState): boolean {
+  return state === "regaining" || state === "backlogged";
 }
 
 export interface GroupSpace {
@@ -56,8 +64,10 @@ export interface GroupSpace {
   readonly savedBytes: number;
   /** An estimate of its next snapshot; at least `savedBytes`. */
   readonly nextBytes: number;
-  /** The least that a full checkpoint would write. Unlike `nextBytes`, it takes all entries in the log for overwrites. */
+  /** The least that a full checkpoint would write besides `historyBytes`. It takes all entries in the log for overwrites. */
   readonly dataBytes: number;
+  /** The histories that the node shortens when space is short. */
+  readonly historyBytes: number;
 }
 
 export interface SpaceFacts {
@@ -75,7 +85,7 @@ export interface SpaceFacts {
   readonly groups: readonly GroupSpace[];
   /** Whether the log has found no space. That outweighs the figures, which know no quota. */
   readonly hasFailedWrite: boolean;
-  /** The same for the last checkpoint of any group, unless older files explain it. */
+  /** The same for the last two checkpoints of any group, unless older files explain it. */
   readonly hasFailedCheckpoint: boolean;
   /** See `Snapshots.hasOlderFiles`. They count as capacity, but nobody knows when they will be released. */
   readonly hasOlderFiles: boolean;
@@ -109,7 +119,10 @@ export interface SpaceAccount {
 
 export function balance(facts: SpaceFacts): SpaceAccount {
   const { capacityBytes, segmentBytes, groups } = facts;
-  const isBlocked = isBlockedBy(facts);
+  const isBlocked =
+    facts.hasFailedWrite ||
+    (facts.hasFailedCheckpoint && !facts.hasOlderFiles) ||
+    (facts.isLogExhausted && facts.isLogPinned);
   const usableBytes = capacityBytes - SEGMENTS_MIN * segmentBytes;
   const extraLogBytes = Math.max(0, facts.logBytes - SEGMENTS_MIN * segmentBytes);
   const saved = measure(groups, (group) => group.savedBytes);
@@ -122,15 +135,12 @@ export function balance(facts: SpaceFacts): SpaceAccount {
   const slackBytes = lastingBytes - extraLogBytes;
   const deadBytesMax =
     isBlocked || lastingBytes < 0 ? Math.max(DEAD_BYTES_MIN, marginBytes / 16 / (groups.length + 1)) : Infinity;
-  // No checkpoint is taken for less dead data.
-  const data = measure(groups, ({ savedBytes, dataBytes }) =>
-    savedBytes - dataBytes > deadBytesMax ? dataBytes : Math.max(savedBytes, dataBytes),
-  );
+  const data = measureData(groups, HISTORY_MARGIN_SHARE * marginBytes, deadBytesMax);
   /** The most slack that checkpoints can lead to. */
   const bestSlackBytes = usableBytes - data.withReserves - marginBytes;
   const checkpointsFit = next.total + Math.max(next.largest, extraLogBytes + saved.largest) <= usableBytes;
   must(slackBytes < 0 || checkpointsFit, "while there is slack, every group can take a checkpoint");
-  const state = findState(facts, { checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes });
+  const state = findState(facts, { isBlocked, checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes });
 
   const regainableBytes = Math.min(extraLogBytes, facts.oldLogBytes) + next.withReserves - saved.withReserves;
   // Refused workers write nothing more, so a strained node cannot wait for its log to grow.
@@ -138,7 +148,7 @@ export function balance(facts: SpaceFacts): SpaceAccount {
   const worthwhileBytes = regainableBytes > Math.max(slackBytes, worthwhileShare * marginBytes) ? regainableBytes : 0;
   const canShrink = checkpointsFit && !isBlocked;
   // Some deleted values stay in histories and files. They must fit in the half of the margin that is deleted in addition.
-  const historyBytesMin = canShrink ? marginBytes / 8 : segmentBytes / 2;
+  const historyBytesMin = canShrink || isPassing(state) ? HISTORY_MARGIN_SHARE * marginBytes : segmentBytes / 2;
   const excessBytes = lastingBytes >= 0 ? 0 : Math.min(next.total, marginBytes / 2 - lastingBytes);
   const missingBytes = Math.max(-slackBytes, isBlocked ? next.largest : 0);
   return {
@@ -147,19 +157,22 @@ export function balance(facts: SpaceFacts): SpaceAccount {
     // The entries in a segment also add to the next snapshots.
     spareSegments: Math.max(0, Math.floor(slackBytes / segmentBytes) - (OPEN_SEGMENTS - 1)),
     spareSnapshots: isBlocked || slackBytes < 0 ? 0 : Math.floor(slackBytes / Math.max(1, next.largest)),
-    bytesToRegain: Math.max(worthwhileBytes, state === "regaining" ? -slackBytes : 0),
+    bytesToRegain: Math.max(worthwhileBytes, isPassing(state) ? -slackBytes : 0),
     historyBytesMax: Math.max(historyBytesMin, isBlocked ? 0 : lastingBytes / COPIES),
     deadBytesMax,
     bytesToDelete: canShrink ? Math.ceil(excessBytes) : null,
     bytesToAdd: Math.ceil(missingBytes + wholeMarginBytes - marginBytes + OPEN_SEGMENTS * segmentBytes),
-    usedShare: hasReached(state, "full")
-      ? 1
-      : Math.min(0.99, next.withReserves / Math.max(1, usableBytes - marginBytes)),
+    usedShare:
+      hasReached(state, "full") && !isPassing(state)
+        ? 1
+        : Math.min(0.99, next.withReserves / Math.max(1, usableBytes - marginBytes)),
     growthBytesMax: isBlocked ? 0 : Math.max(0, Math.floor(lastingBytes / COPIES)),
   };
 }
 
 interface Figures {
+  /** Whether deletes may be unable to free space, whatever the other figures say. */
+  readonly isBlocked: boolean;
   readonly checkpointsFit: boolean;
   readonly marginBytes: number;
   readonly lastingBytes: number;
@@ -169,20 +182,14 @@ interface Figures {
 
 /** The table of rule 65. */
 function findState(facts: SpaceFacts, figures: Figures): SpaceState {
-  const { checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes } = figures;
-  if (!checkpointsFit) return "outgrown";
-  if (isBlockedBy(facts) || lastingBytes < -marginBytes) return "overdrawn";
-  if (slackBytes >= 0 && !facts.isLogExhausted)
-    return slackBytes < COPIES * (OPEN_SEGMENTS * facts.segmentBytes + facts.unwrittenBytesMax) ? "low" : "ample";
+  const { isBlocked, checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes } = figures;
   const dataFits = slackBytes >= 0 || bestSlackBytes >= REGAINED_MARGIN_SHARE_MIN * marginBytes;
-  if (dataFits && !facts.isLogPinned && !facts.hasFailedCheckpoint) return "regaining";
-  return lastingBytes < -STRAINED_MARGIN_SHARE * marginBytes ? "strained" : "full";
-}
-
-/** Whether deletes may be unable to free space, whatever the figures say. */
-function isBlockedBy(facts: SpaceFacts): boolean {
-  const { hasFailedWrite, hasFailedCheckpoint, hasOlderFiles, isLogExhausted, isLogPinned } = facts;
-  return hasFailedWrite || (hasFailedCheckpoint && !hasOlderFiles) || (isLogExhausted && isLogPinned);
+  const canPass = dataFits && !facts.isLogPinned && !facts.hasFailedWrite && !facts.hasFailedCheckpoint;
+  if (!checkpointsFit) return canPass ? "backlogged" : "outgrown";
+  if (isBlocked || lastingBytes < -marginBytes) return canPass ? "backlogged" : "overdrawn";
+  if (lastingBytes < -STRAINED_MARGIN_SHARE * marginBytes) return canPass ? "regaining" : "strained";
+  if (slackBytes < 0 || facts.isLogExhausted) return canPass ? "regaining" : "full";
+  return slackBytes < COPIES * (OPEN_SEGMENTS * facts.segmentBytes + facts.unwrittenBytesMax) ? "low" : "ample";
 }
 
 /**
@@ -203,6 +210,16 @@ interface SnapshotSizes {
   readonly total: number;
   readonly largest: number;
   readonly withReserves: number;
+}
+
+/** The snapshots once the histories are shortened, and each group with more than `deadBytesMax` to drop is rewritten. */
+function measureData(groups: readonly GroupSpace[], historyBytesMax: number, deadBytesMax: number): SnapshotSizes {
+  const allHistoryBytes = sum(groups, (group) => group.historyBytes);
+  const keptShare = allHistoryBytes > historyBytesMax ? historyBytesMax / allHistoryBytes : 1;
+  return measure(groups, ({ savedBytes, dataBytes, historyBytes }) => {
+    const bytes = dataBytes + keptShare * historyBytes;
+    return savedBytes - bytes > deadBytesMax ? bytes : Math.max(savedBytes, dataBytes);
+  });
 }
 
 function measure(groups: readonly GroupSpace[], bytesOf: (group: GroupSpace) => number): SnapshotSizes {

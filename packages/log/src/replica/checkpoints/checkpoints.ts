@@ -80,6 +80,8 @@ interface Pending {
 interface Failure {
   readonly error: QuorateError;
   readonly retryAtMs: number;
+  /** See `Checkpoints.lacksSpace`. */
+  readonly lacksSpace: boolean;
 }
 
 /** What `Checkpoints` needs from its replica. */
@@ -145,6 +147,14 @@ export class Checkpoints {
   /** Why the last checkpoint failed; null if it succeeded. */
   get error(): QuorateError | null {
     return this.#failure?.error ?? null;
+  }
+
+  /**
+   * Whether the last two checkpoints have found no space. One failure proves little: the retry may use other reserves,
+   * and merges other files.
+   */
+  get lacksSpace(): boolean {
+    return this.#failure?.lacksSpace === true;
   }
 
   get #isIdle(): boolean {
@@ -509,7 +519,9 @@ export class Checkpoints {
 
   #noteResult(error: QuorateError | null): void {
     const { clock, limits } = this.#parts.context;
-    this.#failure = error === null ? null : { error, retryAtMs: clock.nowMs() + limits.checkpointRetryMs };
+    const retryAtMs = clock.nowMs() + limits.checkpointRetryMs;
+    const lacksSpace = error?.code === "DISK_FULL" && this.error?.code === "DISK_FULL";
+    this.#failure = error === null ? null : { error, retryAtMs, lacksSpace };
   }
 
   /**

@@ -23,13 +23,13 @@ export interface FullDiskContext {
   isDiskFull(): boolean;
 }
 
-/** How an announcement shows that a node has reached a `SpaceState`, or that its log is exhausted. */
+/** How an announcement shows that a node is in this `SpaceState` or a later one. `full` leaves out those that pass. */
 const SHOWS = {
   low: ({ diskLow }) => diskLow === true,
   regaining: ({ diskFull }) => diskFull,
   full: ({ diskFull, regainsSpace }) => diskFull && regainsSpace !== true,
   strained: ({ diskFull, regainsLog, diskStrained }) => diskFull && (diskStrained === true || regainsLog !== true),
-  overdrawn: ({ diskFull, regainsLog }) => diskFull && regainsLog !== true,
+  backlogged: ({ diskFull, regainsLog }) => diskFull && regainsLog !== true,
   exhausted: ({ logExhausted }) => logExhausted === true,
 } satisfies Record<string, (announcement: Announcement) => boolean>;
 
@@ -111,14 +111,14 @@ export class FullDiskPolicy {
   }
 
   isOverdrawn(members: Members): boolean {
-    return this.#context.directory.hasFullDisk && this.#needsVoterWith("overdrawn", members);
+    return this.#context.directory.hasFullDisk && this.#needsVoterWith("backlogged", members);
   }
 
   /** Whether another living member has an overdrawn disk, even if the group can do without it. */
   hasOverdrawnPeer({ voters, nonVoters }: Members): boolean {
     const { directory, node } = this.#context;
     const isOverdrawnPeer = (member: Member): boolean =>
-      member.node !== node && this.#has("overdrawn", member) && !this.#isDown(member);
+      member.node !== node && this.#has("backlogged", member) && !this.#isDown(member);
     return directory.hasFullDisk && [...voters, ...nonVoters].some(isOverdrawnPeer);
   }
 
