@@ -3,6 +3,7 @@ import { hasCode, QuorateError } from "@quorate/base";
 import { shellWord } from "@quorate/io";
 import { LOG_KEYSPACES } from "@quorate/kv";
 import { type Quorate, StoreOperator } from "@quorate/sdk";
+import type { NodeAnswer } from "./quorum.ts";
 
 const LOGS_AT_ONCE = 64;
 
@@ -12,10 +13,16 @@ interface HaltedStores {
   readonly uncheckedLogs: number;
 }
 
-export async function findHaltedStores(quorate: Quorate, timeoutMs: number): Promise<HaltedStores> {
+export async function findHaltedStores(
+  quorate: Quorate,
+  answers: readonly NodeAnswer[],
+  timeoutMs: number,
+): Promise<HaltedStores> {
   const endMs = performance.now() + timeoutMs;
   const haltedReplicas: HaltedStores["haltedReplicas"] = [];
-  const logs = await listLogs(quorate, timeoutMs);
+  // Logs are in keyed groups. In a cluster that has none, listing them would create these.
+  const hasKeyedGroups = answers.some((answer) => Number(answer["groups"] ?? 0) > 0);
+  const logs = hasKeyedGroups ? await listLogs(quorate, timeoutMs) : [];
   let unchecked = logs.length;
   const check = async (log: string): Promise<void> => {
     try {

@@ -25,7 +25,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
       return {
         answers: all,
         standbyRisks: options.json ? [] : await describeStandbyRisks(quorate, all, options.timeout ?? TIMEOUT_MS),
-        haltedStores: readsLogs ? await findHaltedStores(quorate, options.timeout ?? TIMEOUT_MS) : null,
+        haltedStores: readsLogs ? await findHaltedStores(quorate, all, options.timeout ?? TIMEOUT_MS) : null,
       };
     });
     // Scripts expect a list of nodes, so each node carries what is true of the cluster.
