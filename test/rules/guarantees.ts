@@ -203,8 +203,8 @@ export const GUARANTEES: readonly Removal[] = [
     patches: [
       {
         file: "packages/sqlite/src/commands/executor.ts",
-        anchor: "if (outcomes.digest() !== expected) throw",
-        replacement: "if (outcomes.digest().length !== expected.length) throw",
+        anchor: "if (outcomes.digest() === expected) return;",
+        replacement: "if (outcomes.digest().length === expected.length) return;",
       },
     ],
     test: "test/sqlite/histories.slow.test.ts",
