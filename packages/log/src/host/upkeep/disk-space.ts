@@ -174,14 +174,18 @@ export class DiskSpace implements SnapshotSpace {
     const isMeasured = this.#capacityBytes < Infinity;
     const groups = isMeasured ? Array.from(wal.groups, (log) => this.#spaceOf(log)) : [];
     const hasFailedCheckpoint = isMeasured && [...replicas().values()].some((one) => one.lacksCheckpointSpace);
-    const account = balance({
+    const facts: SpaceFacts = {
       ...this.#factsOf(groups),
       hasFailedWrite: wal.hasFailedWrite,
       hasFailedCheckpoint,
       hasOlderFiles: hasFailedCheckpoint && snapshots.hasOlderFiles,
       isLogExhausted: wal.isExhausted,
-      isLogPinned: isMeasured && wal.isPinned((group) => this.#findCoverableSlot(group)),
-    });
+    };
+    let account = balance(facts);
+    // A pinned log matters only in a shortage, and the test for it may visit all votes of a segment.
+    const isShort = isMeasured && hasReached(account.state, "regaining");
+    if (isShort && wal.isPinned((group) => this.#findCoverableSlot(group)))
+      account = balance({ ...facts, isLogPinned: true });
     this.#account = account;
     this.#outdatedMs = nowMs + (account.state === "ample" ? account.slackBytes / SPENT_BYTES_PER_MS_MAX : 0);
     wal.allowGrowth(account.spareSegments > 0);
