@@ -24,7 +24,7 @@ function setUp(payloadBytes: readonly number[], results = {}) {
         for (const { indexed } of votes) index.markDurable(indexed, 3, 0);
         moved();
       });
-    return { group, index, facts: { factsIn: () => [] }, appendAgain };
+    return { group, index, trimmingTo: 0, facts: { factsIn: () => [] }, appendAgain };
   });
   const segments = {
     count: 3,
