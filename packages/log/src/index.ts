@@ -26,7 +26,7 @@ export type { PowerLoss, MemoryDiskOptions, UnsyncedChange } from "./disk/memory
 export type { SyncedBytes } from "./disk/memory-file.ts";
 export { type Identity } from "./host/identity.ts";
 export { createHost } from "./host/host.ts";
-export type { FailedGroup, Host, HostStatus, StoredGroup } from "./host/host-interface.ts";
+export type { DiskUse, FailedGroup, Host, HostStatus, StoredGroup } from "./host/host-interface.ts";
 export type { DataStatus } from "./host/upkeep/upkeep.ts";
 export type { NodeSilence } from "./host/node-watch.ts";
 export { type EngineSettings, type HostOptions, initialMembers, type ReplicaOptions } from "./host/host-options.ts";
