@@ -1,7 +1,7 @@
 /** What test runners tend to break in a simulation. The libraries are loaded first, so that they store the real functions. */
 import assert from "node:assert/strict";
 import { scrypt } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import http from "node:http";
 import timers from "node:timers/promises";
@@ -38,7 +38,8 @@ async function client() {
 }
 assert.equal((await runAlone(client, { nodes: 1, app: { doors } }))?.text, undefined);
 assert.deepEqual([Date, new Date().constructor], [RealDate, RealDate]);
-assert.match((await runAlone(() => writeFile("leak", ""))).witness, /writes to a real file at program/u);
+assert.equal((await runAlone(() => writeFile("leak", "")))?.text, undefined);
+assert.equal(existsSync("leak"), false);
 assert.match((await runAlone(async () => void Promise.reject(new Error("stray")))).witness, /unhandled.*stray/u);
 
 const web = () => void http.createServer((request, reply) => request.pipe(reply)).listen(80);

@@ -111,12 +111,12 @@ const DEPLOYS = {
     },
   ],
   invariants: [
-    async () => ((await fetch("http://web")).ok && globalThis.shared.size === 0 ? null : "work was dropped"),
+    async () => ((await fetch("http://web")).ok && globalThis.shared.size === 0 ? null : "the work was dropped"),
   ],
 };
 
 test("SIGTERM finds a server that drops its work, and restarts one that drains or ignores it", async (t) => {
-  assert.match((await simulateEntry(t, SERVER, DEPLOYS)).failure?.text, /work was dropped[^]*web gets SIGTERM/u);
+  assert.match((await simulateEntry(t, SERVER, DEPLOYS)).failure?.text, /the work was dropped[^]*web gets SIGTERM/u);
   for (const { handler, ending } of [
     { handler: "server.close()", ending: "exits with the code 0" },
     { handler: "{}", ending: "kills after the grace time" },
