@@ -13,6 +13,8 @@ import { checkScan, NAMES, PATIENT, type Rows, type StoreName, type Value } from
 import { isSnapshot } from "./watched-disk.ts";
 
 const HEALING_MS = 20_000;
+/** A node keeps the files from which a peer has mended its own for this long after the last part. */
+const LENT_MS = 60_000;
 /** The pause between two scrubs in virtual time, and time for both. */
 const LOG_SCRUB_MS = 4_000;
 
@@ -149,7 +151,8 @@ export class AtRest {
       }
       if (!paths.some((path) => path.endsWith(".part"))) assert.deepEqual(arriving, []);
     };
-    for (const node of nodes) await this.#eventually(() => checkNode(node));
+    const mayHaveLent = this.#nodes.all.some((node) => this.#nodes.wasHit(["rot", "unreadable"], 0, node));
+    for (const node of nodes) await this.#eventually(() => checkNode(node), HEALING_MS + (mayHaveLent ? LENT_MS : 0));
   }
 
   /** The next snapshot of each group must fit on a full disk. */
