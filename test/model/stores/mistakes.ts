@@ -61,11 +61,15 @@ export class Mistakes {
     if (trims) this.#run.hit("store is refused behind a trim");
   }
 
-  /** All readers and replicas get one position for an entry, whenever it is appended during the start of the first replica. */
+  /**
+   * All readers get one position for an entry, whenever it is appended during the start of the first replica.
+   * Stores get the same one, but always with the origin (log rule 14).
+   */
   async startLate({ client }: Caller, { earlier, races }): Promise<void> {
     const log = this.#client.log(this.#log);
     const seen: LogEntry[] = [];
-    const prepare = (store) => void (store.beforeApply = (entries) => seen.push(...entries));
+    const applied: LogEntry[] = [];
+    const prepare = (store) => void (store.beforeApply = (entries) => applied.push(...entries));
     const follower = log.follow()[Symbol.asyncIterator]();
     const writeAndRead = async (count: number) => {
       await this.#write(count);
@@ -78,11 +82,21 @@ export class Mistakes {
     await writeAndRead(1);
     await follower.return();
     await start();
+    // A read returns one page, which may be a single entry.
+    for await (const batch of log.follow()) {
+      seen.push(...batch);
+      if (batch.at(-1).index >= applied.at(-1).index) break;
+    }
     const positions = new Map(seen.map(({ index, position }) => [index, position]));
     for (const { index, position } of seen) assert.equal(position, positions.get(index));
     const end = await log.end(PATIENT);
     assert.equal(end.position, positions.get(end.index));
     assert.match(end.position, /@.*@/u, "a new entry names its log");
+    const origin = end.position.split("@")[2];
+    for (const { index, position } of applied) {
+      const ofReaders = positions.get(index);
+      assert.equal(position, ofReaders.endsWith(`@${origin}`) ? ofReaders : `${ofReaders}@${origin}`);
+    }
   }
 
   /** Two stores keep their own snapshots, and neither trims what the other needs while that is away. */
