@@ -86,6 +86,7 @@ export class AtRest {
         for (const group of GROUPS) {
           const { halt, checkpointError, appliedTo, leader } = this.#nodes.replica(node, group)?.state() ?? {};
           assert.equal(this.#nodes.replica(node, group)?.lacksSpace(), false, `space of group ${group}`);
+          assert.equal(this.#nodes.replica(node, group)?.lacksMargin(), false, `margin of group ${group}`);
           const chosenTo =
             this.#nodes.all
               .find(({ id }) => id === leader)
