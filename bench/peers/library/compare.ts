@@ -25,6 +25,7 @@ export const LIBRARY_CASES: Readonly<Record<string, Load>> = {
   "library-256": SMALL,
   "library-1": { ...SMALL, callers: 1, seconds: 3 },
   "library-million": { ...SMALL, entries: 1_000_000, seconds: 10, event: takeSnapshots },
+  "library-bank": { ...SMALL, machine: "bank", entries: 1_000_000, seconds: 10, event: takeSnapshots },
   "library-records": { ...SMALL, machine: "records", entries: 1_000_000, warmUpSeconds: 1, event: recoverFollowers },
   "library-local": { ...SMALL, machine: "records", entries: 1_000_000, callers: 1, seconds: 3, event: readLocally },
 };
@@ -62,7 +63,7 @@ export async function compareLibraries(
   const usual = LIBRARY_CASES[name]!;
   const { entries = usual.entries, seconds = usual.seconds, profile } = options;
   const chosen = options.sides ?? (peers?.includes("raft") === false ? ["Quorate"] : ["Quorate", "raft"]);
-  const sides = findSides(usual.machine === "counts" ? chosen : chosen.filter((side) => side !== "raft"), folder);
+  const sides = findSides(usual.machine === "records" ? chosen.filter((side) => side !== "raft") : chosen, folder);
   if (profile !== undefined) mkdirSync(profile, { recursive: true });
   const runs = new Map<string, Figures[]>();
   for (let round = 1; round <= rounds; round++) {

@@ -13,7 +13,7 @@ export interface MemberSettings {
   readonly id: number;
   readonly data: string;
   readonly addresses: readonly string[];
-  readonly machine: "counts" | "records";
+  readonly machine: "counts" | "records" | "bank";
   /** The prefix of the paths of its CPU profiles. */
   readonly profile: string | undefined;
 }
@@ -31,7 +31,7 @@ export interface Status {
 /** The reply to each kind of request. Only Quorate's members know `size`, `read` and `profile`. */
 interface Replies {
   status: Status;
-  change: null;
+  fill: null;
   start: null;
   stop: { readonly calls: number; readonly failed: number; readonly p50Ms: number; readonly slowestMs: number };
   snapshot: null;

@@ -8,7 +8,8 @@ import { MACHINES } from "./machines.mjs";
 
 const READS_PER_BARRIER = 1_000;
 
-const { id, data, addresses, machine, join, profile } = JSON.parse(process.argv[2]);
+const { id, data, addresses, machine: name, join, profile } = JSON.parse(process.argv[2]);
+const { machine, fill, change } = MACHINES[name];
 const inspector = new Session();
 if (profile !== undefined) {
   inspector.connect();
@@ -22,13 +23,13 @@ const node = await createNode({
   data,
   join,
   peers: new Map(addresses.map((address, index) => [index + 1, address])),
-  machines: [MACHINES[machine]],
+  machines: [machine],
   onFailed(error) {
     console.error(error);
     process.exit(1);
   },
 });
-const client = node.machine(MACHINES[machine]);
+const client = node.machine(machine);
 let tally = { latenciesMs: [], failed: 0 };
 let running = [];
 let isStopped = false;
@@ -38,7 +39,7 @@ async function keepCalling(entries) {
     const index = Math.floor(Math.random() * entries);
     const startedMs = performance.now();
     try {
-      await client.call([index, index + 1]);
+      await client.call(change(index));
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (tally.failed++ === 0) console.error(`a call failed with ${error.code}: ${error.message}`);
@@ -48,7 +49,7 @@ async function keepCalling(entries) {
 }
 
 async function readLocally({ entries, seconds }) {
-  const local = await node.local(MACHINES[machine]);
+  const local = await node.local(machine);
   const sums = { rounds: 0, readMs: 0, barrierMs: 0 };
   while (sums.readMs + sums.barrierMs < seconds * 1_000) {
     const startedMs = performance.now();
@@ -74,7 +75,7 @@ const handlers = {
     const { role, round, applied, checkpoint } = node.status();
     return { isLeader: role === "leader", term: round, applied, snapshot: checkpoint };
   },
-  change: ({ from, to }) => client.call([from, to]),
+  fill: ({ from, to }) => client.call(fill(from, to)),
   size: () => client.read(null, { level: "stale", at: id }),
   start({ callers, entries }) {
     tally = { latenciesMs: [], failed: 0 };

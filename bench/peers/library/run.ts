@@ -35,7 +35,7 @@ export async function runLoad(
   try {
     const [leader] = await putLeaderFirst(members);
     for (let from = 0; from < load.entries; from += ENTRIES_PER_FILL)
-      await leader!.ask("change", { from, to: Math.min(from + ENTRIES_PER_FILL, load.entries) });
+      await leader!.ask("fill", { from, to: Math.min(from + ENTRIES_PER_FILL, load.entries) });
     return await measure(await putLeaderFirst(members), load);
   } finally {
     await Promise.all(members.map((member) => member.kill()));

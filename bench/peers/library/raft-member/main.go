@@ -2,7 +2,6 @@
 package main
 
 import (
-	"encoding/binary"
 	"encoding/gob"
 	"encoding/json"
 	"io"
@@ -11,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"sort"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -32,44 +30,51 @@ func exitOn(err error) {
 	}
 }
 
-// machine is the counterpart of `counts` in ../machines.mjs.
-type machine struct{ counts map[string]int }
+// machine is the counterpart of an entry of MACHINES in ../machines.mjs.
+type machine interface {
+	raft.FSM
+	fill(from, to int) []byte
+	change(index int) []byte
+}
 
-func (m *machine) Apply(entry *raft.Log) any {
-	from, to := binary.BigEndian.Uint32(entry.Data), binary.BigEndian.Uint32(entry.Data[4:])
-	for index := from; index < to; index++ {
-		m.counts["item/"+strconv.Itoa(int(index))]++
+func newMachine(name string) machine {
+	switch name {
+	case "counts":
+		return &counts{map[string]int{}}
+	case "bank":
+		return &bank{balances: map[string]int{}, results: map[string]int{}}
 	}
+	log.Fatalf("unknown machine %q", name)
 	return nil
 }
 
-// Snapshot copies the map, because Persist runs concurrently with Apply.
-func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
-	copied := snapshot{make([]string, 0, len(m.counts)), make([]int, 0, len(m.counts))}
-	for key, count := range m.counts {
-		copied.Keys = append(copied.Keys, key)
-		copied.Counts = append(copied.Counts, count)
-	}
-	return copied, nil
-}
-
-func (m *machine) Restore(source io.ReadCloser) error {
-	var saved snapshot
-	exitOn(gob.NewDecoder(source).Decode(&saved))
-	m.counts = make(map[string]int, len(saved.Keys))
-	for index, key := range saved.Keys {
-		m.counts[key] = saved.Counts[index]
-	}
-	return nil
-}
-
-type snapshot struct {
+// columns is a copy of a map. A snapshot needs one, because Persist runs concurrently with Apply.
+type columns struct {
 	Keys   []string
-	Counts []int
+	Values []int
 }
+
+func columnsOf(entries map[string]int) columns {
+	copied := columns{make([]string, 0, len(entries)), make([]int, 0, len(entries))}
+	for key, value := range entries {
+		copied.Keys = append(copied.Keys, key)
+		copied.Values = append(copied.Values, value)
+	}
+	return copied
+}
+
+func (c columns) toMap() map[string]int {
+	entries := make(map[string]int, len(c.Keys))
+	for index, key := range c.Keys {
+		entries[key] = c.Values[index]
+	}
+	return entries
+}
+
+type snapshot struct{ state any }
 
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	exitOn(gob.NewEncoder(sink).Encode(s))
+	exitOn(gob.NewEncoder(sink).Encode(s.state))
 	return sink.Close()
 }
 
@@ -79,9 +84,10 @@ type settings struct {
 	ID        int
 	Data      string
 	Addresses []string
+	Machine   string
 }
 
-func startNode(own settings) *raft.Raft {
+func startNode(own settings, state machine) *raft.Raft {
 	address := own.Addresses[own.ID-1]
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(address)
@@ -97,7 +103,7 @@ func startNode(own settings) *raft.Raft {
 	}
 	exitOn(raft.BootstrapCluster(config, bolt, bolt, snapshots, transport, raft.Configuration{Servers: voters}))
 	cached := must(raft.NewLogCache(4096, bolt))
-	return must(raft.NewRaft(config, &machine{map[string]int{}}, cached, bolt, snapshots, transport))
+	return must(raft.NewRaft(config, state, cached, bolt, snapshots, transport))
 }
 
 type tally struct {
@@ -107,15 +113,13 @@ type tally struct {
 
 type member struct {
 	node      *raft.Raft
+	machine   machine
 	isStopped atomic.Bool
 	// Each caller sends one tally when it stops.
 	tallies chan tally
 }
 
-func (m *member) change(from, to int) error {
-	command := make([]byte, 8)
-	binary.BigEndian.PutUint32(command, uint32(from))
-	binary.BigEndian.PutUint32(command[4:], uint32(to))
+func (m *member) call(command []byte) error {
 	return m.node.Apply(command, timeout).Error()
 }
 
@@ -123,7 +127,7 @@ func (m *member) keepCalling(entries int) {
 	var own tally
 	for !m.isStopped.Load() {
 		index, started := rand.Intn(entries), time.Now()
-		if m.change(index, index+1) != nil {
+		if m.call(m.machine.change(index)) != nil {
 			own.failed++
 		}
 		own.latenciesMs = append(own.latenciesMs, time.Since(started).Seconds()*1000)
@@ -159,8 +163,8 @@ func (m *member) answer(asked request) any {
 			"applied":  json.Number(stats["applied_index"]),
 			"snapshot": json.Number(stats["last_snapshot_index"]),
 		}
-	case "change":
-		exitOn(m.change(asked.From, asked.To))
+	case "fill":
+		exitOn(m.call(m.machine.fill(asked.From, asked.To)))
 	case "start":
 		m.isStopped.Store(false)
 		m.tallies = make(chan tally, asked.Callers)
@@ -180,7 +184,8 @@ func (m *member) answer(asked request) any {
 func main() {
 	var own settings
 	exitOn(json.Unmarshal([]byte(os.Args[1]), &own))
-	self := member{node: startNode(own)}
+	state := newMachine(own.Machine)
+	self := member{node: startNode(own, state), machine: state}
 	requests, replies := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	for requests.More() {
 		var asked request
