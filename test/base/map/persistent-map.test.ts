@@ -64,7 +64,7 @@ const anyRange = fc.oneof(
 const anyChange = fc.record({ key: anyKey, value: anyValue, deletes: fc.nat(3).map((draw) => draw === 0) });
 
 test("each version of a map behaves as a sorted array, and equal maps have equal bytes", (t) => {
-  t.after(lowerKnobs({ "maps.pageBytes": 300, "maps.blockLengthMax": 60 }));
+  t.after(lowerKnobs({ "maps.pageBytes": 300, "maps.blockLengthMax": 60, "maps.childrenMax": 3 }));
   fc.assert(
     fc.property(fc.array(anyChange, { maxLength: 120, size: "max" }), fc.array(anyRange), (changes, ranges) => {
       const versions = [{ map: PersistentMap.empty<MapKey>(), sorted: [] as Entry[] }];
@@ -103,7 +103,7 @@ test("each version of a map behaves as a sorted array, and equal maps have equal
 });
 
 test("old versions keep their entries while a tree of several levels grows and shrinks", (t) => {
-  t.after(lowerKnobs({ "maps.blockLengthMax": 40 }));
+  t.after(lowerKnobs({ "maps.blockLengthMax": 40, "maps.childrenMax": 5 }));
   const random = seededRandom(1);
   const model = new Map<number, number>();
   const kept = [];
@@ -111,12 +111,19 @@ test("old versions keep their entries while a tree of several levels grows and s
   for (let step = 0; step < 12_000; step++) {
     const key = Math.floor(random() * 2_500);
     const deletes = random() < (step < 4_000 ? 0.1 : 0.97);
+    assert.equal(map.get(key), model.get(key));
     map = deletes ? map.without(key) : map.with(key, step);
     if (deletes) model.delete(key);
     else model.set(key, step);
     if (step % 1_000 === 0) kept.push({ map, sorted: [...model].sort(([one], [other]) => one - other) });
   }
-  for (const version of kept) assert.deepEqual([...version.map], version.sorted);
+  for (const version of kept) {
+    assert.deepEqual([...version.map], version.sorted);
+    for (const range of [{ descending: true }, { from: 700, end: 1_900 }, { from: 700, end: 1_900, descending: true }])
+      assert.deepEqual([...version.map.entries(range)], select(version.sorted, range));
+  }
+  for (const key of model.keys()) map = map.without(key);
+  assert.deepEqual([map.size, [...map], [...map.with(1, 2)]], [0, [], [[1, 2]]]);
 });
 
 test("the bytes of a map never change", () => {

@@ -6,7 +6,7 @@
  *
  * Snapshots and messages have the same bytes, so they must never change.
  */
-import { packBytes } from "./byte-strings.ts";
+import { packDouble } from "./byte-strings.ts";
 import type { PackedValue } from "./values.ts";
 
 const NUMBER_LENGTH = 8;
@@ -18,8 +18,7 @@ const numberBytes = /* @__PURE__ */ new Uint8Array(number.buffer);
 
 export function writeEntry(key: string, value: PackedValue): string {
   if (typeof value === "string") return writeLength(key.length) + writeLength(value.length) + key + value;
-  number.setFloat64(0, value);
-  return writeLength(key.length) + writeLength(0) + key + packBytes(numberBytes);
+  return writeLength(key.length) + writeLength(0) + key + packDouble(value);
 }
 
 function writeLength(length: number): string {
@@ -30,6 +29,12 @@ function writeLength(length: number): string {
 /** In V8, a slice keeps its whole source alive, and so do the parts of a `+`. `join` copies the characters. */
 export function copyText(text: string): string {
   return [text.slice(0, 1), text.slice(1)].join("");
+}
+
+/** Like `copyText` of the three texts, but copies only once. `join` would return a sole text as it is. */
+export function joinText(first: string, second: string, third: string): string {
+  const isSole = second === "" ? first === "" || third === "" : first === "" && third === "";
+  return isSole ? copyText(first + second + third) : [first, second, third].join("");
 }
 
 /** Walks over the entries of a block. It begins before the first. */
@@ -70,18 +75,40 @@ export class BlockCursor {
     return true;
   }
 
+  /** Returns a negative number if the present key is below `key`, and 0 if they are equal. It is faster than `<` on a slice. */
+  compareKey(key: string): number {
+    const ownLength = this.#valueStart - this.#keyStart;
+    const length = Math.min(ownLength, key.length);
+    for (let at = 0; at < length; at++) {
+      const difference = this.#block.charCodeAt(this.#keyStart + at) - key.charCodeAt(at);
+      if (difference !== 0) return difference;
+    }
+    return ownLength - key.length;
+  }
+
   /** Moves to the entry of `key`. Returns false if there is none. */
   find(key: string): boolean {
     // Neighbours begin alike, so their last character tells them apart sooner.
     const last = key.charCodeAt(key.length - 1);
-    while (this.next()) if (this.#block.charCodeAt(this.#valueStart - 1) === last && this.key === key) return true;
+    while (this.next())
+      if (this.#block.charCodeAt(this.#valueStart - 1) === last && this.compareKey(key) === 0) return true;
     return false;
   }
 
   /** Sets `start` and `end` to where a new key belongs. */
   findGap(key: string): void {
-    this.end = 0;
-    while (this.next()) if (this.key > key) break;
+    const starts = [0];
+    for (this.end = 0; this.next();) starts.push(this.end);
+    let low = 0;
+    let high = starts.length - 1;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      this.end = starts[middle]!;
+      this.next();
+      if (this.compareKey(key) > 0) high = middle;
+      else low = middle + 1;
+    }
+    this.start = starts[low]!;
     this.end = this.start;
   }
 

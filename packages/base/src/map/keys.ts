@@ -8,6 +8,7 @@
  */
 import { flawOfPrimitive } from "../value/flaws.ts";
 import { showData } from "../value/show-data.ts";
+import { packDouble } from "./byte-strings.ts";
 
 /** A key of a `PersistentMap`: a string, a finite number, or an array of those. */
 export type MapKey = string | number | readonly (string | number)[];
@@ -55,7 +56,8 @@ function packList(items: readonly unknown[]): string {
   let packed = LIST;
   for (const item of items) {
     const scalar = packScalar(item);
-    packed += typeof item === "string" ? scalar.replaceAll("\x00", ESCAPED_ZERO) + TEXT_END : scalar;
+    if (typeof item !== "string") packed += scalar;
+    else packed += (item.includes("\x00") ? scalar.replaceAll("\x00", ESCAPED_ZERO) : scalar) + TEXT_END;
   }
   return packed;
 }
@@ -92,12 +94,7 @@ function unpackText(packed: string): string {
 
 /** The bits of a double sort by its magnitude. So a positive one gets its sign bit set, and a negative one is inverted. */
 function packNumber(value: number): string {
-  const isNegative = value < 0;
-  numberView.setFloat64(0, -Math.abs(value));
-  let packed = "";
-  for (let at = 0; at < NUMBER_BYTES; at++)
-    packed += String.fromCharCode(numberView.getUint8(at) ^ (isNegative ? 0xff : 0));
-  return packed;
+  return packDouble(-Math.abs(value), value < 0 ? 0xff : 0);
 }
 
 function unpackNumber(packed: string, start: number): number {

@@ -14,11 +14,14 @@ import { packBytes, unpackBytes } from "./byte-strings.ts";
 export type PackedValue = number | string;
 
 const VALUE_BYTES_MAX = 4 << 20;
+/** The usual value of an index or a queue. */
+const PACKED_NULL = "\xf6";
 
 /** @throws TypeError if it cannot be encoded, or is too large. */
 export function packValue(value: unknown): PackedValue {
   // The bits of NaN depend on the processor.
   if (typeof value === "number" && !Number.isNaN(value)) return value;
+  if (value === null) return PACKED_NULL;
   try {
     const bytes = encodePreparedAsView(prepareValue(value, VALUE_BYTES_MAX, refuseInnerMap));
     if (bytes.length <= VALUE_BYTES_MAX) return packBytes(bytes);
