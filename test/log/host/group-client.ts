@@ -11,6 +11,9 @@ export const count = fromReducer({
   apply: (state: number, command: string) => [state + command.length, state + 1],
 });
 
+/** A leader answers `OVERLOADED` while its checkpoints regain disk space. */
+const RETRIED_CODES = new Set(["NO_LEADER", "OVERLOADED", "DISK_FULL"]);
+
 /** Sends requests to the current leader of one group, and retries until they succeed. */
 export class GroupClient {
   readonly #cluster: MemoryCluster;
@@ -42,7 +45,7 @@ export class GroupClient {
       else this.#cluster.time.until("an answer", () => answers.length > 0);
       const [answer] = answers;
       if (answer !== undefined && !(answer instanceof QuorateError)) return answer;
-      if (answer !== undefined && answer.code !== "NO_LEADER" && answer.code !== "DISK_FULL") throw answer;
+      if (answer !== undefined && !RETRIED_CODES.has(answer.code)) throw answer;
       if (answer !== undefined) this.#cluster.time.run(20);
     }
     throw new Error("no leader has taken the request for a minute");
