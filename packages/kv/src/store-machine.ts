@@ -93,6 +93,7 @@ export function etcdAddressOf(command: EtcdCommand): string {
 }
 
 export class StoreMachine implements StateMachine<StoreShape> {
+  readonly #store: Store;
   readonly #kv: KvMachine;
   readonly #etcd: EtcdStore;
   readonly #state: EtcdState;
@@ -100,6 +101,7 @@ export class StoreMachine implements StateMachine<StoreShape> {
   constructor(store: Store, history: History, state: EtcdState, limits: KvLimits, context: MachineContext) {
     const step = new Step(store, history, limits, context);
     const watches = new Watches(history, limits.progressIntervalRevisions);
+    this.#store = store;
     this.#kv = new KvMachine(store, history, limits, context, step, watches);
     this.#etcd = new EtcdStore(this.#kv, step, history, watches, state);
     this.#state = state;
@@ -125,6 +127,11 @@ export class StoreMachine implements StateMachine<StoreShape> {
 
   coordinates(command: StoreShape["command"]): boolean {
     return command.kind !== "etcd" && coordinatesInKv(command);
+  }
+
+  /** Lets a full node see that keys were deleted, before a checkpoint has saved that. */
+  get weightInBytes(): number {
+    return this.#store.bytes;
   }
 
   history(): StateHistory<Command> {

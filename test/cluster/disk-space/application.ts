@@ -119,8 +119,6 @@ export class Application {
   readonly values = new Set<Value>();
   /** The size of the keys that the story adds to `kv` by itself. */
   otherBytes = 0;
-  /** The manual says that their space comes back only after a checkpoint, so they still count for the plan. */
-  readonly #deleted: Value[] = [];
   readonly #kinds: readonly Kind[];
   readonly #valueBytes: number;
   #count = 0;
@@ -162,13 +160,12 @@ export class Application {
     for (const { kind, key } of values) if (kind !== "jobs") await DATA[kind].write(this, q, key, null);
     await workOff(q, values.filter(({ kind }) => kind === "jobs").length);
     for (const value of values) this.values.delete(value);
-    this.#deleted.push(...values);
   }
 
   /** By "Plan memory and disk" in `docs/operating/cluster.md`. All keyed data may be in one group. */
   get #plannedBytes(): number {
     let [mainBytes, keyedBytes] = [this.otherBytes, 0];
-    for (const { kind, bytes } of [...this.values, ...this.#deleted]) {
+    for (const { kind, bytes } of this.values) {
       const { main = 0, keyed = 0 }: Storage["copies"] = DATA[kind].copies;
       mainBytes += main * (bytes + OVERHEAD_BYTES);
       keyedBytes += keyed * (bytes + OVERHEAD_BYTES);

@@ -99,7 +99,6 @@ export class GroupStore {
   #pin: Pin | undefined;
   /** The weight of the state in the newest snapshot. */
   #savedWeight = 0;
-  #savedHistoryBytes = 0;
   /** Null unless a replica runs. */
   #listener: DamageListener | null = null;
 
@@ -140,7 +139,6 @@ export class GroupStore {
 
   /** Roughly how much of the newest snapshot is history, or has been deleted. No step may be running, or have torn the state. */
   get droppableBytes(): number {
-    if (this.rows === null) return this.#savedHistoryBytes + Math.max(0, -this.unsavedBytes);
     return Math.max(0, historyBytesOf(this.#composite!) - this.unsavedBytes);
   }
 
@@ -207,7 +205,6 @@ export class GroupStore {
       this.durableTo = Math.max(this.durableTo, head.slot);
       this.#deadData.calibrate(composite)(snapshot);
       this.#savedWeight = weightOf(composite);
-      this.#savedHistoryBytes = historyBytesOf(composite);
       done({ kind: "restored", head, composite, files, release });
     };
     snapshots.read(this.#group, (chunk) => image.push(chunk), onRead, leavesRows);
@@ -256,7 +253,6 @@ export class GroupStore {
     const { rows } = this;
     const { image, imageFor } = rows === null ? captureImage(this.#composite!) : this.#captureRows(rows, mayDetach);
     const weight = weightOf(this.#composite!);
-    const historyBytes = historyBytesOf(this.#composite!);
     let isUsed = false;
     const markUsed = (): void => {
       must(!isUsed, "a capture is saved or released only once");
@@ -270,7 +266,6 @@ export class GroupStore {
           if (error === null) {
             this.durableTo = Math.max(this.durableTo, head.slot);
             this.#savedWeight = weight;
-            this.#savedHistoryBytes = historyBytes;
           }
           done(error, undefined);
           this.backups.settle(head.slot);
@@ -403,7 +398,7 @@ interface Frozen {
 }
 
 function weightOf(composite: Composite): number {
-  return composite.weighReducers?.() ?? 0;
+  return (composite.weighReducers?.() ?? 0) + historyBytesOf(composite);
 }
 
 function captureImage(composite: Composite): Frozen {

@@ -270,7 +270,7 @@ class ComposedMachine implements Composite {
   }
 
   weighReducers(): number {
-    return this.#activeMachines.all.reduce((sum, { machine }) => sum + (machine.reducerWeight ?? 0), 0);
+    return this.#activeMachines.all.reduce((sum, { machine }) => sum + (machine.weightInBytes ?? 0), 0);
   }
 
   listHistories(): readonly MachineHistory[] {

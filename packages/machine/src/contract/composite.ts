@@ -98,7 +98,7 @@ export interface Composite {
   freesSpace?(request: RequestId, machine: string, command: Uint8Array): boolean;
   /** Returns whether a command may use the margin of full disks or memory. Changes nothing, and never throws. */
   coordinates?(request: RequestId, machine: string, command: Uint8Array): boolean;
-  /** Returns the rough size of the states of all reducers without rooms, in bytes. */
+  /** Returns the rough size of the states of all reducers without rooms, and of the keys of `kv`, in bytes. */
   weighReducers?(): number;
   listHistories?(): readonly MachineHistory[];
   /** Returns the earliest log time at which something expires; Infinity if nothing will expire. */

@@ -52,8 +52,8 @@ interface ExtendedMachine extends StateMachine<Shape> {
   onNewLogRules?(): void;
   /** Computes the due time of a reducer again, if its timer is off. */
   restartTimer?(version: number): void;
-  /** The rough size of the state of a reducer, in bytes. */
-  readonly reducerWeight?: number;
+  /** The rough size of a state that has no rows, without its history. */
+  readonly weightInBytes?: number;
 }
 
 /** A state machine that is part of a log. */

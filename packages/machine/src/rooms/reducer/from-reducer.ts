@@ -120,7 +120,7 @@ class ReducerMachine<State, Command, Result, Query, Answer>
   }
 
   /** See `ExtendedMachine`. */
-  get reducerWeight(): number {
+  get weightInBytes(): number {
     return weighIfSealed(this.#current.state);
   }
 
