@@ -5,7 +5,9 @@ import { HistoryTrimmer } from "../../packages/cluster/src/history-trimmer.ts";
 test("a history is shortened again if it has grown back to the same size, but not if it is unchanged", async () => {
   const sent: number[] = [];
   const client = { call: async (_machine: string, command: Uint8Array) => void sent.push(command[0]!) };
-  const node = { client: { use: (work) => work({ client }) }, clock: { nowMs: () => 0 }, warn: () => undefined };
+  const clock = { nowMs: () => 0, after: () => () => undefined };
+  // The node's shared client is missing, because a write that waits for space would hold up its calls.
+  const node = { connect: () => ({ client }), clock, warn: () => undefined };
   const trimmer = new HistoryTrimmer(node);
   const historyUpTo = (revision: number) => ({
     machine: "kv",

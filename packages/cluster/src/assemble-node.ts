@@ -153,6 +153,7 @@ export class AssembledNode {
       standbyCheck,
       deploys,
       this.etcd,
+      this.#historyTrimmer,
       new StoppedTimers(context),
       new DiskReport(context, () => this.#host, options.diskBudgetBytes),
     ];

@@ -2,7 +2,8 @@ import { sameBytes } from "@quorate/base";
 import { routerOf } from "@quorate/client";
 import type { MachineHistory } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { NodeContext } from "./runtime/node-context.ts";
+import type { NodeContext, NodePart } from "./runtime/node-context.ts";
+import { OwnClient } from "./runtime/own-client.ts";
 import type { WarningKind } from "./runtime/warnings.ts";
 
 const TIMEOUT_MS = 2_000;
@@ -21,8 +22,10 @@ interface Trim {
  * Shortens the histories that do not fit on the disk or into the memory of this node. It does so by commands, so that all
  * replicas drop the same revisions.
  */
-export class HistoryTrimmer {
+export class HistoryTrimmer implements NodePart {
   readonly #node: NodeContext;
+  /** A client keeps its calls in order. In the node's shared one, a write that waits for space would hold up the trim. */
+  readonly #client: OwnClient;
   /** These three are by group and machine. */
   readonly #running = new Set<string>();
   readonly #lastTrims = new Map<string, Trim>();
@@ -30,6 +33,11 @@ export class HistoryTrimmer {
 
   constructor(node: NodeContext) {
     this.#node = node;
+    this.#client = new OwnClient(node.clock, node.connect);
+  }
+
+  close(): Promise<void> {
+    return this.#client.close();
   }
 
   /** See `HostOptions.onHistoryTooLong`, which is also called again after a failure. */
@@ -48,7 +56,7 @@ export class HistoryTrimmer {
       const last = this.#lastTrims.get(what);
       if (last?.bytes === bytes && sameBytes(planShortening(last.bytesMax), last.command)) return;
       const command = planShortening(bytesMax);
-      await this.#node.client.use(({ client }) =>
+      await this.#client.use(({ client }) =>
         (group === MAIN_GROUP ? client : routerOf(client).callerOf(group)).call(machine, command, {
           timeoutMs: TIMEOUT_MS,
         }),
