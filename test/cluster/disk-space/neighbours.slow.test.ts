@@ -46,6 +46,14 @@ test("a slow backup of a full disk costs no lock", async (t) => {
   assert.equal(held.state, "held");
 });
 
+test("overwrites wait for the space that a backup has pinned, and none fails", async (t) => {
+  const { q, put, backUpSlowly } = await start(t, [16]);
+  await put(q.kv, 40);
+  const backup = backUpSlowly(1, 20_000);
+  for (let count = 0; count < 120; count++) await q.kv.put(`key ${count % 40}`, VALUE, { timeoutMs: 120_000 });
+  await backup;
+});
+
 test("rows that were deleted during a backup leave a full disk afterwards", async (t) => {
   const { world, node, q, put, backUpSlowly } = await start(t, [30]);
   const files = q.keyspace("files");

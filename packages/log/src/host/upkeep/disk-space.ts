@@ -84,7 +84,7 @@ export class DiskSpace implements SnapshotSpace {
       ...(hasReached(state, "low") ? { diskLow: true } : {}),
       ...(isPassing(state) ? { regainsSpace: true } : {}),
       ...(this.isFull && !hasReached(state, "backlogged") ? { regainsLog: true } : {}),
-      ...(state === "strained" ? { diskStrained: true } : {}),
+      ...(state === "congested" || state === "strained" ? { diskStrained: true } : {}),
       ...(this.#context.wal.isExhausted ? { logExhausted: true } : {}),
     };
   }
@@ -127,7 +127,7 @@ export class DiskSpace implements SnapshotSpace {
   admits(group: number, bytes: number): boolean {
     const { wal, snapshots, replicas } = this.#context;
     const replica = replicas().get(group);
-    // A voter's, or one that replaces damaged files, is no new burden.
+    // Always accept the snapshot if this node votes in the group, or stores it already.
     if (snapshots.groups.has(group) || this.#isVoter(replica)) return true;
     const others = [...wal.groups].filter((log) => log.group !== group).map((log) => this.#spaceOf(log));
     const facts = this.#factsOf([
@@ -147,7 +147,7 @@ export class DiskSpace implements SnapshotSpace {
     const hasChanged =
       wal.bytes !== this.#logBytes ||
       8 * Math.abs(wal.bytesWritten - this.#writtenBytes) > options.walLimits.segmentBytes ||
-      (wal.hasFailedWrite && !hasReached(this.#account.state, "overdrawn"));
+      (wal.hasFailedWrite && !hasReached(this.#account.state, "backlogged"));
     if (!this.#isMeasuring) this.dueMs = this.#measuredMs + (hasChanged ? options.limits.tickMs : MEASURE_MS);
   }
 
@@ -178,7 +178,7 @@ export class DiskSpace implements SnapshotSpace {
       ...this.#factsOf(groups),
       hasFailedWrite: wal.hasFailedWrite,
       hasFailedCheckpoint,
-      hasOlderFiles: hasFailedCheckpoint && snapshots.hasOlderFiles,
+      hasOlderFiles: (hasFailedCheckpoint || wal.hasFailedWrite) && snapshots.hasOlderFiles,
       isLogExhausted: wal.isExhausted,
     };
     let account = balance(facts);
@@ -236,21 +236,16 @@ export class DiskSpace implements SnapshotSpace {
     const refusedBytes = this.#refusedBytesOf(replica);
     const nextBytes = Math.max(refusedBytes, savedBytes + Math.max(liveBytes, store?.unsavedBytes ?? 0));
     const hasRows = store === null ? snapshot?.hasRows === true : store.rows !== null;
+    const sizes = { hasRows, savedBytes, nextBytes };
     if (replica?.takesCheckpoints !== true || refusedBytes > 0)
-      return { hasRows, savedBytes, nextBytes, dataBytes: nextBytes, historyBytes: 0 };
+      return { ...sizes, dataBytes: nextBytes, historyBytes: 0 };
     const historyBytes = sum(replica.histories, ({ bytes }) => bytes);
     // A slot has only one snapshot, so even dead data stays until another entry is applied.
     const hasUnsavedEntries = replica.appliedTo > (snapshot?.head.slot ?? 0);
     const dataBytes = Math.max(0, savedBytes - (hasUnsavedEntries ? replica.store.droppableBytes : historyBytes));
-    if (this.#context.options.onHistoryTooLong === undefined)
-      return {
-        hasRows,
-        savedBytes,
-        nextBytes,
-        dataBytes: Math.min(savedBytes, dataBytes + historyBytes),
-        historyBytes: 0,
-      };
-    return { hasRows, savedBytes, nextBytes, dataBytes, historyBytes };
+    const canShorten = this.#context.options.onHistoryTooLong !== undefined;
+    if (canShorten) return { ...sizes, dataBytes, historyBytes };
+    return { ...sizes, dataBytes: Math.min(savedBytes, dataBytes + historyBytes), historyBytes: 0 };
   }
 }
 

@@ -40,12 +40,24 @@ const HISTORY_MARGIN_SHARE = 1 / 8;
  * - `low`: a full pipeline could use up the slack, so leaders propose one small batch at a time.
  * - `regaining`: the slack or the log is used up, but the data fits. Growth waits for checkpoints.
  * - `full`: the same, but checkpoints cannot end it. Growth is refused.
- * - `strained`: most of the margin is used. Records of coordination are refused too, so that sessions keep the rest.
+ * - `congested`: most of the margin is used, but the data fits. Records of coordination wait too, so that sessions keep
+ *   the rest.
+ * - `strained`: the same, but checkpoints cannot end it. Those records are refused.
  * - `backlogged`: the margin is used up too, but the data fits. All but deletes wait for checkpoints.
  * - `overdrawn`: the same, but checkpoints cannot end it, or a write has failed. All but deletes are refused.
  * - `outgrown`: beyond that, a checkpoint would not fit even in the reserves of all groups.
  */
-const STATES = ["ample", "low", "regaining", "full", "strained", "backlogged", "overdrawn", "outgrown"] as const;
+const STATES = [
+  "ample",
+  "low",
+  "regaining",
+  "full",
+  "congested",
+  "strained",
+  "backlogged",
+  "overdrawn",
+  "outgrown",
+] as const;
 export type SpaceState = (typeof STATES)[number];
 
 /** Whether `state` is `least`, or a later one. */
@@ -55,7 +67,7 @@ export function hasReached(state: SpaceState, least: SpaceState): boolean {
 
 /** Whether `state` is a shortage that the node's checkpoints will end, unless they show that the data has grown. */
 export function isPassing(state: SpaceState): boolean {
-  return state === "regaining" || state === "backlogged";
+  return state === "regaining" || state === "congested" || state === "backlogged";
 }
 
 export interface GroupSpace {
@@ -85,9 +97,9 @@ export interface SpaceFacts {
   readonly groups: readonly GroupSpace[];
   /** Whether the log has found no space. That outweighs the figures, which know no quota. */
   readonly hasFailedWrite: boolean;
-  /** The same for the last two checkpoints of any group, unless older files explain it. */
+  /** Whether the last two checkpoints of any group have found no space. */
   readonly hasFailedCheckpoint: boolean;
-  /** See `Snapshots.hasOlderFiles`. They count as capacity, but nobody knows when they will be released. */
+  /** See `Snapshots.hasOlderFiles`. They count as capacity, so writes and checkpoints may fail until their pins end. */
   readonly hasOlderFiles: boolean;
   /** See `Wal.isExhausted`. */
   readonly isLogExhausted: boolean;
@@ -109,7 +121,7 @@ export interface SpaceAccount {
   readonly deadBytesMax: number;
   /** Deleting this much data lets writes resume. It is 0 if checkpoints alone will, and null if deletes may not. */
   readonly bytesToDelete: number | null;
-  /** So does this much more capacity. */
+  /** The free bytes to add before writes resume. */
   readonly bytesToAdd: number;
   /** The share of the usable space that the next snapshots and their reserves take. It is 1 only while growth is refused. */
   readonly usedShare: number;
@@ -184,10 +196,11 @@ interface Figures {
 function findState(facts: SpaceFacts, figures: Figures): SpaceState {
   const { isBlocked, checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes } = figures;
   const dataFits = slackBytes >= 0 || bestSlackBytes >= REGAINED_MARGIN_SHARE_MIN * marginBytes;
-  const canPass = dataFits && !facts.isLogPinned && !facts.hasFailedWrite && !facts.hasFailedCheckpoint;
+  const hasUnexplainedFailure = (facts.hasFailedWrite || facts.hasFailedCheckpoint) && !facts.hasOlderFiles;
+  const canPass = dataFits && !hasUnexplainedFailure && !facts.isLogPinned;
   if (!checkpointsFit) return canPass ? "backlogged" : "outgrown";
   if (isBlocked || lastingBytes < -marginBytes) return canPass ? "backlogged" : "overdrawn";
-  if (lastingBytes < -STRAINED_MARGIN_SHARE * marginBytes) return canPass ? "regaining" : "strained";
+  if (lastingBytes < -STRAINED_MARGIN_SHARE * marginBytes) return canPass ? "congested" : "strained";
   if (slackBytes < 0 || facts.isLogExhausted) return canPass ? "regaining" : "full";
   return slackBytes < COPIES * (OPEN_SEGMENTS * facts.segmentBytes + facts.unwrittenBytesMax) ? "low" : "ample";
 }
