@@ -27,6 +27,8 @@ export class DiskReport implements NodePart {
   readonly #budgetBytes: number | undefined;
   /** The result of the last search for stores. They are searched only while the disk is full. */
   #stores: { readonly exist: boolean; readonly searchedMs: number } | null = null;
+  /** Any client may ask how much data fits, so all requests share the poll that is running. */
+  #poll: Promise<number> | null = null;
 
   constructor(node: NodeContext, host: () => Host | null, budgetBytes: number | undefined) {
     this.#node = node;
@@ -37,15 +39,8 @@ export class DiskReport implements NodePart {
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
     [OWN_GROWTH_TOPIC]: () => growthCodec.encode(this.#growthBytesMax),
     [GROWTH_TOPIC]: async () => {
-      const host = this.#host();
-      const asked = (host === null ? [] : findHeardNodes(host)).map((node) =>
-        this.#node.ask(node, OWN_GROWTH_TOPIC, new Uint8Array(0)),
-      );
-      // A peer may be down, or run an earlier release.
-      const answers = (await Promise.allSettled(asked)).filter((answer) => answer.status === "fulfilled");
-      return growthCodec.encode(
-        Math.min(this.#growthBytesMax, ...answers.map(({ value }) => growthCodec.decode(value))),
-      );
+      this.#poll ??= this.#pollGrowth().finally(() => (this.#poll = null));
+      return growthCodec.encode(await this.#poll);
     },
   };
 
@@ -60,6 +55,17 @@ export class DiskReport implements NodePart {
       ...(diskUse === undefined ? {} : { diskUsedPercent: Math.floor(100 * diskUse.usedShare) }),
       ...(diskShortage === undefined ? {} : this.#describe(diskShortage, diskUse)),
     };
+  }
+
+  /** Returns the least growth that any node has space for. */
+  async #pollGrowth(): Promise<number> {
+    const host = this.#host();
+    const asked = (host === null ? [] : findHeardNodes(host)).map((node) =>
+      this.#node.ask(node, OWN_GROWTH_TOPIC, new Uint8Array(0)),
+    );
+    // A peer may be down, or run an earlier release.
+    const answers = (await Promise.allSettled(asked)).filter((answer) => answer.status === "fulfilled");
+    return Math.min(this.#growthBytesMax, ...answers.map(({ value }) => growthCodec.decode(value)));
   }
 
   get #growthBytesMax(): number {
