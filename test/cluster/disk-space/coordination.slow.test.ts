@@ -71,6 +71,16 @@ for (const resource of ["disk", "memory"] as const) {
   });
 }
 
+test("the first keyspace of a cluster with full disks can be read, and refuses data", async (t) => {
+  const cluster = await startCluster(t, { nodes: 3, machines: [], limitMs: 120_000 });
+  for (const { disk } of cluster.nodes) disk.memory.bytesMax = 1_600 * KIB;
+  const q = cluster.connect();
+  for (let key = 0; await isAccepted(q.kv.put(`ballast/${key}`, TEXT.repeat(4))); key++);
+  assert.equal(cluster.node(1).replicas.length, 1, "there are no keyed groups yet");
+  assert.equal(await q.keyspace("files").get("absent"), null);
+  await assert.rejects(q.keyspace("files").put("new", TEXT.repeat(20)), { code: "DISK_FULL" });
+});
+
 test("beyond the margin of memory, records are refused, and locks go on", async (t) => {
   const { q, memory } = await start(t, "memory");
   memory.shortage = "severe";

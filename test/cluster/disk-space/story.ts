@@ -77,7 +77,6 @@ export async function tell(story: Story): Promise<void> {
       disk.limitWrites(checkpointBytesPerMs, "snapshot/");
     }
     await cluster.start();
-    await world.until(() => cluster.nodes.every(({ replicas }) => replicas.length > groups));
     const application = new Application(cluster, kinds, story.valueBytes);
     const pauseMs = Math.ceil(waitMs / EVENTS);
     const putExpiring = (_: unknown, event: number) =>

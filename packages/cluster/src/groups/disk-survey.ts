@@ -23,6 +23,9 @@ import { type AskNode, membershipField, NO_MEMBERSHIP } from "@quorate/placement
 import { GROUPS_MAX } from "@quorate/ranges";
 
 export const DISK_TOPIC = "disk-survey";
+/** Like `DISK_TOPIC`, but a full disk is fit while it can take checkpoints. An earlier release then counts as unfit. */
+export const FULL_DISK_TOPIC = "full-disk-survey";
+export type SurveyTopic = typeof DISK_TOPIC | typeof FULL_DISK_TOPIC;
 
 /** A group, and the slot after which its log begins. */
 export interface GroupStart {
@@ -64,11 +67,13 @@ export function reportDisk(
   main: Replica | null,
   replicas: readonly Replica[],
   requested: readonly GroupStart[],
+  topic: SurveyTopic = DISK_TOPIC,
 ): DiskReport {
   const status = host?.status();
   if (host === null || status?.state !== "formed")
     throw new QuorateError("NOT_FORMED", "not-applied", "this node has not opened its data folder yet");
-  const { node, incarnation, votesInNewGroups, diskFull } = status;
+  const { node, incarnation, votesInNewGroups, diskFull, diskShortage } = status;
+  const takesCheckpoints = diskShortage !== undefined && diskShortage.bytesToDelete !== null;
   const stored = new Set(host.storedGroups().map(({ group }) => group));
   const hasBegun = ({ group, emptyAt }: GroupStart): boolean => {
     const state = replicas.find((replica) => replica.group === group)?.state();
@@ -80,7 +85,7 @@ export function reportDisk(
   return {
     node,
     incarnation,
-    isFit: votesInNewGroups && !diskFull,
+    isFit: votesInNewGroups && (!diskFull || (topic === FULL_DISK_TOPIC && takesCheckpoints)),
     main: main?.state().membership ?? NO_MEMBERSHIP,
     lostGroups: replicas.filter((replica) => replica.state().damage.abstains).map(({ group }) => group),
     begunGroups: requested.filter(hasBegun).map(({ group }) => group),
@@ -100,14 +105,19 @@ export class DiskSurvey {
   /** The nodes that run, but whose release cannot answer. */
   readonly #olderNodes: readonly number[];
 
-  static async take(ask: AskNode, nodes: readonly number[], groups: readonly GroupStart[] = []): Promise<DiskSurvey> {
+  static async take(
+    ask: AskNode,
+    nodes: readonly number[],
+    groups: readonly GroupStart[] = [],
+    topic: SurveyTopic = DISK_TOPIC,
+  ): Promise<DiskSurvey> {
     const [reports, olderNodes]: [DiskReport[], number[]] = [[], []];
     const askOne = async (node: number): Promise<void> => {
       try {
-        reports.push(diskCodecs.report.decode(await ask(node, DISK_TOPIC, diskCodecs.request.encode(groups))));
+        reports.push(diskCodecs.report.decode(await ask(node, topic, diskCodecs.request.encode(groups))));
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
-        if (error.code === "BAD_COMMAND") olderNodes.push(node);
+        if (error.code === "BAD_COMMAND" && topic === DISK_TOPIC) olderNodes.push(node);
       }
     };
     await Promise.all(nodes.map(askOne));

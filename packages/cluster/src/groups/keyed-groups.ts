@@ -1,4 +1,4 @@
-import { type Code, QuorateError } from "@quorate/base";
+import { type Code, hasCode, QuorateError } from "@quorate/base";
 import {
   type CatalogCommand,
   type CatalogGroup,
@@ -18,7 +18,16 @@ import type { Duty } from "../runtime/duty.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
 import { entryBeforeActivation, explainMissingGroups, nextCatalogCommand, type OwnEntry } from "./catalog-steps.ts";
 import { CatalogWatch, type ReadCatalog } from "./catalog-watch.ts";
-import { type DiskReport, DiskSurvey, type GroupStart, hasLeftBefore, reportDisk } from "./disk-survey.ts";
+import {
+  DISK_TOPIC,
+  type DiskReport,
+  DiskSurvey,
+  FULL_DISK_TOPIC,
+  type GroupStart,
+  hasLeftBefore,
+  reportDisk,
+  type SurveyTopic,
+} from "./disk-survey.ts";
 import { initialCountOf, type KnownGroups, knownGroupsOf } from "./known-groups.ts";
 import { type GroupCounts, GroupReplicas, type GroupReplicasContext } from "./group-replicas.ts";
 import { GroupsFile, type SavedGroups } from "./groups-file.ts";
@@ -217,8 +226,8 @@ export class KeyedGroups {
     else if (this.#mayOpen) this.#replicas.open(this.#host!, group, this.#knownGroups);
   }
 
-  reportDisk(requested: readonly GroupStart[]): DiskReport {
-    return reportDisk(this.#host, this.#main, this.replicas, requested);
+  reportDisk(requested: readonly GroupStart[], topic: SurveyTopic): DiskReport {
+    return reportDisk(this.#host, this.#main, this.replicas, requested, topic);
   }
 
   /** Describes the keyed groups for the status of the node. */
@@ -310,8 +319,17 @@ export class KeyedGroups {
         (disk.site !== undefined && disk.site === catalog.standby?.standby && disk.state !== "removed"),
     );
     const asked = among.map(({ node }) => node).filter((node) => silent.every((each) => each.node !== node));
-    const survey = await DiskSurvey.take(this.#context.ask, asked);
-    return survey.chooseNodes(catalog, among).map(({ node, incarnation }) => ({ node, incarnation }));
+    const choose = async (topic: SurveyTopic): Promise<readonly NodeDisk[]> => {
+      const survey = await DiskSurvey.take(this.#context.ask, asked, [], topic);
+      return survey.chooseNodes(catalog, among).map(({ node, incarnation }) => ({ node, incarnation }));
+    };
+    try {
+      return await choose(DISK_TOPIC);
+    } catch (error) {
+      if (!hasCode(error, "NO_REPLICA")) throw error;
+      // Without groups, callers get no answer. Empty ones fit into the margin of full disks, and then refuse only data.
+      return choose(FULL_DISK_TOPIC);
+    }
   }
 
   /** Checks the catalog immediately, and then often for `URGENT_MS`. */
