@@ -237,3 +237,9 @@ test("a refusal says whether the bytes end too early, are nested too deeply, or 
   ])
     assert.throws(() => decodeTuple(Buffer.from(bytes, "hex")), reason);
 });
+
+test("each decoded byte string has a buffer of its own, whatever its size", () => {
+  const values = [1, 64, 65, 512, 513].map((length) => new Uint8Array(length));
+  for (const bytes of decodeTuple(encodeTuple(values)) as Uint8Array[])
+    assert.equal(bytes.buffer.byteLength, bytes.length);
+});

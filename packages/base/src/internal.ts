@@ -58,6 +58,7 @@ export {
   listField,
   type MemberOfKind,
   messageCodec,
+  pooledMessageCodec,
   nameField,
   objectField,
   optionalField,
@@ -103,7 +104,7 @@ export { type DueKey, DueKeys } from "./sorted/due-keys.ts";
 export { compareKeys, createSortedMap, type SortedMap } from "./sorted/sorted-map.ts";
 export { ignoreRejection, isThenable, refuseAsync, requireSynchronous } from "./synchronous.ts";
 export { TextCache } from "./text-cache.ts";
-export { decodeTuple, encodeTuple, tupleCodec } from "./tuple-codec.ts";
+export { decodePooledTuple, decodeTuple, encodeTuple, tupleCodec } from "./tuple-codec.ts";
 export { type LiteralHint, type Literals } from "./literal-hint.ts";
 export { type Uninferred } from "./uninferred.ts";
 export { contentsOf, MapContents } from "./map/contents.ts";

@@ -1,6 +1,6 @@
 import { type Check, checkList, expectList, expectTuple } from "./check.ts";
 import type { Codec } from "./codec.ts";
-import { decodeTuple, encodeTuple } from "./tuple-codec.ts";
+import { decodePooledTuple, decodeTuple, encodeTuple } from "./tuple-codec.ts";
 
 /**
  * Codecs for messages, which are objects in the code and tuples in their encoded form. A tuple has
@@ -41,6 +41,11 @@ export type Kinds<U extends { readonly kind: string }> = {
 /** Returns a codec that converts each value to a tuple, and encodes that tuple. */
 export function messageCodec<T>({ encode, decode }: Conversion<T>): Codec<T> {
   return { encode: (value) => encodeTuple(encode(value)), decode: (bytes) => decode(decodeTuple(bytes)) };
+}
+
+/** Like `messageCodec`, for commands whose byte strings a machine stores in great numbers. See `decodePooledTuple`. */
+export function pooledMessageCodec<T>({ encode, decode }: Conversion<T>): Codec<T> {
+  return { encode: (value) => encodeTuple(encode(value)), decode: (bytes) => decode(decodePooledTuple(bytes)) };
 }
 
 /** Converts an object to a tuple of its properties. */

@@ -16,7 +16,8 @@ let poolUsed = 0;
 /**
  * Returns a copy of `bytes[from … end)`. Small copies share buffers of 2 KiB, because an
  * `ArrayBuffer` for each copy would cost far more memory and time than the copied bytes. So the
- * `.buffer` of a small copy may contain other copies, but never the rest of `bytes`.
+ * `.buffer` of a small copy may contain other copies, but never the rest of `bytes`. Never pass
+ * such a copy to a user: a transfer of its buffer to another thread would empty the other copies.
  */
 export function copyOf(bytes: Uint8Array, from: number, end: number): Uint8Array {
   const length = end - from;

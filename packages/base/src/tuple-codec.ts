@@ -56,12 +56,21 @@ export function encodeTuple(value: unknown, bytesMax: number = Infinity): Uint8A
 }
 
 /**
- * Decodes a tuple. Byte strings in it are copies. Throws `TypeError` for bytes that `encodeTuple`
- * cannot have made.
+ * Decodes a tuple. Each byte string in it is a copy with a buffer of its own. Throws `TypeError` for bytes that
+ * `encodeTuple` cannot have made.
  */
 export function decodeTuple(bytes: Uint8Array): unknown {
+  return readTuple(bytes, false);
+}
+
+/** Like `decodeTuple`, but small byte strings share their buffers (see `copyOf`). Never pass them to a user. */
+export function decodePooledTuple(bytes: Uint8Array): unknown {
+  return readTuple(bytes, true);
+}
+
+function readTuple(bytes: Uint8Array, isPooled: boolean): unknown {
   readBytes = 0;
-  const value = readItems(plainBytes(bytes), 1, 0)[0];
+  const value = readItems(plainBytes(bytes), 1, 0, isPooled)[0];
   if (readBytes !== bytes.length) throw malformed(`${bytes.length - readBytes} bytes follow the value`);
   return value;
 }
@@ -165,7 +174,7 @@ function resizeScratch(length: number, keptBytes: number): void {
 }
 
 /** Reads `count` items, from `readBytes` on. */
-function readItems(bytes: Uint8Array, count: number, depth: number): unknown[] {
+function readItems(bytes: Uint8Array, count: number, depth: number, isPooled: boolean): unknown[] {
   // Allocate short arrays at their full length, which is faster. Let long ones grow instead:
   // hostile input may claim a huge length, which must not cost memory.
   const items: unknown[] = count <= 256 ? new Array<unknown>(count) : [];
@@ -196,11 +205,12 @@ function readItems(bytes: Uint8Array, count: number, depth: number): unknown[] {
       if (argument > length - readBytes) throw malformed(TOO_SHORT);
       const from = readBytes;
       readBytes += argument;
-      items[index] = major === BYTES ? copyOf(bytes, from, readBytes) : readText(bytes, from, readBytes);
+      if (major === TEXT) items[index] = readText(bytes, from, readBytes);
+      else items[index] = isPooled ? copyOf(bytes, from, readBytes) : bytes.slice(from, readBytes);
     } else {
       if (major !== ARRAY || depth >= DEPTH_MAX) throw malformed(`byte ${first}, or more than ${DEPTH_MAX} levels`);
       if (argument > length - readBytes) throw malformed(TOO_SHORT);
-      items[index] = readItems(bytes, argument, depth + 1);
+      items[index] = readItems(bytes, argument, depth + 1, isPooled);
     }
   }
   return items;

@@ -6,6 +6,7 @@ import type { CallOptions, ReducerMachineDefinition } from "@quorate/machine";
 import { type Quorate } from "@quorate/sdk";
 import { CREATE_NODE_ARGUMENTS } from "./arguments.ts";
 import { refuseNodeInSimulation } from "./connect.ts";
+import { withCopiedResults } from "./copied-results.ts";
 import { connectNodeClient } from "./node-client.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { NodeParts } from "./node-parts.ts";
@@ -112,7 +113,7 @@ async function startNode(options: NodeOptions): Promise<EmbeddedNode> {
   return {
     ...quorate,
     endpoint,
-    replica,
+    replica: withCopiedResults(replica),
     status: () => parts.status(replica),
     members: parts.createMembers(quorate),
     ready: () => parts.ready(),

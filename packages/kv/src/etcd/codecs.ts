@@ -13,7 +13,7 @@ import {
   expectTuple,
   type Kinds,
   listField,
-  messageCodec,
+  pooledMessageCodec,
   nameField,
   unionField,
   type VersionedField,
@@ -155,7 +155,7 @@ const result = unionField<EtcdShape["result"]>({
 const change: Conversion<EtcdChange> = { encode: (same) => same, decode: checkTuple(entry, checkNullable(entry)) };
 
 function tagged<T>({ encode, decode }: Conversion<T>): Codec<T> {
-  return messageCodec({
+  return pooledMessageCodec({
     encode: (body) => [ETCD_TAG, encode(body)],
     decode: (item) => decode(expectTuple(item, 2)[1]),
   });

@@ -17,6 +17,7 @@ import {
   type Kinds,
   listField,
   messageCodec,
+  pooledMessageCodec,
   nameField,
   objectField,
   unionField,
@@ -277,7 +278,7 @@ const putDoneBytes = resultCodec.encode(PUT_DONE);
  * machine and its clients share these codecs. Decoding checks every field.
  */
 export const kvCodecs: { readonly [K in keyof KvShape]: Codec<KvShape[K]> } = {
-  command: messageCodec(kvCommands),
+  command: pooledMessageCodec(kvCommands),
   result: {
     encode: (value) => (value === PUT_DONE ? putDoneBytes : resultCodec.encode(value)),
     decode: resultCodec.decode,

@@ -56,10 +56,15 @@ export const FRAME_LIMITS: {
  * copies, so keeping one does not retain the whole frame in memory.
  *
  * @param read - converts the items. If it throws a `TypeError`, the frame is invalid.
+ * @param decode - `decodePooledTuple` is faster, but only for byte strings that no user gets and no cache keeps.
  * @throws BadFrame for an invalid frame.
  */
-export function decodeFrame<T>(bytes: Uint8Array, read: (items: readonly Item[]) => T): T {
-  const items = decodeItems(bytes);
+export function decodeFrame<T>(
+  bytes: Uint8Array,
+  read: (items: readonly Item[]) => T,
+  decode: typeof decodeTuple = decodeTuple,
+): T {
+  const items = decodeItems(bytes, decode);
   try {
     return read(items);
   } catch (cause) {
@@ -67,10 +72,10 @@ export function decodeFrame<T>(bytes: Uint8Array, read: (items: readonly Item[])
   }
 }
 
-function decodeItems(bytes: Uint8Array): readonly Item[] {
+function decodeItems(bytes: Uint8Array, decode: typeof decodeTuple): readonly Item[] {
   let value: unknown;
   try {
-    value = decodeTuple(bytes);
+    value = decode(bytes);
   } catch (cause) {
     throw new BadFrame(cause instanceof Error ? cause.message : "not CBOR", "bytes", cause);
   }

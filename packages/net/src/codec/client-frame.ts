@@ -1,4 +1,4 @@
-import { checkBoolean, expectBytes, expectInt, expectList, expectTuple } from "@quorate/base";
+import { checkBoolean, decodePooledTuple, expectBytes, expectInt, expectList, expectTuple } from "@quorate/base";
 import {
   type ClientFrame,
   DIRECT_ROUTE,
@@ -168,15 +168,17 @@ export function encodeClientFrames(frames: readonly ClientFrame[]): Uint8Array {
  * @throws BadFrame if any frame is invalid, even if all others are valid.
  */
 export function decodeClientFrames(message: Uint8Array): readonly ClientFrame[] {
-  return decodeFrame(message, (items) => {
-    const frames: ClientFrame[] = [];
-    let route = DIRECT_ROUTE;
-    for (const item of items) {
-      if (item[0] === ClientTag.route) route = decodeRoute(item);
-      else frames.push(decodeClientItem(item, route));
-    }
-    return frames;
-  });
+  return decodeFrame(message, decodeClientItems, decodePooledTuple);
+}
+
+function decodeClientItems(items: readonly Item[]): ClientFrame[] {
+  const frames: ClientFrame[] = [];
+  let route = DIRECT_ROUTE;
+  for (const item of items) {
+    if (item[0] === ClientTag.route) route = decodeRoute(item);
+    else frames.push(decodeClientItem(item, route));
+  }
+  return frames;
 }
 
 function decodeRoute(item: Item): Route {

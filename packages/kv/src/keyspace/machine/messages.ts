@@ -11,6 +11,7 @@ import {
   commandUnion,
   type Conversion,
   messageCodec,
+  pooledMessageCodec,
   nameField,
   unionField,
   type VersionedField,
@@ -123,7 +124,7 @@ function checkedCodec<All, Supported extends All>(
   { encode, decode }: Conversion<All>,
   check: (message: All) => Supported,
 ): Codec<Supported> {
-  return messageCodec<Supported>({ encode, decode: (item) => check(decode(item)) });
+  return pooledMessageCodec<Supported>({ encode, decode: (item) => check(decode(item)) });
 }
 
 const appendFields = {
