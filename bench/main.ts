@@ -25,6 +25,7 @@ import { pageCost } from "./page-cost.ts";
 import { comparePeers } from "./peers/compare.ts";
 import { measureRanges } from "./ranges.ts";
 import { measureRepair } from "./repair.ts";
+import { measureRestartPause } from "./restart-pause.ts";
 import { measureRoomSizes } from "./room-sizes.ts";
 import { measureRooms, measureRoomsRestart, type RoomsOptions } from "./rooms.ts";
 import { measureNodeWork } from "./simulated/node-work.ts";
@@ -154,6 +155,8 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   "room-sizes": () => measureRoomSizes(folder, numberOr("megabytes", 200)),
   rooms: () => measureRooms(roomsOptions()),
   "rooms-restart": () => measureRoomsRestart(roomsOptions()),
+  "restart-pause": () =>
+    measureRestartPause({ checkout: values.checkout, folder, records: numberOr("keys", 1_000_000) }),
   "idle-groups": () =>
     measureIdleGroups(folder, numberOr("groups", 1_000), numberOr("rest", 60), numberOr("seconds", 60)),
   kills: () => measureKills(folder, groups, numberOr("keys", 100_000), valueBytes, loadShare, numberOr("seconds", 60)),

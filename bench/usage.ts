@@ -30,6 +30,8 @@ room-sizes: the CPU time of a call by the size of its room
     [--megabytes N] [--folder PATH]
 rooms, rooms-restart: the memory of an idle room, and the time of a restart
     [--data PATH] [--checkout CHECKOUT] [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH]
+restart-pause: how long an embedded node holds the event loop while it starts
+    [--checkout CHECKOUT] [--keys N] [--folder PATH]
 idle-groups: what idle groups cost, and the first call to one
     [--groups N] [--rest N] [--seconds N] [--folder PATH]
 kills: lost keys, failed calls and delays while nodes are killed

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ballotOf, type DurableState, type Entry, type Heartbeat } from "@quorate/paxos";
+import { ballotOf, type DurableState, type Entry, ENTRY_OVERHEAD_BYTES, type Heartbeat } from "@quorate/paxos";
 import { Follower } from "../../packages/paxos/src/acceptor/follower.ts";
 import { Election } from "../../packages/paxos/src/election/election.ts";
 import { CatchUp } from "../../packages/paxos/src/learner/catch-up.ts";
@@ -166,4 +166,11 @@ test("a promise alone is never reported as votes", () => {
   core.durability.record({ kind: "chosen", slot: 0 });
   accept([entryOf(1, HIGH)]);
   assert.deepEqual(report(), []);
+});
+
+test("the memory of entries behind a gap includes their overhead", () => {
+  const { core, accept } = createFollower();
+  const entries = [entryOf(3, HIGH), entryOf(4, HIGH)];
+  accept(entries);
+  assert.equal(core.acceptor.undecidedBytes, 2 * (ENTRY_OVERHEAD_BYTES + entries[0]!.bytes.length));
 });

@@ -105,7 +105,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
     sealMs: { default: 200, unit: "ms",
       meaning: "An idle log is sealed after this time, so that damage to its last records cannot pass for a torn write." },
     cacheBytesMax: { default: 32 * MIB, unit: "bytes",
-      meaning: "The size of the entries that stay in memory for lagging peers; by default, at most 1/32 of `memoryBytesMax`." },
+      meaning: "The memory of the entries that are cached for lagging peers, with 500 bytes of overhead for each; by default, at most 1/32 of `memoryBytesMax`." },
     recycledMax: { default: 4, unit: "segments",
       meaning: "How many unused segments are kept for reuse, besides the two spare ones." },
     unwrittenBytesMax: { default: 64 * MIB, unit: "bytes",

@@ -202,7 +202,7 @@ export interface Engine {
   readonly undecidedBatchSlot?: number;
   /** The last slot that the leader has reported as chosen, if this node lacks it; otherwise 0. */
   readonly missingTo?: number;
-  /** The size of the entries that wait in memory behind such missing ones. The host must limit it (rule 63). */
+  /** The memory of the entries that wait behind such missing ones. The host must limit it (rule 63). */
   readonly aheadBytes?: number;
   /** Returns an independent engine with the same state. For tests. */
   copy(): Engine;

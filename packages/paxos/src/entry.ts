@@ -39,6 +39,9 @@ export interface Entry {
 /** The bytes of a no-op. */
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
+/** The approximate memory of an entry besides its payload. Limits of memory must count it: most payloads are far smaller. */
+export const ENTRY_OVERHEAD_BYTES = 500;
+
 /**
  * Two facts about one slot. They decide whether the entry of the next slot takes effect. An entry
  * takes effect only if the entries before it are those that its first proposer expected. This is

@@ -2,7 +2,7 @@
 export * from "./index.ts";
 export { slotsAheadMax } from "./config.ts";
 export { ElectionTimeout } from "./election/election-timeout.ts";
-export { NO_BYTES } from "./entry.ts";
+export { ENTRY_OVERHEAD_BYTES, NO_BYTES } from "./entry.ts";
 export { PROBE_TIMEOUTS } from "./leader/idle-leader.ts";
 export { sameMembers } from "./membership/members-codec.ts";
 export { CLOCK_PAUSE_MS_MAX } from "./reads/lease.ts";

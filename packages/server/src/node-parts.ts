@@ -110,6 +110,8 @@ export class NodeParts {
    * serve (see `createNode`). After an error, nothing is left running.
    */
   async start(): Promise<{ readonly endpoint: string; readonly replica: Replica }> {
+    // The constructor and the steps below run cold code. Together, they would hold the event loop for about 100 ms.
+    await new Promise<void>((resolve) => this.#clock.endOfTurn(resolve));
     const listener = await this.#listen();
     this.#listener = listener;
     this.#etcd = await this.#listenForEtcd();

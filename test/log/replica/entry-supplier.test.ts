@@ -34,6 +34,7 @@ class Bench {
       membershipHistory: new MembershipHistory([{ members: initialMembers([1, 2, 3]), slot: 4, floor: 9 }]),
       messageEntriesMax: 2,
       chosenAbove: () => chosenAbove,
+      chooseFirstSource: () => "log",
       appliedTo: () => 20,
       nowMs: () => 0,
       chosenTo: () => 21,

@@ -2,11 +2,30 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeTuple } from "@quorate/base";
 import { encodeBatch, findNote, noteActivation } from "@quorate/machine";
+import { ENTRY_OVERHEAD_BYTES } from "@quorate/paxos";
 import { Scope } from "../../../packages/log/src/replica/audit/audit-plan.ts";
 import { entryOf, errorOf, membersOf, PEER_BALLOT, senderOf } from "./fakes.ts";
 import { batchAt, OPEN_BALLOT, startReplica } from "./scripted-replica.ts";
 
 const sending = (...messages: object[]) => ({ sends: messages.map((message) => ({ to: [2], message })) });
+
+test("amid its replay, a replica does not campaign, and tells nobody how far it is", () => {
+  const { replica, world, turn } = startReplica({ startSlot: 3 });
+  let nowMs = 0;
+  // Each turn has time for one entry.
+  Object.defineProperty(world, "nowMs", { get: () => (nowMs += 10) });
+  const progress = { kind: "progress", wantsAnswer: true, appliedTo: 0, divergedAt: 0, rulings: [] };
+  const preVote = sending({ kind: "pre-vote", ballot: 9 });
+  const ask = (): unknown[] => {
+    replica.receiveFaultMessage(senderOf(2), progress as never);
+    turn(preVote);
+    return [replica.appliedTo, world.sent.splice(0).map(({ kind }) => kind), replica.holdings.isSettled];
+  };
+  turn({ chosen: [1, 2, 3].map((slot) => batchAt(slot)) });
+  assert.deepEqual(ask(), [2, [], false]);
+  turn();
+  assert.deepEqual(ask(), [3, ["progress", "pre-vote"], true]);
+});
 
 test("a halted replica does not campaign if a peer can lead, but still asks whether it was removed", () => {
   const { replica, world, turn, diverge } = startReplica();
@@ -52,7 +71,9 @@ test("a leader with a standby refers clients to the successor that it has asked"
 
 test("a replica takes no more entries while its disk is behind, or too many bytes wait to be applied", () => {
   const takesEntries = (waitingBytes: number, hasWriteBacklog = false): boolean[] => {
-    const { replica, world, calls, turn, takeSent } = startReplica({ limits: { waitingBytesMax: 10 } });
+    const { replica, world, calls, turn, takeSent } = startReplica({
+      limits: { waitingBytesMax: ENTRY_OVERHEAD_BYTES + 10 },
+    });
     turn({ chosen: [entryOf(1, { bytes: new Uint8Array(waitingBytes) })] });
     world.hasWriteBacklog = hasWriteBacklog;
     replica.receive(senderOf(2), { kind: "accept", ballot: PEER_BALLOT, entries: [entryOf(2)] } as never);

@@ -29,9 +29,10 @@ export function startReplica({
   composite = begun(compose([words])),
   folder = new Folder(),
   node = 1,
+  startSlot = 0,
 } = {}) {
   const calls = new Calls();
-  const durable = emptyDurableState(members);
+  const durable = { ...emptyDurableState(members), chosenTo: startSlot };
   const world = {
     nowMs: 0,
     hasWriteBacklog: false,

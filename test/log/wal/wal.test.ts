@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ENTRY_OVERHEAD_BYTES } from "@quorate/paxos";
 import { KEEP_ALL, LOSE_ALL } from "../../../packages/log/src/disk/memory-disk.ts";
 import { accepted, FORMED, Process, promised, SMALL, textOf } from "./logs.ts";
 
@@ -113,7 +114,8 @@ test("the log is nearly full if it finds no space, and more than half of its seg
 
 test("only the latest entries are read from memory, before and after a restart", () => {
   const first = new Process();
-  for (const slot of [1, 2, 3]) first.write(1, accepted(slot, 5, "x".repeat(SMALL.cacheBytesMax / 2)));
+  for (const slot of [1, 2, 3])
+    first.write(1, accepted(slot, 5, "x".repeat(SMALL.cacheBytesMax / 2 - ENTRY_OVERHEAD_BYTES)));
   for (const log of [first, new Process(first.disk)]) {
     log.disk.fault = ({ kind }) => (kind === "read" ? { kind: "full", position: 0 } : null);
     assert.equal(log.read(1, 2, 3).length, 2);

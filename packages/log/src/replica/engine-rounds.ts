@@ -16,7 +16,10 @@ import type { EntrySupplier } from "./entry-supplier.ts";
 import type { ReplicaContext } from "./context/replica-context.ts";
 import type { Upgrades } from "./apply/upgrades.ts";
 
-/** With `turnRoundsMax`, this bounds how long a backlog of entries holds the event loop. */
+/**
+ * With `turnRoundsMax`, this bounds how long a backlog of entries holds the event loop. All groups replay their logs at
+ * once, so they share this time in each turn of the host.
+ */
 const APPLY_MS_PER_ROUND = 10;
 
 /** What `EngineRounds` needs from its replica. */
@@ -51,7 +54,7 @@ export class EngineRounds {
   readonly #propose: Engine["propose"];
   /**
    * Whether the next turn must run a round even without new input: in the first turn, and after a
-   * turn that reached `turnRoundsMax`.
+   * turn that reached `turnRoundsMax` or paused the replay.
    */
   #mustRunAgain = true;
   /** `Composite.dueMs` after `#stateDueSlot`. It asks every machine, and each turn needs it. */
@@ -68,13 +71,13 @@ export class EngineRounds {
     this.#stateDueSlot = -1;
   }
 
-  /** Runs rounds until no work is left, or `turnRoundsMax` is reached. */
+  /** Runs rounds until no work is left, `turnRoundsMax` is reached, or the replay pauses. */
   run(nowMs: number): void {
     if (!this.#mustRunAgain && !this.#isDue(nowMs)) return;
-    const { context } = this.#parts;
+    const { context, queue } = this.#parts;
     this.#mustRunAgain = false;
     for (let round = 1; this.#round(nowMs); round++) {
-      if (round < context.limits.turnRoundsMax) continue;
+      if (round < context.limits.turnRoundsMax && !queue.isReplayPaused) continue;
       this.#mustRunAgain = true;
       context.wake();
       break;
@@ -177,9 +180,10 @@ export class EngineRounds {
     const { context, engine, applier, batcher, queue, fail } = this.#parts;
     queue.add(chosen);
     const beganMs = queue.next === undefined ? nowMs : context.clock.nowMs();
+    const untilMs = (queue.isReplaying ? nowMs : beganMs) + APPLY_MS_PER_ROUND;
     this.isApplying = true;
     try {
-      if (!queue.run(nowMs, beganMs + APPLY_MS_PER_ROUND)) return false;
+      if (!queue.run(nowMs, untilMs)) return false;
     } catch (thrown) {
       // If the log of this group is corrupt, only this replica must stop. The host decides about
       // all other errors.
@@ -191,6 +195,7 @@ export class EngineRounds {
     }
     const tookMs = context.clock.nowMs() - beganMs;
     applier.msSinceCheckpoint += tookMs;
+    applier.msSinceStart += tookMs;
     if (batcher.gate.applyTimes.hasApplied) batcher.gate.applyTimes.learn(tookMs);
     engine.applied(applier.appliedTo);
     return true;

@@ -3,6 +3,7 @@ import type { LogLimits } from "../limits.ts";
 import { ENTRY_WINDOW, SendWindow } from "../transport/send-window.ts";
 import type { GroupLog } from "../wal/group-log.ts";
 import type { MembershipHistory } from "./engine/membership-history.ts";
+import type { CopySource } from "./first-copy.ts";
 
 /** What `EntrySupplier` needs from its replica. */
 export interface EntrySupplierContext {
@@ -13,6 +14,8 @@ export interface EntrySupplierContext {
   readonly messageEntriesMax: number;
   /** See `Checkpoints.chosenAbove`. */
   chosenAbove(): number;
+  /** See `FirstCopy.chooseSource`. */
+  chooseFirstSource(isRepeated: boolean): CopySource;
   appliedTo(): number;
   nowMs(): number;
   chosenTo(): number;
@@ -35,11 +38,13 @@ interface Stream {
   slotTo: number;
   /** At most one read of the log is in progress for each peer. */
   isReading: boolean;
+  /** Whether its last request was for the first slot. */
+  isAtStart: boolean;
 }
 
 /**
  * Sends lagging peers the chosen entries that they lack, read from the log. If the log no longer
- * has them, offers a snapshot.
+ * has them, or would be the slower way to a first copy, offers a snapshot.
  */
 export class EntrySupplier {
   readonly #context: EntrySupplierContext;
@@ -64,9 +69,14 @@ export class EntrySupplier {
       window: new SendWindow(ENTRY_WINDOW),
       slotTo,
       isReading: false,
+      isAtStart: false,
     };
     this.#streams.set(to, stream);
     stream.slotTo = slotTo;
+    const source = slotFrom === 1 ? this.#context.chooseFirstSource(stream.isAtStart) : "log";
+    stream.isAtStart = slotFrom === 1;
+    if (source === "later") return;
+    if (source === "snapshot") return this.#offerSnapshot(to);
     stream.window.onRequest(slotFrom, this.#context.nowMs());
     if (this.#hasEntry(slotFrom)) this.#context.retainLogFor(to, slotFrom);
     this.#readNext(to, stream);

@@ -8,6 +8,7 @@
  * 4. notes when the next turn is due.
  * The engine's timers and step 3 run only if they are due. An applied or chosen entry and a change of leadership make
  * step 3 due. Input that is not a step of a slot makes both due.
+ * A long replay at the start takes many turns. These skip step 3, so nothing is answered or saved from its interim states.
  *
  * While `Repair` halts the replica, it refuses requests, but still votes and may recover.
  * After `end`, it takes no further turn.
@@ -134,7 +135,7 @@ export class GroupReplica implements Replica {
     return this.#failure === null && this.#parts.health.isIntact;
   }
 
-  /** The size of the chosen entries that it has not applied. */
+  /** The memory of the chosen entries that it has not applied. */
   get queuedBytes(): number {
     return this.#parts.queue.bytes;
   }
@@ -343,7 +344,8 @@ export class GroupReplica implements Replica {
   get holdings(): Omit<KnownMembers, "isDurable"> & { revision: number; isSettled: boolean } {
     const { isDurable, ...members } = this.#engine.knownMembers;
     const { revision } = this.#parts.applier.composite;
-    const isSettled = isDurable && this.#steeringCount === 0 && !this.isInstalling && !this.#engine.hasOutput;
+    const isBusy = this.#steeringCount > 0 || this.isInstalling || this.#parts.queue.isReplayPaused;
+    const isSettled = isDurable && !isBusy && !this.#engine.hasOutput;
     return { ...members, revision, isSettled };
   }
 
@@ -354,7 +356,7 @@ export class GroupReplica implements Replica {
 
   /** Whether the replica may delete its data now, if it was removed from its group. */
   get mayLeave(): boolean {
-    return this.#parts.repair.mayLeave(this.#context.clock.nowMs());
+    return !this.#parts.queue.isReplayPaused && this.#parts.repair.mayLeave(this.#context.clock.nowMs());
   }
 
   /** The members of the group, as far as this replica knows. */
@@ -442,6 +444,12 @@ export class GroupReplica implements Replica {
     return this.#context.retention.heldEntries;
   }
 
+  /** How many entries the log still indexes only because it cannot remove their segments yet. */
+  get trimmedEntries(): number {
+    const { savedTo, chosenAbove } = this.#parts.checkpoints;
+    return Math.max(0, savedTo - this.heldEntries - Math.max(chosenAbove, this.#context.log.slotFirst - 1));
+  }
+
   /**
    * Keeps the log entries above `slot` for a peer that is downloading the snapshot of that slot.
    */
@@ -462,7 +470,7 @@ export class GroupReplica implements Replica {
   turn(nowMs: number, isForSlot: boolean = false): void {
     if (this.#failure !== null) return;
     if (!isForSlot) this.#engineDueMs = this.#upkeepDueMs = -Infinity;
-    const { view, inbox, batcher, dispatcher, rounds, audits, nodeReports, applier } = this.#parts;
+    const { view, inbox, batcher, dispatcher, rounds, audits, nodeReports, applier, queue } = this.#parts;
     const { chosenTo } = view;
     const { appliedTo } = applier;
     const { openBallot } = batcher;
@@ -480,7 +488,7 @@ export class GroupReplica implements Replica {
     rounds.run(nowMs);
     const isSameLeadership = view.leader === this.#lastLeader && batcher.openBallot === openBallot;
     const hasAdvanced = view.chosenTo !== chosenTo || applier.appliedTo !== appliedTo;
-    if (nowMs >= this.#upkeepDueMs || hasAdvanced || !isSameLeadership) {
+    if (!queue.isReplayPaused && (nowMs >= this.#upkeepDueMs || hasAdvanced || !isSameLeadership)) {
       this.#keepUp(nowMs);
       this.#upkeepDueMs = findUpkeepMs(this.#parts, this.#context, nowMs);
     }

@@ -28,6 +28,7 @@ import { OutputDispatcher } from "./engine/output-dispatcher.ts";
 import { PendingRequests } from "./requests/pending-requests.ts";
 import { Reads } from "./requests/reads.ts";
 import { EntrySupplier } from "./entry-supplier.ts";
+import { FirstCopy } from "./first-copy.ts";
 import type { ReplicaContext, ReplicaStart } from "./context/replica-context.ts";
 import { SnapshotRequests } from "./requests/snapshot-requests.ts";
 import { Upgrades } from "./apply/upgrades.ts";
@@ -146,9 +147,11 @@ function createSend(
   parts: () => ReplicaParts,
 ): (from: Sender, to: readonly number[], message: Message) => void {
   return (from, to, message) => {
-    const { view, repair, watches, memoryPause, shortcut, applier } = parts();
+    const { view, repair, watches, memoryPause, shortcut, applier, queue } = parts();
     // A pre-vote with ballot 0 only asks whether this node was removed.
     if (message.kind === "pre-vote" && message.ballot !== 0 && !repair.mayCampaign(context.clock.nowMs())) return;
+    // As leader, it could take no command before its replay has ended.
+    if (message.kind === "pre-vote" && message.ballot !== 0 && queue.isReplayPaused) return;
     if (message.kind === "pre-vote" && (context.isStopping() || (message.ballot !== 0 && memoryPause.isOn))) return;
     // With a standby, this node hears of the next leader only after a round trip between the sites.
     if (message.kind === "resign" && view.membership.members.standby !== undefined) view.successor = message.successor;
@@ -265,6 +268,7 @@ function createEntrySupplier(
 ): EntrySupplier {
   const { group, limits, log, messageEntriesMax, queuedBytes, wake, retention, store, sender, send } = context;
   const { view, membershipHistory, applier, checkpoints, counters } = parts;
+  const firstCopy = new FirstCopy(context, applier, checkpoints);
   return new EntrySupplier({
     limits,
     log,
@@ -273,6 +277,7 @@ function createEntrySupplier(
     wake,
     membershipHistory,
     chosenAbove: () => checkpoints.chosenAbove,
+    chooseFirstSource: (isRepeated) => firstCopy.chooseSource(isRepeated),
     appliedTo: () => applier.appliedTo,
     nowMs: () => context.clock.nowMs(),
     chosenTo: () => view.chosenTo,

@@ -1,9 +1,7 @@
+import { ENTRY_OVERHEAD_BYTES } from "@quorate/paxos";
 import type { IndexedEntry } from "./slot-index.ts";
 
-/**
- * Keeps the latest durable entries of all groups in memory, up to `bytesMax` bytes of payload in
- * total.
- */
+/** Keeps the latest durable entries of all groups, in up to `bytesMax` bytes of memory. */
 export class EntryCache {
   readonly #bytesMax: number;
   #queue: IndexedEntry[] = [];
@@ -21,11 +19,11 @@ export class EntryCache {
    */
   add(indexed: IndexedEntry): void {
     this.#queue.push(indexed);
-    this.#bytes += indexed.payloadBytes;
+    this.#bytes += ENTRY_OVERHEAD_BYTES + indexed.payloadBytes;
     while (this.#bytes > this.#bytesMax) {
       const oldest = this.#queue[this.#oldestIndex]!;
       this.#oldestIndex += 1;
-      this.#bytes -= oldest.payloadBytes;
+      this.#bytes -= ENTRY_OVERHEAD_BYTES + oldest.payloadBytes;
       oldest.entry = null;
     }
     if (this.#oldestIndex > 1_024 && this.#oldestIndex * 2 > this.#queue.length) {

@@ -1,7 +1,7 @@
 import type { Ballot } from "../ballot.ts";
 import { type EngineLimits, slotsAheadMax } from "../config.ts";
 import type { Durability } from "./durability.ts";
-import type { Entry } from "../entry.ts";
+import { type Entry, ENTRY_OVERHEAD_BYTES } from "../entry.ts";
 import { must } from "../invariants.ts";
 import type { Learner } from "../learner/learner.ts";
 import { type PromiseMessage, SLOT_MAX } from "../message.ts";
@@ -224,12 +224,14 @@ export class Acceptor {
     );
   }
 
-  /** The size of the votes and early entries above chosenTo. */
+  /** The memory of the votes and early entries above chosenTo. */
   get undecidedBytes(): number {
     let bytes = 0;
-    for (let slot = this.learner.chosenTo + 1; slot <= this.votes.lastSlot; slot++)
-      bytes += this.votes.get(slot)?.bytes.length ?? 0;
-    for (const entry of this.earlyEntries.values()) bytes += entry.bytes.length;
+    for (let slot = this.learner.chosenTo + 1; slot <= this.votes.lastSlot; slot++) {
+      const vote = this.votes.get(slot);
+      if (vote !== null) bytes += ENTRY_OVERHEAD_BYTES + vote.bytes.length;
+    }
+    for (const entry of this.earlyEntries.values()) bytes += ENTRY_OVERHEAD_BYTES + entry.bytes.length;
     return bytes;
   }
 

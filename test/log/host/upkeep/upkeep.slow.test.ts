@@ -130,6 +130,7 @@ function createUpkeep({ bytes = 2_000, isDiskFull = false, snapshotBytes = 0, li
   const replica = {
     ...{ group: 1, failure: null as Error | null, appliedTo: 40, checkpointingTo: 0, replayBytes: 0, replayMs: 0 },
     limitShare: 1,
+    trimmedEntries: 0,
     store: { rows: null, checkpointCost: snapshotBytes },
     requestCheckpoint: (_slot, why) => actions.add(why),
   };
@@ -178,6 +179,20 @@ test("the log is too long if it exceeds both its target and the snapshots, or if
     { bytes: 10, isDiskFull: true, actions: ["disk-full", "log-size"] },
   ])
     assert.deepEqual(createUpkeep(setup).actionsIn(1), actions, JSON.stringify(setup));
+});
+
+test("a log within its target is too long if the index of its trimmed entries takes much memory", () => {
+  for (const { trimmedEntries, snapshotBytes = 0, bytesWritten = 3_000, actions } of [
+    { trimmedEntries: 100_000, actions: [] },
+    { trimmedEntries: 200_000, actions: ["log-size"] },
+    { trimmedEntries: 200_000, snapshotBytes: 100 * KIB * KIB, actions: [] },
+    { trimmedEntries: 200_000, bytesWritten: 2_000, actions: [] },
+  ]) {
+    const { replica, wal, actionsIn } = createUpkeep({ bytes: 10, snapshotBytes });
+    replica.trimmedEntries = trimmedEntries;
+    Object.assign(wal, { bytesWritten });
+    assert.deepEqual(actionsIn(1), actions, JSON.stringify({ trimmedEntries, snapshotBytes, bytesWritten }));
+  }
 });
 
 test("the oldest segment is copied only after checkpoints have had their time, and not to a full disk", () => {

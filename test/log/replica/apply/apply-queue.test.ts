@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SESSION_MACHINE } from "@quorate/machine";
+import { ENTRY_OVERHEAD_BYTES } from "@quorate/paxos";
 import { ApplyQueue } from "../../../../packages/log/src/replica/apply/apply-queue.ts";
 import { Health } from "../../../../packages/log/src/replica/apply/health.ts";
 import { assertCases, Calls, entryOf, failureOf, membersOf, nothing, OWN_BALLOT } from "../fakes.ts";
@@ -112,9 +113,12 @@ test("other entries run as far as a peer has run them itself", () => {
 test("only entries that are not applied wait and count, also after a snapshot", () => {
   const { queue, applier } = start({ durableSlot: 11 });
   queue.add([9, 10, 11, 12, 13].map((slot) => entryOf(slot)));
-  assert.deepEqual([queue.next?.slot, queue.bytes], [11, 3]);
+  assert.deepEqual([queue.next?.slot, queue.bytes], [11, 3 * (ENTRY_OVERHEAD_BYTES + 1)]);
   queue.run(0);
-  assert.deepEqual([queue.next?.slot, queue.bytes, queue.findObstacle(0)], [12, 2, "unconfirmed"]);
+  assert.deepEqual(
+    [queue.next?.slot, queue.bytes, queue.findObstacle(0)],
+    [12, 2 * (ENTRY_OVERHEAD_BYTES + 1), "unconfirmed"],
+  );
   applier.appliedTo = 13;
   queue.snapshotInstalled();
   assert.deepEqual([queue.next, queue.bytes, queue.findObstacle(0)], [undefined, 0, null]);
@@ -182,16 +186,17 @@ test("a replica reports the entry that makes it a member, if rule 28 applies", (
   ]);
 });
 
-for (const { what, startSlot = 0, appliedTo } of [
-  { what: "a backlog is applied until its time is over", appliedTo: 12 },
-  { what: "the replay at a start is not divided", startSlot: 15, appliedTo: 15 },
+for (const { what, startSlot, isReplayPaused } of [
+  { what: "a backlog is applied until its time is over", startSlot: 12, isReplayPaused: false },
+  { what: "the replay at a start pauses when its time is over", startSlot: 13, isReplayPaused: true },
 ]) {
   test(what, () => {
     const clock = { nowMs: () => 6 * (applier.appliedTo - 10) };
     const { queue, applier } = start({ startSlot, clock });
     queue.add([11, 12, 13, 14, 15].map((slot) => entryOf(slot)));
     queue.run(0, 10);
-    assert.equal(applier.appliedTo, appliedTo);
-    assert.equal(queue.canApply(0), appliedTo < 15);
+    assert.deepEqual([applier.appliedTo, queue.canApply(0), queue.isReplayPaused], [12, true, isReplayPaused]);
+    queue.run(0);
+    assert.deepEqual([applier.appliedTo, queue.isReplayPaused], [15, false]);
   });
 }

@@ -5,7 +5,7 @@ import { Folder } from "../../store/folder.ts";
 import { TextImage } from "../../store/images.ts";
 import { assertCases, entryOf, errorOf } from "../fakes.ts";
 
-/** Rebuilds slot 5 of a state that lists its history. The log gives one entry at a time. */
+/** Rebuilds slot 5 of a state that lists its history. The log gives one entry at a time, or all if steps take time. */
 function rebuild({
   snapshot = 3 as number | null,
   firstImage = "first" as string | null,
@@ -15,10 +15,14 @@ function rebuild({
   logError = null,
   isLogEmpty = false,
   thrown = null as Error | null,
+  stepMs = 0,
 }): string {
   const history: unknown[] = [];
+  let nowMs = 0;
+  const endOfTurn = (run) => (history.push("|"), folder.turns.endOfTurn(run));
   const step = (_bytes, _reply, { slot, skipped }) => {
     if (thrown !== null) throw thrown;
+    nowMs += stepMs;
     history.push(skipped.length > 0 ? `(${slot})` : slot);
   };
   const restore = () => ({
@@ -28,10 +32,22 @@ function rebuild({
   const folder = new Folder();
   if (snapshot !== null) folder.write(snapshot, 1, new TextImage(snapshot, 1));
   if (readFails) folder.fail("open", "shortage");
-  const entries = (slot, _to, _bytesMax, done) => done(logError, isLogEmpty ? [] : [entryOf(slot)]);
+  const entries = (slot, to, _bytesMax, done) => {
+    const length = isLogEmpty ? 0 : stepMs === 0 ? 1 : to - slot + 1;
+    done(
+      logError,
+      Array.from({ length }, (_, index) => entryOf(slot + index)),
+    );
+  };
   const outcomes: string[] = [];
   rebuildState(
-    { group: 1, limits: {}, store: folder.createStore(), log: { slotFirst, entries } } as never,
+    {
+      group: 1,
+      clock: { nowMs: () => nowMs, endOfTurn },
+      limits: {},
+      store: folder.createStore(),
+      log: { slotFirst, entries },
+    } as never,
     {
       composite: { restore },
       firstImage,
@@ -59,4 +75,8 @@ test("a rebuild fails if a part is missing or unreadable, or if it is no longer 
     ].map((setup) => [setup, "LOG_CORRUPT"] as const),
   ]);
   assert.throws(() => rebuild({ thrown: new Error("a bug") }), /a bug/);
+});
+
+test("a rebuild yields to the event loop between slow entries", () => {
+  assert.equal(rebuild({ snapshot: null, stepMs: 6 }), "first 1 2 | 3 (4) | 5");
 });

@@ -38,6 +38,11 @@ const QUIET_BYTES_MAX = 64 * 1024;
 const QUIET_CHANGES_MAX = 256;
 const QUIET_SECONDS = 3;
 
+/** The memory that an entry takes in the index of the log. */
+const INDEXED_ENTRY_BYTES = 150;
+/** An idle group can pin a log of millions of small entries. It takes a checkpoint once their index is this large. */
+const TRIMMED_INDEX_BYTES_MAX = 16 << 20;
+
 const NO_TABLES: readonly RowTable[] = [];
 
 /** Where the data of a node is. The counters count from the start of the process. */
@@ -92,6 +97,8 @@ export class Upkeep {
   #memory: MemoryFacts = { bytesMax: Infinity, rowBytes: 0, wholeBytes: 0, coldGroups: 0 };
   #coldBytes = 0;
   #aheadBytes = 0;
+  /** The memory that the index of the log spends on trimmed entries, as of the last second. */
+  #trimmedIndexBytes = 0;
   #nextLogCheckMs = -Infinity;
   #nextRoundMs = -Infinity;
   /** Whether a group has had a turn since the last round. */
@@ -184,7 +191,10 @@ export class Upkeep {
     const { options, wal, space, replicas } = this.#context;
     // With a target below the cost, a large state would be written again and again to remove a little of the log.
     const isOverTarget = wal.bytes > options.limits.logBytesMax && wal.bytes > this.checkpointCost;
-    const mustShrink = isOverTarget || space.isLogTooLong || wal.hasDamagedSegment;
+    const isIndexTooLarge =
+      this.#trimmedIndexBytes > Math.max(TRIMMED_INDEX_BYTES_MAX, this.checkpointCost) &&
+      wal.bytesWritten > 2 * options.walLimits.segmentBytes;
+    const mustShrink = isOverTarget || isIndexTooLarge || space.isLogTooLong || wal.hasDamagedSegment;
     this.#nextLogCheckMs = mustShrink ? nowMs + options.limits.tickMs : Infinity;
     if (!mustShrink) return this.#oldestSegment.logIsShort(nowMs);
     const pinningGroups = wal.findPinningGroups();
@@ -200,6 +210,7 @@ export class Upkeep {
   #checkGroups(nowMs: number): void {
     const { options, wal, nodeStore, replicas } = this.#context;
     this.#nextSecondMs = nowMs + SECOND_MS;
+    this.#trimmedIndexBytes = INDEXED_ENTRY_BYTES * sum([...replicas.values()], (one) => one.trimmedEntries);
     // A backup or a transfer may have released its files, and the next checkpoint may be far off.
     nodeStore.snapshots.removeOlder(() => undefined);
     const pinning = this.#nodeFacts.isQuiet && this.#nodeFacts.extraLogBytes > 0 ? wal.findPinningGroups() : [];

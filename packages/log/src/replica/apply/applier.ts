@@ -4,13 +4,11 @@ import {
   type Ballot,
   takesEffect,
   type Entry,
+  ENTRY_OVERHEAD_BYTES,
   FIRST_ORDER_STATE,
   type OrderState,
   orderStateAfter,
 } from "@quorate/paxos";
-
-/** Approximate memory of an entry without its payload, in bytes. */
-const ENTRY_BYTES = 500;
 
 const NO_CALLS: readonly number[] = [];
 
@@ -41,6 +39,8 @@ export class Applier {
   bytesSinceCheckpoint = 0;
   /** How long it took to apply these entries. `EngineRounds` measures it. */
   msSinceCheckpoint = 0;
+  /** How long it took to apply all entries since the replica started. */
+  msSinceStart = 0;
   /** Number of commands applied since the replica started, including those of sessions. */
   commandsApplied = 0;
   /** How many batches were void, that is, changed nothing on any replica (rule 9). */
@@ -72,7 +72,7 @@ export class Applier {
 
   /** Memory for the entries applied since the last checkpoint started, in bytes. */
   get replayBytes(): number {
-    return this.bytesSinceCheckpoint + ENTRY_BYTES * this.entriesSinceCheckpoint;
+    return this.bytesSinceCheckpoint + ENTRY_OVERHEAD_BYTES * this.entriesSinceCheckpoint;
   }
 
   get orderState(): OrderState {

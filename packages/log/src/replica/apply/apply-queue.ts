@@ -12,11 +12,11 @@
  * - No replica may complete a call that the others skip. So only a member may be the first to run a batch, and only if
  *   its disk will show after a crash that it may have done so (rule 28). `#mayRun` has the exceptions.
  * - Nothing is applied to a broken state. A torn state, which contains a part of an entry, can only resume that entry.
- * - `bytes` is the total size of the waiting entries.
+ * - `bytes` is the total memory of the waiting entries.
  */
 import { nextBackoffMs } from "@quorate/base";
 import { CallFailure, type Composite, rulesOf, SESSION_MACHINE, UnreadableRows } from "@quorate/machine";
-import { type Entry, type MembershipEpoch, must, nodeOf } from "@quorate/paxos";
+import { type Entry, ENTRY_OVERHEAD_BYTES, type MembershipEpoch, must, nodeOf } from "@quorate/paxos";
 import type { Applier } from "./applier.ts";
 import type { Health } from "./health.ts";
 import type { MembershipHistory } from "../engine/membership-history.ts";
@@ -59,10 +59,15 @@ export class ApplyQueue {
   readonly #parts: ApplyQueueParts;
   #entries: Entry[] = [];
   #firstIndex = 0;
-  /** Size of the waiting entries, in bytes. */
+  /** Memory of the waiting entries, in bytes. */
   bytes = 0;
   /** Whether all members apply the next entry, and all later ones, as rule 28 demands. */
   isTracked: boolean;
+  /**
+   * Whether the last `run` has stopped for lack of time, amid the entries that the disk knew at the start. The state may
+   * then be older than that of the previous process.
+   */
+  isReplayPaused = false;
   retryAtMs = 0;
   #retryMs = RETRY_MS_MIN;
   /** A peer has run every call of the slots above `from`, up to `to`. */
@@ -79,6 +84,12 @@ export class ApplyQueue {
 
   get next(): Entry | undefined {
     return this.#entries[this.#firstIndex];
+  }
+
+  /** Whether the disk knew the next entry when this replica started. */
+  get isReplaying(): boolean {
+    const { next } = this;
+    return next !== undefined && next.slot <= this.#parts.agreement.startSlot;
   }
 
   /**
@@ -112,7 +123,7 @@ export class ApplyQueue {
     for (const entry of chosen) {
       if (entry.slot <= this.#parts.applier.appliedTo) continue;
       this.#entries.push(entry);
-      this.bytes += entry.bytes.length;
+      this.bytes += ENTRY_OVERHEAD_BYTES + entry.bytes.length;
     }
   }
 
@@ -145,12 +156,13 @@ export class ApplyQueue {
    * Applies entries up to the first obstacle. Returns whether it has applied any.
    *
    * @param untilMs - after this time, it leaves the rest for the next call. Small commands can take long, so a replica that
-   * catches up would otherwise fall silent for seconds. The replay at a start, which `replayMsMax` bounds, is not divided.
+   * starts or catches up would otherwise hold the event loop for seconds.
    * @throws what `Composite.step` throws, except for a `CallFailure`.
    */
   run(nowMs: number, untilMs: number = Infinity): boolean {
     const { context, applier, health, agreement, onSkipped } = this.#parts;
     const appliedBefore = applier.appliedTo;
+    this.isReplayPaused = false;
     while (this.canApply(nowMs)) {
       const entry = this.next!;
       const skipped = agreement.skippedIn(entry.slot);
@@ -173,8 +185,10 @@ export class ApplyQueue {
       this.#dropApplied();
       if (skipped.length > 0) onSkipped(entry.slot);
       if (entry.kind === "members") this.#noteMembership(entry);
-      const mayYield = untilMs < Infinity && this.next !== undefined && entry.slot > agreement.startSlot;
-      if (mayYield && context.clock.nowMs() >= untilMs) break;
+      if (untilMs < Infinity && this.next !== undefined && context.clock.nowMs() >= untilMs) {
+        this.isReplayPaused = this.isReplaying && this.canApply(nowMs);
+        break;
+      }
     }
     if (this.#isReading) context.store.prefetcher.prefetchAhead(this.#entries, this.#firstIndex + 1);
     return applier.appliedTo > appliedBefore;
@@ -240,7 +254,7 @@ export class ApplyQueue {
     const { appliedTo, composite } = this.#parts.applier;
     this.isTracked ||= isTracked(composite);
     for (let entry = this.next; entry !== undefined && entry.slot <= appliedTo; entry = this.next) {
-      this.bytes -= entry.bytes.length;
+      this.bytes -= ENTRY_OVERHEAD_BYTES + entry.bytes.length;
       this.#firstIndex++;
     }
     if (2 * this.#firstIndex < this.#entries.length) return;

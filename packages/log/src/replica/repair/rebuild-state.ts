@@ -1,11 +1,15 @@
 import { QuorateError } from "@quorate/base";
 import type { Composite } from "@quorate/machine";
+import type { Entry } from "@quorate/paxos";
 import type { Done } from "../../disk/disk.ts";
 import { logCorrupt, unreadableImage } from "../../errors.ts";
 import { Applier } from "../apply/applier.ts";
 import type { StoredState } from "../../store/group-store.ts";
 import type { Pin } from "../../store/snapshot-chain.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
+
+/** The replay yields to the event loop after this time. */
+const STEP_MS = 10;
 
 /** What to rebuild. */
 export interface Rebuild {
@@ -54,13 +58,34 @@ function replay(context: ReplicaContext, rebuild: Rebuild, applier: Applier, don
   if (slot > rebuild.slotTo || slot < context.log.slotFirst || !rebuild.isWanted()) return fail(null);
   context.log.entries(slot, rebuild.slotTo, context.limits.supplyBytesPerTurn, (error, entries) => {
     if (error !== null || entries.length === 0) return fail(error);
-    try {
-      for (const entry of entries) applier.apply(entry, rebuild.skippedIn(entry.slot));
-    } catch (thrown) {
-      if (thrown instanceof QuorateError) return fail(thrown);
-      throw thrown;
+    applyInSteps(context, rebuild, applier, entries, done);
+  });
+}
+
+/** Applies `entries`, and then continues the replay. */
+function applyInSteps(
+  context: ReplicaContext,
+  rebuild: Rebuild,
+  applier: Applier,
+  entries: readonly Entry[],
+  done: Done,
+): void {
+  const { clock } = context;
+  const untilMs = clock.nowMs() + STEP_MS;
+  let count = 0;
+  try {
+    while (count < entries.length && (count === 0 || clock.nowMs() < untilMs)) {
+      const entry = entries[count++]!;
+      applier.apply(entry, rebuild.skippedIn(entry.slot));
     }
-    replay(context, rebuild, applier, done);
+  } catch (thrown) {
+    if (thrown instanceof QuorateError) return done(thrown, undefined);
+    throw thrown;
+  }
+  if (count === entries.length) return replay(context, rebuild, applier, done);
+  clock.endOfTurn(() => {
+    if (rebuild.isWanted()) applyInSteps(context, rebuild, applier, entries.slice(count), done);
+    else replay(context, rebuild, applier, done);
   });
 }
 

@@ -327,7 +327,8 @@ export class Repair {
   #receiveProgress(from: Sender, progress: Progress): void {
     const { context, view, applier, queue, audits } = this.#parts;
     const nowMs = context.clock.nowMs();
-    if (progress.wantsAnswer) this.#sendProgress([from.node], false);
+    // Amid a replay, the answer would deny entries that the previous process has run. The peer asks again.
+    if (progress.wantsAnswer && !queue.isReplayPaused) this.#sendProgress([from.node], false);
     queue.confirm(progress.ranFrom, progress.appliedTo);
     if (progress.failedIndex > 0 || progress.rulings.some(({ slot }) => slot === progress.appliedTo + 1))
       this.#stuckPeer = { appliedTo: progress.appliedTo, heardMs: nowMs };
