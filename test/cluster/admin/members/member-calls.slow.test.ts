@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createClusterMembers } from "@quorate/cluster";
+import { createClusterMembers, NodeAccess } from "@quorate/cluster";
 import { startCluster } from "../../virtual-cluster.ts";
 
 const GROUPS = [1, 2, 3];
@@ -72,6 +72,19 @@ for (const state of ["running", "dead"]) {
     await members.remove(old.id);
   });
 }
+
+test("`remove` moves the replicas of a node that has left the main group and is not drained, as after its restart", async (t) => {
+  const { cluster, world, members, join, assertVoters } = await start(t);
+  await join();
+  await members.add(4);
+  const leader = await cluster.leader();
+  const { id } = cluster.others(leader)[0]!;
+  const mainGroupOnly = new NodeAccess(cluster.connect().client);
+  await mainGroupOnly.changeMembers(leader.endpoint, { action: "remove", node: id, force: false });
+  await world.until(() => leader.replica()!.state().membership.members.voters.length === 3);
+  await members.remove(id, { timeoutMs: 20_000 });
+  await assertVoters([1, 2, 3, 4].filter((each) => each !== id));
+});
 
 test("a removal that weakens the cluster needs consent, and one that stops it is refused", async (t) => {
   const { cluster, world, members, assertVoters } = await start(t);

@@ -1,7 +1,8 @@
 import { QuorateError } from "@quorate/base";
+import { catalogMachine } from "@quorate/catalog";
 import { findMissingMachine, lacksVoters, type Note, showNote } from "@quorate/placement";
-import { FIRST_KEYED_GROUP } from "@quorate/ranges";
-import type { Quorate } from "@quorate/sdk";
+import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
+import { isTransient, type Quorate } from "@quorate/sdk";
 import { CatchUp, findStandbyNodes } from "../../groups/catch-up.ts";
 import { type ClusterView, groupsOn, readClusterView } from "../../groups/cluster-view.ts";
 import { readSituation } from "../read-situation.ts";
@@ -29,13 +30,41 @@ export async function untilCaughtUp(quorate: Quorate, node: number, task: Member
 
 /** Waits until no group counts on a replica of a removed node. */
 export function untilVacated(quorate: Quorate, node: number, task: MemberTask): Promise<void> {
-  return outwait(quorate, task, deadlineOf(task), (cluster) => {
+  return outwait(quorate, task, deadlineOf(task), async (cluster) => {
+    const refusal = await keepDrained(quorate, node, cluster, task);
+    if (refusal !== null) return refusal;
     const remaining = {
       text: `node ${node} still has a replica. If that does not move, run quorate node remove ${node}`,
       groups: groupsOn(cluster.groups, node).map(({ group }) => group),
     };
     return [noteUnreported(cluster), remaining].find((note) => note.groups.length > 0) ?? null;
   });
+}
+
+/**
+ * The controller moves the replicas of a removed node only while it is drained (`markDeparted`). The leader has drained
+ * it, but a restart of the node undoes that. Returns why it cannot be drained now; null if nothing is in the way.
+ */
+async function keepDrained(
+  quorate: Quorate,
+  node: number,
+  { catalog, groups }: ClusterView,
+  task: MemberTask,
+): Promise<Note | null> {
+  const entry = catalog.nodes.find((each) => each.node === node && each.state === "up");
+  const held = groupsOn(groups, node).map(({ group }) => group);
+  // Somebody may have added the node again.
+  const isOutside = groups.some(({ group }) => group === MAIN_GROUP) && !held.includes(MAIN_GROUP);
+  if (entry === undefined || held.length === 0 || !isOutside) return null;
+  const { incarnation, life } = entry;
+  const command = { kind: "change-state", node, incarnation, life, state: "drained" } as const;
+  try {
+    await quorate.machine(catalogMachine).call(command, limitOf(task));
+    return null;
+  } catch (error) {
+    if (!(error instanceof QuorateError) || !isTransient(error)) throw error;
+    return { text: `node ${node} cannot be drained yet: ${error.message}`, groups: held };
+  }
 }
 
 async function outwait(
