@@ -1,3 +1,4 @@
+import { embedded } from "./embedded/scenario.ts";
 import { halts } from "./halts/scenario.ts";
 import { links } from "./links/scenario.ts";
 import { health } from "./health/scenario.ts";
@@ -23,6 +24,7 @@ export const SCENARIOS: readonly Scenario[] = [
   health,
   overload,
   links,
+  embedded,
 ];
 
 export function findScenario(name: string): Scenario {

@@ -87,6 +87,7 @@ import { tableBugs } from "./270-tables.ts";
 import { linkBugs } from "./330-links.ts";
 import { logBugs } from "./340-logs.ts";
 import { sessionReadBugs } from "./400-session-reads.ts";
+import { embeddedBugs } from "./410-embedded.ts";
 import { overloadBugs } from "./290-overload.ts";
 import { healthBugs } from "./320-health.ts";
 import { siteBugs } from "./140-sites.ts";
@@ -186,4 +187,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...healthBugs,
   ...logBugs,
   ...sessionReadBugs,
+  ...embeddedBugs,
 ];
