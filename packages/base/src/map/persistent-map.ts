@@ -14,12 +14,15 @@ export type HandOut = (copy: object) => object;
 const UNCOPYABLE = /* @__PURE__ */ Symbol.for("a PersistentMap: change it by with() and without()");
 
 /** Assertions compare only the enumerable properties, so without this one, they would call all maps equal. */
-const COMPARED_ENTRIES: PropertyDescriptor = {
-  enumerable: true,
-  get(this: AnyMap) {
-    return [...this];
-  },
-};
+function listComparedEntries(this: AnyMap): unknown[] {
+  return [...this];
+}
+
+/** It defines an enumerable getter in less time than `Object.defineProperty`. Each command makes several maps. */
+const defineGetter = /* @__PURE__ */ Reflect.get(Object.prototype, "__defineGetter__") as (
+  key: string,
+  get: () => unknown,
+) => void;
 
 let construct: (contents: MapContents, handOut: HandOut, isSealed: boolean) => object;
 
@@ -53,7 +56,7 @@ export class PersistentMap<out Key extends MapKey = MapKey, out Value = unknown>
     this.#contents = contents;
     this.#handOut = handOut;
     (this as { persistentMap?: symbol }).persistentMap = UNCOPYABLE;
-    Object.defineProperty(this, "contents", COMPARED_ENTRIES);
+    Reflect.apply(defineGetter, this, ["contents", listComparedEntries]);
     if (isSealed) sealAsMap(this, contents.bytes);
     Object.freeze(this);
   }
