@@ -16,6 +16,7 @@ function dial(port: ClientPort): {
   frames: ServerFrame[];
   ends: ConnectionEnd[];
   send(id: number): void;
+  call(id: number, command: Uint8Array, number?: number): void;
   close(): void;
 } {
   const frames: ServerFrame[] = [];
@@ -27,7 +28,10 @@ function dial(port: ClientPort): {
     },
     closed: (end) => ends.push(end),
   });
-  return { frames, ends, send: (id) => connection.send({ kind: "ping", id }), close: () => connection.close() };
+  const route = { group: 1, passOn: false };
+  const call = (id: number, command: Uint8Array, number: number = id): void =>
+    connection.send({ kind: "call", id, ...route, session: 1, number, releasedTo: 0, machine: "m", command });
+  return { frames, ends, call, send: (id) => connection.send({ kind: "ping", id }), close: () => connection.close() };
 }
 
 test("a client in the process of a port gets all replies in order, and the port sees that it leaves", async () => {
@@ -66,6 +70,40 @@ test("a port that accepts no more clients still serves its own process", async (
   await until(() => client.frames.length + client.ends.length > 0);
   assert.deepEqual(client.ends, []);
   client.close();
+});
+
+test("calls and replies inside the process keep their order among other frames, and share no bytes", async () => {
+  const replica = new FakeReplica();
+  const client = dial(createPort({ replica: () => replica }));
+  const commands = [Buffer.of(1), Buffer.of(2), Buffer.of(3)];
+  client.call(1, commands[0]!);
+  await until(() => replica.asked.length === 1);
+  client.call(2, commands[1]!);
+  client.send(9);
+  client.call(3, commands[2]!);
+  await until(() => client.frames.length === 1);
+  for (const command of commands) command.fill(0);
+  assert.deepEqual(
+    replica.asked.map(({ request, bytes }) => [request!.number, bytes]),
+    [1, 2, 3].map((number) => [number, Uint8Array.of(number)]),
+  );
+
+  for (const { bytes, done } of replica.asked) done(null, { bytes, revision: 7, logTimeMs: 0.5 });
+  await until(() => client.frames.length === 4);
+  for (const { bytes } of replica.asked) bytes.fill(0);
+  assert.deepEqual(
+    client.frames.slice(1),
+    [1, 2, 3].map((id) => ({ kind: "reply", id, revision: 7, logTimeMs: 0.5, bytes: Uint8Array.of(id) })),
+  );
+  client.close();
+});
+
+test("an invalid call inside the process ends its connection, and does not reach the replica", async () => {
+  const replica = new FakeReplica();
+  const client = dial(createPort({ replica: () => replica }));
+  client.call(1, Uint8Array.of(1), 0);
+  await until(() => client.ends.length > 0);
+  assert.deepEqual(replica.asked, []);
 });
 
 async function openPair() {

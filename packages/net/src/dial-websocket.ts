@@ -1,5 +1,13 @@
 import type { Clock } from "@quorate/base";
-import type { ClientFrame, Connection, ConnectionEnd, ConnectionEvents, Dial, ServerHello } from "@quorate/client";
+import type {
+  ClientFrame,
+  Connection,
+  ConnectionEnd,
+  ConnectionEvents,
+  Dial,
+  ServerFrame,
+  ServerHello,
+} from "@quorate/client";
 import {
   decodeFramesWithoutStatus,
   decodeServerFrames,
@@ -99,6 +107,7 @@ class DialledConnection implements Connection {
           if (!this.#isEnded) this.#socket!.send(encodeClientHello({ cluster, credential }));
         },
         message: (bytes) => this.#receive(bytes),
+        frames: (frames) => this.#receiveFrames(frames as readonly ServerFrame[]),
         alive: () => undefined,
         receiving: () => {
           if (this.#writer !== null && !this.#isEnded) this.#events.receiving?.();
@@ -133,7 +142,11 @@ class DialledConnection implements Connection {
       const hello = this.#decode(decodeServerHello, bytes);
       return hello === null ? undefined : this.#receiveHello(hello);
     }
-    for (const frame of this.#decode(this.#options.decodeFrames, bytes) ?? []) {
+    this.#receiveFrames(this.#decode(this.#options.decodeFrames, bytes) ?? []);
+  }
+
+  #receiveFrames(frames: readonly ServerFrame[]): void {
+    for (const frame of frames) {
       if (this.#isEnded) return;
       this.#events.received(frame);
     }

@@ -1,4 +1,6 @@
 import type { Clock } from "@quorate/base";
+import type { ClientFrame, ServerFrame } from "@quorate/client";
+import { type CallOrReply, copyFrame } from "./codec/index.ts";
 import { fitReason, type OpenSocket, type Socket, type SocketEnd, type SocketEvents } from "./socket.ts";
 
 /**
@@ -28,6 +30,13 @@ export function createInProcessOpener(
   };
 }
 
+/** About what the encoding would add to the payload of a frame. */
+const FRAME_BYTES = 16;
+
+function isCallOrReply(frame: ClientFrame | ServerFrame): frame is CallOrReply {
+  return frame.kind === "call" || frame.kind === "reply";
+}
+
 /** One end of a connection inside this process. */
 class InProcessSocket implements Socket {
   readonly #clock: Clock;
@@ -54,9 +63,22 @@ class InProcessSocket implements Socket {
   }
 
   send(message: Uint8Array): void {
+    this.#sendMessage(message.length, (events) => events.message(message));
+  }
+
+  handOver(frames: readonly (ClientFrame | ServerFrame)[]): boolean {
+    if (this.#otherEnd!.#events.frames === undefined || !frames.every(isCallOrReply)) return false;
+    const copies = frames.map(copyFrame);
+    let bytes = 0;
+    for (const frame of copies) bytes += FRAME_BYTES + (frame.kind === "call" ? frame.command : frame.bytes).length;
+    this.#sendMessage(bytes, (events) => events.frames!(copies));
+    return true;
+  }
+
+  #sendMessage(bytes: number, deliver: (events: SocketEvents) => void): void {
     if (this.#isClosed) return;
-    this.queuedBytes += message.length;
-    this.#otherEnd!.#receive(message);
+    this.queuedBytes += bytes;
+    this.#otherEnd!.#receive(bytes, deliver);
   }
 
   /**
@@ -77,14 +99,14 @@ class InProcessSocket implements Socket {
     this.close(1006, "");
   }
 
-  #receive(message: Uint8Array): void {
+  #receive(bytes: number, deliver: (events: SocketEvents) => void): void {
     this.#scheduleAlways(() => {
       const sender = this.#otherEnd!;
-      sender.queuedBytes -= message.length;
+      sender.queuedBytes -= bytes;
       if (sender.queuedBytes === 0) sender.#schedule(() => sender.#events.drained());
       if (this.#isClosed) return;
       this.#events.alive();
-      this.#events.message(message);
+      deliver(this.#events);
     });
   }
 

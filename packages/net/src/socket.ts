@@ -15,6 +15,8 @@ export interface SocketEvents {
   opened(): void;
   /** A binary message. The socket owns the bytes: copy those that you keep. */
   message(bytes: Uint8Array): void;
+  /** A message that was not encoded (see `Socket.handOver`). The receiver owns the frames. */
+  frames?(frames: readonly unknown[]): void;
   /** The other side showed that it is alive, by a message or a pong. */
   alive(): void;
   /** Bytes of a message have arrived, but not its end. */
@@ -33,6 +35,11 @@ export interface Socket {
    * socket is closing.
    */
   send(message: Uint8Array): void;
+  /**
+   * Sends copies of frames as one message, without encoding them. Only a socket inside the process can, and only for
+   * some frames. Returns false if it has sent nothing.
+   */
+  handOver?(frames: readonly unknown[]): boolean;
   /** Bytes that were not passed to the network yet. */
   readonly queuedBytes: number;
   /** Pings the other side, if the platform supports it. */

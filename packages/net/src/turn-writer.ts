@@ -96,9 +96,14 @@ class SocketWriter<F> implements TurnWriter<F> {
   flush(): void {
     if (this.#isClosed || this.#frames.length === 0) return;
     const { socket, queueBytesMax, queueOverflowed, encodingFailed } = this.#options;
+    // Check only the bytes that earlier turns left on the socket. A single turn is allowed to send
+    // more than the limit, because this does not mean that the other side receives too slowly.
+    const queuedBytes = socket.queuedBytes;
+    const hasOverflowed = queuedBytes > queueBytesMax;
     let messages: readonly Uint8Array[];
     try {
-      messages = this.#encodeMessages(this.#frames);
+      const isHandedOver = !hasOverflowed && socket.handOver?.(this.#frames) === true;
+      messages = isHandedOver ? [] : this.#encodeMessages(this.#frames);
     } catch (error) {
       // The frames contain data of others, so an error here must end only this connection, not the
       // process. This is safe: `encode` changes no state, and calls neither the log nor the engine.
@@ -108,10 +113,7 @@ class SocketWriter<F> implements TurnWriter<F> {
     }
     this.#frames = [];
     this.#frameBytes = 0;
-    // Check only the bytes that earlier turns left on the socket. A single turn is allowed to send
-    // more than the limit, because this does not mean that the other side receives too slowly.
-    const queuedBytes = socket.queuedBytes;
-    if (queuedBytes > queueBytesMax) {
+    if (hasOverflowed) {
       this.#isClosed = true;
       queueOverflowed(queuedBytes);
       return;

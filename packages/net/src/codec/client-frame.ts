@@ -1,4 +1,13 @@
-import { checkBoolean, decodePooledTuple, expectBytes, expectInt, expectList, expectTuple } from "@quorate/base";
+import {
+  checkBoolean,
+  copyOf,
+  decodePooledTuple,
+  expectBytes,
+  expectInt,
+  expectList,
+  expectTuple,
+  plainBytes,
+} from "@quorate/base";
 import {
   type ClientFrame,
   DIRECT_ROUTE,
@@ -443,4 +452,19 @@ function decodeNotification(item: Item): ServerFrame | null {
     default:
       return null;
   }
+}
+
+/** The frames that make up nearly all traffic under load. */
+export type CallOrReply = Extract<ClientFrame | ServerFrame, { kind: "call" | "reply" }>;
+
+/**
+ * Returns what encoding and decoding `frame` would, after the same checks of its fields.
+ *
+ * @throws TypeError if a field is invalid.
+ */
+export function copyFrame(frame: CallOrReply): CallOrReply {
+  if (frame.kind === "reply")
+    return decodeServerItem(encodeServerItem({ ...frame, bytes: new Uint8Array(frame.bytes) })) as CallOrReply;
+  const command = copyOf(plainBytes(frame.command), 0, frame.command.length);
+  return decodeClientItem(encodeClientItem({ ...frame, command }), frame) as CallOrReply;
 }

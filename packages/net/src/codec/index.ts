@@ -1,6 +1,8 @@
 export { BadFrame, FRAME_LIMITS } from "./check.ts";
 export {
+  type CallOrReply,
   type ClientHello,
+  copyFrame,
   decodeClientFrames,
   decodeClientHello,
   decodeServerFrames,

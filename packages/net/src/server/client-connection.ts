@@ -87,6 +87,7 @@ export class ClientConnection {
     this.#socket = make({
       opened: () => undefined,
       message: (bytes) => this.#receive(bytes),
+      frames: (frames) => this.#receiveFrames(frames as readonly ClientFrame[]),
       alive: () => {
         this.#lastHeardMs = this.#port.clock.nowMs();
       },
@@ -213,6 +214,10 @@ export class ClientConnection {
       this.#port.counters.add(counter);
       return this.close(code, reason);
     }
+    this.#receiveFrames(frames);
+  }
+
+  #receiveFrames(frames: readonly ClientFrame[]): void {
     if (this.#mayBeTooOld) return this.#testForOldClient(frames);
     // The client must know the cluster before it gets a session in it.
     if (this.#lacksClusterId) {
