@@ -57,6 +57,9 @@ import { AppliedState } from "./applied-state.ts";
 import { Inspector } from "./inspector.ts";
 import { findUpkeepMs } from "./next-turn.ts";
 
+/** Applying this many commands costs several times as much as a heartbeat to one member and its answer. */
+const LARGE_ENTRY_COMMANDS_PER_MEMBER = 32;
+
 const NO_ACTIVATIONS: readonly Activation[] = [];
 
 /** Implements {@link Replica}, and adds the methods that the host calls. */
@@ -485,6 +488,7 @@ export class GroupReplica implements Replica {
       this.#engine.allowVoteRecovery?.();
     inbox.deliver(this.#engine);
     if (areTimersDue || nowMs >= this.#upkeepDueMs) this.#followResources(nowMs);
+    else if (applier.lastEntryCommands >= LARGE_ENTRY_COMMANDS_PER_MEMBER) this.#followDemand();
     rounds.run(nowMs);
     const isSameLeadership = view.leader === this.#lastLeader && batcher.openBallot === openBallot;
     const hasAdvanced = view.chosenTo !== chosenTo || applier.appliedTo !== appliedTo;
@@ -497,12 +501,24 @@ export class GroupReplica implements Replica {
 
   /** Adapts to the free disk space and memory, and to the callers that wait for entries. */
   #followResources(nowMs: number): void {
-    const { view, batcher, fullDisk, memoryPause, admission, requests, watches, reads, rounds } = this.#parts;
+    const { view, batcher, fullDisk, memoryPause, admission, requests, rounds } = this.#parts;
     fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
     memoryPause.turn(nowMs);
     admission.followSpace(requests);
-    this.#engine.followEagerly?.(watches.isAwaited || reads.awaitsRevision || this.applied.hasListeners);
+    this.#followDemand();
     rounds.forgetStateDue();
+  }
+
+  /**
+   * A follower asks to hear of each chosen entry at once if callers wait for it, or if entries are large. It then applies
+   * a large one while the leader replies. If it learned that from the next `accept`, applying would delay its next vote.
+   */
+  #followDemand(): void {
+    const { watches, reads, applier, view } = this.#parts;
+    const isAwaited = watches.isAwaited || reads.awaitsRevision || this.applied.hasListeners;
+    const { voters, nonVoters } = view.membership.members;
+    const isLarge = applier.lastEntryCommands >= LARGE_ENTRY_COMMANDS_PER_MEMBER * (voters.length + nonVoters.length);
+    this.#engine.followEagerly?.(isAwaited || isLarge);
   }
 
   /** Whether a turn would have something to do. This asks the parts, instead of trusting what they have said before. */

@@ -43,6 +43,7 @@ export class Applier {
   msSinceStart = 0;
   /** Number of commands applied since the replica started, including those of sessions. */
   commandsApplied = 0;
+  lastEntryCommands = 0;
   /** How many batches were void, that is, changed nothing on any replica (rule 9). */
   voidBatches = 0;
 
@@ -114,6 +115,7 @@ export class Applier {
       throw new Error(`slot ${entry.slot} cannot be applied after slot ${this.#appliedTo}`);
     }
     const tookEffect = takesEffect(this.#orderState, entry);
+    const commandsBefore = this.commandsApplied;
     if (entry.kind === "batch") {
       const { slot } = entry;
       const { auditedChanges } = this.#composite;
@@ -127,6 +129,7 @@ export class Applier {
     this.#orderState = orderStateAfter(this.#orderState, entry);
     this.#appliedTo = entry.slot;
     this.digest = this.#composite.digest;
+    this.lastEntryCommands = this.commandsApplied - commandsBefore;
     this.entriesSinceCheckpoint += 1;
     this.bytesSinceCheckpoint += entry.bytes.length;
     this.#onApplied(entry, tookEffect);
