@@ -23,6 +23,8 @@ const REASON_MEANINGS: { readonly [R in Reason]: string } = {
   "record-missing": "`update` found no record with this key.",
   "not-unique": "Another record of the tenant has the same values in a unique index.",
   "bad-record": "A direct write to the table's keyspace stored a value that is not a record, or a migration failed.",
+  "leader-busy": "The leader cannot change members or hand over yet. `node.members` waits and tries again.",
+  "not-a-member": "The node to remove is not a member of the main group.",
 };
 
 /** The outcomes with which a call can fail. Null stands for a code that reports the state of a node. */

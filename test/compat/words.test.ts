@@ -1,12 +1,17 @@
 /** Released nodes and clients send these words, store them in logs, and look for them. Add rows, but change none. */
 import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import {
   type Code,
+  INNER_WORDS,
+  isAboutArbiter,
   isUnknownFrame,
+  isUnknownRequest,
   QuorateError,
   readNotedNodes,
   readSplitReason,
+  readUnreachableNode,
   type Reason,
   REASONS,
   SPLIT_WORDS,
@@ -26,6 +31,8 @@ const RELEASED: Record<Reason, readonly [code: Code, words: string]> = {
   "code-does-not-load": ["BAD_COMMAND", "the code does not load"],
   "older-node": ["BAD_COMMAND", "it does not understand the request."],
   "not-understood": ["BAD_COMMAND", "does not understand the"],
+  "leader-busy": ["BAD_OPTION", "a membership change is already in progress"],
+  "not-a-member": ["BAD_OPTION", "is not a member"],
 };
 
 test("each reason is sent in the words that releases look for, and is read from them only under its code", () => {
@@ -56,4 +63,51 @@ test("the orders, notes and close reasons of releases are understood", () => {
   assert.equal(readSplitReason({ why: "group 2 is too large" }), "size");
   assert.deepEqual(readNotedNodes({ text: "node 12 is leaving, and no other node can take its replica" }), [12]);
   assert.ok(isUnknownFrame("tag 9 is not known here"));
+});
+
+test("the refusals, aborts and reports of releases are understood", () => {
+  assert.deepEqual(INNER_WORDS, {
+    "log-ends-earlier": "the log ends before entry",
+    "needs-transaction": "the tenant needs a transaction",
+    "rows-missing": "the data could not be read from disk in time: try again",
+    reserved: "reserved at revision",
+    "spreads-leaders": "the leaders are busier than the other nodes",
+  });
+  assert.ok(isAboutArbiter("the arbiter ws://a:1 does not answer: connection refused"));
+  assert.equal(readUnreachableNode("cannot connect to node 12 at ws://a:1: connection refused"), 12);
+  assert.throws(
+    () => decodeRequest("stock", () => assert.fail("no query")),
+    (error: QuorateError) => isUnknownRequest(error, "stock") && !isUnknownRequest(error, "other"),
+  );
+});
+
+const PACKAGES = new URL("../../packages/", import.meta.url);
+
+function readSources(name: string): ReadonlyMap<string, string> {
+  const files = readdirSync(new URL(`${name}/src`, PACKAGES), { recursive: true, encoding: "utf8" });
+  const paths = files.filter((file) => file.endsWith(".ts")).map((file) => `${name}/src/${file}`);
+  return new Map(paths.map((path) => [path, readFileSync(new URL(path, PACKAGES), "utf8")]));
+}
+
+test("the engine, which cannot import the words, has those of a busy leader", () => {
+  const source = [...readSources("paxos").values()].join();
+  const { words, otherWords = [] } = REASONS["leader-busy"];
+  for (const each of [words, ...otherWords]) assert.ok(source.includes(each), each);
+});
+
+test("no other file searches a message, unless it comes from another program", () => {
+  const search = /\b(?:message|problem|reason)\)?\.(?:includes|startsWith)\(|\.test\([\w.]*\b(?:message|problem)\)/u;
+  const searching = readdirSync(PACKAGES)
+    .flatMap((name) => [...readSources(name)])
+    .filter(([, source]) => search.test(source));
+  assert.deepEqual(searching.map(([path]) => path).sort(), [
+    "app/src/runner/room-calls.ts", // V8
+    "base/src/reasons.ts",
+    "base/src/resource-failure.ts", // V8
+    "cli/src/shared/load-machines.ts", // Node.js
+    "machine/src/suite/subject.ts", // V8
+    "sdk/src/app/room-errors.ts", // the user's own refusal
+    "sdk/src/stores/shared/halts.ts", // database drivers
+    "sqlite/src/versions/verifier.ts", // SQLite
+  ]);
 });

@@ -86,10 +86,17 @@ export { errorAfterWorkBegan, errorAfterWorkEnded } from "./work-outcome.ts";
 export { waitBriefly } from "./wait-briefly.ts";
 export { copyOf } from "./small-copies.ts";
 export {
+  hasInnerReason,
+  INNER_WORDS,
+  isAboutArbiter,
+  isNewSqlRefusal,
+  isRefusedAsTooLarge,
   isUnknownFrame,
+  isUnknownRequest,
   readNotedNodes,
   readReason,
   readSplitReason,
+  readUnreachableNode,
   type Reason,
   REASONS,
   SPLIT_WORDS,

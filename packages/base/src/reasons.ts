@@ -1,5 +1,5 @@
 /**
- * The only place that derives the `reason` of an error from the words of its message.
+ * The only place that derives a reason from the words of a message.
  *
  * Logs store and checksum refusals as words, and frames have no room for a further field: an older peer would close
  * the connection. So the words are how a reason is encoded, and every release looks for them. Never change them.
@@ -24,7 +24,9 @@ export type Reason =
   | "record-exists"
   | "record-missing"
   | "not-unique"
-  | "bad-record";
+  | "bad-record"
+  | "leader-busy"
+  | "not-a-member";
 
 interface ReasonEntry {
   readonly code: string;
@@ -109,6 +111,15 @@ export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
     code: "REFUSED",
     words: "what is stored cannot be read",
   },
+  "leader-busy": {
+    code: "BAD_OPTION",
+    words: "a membership change is already in progress",
+    otherWords: ["does not lead, or is not open yet", "lacks too many entries to take over soon"],
+  },
+  "not-a-member": {
+    code: "BAD_OPTION",
+    words: "is not a member",
+  },
 };
 
 const ENTRIES = Object.entries(REASONS) as readonly [Reason, ReasonEntry][];
@@ -117,6 +128,24 @@ export function readReason(code: string, message: string): Reason | null {
   const fits = ({ words, otherWords = [] }: ReasonEntry): boolean =>
     message.includes(words) || otherWords.some((each) => message.includes(each));
   return ENTRIES.find(([, entry]) => entry.code === code && fits(entry))?.[0] ?? null;
+}
+
+/** The words of reasons that only Quorate's own code acts on. They reach it in refusals, aborts and stored orders. */
+export const INNER_WORDS = {
+  "log-ends-earlier": "the log ends before entry",
+  "needs-transaction": "the tenant needs a transaction",
+  "rows-missing": "the data could not be read from disk in time: try again",
+  reserved: "reserved at revision",
+  "spreads-leaders": "the leaders are busier than the other nodes",
+} as const;
+
+export function hasInnerReason(text: string, reason: keyof typeof INNER_WORDS): boolean {
+  return text.includes(INNER_WORDS[reason]);
+}
+
+/** Whether a keyspace has refused a transaction over groups for its size. The reason then begins with the code. */
+export function isRefusedAsTooLarge(error: { readonly message: string }): boolean {
+  return error.message.startsWith("TOO_LARGE");
 }
 
 /** How the text of an order to split a group ends, for each reason. */
@@ -137,4 +166,24 @@ export function readNotedNodes(note: { readonly text: string }): readonly number
 /** Whether the reason with which a client has closed its connection is that of the first release for a newer frame. */
 export function isUnknownFrame(closeReason: string): boolean {
   return /tag \d+ is not known here$/u.test(closeReason);
+}
+
+/** Whether an older node cannot decode a request to `machine`. The name tells that from what a user's query has thrown. */
+export function isUnknownRequest(error: { readonly code: string; readonly message: string }, machine: string): boolean {
+  return error.code === "BAD_COMMAND" && error.message.includes(`"${machine}": it does not understand the request`);
+}
+
+/** For standby reports up to 0.7.0, which have no flag. Each of their problems with the arbiter names it. */
+export function isAboutArbiter(problem: string): boolean {
+  return /\b(?:the|an) arbiter\b/u.test(problem);
+}
+
+/** For a status up to 0.7.0, which names its unreachable peers only in these lines. */
+export function readUnreachableNode(line: string): number {
+  return Number(/^cannot connect to node (\d+) /u.exec(line)?.[1] ?? 0);
+}
+
+/** Whether 0.5.0 ran a SQL statement that now has this error, with the clock, random numbers and build of each replica. */
+export function isNewSqlRefusal(error: string): boolean {
+  return /is not allowed (?:in a plain list|in a call|to use a table)|has the largest rowid/u.test(error);
 }

@@ -126,7 +126,7 @@ export { machinesOf } from "./compose/compose.ts";
 export type { ActiveMachines } from "./step/active-machines.ts";
 export { decodeKeyHead, type KeyHead } from "./rooms/keyed/key-head.ts";
 export { encodeTimelineBatch, readTimelineStart, REVISION_JUMP, TIMELINE_ACTIVATION } from "./compose/timeline.ts";
-export { earlierAbort, mayPass, readAbort, RESERVED_AT } from "./system/transactions/aborts.ts";
+export { earlierAbort, mayPass, readAbort } from "./system/transactions/aborts.ts";
 export { CALL_MARK, isOlder } from "./system/transactions/claims.ts";
 export { type MachineAccess, SpanIndex } from "./system/transactions/span-index.ts";
 export { HOLD_MS_MAX, isWeak, type TurnRequest, turnRequests, WEAK_MARK } from "./system/transactions/turn-requests.ts";

@@ -1,4 +1,4 @@
-import { argument, encodeCbor, QuorateError, sameBytes, type Uninferred } from "@quorate/base";
+import { argument, encodeCbor, isUnknownRequest, QuorateError, sameBytes, type Uninferred } from "@quorate/base";
 import {
   CALL_OPTIONS,
   type Caller,
@@ -80,11 +80,7 @@ export async function* watchAnswers(
       yield new Uint8Array(bytes);
     }
   } catch (error) {
-    throw isFromOlderNode(error, machine) ? needsNewerNodes("watchQuery", error) : error;
+    const isFromOlderNode = error instanceof QuorateError && isUnknownRequest(error, machine);
+    throw isFromOlderNode ? needsNewerNodes("watchQuery", error) : error;
   }
-}
-
-function isFromOlderNode(error: unknown, machine: string): boolean {
-  const words = `"${machine}": it does not understand the request`;
-  return error instanceof QuorateError && error.code === "BAD_COMMAND" && error.message.includes(words);
 }

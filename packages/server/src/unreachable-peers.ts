@@ -55,9 +55,13 @@ export class UnreachablePeers {
   }
 
   /** Leaves out short outages. */
-  status(): { readonly unreachablePeers?: string } {
-    const lines = this.#list().flatMap((peer) => (this.#isLasting(peer) ? this.#describe([peer]).join("; ") : []));
-    return lines.length === 0 ? {} : { unreachablePeers: lines.join("\n") };
+  status(): { readonly unreachablePeers?: string; readonly unreachableNodes?: string } {
+    const peers = this.#list().filter((peer) => this.#isLasting(peer));
+    if (peers.length === 0) return {};
+    return {
+      unreachablePeers: peers.map((peer) => this.#describe([peer]).join("; ")).join("\n"),
+      unreachableNodes: peers.map(({ node }) => node).join(" "),
+    };
   }
 
   /** Names that do not resolve have their own event and status field. */

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { QuorateError, readUnreachableNode } from "@quorate/base";
 import { adviseOnFullDisk, type Client, LEFT_BEHIND } from "@quorate/client";
 import { isLeftBehind, NodeAccess, requireOneCluster } from "@quorate/cluster";
 import type { Command } from "commander";
@@ -223,11 +223,13 @@ function overloadIn(answers: readonly NodeAnswer[]): readonly string[] {
 /** A peer that this command cannot reach either has its own line, which is enough while the cluster has a leader. */
 function brokenLinksIn(answers: readonly NodeAnswer[]): readonly string[] {
   const hasLeader = answers.some(({ role }) => role === "leader");
-  const isAboutRunningNode = (line: string): boolean =>
-    answers.some(({ node, state }) => state !== "unreachable" && line.startsWith(`cannot connect to node ${node} `));
-  return answers.flatMap(({ node, unreachablePeers }) => {
+  const isRunning = (peer: number): boolean =>
+    answers.some(({ node, state }) => node === peer && state !== "unreachable");
+  return answers.flatMap(({ node, unreachablePeers, unreachableNodes }) => {
     const lines = unreachablePeers === undefined ? [] : String(unreachablePeers).split("\n");
-    return lines.filter((line) => !hasLeader || isAboutRunningNode(line)).map((line) => `node ${node} ${line}`);
+    const peers =
+      unreachableNodes === undefined ? lines.map(readUnreachableNode) : parseNodeIds(String(unreachableNodes));
+    return lines.filter((_, index) => !hasLeader || isRunning(peers[index]!)).map((line) => `node ${node} ${line}`);
   });
 }
 

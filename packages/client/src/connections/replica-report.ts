@@ -176,6 +176,8 @@ export interface ReplicaReport {
   readonly clockProblems?: string;
   /** The peers to which this node has failed to connect for 5 s, one line for each, with the address and the last error. */
   readonly unreachablePeers?: string;
+  /** The ids of those peers, in the same order, separated by spaces. Releases up to 0.7.0 do not report it. */
+  readonly unreachableNodes?: string;
   /** The peers whose host names do not resolve on this node, one line for each. */
   readonly unresolvedPeers?: string;
   /** Why keyed state machines do not work on this node; empty if there is no problem. */

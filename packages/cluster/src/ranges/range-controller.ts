@@ -1,4 +1,4 @@
-import { QuorateError, SPLIT_WORDS } from "@quorate/base";
+import { hasInnerReason, INNER_WORDS, QuorateError, SPLIT_WORDS } from "@quorate/base";
 import { type CatalogState, mayMove, type MoveOrder, rangesOf, runnableMoves } from "@quorate/catalog";
 import {
   adviseMerge,
@@ -47,7 +47,6 @@ export interface RangeControllerContext extends NodeContext {
 }
 
 const LIMIT = { timeoutMs: 5_000 };
-const SPREAD_WHY = "the leaders are busier than the other nodes";
 /** The pause after a change, and while a repair is needed. */
 const SOON_MS = 200;
 /** Rounds are almost the only work that idle groups cause, so a large cluster has fewer. */
@@ -113,7 +112,7 @@ export class RangeController {
     const sharing = sharingOf(catalog, this.#context.limits.splitBytes);
     const steadyMs = history.addGroupsForNodes(groupsForNodes, sharing.groups, isSteady, nowMs);
     const groupsForNodesMs = hasChosenGroups ? -1 : steadyMs;
-    if (ranges.moves.some(({ why }) => why === SPREAD_WHY)) history.noteSpread(nowMs);
+    if (ranges.moves.some(({ why }) => hasInnerReason(why, "spreads-leaders"))) history.noteSpread(nowMs);
     const leadersOverloadedMs = history.addLeaders(groups, nodes, nowMs);
     if (ranges.moves.length > 0) return this.#endStalledMoves(view, nowMs);
     this.#stalledMs.clear();
@@ -244,7 +243,7 @@ export class RangeController {
 
 function explainSplit(from: number, by: SplitBy): Pick<MoveOrder, "why" | "reason"> {
   if (by === "nodes" || by === "positions") return { why: "the cluster has more nodes" };
-  if (by === "leaders") return { why: SPREAD_WHY, reason: "load" };
+  if (by === "leaders") return { why: INNER_WORDS["spreads-leaders"], reason: "load" };
   return { why: `group ${from} is ${SPLIT_WORDS[by]}`, reason: by };
 }
 

@@ -1,4 +1,4 @@
-import { backoffMs, type Clock, onAbort, untilBeatMs } from "@quorate/base";
+import { backoffMs, type Clock, onAbort, type QuorateError, untilBeatMs } from "@quorate/base";
 import { pause } from "@quorate/client";
 import type { Bugs } from "./bugs.ts";
 
@@ -29,7 +29,7 @@ interface Task {
   isRunning: boolean;
   /** Whether a round has asked for it again while it ran. */
   isWanted: boolean;
-  problem: string;
+  error: QuorateError | null;
 }
 
 const BACKOFF = { firstMs: 100, mostMs: 1_000 };
@@ -45,7 +45,7 @@ export class Duty {
   readonly #tasks = new Map<string, Task>();
   /** The tasks that the present round has asked for. */
   readonly #asked = new Set<string>();
-  #roundProblem = "";
+  #roundError: QuorateError | null = null;
   #failures = 0;
   #dueMs = IDLE;
   #cancelRound: () => void = () => undefined;
@@ -62,7 +62,12 @@ export class Duty {
 
   /** Why the last round has failed, or else one of its tasks; empty if all is well. */
   get problem(): string {
-    return this.#roundProblem || ([...this.#tasks.values()].find(({ problem }) => problem !== "")?.problem ?? "");
+    return this.errors[0]?.message ?? "";
+  }
+
+  /** The errors of the last round and of its tasks. */
+  get errors(): readonly QuorateError[] {
+    return [this.#roundError, ...[...this.#tasks.values()].map(({ error }) => error)].filter((error) => error !== null);
   }
 
   get isStopped(): boolean {
@@ -95,7 +100,7 @@ export class Duty {
    * until it succeeds, or a round no longer asks for it.
    */
   spawn(name: string, work: () => Promise<unknown>, onEnd: () => void = () => undefined): void {
-    const task = this.#tasks.get(name) ?? { isRunning: false, isWanted: false, problem: "" };
+    const task = this.#tasks.get(name) ?? { isRunning: false, isWanted: false, error: null };
     this.#tasks.set(name, task);
     this.#asked.add(name);
     task.isWanted = task.isRunning;
@@ -110,7 +115,7 @@ export class Duty {
       await work();
       this.#tasks.delete(name);
     } catch (error) {
-      task.problem = this.#explain(error);
+      task.error = this.#triage(error);
       await pause(clock, this.#options.backoff.firstMs, signal);
     }
     task.isRunning = false;
@@ -148,10 +153,10 @@ export class Duty {
       if (running.isWoken || (running.isStarted && pauseMs === IDLE)) pauseMs = Math.min(pauseMs, wakeMs);
       for (const [name, { isRunning }] of this.#tasks)
         if (!isRunning && !this.#asked.has(name)) this.#tasks.delete(name);
-      this.#roundProblem = "";
+      this.#roundError = null;
       this.#failures = 0;
     } catch (error) {
-      this.#roundProblem = this.#explain(error);
+      this.#roundError = this.#triage(error);
       // A round that wakes its own duty and then fails must not spin.
       pauseMs = backoffMs(backoff.firstMs, running.isWoken ? 0 : this.#failures++, backoff.mostMs);
     }
@@ -159,9 +164,9 @@ export class Duty {
     this.#schedule(pauseMs);
   }
 
-  #explain(error: unknown): string {
-    const { message } = this.#context.bugs.triage(this.#name, error);
-    if (this.problem === "" && !this.isStopped) this.#options.onProblem(message);
-    return message;
+  #triage(thrown: unknown): QuorateError {
+    const error = this.#context.bugs.triage(this.#name, thrown);
+    if (this.problem === "" && !this.isStopped) this.#options.onProblem(error.message);
+    return error;
   }
 }

@@ -23,6 +23,9 @@ export function refusal(why: string): QuorateError {
   return new QuorateError("BAD_OPTION", "not-applied", why);
 }
 
+/** The arbiter does not answer, or refuses what this node needs of it. */
+export class ArbiterError extends QuorateError {}
+
 /** Returns how long ago this process last heard any of `members`; null if it never has. */
 export function silenceOf(
   { node: self, host }: Pick<StandbyContext, "node" | "host">,

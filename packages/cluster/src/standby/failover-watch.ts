@@ -1,4 +1,3 @@
-import { QuorateError } from "@quorate/base";
 import type { StandbySettings } from "@quorate/catalog";
 import type { HeldLock } from "@quorate/lock";
 import type { Replica } from "@quorate/log";
@@ -6,7 +5,7 @@ import { MAIN_GROUP } from "@quorate/ranges";
 import { unlessBug } from "../runtime/bugs.ts";
 import type { Duty } from "../runtime/duty.ts";
 import { type Arbiter, release } from "./arbiter.ts";
-import { refusal, silenceOf, type StandbyContext } from "./context.ts";
+import { ArbiterError, refusal, silenceOf, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
 import type { NodeFailover } from "./node-failover.ts";
 import { TimelineKeeper } from "./timeline-keeper.ts";
@@ -156,7 +155,7 @@ export class FailoverWatch {
   #use<T>({ addresses }: Arbiter, request: Promise<T>): Promise<T> {
     return request.catch((cause: unknown) => {
       const { code, outcome, message } = unlessBug(cause);
-      throw new QuorateError(code, outcome, `the arbiter ${addresses} does not answer: ${message}`);
+      throw new ArbiterError(code, outcome, `the arbiter ${addresses} does not answer: ${message}`);
     });
   }
 }

@@ -5,7 +5,7 @@ import { type StandbyGroupReport, standbyReportCodec, TOPICS } from "@quorate/pl
 import { unlessBug } from "../runtime/bugs.ts";
 import type { Duty } from "../runtime/duty.ts";
 import { compareMarks, withMarks } from "./arbiter.ts";
-import { refusal, silenceOf, type StandbyContext } from "./context.ts";
+import { ArbiterError, silenceOf, type StandbyContext } from "./context.ts";
 import type { ArbiterRecord, GroupMark } from "./messages.ts";
 
 /** The marks are compared with the arbiter's this often, because it may have been replaced by an empty one. */
@@ -103,7 +103,7 @@ export class MarkKeeper {
     );
     this.#verifyMs = this.#context.clock.nowMs() + VERIFY_MS;
     const problem = problems.find((each) => each !== "");
-    if (problem !== undefined) throw refusal(problem);
+    if (problem !== undefined) throw new ArbiterError("BAD_OPTION", "not-applied", problem);
   }
 
   /** Returns why the arbiter refuses the marks; empty if it does not. */

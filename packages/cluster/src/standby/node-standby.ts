@@ -11,7 +11,7 @@ import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import { readLocally } from "../runtime/read-locally.ts";
 import { Arbiter, type ConnectArbiter } from "./arbiter.ts";
-import { refusal, type StandbyContext } from "./context.ts";
+import { ArbiterError, refusal, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
 import { FailoverRetry } from "./failover-retry.ts";
 import { FailoverWatch } from "./failover-watch.ts";
@@ -141,7 +141,10 @@ export class NodeStandby implements NodePart {
   }
 
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
-    [TOPICS.standby]: () => standbyReportCodec.encode(this.#report()),
+    [TOPICS.standby]: (content) => {
+      const report = this.#report();
+      return standbyReportCodec.encode(content.length === 0 ? { ...report, lacksArbiter: undefined } : report);
+    },
     [STANDBY_TOPICS.survey]: async (content) => {
       const survey = await this.#started.failover.survey();
       return surveyCodec.encode(content.length === 0 ? { ...survey, opened: undefined } : survey);
@@ -193,6 +196,7 @@ export class NodeStandby implements NodePart {
       isForced: keeper.permit?.isForced ?? false,
       problem: (problems.find((each) => each !== "") ?? "").slice(0, 2_000),
       groups: keeper.groups,
+      lacksArbiter: [...keeper.duty.errors, ...watch.duty.errors].some((error) => error instanceof ArbiterError),
     };
   }
 

@@ -1,4 +1,4 @@
-import { type Clock, type Code, Knob, QuorateError } from "@quorate/base";
+import { type Clock, type Code, hasInnerReason, Knob, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { pause, routerOf } from "@quorate/client";
 import {
@@ -13,7 +13,6 @@ import {
   type RangesQuery,
   type RangesResult,
   readAbort,
-  ROWS_MISSING,
   type Verdict,
 } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
@@ -148,7 +147,7 @@ export function abortOf(error: unknown, group: number, part: number): Abort {
   return readAbort(error) ?? { cause: FINAL_CODES.has(code) ? code : "silent", part, reason };
 }
 
-/** Whether `abortOf` has made `abort` from `ROWS_MISSING`. Only the words tell it from other `OVERLOADED` errors. */
+/** Whether `abortOf` has made `abort` from `ROWS_MISSING`. */
 export function isCausedByMissingRows({ reason }: Abort): boolean {
-  return reason.includes(ROWS_MISSING.message);
+  return hasInnerReason(reason, "rows-missing");
 }

@@ -8,6 +8,12 @@ import type { NodeReport, View, ViewedNode } from "../view.ts";
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
+ * The content of a request `standby` or `health` that asks for the optional fields of the answer. Releases up to 0.7.0
+ * ignore it, and cannot decode those fields.
+ */
+export const WITH_NEW_FIELDS: Uint8Array = Uint8Array.of(1);
+
+/**
  * The topics of the node requests of this package:
  *
  * - `report`: returns the report of the node (`nodeReportCodec`).

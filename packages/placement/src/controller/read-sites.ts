@@ -2,7 +2,7 @@ import type { CatalogState } from "@quorate/catalog";
 import { roundTripCodecs } from "../messages/round-trips.ts";
 import { Links } from "../sites/links.ts";
 import { type SiteStatus, siteStatusOf } from "../sites/site-status.ts";
-import { type AskNode, readView, TOPICS } from "./read-cluster.ts";
+import { type AskNode, readView, TOPICS, WITH_NEW_FIELDS } from "./read-cluster.ts";
 import { type StandbyReport, standbyReportCodec } from "../messages/standby-report.ts";
 import { type StandbyStatus, standbyStatusOf } from "../standby/standby-status.ts";
 
@@ -45,7 +45,7 @@ export async function readStandbyReports(
 ): Promise<ReadonlyMap<number, StandbyReport>> {
   const answers = await Promise.allSettled(
     nodes.map(
-      async (node) => [node, standbyReportCodec.decode(await ask(node, TOPICS.standby, new Uint8Array(0)))] as const,
+      async (node) => [node, standbyReportCodec.decode(await ask(node, TOPICS.standby, WITH_NEW_FIELDS))] as const,
     ),
   );
   return new Map(answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : [])));

@@ -1,4 +1,5 @@
 /** The input of `forecastWithout`. It needs only reports that older releases send too. */
+import { isAboutArbiter } from "@quorate/base";
 import type { StandbySettings } from "@quorate/catalog";
 import type { Members } from "@quorate/paxos";
 import { type GroupState, groupsOf, MAIN_GROUP } from "../groups.ts";
@@ -66,12 +67,11 @@ export function situationOf(view: View, findings: Findings = {}): Situation {
   return { standby: view.standby, nodes, groups, links };
 }
 
-/** The report has no flag for the arbiter, and its format is fixed. But each problem with the arbiter names it. */
 export function readArbiterAndPermit(
   report: StandbyReport | undefined,
 ): Pick<NodeSituation, "lacksArbiter" | "permit"> {
   const { problem = "", mayFallBack = false, isForced = false } = report ?? {};
-  const lacksArbiter = /\b(?:the|an) arbiter\b/u.test(problem);
+  const lacksArbiter = report?.lacksArbiter ?? isAboutArbiter(problem);
   if (!mayFallBack) return { lacksArbiter, permit: "none" };
   return { lacksArbiter, permit: isForced ? "forced" : "with-arbiter" };
 }

@@ -7,6 +7,7 @@ import {
   messageCodec,
   nameField,
   objectField,
+  optionalField,
 } from "@quorate/base";
 import type { StandbyProgress } from "@quorate/paxos";
 import { SENTENCE_LENGTH_MAX } from "./step.ts";
@@ -28,11 +29,13 @@ export interface StandbyReport {
   readonly problem: string;
   /** The groups that it leads. They count as `catching-up` until the arbiter has stored that they are in sync. */
   readonly groups: readonly StandbyGroupReport[];
+  /** Whether its last use of the arbiter has failed. See `WITH_NEW_FIELDS`. */
+  readonly lacksArbiter?: boolean | undefined;
 }
 
 const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
 
-/** Encodes the answer to the node request `standby`. The request has no content. */
+/** Encodes the answer to the node request `standby`. */
 export const standbyReportCodec: Codec<StandbyReport> = messageCodec(
   objectField<StandbyReport>({
     timeline: natural,
@@ -49,5 +52,6 @@ export const standbyReportCodec: Codec<StandbyReport> = messageCodec(
       }),
       100_000,
     ),
+    lacksArbiter: optionalField(checkBoolean),
   }),
 );

@@ -1,4 +1,4 @@
-import { backoffMs, type Clock, isThenable, nextBackoffMs, QuorateError } from "@quorate/base";
+import { backoffMs, type Clock, hasInnerReason, isThenable, nextBackoffMs, QuorateError } from "@quorate/base";
 import { keyedFraction, limitWait, pause, type RangeRouter } from "@quorate/client";
 import {
   type Abort,
@@ -11,7 +11,6 @@ import {
   PATIENCE_MS_MIN,
   type RangesResult,
   rangesResults,
-  RESERVED_AT,
 } from "@quorate/machine";
 import { Claim } from "./claim.ts";
 import { describeTries, isConflict, notActive, type TryAbort } from "./errors.ts";
@@ -166,7 +165,7 @@ export class Contest {
   ): Promise<MachineAccess[]> {
     const blocked = shared.filter((access) => suspects.some(({ span }) => span.end === access.span.end));
     if (cause !== "blocked" || blocked.length === 0) return [];
-    if (reason.startsWith(RESERVED_AT)) this.#sharedReserved += 1;
+    if (hasInnerReason(reason, "reserved")) this.#sharedReserved += 1;
     if (this.#sharedReserved > 1) return blocked;
     await this.claim.takeTurn(blocked, true);
     return [];

@@ -1,4 +1,5 @@
 /** The formats of commands, and how lists differ from those of 0.5.0 (log rules 22 and 25). */
+import { isNewSqlRefusal } from "@quorate/base";
 import { isPart } from "../commands/parts.ts";
 import { isLockCommand } from "../commands/lock-command.ts";
 import type { SqlCommandResult, SqlListCommand } from "../types.ts";
@@ -15,9 +16,6 @@ export const FENCE: SqlListCommand = [
   ["INSERT INTO quorate_fence VALUES (9223372036854775807), (NULL)"],
 ];
 
-/** 0.5.0 ran such statements, with the clock, the random numbers and the build of each replica. */
-const NEW_REFUSALS = /is not allowed (?:in a plain list|in a call|to use a table)|has the largest rowid/u;
-
 export function formatOf(command: unknown): number | null {
   if (Array.isArray(command)) return 0;
   const format = (command as { sqlite?: unknown } | null | undefined)?.sqlite;
@@ -31,7 +29,7 @@ export function hasOutcome(command: unknown): boolean {
 
 /** Returns why 0.5.0 may have given a command another result; null if it has not. */
 export function findChangedMeaning(command: unknown, { error }: SqlCommandResult, usedZone: boolean): string | null {
-  const isRefused = NEW_REFUSALS.test(error ?? "");
+  const isRefused = isNewSqlRefusal(error ?? "");
   if (!Array.isArray(command) || !(isRefused || usedZone)) return null;
   const sql = quoteStart(command.map((statement) => (Array.isArray(statement) ? String(statement[0]) : "")).join("; "));
   return isRefused ? `${sql} is refused (${error!})` : `${sql} takes UTC for the local time zone`;

@@ -1,5 +1,5 @@
 /** `node.members`: runs the procedures of `quorate member` for a program, each call under one deadline. */
-import { argument, QuorateError } from "@quorate/base";
+import { argument, QuorateError, type Reason } from "@quorate/base";
 import { limitWait, type MemberChange } from "@quorate/client";
 import { CALL_OPTIONS, forwardAbort } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
@@ -13,8 +13,6 @@ import { untilCaughtUp, untilVacated } from "./member-wait.ts";
 /** Copying begins only once the lock of a dead placement controller has expired. */
 const CHANGE_TIMEOUT_MS = 120_000;
 const SHORT_TIMEOUT_MS = 10_000;
-/** Leaders of all releases refuse with `BAD_OPTION`, so only the text tells a busy leader from an unsafe change. */
-const BUSY_LEADER = /in progress|is not open yet|lacks too many entries/u;
 
 interface MembersContext extends Pick<MemberTask, "clock" | "warn"> {
   readonly quorate: Quorate;
@@ -71,7 +69,7 @@ class MemberCalls implements ClusterMembers {
         await this.#change({ action: "remove", node, force }, task, allowFewer);
       } catch (error) {
         // An earlier call has come this far. Only the leader can tell: the reports of other nodes may be stale.
-        if (!isRefusal(error, /node \d+ is not a member/u)) throw error;
+        if (!isRefusal(error, "not-a-member")) throw error;
       } finally {
         this.#isRemoving = false;
       }
@@ -121,7 +119,7 @@ class MemberCalls implements ClusterMembers {
         await changeMember(this.#context.quorate, change, { ...task, confirmFewer });
         return;
       } catch (error) {
-        if (!isRefusal(error, BUSY_LEADER)) throw error;
+        if (!isRefusal(error, "leader-busy")) throw error;
         task.onWaiting?.(error.message);
       }
       await untilNextPoll(task);
@@ -196,6 +194,6 @@ class RequestTracker extends NodeAccess {
   }
 }
 
-function isRefusal(error: unknown, text: RegExp): error is QuorateError {
-  return error instanceof QuorateError && error.code === "BAD_OPTION" && text.test(error.message);
+function isRefusal(error: unknown, reason: Reason): error is QuorateError {
+  return error instanceof QuorateError && error.reason === reason;
 }

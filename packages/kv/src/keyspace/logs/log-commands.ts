@@ -1,4 +1,5 @@
 /** The commands that keyspaces have for logs. */
+import { INNER_WORDS } from "@quorate/base";
 import { refuse } from "@quorate/machine";
 import { covers, type Span, spanOfKey } from "@quorate/ranges";
 import {
@@ -66,8 +67,6 @@ export interface Unwatched {
 }
 
 export const APPENDED_ENTRIES_MAX = 500;
-/** Begins the reason of a refusal, by which a client learns that `known` is outdated. */
-export const ENDS_EARLIER = "the log ends before entry";
 
 export function isAppend(command: { readonly kind: string }): command is Append {
   return command.kind === "appendEntries" || command.kind === "appendIf" || command.kind === "appendLatched";
@@ -136,7 +135,7 @@ export function checkUnwatched({ operation }: Unwatched): void {
 export function planAppend(store: Store, command: Append, revision: number): { puts: Transaction; end: number } {
   const { prefix, known, entries } = command;
   const [last] = store.statesIn(spanOfAppend(command), "", true);
-  if (last === undefined && known > 0) refuse(`${ENDS_EARLIER} ${known}`);
+  if (last === undefined && known > 0) refuse(`${INNER_WORDS["log-ends-earlier"]} ${known}`);
   const lastIndex = last === undefined ? 0 : indexOfEntryKey(last.key.slice(prefix.length));
   if (lastIndex === null) refuse("the keyspace of the log has a key that is not an entry");
   const lastRevision = last?.modRevision ?? 0;

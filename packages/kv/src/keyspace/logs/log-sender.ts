@@ -1,3 +1,4 @@
+import { hasInnerReason } from "@quorate/base";
 import type { Caller, CallOptions, PlannedCommand, Reply } from "@quorate/machine";
 import { covers, hasKey, KEYSPACE_MACHINE, type Span } from "@quorate/ranges";
 import { type Delete, FLAG_KEYS_ONLY, type Put, type Result } from "../../machine/command.ts";
@@ -12,7 +13,6 @@ import {
   type Append,
   type AppendIf,
   type AppendLatched,
-  ENDS_EARLIER,
   listConditionKeys,
   spanOfAppend,
   type Unwatched,
@@ -112,7 +112,7 @@ export class LogSender {
     const command: Append = { kind: "appendIf", prefix: new Scope(name, "").prefix, known, entries, ...UNCONDITIONAL };
     const needsFallback = (error: unknown): boolean => {
       if (isUnknownCommand(error)) this.#pause("appendIf");
-      else if (hasCode(error, "REFUSED") && (error as Error).message.includes(ENDS_EARLIER)) forgetKnown();
+      else if (hasCode(error, "REFUSED") && hasInnerReason((error as Error).message, "log-ends-earlier")) forgetKnown();
       else return false;
       return true;
     };

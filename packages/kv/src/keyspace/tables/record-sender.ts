@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { hasInnerReason, QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import { covers, type Span } from "@quorate/ranges";
 import { toKeyRange } from "../../client/entry.ts";
@@ -13,7 +13,6 @@ import { NO_VALUE } from "../../machine/key-state.ts";
 import { type IndexShape, PROBE_KEY } from "./layout.ts";
 import type { RecordCommand } from "./record-command.ts";
 import { anchorOfSelect, type SelectAnswer, type SelectQuery } from "./select-query.ts";
-import { NEEDS_TRANSACTION } from "./words.ts";
 
 /** See `SelectQuery`. */
 interface WantedPage {
@@ -52,7 +51,7 @@ export class RecordSender {
     } catch (error) {
       if (isUnknownCommand(error)) this.#pausedUntilMs = this.#router.nowMs() + UPGRADE_PAUSE_MS;
       else if (!hasCode(error, "REFUSED", "TOO_LARGE", "DENIED")) throw error;
-      return (error as QuorateError).message.includes(NEEDS_TRANSACTION) ? "unprepared" : "declined";
+      return hasInnerReason((error as QuorateError).message, "needs-transaction") ? "unprepared" : "declined";
     }
   }
 

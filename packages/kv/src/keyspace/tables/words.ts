@@ -1,9 +1,9 @@
 /** What replicas and clients say about records. Logs store these texts, so they must never change. */
-import { REASONS } from "@quorate/base";
+import { INNER_WORDS, REASONS } from "@quorate/base";
 import { type IndexShape, keyOfRecord } from "./layout.ts";
 
 /** The layout of the tenant is missing, or is not what the writer's definition needs. */
-export const NEEDS_TRANSACTION = "the tenant needs a transaction";
+export const NEEDS_TRANSACTION: string = INNER_WORDS["needs-transaction"];
 
 /** Begins each message. `recordKey` is empty unless it is about one record. */
 export function namePlace(table: string, tenant: string, recordKey: string): string {

@@ -37,6 +37,3 @@ export function readAbort({ code, message, detail }: QuorateError): Abort | null
     ? null
     : { cause: match[1] as AbortCause, part: Number(match[2]), reason: clipReason(match[3]!) };
 }
-
-/** Begins the reason of an abort that an intent has caused. */
-export const RESERVED_AT = "reserved at revision";

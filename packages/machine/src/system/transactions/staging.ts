@@ -1,4 +1,4 @@
-import { reasonOf, type RequestId, sameBytes } from "@quorate/base";
+import { INNER_WORDS, reasonOf, type RequestId, sameBytes } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
 import type { ActiveMachine, ActiveMachines } from "../../step/active-machines.ts";
 import { beginCommand, callMachine, judgePart, type Verdict } from "../../step/call.ts";
@@ -7,7 +7,7 @@ import { CallFailure, type MachineCall, skippedCall } from "../../contract/machi
 import type { Shape } from "../../contract/state-machine.ts";
 import { machineNameOf, machineVersionOf } from "../../contract/versions.ts";
 import type { Step } from "../../step/step.ts";
-import { earlierAbort, type LocalAbort, RESERVED_AT } from "./aborts.ts";
+import { earlierAbort, type LocalAbort } from "./aborts.ts";
 import {
   type AbortCause,
   type Claimant,
@@ -256,7 +256,7 @@ function nameBlocker({ intents, claims }: RangesState, accesses: readonly Machin
   const revision = accesses
     .flatMap(({ machine, span, writes }) => intents.conflicts(machine, span, writes))
     .reduce((oldest, { holder }) => Math.min(oldest, holder.revision), Infinity);
-  if (revision < Infinity) return `${RESERVED_AT} ${revision}`;
+  if (revision < Infinity) return `${INNER_WORDS.reserved} ${revision}`;
   const sinceMs = claims.oldestMs(accesses);
   return sinceMs < Infinity ? `claimed by a request of time ${sinceMs}` : "";
 }

@@ -1,6 +1,13 @@
 /** The clients of tables. A table is stored in the tenants of a keyspace, so it needs no deploy. */
 import { checksNothing } from "@quorate/app";
-import { argument, asWrite, idempotencyKeyIn, QuorateError, refuseIdempotencyKey } from "@quorate/base";
+import {
+  argument,
+  asWrite,
+  idempotencyKeyIn,
+  isRefusedAsTooLarge,
+  QuorateError,
+  refuseIdempotencyKey,
+} from "@quorate/base";
 import { isKeptUp, namePlace, NO_VALUE, type RecordCommand, type Row, type Tenants } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import { tenantPrefix } from "@quorate/ranges";
@@ -118,7 +125,7 @@ function directHandle(tenant: Tenant, atOptions: unknown): Handle<Promise<void>>
     async write(recordKey, write, run) {
       const writeSlowly = (): Promise<void> =>
         inTransaction(run).catch((error: unknown) => {
-          if (error instanceof QuorateError && (error.code === "TOO_LARGE" || error.message.startsWith("TOO_LARGE")))
+          if (error instanceof QuorateError && (error.code === "TOO_LARGE" || isRefusedAsTooLarge(error)))
             error.message = `${namePlace(table.name, keyspace.tenant, recordKey)}: ${error.message}`;
           throw error;
         });
