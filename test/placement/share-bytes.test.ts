@@ -123,7 +123,8 @@ test("as nodes come and go, the bytes are shared among them, and splits and merg
 for (const { what, nodes, sizes, addsGroups = true, kind } of [
   { what: "a cluster without groups", nodes: 4, sizes: [], kind: "no-groups" },
   { what: "a third node", nodes: 3, sizes: [150], kind: "replicas" },
-  { what: "a fourth node", nodes: 4, sizes: [150], kind: "spare" },
+  { what: "a fourth node", nodes: 4, sizes: [150], kind: "shifts" },
+  { what: "a fourth node with little data", nodes: 4, sizes: [60], kind: "small" },
   { what: "a fifth node", nodes: 5, sizes: [150], kind: "bytes" },
   { what: "a fifth node with little data", nodes: 5, sizes: [60], kind: "small" },
   { what: "a sixth node with little data", nodes: 6, sizes: [60], kind: "positions" },

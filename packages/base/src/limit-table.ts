@@ -145,7 +145,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
     mergeCommandsPerSecond: { default: 100, unit: "commands/s",
       meaning: "Two groups are merged only if their throughput is below this." },
     mergeAfterMs: { default: 600_000, unit: "ms",
-      meaning: "How long groups must be small and quiet before a merge." },
+      meaning: "How long groups must be small and quiet before a merge, and how long new nodes must stay before the fullest ones give them keys." },
     moveRetryMs: { default: 60_000, unit: "ms",
       meaning: "A range move is abandoned after this long without progress. The planner then leaves its source group alone for the same time." },
     moveRestPercent: { default: 50, unit: "percent",

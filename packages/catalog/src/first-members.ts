@@ -4,6 +4,8 @@ import { termsOf } from "./standby.ts";
 /** A new group has this many members, or one on each node if there are fewer nodes. */
 export const FIRST_MEMBER_COUNT = 3;
 
+type PlacedDisk = Pick<CatalogNode, "node" | "incarnation" | "zone" | "site">;
+
 /**
  * Chooses the first members of `count` groups. The members of a group are in different sites, and then
  * in different zones, if there are enough. All nodes get about the same number of groups.
@@ -12,15 +14,24 @@ export const FIRST_MEMBER_COUNT = 3;
  * @param existing - the groups that count for the shares of the nodes.
  */
 export function chooseFirstMembers(
-  nodes: readonly Pick<CatalogNode, "node" | "incarnation" | "zone" | "site">[],
+  nodes: readonly PlacedDisk[],
   count: number,
   existing: readonly CatalogGroup[] = [],
 ): readonly CatalogGroup[] {
   const countGroups = ({ node }: NodeDisk): number =>
     existing.filter(({ firstMembers }) => firstMembers.some((member) => member.node === node)).length;
+  return chooseLeastUsed(nodes, count, countGroups);
+}
+
+/** Like `chooseFirstMembers`, but prefers the nodes with the lowest `usageOf`. Each new group adds 1 to that. */
+export function chooseLeastUsed(
+  nodes: readonly PlacedDisk[],
+  count: number,
+  usageOf: (node: NodeDisk) => number,
+): readonly CatalogGroup[] {
   const candidates = [...nodes]
     .sort(byNode)
-    .map((node) => ({ ...node, zone: zoneWithSite(node), groups: countGroups(node) }));
+    .map((node) => ({ ...node, zone: zoneWithSite(node), usage: usageOf(node) }));
   return Array.from({ length: count }, () => {
     const members: typeof candidates = [];
     while (members.length < Math.min(FIRST_MEMBER_COUNT, candidates.length)) {
@@ -30,10 +41,10 @@ export function chooseFirstMembers(
       const next = candidates
         .filter((node) => !members.includes(node))
         .reduce((best, node) => {
-          const otherwise = countInZone(node.zone) - countInZone(best.zone) || node.groups - best.groups;
+          const otherwise = countInZone(node.zone) - countInZone(best.zone) || node.usage - best.usage;
           return (countInSite(node) - countInSite(best) || otherwise) < 0 ? node : best;
         });
-      next.groups++;
+      next.usage++;
       members.push(next);
     }
     return { firstMembers: members.sort(byNode).map(({ node, incarnation }) => ({ node, incarnation })) };

@@ -11,7 +11,7 @@ export type {
   SiteSettings,
   StandbySettings,
 } from "./catalog-state.ts";
-export { chooseFirstMembers, FIRST_MEMBER_COUNT, zoneWithSite } from "./first-members.ts";
+export { chooseFirstMembers, chooseLeastUsed, FIRST_MEMBER_COUNT, zoneWithSite } from "./first-members.ts";
 export { MOVE_TEXT_LENGTH_MAX } from "./range-checks.ts";
 export { countRootRanges, type RangeCommand } from "./range-commands.ts";
 export { mapOfCatalog, mayMove, rangesOf, runnableMoves } from "./range-catalog.ts";

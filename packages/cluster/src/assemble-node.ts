@@ -437,6 +437,7 @@ export class AssembledNode {
       ...this.#context,
       limits: rangeLimits,
       hasChosenGroups: (this.#options.groups ?? null) !== null,
+      repairAfterMs: this.#options.repairAfterMs,
       groups: this.keyedGroups,
       definitions: this.machines.definitions,
       transactions: this.transactions,

@@ -60,7 +60,7 @@ test("the splits for new nodes end, also if one tenant has all keys", async (t) 
   assert.deepEqual([groups.length, ranges.ended.length, ranges.moves], [3, 2, []]);
 });
 
-test("five nodes share a keyspace that no snapshot has, as forecast, and keep its halves apart", async (t) => {
+test("five nodes share a keyspace that no snapshot has, as forecast, and keep its parts apart", async (t) => {
   const rangeLimits = { ...FAST, splitBytes: 256_000, mergeAfterMs: 500 };
   const started = await startRanges(t, { groups: undefined, rangeLimits });
   const { cluster, world, quorate, admin, operator, rangesIn, eventually } = started;
@@ -71,7 +71,7 @@ test("five nodes share a keyspace that no snapshot has, as forecast, and keep it
   };
   await quorate.keyspace("orders").put("a", "");
   await cluster.join();
-  assert.equal(await forecast(4), "spare");
+  assert.equal(await forecast(4), "small");
   await cluster.join();
   assert.equal(await forecast(5), "small");
   await Promise.all(names(100).map((key) => quorate.keyspace("orders").put(key, VALUE)));
@@ -83,14 +83,11 @@ test("five nodes share a keyspace that no snapshot has, as forecast, and keep it
     groups[1].firstMembers.map(({ node }) => node).filter((node) => node > 3),
     [4, 5],
   );
-  assert.equal(ranges.ended.length, 1);
+  assert.equal(ranges.ended.length, groups.length - 1, "each move has filled a new group, and none was undone");
   assert.deepEqual(adviceOf(cluster), []);
   const placed = (await readClusterView(admin, { timeoutMs: 5_000 })).groups.slice(1).map(({ bytes }) => bytes);
-  assert.ok(
-    placed.every((bytes) => bytes > 40_000),
-    `the placement sees ${placed.join(" and ")} bytes`,
-  );
-  await assert.rejects(operator.mergeGroups(1), { code: "BAD_OPTION", message: /nodes for 2 groups/u });
+  assert.ok(placed.reduce((sum, bytes) => sum + bytes) > 80_000, `the placement sees ${placed.join(" and ")} bytes`);
+  await assert.rejects(operator.mergeGroups(1), { code: "BAD_OPTION", message: /nodes for 3 groups/u });
 });
 
 test("a value with most of the bytes does not move back and forth for new nodes", async (t) => {
@@ -138,7 +135,7 @@ test("nodes that have stayed for a while get a group, which no merge takes away"
   const groups = await Promise.all(rooms.map(async (room) => (await room.location()).group));
   assert.ok(Math.abs(groups.filter((group) => group === 3).length - 50) < 15);
   assert.equal((await operator.read()).catalog.groups.length, 2);
-  await assert.rejects(operator.mergeGroups(1), { code: "BAD_OPTION", message: /nodes for 2 groups/u });
+  await assert.rejects(operator.mergeGroups(1), { code: "BAD_OPTION", message: /nodes for 3 groups/u });
 });
 
 test("three nodes split a group only at the lowest of their late sizes", async (t) => {

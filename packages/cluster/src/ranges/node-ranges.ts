@@ -27,6 +27,7 @@ const SIZE_CHECKS = 16;
 export interface NodeRangesContext extends NodeContext {
   readonly limits: Partial<RangeLimits>;
   readonly hasChosenGroups: boolean;
+  readonly repairAfterMs?: number | undefined;
   readonly groups: KeyedGroups;
   readonly definitions: readonly MachineDefinition<Shape>[];
   readonly transactions: NodeTransactions;

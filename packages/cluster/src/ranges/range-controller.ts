@@ -6,12 +6,16 @@ import {
   chooseShare,
   countGroupsForNodes,
   countLeadingNodes,
+  findVotingNodes,
+  layoutOf,
   LoadHistory,
   nameGroups,
+  needsLayout,
   planRanges,
   type RangeLimits,
   type RangePlanView,
   type RangeStep,
+  readView,
   sharingOf,
   type SplitBy,
 } from "@quorate/placement";
@@ -42,6 +46,8 @@ export interface RangeControllerContext extends NodeContext {
   readonly limits: RangeLimits;
   /** Whether an operator has given this node a number of groups. */
   readonly hasChosenGroups: boolean;
+  /** See `View.repairAfterMs`. */
+  readonly repairAfterMs?: number | undefined;
   /** Returns null unless this node leads the main group, and version 2 of the catalog is in force. */
   readonly catalogIfLeading: () => CatalogState | null;
 }
@@ -110,7 +116,7 @@ export class RangeController {
     const groupsForNodes = countGroupsForNodes(catalog);
     const isSteady = view.reports.length === catalog.nodes.filter(({ state }) => state !== "removed").length;
     const sharing = sharingOf(catalog, this.#context.limits.splitBytes);
-    const steadyMs = history.addGroupsForNodes(groupsForNodes, sharing.groups, isSteady, nowMs);
+    const steadyMs = history.addGroupsForNodes(findVotingNodes(catalog).length, sharing.groups, isSteady, nowMs);
     const groupsForNodesMs = hasChosenGroups ? -1 : steadyMs;
     if (ranges.moves.some(({ why }) => hasInnerReason(why, "spreads-leaders"))) history.noteSpread(nowMs);
     const leadersOverloadedMs = history.addLeaders(groups, nodes, nowMs);
@@ -133,6 +139,7 @@ export class RangeController {
       nodes,
       groupsForNodes,
       sharing: hasChosenGroups ? null : sharing,
+      layout: await this.#readLayout(view, sharing.bytesMin),
       groupsForNodesMs,
       mayAddGroup,
       mayMove: isMovable,
@@ -151,6 +158,12 @@ export class RangeController {
       if (ranges.changedAt > 0) await this.#updateTables(view);
     }
     if (step === null) await this.#replaceStillborn(view);
+  }
+
+  async #readLayout({ catalog, groups }: RangeView, bytesMin: number): Promise<RangePlanView["layout"]> {
+    const { ask, hasChosenGroups, repairAfterMs } = this.#context;
+    if (hasChosenGroups || !needsLayout(catalog, groups, bytesMin)) return undefined;
+    return layoutOf(catalog, await readView(catalog, ask, repairAfterMs));
   }
 
   /** A sixth node may only be there to replace one of five, and nothing would merge the parts of a large group again. */
@@ -193,14 +206,15 @@ export class RangeController {
     const share = by === "size" ? chooseShare(bytesOf(source), limits.splitBytes) : step.share;
     let part: Pick<MoveOrder, "spans" | "bytes">;
     if (by === "tail") part = tail!;
-    else if (by === "nodes") part = await findShare(view, ask, source, share);
+    else if (by === "nodes") part = await findShare(view, ask, source, share, step.shareMax);
     else part = await findLowerPart(view, ask, source, by === "leaders" ? "positions" : by, share);
     if (part.spans.length === 0 && by === "nodes") return history.noteLopsided(from, clock.nowMs());
     if (part.spans.length === 0) return by === "tail" ? undefined : history.rest(from, clock.nowMs());
     if (by === "leaders") history.noteSpread(clock.nowMs());
     if (to === null) {
       this.#awaitsGroupUntilMs = clock.nowMs() + limits.rangeRoundMs;
-      return addEmptyGroups(quorate, ask, view, { count: step.newGroups ?? 1, isKept: false }, LIMIT);
+      const { newGroups: count = 1, newVoters } = step;
+      return addEmptyGroups(quorate, ask, view, { count, isKept: false, newVoters }, LIMIT);
     }
     const order = { from, to, ...part, ...explainSplit(from, by) };
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);

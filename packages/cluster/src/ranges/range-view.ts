@@ -207,6 +207,7 @@ export async function findShare(
   ask: AskNode,
   { group, leader, ranges }: GroupRanges,
   share: number = 1 / 2,
+  shareMax: number = 1,
 ): Promise<Pick<MoveOrder, "spans" | "bytes">> {
   const movable = ranges.filter(({ machine }) => mayMove(catalog, machine));
   const machines = new Set(movable.map(({ machine }) => machine));
@@ -219,7 +220,7 @@ export async function findShare(
     const segments = isSmall ? [] : await survey(ask, leader, { machine, ...ALL_KEYS, group, by: "size" });
     const end = isSmall
       ? chooseMiddlePosition(own, share)
-      : chooseEvenCut(segments, machine === KEYSPACE_MACHINE, share);
+      : chooseEvenCut(segments, machine === KEYSPACE_MACHINE, share, shareMax);
     if (end === null) continue;
     for (const range of own)
       if (range.from < end) found.spans.push({ machine, ...intersect(range, { from: "", end }) });
@@ -266,12 +267,19 @@ function findStart(segments: readonly Segment[], cut: string, share: number): st
   return start < cut && 2 * weightOf(inTenant) >= share * weightOf(segments) ? start : "";
 }
 
+interface NewGroups {
+  readonly count: number;
+  readonly isKept: boolean;
+  /** See `RangeStep`. */
+  readonly newVoters?: readonly number[] | undefined;
+}
+
 /** Adds empty groups to the catalog, on nodes that run and can vote (rule 60). */
 export async function addEmptyGroups(
   quorate: Quorate,
   ask: AskNode,
   { catalog, reports }: RangeView,
-  { count, isKept }: { readonly count: number; readonly isKept: boolean },
+  { count, isKept, newVoters }: NewGroups,
   limit: { readonly timeoutMs: number },
 ): Promise<void> {
   const answering = reports.map(({ node }) => node);
@@ -280,26 +288,31 @@ export async function addEmptyGroups(
     readView({ nodes: catalog.nodes.filter(({ node }) => answering.includes(node)) }, ask),
   ]);
   const candidates = disks.chooseNodes(catalog, catalog.nodes);
-  const nodes = keepLeastUsed(catalog, placement, candidates, count).map(({ node }) => node);
+  const nodes = keepLeastUsed(catalog, placement, candidates, count, newVoters).map(({ node }) => node);
   await changeRanges(quorate, { kind: "add-groups", count, existing: catalog.groups.length, nodes, isKept }, limit);
 }
 
 /**
  * Narrows the candidates for `count` new groups to those with the fewest replicas. The catalog knows only where each
  * group began. It could choose nodes that have received replicas since, and the data would then move a second time.
+ *
+ * @param preferred - take the place of those nodes, if all of them are candidates.
  */
 function keepLeastUsed(
   { standby }: CatalogState,
   placement: View,
   candidates: readonly CatalogNode[],
   count: number,
+  preferred: readonly number[] = [],
 ): readonly CatalogNode[] {
   const existing = groupsOf(placement)
     .filter(({ group }) => group !== MAIN_GROUP)
     .map(({ membership }) => ({ firstMembers: membership.members.voters }));
   if (existing.length === 0) return candidates;
   const voting = candidates.filter(({ site }) => standby === undefined || site === standby.primary);
-  const chosen = chooseFirstMembers(voting, count, existing).flatMap(({ firstMembers }) => firstMembers);
+  const wanted = voting.filter(({ node }) => preferred.includes(node));
+  const pool = wanted.length > 0 && wanted.length === preferred.length ? wanted : voting;
+  const chosen = chooseFirstMembers(pool, count, existing).flatMap(({ firstMembers }) => firstMembers);
   return candidates.filter(
     (candidate) => !voting.includes(candidate) || chosen.some(({ node }) => node === candidate.node),
   );

@@ -23,12 +23,20 @@ export function chooseCut(segments: readonly Segment[], keepsTenants: boolean, s
   return nearestTo(share, outside, total);
 }
 
-/** Returns `chooseCut`, but null unless each side gets at least half of `share`. A huge room would move back and forth. */
-export function chooseEvenCut(segments: readonly Segment[], keepsTenants: boolean, share: number): string | null {
+/**
+ * Returns `chooseCut`, but null unless each side gets at least half of `share`, and the lower one at most `shareMax`. A huge
+ * room would move back and forth.
+ */
+export function chooseEvenCut(
+  segments: readonly Segment[],
+  keepsTenants: boolean,
+  share: number,
+  shareMax: number = 1,
+): string | null {
   const total = weightOf(segments);
   const isEven = (cut: string | null): boolean => {
     const below = cut === null ? 0 : weightOf(segments.filter(({ from }) => from < cut));
-    return 2 * Math.min(below, total - below) >= share * total;
+    return 2 * Math.min(below, total - below) >= share * total && below <= shareMax * total;
   };
   return [chooseCut(segments, keepsTenants, share), chooseCut(segments, false, share)].find(isEven) ?? null;
 }

@@ -8,7 +8,7 @@ import { ByteShares, sharingOf } from "./share-bytes.ts";
 /** What the planners will give to a node that was added, or why they will give it nothing. */
 export type Forecast =
   | { readonly kind: "member" | "standby" | "replicas" | "positions" }
-  | { readonly kind: "no-groups" | "unknown" | "upgrade" | "chosen-groups" | "spare" }
+  | { readonly kind: "no-groups" | "unknown" | "upgrade" | "chosen-groups" | "shifts" }
   | { readonly kind: "bytes"; readonly group: number; readonly bytes: number }
   | { readonly kind: "fixed"; readonly machine: string }
   | { readonly kind: "small"; readonly bytesMin: number };
@@ -39,5 +39,6 @@ export function forecastFor(
     return { kind: "fixed", machine: filled[0]!.machine };
   if (groups.filter(({ ranges }) => countPositions(ranges) > 0).length < countGroupsForNodes(catalog))
     return { kind: "positions" };
-  return coverAllNodes(sharing.groups) ? { kind: "small", bytesMin: sharing.bytesMin } : { kind: "spare" };
+  const isSmall = bytesOf({ ranges: filled }) <= sharing.bytesMin;
+  return isSmall ? { kind: "small", bytesMin: sharing.bytesMin } : { kind: "shifts" };
 }

@@ -12,7 +12,7 @@ export function countGroupsForNodes(catalog: CatalogState): number {
   return countGroupsFor(findVotingNodes(catalog).length, catalog);
 }
 
-/** Returns how many groups give each node a replica. A single extra node gets none: it often comes to replace another. */
+/** Returns how many groups give each node a replica. A single extra node is left to `NodeLoads`, which waits longer. */
 export function countGroupsToShare(catalog: CatalogState): number {
   const withoutSpare = findVotingNodes(catalog).length - 1;
   return Math.max(countGroupsForNodes(catalog), Math.ceil(withoutSpare / (catalog.sites?.replicas ?? REPLICAS)));

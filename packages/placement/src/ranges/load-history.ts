@@ -20,7 +20,7 @@ export class LoadHistory {
   #filled: ReadonlySet<number> = new Set();
   readonly #restsUntilMs = new Map<number, number>();
   readonly #lopsidedUntilMs = new Map<number, number>();
-  #groupsForNodes = { count: 0, toShare: 0, sinceMs: 0 };
+  #groupsForNodes = { nodes: 0, groups: 0, sinceMs: 0 };
   #leadersOverloadedSinceMs: number | null = null;
   #spreadsUntilMs = -Infinity;
   /** The last sum of the nodes' counters of transactions, and its rate until then. */
@@ -87,11 +87,11 @@ export class LoadHistory {
     for (const group of this.#filled) this.rest(group, nowMs);
   }
 
-  /** Returns for how long the nodes have called for these numbers of groups. */
-  addGroupsForNodes(count: number, toShare: number, isSteady: boolean, nowMs: number): number {
+  /** Returns for how long the nodes have been this many, and have called for this many groups. */
+  addGroupsForNodes(nodes: number, groups: number, isSteady: boolean, nowMs: number): number {
     const last = this.#groupsForNodes;
-    if (count !== last.count || toShare !== last.toShare || !isSteady)
-      this.#groupsForNodes = { count, toShare, sinceMs: nowMs };
+    if (nodes !== last.nodes || groups !== last.groups || !isSteady)
+      this.#groupsForNodes = { nodes, groups, sinceMs: nowMs };
     return nowMs - this.#groupsForNodes.sinceMs;
   }
 

@@ -4,23 +4,30 @@ import { REPLICAS } from "../limits.ts";
 import { countPositions } from "./choose-cut.ts";
 import { countGroupsForBytes } from "./group-count.ts";
 import type { RangeLimits } from "./limits.ts";
+import { NodeLoads, OVERSHOOT_MAX } from "./node-loads.ts";
 import type { PlannedGroup, RangePlanView, RangeStep, SplitBy } from "./plan-view.ts";
 import { bytesOf } from "./report.ts";
 import { ByteShares } from "./share-bytes.ts";
 import { hasFewTransactions, ledRateOf, spreadLeaders } from "./spread-leaders.ts";
 
 type Shares = ByteShares<PlannedGroup>;
+/** Whether `bytes` of `source` may join `target` without undoing a split for the nodes. */
+type StaysShared = (source: PlannedGroup, target: PlannedGroup, bytes: number) => boolean;
 
 /** Returns the next change of the ranges; null if nothing has to move. */
 export function planRanges(view: RangePlanView, limits: RangeLimits): RangeStep | null {
   const shares = new ByteShares(view);
+  const loads = view.layout === undefined ? null : new NodeLoads(view.layout, view.groups, view.mayMove);
+  const staysShared: StaysShared = (source, target, bytes) =>
+    shares.mayJoin(source, target) && (loads?.mayJoin(source, target, bytes) ?? true);
   return (
     splitBySize(view, limits) ??
     spreadLeaders(view, limits) ??
     splitByLoad(view, limits) ??
     splitForNodes(view, limits, shares) ??
-    joinTenant(view, limits, shares) ??
-    merge(view, limits, shares) ??
+    relieveNodes(view, limits, loads) ??
+    joinTenant(view, limits, staysShared) ??
+    merge(view, limits, staysShared) ??
     splitTail(view, limits)
   );
 }
@@ -30,7 +37,9 @@ export function adviseMerge(view: RangePlanView, { splitBytes }: RangeLimits): r
   const used = view.groups.filter(({ ranges }) => ranges.length > 0);
   const forBytes = countGroupsForBytes(bytesOf({ ranges: used.flatMap(({ ranges }) => ranges) }), splitBytes);
   const enough = Math.max(forBytes, new ByteShares(view).wanted);
-  return view.groupsForNodes === 1 && view.cuts.length === 0 && enough < used.length ? [used.length, enough] : null;
+  // With a layout, the groups share their data among more nodes than one group has.
+  const needsAll = view.layout !== undefined || view.cuts.length > 0;
+  return view.groupsForNodes === 1 && !needsAll && enough < used.length ? [used.length, enough] : null;
 }
 
 function splitBySize(view: RangePlanView, limits: RangeLimits): RangeStep | null {
@@ -78,6 +87,20 @@ function shareBytes(view: RangePlanView, limits: RangeLimits, shares: Shares): R
   const spare = findSpare(view, limits, source).filter((group) => !shares.isHolder(group));
   const step = split(view, source, "nodes", spare);
   return step === null ? null : { ...step, share: shares.shareOf(source) };
+}
+
+/** Waits longer than a split for new nodes: a single extra node often comes to replace another, and large groups never merge. */
+function relieveNodes(view: RangePlanView, limits: RangeLimits, loads: NodeLoads | null): RangeStep | null {
+  const { groups, sharing, mayAddGroup, groupsForNodesMs } = view;
+  if (loads === null || sharing === null || !mayAddGroup) return null;
+  if (groupsForNodesMs < Math.max(limits.splitAfterMs, limits.mergeAfterMs)) return null;
+  if (bytesOf({ ranges: groups.flatMap(({ ranges }) => ranges) }) <= sharing.bytesMin) return null;
+  const shift = loads.findShift(
+    groups.filter((group) => !group.isLopsided && maySplit(view, group)),
+    (source, target) => !areCutApart(view, source.ranges, target),
+  );
+  if (shift === null || (shift.to === null && groups.length >= GROUPS_MAX)) return null;
+  return { kind: "split", by: "nodes", ...shift, shareMax: OVERSHOOT_MAX * shift.share };
 }
 
 function sharePositions(view: RangePlanView, limits: RangeLimits, shares: Shares): RangeStep | null {
@@ -140,7 +163,7 @@ function split(
 }
 
 /** Undoes a cut inside a tenant that has shrunk, also if the number of groups must stay. */
-function joinTenant(view: RangePlanView, limits: RangeLimits, shares: Shares): RangeStep | null {
+function joinTenant(view: RangePlanView, limits: RangeLimits, staysShared: StaysShared): RangeStep | null {
   const pieces = findQuiet(view, limits).flatMap((group) =>
     group.ranges.filter(({ machine }) => machine === KEYSPACE_MACHINE).map((range) => ({ group, range })),
   );
@@ -155,7 +178,7 @@ function joinTenant(view: RangePlanView, limits: RangeLimits, shares: Shares): R
       [large, small],
     ] as const) {
       const span = { machine: KEYSPACE_MACHINE, ...intersect(range, tenant) };
-      if (!mayJoin(view, limits, group, [span], target) || !shares.mayJoin(group, target)) continue;
+      if (!mayJoin(view, limits, group, [span], target) || !staysShared(group, target, range.bytes)) continue;
       const why = "a tenant has become small";
       return { kind: "move", order: { from: group.group, to: target.group, spans: [span], bytes: range.bytes, why } };
     }
@@ -163,7 +186,7 @@ function joinTenant(view: RangePlanView, limits: RangeLimits, shares: Shares): R
   return null;
 }
 
-function merge(view: RangePlanView, limits: RangeLimits, shares: Shares): RangeStep | null {
+function merge(view: RangePlanView, limits: RangeLimits, staysShared: StaysShared): RangeStep | null {
   const mayEmptyAny = hasSurplus(view);
   const isCut = ({ machine, from, end }: MachineRange): boolean =>
     view.cuts.some((cut) => cut.machine === machine && (cut.key === from || cut.key === end));
@@ -176,7 +199,8 @@ function merge(view: RangePlanView, limits: RangeLimits, shares: Shares): RangeS
     if (!mayEmptyAny && (countPositions(spans) > 0 || spans.some(isCut))) continue;
     if (!spans.every(({ machine }) => view.mayMove(machine))) continue;
     const targets = quiet.filter(
-      (group) => group !== source && mayJoin(view, limits, source, spans, group) && shares.mayJoin(source, group),
+      (group) =>
+        group !== source && mayJoin(view, limits, source, spans, group) && staysShared(source, group, bytesOf(source)),
     );
     const target = targets.find(({ ranges }) => sharedBounds(spans, ranges).length > 0) ?? targets[0];
     if (target === undefined) continue;
@@ -211,7 +235,11 @@ function mayJoin(
   );
 }
 
-function areCutApart({ cuts }: RangePlanView, spans: readonly MachineRange[], { ranges }: PlannedGroup): boolean {
+function areCutApart(
+  { cuts }: RangePlanView,
+  spans: readonly MachineRange[],
+  { ranges }: Pick<PlannedGroup, "ranges">,
+): boolean {
   if (cuts.length === 0) return false;
   return sharedBounds(spans, ranges).some(({ machine, key }) =>
     cuts.some((cut) => cut.machine === machine && cut.key === key),

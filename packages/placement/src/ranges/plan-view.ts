@@ -1,5 +1,5 @@
 /** The input and the output of `planRanges`. */
-import type { Cut, MoveOrder } from "@quorate/catalog";
+import type { CatalogNode, Cut, MoveOrder } from "@quorate/catalog";
 import type { SizedRange } from "./report.ts";
 
 export interface PlannedGroup {
@@ -23,6 +23,17 @@ export interface Sharing {
   readonly bytesMin: number;
 }
 
+/** Where the keyed groups are. See `NodeLoads`. */
+export interface Layout {
+  /** The nodes that stay and may vote, and those of them that can take more data. */
+  readonly nodes: readonly number[];
+  readonly healthy: readonly CatalogNode[];
+  /** The nodes that vote, by group. */
+  readonly voters: ReadonlyMap<number, readonly number[]>;
+  /** Whether the placement has no replica left to move. */
+  readonly isSettled: boolean;
+}
+
 export interface PlannedNode {
   readonly node: number;
   readonly busyPercent: number;
@@ -42,7 +53,9 @@ export interface RangePlanView {
   readonly groupsForNodes: number;
   /** Null if an operator has chosen the number of groups. */
   readonly sharing: Sharing | null;
-  /** For how long both numbers have been the same, and all nodes have answered; -1 if new nodes get no groups. */
+  /** Missing unless `needsLayout` holds. */
+  readonly layout?: Layout | undefined;
+  /** For how long the number of nodes has been the same, and all nodes have answered; -1 if new nodes get no groups. */
   readonly groupsForNodesMs: number;
   /** See `countLeadingNodes`. */
   readonly leadingNodes: number;
@@ -68,6 +81,10 @@ export type RangeStep =
       readonly by: SplitBy;
       /** The part that `from` gives away: of its positions for `leaders`, and of its bytes for `nodes`. */
       readonly share?: number;
+      /** The largest part that a cut for `nodes` may give away. By default, any. */
+      readonly shareMax?: number;
+      /** The nodes on which a new group should begin. By default, those with the fewest replicas. */
+      readonly newVoters?: readonly number[];
       /** How many groups to add if `to` is null. The default is 1. */
       readonly newGroups?: number;
     }

@@ -30,7 +30,7 @@ export function showForecast(forecast: Forecast): string {
       return `${NOTHING}: the rooms of "${forecast.machine}" may not move yet. To allow it, run: quorate range allow-moves ${forecast.machine}`;
     case "small":
       return `${NOTHING}: a group is split for it only above ${showBytes(forecast.bytesMin)}. ${DIVIDE}`;
-    case "spare":
-      return `${NOTHING}: all groups have enough nodes, and a single extra node is kept as a spare. ${DIVIDE}`;
+    case "shifts":
+      return `Once all nodes have been up for mergeAfterMs (by default ten minutes), it gets keys of each node that has a fifth more than the mean, as far as sites and zones allow. ${DIVIDE}`;
   }
 }
