@@ -28,7 +28,7 @@ export interface WalLimits {
    */
   readonly sealMs: number;
   /**
-   * How many payload bytes of synced entries are kept in memory, for all groups together. Peers
+   * How much memory the cached entries may take with their overhead, for all groups together. Peers
    * that lag only a little can then catch up without disk reads. The default is 32 MiB.
    */
   readonly cacheBytesMax: number;
