@@ -12,7 +12,7 @@ import {
 import { choosePauseMs, limitWait, pause } from "@quorate/client";
 import { type CallOptions, refusedError } from "@quorate/machine";
 import { type AnyActor, encodeValue, nameActor, storedKeyOf } from "./definition.ts";
-import { type CallReply, MESSAGE_FORMAT, replyCodec, requestCodec } from "./messages.ts";
+import { type CallReply, MESSAGE_FORMAT, type Refusal, replyCodec, requestCodec } from "./messages.ts";
 import { Reachability } from "./reachability.ts";
 import { chooseWorker } from "./rendezvous.ts";
 
@@ -62,8 +62,10 @@ interface Call {
   attemptMs: number;
   /** Whether some copy may have run, or may still run. */
   isInDoubt: boolean;
-  /** The workers whose last attempt had no reply. */
+  /** The workers whose last attempt had no reply, or that cannot activate the actor. */
   readonly unreachable: Set<string>;
+  /** By URL: the workers that have failed to activate the actor for this call. */
+  readonly failures: Map<string, Refusal>;
   /** Why the last attempt did not end the call. */
   obstacle: { readonly code: Code; readonly reason: string } | null;
 }
@@ -102,6 +104,7 @@ export class ActorCaller {
       attemptMs: definition.timeoutMs + ATTEMPT_EXTRA_MS,
       isInDoubt: false,
       unreachable: new Set(),
+      failures: new Map(),
       obstacle: null,
     };
     this.#open.add(call.number);
@@ -109,6 +112,8 @@ export class ActorCaller {
       const result = await limitWait(clock, timeoutMs, signal, this.#attemptAll(call), (code, why) => {
         // At once, because the outcome of the error is only true if nothing is sent after it.
         ended.abort();
+        const [failure] = call.failures.values();
+        if (code === "DEADLINE" && failure) return callError(call, failure.code, `${why}. ${failure.reason}`);
         const { obstacle } = call;
         const reason = obstacle === null ? `${why}.` : `${why}. ${obstacle.reason}`;
         return callError(call, code === "DEADLINE" && obstacle?.code === "NO_WORKER" ? "NO_WORKER" : code, reason);
@@ -179,7 +184,10 @@ export class ActorCaller {
         if (!isAnnounced || tried.has(reply.url)) break;
         continue;
       }
-      if (reply.kind === "failed") throw callError(call, reply.code, reply.reason);
+      if (reply.activation !== undefined) call.unreachable.add(url);
+      if (reply.activation === "failed") call.failures.set(url, reply);
+      const haveAllFailed = reply.activation === "failed" && workers.urls.every((each) => call.failures.has(each));
+      if (reply.kind === "failed" || haveAllFailed) throw callError(call, reply.code, reply.reason);
       call.obstacle = reply;
     }
     return null;

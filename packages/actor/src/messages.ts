@@ -28,7 +28,7 @@ export interface CallRequest {
   /** How long the caller waits for this reply. */
   readonly waitMs: number;
   readonly message: Uint8Array;
-  /** The URL of a worker that has not answered this call. */
+  /** The URL of a worker that has not answered this call, or that cannot activate the actor. */
   readonly unreachable?: string;
   /** The first choice among the workers that the caller knows and reaches (actor rule 7). Callers before 0.7.0 send none. */
   readonly prefers?: string;
@@ -41,8 +41,20 @@ export type CallReply =
   | { readonly kind: "redirect"; readonly url: string }
   /** The actor cannot tell whether it has saved a call with this stamp, or the stamp is far ahead. */
   | { readonly kind: "stamp"; readonly stampMs: number }
+  | Refusal;
+
+export interface Refusal {
   /** `retry`: this worker cannot serve the call now. `failed` is final. */
-  | { readonly kind: "retry" | "failed"; readonly code: Code; readonly reason: string; readonly mayBeSaved: boolean };
+  readonly kind: "retry" | "failed";
+  readonly code: Code;
+  readonly reason: string;
+  readonly mayBeSaved: boolean;
+  /**
+   * The worker has `failed` to activate the actor for this call, or has `deferred` the attempt after an earlier failure
+   * (actor rule 8). Workers before 0.8.0 send none.
+   */
+  readonly activation?: "failed" | "deferred";
+}
 
 export const requestCodec: Codec<CallRequest> = cbor((value) => {
   const fields = expectObject(value);
@@ -65,7 +77,7 @@ export const requestCodec: Codec<CallRequest> = cbor((value) => {
 
 export const replyCodec: Codec<CallReply> = cbor((value) => {
   const fields = expectObject(value);
-  const { kind } = fields;
+  const { kind, activation } = fields;
   switch (kind) {
     case "result":
       return { kind, result: expectBytes(fields.result, VALUE_BYTES_MAX) };
@@ -81,6 +93,7 @@ export const replyCodec: Codec<CallReply> = cbor((value) => {
         code: isCode(fields.code) ? fields.code : "ACTOR_FAILED",
         reason: expectText(fields.reason, VALUE_BYTES_MAX),
         mayBeSaved: checkBoolean(fields.mayBeSaved),
+        ...(activation === "failed" || activation === "deferred" ? { activation } : {}),
       };
     default:
       throw new TypeError("expected a reply of a worker");

@@ -26,6 +26,10 @@ export class Activation {
     this.ownership = ownership;
   }
 
+  get isLoaded(): boolean {
+    return this.#loaded !== null;
+  }
+
   /** @throws QuorateError, whose outcome says whether the call may be saved. */
   async serve(request: CallRequest): Promise<CallReply> {
     const { ownership } = this;

@@ -13,7 +13,7 @@ import type { WorkerContext } from "./context.ts";
 
 /** For this many leases, the home must have been announced, and the actor must have been here. */
 const SETTLE_LEASES = 2;
-const OBJECTION_LEASES = 30;
+export const OBJECTION_LEASES = 30;
 const URLS_MAX = 16;
 
 /** One announcement of a worker. It was made between `absentAtMs` and `seenAtMs`. */
@@ -88,7 +88,7 @@ export class Handover {
     const redirects = this.#redirects;
     if (redirects === null || !this.isRedirecting) return null;
     const { url, calls } = redirects;
-    const callId = `${request.call.caller}-${request.call.number}`;
+    const callId = callIdOf(request);
     if (calls.has(callId)) {
       this.#noteFailure(url, request);
       return null;
@@ -107,6 +107,10 @@ export class Handover {
     const isLasting = request.prefers === undefined || this.#failures.get(url)?.endMs === Infinity;
     remember(this.#failures, url, { atMs, endMs: isLasting ? Infinity : atMs + OBJECTION_LEASES * leaseMs });
   }
+}
+
+export function callIdOf({ call }: CallRequest): string {
+  return `${call.caller}-${call.number}`;
 }
 
 function remember<T>(byUrl: Map<string, T>, url: string, value: T): void {

@@ -1,4 +1,4 @@
-import { type Code, QuorateError, reasonOf } from "@quorate/base";
+import { type Code, hasCode, QuorateError, reasonOf } from "@quorate/base";
 import { type AnyActor, nameActor } from "../definition.ts";
 import type { Owned } from "../machine/command.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
@@ -6,6 +6,7 @@ import { Activation } from "./activation.ts";
 import type { WorkerParts } from "./context.ts";
 import { type AnnouncedWorker, Handover } from "./handover.ts";
 import { mayTryAgain, Ownership } from "./ownership.ts";
+import { Setback } from "./setback.ts";
 
 const WAITING_MAX = 1_000;
 const WAITING_BYTES_MAX = 16 << 20;
@@ -31,6 +32,7 @@ export class Mailbox {
   readonly #onEmpty: () => void;
   readonly #waiting: Waiting[] = [];
   readonly #handover: Handover;
+  readonly #setback: Setback;
   /** The worker that should get the actor after the present message. */
   #successor: AnnouncedWorker | null = null;
   #waitingBytes = 0;
@@ -39,13 +41,14 @@ export class Mailbox {
   #mustUnload = false;
   #usedAtMs = 0;
 
-  /** @param onEmpty - called when it has no messages, no actor and no calls to redirect. It is not used again. */
+  /** @param onEmpty - called when it has no messages, no actor and no calls to send elsewhere. It is not used again. */
   constructor(parts: WorkerParts, definition: AnyActor, key: string, onEmpty: () => void) {
     this.#parts = parts;
     this.#definition = definition;
     this.key = key;
     this.#onEmpty = onEmpty;
     this.#handover = new Handover(parts);
+    this.#setback = new Setback(parts);
   }
 
   get actor(): string {
@@ -121,7 +124,7 @@ export class Mailbox {
   }
 
   #endIfEmpty(): void {
-    if (this.#activation === null && !this.#handover.isRedirecting) this.#onEmpty();
+    if (this.#activation === null && !this.#handover.isRedirecting && !this.#setback.isRecent) this.#onEmpty();
   }
 
   #mayMoveTo(home: AnnouncedWorker): boolean {
@@ -152,10 +155,14 @@ export class Mailbox {
       return retryReply("OVERLOADED", `The message for ${this.#name} waited too long.`);
     const url = this.#handover.redirect(request);
     if (url !== null) return { kind: "redirect", url };
+    const refusal = this.#activation === null ? this.#setback.refusal(request) : null;
+    if (refusal !== null) return refusal;
     let activation: Activation | Owned;
     try {
       activation = await this.#activate(request.unreachable);
     } catch (error) {
+      // Another worker may have a token with more rights.
+      if (hasCode(error, "DENIED")) return this.#giveUp(error as QuorateError, request);
       return this.#replyToAll(errorReply(error, false));
     }
     if (!(activation instanceof Activation)) {
@@ -163,7 +170,23 @@ export class Mailbox {
       const reason = `An earlier worker at this URL owns ${this.#name} for another ${activation.leaseMs} ms.`;
       return this.#replyToAll(isOwnUrl ? retryReply("NO_WORKER", reason) : { kind: "redirect", url: activation.url });
     }
-    return activation.serve(request).catch((error: unknown) => errorReply(error, true));
+    try {
+      return await activation.serve(request);
+    } catch (error) {
+      if (activation.isLoaded || !hasCode(error, "ACTOR_FAILED")) return errorReply(error, true);
+      return await this.#giveUp(error as QuorateError, request);
+    } finally {
+      if (activation.isLoaded) this.#setback.clear();
+    }
+  }
+
+  /** Releases the actor before the reply, or the next worker would redirect the caller back here. */
+  async #giveUp(error: QuorateError, request: CallRequest): Promise<CallReply> {
+    const activation = this.#activation;
+    this.#activation = null;
+    await activation?.end("another worker");
+    this.#setback.noteFailure(error, [request, ...this.#waiting.map((waiting) => waiting.request)]);
+    return this.#setback.refusal(request) ?? errorReply(error, false);
   }
 
   /** Returns an activation whose state is current, or the worker that owns the actor. */
