@@ -1,15 +1,18 @@
 /**
  * Two operators convert registers to a ring and keep changing it, while clients read and write. Links are cut and slow,
- * operators crash, their requests arrive late, stores are down or restored, and some clients sleep through changes.
+ * operators crash, their requests arrive late, stores are down, full, broken or restored, and some clients sleep
+ * through changes.
  *
  * The history must be linearizable, an epoch must have one layout, and in the end each key must be in exactly its owners.
+ * No store may delete a record that an owner lacks, and no change may succeed without a store that it adds.
  */
 import assert from "node:assert/strict";
 import { check, HistoryRecorder, register } from "@quorate/check";
 import { decodeMarker } from "../../../packages/sdk/src/registers/marker.ts";
+import { decodeRecord, isOlder, type RegisterRecord } from "../../../packages/sdk/src/registers/record.ts";
 import { ownersOf } from "../../../packages/sdk/src/registers/ring.ts";
 import { seededRandom } from "../../seeded-random.ts";
-import { type Link, MARKER, World } from "./world.ts";
+import { type Flaw, KEYS, type Link, MARKER, World } from "./world.ts";
 
 const STORES = ["a", "b", "c", "d", "e", "f"];
 const KEY_COUNT = 12;
@@ -26,15 +29,18 @@ class Model {
   readonly #random: () => number;
   readonly #history = new HistoryRecorder();
   readonly #layouts = new Map<number, Set<string>>();
-  readonly #seen = { calls: 0, failedCalls: 0, changes: 0, failedChanges: 0, refills: 0 };
+  readonly #seen = { calls: 0, failedCalls: 0, changes: 0, failedChanges: 0, refills: 0, flawedChanges: 0 };
+  readonly #earlyDeletes: string[] = [];
   #members: readonly string[] = STORES.slice(0, 3);
   #down = "";
+  #restored = "";
   #restUntilMs = 0;
 
   constructor(world: World, seed: number) {
     this.#world = world;
     this.#random = seededRandom(seed);
     world.afterWrite = (store) => void this.#noteLayout(store);
+    world.afterDelete = (store, key, record) => this.#noteDelete(store, key, record);
   }
 
   async run(): Promise<Record<string, number>> {
@@ -49,6 +55,7 @@ class Model {
       this.#operate(),
       this.#operate(),
       this.#crashStores(),
+      this.#spoilStores(),
       this.#restoreStore(),
     ]);
     await world.sleep(20_000);
@@ -61,6 +68,7 @@ class Model {
 
   #judge(): void {
     assert.equal(check(this.#history.history(), register).verdict, "linearizable", "the history is not linearizable");
+    assert.deepEqual(this.#earlyDeletes, [], `deleted too early: ${this.#earlyDeletes[0]}`);
   }
 
   async #settle(): Promise<void> {
@@ -142,11 +150,14 @@ class Model {
       const add = STORES.filter((name) => !this.#members.includes(name) && this.#random() < 0.7);
       const remove = this.#members.filter(() => this.#random() < 0.5).slice(0, this.#members.length + add.length - 3);
       try {
-        await operator.changeStores({ add, remove, n: this.#pick([3, 3, 3, 3, 2, 4]), timeoutMs: 400 });
+        const n = this.#pick([3, 3, 3, 3, 2, 4]);
+        const { missed } = await operator.changeStores({ add, remove, n, timeoutMs: 400 });
+        assert.ok(!missed.some((name) => add.includes(name)), "a change has succeeded without a store that it adds");
         this.#seen.changes++;
       } catch (error) {
         requireExpected(error);
         this.#seen.failedChanges++;
+        if (add.includes(error.detail.stores) && this.#world.flaws.has(error.detail.stores)) this.#seen.flawedChanges++;
       }
       await this.#world.sleep(Math.max(this.#pick([1, 500, 2000]), this.#restUntilMs - this.#world.clock.nowMs()));
     }
@@ -161,18 +172,47 @@ class Model {
     }
   }
 
+  /** Strikes a store outside the ring if there is one, because the next change is likely to add it. */
+  async #spoilStores(): Promise<void> {
+    const world = this.#world;
+    while (this.#isRunning) {
+      const outsiders = STORES.filter((name) => !this.#members.includes(name));
+      const store = this.#pick(this.#pick([outsiders, outsiders, STORES].filter(({ length }) => length > 0)));
+      world.flaws.set(store, this.#pick<Flaw>(["full", "full", "broken"]));
+      await world.sleep(this.#pick([1000, 3000]));
+      world.flaws.clear();
+      await world.sleep(this.#pick([3000, 10_000]));
+    }
+  }
+
   async #restoreStore(): Promise<void> {
     const world = this.#world;
     await world.sleep(this.#pick([0, 5000]));
-    const restore = world.backUp(this.#pick(this.#members));
+    const store = this.#pick(this.#members);
+    const restore = world.backUp(store);
     await world.sleep(Math.ceil((LOAD_MS * this.#random()) / 2));
     restore();
+    this.#restored = store;
     // A refill succeeds only while the layout stays, so the operators sometimes rest, even in the middle of a change.
     this.#restUntilMs = world.clock.nowMs() + this.#pick([0, 21_000]);
     while (this.#isRunning) {
       await world.sleep(3000);
       const repairing = world.ring(STORES, this.#link(this.#pick([[0], [0], [0, 1]]))).repair();
       await repairing.then(({ refilled }) => (this.#seen.refills += refilled), requireExpected);
+    }
+  }
+
+  #noteDelete(store: string, key: string, record: RegisterRecord): void {
+    // A restore has taken back the layout under which the delete was sent.
+    if (store === this.#restored) return;
+    const world = this.#world;
+    const layoutOf = (name: string) => decodeMarker(world.peek(name, MARKER) ?? new Uint8Array(), 0)?.layout;
+    const { epoch, ring } = layoutOf(store)!;
+    for (const owner of ownersOf(ring, key)) {
+      // A delete may arrive after an owner has lost the record, or has passed it on in a later change.
+      if (owner === this.#restored || (layoutOf(owner)?.epoch ?? 0) > epoch) continue;
+      if (isOlder(decodeRecord(world.peek(owner, KEYS + key) ?? new Uint8Array()), record))
+        this.#earlyDeletes.push(`${store} has deleted ${key}, which ${owner} lacks`);
     }
   }
 

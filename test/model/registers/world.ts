@@ -5,6 +5,7 @@ import { QuorateError } from "@quorate/base";
 import { kv } from "@quorate/kv";
 import { attachParts } from "../../../packages/sdk/src/connection-parts.ts";
 import { registers, ringRegisters } from "../../../packages/sdk/src/registers/registers.ts";
+import { decodeRecord, type RegisterRecord } from "../../../packages/sdk/src/registers/record.ts";
 import { VirtualTime } from "../../../sim/src/world/virtual-time.ts";
 import { LogOfOne } from "../../kv/log-of-one.ts";
 
@@ -14,6 +15,9 @@ export const MARKER = "quorate/registers/r/marker";
 /** Returns how long a request takes to a store. It still arrives after its time limit, unless that is Infinity. */
 export type Link = (store: string, kind: "read" | "mark" | "write" | "delete") => number;
 
+/** A full store refuses records, and a broken one all changes. Both still answer reads. */
+export type Flaw = "full" | "broken";
+
 function kindOf({ operations: [first] }): "mark" | "write" | "delete" {
   if (first.kind === "compareAndSet") return "mark";
   return first.otherwise[0].kind === "delete" ? "delete" : "write";
@@ -22,7 +26,10 @@ function kindOf({ operations: [first] }): "mark" | "write" | "delete" {
 export class World {
   readonly logs = new Map<string, LogOfOne>();
   readonly warnings: string[] = [];
+  readonly flaws = new Map<string, Flaw>();
   afterWrite: (store: string) => void = () => undefined;
+  /** Gets each record that a store has just deleted. */
+  afterDelete: ((store: string, key: string, record: RegisterRecord) => void) | null = null;
   readonly #time = new VirtualTime();
   #clients = 0;
   readonly clock = {
@@ -65,6 +72,11 @@ export class World {
     return kv(this.log(store).caller());
   }
 
+  /** Returns what a store has under a key at this very moment. */
+  peek(store: string, key: string): Uint8Array | null {
+    return this.log(store).query({ kind: "get", key, atRevision: 0 }).entry?.[1] ?? null;
+  }
+
   async keysOf(store: string): Promise<string[]> {
     const keys: string[] = [];
     let after = "";
@@ -98,16 +110,23 @@ export class World {
   connect(store: string, link: Link = () => 1) {
     const send = (method: "call" | "read") => (machine, bytes, options) =>
       new Promise((resolve, reject) => {
-        const delayMs = link(
-          store,
-          method === "read" ? "read" : kindOf(this.log(store).definition.codecs.command.decode(bytes)),
-        );
+        const command = method === "read" ? null : this.log(store).definition.codecs.command.decode(bytes);
+        const kind = command === null ? "read" : kindOf(command);
+        const delayMs = link(store, kind);
         const timeoutMs = Math.min(options.timeoutMs, 1000);
         if (delayMs >= timeoutMs)
           this.#time.after(timeoutMs, () => reject(new QuorateError("DEADLINE", "unknown", "no answer.")));
         if (delayMs === Infinity) return;
         this.#time.after(delayMs, () => {
+          const flaw = this.flaws.get(store);
+          if (flaw === "full" && kind === "write") return reject(new QuorateError("DISK_FULL", "not-applied", "full."));
+          if (flaw === "broken" && kind !== "read") return reject(new QuorateError("HALTED", "unknown", "broken."));
+          const targets = kind === "delete" && this.afterDelete !== null ? command.operations[0].otherwise : [];
+          const before = targets.map(({ range }) => [range.from, this.peek(store, range.from)]);
           const answer = this.log(store).caller()[method](machine, bytes);
+          for (const [key, value] of before)
+            if (value !== null && this.peek(store, key) === null)
+              this.afterDelete!(store, key.slice(KEYS.length), decodeRecord(value)!);
           if (method === "call") this.afterWrite(store);
           this.#time.after(1, () => resolve(answer));
         });

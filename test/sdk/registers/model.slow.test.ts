@@ -8,6 +8,7 @@ import { build } from "esbuild";
 import { patched, ROOT } from "../../../sim/src/mutants/plant.ts";
 import { IS_ABRIDGED, sampleRows } from "../../abridged.ts";
 import { runModel } from "../../model/registers/model.ts";
+import { assertCoverage } from "../../seeded-random.ts";
 
 const RUNS = Number(process.env["MODEL_RUNS"] ?? (IS_ABRIDGED ? 6 : 40));
 const HUNT_RUNS_MAX = 40;
@@ -20,6 +21,7 @@ test("registers stay linearizable while their ring changes under faults", async 
   }
   t.diagnostic(JSON.stringify(total));
   assert.ok(total.changes > RUNS && total.failedChanges > RUNS && total.failedCalls < total.calls / 2);
+  assertCoverage(total.flawedChanges > 0, "no change has failed only because of a full or broken new store");
 });
 
 const BUGS = [
@@ -54,6 +56,12 @@ const BUGS = [
     anchor: "(isNewer, [], operations)",
     replacement: "(isNewer, operations, operations)",
   },
+  {
+    what: "step 4 deletes a copy that an owner lacks",
+    file: "copy.ts",
+    anchor: "else strays.push(key);",
+    replacement: "strays.push(key);",
+  },
 ];
 
 for (const bug of sampleRows(BUGS, 5))
@@ -77,6 +85,6 @@ for (const bug of sampleRows(BUGS, 5))
     let seed = 0;
     await assert.rejects(async () => {
       while (seed < HUNT_RUNS_MAX) await planted.runModel(++seed);
-    }, /not linearizable|two layouts/);
+    }, /not linearizable|two layouts|deleted too early/);
     t.diagnostic(`${bug.what}: found by seed ${seed}`);
   });

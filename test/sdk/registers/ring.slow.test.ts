@@ -204,3 +204,77 @@ ringTest("a change that was chosen is finished first, although no reachable stor
   assert.deepEqual(stores, ["a", "b", "c", "d", "e"]);
   assert.match((await world.kv("b").get(MARKER)).text, /"epoch":4/);
 });
+
+const INCOMPLETE = { code: "NO_QUORUM", message: /is incomplete/ };
+const countsOf = (world: World, stores: string) =>
+  Promise.all([...stores].map(async (store) => (await world.keysOf(store)).length));
+
+for (const acceptLoss of [false, true])
+  ringTest(`a change waits for a full new store, with acceptLoss ${acceptLoss}`, "abc", async (world) => {
+    const change = () => world.ring("abcd").changeStores({ add: ["d"], remove: ["a"], acceptLoss });
+    world.flaws.set("d", "full");
+    await assert.rejects(change(), { ...INCOMPLETE, detail: { stores: "d" } });
+    await assert.rejects(change(), INCOMPLETE);
+    await assert.rejects(world.ring("abcd").changeStores(), INCOMPLETE);
+    await assert.rejects(world.ring("abcd").repair(), { code: "NO_QUORUM" });
+    assert.deepEqual(await countsOf(world, "abcd"), [20, 20, 20, 0]);
+    const reader = world.ring("abcd");
+    await assertReadable(reader);
+    await reader.flush();
+    world.flaws.clear();
+    assert.deepEqual(await change(), { stores: ["b", "c", "d"], n: 3, copied: 20, deleted: 20, missed: [] });
+  });
+
+ringTest("a new store that stays full can be removed again", "abc", async (world) => {
+  const client = world.ring("abcd");
+  world.flaws.set("d", "full");
+  await assert.rejects(client.changeStores({ add: ["d"], remove: ["a"] }), INCOMPLETE);
+  assert.deepEqual((await client.changeStores({ add: ["a"], remove: ["d"] })).stores, ["a", "b", "c"]);
+  assert.deepEqual(await countsOf(world, "abcd"), [20, 20, 20, 0]);
+});
+
+for (const flaw of ["full", "broken", "down"] as const)
+  ringTest(`a removed store keeps the copies that are meant for a member that is ${flaw}`, "abcd", async (world) => {
+    await world.ring("abcd").changeStores({ n: 3 });
+    if (flaw !== "down") world.flaws.set("d", flaw);
+    const client = world.ring("abcd", without(flaw === "down" ? "d" : ""));
+    await assert.rejects(client.changeStores({ remove: ["a"] }), INCOMPLETE);
+    await assert.rejects(client.changeStores({ remove: ["a"] }), INCOMPLETE);
+    assert.equal(new Set([...(await world.keysOf("a")), ...(await world.keysOf("d"))]).size, 20);
+    world.flaws.clear();
+    await world.ring("abcd").changeStores({ remove: ["a"] });
+    assert.deepEqual(await countsOf(world, "abcd"), [0, 20, 20, 20]);
+  });
+
+ringTest("a higher N is not reported until a full member has taken its keys", "abcd", async (world) => {
+  const client = world.ring("abcd");
+  await client.changeStores({ n: 3 });
+  world.flaws.set("c", "full");
+  await assert.rejects(client.changeStores({ n: 4 }), INCOMPLETE);
+  await assert.rejects(client.changeStores({ n: 4 }), INCOMPLETE);
+  world.flaws.clear();
+  await client.changeStores({ n: 4 });
+  assert.deepEqual(await countsOf(world, "abcd"), [20, 20, 20, 20]);
+});
+
+ringTest("a store is added while a member is down, and a repair deletes the remaining copies", "abc", async (world) => {
+  assert.deepEqual((await world.ring("abcd", without("c")).changeStores({ add: ["d"] })).missed, ["c"]);
+  await world.ring("abcd").repair();
+  assert.equal(
+    (await countsOf(world, "abcd")).reduce((sum, count) => sum + count),
+    3 * 20,
+  );
+});
+
+ringTest("a client that states n works only while the ring has this N", "abcde", async (world) => {
+  const bad = { code: "BAD_OPTION", outcome: "not-applied", message: /n is 3, but each register is in 5 stores/ };
+  const client = world.ring("abcde", undefined, { n: 3, w: 2, r: 2 });
+  await assert.rejects(client.put("0", "lost"), bad);
+  await assert.rejects(client.get("0"), bad);
+  await assert.rejects(world.list("abcde").get("0", { n: 3 }), bad);
+  await assert.rejects(world.ring("abcde").repair({ n: 3 }), bad);
+  await world.ring("abcde").changeStores({ n: 3 });
+  await Promise.all([assertReadable(client), assertReadable(client)]);
+  await world.ring("abcde").changeStores({ n: 4 });
+  await assert.rejects(client.get("0"), { code: "BAD_OPTION", message: /in 4 stores/ });
+});

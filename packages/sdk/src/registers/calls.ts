@@ -6,7 +6,16 @@ import type { Quorate } from "../connection.ts";
 import { type ConnectionParts, partsOf } from "../connection-parts.ts";
 import { changeStores, type ChangeStoresOptions, type ChangeStoresResult } from "./change.ts";
 import { Crew } from "./crew.ts";
-import { CALL_MS_MAX, majorityOf, quorumOf, type Quorums, requireAtMostN, storesError } from "./quorum.ts";
+import {
+  CALL_MS_MAX,
+  majorityOf,
+  otherNError,
+  quorumOf,
+  type Quorums,
+  requireAtMostN,
+  type StatedN,
+  storesError,
+} from "./quorum.ts";
 import { createRecord, isOlder, newestOf, nextVersion, type RegisterRecord, VALUE_BYTES_MAX } from "./record.ts";
 import { repair, type RepairOptions, type RepairResult } from "./repair.ts";
 import { firstLayout, type Layout, ownersOf, ringsOf } from "./ring.ts";
@@ -19,7 +28,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 interface Call {
   readonly key: string;
-  readonly quorums: Quorums;
+  readonly quorums: Quorums & StatedN;
   readonly left: TimeLeft;
   /** Whether the call may have changed the register. */
   outcome: Outcome;
@@ -35,7 +44,7 @@ export class QuorumRegisters implements RingRegisters {
   readonly #name: string;
   readonly #parts: ConnectionParts;
   readonly #stores: readonly Store[];
-  readonly #quorums: Quorums;
+  readonly #quorums: Quorums & StatedN;
   readonly #router: Router;
   readonly #defaultTimeoutMs: number;
   readonly #pending = new Set<Promise<unknown>>();
@@ -140,6 +149,13 @@ export class QuorumRegisters implements RingRegisters {
       const layout = router.layout ?? (await call.wait(router.discover(call.left)));
       if (layout instanceof Map)
         throw storesError(`${call.describe()} found no store that counts.`, call.outcome, layout);
+      const otherN = otherNError(call.quorums.n ?? this.#quorums.n, ringsOf(layout), call.outcome);
+      if (otherN !== null) {
+        // No request of this client would reveal that a change has set this N meanwhile.
+        await call.wait(router.refresh(call.left));
+        if (router.layout === layout) throw otherN;
+        continue;
+      }
       if (call.outcome === "not-applied")
         for (const { n } of ringsOf(layout))
           for (const which of ["w", "r"] as const) requireAtMostN(which, this.#needed(call, which, n), n);

@@ -3,12 +3,13 @@
  *
  * 1. The old stores agree on a joint layout, and are marked with it. Calls then need a quorum in both rings.
  * 2. Each key is copied to its new owners.
- * 3. The stores are marked with the new ring.
+ * 3. Once each added store has its keys, the stores are marked with the new ring.
  * 4. They delete the copies that they no longer own.
  *
  * Invariants:
  * - An epoch has one layout. All progress is in the markers, so any run can finish the change of another.
  * - When step 3 begins, no call of the old epoch finds a quorum, and W new owners have each acknowledged write.
+ * - Step 4 deletes a copy only after all N owners have shown that they have it.
  */
 import { QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
@@ -22,7 +23,7 @@ import { ballotAbove, highestVote, type Vote, voteAfter } from "./vote.ts";
 
 /** Options of `RingRegisters.changeStores`. `timeoutMs` limits each request to a store, not the whole change. */
 export interface ChangeStoresOptions extends CallOptions {
-  /** Names from `stores`. These stores must answer. */
+  /** Names from `stores`. These stores must answer, and take all their keys. */
   readonly add?: readonly string[];
   /** These stores may be dead, and need not be in `stores`. */
   readonly remove?: readonly string[];
@@ -44,7 +45,7 @@ export interface ChangeStoresResult {
   readonly copied: number;
   /** The number of copies that it has deleted from stores that no longer own them. */
   readonly deleted: number;
-  /** The stores of the ring that did not take part to the end. Run `repair()` when they answer. */
+  /** The stores of the ring that were down, or not intact. Run `repair()` when they answer. */
   readonly missed: readonly string[];
 }
 
@@ -97,6 +98,8 @@ class Change {
   readonly #options: ChangeStoresOptions;
   readonly #quorums: Quorums;
   readonly #done: Progress;
+  /** The stores that were intact and answered when the attempt began. */
+  #starters: readonly string[] = [];
 
   constructor(crew: Crew, options: ChangeStoresOptions, quorums: Quorums, done: Progress) {
     this.#crew = crew;
@@ -112,8 +115,33 @@ class Change {
     const joint = crew.layout.next === undefined ? await this.#agree() : crew.layout;
     if (joint === "outvoted") return false;
     if (joint !== "unchanged") await this.#move(joint, joint.next!);
-    this.#done.deleted += await deleteStrays(crew);
-    return this.#isWanted(crew.layout.ring);
+    // Deleting comes first, because a full store may need that space for the copies.
+    let keepers = await this.#deleteStrays();
+    if (joint === "unchanged" || keepers.length > 0)
+      this.#done.copied += (await copyToOwners(crew, [crew.layout.ring])).copied;
+    if (keepers.length > 0) keepers = await this.#deleteStrays();
+    if (!this.#isWanted(crew.layout.ring)) return false;
+    this.#requireComplete(keepers);
+    return true;
+  }
+
+  /** Returns the stores that keep copies which an owner may lack. */
+  async #deleteStrays(): Promise<string[]> {
+    const { deleted, keepers } = await deleteStrays(this.#crew);
+    this.#done.deleted += deleted;
+    return [...keepers];
+  }
+
+  /** A store that was down all along is left to a repair, unless it is new, or a removed store keeps copies for it. */
+  #requireComplete(keepers: readonly string[]): void {
+    const crew = this.#crew;
+    const { names } = crew.layout.ring;
+    const needed = [...this.#starters, ...(this.#options.add ?? [])];
+    const hasDropout = names.some((name) => crew.failures.has(name) && needed.includes(name));
+    if (hasDropout || keepers.some((name) => !names.includes(name)))
+      throw crew.error(
+        "is incomplete: the new ring is in force, but some stores may lack their keys. The old copies of these keys remain. Mend or remove these stores, and repeat the change.",
+      );
   }
 
   /** Leaves the intact stores in the crew, and those that are to be added. */
@@ -129,6 +157,7 @@ class Change {
       if (added.includes(name) && marker?.isFilled === true && marker.stores > 0)
         throw crew.refusal(name, foreignError());
     await this.#dropUnfilled(added);
+    this.#starters = [...crew.stores.keys()].map(({ name }) => name);
     await crew.identify();
     await crew.mark(crew.layout);
   }
@@ -204,6 +233,13 @@ class Change {
     this.#done.copied += (await copyToOwners(crew, [next])).copied;
     await crew.confirm();
     this.#requireQuorums(joint, next);
+    const { remove = [] } = this.#options;
+    if (
+      next.names.some((name) => crew.failures.has(name) && !joint.ring.names.includes(name) && !remove.includes(name))
+    )
+      throw crew.error(
+        "is incomplete: a store that it adds has not taken its keys. The old stores keep theirs. Mend or replace that store and repeat the change, or run a change that removes it.",
+      );
     const admitted = joint.admitted.filter(([name]) => next.names.includes(name));
     await crew.mark({ epoch: joint.epoch + 1, origin: joint.origin, founders: joint.founders, admitted, ring: next });
     this.#requireStores(next, Infinity);

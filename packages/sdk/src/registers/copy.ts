@@ -20,20 +20,28 @@ export async function readPages(crew: Crew, after: string): Promise<Map<Store, S
   return pages;
 }
 
-/** Sends the newest record of each key to those of its owners in `rings` that lack it. */
-export async function copyToOwners(crew: Crew, rings: readonly Ring[]): Promise<{ keys: number; copied: number }> {
-  const done = { keys: 0, copied: 0 };
+/** Reads all stores in step. Each round has what they hold in one range of keys. */
+async function* readRanges(crew: Crew): AsyncGenerator<Map<Store, StorePage["records"]>> {
   for (let after: string | null = ""; after !== null;) {
     const pages: Map<Store, StorePage> = await readPages(crew, after);
     // Beyond the end of the shortest page, a store may have a newer record.
     const [end = null] = [...pages.values()].flatMap(({ last }) => last ?? []).sort();
+    const isInRange = ([key]: [string, RegisterRecord]): boolean => end === null || key <= end;
+    yield new Map([...pages].map(([store, { records }]) => [store, new Map([...records].filter(isInRange))]));
+    after = end;
+  }
+}
+
+/** Sends the newest record of each key to those of its owners in `rings` that lack it. */
+export async function copyToOwners(crew: Crew, rings: readonly Ring[]): Promise<{ keys: number; copied: number }> {
+  const done = { keys: 0, copied: 0 };
+  for await (const held of readRanges(crew)) {
     const newest = new Map<string, RegisterRecord>();
-    for (const { records } of pages.values())
-      for (const [key, record] of records)
-        if (end === null || key <= end) newest.set(key, newestOf([newest.get(key) ?? null, record])!);
+    for (const records of held.values())
+      for (const [key, record] of records) newest.set(key, newestOf([newest.get(key) ?? null, record])!);
     const owners = new Map([...newest.keys()].map((key) => [key, rings.flatMap((ring) => ownersOf(ring, key))]));
     await crew.forEach(async (store) => {
-      const { records } = pages.get(store)!;
+      const records = held.get(store)!;
       const owned = [...newest].filter(([key]) => owners.get(key)!.includes(store.name));
       const missing = owned.filter(([key, record]) => isOlder(records.get(key) ?? null, record));
       for (const batch of batchesOf(missing, ([key, { bytes }]) => 3 * key.length + bytes.length)) {
@@ -42,29 +50,35 @@ export async function copyToOwners(crew: Crew, rings: readonly Ring[]): Promise<
       }
     });
     done.keys += newest.size;
-    after = end;
   }
   return done;
 }
 
-/** Deletes the copies that a store does not own, and returns their number. The stores must have the crew's layout. */
-export async function deleteStrays(crew: Crew): Promise<number> {
+/**
+ * Deletes each copy that a store does not own, if all its owners have shown that record or a newer one. The stores must
+ * have the crew's layout. `keepers` are the stores that have other such copies left.
+ */
+export async function deleteStrays(crew: Crew): Promise<{ deleted: number; keepers: Set<string> }> {
   const { epoch, ring, next } = crew.layout;
-  if (epoch === 0 || next !== undefined) return 0;
-  let deleted = 0;
-  await crew.forEach(async (store) => {
-    for (let after: string | null = ""; after !== null;) {
-      const page: StorePage = await store.readPage(after, crew.request);
-      crew.note(store, page);
-      const strays = [...page.records.keys()].filter((key) => !ownersOf(ring, key).includes(store.name));
+  const done = { deleted: 0, keepers: new Set<string>() };
+  if (epoch === 0 || next !== undefined) return done;
+  for await (const held of readRanges(crew)) {
+    const byName = new Map([...held].map(([{ name }, records]) => [name, records]));
+    await crew.forEach(async (store) => {
+      const strays: string[] = [];
+      for (const [key, record] of held.get(store)!) {
+        const owners = ownersOf(ring, key);
+        if (owners.includes(store.name)) continue;
+        if (owners.some((name) => isOlder(byName.get(name)?.get(key) ?? null, record))) done.keepers.add(store.name);
+        else strays.push(key);
+      }
       for (const batch of batchesOf(strays, (key) => 3 * key.length)) {
         crew.note(store, await store.delete(batch, crew.request));
-        deleted += batch.length;
+        done.deleted += batch.length;
       }
-      after = page.last;
-    }
-  });
-  return deleted;
+    });
+  }
+  return done;
 }
 
 /** An item that is larger than a batch goes alone. */

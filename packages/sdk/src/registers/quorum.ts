@@ -1,5 +1,6 @@
 import { type Code, type Outcome, QuorateError, reasonOf } from "@quorate/base";
 import type { Marker } from "./marker.ts";
+import type { Ring } from "./ring.ts";
 
 /** How many of the N stores a call waits for. If the lowest R plus the lowest W exceeds N, each key is linearizable. */
 export interface Quorums {
@@ -7,6 +8,11 @@ export interface Quorums {
   readonly w?: number;
   /** The stores whose versions `put` and `get` compare. The default is a majority. */
   readonly r?: number;
+}
+
+/** N belongs to the stores, so a client cannot choose it. One that states another has sized W and R wrongly. */
+export interface StatedN {
+  readonly n?: number;
 }
 
 /** No call may count an answer that is older than this. A repair relies on it. */
@@ -57,6 +63,14 @@ export function requireAtMostN(quorum: keyof Quorums, size: number, n: number): 
       "not-applied",
       `${quorum} is ${size}, but each register is in only ${n} stores. Lower it.`,
     );
+}
+
+/** Returns null unless `stated` differs from the N of one of the rings. */
+export function otherNError(stated: number | undefined, rings: readonly Ring[], outcome: Outcome): QuorateError | null {
+  const other = rings.find(({ n }) => stated !== undefined && n !== stated);
+  if (other === undefined) return null;
+  const message = `n is ${stated}, but each register is in ${other.n} stores. Leave n out and size w and r for that number, or finish changeStores({ n: ${stated} }) of ringRegisters first.`;
+  return new QuorateError("BAD_OPTION", outcome, message);
 }
 
 export function notGivenError(): QuorateError {

@@ -100,7 +100,7 @@ function checkOptions(
   const required = { name: NAME_RULE, stores };
   checkArguments(functionName, { options: fields(required) }, [options]);
   const quorum = wholeNumber(1, quorumMax());
-  const all = knownFields({ ...required, w: optional(quorum), r: optional(quorum) });
+  const all = knownFields({ ...required, n: optional(quorum), w: optional(quorum), r: optional(quorum) });
   checkArguments(functionName, { options: all }, [options]);
   return quorum;
 }
@@ -113,13 +113,13 @@ function signaturesOf(name: string, quorum: argument.ArgumentRule): Record<keyof
     (encoder.encode(value as string).length > keyBytesMax ? `a string of at most ${keyBytesMax} bytes` : "");
   const timeoutMs: argument.ArgumentRule = (value) =>
     typeof value === "number" && value > 0 && value <= CALL_MS_MAX ? "" : `above 0 and at most ${CALL_MS_MAX}`;
-  const callOptions = argument.options({ w: quorum, r: quorum, timeoutMs, signal: abortSignal });
+  const callOptions = argument.options({ n: quorum, w: quorum, r: quorum, timeoutMs, signal: abortSignal });
   return {
     get: { key, options: callOptions },
     put: asWrite({ key, value: argument.textOrBytes, options: callOptions }),
     delete: { key, options: callOptions },
     repair: asWrite({
-      options: argument.options({ w: quorum, acceptLoss: flag, timeoutMs: duration, signal: abortSignal }),
+      options: argument.options({ n: quorum, w: quorum, acceptLoss: flag, timeoutMs: duration, signal: abortSignal }),
     }),
     flush: null,
   };

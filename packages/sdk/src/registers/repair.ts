@@ -2,7 +2,7 @@ import { pause } from "@quorate/client";
 import type { CallOptions } from "@quorate/machine";
 import { copyToOwners, deleteStrays, readPages } from "./copy.ts";
 import type { Crew } from "./crew.ts";
-import { CALL_MS_MAX, majorityOf, requireAtMostN } from "./quorum.ts";
+import { CALL_MS_MAX, majorityOf, otherNError, requireAtMostN, type StatedN } from "./quorum.ts";
 import { membersOf, ringsOf } from "./ring.ts";
 import { highestVote } from "./vote.ts";
 
@@ -28,10 +28,16 @@ export interface RepairResult {
 const PAUSE_MS = 1.5 * CALL_MS_MAX;
 
 /** @param w - the lowest W in use, or undefined for a majority. */
-export async function repair(crew: Crew, options: RepairOptions, w: number | undefined): Promise<RepairResult> {
+export async function repair(
+  crew: Crew,
+  options: RepairOptions & StatedN,
+  w: number | undefined,
+): Promise<RepairResult> {
   await crew.survey();
   const { layout } = crew;
   if (w !== undefined) for (const { n } of ringsOf(layout)) requireAtMostN("w", w, n);
+  const otherN = otherNError(options.n, ringsOf(layout), "not-applied");
+  if (otherN !== null) throw otherN;
   const members = membersOf(layout);
   crew.keepOnly(members);
   await crew.identify();

@@ -10,7 +10,7 @@ export class Router {
   /** The stores that have not counted since their warning. */
   readonly #warned = new Set<string>();
   #layout: Layout | null;
-  #isRefreshing = false;
+  #refreshing: Promise<unknown> | null = null;
 
   /** @param layout - null if it must be read from the stores. */
   constructor(stores: readonly Store[], layout: Layout | null, warn: (store: string, why: string) => void) {
@@ -36,10 +36,10 @@ export class Router {
 
   /** Follows a failed call: all owners of its key may have been removed. That call has reported the errors. */
   async refresh(left: TimeLeft): Promise<void> {
-    if (this.#isRefreshing) return;
-    this.#isRefreshing = true;
-    await Promise.allSettled([...this.#stores.values()].map((store) => this.#learnFrom(store, left)));
-    this.#isRefreshing = false;
+    this.#refreshing ??= Promise.allSettled(
+      [...this.#stores.values()].map((store) => this.#learnFrom(store, left)),
+    ).then(() => (this.#refreshing = null));
+    await this.#refreshing;
   }
 
   /** Sends a request of a call to one store of `layout`. */

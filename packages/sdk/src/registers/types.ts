@@ -54,7 +54,7 @@ export interface RingRegisters extends Registers {
   /**
    * Adds or removes stores, or changes N, while calls go on. It first finishes any change that is under way.
    *
-   * @throws QuorateError `NO_QUORUM` if too few stores take part. It is safe to repeat the call.
+   * @throws QuorateError `NO_QUORUM` if too few stores take part, or if one has not taken its keys. Repeat the call to continue.
    */
   changeStores(options?: ChangeStoresOptions): Promise<ChangeStoresResult>;
 }
