@@ -207,7 +207,7 @@ ringTest("a change that was chosen is finished first, although no reachable stor
 
 const INCOMPLETE = { code: "NO_QUORUM", message: /is incomplete/ };
 const countsOf = (world: World, stores: string) =>
-  Promise.all([...stores].map(async (store) => (await world.keysOf(store)).length));
+  Promise.all(Array.from(stores, async (store) => (await world.keysOf(store)).length));
 
 for (const acceptLoss of [false, true])
   ringTest(`a change waits for a full new store, with acceptLoss ${acceptLoss}`, "abc", async (world) => {
@@ -225,10 +225,11 @@ for (const acceptLoss of [false, true])
     assert.deepEqual(await change(), { stores: ["b", "c", "d"], n: 3, copied: 20, deleted: 20, missed: [] });
   });
 
-ringTest("a new store that stays full can be removed again", "abc", async (world) => {
+ringTest("a new store that stays unusable can be removed again", "abc", async (world) => {
   const client = world.ring("abcd");
   world.flaws.set("d", "full");
   await assert.rejects(client.changeStores({ add: ["d"], remove: ["a"] }), INCOMPLETE);
+  world.flaws.set("d", "broken");
   assert.deepEqual((await client.changeStores({ add: ["a"], remove: ["d"] })).stores, ["a", "b", "c"]);
   assert.deepEqual(await countsOf(world, "abcd"), [20, 20, 20, 0]);
 });
