@@ -42,6 +42,7 @@ export { createClusterMembers } from "./admin/members/member-calls.ts";
 export { describeMembers, type MemberInfo, reportsOf } from "./admin/members/member-reports.ts";
 export type { MemberTask } from "./admin/members/member-task.ts";
 export { untilCaughtUp } from "./admin/members/member-wait.ts";
+export { beginRemoval, changeNodeState, findGroupsToVacate } from "./admin/members/remove-node.ts";
 export { isLeftBehind, requireOneCluster } from "./admin/rivals.ts";
 export { changeSiteSettings } from "./admin/site-settings.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";

@@ -13,7 +13,7 @@
  * - A new leader forgets a removal that waits, like any unfinished change.
  */
 import { hasCode, nameNodes, QuorateError, REASONS } from "@quorate/base";
-import { type CatalogNode, catalogMachine, type CatalogState } from "@quorate/catalog";
+import { type CatalogNode, catalogMachine, type CatalogState, isSameDisk } from "@quorate/catalog";
 import type { MemberChange, StatusFields } from "@quorate/client";
 import type { Done } from "@quorate/log";
 import type { PeerStatus } from "@quorate/net";
@@ -71,7 +71,13 @@ export class NodeMembers implements NodePart {
   async #add(change: MemberChange): Promise<void> {
     const { node } = change;
     const returns = this.#waiting.delete(node) || (!this.#isMember(node) && this.#isConnected(node));
-    const entry = returns ? findEntry(await this.#readCatalog(), node) : undefined;
+    const catalog = returns ? await this.#readCatalog() : undefined;
+    // A removed disk never registers again, and without its site, it would keep a vote outside the primary.
+    if (catalog?.standby !== undefined && this.#runsOnRemovedDisk(catalog, node)) {
+      const message = `the disk of node ${node} was removed. Stop the node, move its data folder aside, and start it with --join`;
+      throw new QuorateError("BAD_OPTION", "not-applied", message);
+    }
+    const entry = catalog === undefined ? undefined : findEntry(catalog, node);
     if (entry?.state === "drained") await this.#changeState(entry, "up");
     await this.#changeMainGroup(change);
   }
@@ -175,6 +181,11 @@ export class NodeMembers implements NodePart {
   #isMember(node: number): boolean {
     const { voters = [], nonVoters = [] } = this.#context.mainReplica()?.state().membership.members ?? {};
     return [...voters, ...nonVoters].some((member) => member.node === node);
+  }
+
+  #runsOnRemovedDisk({ nodes }: CatalogState, node: number): boolean {
+    const peer = this.#context.peers().find((each) => each.node === node);
+    return peer !== undefined && nodes.some((entry) => entry.state === "removed" && isSameDisk(entry, peer));
   }
 
   #isConnected(node: number): boolean {

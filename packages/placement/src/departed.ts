@@ -65,8 +65,6 @@ export function planDeparture(view: View, records: readonly CatalogGroup[], node
 /**
  * Lets each node count as leaving that is drained and no longer a member of the main group. `changeMembers` leaves a
  * node in that state, because the catalog's own state `leaving` ends with a disk that can never be added again.
- *
- * The nodes of a standby site are left alone: after a failover, they are not members until they return.
  */
 export function markDeparted(view: View): View {
   const [main] = view.nodes
@@ -76,8 +74,7 @@ export function markDeparted(view: View): View {
   if (main === undefined) return view;
   const { voters, nonVoters } = main.membership.members;
   const members = new Set([...voters, ...nonVoters].map(({ node }) => node));
-  const hasDeparted = ({ node, state, site }: ViewedNode): boolean =>
-    state === "drained" && !members.has(node) && (view.standby === undefined || site === view.standby.primary);
+  const hasDeparted = ({ node, state }: ViewedNode): boolean => state === "drained" && !members.has(node);
   const mark = (node: ViewedNode): ViewedNode =>
     hasDeparted(node) ? { ...node, state: "leaving", hasDeparted: true } : node;
   return { ...view, nodes: view.nodes.map(mark) };

@@ -3,13 +3,14 @@ import { test } from "node:test";
 import { isPassingRefusal } from "@quorate/cluster";
 import { MAJORITY, type Members } from "@quorate/paxos";
 import { groupsOf, type PlacementStatus, situationOf } from "@quorate/placement";
-import { refuseFewerCopies } from "../../../packages/cli/src/topology/change.ts";
+import { refuseFewer, refuseFewerCopies } from "../../../packages/cli/src/topology/change.ts";
 import { describeState } from "../../../packages/cli/src/topology/group.ts";
 import { toNodeRows } from "../../../packages/cli/src/topology/node/node.ts";
 import { withDisk } from "../../../packages/cli/src/topology/node/node-add.ts";
-import { findLedGroups, requireRemovable } from "../../../packages/cli/src/topology/node/node-leave.ts";
+import { findLedGroups } from "../../../packages/cli/src/topology/node/node-leave.ts";
 import { judgeRestart } from "../../../packages/cli/src/topology/node/restart-verdict.ts";
 import { describeStatus, explainGroup } from "../../../packages/cli/src/topology/placement.ts";
+import { requireRemovable } from "../../../packages/cluster/src/admin/members/remove-node.ts";
 import { ModelCluster } from "../../placement/model-cluster.ts";
 
 const MIB = 2 ** 20;
@@ -56,10 +57,13 @@ test("`node list` shows dead and leaving nodes, and those that wait to be added,
 
 test("neither nodes nor replicas are removed while no node reports, because the effect on the groups is unknown", () => {
   const whole = clusterOf(["", "", "", "", ""], 3).view();
-  requireRemovable({ view: whole, groups: groupsOf(whole) }, 4, true);
+  requireRemovable({ view: whole, groups: groupsOf(whole) }, 4, () => undefined);
   const view = { ...whole, nodes: whole.nodes.map((node) => ({ ...node, report: null })) };
   for (const allowsFewer of [false, true])
-    assert.throws(() => requireRemovable({ view, groups: groupsOf(view) }, 4, allowsFewer), isPassingRefusal);
+    assert.throws(
+      () => requireRemovable({ view, groups: groupsOf(view) }, 4, allowsFewer ? () => undefined : refuseFewer),
+      isPassingRefusal,
+    );
   assert.throws(() => refuseFewerCopies(view, { replicas: 1 }, "Keep them"), isPassingRefusal);
 });
 

@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { changeMember, NodeAccess, readClusterView, readSituation, untilCaughtUp } from "@quorate/cluster";
 import { describeStandbyRisks } from "../../../packages/cli/src/operate/standby-risks.ts";
-import { requireRemovable } from "../../../packages/cli/src/topology/node/node-leave.ts";
+import { refuseFewer } from "../../../packages/cli/src/topology/change.ts";
 import { judgeRestart } from "../../../packages/cli/src/topology/node/restart-verdict.ts";
+import { requireRemovable } from "../../../packages/cluster/src/admin/members/remove-node.ts";
 import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
 import { sampleRows } from "../../abridged.ts";
 import { failOver, losePrimary, startLoad, startTwoSites, statusOf, type TwoSites } from "./start.ts";
@@ -111,8 +112,8 @@ test("a node is not removed if the standby site would be left without a running 
   const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 5] });
   for (const node of sites.west.slice(3)) node.kill();
   const cluster = await readClusterView(sites.connect(), LIMIT);
-  assert.throws(() => requireRemovable(cluster, 2, false), /for a failover/u);
-  requireRemovable(cluster, 6, false);
+  assert.throws(() => requireRemovable(cluster, 2, refuseFewer), /for a failover/u);
+  requireRemovable(cluster, 6, refuseFewer);
 });
 
 test("the nodes and the commands name each loss of protection while it lasts", async (t) => {

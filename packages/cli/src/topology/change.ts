@@ -2,11 +2,11 @@ import { Option } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { retryWithin } from "@quorate/client";
-import { isPassingRefusal, passingRefusal } from "@quorate/cluster";
+import { isPassingRefusal, type MemberTask, passingRefusal } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { findFewerCopies, groupsOf, type View } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
-import { type CommonOptions, withCluster } from "../shared/options.ts";
+import { type CommonOptions, timeoutOf, withCluster } from "../shared/options.ts";
 import { printMessage } from "../shared/output.ts";
 
 /** A wait that ends at its own time limit knows what is missing, so its error gets this long to come first. */
@@ -35,6 +35,10 @@ export function refuseFewerCopies(view: View, change: Parameters<typeof findFewe
     throw passingRefusal(new QuorateError("BAD_OPTION", "not-applied", message));
   }
   refuseFewer(findFewerCopies(view, change), saferStep);
+}
+
+export function taskOf(options: CommonOptions): MemberTask {
+  return { ...timeoutOf(options), clock: createNodeClock(), caller: "command", warn: printMessage };
 }
 
 /**

@@ -1,11 +1,10 @@
 import type { Command } from "commander";
 
 import type { MemberChange } from "@quorate/client";
-import { changeMember, describeMembers, type MemberTask, NodeAccess, reportsOf, untilCaughtUp } from "@quorate/cluster";
-import { createNodeClock } from "@quorate/log/node";
-import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "../shared/options.ts";
-import { print, printJson, printMessage, printTable } from "../shared/output.ts";
-import { allowFewerOption, type FewerOptions, refuseFewer, withChange } from "./change.ts";
+import { changeMember, describeMembers, NodeAccess, reportsOf, untilCaughtUp } from "@quorate/cluster";
+import { type CommonOptions, wholeNumber, withCluster } from "../shared/options.ts";
+import { print, printJson, printTable } from "../shared/output.ts";
+import { allowFewerOption, type FewerOptions, refuseFewer, taskOf, withChange } from "./change.ts";
 
 const ADD_HELP = `
 Start the new node first, with an empty folder and the addresses of the running nodes and its own:
@@ -90,8 +89,4 @@ function describeRemainingGroups(node: number, groups: number): string {
     `node ${node} is no longer a member of the main group, but has replicas of ${groups} other groups. ` +
     `Before you stop it, run: quorate node remove ${node}`
   );
-}
-
-function taskOf(options: CommonOptions): MemberTask {
-  return { ...timeoutOf(options), clock: createNodeClock(), caller: "command", warn: printMessage };
 }

@@ -4,10 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { catalogMachine, type NodeState } from "@quorate/catalog";
+import { changeNodeState } from "@quorate/cluster";
 import { connect, createNode, freePorts, type QuorateNode } from "quorate";
 import { findNode, readClusterView } from "../../../../packages/cluster/src/groups/cluster-view.ts";
 import { drainNode } from "../../../../packages/cli/src/topology/node/node-leave.ts";
-import { changeNodeState, waitForChange } from "../../../../packages/cli/src/topology/node/node-state.ts";
+import { waitForChange } from "../../../../packages/cli/src/topology/node/node-state.ts";
 import { limitMs } from "../../../real-time.ts";
 
 test("`node drain` ends with an error if the node is no longer drained", async () => {
@@ -25,7 +26,7 @@ test("`node drain` ends with an error if the node is no longer drained", async (
     const draining = drainNode(1, options);
     const aborted = assert.rejects(draining, { name: "QuorateError", code: "ABORTED", message: /its state is up/u });
     while ((await stateOf()) !== "drained");
-    await changeNodeState(node, 1, "up", options);
+    await changeNodeState(node, 1, "up", { timeoutMs: limitMs(10_000) });
     await aborted;
   } finally {
     await node.close();

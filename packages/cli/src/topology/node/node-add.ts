@@ -14,10 +14,9 @@ import {
 } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { createAskNode, readClusterView, readForecast } from "@quorate/cluster";
+import { changeNodeState, createAskNode, readClusterView, readForecast } from "@quorate/cluster";
 import { withChange } from "../change.ts";
 import { showForecast } from "./node-forecast.ts";
-import { changeNodeState } from "./node-state.ts";
 import { type CommonOptions, deadlineOf, timeoutOf } from "../../shared/options.ts";
 
 const POLL_MS = 200;
@@ -87,7 +86,7 @@ class NodeAddition {
     if (entry?.life !== report.life) return "it has not registered yet";
     if (main.voters.some(({ member, hasCaughtUp }) => member.node === node && !hasCaughtUp))
       return "it cannot vote in the main group before it has all data. To continue to wait, run the command again";
-    if (entry.state !== "up") await changeNodeState(this.#quorate, node, "up", this.#options);
+    if (entry.state !== "up") await changeNodeState(this.#quorate, node, "up", timeoutOf(this.#options));
     const lack = findMissingMachine(view, node);
     if (lack !== null) throw new QuorateError(lack.code, "applied", `node ${node} is a member. ${lack.message}`);
     if (this.hasChanged) this.forecast = await readForecast(node, { catalog, view, groups }, ask);

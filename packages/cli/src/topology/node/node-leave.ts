@@ -1,18 +1,17 @@
 import { QuorateError, readNotedNodes } from "@quorate/base";
-import {
-  afterRemoval,
-  findRemovalObstacle,
-  forecastWithout,
-  type GroupState,
-  type Note,
-  showNote,
-  type Situation,
-  situationOf,
-} from "@quorate/placement";
+import { type GroupState, type Note, showNote } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
-import { type ClusterView, findNode, groupsOn, passingRefusal, readClusterView, readSituation } from "@quorate/cluster";
-import { type FewerOptions, refuseFewer, refuseFewerCopies, withChange } from "../change.ts";
-import { changeNodeState, type ChangeProgress, waitForChange } from "./node-state.ts";
+import {
+  beginRemoval,
+  changeNodeState,
+  type ClusterView,
+  findGroupsToVacate,
+  findNode,
+  readClusterView,
+  readSituation,
+} from "@quorate/cluster";
+import { type FewerOptions, refuseFewer, taskOf, withChange } from "../change.ts";
+import { type ChangeProgress, waitForChange } from "./node-state.ts";
 import { judgeRestart } from "./restart-verdict.ts";
 import { type CommonOptions, timeoutOf } from "../../shared/options.ts";
 import { readPlacementStatus } from "../placement.ts";
@@ -30,7 +29,7 @@ export function drainNode(node: number, options: CommonOptions): Promise<string>
     let verdict = judgeRestart(await readSituation(quorate, before), before.groups, node);
     if (verdict.when === "never")
       throw new QuorateError("BAD_OPTION", "not-applied", `node ${node} was not drained. ${verdict.text}`);
-    await changeNodeState(quorate, node, "drained", options);
+    await changeNodeState(quorate, node, "drained", timeoutOf(options));
     let [total, wasDone] = [0, false];
     await waitForChange(quorate, options, `draining node ${node}`, async (cluster) => {
       const { state } = findNode(cluster.catalog, node);
@@ -63,21 +62,12 @@ export function drainNode(node: number, options: CommonOptions): Promise<string>
  */
 export function removeNode(node: number, options: FewerOptions): Promise<string> {
   return withChange(options, "node list", async (quorate) => {
-    const before = await readClusterView(quorate, timeoutOf(options));
-    const stateBefore = findNode(before.catalog, node).state;
-    if (stateBefore !== "removed") {
-      requireRemovable(before, node, stateBefore === "leaving" || options.allowFewer);
-      await changeNodeState(quorate, node, "leaving", options);
-    }
+    const confirmFewer = options.allowFewer ? (): void => undefined : refuseFewer;
+    await beginRemoval(quorate, node, { ...taskOf(options), confirmFewer });
     let total = 0;
     await waitForChange(quorate, options, `the removal of node ${node}`, async (cluster) => {
-      const { state } = findNode(cluster.catalog, node);
-      if (state === "removed") return { share: 1, text: "" };
-      if (state !== "leaving") {
-        const message = `the removal of node ${node} was cancelled: its state is ${state} again`;
-        throw new QuorateError("ABORTED", "unknown", message);
-      }
-      const left = groupsOn(cluster.groups, node).map(({ group }) => group);
+      const left = findGroupsToVacate(cluster, node);
+      if (left === null) return { share: 1, text: "" };
       total = Math.max(total, left.length);
       const progress = measureMoves("replicas", total, left, await explain(quorate, cluster, node, left));
       // The last step is that the controller marks the node as removed.
@@ -85,30 +75,6 @@ export function removeNode(node: number, options: FewerOptions): Promise<string>
     });
     return `node ${node} has no replicas any more: stop it now`;
   });
-}
-
-/** @throws QuorateError `BAD_OPTION` unless the reports show that the cluster can do without the node. */
-export function requireRemovable(
-  { view, groups }: Pick<ClusterView, "view" | "groups">,
-  node: number,
-  allowsFewer: boolean,
-): void {
-  // The other checks find nothing wrong with groups that they do not see.
-  const obstacle =
-    groups.length === 0 ? "No node has reported its groups in time. Try again." : findRemovalObstacle(view, node);
-  if (obstacle !== null) {
-    const error = new QuorateError("BAD_OPTION", "not-applied", `node ${node} cannot be removed. ${obstacle}`);
-    const isSilent = view.nodes.some(
-      (other) => other.node !== node && other.state !== "removed" && other.report === null,
-    );
-    throw isSilent || groups.some(({ leader }) => leader === 0) ? passingRefusal(error) : error;
-  }
-  if (allowsFewer) return;
-  refuseFewerCopies(view, { without: node }, "Add another node first");
-  const canFailOver = (situation: Situation): boolean => forecastWithout(situation, []).failover !== "impossible";
-  const now = situationOf(view);
-  if (canFailOver(now) && !canFailOver(afterRemoval(now, node)))
-    refuseFewer("Too few nodes of the standby site would run for a failover", "Start or remove those that are down");
 }
 
 /** Returns the groups that a node leads, or whose election it may be winning, as after a hand-over to it. */

@@ -1,39 +1,11 @@
 import { QuorateError } from "@quorate/base";
-import { catalogMachine, type NodeState } from "@quorate/catalog";
 import { isTransient, type Quorate } from "@quorate/sdk";
-import { type ClusterView, findNode, readClusterView } from "@quorate/cluster";
+import { type ClusterView, readClusterView } from "@quorate/cluster";
 import { type CommonOptions, deadlineOf, timeoutOf } from "../../shared/options.ts";
 import { Progress } from "../../shared/progress.ts";
 
 /** Milliseconds between two reads of the state of the cluster. */
 const POLL_MS = 500;
-
-/**
- * Changes the state of a node in the catalog. Has no effect if the node has this state already, or
- * if it was removed. Returns the state afterwards.
- *
- * @throws QuorateError `BAD_OPTION` if there is no such node, or if this state cannot follow its
- * present one.
- */
-export async function changeNodeState(
-  quorate: Quorate,
-  node: number,
-  state: NodeState,
-  options: CommonOptions,
-): Promise<NodeState> {
-  const catalog = quorate.machine(catalogMachine);
-  for (;;) {
-    const { incarnation, life, state: present } = findNode(await catalog.read(null, timeoutOf(options)), node);
-    if (present === state || present === "removed") return present;
-    const command = { kind: "change-state", node, incarnation, life, state } as const;
-    const result = await catalog.call(command, timeoutOf(options));
-    const changed = result.kind === "node" ? result.state : null;
-    if (changed === state) return state;
-    // The result is null if the node has restarted since this function read the catalog. Try again.
-    if (changed !== null)
-      throw new QuorateError("BAD_OPTION", "not-applied", `node ${node} is ${changed}, so it cannot become ${state}`);
-  }
-}
 
 /** The progress of a change. */
 export interface ChangeProgress {

@@ -1,14 +1,17 @@
-/** `node.members`: runs the procedures of `quorate member` for a program, each call under one deadline. */
+/** `node.members`: runs the procedures of the commands on members for a program, each call under one deadline. */
 import { argument, QuorateError, type Reason } from "@quorate/base";
 import { limitWait, type MemberChange } from "@quorate/client";
 import { CALL_OPTIONS, forwardAbort } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import { NodeAccess } from "../../groups/node-access.ts";
+import { readAvailableCatalog } from "../available-view.ts";
+import { isPassingRefusal } from "../passing-refusal.ts";
 import { changeMember, unlessNoCatalog } from "./change-member.ts";
 import type { ClusterMembers, MemberVoteOptions, MemberOptions, MemberRemovalOptions } from "./cluster-members.ts";
-import { awaitReports, type ChangeClient, describeMembers, type MemberInfo } from "./member-reports.ts";
-import { type MemberTask, untilNextPoll } from "./member-task.ts";
-import { untilCaughtUp, untilVacated } from "./member-wait.ts";
+import { awaitReports, describeMembers, type MemberInfo } from "./member-reports.ts";
+import { limitOf, type MemberTask, untilNextPoll } from "./member-task.ts";
+import { untilCaughtUp, untilRemoved, untilVacated } from "./member-wait.ts";
+import { beginRemoval } from "./remove-node.ts";
 
 /** Copying begins only once the lock of a dead placement controller has expired. */
 const CHANGE_TIMEOUT_MS = 120_000;
@@ -59,6 +62,7 @@ class MemberCalls implements ClusterMembers {
   remove(node: number, options: MemberRemovalOptions = {}): Promise<void> {
     const { force = false, allowFewer = false } = options;
     return this.#run(`remove(${node})`, CHANGE_TIMEOUT_MS, options, async (task) => {
+      const isStandby = await this.#isStandbyNode(node, task);
       // The leader would queue a second removal, which was checked against the same voters as the first.
       while (this.#isRemoving) {
         task.onWaiting?.("another removal is in progress");
@@ -66,14 +70,16 @@ class MemberCalls implements ClusterMembers {
       }
       this.#isRemoving = true;
       try {
-        await this.#change({ action: "remove", node, force }, task, allowFewer);
+        if (isStandby) await this.#beginRemoval(node, task, force, allowFewer);
+        else await this.#change({ action: "remove", node, force }, task, allowFewer);
       } catch (error) {
         // An earlier call has come this far. Only the leader can tell: the reports of other nodes may be stale.
         if (!isRefusal(error, "not-a-member")) throw error;
       } finally {
         this.#isRemoving = false;
       }
-      await untilVacated(this.#context.quorate, node, task).catch(unlessNoCatalog);
+      if (isStandby) await untilRemoved(this.#context.quorate, node, task);
+      else await untilVacated(this.#context.quorate, node, task).catch(unlessNoCatalog);
     });
   }
 
@@ -108,12 +114,32 @@ class MemberCalls implements ClusterMembers {
     );
   }
 
+  /** A node that has not registered has no site, and is a member of the main group at most. */
+  async #isStandbyNode(node: number, task: CallTask): Promise<boolean> {
+    const catalog = await readAvailableCatalog(this.#context.quorate, limitOf(task), task.warn).catch(unlessNoCatalog);
+    if (catalog?.standby === undefined) return false;
+    const { standby } = catalog.standby;
+    return catalog.nodes.some((each) => each.node === node && each.site === standby && each.state !== "removed");
+  }
+
+  /** Outlasts elections, during which the checks refuse. */
+  async #beginRemoval(node: number, task: CallTask, force: boolean, allowFewer: boolean): Promise<void> {
+    const confirmFewer = createConfirmFewer(allowFewer);
+    const onAccepted = (): void => task.nodes.noteOtherChange();
+    for (;;) {
+      try {
+        return await beginRemoval(this.#context.quorate, node, { ...task, force, confirmFewer, onAccepted });
+      } catch (error) {
+        if (!(error instanceof QuorateError) || !isPassingRefusal(error)) throw error;
+        task.onWaiting?.(error.message);
+      }
+      await untilNextPoll(task);
+    }
+  }
+
   /** Instances of a service start together, so a change waits for its turn, and is then checked anew. */
   async #change(change: MemberChange, task: CallTask, allowFewer: boolean = false): Promise<void> {
-    const confirmFewer = (fewer: string): void => {
-      const message = `nothing was changed. ${fewer}. Add another node first, or confirm with { allowFewer: true }`;
-      if (!allowFewer) throw new QuorateError("BAD_OPTION", "not-applied", message);
-    };
+    const confirmFewer = createConfirmFewer(allowFewer);
     for (;;) {
       try {
         await changeMember(this.#context.quorate, change, { ...task, confirmFewer });
@@ -163,7 +189,7 @@ class MemberCalls implements ClusterMembers {
 }
 
 interface CallTask extends MemberTask {
-  readonly nodes: ChangeClient;
+  readonly nodes: RequestTracker;
 }
 
 /** Sends the requests of one call, and knows whether all were refused. */
@@ -180,6 +206,11 @@ class RequestTracker extends NodeAccess {
     return this.#unrefusedCount > 0;
   }
 
+  /** Counts a change that does not go through `changeMembers`. */
+  noteOtherChange(): void {
+    this.#unrefusedCount += 1;
+  }
+
   override async changeMembers(endpoint: string, change: MemberChange, options: MemberOptions = {}): Promise<void> {
     this.#unrefusedCount += 1;
     try {
@@ -192,6 +223,13 @@ class RequestTracker extends NodeAccess {
       throw error;
     }
   }
+}
+
+function createConfirmFewer(allowFewer: boolean): (fewer: string, saferStep?: string) => void {
+  return (fewer, saferStep = "Add another node first") => {
+    const message = `nothing was changed. ${fewer}. ${saferStep}, or confirm with { allowFewer: true }`;
+    if (!allowFewer) throw new QuorateError("BAD_OPTION", "not-applied", message);
+  };
 }
 
 function isRefusal(error: unknown, reason: Reason): error is QuorateError {

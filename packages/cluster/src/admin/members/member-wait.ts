@@ -8,6 +8,7 @@ import { type ClusterView, groupsOn, readClusterView } from "../../groups/cluste
 import { readSituation } from "../read-situation.ts";
 import { untilServes } from "./member-serves.ts";
 import { deadlineOf, limitOf, type MemberTask, untilNextPoll } from "./member-task.ts";
+import { findGroupsToVacate } from "./remove-node.ts";
 
 /**
  * Waits until a node serves, until its replicas of all groups have caught up, and until each group has all its
@@ -65,6 +66,16 @@ async function keepDrained(
     if (!(error instanceof QuorateError) || !isTransient(error)) throw error;
     return { text: `node ${node} cannot be drained yet: ${error.message}`, groups: held };
   }
+}
+
+/** Waits until the controller has completed what `beginRemoval` has begun. */
+export function untilRemoved(quorate: Quorate, node: number, task: MemberTask): Promise<void> {
+  return outwait(quorate, task, deadlineOf(task), (cluster) => {
+    const groups = findGroupsToVacate(cluster, node);
+    return groups === null
+      ? null
+      : { text: `node ${node} is still leaving. See why in quorate placement status`, groups };
+  });
 }
 
 async function outwait(
