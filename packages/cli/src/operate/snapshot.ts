@@ -116,7 +116,7 @@ async function save(file: string, options: SaveOptions): Promise<void> {
     allowDeploy: options.allowDeploy,
     skippedSteps: skipStep,
   });
-  const { incompleteGroups, missingGroups, failedSteps, damage, corrections } = saved;
+  const { incompleteGroups, missingGroups, failedSteps, damage, corrections, isSuperseded, olderCopies } = saved;
   if (json)
     return printJson({
       ...snapshotToJson(file, saved),
@@ -125,12 +125,18 @@ async function save(file: string, options: SaveOptions): Promise<void> {
       failedSteps,
       damage,
       corrections,
+      isSuperseded,
+      olderCopies,
     });
   print(`saved ${describeSnapshot(saved)}`);
   for (const place of corrections ?? []) printMessage(`corrected a flipped bit in ${place}`);
   const warnings = folderWarnings(saved);
   for (const line of warnings) printMessage(line);
-  if (warnings.length === 0) print("The file has everything that the cluster has acknowledged.");
+  if (warnings.length > 0) return;
+  // A primary that was down during a failover knows nothing of it.
+  const condition =
+    saved.head.membership.members.standby === undefined ? "" : ", unless the other site has taken over since";
+  print(`The file has everything that the cluster has acknowledged${condition}.`);
 }
 
 async function restore(file: string, options: RestoreOptions): Promise<void> {
@@ -203,7 +209,8 @@ function replacementWarnings({ note, head }: SavedSnapshot): string[] {
 }
 
 /** Returns warnings about changes that may be missing in a file that was saved from data folders. */
-function folderWarnings({ incompleteGroups, missingGroups, failedSteps, damage = [] }: SavedFolders): string[] {
+function folderWarnings(saved: SavedFolders): string[] {
+  const { incompleteGroups, missingGroups, failedSteps, damage = [], isSuperseded, olderCopies } = saved;
   const warnings = failedSteps.map(
     (step) => `UNSAFE: the file lacks ${step}. If a node has applied it, its change is MISSING`,
   );
@@ -216,6 +223,14 @@ function folderWarnings({ incompleteGroups, missingGroups, failedSteps, damage =
   if (missingGroups.length > 0)
     warnings.push(
       `UNSAFE: the folders have no intact data of these groups: ${missingGroups.join(", ")}. If you restore a cluster from this file, the keys of keyed state machines in these groups are LOST`,
+    );
+  if (isSuperseded === true)
+    warnings.push(
+      "UNSAFE: a failover has left these folders behind, so all writes since that failover are MISSING. If a disk of the new primary is left, it has newer data",
+    );
+  if (olderCopies !== undefined)
+    warnings.push(
+      `The data from before a failover is in ${olderCopies.join(", ")}. If the nodes had not caught up since, save these copies instead`,
     );
   return [...damage.map((loss) => `UNSAFE: ${loss}`), ...warnings];
 }

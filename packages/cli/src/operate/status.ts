@@ -4,6 +4,7 @@ import { isLeftBehind, NodeAccess, requireOneCluster } from "@quorate/cluster";
 import type { Command } from "commander";
 
 import { endpointOf, parseNodeIds } from "@quorate/sdk";
+import { printOldDataAdvice } from "../shared/old-data.ts";
 import { type CommonOptions, withCluster } from "../shared/options.ts";
 import { printJson, printMessage, printTable } from "../shared/output.ts";
 import { describeHaltedStores, findHaltedStores } from "./halted-stores.ts";
@@ -67,7 +68,9 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
     }
     requireOneCluster(answers);
     const why = explainMissingLeader(answers);
-    if (why !== "") throw new QuorateError("NO_LEADER", "not-applied", why);
+    if (why === "") return;
+    if (answers.some(({ oldData }) => oldData !== undefined)) await printOldDataAdvice(options);
+    throw new QuorateError("NO_LEADER", "not-applied", why);
   });
 }
 

@@ -194,6 +194,8 @@ export interface ReplicaReport {
   readonly standbyProblem?: string;
   /** Any of `no-standby`, `standby-down`, `out-of-sync`, `no-arbiter` and `writes-wait`, separated by spaces. */
   readonly standbyRisks?: string;
+  /** The copies that the node has set aside in its data folder, as `superseded/<timeline>-<disk>`, separated by spaces. */
+  readonly oldData?: string;
   /** How often a state machine threw an error here since the process started. */
   readonly machineErrors?: number;
   /** Description of the last error that a state machine threw here; empty if there was none. */

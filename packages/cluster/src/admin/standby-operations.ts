@@ -11,7 +11,10 @@ import { pause } from "@quorate/client";
 import { describeStandby, readStandbyReports, readStandbyStatus, type StandbyStatus } from "@quorate/placement";
 import { isTransient, type Quorate } from "@quorate/sdk";
 import { createAskNode } from "../groups/cluster-view.ts";
+import { NodeAccess } from "../groups/node-access.ts";
 import { unlessBug } from "../runtime/bugs.ts";
+import { reportsOf } from "./members/member-reports.ts";
+import { adviseOnOldData } from "./old-data.ts";
 import { passingRefusal } from "./passing-refusal.ts";
 import { refuseOlderNodes } from "./site-settings.ts";
 import { refusal } from "../standby/context.ts";
@@ -187,11 +190,33 @@ export class StandbyOperator {
     const inSite = nodes.filter((node) => node.site === site && node.state !== "removed").map(({ node }) => node);
     const reports = await readStandbyReports(inSite, createAskNode(this.#quorate.client));
     const accept = `${forced.losses.length < losses.length ? "--force, if nobody has run site fall-back, and " : ""}--accept-loss`;
+    const oldData = await this.adviseOnOldData(site);
+    if (oldData !== "") return `${oldData}\nOnly to continue without the old data, add ${accept}`;
     if ([...reports.values()].some(({ isPaused }) => isPaused))
       return `Site ${site} has paused for this failover, and continues only if you add ${accept}`;
     const silent = inSite.filter((node) => !reports.has(node));
     const first = silent.length === 0 ? "" : `Start ${nameNodes(silent)} of site ${site}, and try again. `;
     return `${first}Starting the primary again loses nothing. If it is gone for good, add ${accept}`;
+  }
+
+  /**
+   * Returns how to use the old data of a site that has not finished its return; empty if it needs none. Works without a
+   * leader or a catalog.
+   *
+   * @param site - by default, the site whose nodes have set data aside.
+   */
+  async adviseOnOldData(site?: string): Promise<string> {
+    const task = { ...this.#limit, clock: this.#clock, caller: "command", warn: (): void => undefined } as const;
+    const nodes = [...(await reportsOf(new NodeAccess(this.#quorate.client), task)).values()];
+    const withOldData = nodes.filter(({ oldData }) => oldData !== undefined).map((node) => node.site);
+    for (const name of site === undefined ? new Set(withOldData) : [site]) {
+      const advice = await adviseOnOldData(
+        this.#quorate,
+        nodes.filter((node) => node.site === name),
+      );
+      if (advice !== "") return advice;
+    }
+    return "";
   }
 
   /**

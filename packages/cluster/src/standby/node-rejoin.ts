@@ -10,6 +10,7 @@
  */
 import { QuorateError } from "@quorate/base";
 import { catalogMachine, type CatalogState, findInvitedNodes, isSameDisk, isTimelineRedundant } from "@quorate/catalog";
+import type { StatusFields } from "@quorate/client";
 import { type AsideCopy, deleteAsideCopy, type Disk, type Host, isSameTimeline, listAsideCopies } from "@quorate/log";
 import { promiseOf } from "../runtime/promise-of.ts";
 import type { CallOptions } from "@quorate/machine";
@@ -57,6 +58,8 @@ export class NodeRejoin implements NodePart {
     this.#duties = [
       createDuty("request to rejoin", ROUND_MS, async (host) => {
         this.#announce(host);
+        // For the status, which matters most if no leader answers.
+        if (host.timelines!.current.number > 0) await this.#listCopies();
         await this.#askToJoin(host);
       }),
       createDuty("deletion of old data", CLEAN_UP_MS, (host) => this.#cleanUp(host)),
@@ -73,6 +76,11 @@ export class NodeRejoin implements NodePart {
   start(host: Host): void {
     this.#host = host;
     if (this.#context.hasSite) for (const duty of this.#duties) duty.start();
+  }
+
+  status(): StatusFields {
+    const own = this.#copies?.filter(({ origin }) => origin?.clusterId === this.#host!.timelines!.clusterId) ?? [];
+    return own.length === 0 ? {} : { oldData: own.map(({ folder }) => folder.slice(0, -1)).join(" ") };
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,15 @@
+import { join } from "node:path";
+
 import { argument, QuorateError } from "@quorate/base";
 import { promiseOf } from "@quorate/cluster";
-import { FIRST_TIMELINE, isSameTimeline, openSalvage, type SalvagedFolder } from "@quorate/log";
+import {
+  type AsideCopy,
+  FIRST_TIMELINE,
+  isSameTimeline,
+  listAsideCopies,
+  openSalvage,
+  type SalvagedFolder,
+} from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { MAIN_GROUP } from "@quorate/ranges";
 
@@ -29,6 +38,10 @@ export interface SavedFolders extends SavedCluster {
   readonly damage?: readonly string[];
   /** The places of flipped bits that were corrected by their checksums. Absent if there are none. */
   readonly corrections?: readonly string[];
+  /** Set if a failover has left the folders behind. The file then lacks all later writes, in every group. */
+  readonly isSuperseded?: true;
+  /** If groups are incomplete or missing: the data that the nodes have set aside to rejoin. Absent if there is none. */
+  readonly olderCopies?: readonly string[];
 }
 
 /**
@@ -37,7 +50,8 @@ export interface SavedFolders extends SavedCluster {
  *
  * For each group, the file has what a new leader would find in these folders: the newest snapshot,
  * and every later entry that one of the nodes accepted. If a majority of the group's voters is among
- * these nodes, and their data is intact, this includes everything that was acknowledged.
+ * these nodes, and their data is intact, this includes everything that was acknowledged, unless
+ * another site has taken over since.
  *
  * @throws QuorateError `BAD_OPTION` if the folders belong to different clusters or timelines, or if none of them
  * has intact data of the main group; `FOLDER_IN_USE`, `LOG_CORRUPT`, `LOG_NEWER`, `LOG_FAILED`,
@@ -55,22 +69,36 @@ export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFol
   const machines = machinesOfNode(options);
   const damage: string[] = [];
   const corrections: string[] = [];
-  const plan = await planSalvage(await openFolders(data), {
+  const folders = await openFolders(data);
+  const plan = await planSalvage(folders, {
     machines,
     skippedSteps,
     savedAt: new Date().toISOString(),
     onDamage: (what) => damage.push(what),
     onCorrection: (where) => corrections.push(where),
   });
-  if (plan === null) throw createMissingMainGroupError(data);
+  if (plan === null) throw createMissingMainGroupError(data, await findOlderCopies(data));
   const { snapshots, ...findings } = plan;
   const saved = toSavedCluster(await writeSavedFile(file, snapshots));
+  const isWhole = findings.incompleteGroups.length === 0 && findings.missingGroups.length === 0;
+  const olderCopies = isWhole ? [] : await findOlderCopies(data);
   return {
     ...saved,
     ...findings,
     ...(damage.length > 0 ? { damage } : {}),
     ...(corrections.length > 0 ? { corrections } : {}),
+    ...(folders.some(({ identity }) => identity.state === "superseded") ? { isSuperseded: true } : {}),
+    ...(olderCopies.length > 0 ? { olderCopies } : {}),
   };
+}
+
+async function findOlderCopies(paths: readonly string[]): Promise<readonly string[]> {
+  const found: string[] = [];
+  for (const path of paths) {
+    const copies = await promiseOf<readonly AsideCopy[]>((done) => listAsideCopies(createReadOnlyNodeDisk(path), done));
+    found.push(...copies.map(({ folder }) => join(path, folder.slice(0, -1))));
+  }
+  return found;
 }
 
 /** Opens the folders, and checks that they belong to the same cluster. */
@@ -113,9 +141,11 @@ function belongToSameCluster({ identity: one }: SalvagedFolder, { identity: othe
   );
 }
 
-function createMissingMainGroupError(data: readonly string[]): QuorateError {
+function createMissingMainGroupError(data: readonly string[], olderCopies: readonly string[]): QuorateError {
+  const older =
+    olderCopies.length === 0 ? "" : `The data from before a failover can be saved from ${olderCopies.join(", ")}. `;
   const message =
     `nothing was saved: ${data.join(", ")} ${data.length === 1 ? "has" : "have"} no intact data of group ${MAIN_GROUP}, the main group. ` +
-    `Add the data folder of a node that was a voter of this group. To look for damage, run: quorate log verify FOLDER`;
+    `Add the data folder of a node that was a voter of this group. ${older}To look for damage, run: quorate log verify FOLDER`;
   return new QuorateError("BAD_OPTION", "not-applied", message, { data: data.join(", ") });
 }

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 
-import { nameNodes, QuorateError } from "@quorate/base";
+import { hasCode, nameNodes, QuorateError } from "@quorate/base";
 import { QUICK_FAILOVER_AFTER_MS, type StandbySettings } from "@quorate/catalog";
 import {
   type FailoverResult,
@@ -16,6 +16,7 @@ import { describeStandby, type StandbyStatus } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 import { allowFewerOption, type FewerOptions, refuseFewerCopies, withChange } from "../change.ts";
 import { describeReport } from "../../shared/loss-report.ts";
+import { printOldDataAdvice } from "../../shared/old-data.ts";
 import {
   type CommonOptions,
   durationWithWarning,
@@ -139,9 +140,11 @@ export function addSiteFailover(command: Command): void {
     .action(async (site: string, options: FailoverOptions) => {
       const { acceptLoss, force, dryRun, lockPause = null } = options;
       const request = { acceptsLoss: acceptLoss, isForced: force, isDryRun: dryRun, lockPauseMs: lockPause };
+      let wasJudged = false;
       await withChange(options, "site status", async (quorate) => {
         const operator = operatorOf(quorate, options);
         const result = await operator.failOver(site, request);
+        wasJudged = true;
         const { isOpen, losses } = result;
         if (!options.json) printFailover(site, result);
         const advice = isOpen || losses.length === 0 ? "" : await operator.adviseOnLoss(site, result);
@@ -156,6 +159,10 @@ export function addSiteFailover(command: Command): void {
         if (options.json) printJson({ ...result, report });
         else if (report !== null) for (const line of describeReport(report)) print(line);
         else if (advice !== "") print(advice);
+      }).catch(async (error: unknown) => {
+        // Early in its return, a site lacks the catalog or is missing from it, so it cannot even judge a failover.
+        if (!wasJudged && !hasCode(error, "DENIED")) await printOldDataAdvice(options, site);
+        throw error;
       });
     });
 }

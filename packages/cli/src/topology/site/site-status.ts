@@ -2,6 +2,7 @@ import type { Command } from "commander";
 
 import { createAskNode, probeArbiter, readAvailableCatalog } from "@quorate/cluster";
 import { describeLoss, describeSurvival, readSiteStatus, type SiteStatus } from "@quorate/placement";
+import { printOldDataAdvice } from "../../shared/old-data.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "../../shared/options.ts";
 import { print, printJson, printMessage, printTable } from "../../shared/output.ts";
 import { describeSettings } from "./site-set.ts";
@@ -25,6 +26,8 @@ export function addSiteStatus(command: Command): void {
       );
       if (options.json) printJson(status);
       else printStatus(status);
+      const isStopped = status.standby?.groups["no-leader"] !== undefined;
+      if (isStopped && !options.json) await printOldDataAdvice(options);
     });
 }
 
