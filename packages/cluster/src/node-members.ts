@@ -17,7 +17,7 @@ import { type CatalogNode, catalogMachine, type CatalogState, isSameDisk } from 
 import type { MemberChange, StatusFields } from "@quorate/client";
 import type { Done } from "@quorate/log";
 import type { PeerStatus } from "@quorate/net";
-import { nameGroups, planDeparture, readView, stepCodec, TOPICS } from "@quorate/placement";
+import { nameGroups, planDeparture, readFindingsFor, readView, stepCodec, TOPICS } from "@quorate/placement";
 import { changeMembers, findRemovalRefusal } from "./member-change.ts";
 import { type Duty, IDLE } from "./runtime/duty.ts";
 import type { NodeContext, NodePart } from "./runtime/node-context.ts";
@@ -133,7 +133,8 @@ export class NodeMembers implements NodePart {
       // The groups already do without a node that is down.
       return isRegistered && this.#isConnected(node) ? "until that node reports its groups" : null;
     }
-    const { groups, silent, toDrain, steps } = planDeparture(view, catalog.groups, node);
+    const findings = await readFindingsFor(view, catalog, ask);
+    const { groups, silent, hindrances, toDrain, steps } = planDeparture(view, catalog.groups, node, findings);
     if (groups.length === 0) return null;
     if (silent.length > 0) {
       const message =
@@ -151,7 +152,8 @@ export class NodeMembers implements NodePart {
       ),
     );
     const [refusal = ""] = refusals.flat();
-    return `for other replicas. ${nameGroups(groups)} would have no majority without it${refusal}. To see more: quorate placement status`;
+    const because = hindrances.length === 0 ? "" : `, because ${hindrances.join(", and ")}`;
+    return `for other replicas. ${nameGroups(groups)} would have no majority without it${because}${refusal}. To see more: quorate placement status`;
   }
 
   #readCatalog(): Promise<CatalogState> {

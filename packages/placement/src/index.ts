@@ -11,12 +11,22 @@ export {
 } from "./controller/controller.ts";
 export { type AskNode, type CatalogClient, readView, TOPICS } from "./controller/read-cluster.ts";
 export { addHealth, askHealth } from "./controller/read-health.ts";
-export { readLinks, readSiteStatus, readStandbyReports, readStandbyStatus } from "./controller/read-sites.ts";
+export { readFindingsFor, readStandbyReports } from "./controller/read-findings.ts";
+export { readSiteStatus, readStandbyStatus } from "./controller/read-sites.ts";
 export { RoundTripMeter } from "./controller/round-trip-meter.ts";
 export { planDeparture } from "./departed.ts";
 export { describeRisk } from "./forecast/describe-risk.ts";
 export { forecastWithout, STANDBY_RISKS, type StandbyRisk } from "./forecast/forecast.ts";
-export { afterRemoval, readArbiterAndPermit, type Situation, situationOf } from "./forecast/situation.ts";
+export { forecastMainGroup, type MainGroupForecast } from "./forecast/main-group.ts";
+export {
+  afterRemoval,
+  describeHindrances,
+  forDeparture,
+  readArbiterAndPermit,
+  type Situation,
+  situationOf,
+} from "./forecast/situation.ts";
+export { describeObstacles, findWriteObstacle, type WriteObstacle } from "./forecast/write-obstacle.ts";
 export { type GroupState, groupsOf, lacksVoters, type MemberState } from "./groups.ts";
 export { LAG_SLOTS_MAX, REPLICAS } from "./limits.ts";
 export { forwardedRequestCodec } from "./messages/forwarded-request.ts";

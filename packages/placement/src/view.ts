@@ -1,6 +1,7 @@
 import type { CatalogNode, CatalogTimeline, SiteSettings, StandbySettings } from "@quorate/catalog";
 import type { SupportedMachine } from "@quorate/machine";
 import { MAJORITY, type Members, type MembershipEpoch } from "@quorate/paxos";
+import type { WriteObstacle } from "./forecast/write-obstacle.ts";
 
 /** The value of `GroupReport.membership` if the replica does not know its members. */
 export const NO_MEMBERSHIP: MembershipEpoch = {
@@ -77,6 +78,8 @@ export interface HealthReport {
   readonly isDiskStalled: boolean;
   /** Whether it should lead only groups that no other node can lead. */
   readonly avoidsLeading: boolean;
+  /** See `WITH_NEW_FIELDS`. */
+  readonly obstacle?: WriteObstacle | undefined;
 }
 
 /** A node in the catalog, with its report; null if it did not answer. */

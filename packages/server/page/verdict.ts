@@ -1,4 +1,5 @@
 import { adviseOnFullDisk } from "@quorate/client";
+import { forecastMainGroup, type MainGroupForecast } from "@quorate/placement";
 import type { ReplicaReport } from "@quorate/sdk/browser";
 import { parseNodeIds } from "@quorate/sdk";
 import type { ObservedCluster } from "./observed.ts";
@@ -22,28 +23,20 @@ export function judge(cluster: Pick<ObservedCluster, "leader" | "nodes" | "proce
   const latestReport = leader?.report ?? reports.find(({ voters }) => voters !== undefined);
   const voters = latestReport?.voters === undefined ? nodes.map(({ id }) => id) : parseNodeIds(latestReport.voters);
   const members = [...voters, ...parseNodeIds(latestReport?.nonVoters)];
-  const isWorking = (id: number): boolean =>
-    cluster.nodes.get(id)?.report?.role !== undefined && (cluster.processes?.[id] ?? "runs") === "runs";
-  const missing = members.filter((id) => !isWorking(id));
-  const missingVoters = missing.filter((id) => voters.includes(id));
-  const quorum = Math.floor(voters.length / 2) + 1;
-  const workingVoterCount = voters.length - missingVoters.length;
+  const running = reports.filter(({ node }) => (cluster.processes?.[node] ?? "runs") === "runs");
+  const forecast = forecastMainGroup(voters, running);
+  const missing = members.filter((id) => forecast.members.every(({ node }) => node !== id));
   const problems = [...new Set(nodes.flatMap(({ id, report }) => (report === null ? [] : findProblems(id, report))))];
+  for (const { node, role } of running)
+    if (role === "removed" && members.includes(node))
+      problems.push(`Node ${node} runs, but its disk is not a member, so it has no vote. See: quorate status.`);
 
-  if (workingVoterCount < quorum || leader === null || !isWorking(leader.id)) {
-    const isElecting = workingVoterCount >= quorum;
-    return {
-      mood: "bad",
-      sentence: isElecting
-        ? "The nodes elect a new leader."
-        : `Only ${workingVoterCount} of ${voters.length} nodes work together.`,
-      advice: isElecting
-        ? "Writes wait for a moment. Nothing that was acknowledged is lost."
-        : `Writes wait until ${quorum} nodes do. Start node ${missingVoters.join(" or ")} again; nothing is lost.`,
-      problems,
-    };
-  }
-  const advice = adviceFor(workingVoterCount - quorum, missing.length > 0, reports);
+  if (forecast.spareNodes < 0 || leader === null || missing.includes(leader.id))
+    return { mood: "bad", ...explainStop(forecast, voters, missing), problems };
+  const isImpaired =
+    forecast.members.some(({ obstacle }) => obstacle !== "none") ||
+    running.some(({ unreachableNodes }) => parseNodeIds(unreachableNodes).some((peer) => members.includes(peer)));
+  const advice = adviceFor(forecast.spareNodes, missing.length > 0 || isImpaired, reports);
   if (missing.length > 0) {
     return {
       mood: "warn",
@@ -54,10 +47,33 @@ export function judge(cluster: Pick<ObservedCluster, "leader" | "nodes" | "proce
   }
   const countWord = NUMBER_WORDS[members.length] ?? String(members.length);
   return {
-    mood: problems.length > 0 ? "warn" : "good",
+    mood: problems.length > 0 || isImpaired ? "warn" : "good",
     sentence: `${countWord === "One" ? "The node works" : `All ${countWord.toLowerCase()} nodes work`}, and node ${leader.id} leads.`,
     advice,
     problems,
+  };
+}
+
+function explainStop(
+  { needed, spareNodes }: MainGroupForecast,
+  voters: readonly number[],
+  missing: readonly number[],
+): Pick<Verdict, "sentence" | "advice"> {
+  if (spareNodes >= 0)
+    return {
+      sentence: "The nodes elect a new leader.",
+      advice: "Writes wait for a moment. Nothing that was acknowledged is lost.",
+    };
+  const missingVoters = missing.filter((id) => voters.includes(id));
+  const workingCount = voters.length - missingVoters.length;
+  if (workingCount >= needed)
+    return {
+      sentence: "Too few nodes can store writes.",
+      advice: `Writes need ${needed} nodes that reach each other, and have a working disk and free space. Nothing is lost.`,
+    };
+  return {
+    sentence: `Only ${workingCount} of ${voters.length} nodes work together.`,
+    advice: `Writes wait until ${needed} nodes do. Start node ${missingVoters.join(" or ")} again; nothing is lost.`,
   };
 }
 
@@ -65,7 +81,7 @@ export function judge(cluster: Pick<ObservedCluster, "leader" | "nodes" | "proce
  * Says how many nodes may fail now.
  *
  * @param spare - how many voters of the main group may fail.
- * @param isNodeMissing - whether a node has failed already.
+ * @param isNodeMissing - whether a node or a link has failed already, or a node cannot store writes.
  */
 function adviceFor(
   spare: number,

@@ -116,3 +116,11 @@ test("nodes on new disks do not count towards a quorum", () => {
   assert.match(explainMissingLeader(answers), /1 of 3 voters answers, 2 are needed/u);
   assert.match(explainNonMembers(answers)[0]!, /keep all data folders.*Lost quorum/u);
 });
+
+test("no election is promised among voters whose disks are stalled, but full ones can elect", () => {
+  const explainWith = (fields: Partial<NodeAnswer>): string =>
+    explainMissingLeader([answered(1, "follower"), { ...answered(2, "follower"), ...fields }, silent(3)]);
+  assert.equal(explainWith({ diskStalled: 1 }), "no leader: 2 of 3 voters answer, but node 2 has a stalled disk");
+  assert.match(explainWith({ unreachableNodes: "1 3" }), /too few of them reach each other/u);
+  assert.match(explainWith({ diskFull: 1 }), /an election is in progress/u);
+});

@@ -20,7 +20,9 @@ const LIMIT = { timeoutMs: SETTLE_MS };
 
 const stop = (nodes: Nodes): void => nodes.forEach((node) => node.isUp && node.losePower());
 
-const TROUBLES: Record<string, (sites: TwoSites, pick: Pick) => unknown> = {
+type Troubles = Record<string, (sites: TwoSites, pick: Pick) => unknown>;
+
+const OUTAGES: Troubles = {
   "the arbiter is down": ({ arbiter }) => stop(arbiter),
   "east lacks the arbiter": ({ world, east, arbiter }) => world.cut(east, arbiter),
   "west lacks the arbiter": ({ world, west, arbiter }) => world.cut(west, arbiter),
@@ -36,6 +38,28 @@ const TROUBLES: Record<string, (sites: TwoSites, pick: Pick) => unknown> = {
   },
 };
 
+const withFullMemory = new WeakSet<Nodes[number]>();
+
+/** The nodes run and answer, but some cannot store a write. */
+const IMPAIRMENTS: Troubles = {
+  "a voter's disk is full": ({ east }, pick) => pick(east).disk.fill({ freeBytes: 0, copiesOnWrite: true }),
+  "a voter's memory is full": ({ east }, pick) => withFullMemory.add(pick(east)),
+  "a voter's disk is stalled": ({ east }, pick) => pick(east).disk.stall(),
+  "a voter is emptied": ({ east }) => Promise.all(east.slice(2, 3).map(empty)),
+  "a link between voters is cut": ({ world, east }) => world.cut(east.slice(0, 1), east.slice(1, 2)),
+  "a standby node's disk is full": ({ west }, pick) => pick(west).disk.fill({ freeBytes: 0, copiesOnWrite: true }),
+  "a standby node's memory is full": ({ west }, pick) => withFullMemory.add(pick(west)),
+  "a standby node's disk is stalled": ({ west }, pick) => pick(west).disk.stall(),
+  "a standby node is emptied": ({ west }, pick) => empty(pick(west)),
+};
+
+const NEED_THREE_VOTERS = ["a voter is emptied", "a link between voters is cut"];
+
+function empty(node: Nodes[number]): Promise<void> {
+  node.wipe();
+  return node.start({ join: true });
+}
+
 async function ask(sites: TwoSites, lost: Nodes) {
   const client = sites.connect();
   const situation = await readSituation(client, await readAvailableView(client, LIMIT, () => undefined));
@@ -49,7 +73,8 @@ async function ask(sites: TwoSites, lost: Nodes) {
 /** Returns a function that writes to each group, and returns those that have not answered. */
 async function prepareWrites(sites: TwoSites): Promise<() => Promise<number[]>> {
   const client = sites.connect(sites.cluster.nodes, 300_000);
-  const writes = new Map<number, () => Promise<unknown>>([[1, () => client.kv.put("key", "", LIMIT)]]);
+  let count = 0;
+  const writes = new Map<number, () => Promise<unknown>>([[1, () => client.kv.put(`${++count}`, "new", LIMIT)]]);
   for (let key = 0; writes.size < 3; key++) {
     const { group } = await client.client.groups.locate(counter.name, `${key}`, LIMIT);
     writes.set(group, () => client.keyed(counter).at(`${key}`).call(null, LIMIT));
@@ -90,13 +115,23 @@ function draw(seed: number) {
     hasArbiter: pick([true, true, false]),
     sizes: [pick([1, 2, 3, 3, 4]), pick([1, 2, 3, 3, 4])] as const,
   };
-  const troubles = Array.from({ length: pick([0, 1, 1, 2]) }, () => pick(Object.keys(TROUBLES)));
+  const troubles = Array.from({ length: pick([0, 1, 1, 2]) }, () => pick(Object.keys(OUTAGES)));
   return { pick, layout, troubles };
+}
+
+/** Each second seed takes the next impairment, in place of its second outage, so that even a short run has most kinds. */
+function drawWithImpairment(seed: number) {
+  const { pick, layout, troubles } = draw(seed);
+  if (seed % 2 === 0) return { pick, layout, outages: troubles, impairments: [] };
+  const kinds = Object.keys(IMPAIRMENTS);
+  const impairment = kinds[Math.floor(seed / 2) % kinds.length]!;
+  const sizes = NEED_THREE_VOTERS.includes(impairment) ? ([3, layout.sizes[1]] as const) : layout.sizes;
+  return { pick, layout: { ...layout, sizes }, outages: troubles.slice(0, 1), impairments: [impairment] };
 }
 
 async function suffer(sites: TwoSites, troubles: readonly string[], pick: Pick): Promise<void> {
   for (const trouble of troubles) {
-    await TROUBLES[trouble]!(sites, pick);
+    await OUTAGES[trouble]!(sites, pick);
     await sites.world.sleep(7_000);
   }
 }
@@ -107,16 +142,33 @@ const STABLE = { repairAfterMs: 300_000 };
 test("the groups that stop without some nodes are those of the forecast", async (t) => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= RUNS; seed++) {
-    const { pick, layout, troubles } = draw(seed);
+    const { pick, layout, outages, impairments } = drawWithImpairment(seed);
+    const troubles = [...outages, ...impairments];
     await t.test(JSON.stringify({ seed, ...layout, troubles }), async (run) => {
-      const sites = await startTwoSites(run, { ...layout, ...STABLE, seed });
+      const nodes: Nodes[number][] = [];
+      const sites = await startTwoSites(run, {
+        ...layout,
+        ...STABLE,
+        seed,
+        perNode: ({ id }) => ({ isMemoryFull: () => withFullMemory.has(nodes[id - 1]!) }),
+      });
+      nodes.push(...sites.cluster.nodes);
       const findStopped = await prepareWrites(sites);
-      await suffer(sites, troubles, pick);
+      await suffer(sites, outages, pick);
+      for (const impairment of impairments) {
+        await IMPAIRMENTS[impairment]!(sites, pick);
+        // A node notices the state of its disk when it writes.
+        await Promise.all([findStopped(), sites.world.sleep(7_000)]);
+      }
       const { east, west } = sites;
       const lost = pick([west, [pick(west)], [pick(east)], [pick(east), pick(west)], [pick(west), pick(west)]]);
       const { stopped, waitingForStandby } = await ask(sites, lost);
       stop(lost);
-      assert.deepEqual(await findStopped(), stopped, `without ${lost.map(({ id }) => id).join()}: [${stopped.join()}]`);
+      const found = await findStopped();
+      // Full memory refuses only writes that need more, and those to the counters do not.
+      const lacksMemory = nodes.some((node) => withFullMemory.has(node));
+      const expected = stopped.filter((group) => !lacksMemory || group === 1 || found.includes(group));
+      assert.deepEqual(found, expected, `without ${lost.map(({ id }) => id).join()}: [${stopped.join()}]`);
       seen.add(waitingForStandby.length > 0 ? `waits in ${layout.mode}` : `stops: ${stopped.length > 0}`);
     });
   }

@@ -97,3 +97,25 @@ test("the verdict names a stalled disk, and a node that avoids leading", () => {
     "Node 3 avoids leading, because it is slow.",
   ]);
 });
+
+for (const { what, third, mayFail } of [
+  { what: "a full disk", third: { diskFull: 1, diskUsedPercent: 100 }, mayFail: false },
+  { what: "a full disk, in an older release", third: { diskFull: 1 }, mayFail: false },
+  { what: "a shortage that checkpoints will end", third: { diskFull: 1, diskUsedPercent: 70 }, mayFail: true },
+  { what: "full memory", third: { memory: "full" }, mayFail: false },
+  { what: "a stalled disk", third: { diskStalled: 1 }, mayFail: false },
+  { what: "an emptied disk", third: { role: "removed" }, mayFail: false },
+  { what: "a lost vote", third: { vote: "lost" }, mayFail: false },
+  { what: "a cut link", third: { unreachableNodes: "2" }, mayFail: false },
+] as const) {
+  test(`beside a node with ${what}, ${mayFail ? "any" : "no other"} node may fail`, () => {
+    const { mood, advice } = judgeNodes(3, [{}, {}, third]);
+    assert.equal(mood, "warn");
+    assert.match(advice, mayFail ? /^Any one of them may fail/u : /^If one more fails, writes stop/u);
+  });
+}
+
+test("the verdict is bad while most voters are full", () => {
+  const { mood, sentence } = judgeNodes(3, [{}, { diskFull: 1 }, { memory: "full" }]);
+  assert.deepEqual([mood, sentence], ["bad", "Too few nodes can store writes."]);
+});

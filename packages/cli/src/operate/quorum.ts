@@ -1,4 +1,5 @@
 import { nameNodes } from "@quorate/base";
+import { describeObstacles, forecastMainGroup } from "@quorate/placement";
 import { parseNodeIds } from "@quorate/sdk";
 
 /** The answer of one node to a status request. */
@@ -28,7 +29,8 @@ export function explainMissingLeader(answers: readonly NodeAnswer[]): string {
   // A leader that only its peers can reach, and that is too old to send its status through them.
   const isNamedLeader = (node?: number): boolean => reachedNodes.some(({ leader }) => leader === node);
   if (answers.some(({ node, state }) => state === "running" && isNamedLeader(node))) return "";
-  const { voters, respondingVoters, needed } = countVoters(answers);
+  const { voters, members, needed, canElect } = forecastFrom(answers);
+  const respondingVoters = voters.filter((voter) => members.some(({ node }) => node === voter));
   if (voters.length === 0) {
     const awaited = [...new Set(reachedNodes.flatMap(({ missing = "" }) => missing.split(" ")))].filter(
       (node) => node !== "",
@@ -38,8 +40,11 @@ export function explainMissingLeader(answers: readonly NodeAnswer[]): string {
       : `no leader: the cluster is new, and waits for ${nameNodes(awaited.sort())}`;
   }
   const respondingVotersText = `no leader: ${respondingVoters.length} of ${voters.length} voters ${respondingVoters.length === 1 ? "answers" : "answer"}`;
-  if (respondingVoters.length >= needed)
-    return `${respondingVotersText}, so an election is in progress. Try again in a moment`;
+  if (canElect) return `${respondingVotersText}, so an election is in progress. Try again in a moment`;
+  if (respondingVoters.length >= needed) {
+    const stalled = describeObstacles(members.filter(({ obstacle }) => obstacle === "disk-stalled"));
+    return `${respondingVotersText}, but ${stalled.join(", and ") || "too few of them reach each other"}`;
+  }
   // At these addresses, no node has ever answered, so it is unknown which nodes have them. They
   // probably belong to voters that do not answer and whose addresses are unknown. So the message
   // shows one of these addresses for each such voter.
@@ -62,8 +67,8 @@ export function explainMissingLeader(answers: readonly NodeAnswer[]): string {
 export function explainLostVotes(answers: readonly NodeAnswer[]): readonly string[] {
   const lost = [...new Set(answers.filter(({ vote }) => vote === "lost").map(({ node }) => node!))];
   if (lost.length === 0) return [];
-  const { voters, respondingVoters, needed } = countVoters(answers);
-  if (respondingVoters.length >= needed && explainMissingLeader(answers) === "") {
+  const { voters, needed, canElect } = forecastFrom(answers);
+  if (canElect && explainMissingLeader(answers) === "") {
     // The answers do not show whether each keyed group has a quorum, so the text states that condition.
     return lost.map(
       (node) =>
@@ -73,8 +78,8 @@ export function explainLostVotes(answers: readonly NodeAnswer[]): readonly strin
     );
   }
   // A node regains its vote only from a leader, which the other voters must elect without it.
-  const canElect = voters.filter((voter) => !lost.includes(voter)).length >= needed;
-  const next = canElect
+  const areEnoughLeft = voters.filter((voter) => !lost.includes(voter)).length >= needed;
+  const next = areEnoughLeft
     ? "Start the voters that are down. If too many are lost for good, follow"
     : "Too few voters are left to elect a leader. To save the data, follow";
   return [
@@ -85,9 +90,9 @@ export function explainLostVotes(answers: readonly NodeAnswer[]): readonly strin
 
 /** Says which nodes run without being members, and what to do. They answer calls, so nothing else shows it. */
 export function explainNonMembers(answers: readonly NodeAnswer[]): readonly string[] {
-  const { voters, respondingVoters, needed } = countVoters(answers);
+  const { voters, canElect } = forecastFrom(answers);
   const adviceFor = (node: number): string => {
-    if (respondingVoters.length < needed)
+    if (!canElect)
       return 'Adding it needs a quorum, so keep all data folders, and start the voters that are down. If too many disks are lost, follow "Lost quorum" in docs/operating/cluster.md';
     if (voters.includes(node))
       return `Its vote belongs to an earlier disk. Before you stop another node, run: quorate member replace ${node}`;
@@ -99,15 +104,12 @@ export function explainNonMembers(answers: readonly NodeAnswer[]): readonly stri
   );
 }
 
-/** Returns the voters that the most up-to-date node knows, those that answer and can vote, and the size of a quorum. */
-function countVoters(answers: readonly NodeAnswer[]) {
+/** Returns the voters that the most up-to-date node knows, and what they can do. */
+function forecastFrom(answers: readonly NodeAnswer[]) {
   const reachedNodes = answers.filter(({ why }) => why === undefined);
   const [latest] = reachedNodes
     .filter(({ voters = "" }) => voters !== "")
     .sort((one, other) => (other.applied ?? 0) - (one.applied ?? 0));
   const voters = parseNodeIds(latest?.voters);
-  const respondingVoters = voters.filter((voter) =>
-    reachedNodes.some(({ node, vote, role }) => node === voter && vote !== "lost" && role !== "removed"),
-  );
-  return { voters, respondingVoters, needed: Math.floor(voters.length / 2) + 1 };
+  return { voters, ...forecastMainGroup(voters, reachedNodes) };
 }

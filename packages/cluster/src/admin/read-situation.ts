@@ -1,22 +1,13 @@
-import { type AskNode, readLinks, readStandbyReports, type Situation, situationOf } from "@quorate/placement";
+import { type AskNode, readFindingsFor, type Situation, situationOf } from "@quorate/placement";
 import type { CatalogState } from "@quorate/catalog";
 import type { Quorate } from "@quorate/sdk";
 import { type ClusterView, createAskNode } from "../groups/cluster-view.ts";
 import { unlessBug } from "../runtime/bugs.ts";
 import { addressesCodec, arbiterIdCodec, STANDBY_TOPICS } from "../standby/messages.ts";
 
-/** Completes a view for `forecastWithout`. It asks the nodes again only if the cluster has a standby. */
+/** Completes a view for `forecastWithout`. */
 export async function readSituation({ client }: Quorate, { catalog, view }: ClusterView): Promise<Situation> {
-  if (catalog.standby === undefined) return situationOf(view);
-  const ask = createAskNode(client);
-  const nodes = view.nodes.filter(({ report }) => report !== null);
-  const ids = nodes.map(({ node }) => node);
-  const [standbyReports, links, withoutArbiter] = await Promise.all([
-    readStandbyReports(ids, ask),
-    readLinks(ids, ask),
-    probeArbiter({ ...catalog, nodes }, ask),
-  ]);
-  return situationOf(view, { standbyReports, links, withoutArbiter });
+  return situationOf(view, await readFindingsFor(view, catalog, createAskNode(client), probeArbiter));
 }
 
 /** Lets each node read the arbiter's record now. Returns those that fail, or find one that the cluster does not trust. */

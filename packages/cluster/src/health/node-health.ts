@@ -12,7 +12,14 @@
 import type { CatalogState } from "@quorate/catalog";
 import type { StatusFields } from "@quorate/client";
 import type { Host, Replica } from "@quorate/log";
-import { askHealth, type HealthReport, healthReportCodec, TOPICS } from "@quorate/placement";
+import {
+  askHealth,
+  findWriteObstacle,
+  type HealthReport,
+  healthReportCodec,
+  TOPICS,
+  type WriteObstacle,
+} from "@quorate/placement";
 import type { Duty } from "../runtime/duty.ts";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import type { AnswerTopic } from "../runtime/node-requests.ts";
@@ -50,7 +57,8 @@ export class NodeHealth implements NodePart {
   }
 
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
-    [TOPICS.health]: () => healthReportCodec.encode(this.report),
+    [TOPICS.health]: (content) =>
+      healthReportCodec.encode(content.length === 0 ? this.report : { ...this.report, obstacle: this.#findObstacle() }),
   };
 
   get report(): HealthReport {
@@ -85,6 +93,16 @@ export class NodeHealth implements NodePart {
     if (this.#probation.reason === "")
       this.#context.warn("avoids-leading", `this node avoids leading, because ${reason}`);
     this.#probation.noteFault(reason);
+  }
+
+  #findObstacle(): WriteObstacle {
+    const status = this.#host?.status();
+    return findWriteObstacle({
+      isDiskStalled: this.#meter.isDiskStalled,
+      isDiskFull: status?.diskFull === true,
+      diskUsedShare: status?.diskUse?.usedShare,
+      isMemoryFull: status?.memoryFull === true,
+    });
   }
 
   #sample(): number {

@@ -19,6 +19,7 @@ export function findOwnRisks(
       node,
       site,
       isUp: heard.includes(node),
+      obstacle: "none" as const,
       ...readArbiterAndPermit(node === self ? report : undefined),
     }));
   const groups = replicas()

@@ -1,64 +1,29 @@
 import type { CatalogState } from "@quorate/catalog";
-import { roundTripCodecs } from "../messages/round-trips.ts";
-import { Links } from "../sites/links.ts";
 import { type SiteStatus, siteStatusOf } from "../sites/site-status.ts";
-import { type AskNode, readView, TOPICS, WITH_NEW_FIELDS } from "./read-cluster.ts";
-import { type StandbyReport, standbyReportCodec } from "../messages/standby-report.ts";
 import { type StandbyStatus, standbyStatusOf } from "../standby/standby-status.ts";
+import { type AskNode, readView } from "./read-cluster.ts";
+import { presentNodesOf, type ProbeArbiter, readFindings } from "./read-findings.ts";
 
-/**
- * Asks all nodes for their reports and round trips.
- *
- * @param probeArbiter - returns `Findings.withoutArbiter`.
- */
+/** Asks all nodes for their reports and round trips. */
 export async function readSiteStatus(
   catalog: CatalogState,
   ask: AskNode,
-  probeArbiter: (catalog: CatalogState, ask: AskNode) => Promise<readonly number[]> = () => Promise.resolve([]),
+  probeArbiter?: ProbeArbiter,
 ): Promise<SiteStatus> {
   const { standby } = catalog;
-  const present = catalog.nodes.filter(({ state }) => state !== "removed").map(({ node }) => node);
-  const [view, links, standbyReports, withoutArbiter] = await Promise.all([
+  const [view, findings] = await Promise.all([
     readView(catalog, ask),
-    readLinks(present, ask),
-    readStandbyReports(standby === undefined ? [] : present, ask),
-    probeArbiter(catalog, ask),
+    readFindings(catalog, ask, [presentNodesOf(catalog)], probeArbiter),
   ]);
-  const groupCount = catalog.groups.length + 1;
-  const status = siteStatusOf(view, groupCount, links, { standbyReports, withoutArbiter });
+  const { groupCount, links, standbyReports } = findings;
+  const status = siteStatusOf(view, groupCount, links, findings);
   if (standby === undefined) return status;
-  return { ...status, standby: standbyStatusOf(view, standby, groupCount, standbyReports, { links, withoutArbiter }) };
+  return { ...status, standby: standbyStatusOf(view, standby, groupCount, standbyReports, findings) };
 }
 
-/** Returns null if the cluster has no standby site. */
+/** Returns null if the cluster has no standby site. Callers poll it, so a cut link shows only in the leaders' reports. */
 export async function readStandbyStatus(catalog: CatalogState, ask: AskNode): Promise<StandbyStatus | null> {
   if (catalog.standby === undefined) return null;
-  const present = catalog.nodes.filter(({ state }) => state !== "removed").map(({ node }) => node);
-  const [view, reports] = await Promise.all([readView(catalog, ask), readStandbyReports(present, ask)]);
-  return standbyStatusOf(view, catalog.standby, catalog.groups.length + 1, reports);
-}
-
-/** Returns the reports of those of `nodes` that answer. */
-export async function readStandbyReports(
-  nodes: readonly number[],
-  ask: AskNode,
-): Promise<ReadonlyMap<number, StandbyReport>> {
-  const answers = await Promise.allSettled(
-    nodes.map(
-      async (node) => [node, standbyReportCodec.decode(await ask(node, TOPICS.standby, WITH_NEW_FIELDS))] as const,
-    ),
-  );
-  return new Map(answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : [])));
-}
-
-/** Lets each of these nodes measure its round trips to the others. */
-export async function readLinks(nodes: readonly number[], ask: AskNode): Promise<Links> {
-  const answers = await Promise.allSettled(
-    nodes.map(async (node) => {
-      const request = roundTripCodecs.request.encode(nodes.filter((other) => other !== node));
-      return [node, roundTripCodecs.answer.decode(await ask(node, TOPICS.roundTrips, request))] as const;
-    }),
-  );
-  // A node that is down shows in its missing report. One of an older release cannot measure.
-  return new Links(new Map(answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []))));
+  const [view, findings] = await Promise.all([readView(catalog, ask), readFindings(catalog, ask, [])]);
+  return standbyStatusOf(view, catalog.standby, findings.groupCount, findings.standbyReports, findings);
 }

@@ -2,7 +2,7 @@
  * Answers "what happens without these nodes?" for the commands, readiness, the metrics and the live page.
  *
  * A group accepts writes if its leader reaches a quorum of the voters. A synchronous leader also needs a majority of the
- * standby replicas, or the permission to fall back (standby rules 1 and 2).
+ * standby replicas, or the permission to fall back (standby rules 1 and 2). Only nodes that can store a write count.
  *
  * A failover needs a majority of the standby site. It loses nothing if each group has a majority of its standby
  * replicas there, and they can prove that they are in sync (standby rules 6 and 8).
@@ -22,7 +22,7 @@ export type StandbyRisk = (typeof STANDBY_RISKS)[number];
  * - `automatic`, `by-hand`: it loses nothing.
  * - `needs-arbiter`: it would lose nothing, but only the arbiter can prove that.
  * - `may-lose`: acknowledged writes may be missing.
- * - `impossible`: no majority of the standby site runs.
+ * - `impossible`: no majority of the standby site runs, and can store writes.
  * - `unknown`: a group has no leader that could say how far its standby is.
  */
 export type FailoverOutcome = "automatic" | "by-hand" | "needs-arbiter" | "may-lose" | "impossible" | "unknown";
@@ -32,6 +32,8 @@ export interface Forecast {
   readonly stopped: readonly number[];
   /** The other groups whose writes wait until a replica has caught up. */
   readonly delayed: readonly number[];
+  /** The stopped or delayed groups that lack voters. */
+  readonly waitingForVoters: readonly number[];
   /** The stopped or delayed groups that lack only their standby. */
   readonly waitingForStandby: readonly number[];
   /** How many more nodes may fail, whichever they are; −1 if a group has stopped. */
@@ -44,16 +46,19 @@ export interface Forecast {
 
 export function forecastWithout(now: Situation, lost: readonly number[]): Forecast {
   const remains = (node: number): boolean => !lost.includes(node);
+  const unable = new Set(now.nodes.filter(({ obstacle }) => obstacle !== "none").map(({ node }) => node));
+  const stores = (node: number): boolean => remains(node) && !unable.has(node);
   const after: Situation = {
     ...now,
     nodes: now.nodes.map((each) => ({ ...each, isUp: each.isUp && remains(each.node) })),
     groups: now.groups.map((each) => ({
       ...each,
-      running: each.running.filter(remains),
-      caughtUp: each.caughtUp.filter(remains),
+      running: each.running.filter(stores),
+      caughtUp: each.caughtUp.filter(stores),
     })),
   };
   const [stopped, delayed, waitingForStandby]: [number[], number[], number[]] = [[], [], []];
+  const waitingForVoters: number[] = [];
   let spareNodes = Infinity;
   for (const group of after.groups) {
     const eventually = countSpares(after, group, group.running);
@@ -62,9 +67,10 @@ export function forecastWithout(now: Situation, lost: readonly number[]): Foreca
     spareNodes = Math.min(spareNodes, spares);
     if (spares < 0) stopped.push(group.group);
     else if (atOnce.voters < 0 || atOnce.standby < 0) delayed.push(group.group);
+    if (atOnce.voters < 0) waitingForVoters.push(group.group);
     if (eventually.standby < 0 || atOnce.standby < 0) waitingForStandby.push(group.group);
   }
-  const writes = { stopped, delayed, waitingForStandby, spareNodes };
+  const writes = { stopped, delayed, waitingForVoters, waitingForStandby, spareNodes };
   if (now.standby === undefined) return { ...writes, failover: "impossible", risks: [] };
   const risks = findRisks(after, now.standby);
   const failover = judgeFailover(after, now.standby, risks);
@@ -100,11 +106,18 @@ function countSpares(situation: Situation, group: GroupSituation, working: reado
   if (!isSynchronous(members)) return { voters, standby: Infinity };
 
   const replicas = standbyReplicasOf(members);
+  // A leader refuses writes for a standby replica with full memory, instead of falling back (rule 63).
+  const lacksMemory = situation.nodes.some(
+    ({ node, isUp, obstacle }) => isUp && obstacle === "memory-full" && replicas.some((each) => each.node === node),
+  );
   const spareStandbyOf = (leader: number): number =>
-    mayFallBack(situation, group, leader) ? Infinity : reachedBy(leader, replicas).length - majorityOf(replicas);
+    !lacksMemory && mayFallBack(situation, group, leader)
+      ? Infinity
+      : reachedBy(leader, replicas).length - majorityOf(replicas);
   // A fall-back lasts as long as its leader does, even if no successor could get one.
   const hasServingLeader =
-    candidates.includes(group.leader) && (group.sync === "fallen-back" || spareStandbyOf(group.leader) >= 0);
+    candidates.includes(group.leader) &&
+    ((group.sync === "fallen-back" && !lacksMemory) || spareStandbyOf(group.leader) >= 0);
   return { voters, standby: Math.max(hasServingLeader ? 0 : -1, Math.min(...candidates.map(spareStandbyOf))) };
 }
 
@@ -164,7 +177,7 @@ function judgeFailover(
 
 function hasSiteMajority({ nodes, links }: Situation, name: string): boolean {
   const all = nodes.filter(({ site }) => site === name);
-  const up = all.filter(({ isUp }) => isUp);
+  const up = all.filter(({ isUp, obstacle }) => isUp && obstacle === "none");
   return up.some((one) => up.filter((other) => !links.isCut(one.node, other.node)).length >= majorityOf(all));
 }
 

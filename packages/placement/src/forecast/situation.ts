@@ -5,12 +5,14 @@ import type { Members } from "@quorate/paxos";
 import { type GroupState, groupsOf, MAIN_GROUP } from "../groups.ts";
 import type { StandbyGroupReport, StandbyReport } from "../messages/standby-report.ts";
 import { Links } from "../sites/links.ts";
-import { NO_MEMBERSHIP, type View } from "../view.ts";
+import { type HealthReport, NO_MEMBERSHIP, type View, type ViewedNode } from "../view.ts";
+import { describeObstacles, findWriteObstacle, isShortage, type WriteObstacle } from "./write-obstacle.ts";
 
 export interface NodeSituation {
   readonly node: number;
   readonly site: string | undefined;
   readonly isUp: boolean;
+  readonly obstacle: WriteObstacle;
   /** Whether it is known that the node cannot use the arbiter. */
   readonly lacksArbiter: boolean;
   /** What `quorate site fall-back` has allowed it. */
@@ -42,6 +44,8 @@ export interface Situation {
 export interface Findings {
   /** The number of groups, including the main group. With it, a group without reports counts as stopped. */
   readonly groupCount?: number;
+  /** It takes precedence over `ViewedNode.health`. */
+  readonly health?: ReadonlyMap<number, HealthReport>;
   readonly standbyReports?: ReadonlyMap<number, StandbyReport>;
   /** By default, no link counts as cut. */
   readonly links?: Links;
@@ -58,13 +62,24 @@ export function situationOf(view: View, findings: Findings = {}): Situation {
   ]);
   const nodes = view.nodes
     .filter(({ state }) => state !== "removed")
-    .map(({ node, site, incarnation, report }): NodeSituation => {
+    .map((viewed): NodeSituation => {
+      const { node, site, incarnation, report } = viewed;
       const { lacksArbiter, permit } = readArbiterAndPermit(standbyReports?.get(node));
       const isUp = report?.incarnation === incarnation;
-      return { node, site, isUp, permit, lacksArbiter: lacksArbiter || withoutArbiter.includes(node) };
+      const obstacle = readObstacle(viewed, findings.health?.get(node));
+      return { node, site, isUp, obstacle, permit, lacksArbiter: lacksArbiter || withoutArbiter.includes(node) };
     });
   const groups = [...numbers].map((group) => readGroup(group, reported.get(group), standbyReports));
   return { standby: view.standby, nodes, groups, links };
+}
+
+/** Releases up to 0.7.0 report full memory and each passing shortage as a full disk, which is the worse answer. */
+function readObstacle({ report, health: viewed }: ViewedNode, found: HealthReport | undefined): WriteObstacle {
+  const health = found ?? viewed;
+  const isDiskStalled = health?.isDiskStalled === true;
+  return (
+    health?.obstacle ?? findWriteObstacle({ isDiskStalled, isDiskFull: report?.diskFull === true, isMemoryFull: false })
+  );
 }
 
 export function readArbiterAndPermit(
@@ -89,12 +104,43 @@ function readGroup(group: number, state: GroupState | undefined, reports: Findin
   };
 }
 
-/** Returns the situation once a node of the standby site has left, so that majorities no longer count it. */
+/** Returns the situation once a node has left, so that majorities no longer count it. */
 export function afterRemoval(situation: Situation, removed: number): Situation {
   const stays = ({ node }: { readonly node: number }): boolean => node !== removed;
-  const groups = situation.groups.map((group) => ({
+  const groups = situation.groups.map(({ members, ...group }) => ({
     ...group,
-    members: { ...group.members, nonVoters: group.members.nonVoters.filter(stays) },
+    members: { ...members, voters: members.voters.filter(stays), nonVoters: members.nonVoters.filter(stays) },
   }));
   return { ...situation, nodes: situation.nodes.filter(stays), groups };
+}
+
+/** Lets full nodes count, as they do for elections, reads and deletes. */
+export function withoutShortages(situation: Situation): Situation {
+  const nodes = situation.nodes.map((each) =>
+    isShortage(each.obstacle) ? { ...each, obstacle: "none" as const } : each,
+  );
+  return { ...situation, nodes };
+}
+
+/**
+ * Returns the situation by which to judge the restart or removal of a node. If that node stores no writes itself, this
+ * is how an operator cures it. Other full nodes must not prevent that, or a full cluster could never get larger disks.
+ */
+export function forDeparture(situation: Situation, departing: number): Situation {
+  const isUnable = situation.nodes.some(
+    ({ node, isUp, obstacle }) => node === departing && (!isUp || obstacle !== "none"),
+  );
+  return isUnable ? withoutShortages(situation) : situation;
+}
+
+/** Returns a clause for each obstacle and each cut link among those of these nodes that run. */
+export function describeHindrances({ nodes, links }: Situation, among: readonly number[]): readonly string[] {
+  const up = nodes.filter(({ node, isUp }) => isUp && among.includes(node));
+  const cuts = up.flatMap((one, index) =>
+    up
+      .slice(index + 1)
+      .filter((other) => links.isCut(one.node, other.node))
+      .map((other) => `the link between nodes ${one.node} and ${other.node} is cut`),
+  );
+  return [...describeObstacles(up), ...cuts];
 }

@@ -1,4 +1,12 @@
-import { checkBoolean, checkNumber, type Codec, messageCodec, objectField } from "@quorate/base";
+import {
+  checkBoolean,
+  checkNumber,
+  type Codec,
+  messageCodec,
+  nameField,
+  objectField,
+  optionalField,
+} from "@quorate/base";
 import type { HealthReport } from "../view.ts";
 
 /** Encodes the answer to the node request `health`. It is not part of `report`, because older releases refuse new fields. */
@@ -8,5 +16,6 @@ export const healthReportCodec: Codec<HealthReport> = messageCodec(
     cpuShare: checkNumber(0, 1),
     isDiskStalled: checkBoolean,
     avoidsLeading: checkBoolean,
+    obstacle: optionalField(nameField({ none: 1, "disk-stalled": 2, "disk-full": 3, "memory-full": 4 })),
   }),
 );

@@ -1,4 +1,5 @@
 import { explainMissingSites } from "@quorate/catalog";
+import { describeObstacles } from "../forecast/write-obstacle.ts";
 import { MAIN_GROUP } from "../groups.ts";
 import type { SiteState, SiteStatus } from "./site-status.ts";
 import { describeFailover, describeStandby } from "../standby/standby-status.ts";
@@ -14,7 +15,13 @@ export function describeLoss({ name, ifLost }: SiteState, { groups, standby }: S
 
 /** Returns sentences that say which failures the cluster survives now, and how to survive more. */
 export function describeSurvival(status: SiteStatus): readonly string[] {
-  if (status.standby !== undefined) return describeStandby(status.standby);
+  const sentences = status.standby === undefined ? describeWithoutStandby(status) : describeStandby(status.standby);
+  if (status.cannotStore === undefined) return sentences;
+  const obstacles = describeObstacles(status.cannotStore).join(", ");
+  return [...sentences, `Some nodes cannot store writes: ${obstacles}. See: quorate status`];
+}
+
+function describeWithoutStandby(status: SiteStatus): readonly string[] {
   const { now, groups, withoutSite } = status;
   const missing = explainMissingSites(withoutSite.map((node) => ({ node })));
   const advice = missing === "" ? adviseOn(status) : `It is not known what fails together: ${missing}.`;
@@ -34,9 +41,9 @@ function describeSpares({ sites, now: { spareNodes }, survivesAnySite }: SiteSta
   return `${aboutSites}${nodes === "" ? "The failure of one more node may stop it." : `It survives the loss of ${nodes}.`}`;
 }
 
-function adviseOn({ sites, links, settings, survivesAnySite }: SiteStatus): string {
+function adviseOn({ sites, links, settings, survivesAnySite, cannotStore }: SiteStatus): string {
   const isDegraded = sites.some(({ silent }) => silent.length > 0) || links.some(({ rttMs }) => rttMs === null);
-  if (survivesAnySite || isDegraded) return "";
+  if (survivesAnySite || isDegraded || cannotStore !== undefined) return "";
   if (sites.length < 3) return "To survive the loss of any site without a failover, add nodes in a third site.";
   const moves = "Replicas may still be moving: see quorate placement status.";
   if (!sites.some(({ ifLost }) => ifLost.stopped.includes(MAIN_GROUP))) return moves;

@@ -1,6 +1,7 @@
 import { nodesBySite, type SiteSettings } from "@quorate/catalog";
 import { forecastWithout } from "../forecast/forecast.ts";
 import { type Findings, situationOf } from "../forecast/situation.ts";
+import type { WriteObstacle } from "../forecast/write-obstacle.ts";
 import { MAIN_GROUP, readGroups } from "../groups.ts";
 import { Nodes } from "../nodes.ts";
 import type { View } from "../view.ts";
@@ -47,6 +48,8 @@ export interface SiteStatus {
   readonly links: readonly SiteLink[];
   readonly withoutSite: readonly number[];
   readonly now: Survival;
+  /** The nodes that run, but do not count, because they cannot store a write. Absent if there are none. */
+  readonly cannotStore?: readonly { readonly node: number; readonly obstacle: WriteObstacle }[];
   /** Whether all groups keep a quorum, whichever site is lost. */
   readonly survivesAnySite: boolean;
   /** Present if the cluster has a standby site. The other fields describe the cluster without a failover. */
@@ -79,6 +82,7 @@ export function siteStatusOf(view: View, groupCount: number, links: Links, findi
       ifLost: survivalAfter([...ids, ...withoutSite]),
     };
   });
+  const cannotStore = situation.nodes.flatMap(({ node, obstacle }) => (obstacle === "none" ? [] : { node, obstacle }));
   return {
     settings: { leaders: [], ...view.sites, replicas: view.replicas },
     groups: groupCount,
@@ -86,6 +90,7 @@ export function siteStatusOf(view: View, groupCount: number, links: Links, findi
     links: sites.flatMap((one, index) => sites.slice(index + 1).map((other) => linkBetween(one, other, links))),
     withoutSite,
     now: survivalAfter([]),
+    ...(cannotStore.length === 0 ? {} : { cannotStore }),
     survivesAnySite: sites.length > 0 && sites.every(({ ifLost }) => ifLost.stopped.length === 0),
   };
 }

@@ -1,5 +1,12 @@
 import { standbyReplicasOf } from "@quorate/paxos";
-import { forecastWithout, type GroupState, showNote, type Situation } from "@quorate/placement";
+import {
+  describeHindrances,
+  forDeparture,
+  forecastWithout,
+  type GroupState,
+  showNote,
+  type Situation,
+} from "@quorate/placement";
 
 /** Whether a node may be restarted. `never` means that waiting does not help. */
 interface RestartVerdict {
@@ -8,7 +15,8 @@ interface RestartVerdict {
   readonly text: string;
 }
 
-export function judgeRestart(situation: Situation, states: readonly GroupState[], node: number): RestartVerdict {
+export function judgeRestart(now: Situation, states: readonly GroupState[], node: number): RestartVerdict {
+  const situation = forDeparture(now, node);
   const counting = states.filter((group) => countsOn(group, node));
   const groups = situation.groups
     .filter(({ group }) => counting.some((each) => each.group === group))
@@ -26,6 +34,15 @@ export function judgeRestart(situation: Situation, states: readonly GroupState[]
   if (alone.length > 0 && situation.standby?.mode === "protection") {
     const advice = "Restart it without a drain if writes may wait, or first run: quorate site set --mode availability";
     return refuse("never", alone, `node ${node} has the only standby replica, so writes would stop. ${advice}`);
+  }
+  const hindered = paused.filter((group) => describeHindrances(situation, othersIn([group], node)).length > 0);
+  if (hindered.length > 0) {
+    const because = describeHindrances(situation, othersIn(hindered, node)).join(", and ");
+    return refuse(
+      "later",
+      hindered,
+      `without node ${node}, writes would stop, because ${because}. Mend that first. See: quorate status`,
+    );
   }
   const { risks, failover } = forecastWithout(situation, [node]);
   if (waiting.length > 0) {
@@ -45,6 +62,10 @@ export function judgeRestart(situation: Situation, states: readonly GroupState[]
     const takeover = failover === "automatic" ? ", and the standby may take over" : "";
     return { when: "now", text: `but too few other voters remain: writes will stop while you restart it${takeover}` };
   }
+  if (forecastWithout({ ...now, groups }, [node]).stopped.length > 0) {
+    const because = describeHindrances(now, othersIn(counting, node)).join(", and ");
+    return { when: "now", text: `but writes that add data fail until it is back with free space, because ${because}` };
+  }
   const warning = risks.includes("standby-down") ? ". While it is down, the standby site cannot take over safely" : "";
   return { when: "now", text: `and no group needs its vote: restart it now${warning}` };
 }
@@ -53,6 +74,12 @@ export function judgeRestart(situation: Situation, states: readonly GroupState[]
 function countsOn({ voters, membership: { members } }: GroupState, node: number): boolean {
   if (2 * voters.filter(({ health }) => health === "lost").length > voters.length) return false;
   return [...members.voters, ...standbyReplicasOf(members)].some((member) => member.node === node);
+}
+
+/** Returns the other voters and standby replicas of these groups. */
+function othersIn(groups: readonly GroupState[], node: number): readonly number[] {
+  const all = groups.flatMap(({ membership: { members } }) => [...members.voters, ...standbyReplicasOf(members)]);
+  return all.map((member) => member.node).filter((other) => other !== node);
 }
 
 function isOnlyStandby({ membership }: GroupState, node: number): boolean {

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import type { MemberChange } from "@quorate/client";
-import { afterRemoval, forecastWithout, survivesFewer } from "@quorate/placement";
+import { afterRemoval, describeHindrances, forDeparture, forecastWithout, survivesFewer } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { parseNodeIds, type Quorate } from "@quorate/sdk";
 import { type ClusterView, groupsOn } from "../../groups/cluster-view.ts";
@@ -36,7 +36,7 @@ export async function changeMember(quorate: Quorate, change: MemberChange, task:
   }
   const cluster = await readAvailableView(quorate, limitOf(task), task.warn).catch(unlessNoCatalog);
   const groups = cluster?.groups ?? [];
-  if (!change.force && cluster?.catalog.standby !== undefined) await requireStandby(quorate, cluster, change.node);
+  if (!change.force && cluster !== null) await requireWrites(quorate, cluster, change.node);
   const fewer = change.force ? null : findFewer(change.node, before, groups);
   if (fewer !== null) task.confirmFewer(fewer);
   await completeChange(nodes, change, task);
@@ -46,12 +46,23 @@ export async function changeMember(quorate: Quorate, change: MemberChange, task:
   };
 }
 
-/** Refuses a removal after which the main group would wait for its standby. Its leader checks only the voters. */
-async function requireStandby(quorate: Quorate, cluster: ClusterView, node: number): Promise<void> {
-  const situation = await readSituation(quorate, cluster);
-  if (!forecastWithout(afterRemoval(situation, node), [node]).waitingForStandby.includes(MAIN_GROUP)) return;
-  const message = `nothing was changed. Without node ${node}, writes would wait for the standby. Start what is down first. See: quorate site status`;
-  throw passingRefusal(new QuorateError("BAD_OPTION", "not-applied", message));
+/** Refuses a removal after which the main group could not write. Its leader checks only which voters answer. */
+async function requireWrites(quorate: Quorate, cluster: ClusterView, node: number): Promise<void> {
+  const situation = forDeparture(await readSituation(quorate, cluster), node);
+  const refuse = (what: string): never => {
+    const message = `nothing was changed. Without node ${node}, writes would ${what}`;
+    throw passingRefusal(new QuorateError("BAD_OPTION", "not-applied", message));
+  };
+  const { stopped, waitingForStandby } = forecastWithout(afterRemoval(situation, node), [node]);
+  if (waitingForStandby.includes(MAIN_GROUP))
+    refuse("wait for the standby. Start what is down first. See: quorate site status");
+  if (!stopped.includes(MAIN_GROUP) || forecastWithout(situation, []).stopped.includes(MAIN_GROUP)) return;
+  const { voters } = situation.groups.find(({ group }) => group === MAIN_GROUP)!.members;
+  const hindrances = describeHindrances(
+    situation,
+    voters.map((voter) => voter.node).filter((voter) => voter !== node),
+  );
+  if (hindrances.length > 0) refuse(`stop, because ${hindrances.join(", and ")}. Mend that first. See: quorate status`);
 }
 
 /** Adds a voter or transfers the leadership, and warns if the placement controller may undo that. */
