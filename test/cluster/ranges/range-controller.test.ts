@@ -89,7 +89,9 @@ test("a group that cannot be divided, or whose move has failed, is left alone fo
 
 test("a move prevents splits, and is ended once its target has had no leader for long without a break", async () => {
   const source = sized(2, 1_200);
-  const { world, round, nextChange } = start([source], { moves: [{ id: 7, from: 2, to: 3 }] });
+  const { world, round, nextChange } = start([source], {
+    moves: [{ id: 7, from: 2, to: 3, why: "group 2 is too large" }],
+  });
   for (const groups of [[source], [source], [source], [source, sized(3, 0)]]) {
     world.groups = groups;
     assert.deepEqual(await round(), []);
