@@ -15,6 +15,8 @@ export interface ClusterView {
 
 /** How long a command waits for the report of one node. */
 const REPORT_TIMEOUT_MS = 2_000;
+/** Each refusal takes a round trip, in which the node answers other requests of the connection. */
+const CROWDED_TRIES_MAX = 5;
 
 /**
  * Returns the present state of the cluster. Fails while the main group has no leader, because it has
@@ -37,7 +39,18 @@ export async function addReports(quorate: Quorate, catalog: CatalogState): Promi
  */
 export function createAskNode(client: Client, timeoutMs: number = REPORT_TIMEOUT_MS): AskNode {
   const nodes = new NodeAccess(client);
-  return (node, topic, content) => nodes.askNode(nodes.endpointOf(node), topic, content, { timeoutMs });
+  return async (node, topic, content) => {
+    for (let tries = 1; ; tries++) {
+      try {
+        return await nodes.askNode(nodes.endpointOf(node), topic, content, { timeoutMs });
+      } catch (error) {
+        // Readers ask about several topics at once, and would take a node that refuses some of them for a silent one.
+        const isCrowded =
+          error instanceof QuorateError && error.code === "OVERLOADED" && error.outcome === "not-applied";
+        if (!isCrowded || tries === CROWDED_TRIES_MAX) throw error;
+      }
+    }
+  };
 }
 
 /**
