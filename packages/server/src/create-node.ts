@@ -6,7 +6,6 @@ import type { CallOptions, ReducerMachineDefinition } from "@quorate/machine";
 import { type Quorate } from "@quorate/sdk";
 import { CREATE_NODE_ARGUMENTS } from "./arguments.ts";
 import { refuseNodeInSimulation } from "./connect.ts";
-import { withCopiedResults } from "./copied-results.ts";
 import { connectNodeClient } from "./node-client.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { NodeParts } from "./node-parts.ts";
@@ -103,7 +102,7 @@ async function startNode(options: NodeOptions): Promise<EmbeddedNode> {
     settings,
     await tokenSource(options.tokens),
   );
-  const { endpoint, replica } = await parts.start();
+  const { endpoint, replica, usersReplica } = await parts.start();
   const quorate = connectNodeClient(options, settings.endpoints, parts.acceptOwnClient);
   const close = async (): Promise<void> => {
     parts.endOwnWork();
@@ -113,7 +112,7 @@ async function startNode(options: NodeOptions): Promise<EmbeddedNode> {
   return {
     ...quorate,
     endpoint,
-    replica: withCopiedResults(replica),
+    replica: usersReplica,
     status: () => parts.status(replica),
     members: parts.createMembers(quorate),
     ready: () => parts.ready(),

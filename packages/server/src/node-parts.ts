@@ -39,6 +39,7 @@ import { bothObservers } from "./observe/both-observers.ts";
 import { createEventReporter } from "./observe/event-reporter.ts";
 import type { MetricSources } from "./observe/metrics.ts";
 import { Observation } from "./observe/observation.ts";
+import { withCopiedResults } from "./copied-results.ts";
 import { trackLeadership } from "./on-leader.ts";
 import { printLine, printNodeError } from "./print-error.ts";
 import { randomSeed } from "./random-seed.ts";
@@ -109,7 +110,7 @@ export class NodeParts {
    * Opens the port, and then the replicas. Resolves once the cluster is formed and the replicas
    * serve (see `createNode`). After an error, nothing is left running.
    */
-  async start(): Promise<{ readonly endpoint: string; readonly replica: Replica }> {
+  async start(): Promise<{ readonly endpoint: string; readonly replica: Replica; readonly usersReplica: Replica }> {
     // The constructor and the steps below run cold code. Together, they would hold the event loop for about 100 ms.
     await new Promise<void>((resolve) => this.#clock.endOfTurn(resolve));
     const listener = await this.#listen();
@@ -135,8 +136,10 @@ export class NodeParts {
     const startMs = Math.round(performance.now() - this.#startedMs);
     this.#observation.emit({ kind: "started", endpoint, data: this.#options.data, startMs });
     this.#observation.reportStartProblems(this.#node.host!, replica, endpoint);
-    trackLeadership(replica, this.#options.id, this.#ownWork.signal, (error) => this.#report(error));
-    return { endpoint, replica };
+    // `onLeader` finds the node by this very object.
+    const usersReplica = withCopiedResults(replica);
+    trackLeadership(usersReplica, this.#options.id, this.#ownWork.signal, (error) => this.#report(error));
+    return { endpoint, replica, usersReplica };
   }
 
   /** Returns the status of the node and, unless `replica` is null, of that replica. */
