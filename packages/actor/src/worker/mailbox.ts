@@ -161,8 +161,8 @@ export class Mailbox {
     try {
       activation = await this.#activate(request.unreachable);
     } catch (error) {
-      // Another worker may have a token with more rights.
-      if (hasCode(error, "DENIED")) return this.#giveUp(error as QuorateError, request);
+      // Another worker may have a token with more rights. A token that was served before may soon be again, so calls wait.
+      if (hasCode(error, "DENIED") && !mayTryAgain(error)) return this.#giveUp(error as QuorateError, request);
       return this.#replyToAll(errorReply(error, false));
     }
     if (!(activation instanceof Activation)) {
