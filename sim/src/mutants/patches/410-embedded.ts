@@ -10,12 +10,12 @@ export const embeddedBugs: readonly Mutant[] = [
   bug("410", "embedded", ["V17"], "A local state shows a part of a batch.", [
     APPLIED,
     "if (rounds.isApplying) return",
-    "if (false) return",
+    "if (rounds.isApplying && Number.isNaN(0)) return",
   ]),
   bug("411", "embedded", ["V17"], "A removed node shows its local state.", [
     APPLIED,
     'if (roleOf(this.#context, this.#parts) === "removed")',
-    "if (false)",
+    'if (roleOf(this.#context, this.#parts) === "removed" && Number.isNaN(0))',
   ]),
   bug("412", "embedded", ["V17", "V19"], "A local state stays with the machine that a snapshot has replaced.", [
     APPLIED,
@@ -70,7 +70,7 @@ export const embeddedBugs: readonly Mutant[] = [
   bug("422", "embedded", ["V20"], "`members.remove` leaves two voters without `allowFewer`.", [
     CALLS,
     "if (!allowFewer) throw",
-    "if (false) throw",
+    "if (!allowFewer && Number.isNaN(0)) throw",
   ]),
   bug("423", "embedded", ["V21"], "A call of `members` fails if a node is not the leader.", [
     COMPLETE,
