@@ -55,7 +55,7 @@ export const embeddedBugs: readonly Mutant[] = [
   bug("419", "embedded", ["V20"], "`members.remove` does not wait for the keyed groups.", [
     CALLS,
     "await untilVacated(this.#context.quorate, node, task).catch(unlessNoCatalog);",
-    "",
+    "await Promise.resolve();",
   ]),
   bug("420", "embedded", ["V20"], "`members.handOver` takes a follower for the leader.", [
     COMPLETE,
