@@ -135,7 +135,7 @@ test("nodes that have stayed for a while get a group, which no merge takes away"
   const groups = await Promise.all(rooms.map(async (room) => (await room.location()).group));
   assert.ok(Math.abs(groups.filter((group) => group === 3).length - 50) < 15);
   assert.equal((await operator.read()).catalog.groups.length, 2);
-  await assert.rejects(operator.mergeGroups(1), { code: "BAD_OPTION", message: /nodes for 3 groups/u });
+  await assert.rejects(operator.mergeGroups(1), { code: "BAD_OPTION", message: /nodes for 2 groups/u });
 });
 
 test("three nodes split a group only at the lowest of their late sizes", async (t) => {
