@@ -34,7 +34,8 @@ async function fill(cluster: VirtualCluster, group: number = 2, freeBytes = (_no
   const writer = cluster.connect();
   const keys = keysIn(group, 200);
   for (let refusals = 0; refusals < 2;) {
-    const code = await codeOf(writer.keyed(blobs).at(keys.pop()!).call(TEXT));
+    // An unfinished backup pins files for a minute, and writes wait for that space.
+    const code = await codeOf(writer.keyed(blobs).at(keys.pop()!).call(TEXT, { timeoutMs: 120_000 }));
     assert.match(code, /^(DISK_FULL)?$/u);
     refusals = code === "" ? 0 : refusals + 1;
     if (refusals > 0) await cluster.world.sleep(1_000);
