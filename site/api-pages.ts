@@ -13,6 +13,8 @@ interface Section extends Item {
   readonly topic: Topic;
   /** Whether the topic begins with it, and does not only mention it. */
   readonly isMain: boolean;
+  /** Follows the name in the heading, if the name alone would have the anchor of another heading. */
+  readonly suffix: string;
 }
 
 type Sections = ReadonlyMap<Symbol, Section>;
@@ -38,7 +40,7 @@ function collectSections(reader: ApiReader): Sections {
   const exports = new Set(TOPICS.flatMap(({ entryPoint }) => [...reader.exportsOf(entryPoint).values()]));
   const add = (symbol: Symbol, topic: Topic, isMain: boolean): void => {
     if (sections.has(symbol) || LEFT_OUT.has(symbol.name)) return;
-    sections.set(symbol, { ...reader.read(symbol), name: symbol.name, topic, isMain });
+    sections.set(symbol, { ...reader.read(symbol), name: symbol.name, topic, isMain, suffix: "" });
   };
   for (const topic of TOPICS) {
     const exported = reader.exportsOf(topic.entryPoint);
@@ -59,7 +61,23 @@ function collectSections(reader: ApiReader): Sections {
     for (const symbol of declarations.flatMap(({ mentions }) => mentions))
       if (exports.has(symbol)) add(symbol, section.topic, false);
   }
-  return sections;
+  return withDistinctAnchors(sections);
+}
+
+/** Anchors ignore case and dots, so the type `Table` would share one with the function `table`. */
+function withDistinctAnchors(sections: Sections): Sections {
+  const headings = [...sections.values()].flatMap((section) => {
+    const names = [section.name, ...subheadingsOf(section, sections)];
+    return names.map((name) => ({ name, anchor: anchorOf(name), topic: section.topic }));
+  });
+  const distinct = new Map(sections);
+  for (const [symbol, section] of sections) {
+    if (!/^[A-Z]/u.test(section.name)) continue;
+    const anchor = anchorOf(section.name);
+    const sharing = headings.filter((heading) => heading.topic === section.topic && heading.anchor === anchor);
+    if (sharing.length > 1) distinct.set(symbol, { ...section, suffix: " (type)" });
+  }
+  return distinct;
 }
 
 /** Inherited members are repeated, unless they come from a main export. The section links to that one. */
@@ -89,8 +107,7 @@ function indexPage(reader: ApiReader, sections: Sections): string {
   const parts = entryPoints.map((entryPoint) => {
     const rows = TOPICS.filter((topic) => topic.entryPoint === entryPoint).map((topic) => {
       const page = `api/${topic.page}.md`;
-      const links = contentsOf(topic, sections).map((name) => linkTo(page, name));
-      return `| [${topic.title}](${page}) | ${links.join(", ")} |`;
+      return `| [${topic.title}](${page}) | ${contentsOf(topic, sections, page).join(", ")} |`;
     });
     const others = [...reader.exportsOf(entryPoint)].flatMap(([name, symbol]) => (sections.has(symbol) ? [] : [name]));
     return paragraphs(
@@ -108,14 +125,20 @@ entry points for building your own node, such as \`quorate/paxos\`. [The archite
   return `${paragraphs("# API", NOTICE, opening, ...parts)}\n`;
 }
 
-/** Returns the headings of the main exports of a topic, and of the methods of its `RECEIVERS`. */
-function contentsOf(topic: Topic, sections: Sections): readonly string[] {
+/** Returns links to the main exports of a topic, and to the methods of its `RECEIVERS`. */
+function contentsOf(topic: Topic, sections: Sections, page: string): readonly string[] {
   const main = [...sections.values()].filter((section) => section.topic === topic && section.isMain);
-  const headings = main.flatMap((section) => {
-    const members = section.name in RECEIVERS ? shownMembers(section, sections).filter(needsHeading) : [];
-    return [section.name, ...members.map((member) => headingOf(section, member))];
+  const links = main.flatMap((section) => {
+    const subheadings = section.name in RECEIVERS ? subheadingsOf(section, sections) : [];
+    const named = subheadings.filter((heading) => !heading.includes("[Symbol."));
+    return [linkTo(page, section.name, section.suffix), ...named.map((heading) => linkTo(page, heading))];
   });
-  return [...new Set(headings)].filter((heading) => !heading.includes("[Symbol."));
+  return [...new Set(links)];
+}
+
+function subheadingsOf(section: Section, sections: Sections): readonly string[] {
+  const members = shownMembers(section, sections).filter(needsHeading);
+  return members.map((member) => headingOf(section, member));
 }
 
 function headingOf({ name }: Section, method: Member): string {
@@ -130,9 +153,7 @@ async function topicPage(topic: Topic, sections: Sections): Promise<string> {
     `# API: ${topic.title}`,
     NOTICE,
     `Import from \`${topic.entryPoint}\`. See also [the guide](../../${topic.guide}) and [the index of the API](../api.md).`,
-    contentsOf(topic, sections)
-      .map((name) => linkTo("", name))
-      .join(" · "),
+    contentsOf(topic, sections, "").join(" · "),
     ...(await Promise.all(texts)),
   )}\n`;
 }
@@ -142,7 +163,7 @@ async function sectionText(section: Section, sections: Sections): Promise<string
     [...new Set(symbols)].flatMap((symbol) => {
       const target = sections.get(symbol);
       if (target === undefined || target === section) return [];
-      return [linkTo(target.topic === section.topic ? "" : `${target.topic.page}.md`, target.name)];
+      return [linkTo(target.topic === section.topic ? "" : `${target.topic.page}.md`, target.name, target.suffix)];
     });
   const members = shownMembers(section, sections);
   const bases = mainBasesOf(section, sections);
@@ -154,7 +175,7 @@ async function sectionText(section: Section, sections: Sections): Promise<string
     return paragraphs(`### \`${headingOf(section, member)}\``, await declarationsText("function", declarations, links));
   });
   return paragraphs(
-    `## \`${section.name}\``,
+    `## \`${section.name}\`${section.suffix}`,
     await declarationsText(section.kind, section.declarations, linksBesideBases),
     bases.length === 0 ? "" : `It also has the members of ${links(bases).join(" and ")}.`,
     properties.length === 0 ? "" : propertyTable(properties, links),
@@ -246,9 +267,13 @@ function nameOf({ name, isOptional }: Member): string {
   return isOptional ? `${name}?` : name;
 }
 
-function linkTo(page: string, heading: string): string {
-  const anchor = heading.toLowerCase().replaceAll(/[^\w -]/gu, "");
-  return `[\`${heading}\`](${page}#${anchor.replaceAll(" ", "-")})`;
+function linkTo(page: string, name: string, suffix: string = ""): string {
+  return `[\`${name}\`](${page}#${anchorOf(name + suffix)})`;
+}
+
+function anchorOf(heading: string): string {
+  const kept = heading.toLowerCase().replaceAll(/[^\w -]/gu, "");
+  return kept.replaceAll(" ", "-");
 }
 
 function oneLine(text: string): string {

@@ -7,17 +7,15 @@ export function pagesIn(root: string): string[] {
   return names.filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`);
 }
 
-/** Returns the anchors that a Markdown viewer makes from the headings of a page. */
-function anchorsOf(page: string): Set<string> {
+/** Returns the heading to which a Markdown viewer jumps for an anchor: the first one that yields it. */
+export function findHeading(page: string, anchor: string): string | undefined {
   const headings = [...readFileSync(page, "utf8").matchAll(/^#+ (.+)$/gm)].map((match) => match[1]!);
-  return new Set(
-    headings.map((heading) =>
-      heading
-        .toLowerCase()
-        .replace(/[^\p{L}\p{N} _-]/gu, "")
-        .replaceAll(" ", "-"),
-    ),
-  );
+  return headings.find((heading) => anchorOf(heading) === anchor);
+}
+
+function anchorOf(heading: string): string {
+  const kept = heading.toLowerCase().replace(/[^\p{L}\p{N} _-]/gu, "");
+  return kept.replaceAll(" ", "-");
 }
 
 /** Returns the links of these pages that lead to no file, or to no heading. */
@@ -30,7 +28,8 @@ export function findBrokenLinks(root: string, pages: readonly string[]): string[
       const [file, anchor] = link!.split("#");
       const target = file === "" ? join(root, page) : resolve(root, dirname(page), file!);
       const isBroken =
-        !existsSync(target) || (anchor !== undefined && target.endsWith(".md") && !anchorsOf(target).has(anchor));
+        !existsSync(target) ||
+        (anchor !== undefined && target.endsWith(".md") && findHeading(target, anchor) === undefined);
       if (isBroken) broken.push(`${page}: ${link}`);
     }
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { INVARIANTS } from "@quorate/sim";
 import * as quorate from "quorate";
@@ -12,6 +12,7 @@ import { limitsPage } from "../../site/limits-page.ts";
 import { readRules, rulesPage } from "../../site/rules-page.ts";
 import { finished } from "../quorate/command.ts";
 import { ROOT } from "../runner/find.ts";
+import { findHeading } from "./pages.ts";
 import { exampleFolder } from "./run-examples.ts";
 
 const OUT_OF_DATE = "the page is out of date. Run: npm run docs -- --no-site";
@@ -110,6 +111,20 @@ test("the API has signatures, links to their types, and options with their defau
   assert.match(apiSection("AcquireOptions"), /members of \[`CallOptions`\]/u);
   assert.match(apiSection("SimulationOptions"), /^\| `seeds\?` /mu, "it has the options that it inherits");
   assert.match(apiSection("PersistentMap.from"), /^static from</mu);
+});
+
+test("each link to a name of the API leads to that name, and not to one that differs in case or dots", () => {
+  const links = [`${API_FOLDER}.md`, ...apiFiles()].flatMap((file) =>
+    [...read(file).matchAll(/\[(`[^`]+`)\]\(([\w/.-]*)#([\w-]+)\)/gu)].map(([, name, page, anchor]) => {
+      const target = page === "" ? join(ROOT, file) : join(ROOT, dirname(file), page);
+      return { file, name, heading: findHeading(target, anchor) };
+    }),
+  );
+  assert.ok(links.length > 500);
+  assert.deepEqual(
+    links.filter(({ name, heading }) => heading?.startsWith(name) !== true),
+    [],
+  );
 });
 
 test("the API omits deprecated exports and hidden members", () => {

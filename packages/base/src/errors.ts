@@ -2,8 +2,8 @@ import { brandClass } from "./copies.ts";
 import { readReason, type Reason } from "./reasons.ts";
 
 /**
- * Every error code. An error of the first group has the outcome `unknown` if the request was sent
- * and no result is known.
+ * Every error code; docs/reference/errors.md has the outcomes of each, and what to do. `DEADLINE`, `ABORTED`, `CLOSED`,
+ * `SESSION_ENDED` and `RELEASED` have the outcome `unknown` if the request was sent and no result is known.
  */
 export type Code =
   // A call ended without a result.

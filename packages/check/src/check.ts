@@ -67,6 +67,17 @@ export interface CheckResult {
  *
  * @throws CheckError `BAD_MODEL` if the model does not know an operation; `BAD_HISTORY` if an
  *   operation returns before its call; `BAD_OPTION` if a limit is out of bounds.
+ * @example
+ * ```ts
+ * import { check, HistoryRecorder, register } from "quorate/check";
+ *
+ * const recorder = new HistoryRecorder();
+ * recorder.invoke(1, "write", "x", 5);
+ * recorder.complete(1, "write", "x", "ok");
+ * recorder.invoke(2, "read", "x", null);
+ * recorder.complete(2, "read", "x", "ok", null); // misses the finished write
+ * console.log(check(recorder.history(), register).verdict); // not-linearizable
+ * ```
  */
 export function check(
   history: History,
