@@ -229,7 +229,7 @@ export interface ApplicationRun {
   readonly loadMs?: number;
   /** The number of nodes, if shrinking has changed that. */
   readonly nodes?: number;
-  /** The seed and the option `faults` of the run, if shrinking has found the same failure there with fewer faults. */
+  /** The seed and the option `faults` of the run, if shrinking has found the same failure there with fewer faults or requests. */
   readonly substitute?: {
     readonly seed: number;
     readonly faults: readonly ApplicationFault[];

@@ -20,7 +20,8 @@ describe("a report of Postgres", { skip: lacksPostgres }, () => {
   after(() => db.stop());
 
   test("shows the lost update of the bank as two transfers, and its replay repeats it", async () => {
-    const { failure } = await simulate({ ...bankOptions(db, ""), seeds: 20 });
+    // The first seed that fails needs two more transfers, which open the connections of the pools.
+    const { failure } = await simulate({ ...bankOptions(db, ""), seeds: 20, shrinkSeconds: Infinity });
     assert.match(failure!.witness, /the accounts hold \d+, not 300/u);
     assert.equal(failure!.text.match(/ → db: COMMIT → ok/gu)?.length, 2, failure!.text);
     assert.match(failure!.text, /web\d → db: SELECT cents FROM accounts WHERE id = \d → \{cents: 100\}/u);

@@ -7,7 +7,10 @@
  *    Some keep the latencies and rates of the failed seed, which have proved to suit the bug.
  * 2. A run that fails in the same words is shrunk, and becomes the substitute if it then has fewer faults.
  *
- * The work is bounded by `shrinkSeconds`, and by the number of faults that it could save.
+ * Likewise, a race in a database may need no fault, but several earlier requests for its timing. Then other seeds run
+ * without faults, and one becomes the substitute if it has fewer requests.
+ *
+ * The work is bounded by `shrinkSeconds`, and by the number of faults or requests that it could save.
  */
 import { KINDS } from "../faults/kinds/table.ts";
 import { type AimedFault, type AnyOptions, APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
@@ -19,6 +22,11 @@ import { Shrinker, signatureOf, wordingOf } from "./shrink.ts";
 const FEW_FAULTS = 3;
 /** For each further fault, the other seeds get this many events, which take about a CPU second. */
 const EVENTS_PER_FAULT = 60_000;
+/** A race needs this many requests. */
+const FEW_REQUESTS = 2;
+/** Each further request pays for this many other seeds, up to `SEEDS_MAX` in all. */
+const SEEDS_PER_REQUEST = 4;
+const SEEDS_MAX = 12;
 /** Each name of so short a list is tried alone, even if it has not struck. */
 const FEW_NAMES = 4;
 const EARLY_MS = 1_500;
@@ -27,6 +35,12 @@ const SHARES = { firstSeed: 0.2, candidate: 0.1, search: 0.85 };
 
 export async function shrinkAcrossSeeds(options: AnyOptions, failed: RunOutcome): Promise<RunOutcome> {
   const budget = new ShrinkBudget(options, failed);
+  const best = await findFewerRequests(options, await findFewerFaults(options, failed, budget), budget);
+  budget.tellIfUsedUp(best);
+  return best;
+}
+
+async function findFewerFaults(options: AnyOptions, failed: RunOutcome, budget: ShrinkBudget): Promise<RunOutcome> {
   const shrink = (outcome: RunOutcome, untilShare: number): Promise<RunOutcome> =>
     new Shrinker(options, outcome, budget, (best) => budget.hasTime(hasMany(best) ? untilShare : 1)).shrink();
   // Clients shrink well within their seed, and their runs are expensive. So other seeds get only the time that is left.
@@ -40,14 +54,36 @@ export async function shrinkAcrossSeeds(options: AnyOptions, failed: RunOutcome)
     const round = Math.floor(turn / lists.length);
     const substitute = { seed: seed + 1 + round, faults: lists[turn % lists.length]!, keepsRates: round % 3 === 2 };
     const found = await budget.run({ seed, faults: null, calls: null, aimed: null, substitute }, limitOf(best, round));
-    if (signatureOf(found) !== signatureOf(failed) || wordingOf(found, options) !== wordingOf(best, options)) continue;
+    if (!failsAlike(found, best, options)) continue;
     const shrunk = await shrink(found, budget.usedShare + SHARES.candidate);
-    if (countFaults(shrunk) < countFaults(best) && wordingOf(shrunk, options) === wordingOf(best, options))
-      best = shrunk;
+    if (countFaults(shrunk) < countFaults(best) && failsAlike(shrunk, best, options)) best = shrunk;
   }
-  if (hasMany(best)) best = await shrink(best, 1);
-  budget.tellIfUsedUp(best);
+  return hasMany(best) ? shrink(best, 1) : best;
+}
+
+async function findFewerRequests(options: AnyOptions, failed: RunOutcome, budget: ShrinkBudget): Promise<RunOutcome> {
+  if (countFaults(failed) > 0) return failed;
+  const { seed, loadMs } = failed.replay;
+  let best = failed;
+  const seedsAllowed = (): number => Math.min(SEEDS_MAX, SEEDS_PER_REQUEST * (countRequests(best) - FEW_REQUESTS));
+  for (let round = 0; round < seedsAllowed() && budget.hasTime(1); round++) {
+    const substitute = { seed: seed + 1 + round, faults: [] };
+    const run = { seed, faults: [], calls: null, aimed: [], loadMs, substitute };
+    const found = await budget.run(run, limitOf(best, round));
+    if (!failsAlike(found, best, options)) continue;
+    const shrunk = await new Shrinker(options, found, budget, () => budget.hasTime(1)).shrink();
+    if (countRequests(shrunk) < countRequests(best) && failsAlike(shrunk, best, options)) best = shrunk;
+  }
   return best;
+}
+
+function failsAlike(outcome: RunOutcome, failed: RunOutcome, options: AnyOptions): boolean {
+  return signatureOf(outcome) === signatureOf(failed) && wordingOf(outcome, options) === wordingOf(failed, options);
+}
+
+/** Only a run with a database lists the requests of its clients. */
+function countRequests({ story }: RunOutcome): number {
+  return story.sentRequests.length;
 }
 
 /** An early failure is cheap to find, and has few faults. But the invariants need a whole run. */
