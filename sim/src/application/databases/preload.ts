@@ -1,7 +1,7 @@
 /**
  * The C library that each process of a database server loads by `LD_PRELOAD`. It is a string, so that every bundler keeps it.
  *
- * - It replaces what differs between two runs: clocks, alarms, random bytes, process ids and the usage of resources.
+ * - It replaces what differs between two runs: clocks, alarms, random bytes, process ids, addresses and the usage of resources.
  * - Where a process would wait, it reports `IDLE` to `lockstep.ts`, and sleeps until it gets a turn. It blocks all signals
  *   meanwhile, and its sender reports each signal, so a process runs only in its turns.
  *
@@ -356,6 +356,25 @@ int virtual_open64(const char *path, int flags, mode_t mode) {
 }
 int virtual_open(const char *path, int flags, mode_t mode) __asm__("open");
 int virtual_open(const char *path, int flags, mode_t mode) { return virtual_open64(path, flags, mode); }
+
+/*
+ * INFO also has the size of jemalloc's index, which grows by 2 MiB if the heap spans a multiple of 1 GiB. So the heap
+ * begins at a fixed address, not at a random one. That is only a hint, which the kernel ignores if the place is taken.
+ */
+#ifdef __LP64__
+void *virtual_mmap64(void *address, size_t size, int protection, int flags, int file, off_t offset) __asm__("mmap64");
+void *virtual_mmap64(void *address, size_t size, int protection, int flags, int file, off_t offset) {
+  static uintptr_t next = 1UL << 37;
+  size_t page = getpagesize();
+  if (address == NULL && (flags & MAP_ANONYMOUS) && (flags & MAP_PRIVATE))
+    address = (void *)__atomic_fetch_add(&next, (size + page - 1) / page * page, __ATOMIC_RELAXED);
+  return (void *)syscall(SYS_mmap, address, size, protection, flags, file, offset);
+}
+void *virtual_mmap(void *address, size_t size, int protection, int flags, int file, off_t offset) __asm__("mmap");
+void *virtual_mmap(void *address, size_t size, int protection, int flags, int file, off_t offset) {
+  return virtual_mmap64(address, size, protection, flags, file, offset);
+}
+#endif
 
 int virtual_getrusage(int who, struct rusage *usage) __asm__("getrusage");
 int virtual_getrusage(int who, struct rusage *usage) {
