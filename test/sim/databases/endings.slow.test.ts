@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdtempSync, readdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
+import { chmodSync, mkdtempSync, readdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -142,6 +142,21 @@ test("a missing server or compiler is named, with the command that installs it",
   symlinkSync(program, join(folder, "redis-server"));
   await assert.rejects(startRedis(), { code: "BAD_OPTION", message: /C compiler.* apt-get install gcc libc6-dev$/u });
 });
+
+test(
+  "a Postgres that only root may run is refused, with advice",
+  { skip: lacksPostgres || (process.getuid!() !== 0 && "needs root") },
+  async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-private-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    for (const name of ["postgres", "initdb"]) writeFileSync(join(folder, name), "#!/bin/sh\n", { mode: 0o755 });
+    setVariable(t, "PATH", `${folder}:${process.env["PATH"]}`);
+    await assert.rejects(startPostgres(), {
+      code: "BAD_OPTION",
+      message: /EACCES.* as the user nobody.* outside root's home/u,
+    });
+  },
+);
 
 test("a database refuses a second name, a crash, and a wrong option", { skip: lacksRedis }, async (t) => {
   const db = await startRedis();

@@ -27,6 +27,8 @@ while read -r line; do group=$line; done
 [ -z "$group" ] || kill -9 "-$group"
 rm -rf "$1" || { sleep 1; rm -rf "$1"; }`;
 const NOBODY = { uid: 65_534, gid: 65_534 };
+const ADVICE_FOR_NOBODY =
+  ". It refuses root, so it runs as the user nobody. Install it outside root's home, where all users may run it.";
 const LOG_BYTES_MAX = 2_000;
 
 export interface Program {
@@ -103,7 +105,7 @@ export class Workspace {
     (child.stdio[3] as Socket).resume();
     const program: Program = {
       child,
-      ended: awaitEnd(child).finally(() => this.#watch(null)),
+      ended: awaitEnd(child, this.#user === undefined ? "" : ADVICE_FOR_NOBODY).finally(() => this.#watch(null)),
       readLog: () => readFileSync(logPath).subarray(-LOG_BYTES_MAX).toString().trim(),
       kill: () => killGroup(child),
     };
@@ -138,9 +140,11 @@ function killGroup({ pid }: ChildProcess): void {
   }
 }
 
-function awaitEnd(child: ChildProcess): Promise<string | null> {
+function awaitEnd(child: ChildProcess, adviceIfDenied = ""): Promise<string | null> {
   return new Promise((resolve) => {
-    child.on("error", (error) => resolve(`could not start (${error.message})`));
+    child.on("error", ({ code, message }: NodeJS.ErrnoException) =>
+      resolve(`could not start (${message})${code === "EACCES" ? adviceIfDenied : ""}`),
+    );
     child.on("close", (code, signal) => {
       if (signal !== null) resolve(`was killed by ${signal}`);
       else resolve(code === 0 ? null : `has exited with the code ${code}`);
