@@ -8,7 +8,9 @@ import { after, before, describe, test } from "node:test";
 import { checkByRevision } from "@quorate/check";
 import { connect, startTestCluster, type TestCluster } from "quorate";
 
+import { until } from "../../bench/sites/local-sites.ts";
 import { BIN, quorate } from "../quorate/command.ts";
+import { limitMs } from "../real-time.ts";
 import { caughtUp } from "./kills.ts";
 import { Load } from "./load.ts";
 import { lostWrites } from "./lost-writes.ts";
@@ -42,7 +44,7 @@ const SETTLE_MS = 60_000;
 async function appears(folder: string, name: RegExp): Promise<string> {
   const before = new Set(existsSync(folder) ? readdirSync(folder) : []);
   while (!existsSync(folder)) await aMoment();
-  const watcher = watch(folder);
+  const watcher = watch(folder, { signal: AbortSignal.timeout(limitMs(SETTLE_MS)) });
   try {
     return await new Promise((resolve, reject) => {
       const look = (file: string | Buffer | null): void => {
@@ -50,6 +52,7 @@ async function appears(folder: string, name: RegExp): Promise<string> {
       };
       watcher.on("change", (_event, file) => look(file));
       watcher.on("error", reject);
+      watcher.on("close", () => reject(new Error(`no file like ${name} has appeared in ${folder}`)));
       for (const file of readdirSync(folder)) look(file);
     });
   } finally {
@@ -62,6 +65,24 @@ async function settled(cluster: TestCluster): Promise<number> {
   const leader = await caughtUp(cluster, performance.now() + SETTLE_MS);
   assert.notEqual(leader, 0, `the replicas did not catch up within ${SETTLE_MS} ms of load`);
   return leader;
+}
+
+/**
+ * Waits until no other node has the entries that the stopped node `away` needs next, so that it needs a snapshot.
+ * Deleted segments would not prove that: a log may first copy their entries, and a follower can supply entries too.
+ */
+async function leaveBehind(cluster: TestCluster, away: number): Promise<void> {
+  const others = cluster.endpoints.filter((_, index) => cluster.nodes[index] !== away);
+  const { client, close } = connect(others);
+  const read = (field: "chosen" | "checkpoint"): Promise<number[]> =>
+    Promise.all(others.map(async (endpoint) => Number((await client.status(endpoint))[field])));
+  try {
+    // One more checkpoint allows for the entries in flight, and for the trim that follows a checkpoint.
+    const goal = Math.max(...(await read("chosen"))) + SMALL.heldEntriesMax + SMALL.checkpointEntries;
+    await until("checkpoints beyond the held entries", async () => Math.min(...(await read("checkpoint"))) > goal);
+  } finally {
+    await close();
+  }
 }
 
 /**
@@ -114,10 +135,8 @@ describe("a process that is killed at the worst moment, under load", () => {
     const away = (leader % 3) + 1;
     await cluster.kill(away);
     for (const file of [/\.snap\.part$/, /\.snap\.part$/, /\.snap$/]) {
-      // Wait until the leader has deleted all its present segments, so that the killed node needs a
-      // snapshot. On a busy machine, it may have been killed late, with a complete log.
-      const lacking = readdirSync(wal(leader)).filter((name) => name.endsWith(".seg"));
-      while (readdirSync(wal(leader)).some((name) => lacking.includes(name))) await aMoment();
+      // On a busy machine, the node may have been killed late, with a complete log.
+      await leaveBehind(cluster, away);
       const seen = appears(snapshots(away), file);
       await cluster.start(away);
       await seen;
