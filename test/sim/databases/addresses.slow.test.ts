@@ -1,4 +1,7 @@
-/** A heap at a random address would change the reply to INFO in about one run of a hundred, too rarely for a test to see. */
+/**
+ * Checks that the heap of a simulated Redis has a fixed address. A random one changes the reply to INFO only in about one
+ * run of a hundred, so a comparison of two replies would seldom notice it.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startRedis } from "quorate/sim";

@@ -1,7 +1,8 @@
 /**
  * The C library that each process of a database server loads by `LD_PRELOAD`. It is a string, so that every bundler keeps it.
  *
- * - It replaces what differs between two runs: clocks, alarms, random bytes, process ids, addresses and the usage of resources.
+ * - It replaces what differs between two runs: clocks, alarms, random bytes, process ids, the usage of resources,
+ *   and the addresses of jemalloc's heap.
  * - Where a process would wait, it reports `IDLE` to `lockstep.ts`, and sleeps until it gets a turn. It blocks all signals
  *   meanwhile, and its sender reports each signal, so a process runs only in its turns.
  *
