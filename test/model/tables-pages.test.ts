@@ -161,6 +161,16 @@ testModel("pages and their watches show a tenant as it is, whatever happens betw
     missChanges: [4, writes],
     deleteTenant: [1],
   },
+  examples: {
+    "a watcher joins while no record follows the page, and then one does again": {
+      commands: [
+        ["watch", { selection: ["all", {}], paging: { limit: 4 } }, false, 0, []],
+        ["change", ["writes", 0, [["delete", "a"]], false]],
+        ["joinAmid", null, {}, 0, []],
+        ["change", ["writes", 0, [["put", { id: "a", color: "red", size: 0 }]], false]],
+      ],
+    },
+  },
   conditions: ["write during the read of a page", "watcher joins an equal one"],
   // With these shares of 4 MiB, the records of a page exceed an answer: always, or if one is long.
   limits: {

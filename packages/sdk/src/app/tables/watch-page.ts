@@ -6,6 +6,7 @@
  *
  * Invariants:
  * - A watcher's first page was read after the watcher began, and each further one after the one before.
+ * - Only the shared page says which keys matter. So it is read again if a watcher's first page differs from it.
  * - Watchers share no record. One that is slow, fails or leaves does not affect the others.
  */
 import { forwardAbort, Knob, onAbort, sameBytes } from "@quorate/base";
@@ -123,7 +124,9 @@ class SharedPage {
       const first = await this.#read({ ...this.#options, signal }, this.#page);
       seen = this.#readsBegun;
       // A shared read that overlapped with this one may be older or newer, so another must follow.
-      if (seen > doneBefore) this.#changes.addAll();
+      const hasOverlapped = seen > doneBefore;
+      // The shared page ignores the keys after its end. If their records are gone, only `first` lacks a `next`.
+      if (hasOverlapped || !isSamePage(first, this.#page!)) this.#changes.addAll();
       yield first;
     }
     while (!signal.aborted) {
