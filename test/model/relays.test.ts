@@ -166,6 +166,26 @@ class RelaysModel {
     await call;
   }
 
+  /** The client gives up on the leader between two calls, which then reach a follower together. */
+  async beginToRelay(caller: Caller): Promise<void> {
+    const { world, cluster, small } = this.#run;
+    await this.#calls.make(caller, PLAIN_WISH);
+    this.#scene.patience.excuse(caller.client, 2_000);
+    const heal = world.cut(caller.client, cluster.node(small!.leaderOf(1)));
+    world.resetConnections(caller.client);
+    const first = this.#calls.make(caller, PLAIN_WISH);
+    // The leader counts as unreachable after 1,500 ms.
+    await world.sleep(1_300);
+    const requests = world.hold(({ kind, from }) => kind === "request" && from === caller.client);
+    await world.sleep(210);
+    assert.ok(requests.packets.length > 0, "no retry of the first call is on its way");
+    const second = this.#calls.make(caller, PLAIN_WISH);
+    await world.sleep(1);
+    requests.end();
+    await Promise.all([first, second]);
+    heal();
+  }
+
   /** The leader can be reached again while calls are on their slow way through a relay. Later ones must not overtake. */
   async returnFromRelay(caller: Caller, latencyMs: number): Promise<void> {
     const { world, cluster, small } = this.#run;
@@ -306,6 +326,7 @@ testModel("calls, reads and watches keep their promises through relays", {
   ],
   examples: {
     "a reply is lost": { commands: [["loseReply"]] },
+    "the client begins to use a relay between two calls": { nodes: 3, commands: [["beginToRelay"]] },
     "both the leader and the log refuse a relayed burst": {
       seed: 336_400_072,
       nodes: 3,

@@ -3,8 +3,9 @@
  *
  * 1. Calls are pipelined on one connection. A node that refuses one also refuses those behind it (`RefusalFences`). So
  *    does the log, until the client releases the number of the refused call (rule 23).
- * 2. After a refusal or a loss, and before a change of connection or session, the pipeline drains: no call is sent while one
- *    is in flight.
+ * 2. After a refusal or a loss, and before a change of route or session, the pipeline drains: no call is sent while one
+ *    is in flight. A route is a connection, and whether its node may relay. A follower relays a call at once, but refuses
+ *    one only in its next turn, too late for the fence.
  * 3. The retries are sent in their first order, under their numbers.
  * 4. Once these have ended too, the calls that the log has refused release their numbers. They return to the front of the
  *    queue, in their first order. Then new calls follow.
@@ -12,7 +13,7 @@
  * A call that is given up counts as in flight until the log has settled it, because a copy of it may still be on its way.
  *
  * Invariants:
- * - When a call is sent, each earlier one has ended, is ahead of it on the same connection, or has a refusal in the log
+ * - When a call is sent, each earlier one has ended, is ahead of it on the same route, or has a refusal in the log
  *   that is not released.
  * - A call that will be sent again keeps its refusal unreleased while a later call may still be applied.
  * - A call that others may pass (`letOthersPass`) succeeds only if none of them was applied before it.
@@ -32,8 +33,10 @@ export interface OrderedCall {
 
 export class CallOrder<Call extends OrderedCall> {
   readonly #wake: () => void;
+  readonly #passesOn: (link: Link) => boolean;
   /** The connection of the calls in flight; null once one of them was refused or lost. */
   #link: Link | null = null;
+  #passOn = false;
   /** The session of the calls in flight. */
   #session: object | null = null;
   #inFlightCount = 0;
@@ -42,9 +45,18 @@ export class CallOrder<Call extends OrderedCall> {
   readonly #passedAt = new Map<OrderedCall, number>();
   readonly #toRenumber = new Set<OrderedCall>();
 
-  /** @param wake - called when the pipeline has drained. */
-  constructor(wake: () => void) {
+  /**
+   * @param wake - called when the pipeline has drained.
+   * @param passesOn - whether the node at a link should relay. The answer may change at any moment.
+   */
+  constructor(wake: () => void, passesOn: (link: Link) => boolean) {
     this.#wake = wake;
+    this.#passesOn = passesOn;
+  }
+
+  /** Whether the calls in flight may be relayed. After `noteSent`, that call must be sent with this value. */
+  get passOn(): boolean {
+    return this.#passOn;
   }
 
   get hasRetries(): boolean {
@@ -57,7 +69,7 @@ export class CallOrder<Call extends OrderedCall> {
   }
 
   mayRetry(link: Link): boolean {
-    return this.#inFlightCount === 0 || link === this.#link;
+    return this.#inFlightCount === 0 || (link === this.#link && this.#passesOn(link) === this.#passOn);
   }
 
   mayStart(link: Link, session: object): boolean {
@@ -70,6 +82,7 @@ export class CallOrder<Call extends OrderedCall> {
     if (this.#inFlightCount > 0 && link !== this.#link) return false;
     if (call.stage === "to-retry") this.#retryCount -= 1;
     else if (this.#retryCount + this.#toRenumber.size > 0) return false;
+    if (this.#inFlightCount === 0) this.#passOn = this.#passesOn(link);
     call.stage = "in-flight";
     this.#inFlightCount += 1;
     this.#link = link;

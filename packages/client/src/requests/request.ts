@@ -60,8 +60,6 @@ export interface RequestOwner {
   lost(request: Request): void;
   /** Returns the current time of the lease clock, which measures the lifetime of a session. */
   leaseTime(): LeaseTime;
-  /** Returns whether the replica at `link` may pass requests on to the leader. */
-  passesOn(link: Link): boolean;
 }
 
 /** The command or the query that a request sends. */
@@ -177,8 +175,12 @@ export class Request implements ResponseHandler {
     this.#refusals += 1;
   }
 
-  /** Sends one copy of the request. */
-  send(link: Link, minRevision: number): void {
+  /**
+   * Sends one copy of the request.
+   *
+   * @param mayPassOn - whether the replica at `link` may pass requests on to the leader.
+   */
+  send(link: Link, mayPassOn: boolean, minRevision: number): void {
     this.link = link;
     this.refusal = null;
     const { lane, content } = this;
@@ -186,7 +188,7 @@ export class Request implements ResponseHandler {
       lane === "urgent" || (lane === "session" && this.session !== null && isUrgent(content.machine, content.bytes));
     if (lane === "session") this.firstSent ??= this.#owner.leaseTime();
     // A read for one particular node must be answered by that node, so it is not passed on.
-    const passOn = this.#owner.passesOn(link) && lane !== "at-node";
+    const passOn = mayPassOn && lane !== "at-node";
     this.isRelayedMainCall = passOn && content.kind === "call" && this.#owner.group === 1;
     this.#frameId = link.ask((id) => this.#createFrame(id, passOn, minRevision), this);
   }

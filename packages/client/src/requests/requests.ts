@@ -112,7 +112,10 @@ export class Requests implements RequestOwner {
   readonly #unfinished = new IdMap<Request>();
   #lastSerial = 0;
   readonly #callQueue: RequestQueue<Request>;
-  readonly #order = new CallOrder<Request>(() => this.#options.wakeAt(0));
+  readonly #order = new CallOrder<Request>(
+    () => this.#options.wakeAt(0),
+    (link) => this.#passesOn(link),
+  );
   /** The requests of the lane `call` in the state `sent`. */
   #sentCalls = 0;
   /** How many results the log keeps. It limits new calls. */
@@ -150,7 +153,7 @@ export class Requests implements RequestOwner {
     return this.#options.leaseTime();
   }
 
-  passesOn(link: Link): boolean {
+  #passesOn(link: Link): boolean {
     return this.#options.links.calls.passesOn(link);
   }
 
@@ -486,12 +489,13 @@ export class Requests implements RequestOwner {
 
   #send(request: Request, link: Link): void {
     if (!this.#move(request, "sent")) return;
-    if (this.group === 1 && request.lane === "call" && !this.#order.noteSent(request, link))
+    const isOrdered = this.group === 1 && request.lane === "call";
+    if (isOrdered && !this.#order.noteSent(request, link))
       return void this.#failBroken(request, "it would overtake an earlier call");
     const clusterId = request.session?.clusterId ?? 0;
     if (clusterId !== 0 && clusterId !== (link.clusterId ?? clusterId)) return this.#refuseOtherCluster(request, link);
     this.#recentBytes.add(request.content.bytes.length);
-    request.send(link, this.#seenRevision);
+    request.send(link, isOrdered ? this.#order.passOn : this.#passesOn(link), this.#seenRevision);
   }
 
   /**
