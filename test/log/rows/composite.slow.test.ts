@@ -343,6 +343,14 @@ test("an image has each value of the history once, also if a replica has read it
   assert.deepEqual([image.split("first value").length, image.split("second value").length], [2, 2]);
 });
 
+test("the size of a table's loaded rooms leaves out the memory that is only reserved for more", () => {
+  const { whole, cold } = createGroup(2);
+  cold.follow();
+  whole.send("rooms", encodeCbor(["new", "x"]));
+  const { loadedRowBytes } = cold.composite.rows!.tables.find(({ name }) => name === "rooms@rooms")!;
+  assert.ok(loadedRowBytes > 0 && loadedRowBytes < 200, `one small room counts as ${loadedRowBytes} bytes`);
+});
+
 test("with spare memory, a busy group notes no changes, until a checkpoint is not overtaken by one", () => {
   const { whole, cold } = createGroup(2);
   cold.follow();

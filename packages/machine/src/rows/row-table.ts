@@ -18,6 +18,8 @@ const DEAD_BYTES_MIN = 8 << 10;
 export interface RowMemory {
   /** An estimate of the memory that they take. */
   bytes(): number;
+  /** The part of `bytes` that is allocated, but holds no row. The default is none. */
+  unusedBytes?(): number;
   /** The memory of an index that also has rows which are not in the maps. The default is none. */
   indexBytes?(): number;
   /** What a row takes in them besides its key and value. */
@@ -113,7 +115,8 @@ export class RowTable {
   /** Roughly the encoded size of the rows in memory. */
   get loadedRowBytes(): number {
     const { size } = this.memory.keys();
-    return size === 0 ? 0 : Math.max(size, this.memory.bytes() - size * this.memory.overheadBytes);
+    const usedBytes = this.memory.bytes() - (this.memory.unusedBytes?.() ?? 0);
+    return size === 0 ? 0 : Math.max(size, usedBytes - size * this.memory.overheadBytes);
   }
 
   /** The mean size of an encoded row. */

@@ -76,6 +76,12 @@ export class ByteArena extends ArenaView {
     return this.#frozenViews > 0;
   }
 
+  /** The part of its buffers that no value takes. */
+  get unusedBytes(): number {
+    const headBytes = this.#head === null ? 0 : this.#head.bytes.length - this.#head.liveBytes;
+    return headBytes + (this.#spare?.length ?? 0) + this.#sealedBytes - this.#sealedLiveBytes;
+  }
+
   /**
    * Makes room for a value, which the caller must then write. If this throws, no value has changed.
    *

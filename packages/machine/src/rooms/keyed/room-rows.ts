@@ -24,6 +24,7 @@ export function roomMemoryOf<State>(
 ): RowMemory {
   return {
     bytes: () => cells.bytes + cells.size * KEY_BYTES,
+    unusedBytes: () => cells.unusedBytes,
     overheadBytes: KEY_BYTES + RECORD_BYTES,
     keys: () => cells.entries,
     encode: (key) => encodeRow(cells.get(key), (stored) => cells.viewBytes(stored)),

@@ -147,6 +147,11 @@ export class StateCells<State> {
     return this.#usage.bytes + this.#usage.decodedWeight;
   }
 
+  /** The part of `bytes` that holds no state. */
+  get unusedBytes(): number {
+    return this.#arena.unusedBytes;
+  }
+
   /** Must not be changed. */
   get entries(): SortedMap<string, unknown> {
     return this.#entries;
