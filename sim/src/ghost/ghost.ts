@@ -309,6 +309,8 @@ export class Ghost extends IgnoringObserver {
   override replicaBegan(id: number, self: Member, life: number, durable: DurableState): void {
     this.#common.eventCount += 1;
     const node = this.node(id);
+    // Recovery may have rebuilt a torn block from parity. Its sync covered only that block, not the whole write unit.
+    if (!node.isAlive && !node.isDamaged) this.readDisk(node);
     this.log.setInitialMembership(durable.memberships[0]!.members);
     if (node.member.incarnation !== self.incarnation) node.changeIdentity(self);
     node.knownChosenTo = durable.chosenTo;
