@@ -311,11 +311,15 @@ class KeyspacesModel {
     await this.#reshaping;
     await awaitNoLeftovers(this.#run);
     for (const space of SPACES) {
+      await this.#awaitExpiries(this.#keyspaceOf(callers[0]!, space));
+      await this.scan(callers[0]!, space, ALL, {}, 0);
+      // A witness that lags also shows a key as absent that has come and gone. So each key gets a last value.
+      const puts = KEYS.map((key) => ["put", key, "last", {}]);
+      await this.transaction(callers[0]!, space, [], puts, []);
       const entries = await this.#awaitExpiries(this.#keyspaceOf(callers[0]!, space));
       const isWitnessed = (key: string): boolean =>
         this.#ledger.changesOf(space, key).at(-1)!.entry?.modRevision === entries.get(key)?.modRevision;
       await world.until(() => KEYS.every(isWitnessed));
-      await this.scan(callers[0]!, space, ALL, {}, 0);
     }
     this.#ledger.close();
     for (const judge of this.#judges) judge();
