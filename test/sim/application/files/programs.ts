@@ -204,6 +204,8 @@ async function onPath(step: Step, values, opened): Promise<unknown> {
 async function onDescriptor(step: Step, values: unknown[], opened): Promise<unknown> {
   const index = step.file % Math.max(1, opened.length);
   const file = opened[index] ?? CLOSED_FD;
+  // Node 24 aborts the process if a handle reads with a length that is no integer.
+  if (typeof file !== "number" && step.name === "read" && !Number.isInteger(values[2] ?? 0)) return undefined;
   if (typeof file !== "number") return file[step.name.replace(/^f/u, "")](...values);
   if (step.name === "close") opened[index] = CLOSED_FD;
   // Node's readFile ignores that fstat fails for a closed descriptor, and goes on with an arbitrary size.
