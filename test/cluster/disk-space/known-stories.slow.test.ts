@@ -57,3 +57,19 @@ releaseTest("the status says which full node must move first, because it no long
     remedy: "move",
   }),
 );
+
+test("a full node that starts again takes no data before it has measured its disk", () =>
+  tell({
+    seed: 677_017,
+    diskBytes: [3_353_771],
+    groups: 1,
+    isCold: true,
+    kinds: ["reducer", "jobs"],
+    valueBytes: 37_206,
+    writers: 40,
+    traffic: ["expiries", "shortLivedClients", "powerCuts", "moreData"],
+    waitMs: 29_985,
+    overwrites: true,
+    checkpointBytesPerMs: 313,
+    remedy: "move",
+  }));

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MeteredDisk } from "../../../packages/log/src/disk/metered-disk.ts";
 import { DataFolder, type OpenedFolder } from "../../../packages/log/src/host/data-folder.ts";
 import { writeIdentity } from "../../../packages/log/src/host/identity.ts";
 import { head, TextImage } from "../store/images.ts";
@@ -9,7 +10,7 @@ import { optionsOf } from "./lone-host.ts";
 
 function createFolder(clock = new Turns(), disk = diskOf(clock)) {
   const calls = new Calls();
-  const folder = new DataFolder(optionsOf({ clock, disk }), calls.to("failed"));
+  const folder = new DataFolder(optionsOf({ clock, disk }), new MeteredDisk(disk, []), calls.to("failed"));
   const open = () => clock.finish<OpenedFolder>((done) => folder.open(done));
   const close = () => (folder.close(calls.to("closed")), clock.run(), calls.take());
   return { clock, disk, calls, folder, open, close };

@@ -2,6 +2,7 @@ import type { QuorateError } from "@quorate/base";
 import { slotsAheadMax } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
+import type { MeteredDisk } from "../disk/metered-disk.ts";
 import { wiped } from "../errors.ts";
 import { AppliedFile } from "../replica/context/applied-file.ts";
 import { readRulings, RulingFile } from "../replica/context/ruling-file.ts";
@@ -29,17 +30,21 @@ export interface OpenedFolder {
    * a node writes and syncs together.
    */
   readonly unitAtStart: number;
+  /** See `SpaceFacts`. Infinity if it is unknown. */
+  readonly capacityBytes: number;
 }
 
 /**
  * The data folder of a node. `open` claims the folder, so that no other process can use it. Then it
- * reads the identity, the snapshots and the log, in this order.
+ * reads the identity, the snapshots and the log, in this order. Last, it measures the disk, so that a
+ * full node takes no data after a restart.
  *
  * If `close` is called while `open` runs, it waits until the current step of `open` has ended. So
  * the folder is never released while this process still writes to it.
  */
 export class DataFolder {
   readonly #options: HostOptions;
+  readonly #meter: MeteredDisk;
   readonly #onFailed: (error: QuorateError) => void;
   readonly #scheduleWrite: WalOptions["scheduleWrite"];
   readonly #applied: AppliedFile | undefined;
@@ -62,11 +67,13 @@ export class DataFolder {
    */
   constructor(
     options: HostOptions,
+    meter: MeteredDisk,
     onFailed: (error: QuorateError) => void,
     scheduleWrite?: WalOptions["scheduleWrite"],
   ) {
     this.#scheduleWrite = scheduleWrite;
     this.#options = options;
+    this.#meter = meter;
     this.#onFailed = onFailed;
     const { disk, clock, nodeJs, onReplayUnchecked: warn = (): void => undefined } = options;
     this.#applied = nodeJs === undefined ? undefined : new AppliedFile({ disk, clock, nodeJs, warn });
@@ -220,14 +227,16 @@ export class DataFolder {
       this.#continueOpening(error, onOpened, () => {
         const rulings = (this.#rulings = new RulingFile(disk, clock, stored));
         const applied = this.#applied;
-        const finish = (): void => {
+        const finish = (capacityBytes: number): void => {
           // Last, because a full disk delays the earlier steps, and must not delay the roster.
           const options = { disk, clock, incarnation: folder.identity.incarnation, onFailed: this.#onFailed };
           const roster = (this.#roster = new Roster(options, folder.log, storedRoster));
-          onOpened(null, { ...folder, roster, rulings, applied, unitAtStart: folder.log.wal.unit });
+          onOpened(null, { ...folder, roster, rulings, applied, unitAtStart: folder.log.wal.unit, capacityBytes });
         };
-        if (applied === undefined) finish();
-        else applied.load(() => this.#continueOpening(null, onOpened, finish));
+        const measure = (): void =>
+          this.#meter.measureCapacity(({ bytesMin }) => this.#continueOpening(null, onOpened, () => finish(bytesMin)));
+        if (applied === undefined) measure();
+        else applied.load(() => this.#continueOpening(null, onOpened, measure));
       });
     });
   }

@@ -122,7 +122,7 @@ class RunningHost implements Host {
     this.#readTurns = new ReadScheduler(options.clock, options.limits.answerBytesPerTurn, () => this.#schedule.wake());
     this.#directory = new PeerDirectory(options.id);
     this.#turnEnd = new TurnEnd(options.clock);
-    this.#folder = new DataFolder(options, (error) => this.#fail(error), this.#turnEnd.schedule);
+    this.#folder = new DataFolder(options, this.#meter, (error) => this.#fail(error), this.#turnEnd.schedule);
   }
 
   start(): void {
@@ -596,7 +596,10 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
   const wakeForSlot = (group: number): void => schedule.wakeForSlot(group);
   const waves = new Waves(wal, wakeForSlot, () => schedule.wakeAfterTick());
   const replicas = (): Iterable<GroupReplica> => groups.replicas.values();
-  const space: DiskSpace = new DiskSpace({ ...context, wal, snapshots, replicas: () => groups.replicas });
+  const space: DiskSpace = new DiskSpace(
+    { ...context, wal, snapshots, replicas: () => groups.replicas },
+    folder.capacityBytes,
+  );
   const blocks = new BlockReader(options.disk, options.clock, options.blockReadsMax ?? 2, options.openRowFilesMax);
   const shared = {
     waves,

@@ -51,14 +51,16 @@ export class DiskSpace implements SnapshotSpace {
   #capacityBytes = Infinity;
   #isMeasuring = false;
   #measuredMs = -Infinity;
-  #outdatedMs = Infinity;
+  #outdatedMs = -Infinity;
   /** `Wal.bytes` and `Wal.bytesWritten` at the last measurement. */
   #logBytes = 0;
   #writtenBytes = 0;
 
-  constructor(context: DiskSpaceContext) {
+  /** @param capacityBytes - as measured at the start. The first turn draws up the account with it. */
+  constructor(context: DiskSpaceContext, capacityBytes: number) {
     this.#context = context;
     this.#account = balance(this.#factsOf([]));
+    this.#capacityBytes = capacityBytes;
     context.snapshots.space = this;
   }
 
