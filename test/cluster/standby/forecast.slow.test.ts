@@ -179,6 +179,25 @@ test("the groups that stop without some nodes are those of the forecast", async 
   assertCoverage(IS_ABRIDGED || seen.size === 4, `only ${[...seen].join()}`);
 });
 
+test("full memory of a standby node stops no group whose leader has fallen back, and cannot hear it", async (t) => {
+  const full = new Set<number>();
+  const sites = await startTwoSites(t, {
+    mode: "protection",
+    hasArbiter: false,
+    sizes: [3, 3],
+    ...STABLE,
+    perNode: ({ id }) => ({ isMemoryFull: () => full.has(id) }),
+  });
+  const findStopped = await prepareWrites(sites);
+  await suffer(sites, ["the operator has let east fall back"], (choices) => choices[0]!);
+  full.add(sites.west[0]!.id);
+  await sites.world.sleep(7_000);
+  const lost = sites.west.slice(1);
+  const { stopped } = await ask(sites, lost);
+  stop(lost);
+  assert.deepEqual([stopped, await findStopped()], [[], []]);
+});
+
 test("a failover is as safe as the forecast says", async (t) => {
   const seen = new Set<string>();
   for (let seed = 1_001; seed <= 1_000 + RUNS; seed++) {

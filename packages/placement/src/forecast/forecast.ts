@@ -106,18 +106,19 @@ function countSpares(situation: Situation, group: GroupSituation, working: reado
   if (!isSynchronous(members)) return { voters, standby: Infinity };
 
   const replicas = standbyReplicasOf(members);
-  // A leader refuses writes for a standby replica with full memory, instead of falling back (rule 63).
-  const lacksMemory = situation.nodes.some(
+  // A leader refuses writes if it hears a standby replica with full memory, instead of falling back (rule 63).
+  const full = situation.nodes.filter(
     ({ node, isUp, obstacle }) => isUp && obstacle === "memory-full" && replicas.some((each) => each.node === node),
   );
+  const lacksMemory = (leader: number): boolean => full.some(({ node }) => !situation.links.isCut(leader, node));
   const spareStandbyOf = (leader: number): number =>
-    !lacksMemory && mayFallBack(situation, group, leader)
+    !lacksMemory(leader) && mayFallBack(situation, group, leader)
       ? Infinity
       : reachedBy(leader, replicas).length - majorityOf(replicas);
   // A fall-back lasts as long as its leader does, even if no successor could get one.
   const hasServingLeader =
     candidates.includes(group.leader) &&
-    ((group.sync === "fallen-back" && !lacksMemory) || spareStandbyOf(group.leader) >= 0);
+    ((group.sync === "fallen-back" && !lacksMemory(group.leader)) || spareStandbyOf(group.leader) >= 0);
   return { voters, standby: Math.max(hasServingLeader ? 0 : -1, Math.min(...candidates.map(spareStandbyOf))) };
 }
 
