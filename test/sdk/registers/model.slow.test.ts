@@ -83,8 +83,11 @@ for (const bug of sampleRows(BUGS, 5))
     });
     const planted = await import(pathToFileURL(outfile).href);
     let seed = 0;
-    await assert.rejects(async () => {
+    const hunt = async () => {
       while (seed < HUNT_RUNS_MAX) await planted.runModel(seededRandom(++seed));
-    }, /not linearizable|two layouts|deleted too early/);
-    t.diagnostic(`${bug.what}: found by seed ${seed}`);
+      return "no failure";
+    };
+    const finding = await hunt().catch(String);
+    assertCoverage(/not linearizable|two layouts|deleted too early/.test(finding), `${bug.what}: ${finding}`);
+    t.diagnostic(`${bug.what}: ended with seed ${seed}`);
   });
