@@ -353,7 +353,10 @@ export class Acquisition {
     const { run, states, limits, patience } = this.#context;
     const isCalm = !patience.wasTroubled(this.caller.client, this.beganMs) && !this.#isExcused();
     if (error.detail.busyLock === undefined) {
-      const hadTime = this.mayWait && this.deadlineMs - this.beganMs >= DIAGNOSIS_MS;
+      // Nodes with low limits can overload a client without any fault. A claim that it sheds never reaches the log.
+      const isThrottled = ["port.inFlightMax", "log.waitingCommandsMax"].some((name) => name in run.world.lowLimits);
+      const wasShed = isThrottled && error.cause?.detail?.shedBy === "client";
+      const hadTime = this.mayWait && !wasShed && this.deadlineMs - this.beganMs >= DIAGNOSIS_MS;
       const mustKnow = isCalm && hadTime && this.#tokens.length === 0 && this.wish.names.length === 1;
       return assert.ok(!mustKnow, `${this.what} does not say whom it has waited for: ${error.message}`);
     }
