@@ -1,3 +1,4 @@
+/** Checks that the simulator judges a restarted node by what is on its disk after recovery, which may mend a torn write. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FileReader } from "../../../sim/src/ghost/disk-reader.ts";

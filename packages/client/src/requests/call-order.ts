@@ -4,8 +4,8 @@
  * 1. Calls are pipelined on one connection. A node that refuses one also refuses those behind it (`RefusalFences`). So
  *    does the log, until the client releases the number of the refused call (rule 23).
  * 2. After a refusal or a loss, and before a change of route or session, the pipeline drains: no call is sent while one
- *    is in flight. A route is a connection, and whether its node may relay. A follower relays a call at once, but refuses
- *    one only in its next turn, too late for the fence.
+ *    is in flight. A route is a connection, together with the permission to relay calls to the leader (`passOn`). A follower
+ *    relays a call at once, but refuses one only in its next turn. So a call with that permission could overtake one without.
  * 3. The retries are sent in their first order, under their numbers.
  * 4. Once these have ended too, the calls that the log has refused release their numbers. They return to the front of the
  *    queue, in their first order. Then new calls follow.

@@ -36,8 +36,8 @@ export interface OpenedFolder {
 
 /**
  * The data folder of a node. `open` claims the folder, so that no other process can use it. Then it
- * reads the identity, the snapshots and the log, in this order. Last, it measures the disk, so that a
- * full node takes no data after a restart.
+ * reads the identity, the snapshots and the log, in this order. It also measures the disk, so that a
+ * full node refuses new data from its first moment on.
  *
  * If `close` is called while `open` runs, it waits until the current step of `open` has ended. So
  * the folder is never released while this process still writes to it.

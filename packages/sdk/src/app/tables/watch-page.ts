@@ -125,7 +125,8 @@ class SharedPage {
       seen = this.#readsBegun;
       // A shared read that overlapped with this one may be older or newer, so another must follow.
       const hasOverlapped = seen > doneBefore;
-      // The shared page ignores the keys after its end. If their records are gone, only `first` lacks a `next`.
+      // The shared page is not read again when the records behind it are deleted. It then still has a `next`, while
+      // `first` has none, and a new record behind it would not wake this watcher.
       if (hasOverlapped || !isSamePage(first, this.#page!)) this.#changes.addAll();
       yield first;
     }
