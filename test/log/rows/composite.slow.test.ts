@@ -347,8 +347,9 @@ test("the size of a table's loaded rooms leaves out the memory that is only rese
   const { whole, cold } = createGroup(2);
   cold.follow();
   whole.send("rooms", encodeCbor(["new", "x"]));
-  const { loadedRowBytes } = cold.composite.rows!.tables.find(({ name }) => name === "rooms@rooms")!;
+  const { loadedRowBytes, meanRowBytes } = cold.composite.rows!.tables.find(({ name }) => name === "rooms@rooms")!;
   assert.ok(loadedRowBytes > 0 && loadedRowBytes < 200, `one small room counts as ${loadedRowBytes} bytes`);
+  assert.ok(meanRowBytes < 200, `the mean of small rooms is ${meanRowBytes} bytes`);
 });
 
 test("with spare memory, a busy group notes no changes, until a checkpoint is not overtaken by one", () => {

@@ -141,7 +141,7 @@ export class RowTable {
   }
 
   get #meanChangeBytes(): number {
-    return Math.max(1, this.#meanMemoryBytes - this.memory.overheadBytes);
+    return Math.max(1, this.loadedRowBytes / Math.max(1, this.memory.keys().size));
   }
 
   // ── for the machine ──
