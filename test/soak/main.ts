@@ -44,7 +44,8 @@ function simulate(seed: number, ...limit: string[]): void {
     turns.addFailure(`npm run sim -- ${args.join(" ")}`, "its violations are listed above");
 }
 
-const repetition = `npm run sim:soak -- ${[...words, "--seed", firstSeed].join(" ")}`;
+const seedWords = words.some((word) => /^--seed\b/u.test(word)) ? [] : ["--seed", firstSeed];
+const repetition = `npm run sim:soak -- ${[...words, ...seedWords].join(" ")}`;
 console.log(repetition);
 if (runScript("dist") !== 0) process.exit(1);
 // The simulator runs last, but must refuse a wrong option at once.
