@@ -228,6 +228,10 @@ class LocksModel {
     return caller.isClosed || this.#wasRecent(caller, this.#oddUntilMs.get(caller) ?? -Infinity);
   }
 
+  isWindingDown(caller: Caller): boolean {
+    return caller.isClosed && this.#acquisitions.get(caller)!.some(({ isWorking }) => isWorking);
+  }
+
   // ── the steps of the log ──
 
   #step(step, change: () => void): void {
@@ -754,6 +758,19 @@ testModel("locks and elections agree with a list of claims", {
     "a caller finds its own lock busy in its next session": { commands: [["blameNextSession"]] },
     "one of several functions exceeds its time, and then their client closes": {
       commands: [["runSeveral", [250, 0, 0].map((holdMsMax) => ({ holdMsMax, holdMs: 900, timeoutMs: 0 })), 400, true]],
+    },
+    "a closing client waits for one function long after another has ended": {
+      commands: [
+        [
+          "runSeveral",
+          [
+            { holdMs: 900, delayMs: 100 },
+            { holdMs: 2_500, isStubborn: true },
+          ].map((wish) => ({ ...wish, timeoutMs: 0 })),
+          100,
+          true,
+        ],
+      ],
     },
     "a power cut leaves a block unreadable": { world: "cluster", seed: 552_081_223, commands: [["loseBlock"]] },
   },

@@ -34,6 +34,8 @@ export interface Context {
   noteConfirmation(acquisition: Acquisition): void;
   /** Whether the caller has closed its client, or a fault may have cost it its session or a confirmation. */
   isExcused(caller: Caller): boolean;
+  /** Whether the caller's `close()` may still wait for a function. Until then, it keeps the locks of all that it interrupted. */
+  isWindingDown(caller: Caller): boolean;
 }
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
@@ -61,6 +63,8 @@ export class Acquisition {
   grantedAtMs = Infinity;
   /** Whether the log has refused the claim, as at a limit. */
   wasRefused = false;
+  /** Whether its function under `withLock` is running. */
+  isWorking = false;
   readonly what: string;
   readonly beganMs: number;
   readonly #context: Context;
@@ -251,7 +255,9 @@ export class Acquisition {
       this.#isAnswered = true;
       const isGone = () => this.claim === undefined || this.claim.state === "lost";
       const what = `${this.what} leaves the log`;
-      this.#context.patience.keep(this.caller.client, what, isGone, this.wish.delayMs + SESSION_TTL_MS);
+      const isKept = () => method === "withLock" && this.held !== null && this.#context.isWindingDown(this.caller);
+      const limitMs = this.wish.delayMs + SESSION_TTL_MS;
+      this.#context.patience.keep(this.caller.client, what, () => isGone() || isKept(), limitMs);
       if (!this.held?.signal.aborted) this.#expect("its withdrawal", () => isGone() || this.#isExcused());
     }
   }
@@ -260,7 +266,8 @@ export class Acquisition {
     const result = new Error("the result of the work");
     const work = async (held: HeldLock) => {
       if (!this.#isStubborn) held.signal.addEventListener("abort", () => this.#leave());
-      await this.#hold(held, holdMs);
+      this.isWorking = true;
+      await this.#hold(held, holdMs).finally(() => (this.isWorking = false));
       if (throws && held.signal.aborted) held.assertHeld();
       if (throws) throw result;
       return result;
