@@ -170,6 +170,17 @@ testModel("pages and their watches show a tenant as it is, whatever happens betw
         ["change", ["writes", 0, [["put", { id: "a", color: "red", size: 0 }]], false]],
       ],
     },
+    "a watcher's session expires while it builds its index again": {
+      limits: { "sessions.callTtlMs": 4_000 },
+      commands: [
+        ["watch", { selection: ["query", "byColor", {}], paging: { limit: 4 } }, false, 0, []],
+        [
+          "changeAmid",
+          ["drops", ["color"]],
+          [{ passed: 0, awaitsWrite: true, delayed: "long outage", act: ["touches", 0] }],
+        ],
+      ],
+    },
   },
   conditions: ["write during the read of a page", "watcher joins an equal one"],
   // With these shares of 4 MiB, the records of a page exceed an answer: always, or if one is long.

@@ -1,5 +1,5 @@
 /** Builds and drops indexes, migrates records and deletes tenants, in small transactions that any client can continue. */
-import { Knob, QuorateError } from "@quorate/base";
+import { hasCode, Knob, QuorateError } from "@quorate/base";
 import {
   describeDuplicate,
   entriesOf,
@@ -54,6 +54,8 @@ export async function withPreparation<T>(work: () => Promise<T>): Promise<T> {
       hasWaited = await prepareOnce(error, hasWaited).catch((cause: unknown) => {
         // The tenant was deleted and filled again meanwhile.
         if (cause instanceof Unprepared) return false;
+        // The next step reads the progress, so it need not know the outcome of one whose session has ended.
+        if (hasCode(cause, "SESSION_ENDED")) return false;
         // Whatever became of a step, the caller's own writes were not applied.
         if (!(cause instanceof QuorateError) || cause.outcome === "not-applied") throw cause;
         throw new QuorateError(cause.code, "not-applied", cause.message, cause.detail, null, cause);
