@@ -306,6 +306,18 @@ testModel("etcd's API agrees with etcd's rules on a map", {
     "a former leader proclaims",
     "the members are listed after a restart",
   ],
+  examples: {
+    "a node is asked about the others before it has a link to them": {
+      world: "cluster",
+      seed: 1_376_235_232,
+      nodes: 3,
+      limits: { "rows.checkpointEntries": 6 },
+      commands: [
+        ["restart", 2, "kill", 0],
+        ["askAboutCluster", "Alarm"],
+      ],
+    },
+  },
   start: (run) => EtcdModel.start(run),
   cluster: { etcdUrl: () => URL },
   // The witness must keep up with the history.

@@ -143,6 +143,8 @@ export class NodeEtcd implements NodePart {
   }
 
   async #ask(node: number): Promise<readonly [url: string, isFull: boolean] | null> {
+    // The request would be lost, and would hold up all others to that node for a second.
+    if (!this.#isLinked(node)) return null;
     const answer = await this.#context.ask(node, TOPIC, new Uint8Array(0)).catch(unlessBug);
     if (!(answer instanceof Uint8Array)) return null;
     const facts = factsCodec.decode(answer);
