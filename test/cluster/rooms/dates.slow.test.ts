@@ -135,7 +135,10 @@ test("while the clocks have never agreed, a call that needs the date is not appl
   const sale = q.keyed(sales).at("gala");
   await assert.rejects(sale.call({}), { code: "NOT_ACTIVE", outcome: "not-applied", reason: "date-unknown" });
   await assert.rejects(q.atomic().call(sale, {}).commit(), { code: "NOT_ACTIVE", reason: "date-unknown" });
+  const reading = sale.read();
+  await cluster.world.sleep(200);
   cluster.node(2).clocks.jumpWallClock(-YEAR_MS);
+  assert.ok((await reading).dateMs > 1e12, "a query waits for the date");
   await cluster.world.sleep(1_500);
   assert.ok((await sale.call({})).dateMs > 1e12);
 });

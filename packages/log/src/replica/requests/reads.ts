@@ -1,6 +1,7 @@
 import { IdMap, QuorateError, reasonOf } from "@quorate/base";
 import {
   type Composite,
+  findUnreadiness,
   KEY_RESERVED,
   Later,
   Reader,
@@ -392,6 +393,8 @@ function callerOf(query: Uint8Array): string {
  */
 export function queryError(machine: string, thrown: unknown): QuorateError {
   if (thrown instanceof QuorateError) return thrown;
+  const lack = findUnreadiness(thrown);
+  if (lack !== null) return new QuorateError("NOT_ACTIVE", "not-applied", lack, { machine });
   const words = `state machine "${machine}" threw an error for this query: ${reasonOf(thrown)}`;
   return new QuorateError("BAD_COMMAND", "not-applied", words, { machine }, null, thrown);
 }
