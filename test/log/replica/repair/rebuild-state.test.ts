@@ -16,6 +16,7 @@ function rebuild({
   isLogEmpty = false,
   thrown = null as Error | null,
   stepMs = 0,
+  laterSnapshot = null as number | null,
 }): string {
   const history: unknown[] = [];
   let nowMs = 0;
@@ -33,12 +34,17 @@ function rebuild({
   if (snapshot !== null) folder.write(snapshot, 1, new TextImage(snapshot, 1));
   if (readFails) folder.fail("open", "shortage");
   const entries = (slot, to, _bytesMax, done) => {
+    if (laterSnapshot !== null) {
+      folder.write(laterSnapshot, 1, new TextImage(laterSnapshot, 1));
+      log.slotFirst = laterSnapshot + 1;
+    }
     const length = isLogEmpty ? 0 : stepMs === 0 ? 1 : to - slot + 1;
     done(
       logError,
       Array.from({ length }, (_, index) => entryOf(slot + index)),
     );
   };
+  const log = { slotFirst, entries };
   const outcomes: string[] = [];
   rebuildState(
     {
@@ -46,7 +52,7 @@ function rebuild({
       clock: { nowMs: () => nowMs, endOfTurn },
       limits: {},
       store: folder.createStore(),
-      log: { slotFirst, entries },
+      log,
     } as never,
     {
       composite: { restore },
@@ -66,15 +72,18 @@ test("a rebuild fails if a part is missing or unreadable, or if it is no longer 
     [{ readFails: true }, "OVERLOADED"],
     [{ logError: errorOf("LOG_FAILED") }, "LOG_FAILED"],
     [{ thrown: errorOf("OUT_OF_RESOURCES") }, "OUT_OF_RESOURCES"],
-    ...[
-      { snapshot: 6 },
-      { slotFirst: 5 },
-      { isLogEmpty: true },
-      { isWanted: false },
-      { snapshot: null, firstImage: null },
-    ].map((setup) => [setup, "LOG_CORRUPT"] as const),
+    ...[{ slotFirst: 5 }, { isLogEmpty: true }, { isWanted: false }, { snapshot: null, firstImage: null }].map(
+      (setup) => [setup, "LOG_CORRUPT"] as const,
+    ),
   ]);
   assert.throws(() => rebuild({ thrown: new Error("a bug") }), /a bug/);
+});
+
+test("a rebuild that a newer snapshot has overtaken reports no damage", () => {
+  assertCases(rebuild, [
+    [{ laterSnapshot: 5 }, "OVERLOADED"],
+    [{ snapshot: 6 }, "OVERLOADED"],
+  ]);
 });
 
 test("a rebuild yields to the event loop between slow entries", () => {

@@ -52,14 +52,22 @@ function restoreFirst(
 
 function replay(context: ReplicaContext, rebuild: Rebuild, applier: Applier, done: Done): void {
   const slot = applier.appliedTo + 1;
-  const fail = (error: QuorateError | null): void =>
-    done(error ?? logCorrupt(`group ${context.group}`, 0, `the log lacks slot ${slot}`), undefined);
+  const fail = (error: QuorateError | null): void => done(error ?? explainLack(context, rebuild, slot), undefined);
   if (applier.appliedTo === rebuild.slotTo) return done(null, undefined);
   if (slot > rebuild.slotTo || slot < context.log.slotFirst || !rebuild.isWanted()) return fail(null);
   context.log.entries(slot, rebuild.slotTo, context.limits.supplyBytesPerTurn, (error, entries) => {
     if (error !== null || entries.length === 0) return fail(error);
     applyInSteps(context, rebuild, applier, entries, done);
   });
+}
+
+/** A checkpoint or a peer may replace the snapshot during a rebuild. The log is then trimmed, which is no damage. */
+function explainLack({ group, store }: ReplicaContext, { slotTo }: Rebuild, slot: number): QuorateError {
+  const snapshotSlot = store.head?.slot ?? 0;
+  if (snapshotSlot < slot && snapshotSlot <= slotTo)
+    return logCorrupt(`group ${group}`, 0, `the log lacks slot ${slot}`);
+  const message = `group ${group} has got a newer snapshot while its state was rebuilt. The replica tries again`;
+  return new QuorateError("OVERLOADED", "not-applied", message, { group });
 }
 
 /** Applies `entries`, and then continues the replay. */
