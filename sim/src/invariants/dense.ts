@@ -6,8 +6,8 @@ import { describeBreach, STUCK_MS, type Waiter } from "../facts/patience.ts";
 
 /** A leader rightly repeats some entries, because a late answer looks like a loss: so many, and half of all. */
 const REPEATS_MAX = 20;
-/** A call may wait for many others, so a bound on the mean finds more: it is so many times lower. */
-const MEAN_DIVISOR = 5;
+/** A call may wait for many others, so a bound on the mean finds more: it is up to so many times lower. */
+const MEAN_DIVISOR_MAX = 5;
 const PROMISE =
   "a write takes one round trip (README.md), and a transaction two syncs (internals/protocol-transactions.md)";
 /** A node that is behind drops entries on purpose, and must get them again. */
@@ -67,11 +67,10 @@ export class DenseChecker extends IgnoringObserver {
     this.#arrivals = this.#transfers = null;
     if (!hasDefaultLimits) return;
     const meanMs = Math.round(timesMs.reduce((sum, ms) => sum + ms, 0) / timesMs.length);
-    if (meanMs > msMax / MEAN_DIVISOR)
-      report(
-        "K10",
-        `${describeBreach({ ms: msMax / MEAN_DIVISOR, promise: PROMISE })}: the mean call takes ${meanMs} ms`,
-      );
+    // Between distant sites only a few calls fit into the phase, and all of them may be transactions that conflict.
+    const meanMsMax = Math.round(msMax / Math.min(MEAN_DIVISOR_MAX, Math.sqrt(timesMs.length)));
+    if (meanMs > meanMsMax)
+      report("K10", `${describeBreach({ ms: meanMsMax, promise: PROMISE })}: the mean call takes ${meanMs} ms`);
     const needed = new Set(arrivals).size;
     if (arrivals.length - needed > REPEATS_MAX + needed / 2 && countDrops() === dropsBefore)
       report("K11", `the nodes need ${needed} entries, but get ${arrivals.length}, although none is lost`);

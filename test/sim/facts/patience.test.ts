@@ -44,14 +44,19 @@ test("a promised time counts only with the default limits", async () => {
   assert.equal(await witnessOf(createWaiter(false)), undefined);
 });
 
-for (const { hasDefaultLimits, callMs, violates } of [
-  { hasDefaultLimits: true, callMs: 200, violates: undefined },
-  { hasDefaultLimits: true, callMs: 201, violates: "K10" },
-  { hasDefaultLimits: false, callMs: 100_000, violates: undefined },
-  { hasDefaultLimits: false, callMs: STUCK_MS, violates: "K1" },
+for (const { hasDefaultLimits, calls, callMs, violates } of [
+  { hasDefaultLimits: true, calls: 30, callMs: 200, violates: undefined },
+  { hasDefaultLimits: true, calls: 30, callMs: 201, violates: "K10" },
+  { hasDefaultLimits: true, calls: 4, callMs: 500, violates: undefined },
+  { hasDefaultLimits: true, calls: 4, callMs: 501, violates: "K10" },
+  { hasDefaultLimits: false, calls: 1, callMs: 100_000, violates: undefined },
+  { hasDefaultLimits: false, calls: 1, callMs: STUCK_MS, violates: "K1" },
 ])
-  test(`a dense call of ${callMs} ms under ${hasDefaultLimits ? "default" : "low"} limits violates ${violates ?? "nothing"}`, async () => {
+  test(`a dense phase of ${calls} × ${callMs} ms under ${hasDefaultLimits ? "default" : "low"} limits violates ${violates ?? "nothing"}`, async () => {
     const waiter = createWaiter(hasDefaultLimits);
-    await new DenseChecker(waiter, new Coverage()).run(1_000, [(timed) => timed("a call", () => waiter.sleep(callMs))]);
+    const caller = async (timed) => {
+      for (let count = 0; count < calls; count++) await timed("a call", () => waiter.sleep(callMs));
+    };
+    await new DenseChecker(waiter, new Coverage()).run(1_000, [caller]);
     assert.equal(waiter.violation?.invariant, violates);
   });
