@@ -7,6 +7,8 @@ import { type Certainty, NO_LEASE } from "./plain-etcd.ts";
 const SECONDS_MIN = 2;
 /** A lease ends at most this late, unless a fault stops log time. */
 const LATE_MS = 400;
+/** The start of a cluster ends an outage. So within this time, its leader gives each lease its full TTL again. */
+const RESUME_MS = 1_000;
 export const NEVER_GRANTED = "404";
 
 export interface Period {
@@ -26,8 +28,10 @@ export class Lease {
   goneSinceMs = Infinity;
   /** Nobody revokes it, so a second grant of its id cannot succeed. */
   isPinned = false;
+  readonly #resumedMs: number;
 
-  constructor(id: string, askedSeconds: number, grant: Period) {
+  constructor(id: string, askedSeconds: number, grant: Period, resumedMs: number) {
+    this.#resumedMs = resumedMs;
     this.id = id;
     this.seconds = Math.max(SECONDS_MIN, askedSeconds);
     this.renewals = [grant];
@@ -40,7 +44,8 @@ export class Lease {
   }
 
   get lastRenewalMs(): number {
-    return this.openRenewalCount > 0 ? Infinity : Math.max(...this.renewals.map(({ endedMs }) => endedMs));
+    if (this.openRenewalCount > 0) return Infinity;
+    return Math.max(this.#resumedMs, ...this.renewals.map(({ endedMs }) => endedMs));
   }
 }
 
@@ -48,15 +53,17 @@ export class Leases {
   readonly all: Lease[] = [];
   readonly #run: Run;
   readonly #patience: Patience;
+  readonly #resumedMs: number;
 
   constructor(run: Run, patience: Patience) {
+    this.#resumedMs = run.world.nowMs + RESUME_MS;
     this.#run = run;
     this.#patience = patience;
   }
 
   add(id: string, askedSeconds: number, grant: Period): Lease {
     assert.ok(id !== NO_LEASE && this.find(id) === undefined, `the id ${id} is granted again`);
-    this.all.push(new Lease(id, askedSeconds, grant));
+    this.all.push(new Lease(id, askedSeconds, grant, this.#resumedMs));
     return this.all.at(-1)!;
   }
 
