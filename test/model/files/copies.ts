@@ -93,10 +93,12 @@ export class Copies {
       const isShared = () =>
         this.#backupsRunning > 0 || Math.max(this.#lastBackupMs, this.#finishedMs.get(group) ?? 0) >= beganMs;
       const isSpoiled = this.#nodes.wasHit(["full", "unreadable", "rot", "failed sync"], beganMs - 3_000, node);
+      // A replica that cannot open its files halts, and names the leader.
+      const mayBeHalted = isSpoiled || this.#nodes.wasHit(["shortage"], beganMs - 3_000, node);
       const isExplained =
         ["CLOSED", "TOO_STALE"].includes(error.code) ||
         this.#nodes.explains(error, beganMs, node) ||
-        (error.code === "NO_LEADER" && isSpoiled) ||
+        (error.code === "NO_LEADER" && mayBeHalted) ||
         (error.code === "COMPACTED" &&
           (hasEnded() || isSpoiled || isShared() || (freezes && installed() !== installedBefore)));
       if (!isExplained) throw error;
