@@ -111,6 +111,7 @@ export class Run {
   readonly callers: Caller[] = [];
   /** The slices that have changed their group. */
   moveCount = 0;
+  longestMoveMs = 0;
   readonly #program: Program;
   readonly #component: Component;
   readonly #answers: unknown[] = [];
@@ -291,7 +292,9 @@ export class Run {
       // A group that does not own the target refuses.
       for (const source of groups.length < 2 ? [] : groups) {
         const to = groups.filter((group) => group !== source)[choice % (groups.length - 1)]!;
+        const beganMs = this.world.nowMs;
         const result = await whileAlive(node!, node!.moveSlice({ machine, span, from: source, to }));
+        this.longestMoveMs = Math.max(this.longestMoveMs, this.world.nowMs - beganMs);
         if (result?.kind === "moved") this.moveCount += 1;
         if (result?.kind !== "aborted") return;
       }

@@ -28,6 +28,8 @@ export interface Rules {
   readonly hasLogTime: boolean;
   /** Timers and effects are at most this late. */
   readonly lateMs: number;
+  /** After so many firings in a row, a timer that is still due lets a call pass. */
+  readonly firingsMax: number;
   /** The clients that have closed or vanished, with the date of that. */
   readonly gone: ReadonlyMap<object, number>;
 }
@@ -118,9 +120,11 @@ export class Past {
   /** A timer fires once, not early and not much later, and before any action that comes after its time. */
   #judgeTimers(steps: readonly Step[]): void {
     let armed: { setBy: string; tag: string; clock: "dateMs" | "logTimeMs"; dueMs: number } | null = null;
-    let isNear = false;
+    let [isNear, firings] = [false, 0];
     for (const { room, entry, action } of steps) {
       const overdueMs = armed === null ? -Infinity : entry[armed.clock]! - armed.dueMs;
+      const mayYield = firings >= this.#rules.firingsMax;
+      firings = entry.tag === armed?.tag ? firings + 1 : 0;
       if (entry.tag === armed?.tag) {
         assert.ok(
           overdueMs >= 0 && overdueMs < this.#rules.lateMs,
@@ -128,7 +132,7 @@ export class Past {
         );
         this.#explained.add(entry.tag);
         armed = null;
-      } else if (overdueMs >= 0 && entry.isMove === undefined) {
+      } else if (overdueMs >= 0 && entry.isMove === undefined && !mayYield) {
         const isOneStep = this.#calls.get(entry.tag)?.together.some((call) => call.action.tag === armed!.setBy);
         assert.ok(isOneStep, `${entry.tag} overtakes the timer ${armed!.tag} of ${room}`);
       }

@@ -383,8 +383,12 @@ export class RoomsModel {
   /** Waits until no effect is left in any group, and no timer or session is due. */
   async #awaitRest(): Promise<Past> {
     const { world, wasUpset } = this.run;
-    const lateMs = wasUpset ? LATE_AFTER_RESTART_MS : LATE_MS;
-    const rules = { ...this.#kind, lateMs, gone: this.gone };
+    // Timers and effects wait while their room moves. In tiny pieces, a large room needs hundreds of round trips.
+    const movingMs = "moves.pieceBytesMax" in world.lowLimits ? this.run.longestMoveMs : 0;
+    const lateMs = wasUpset ? LATE_AFTER_RESTART_MS : LATE_MS + movingMs;
+    // Only reducers, which have log time, have this limit.
+    const firingsMax = (this.#kind.hasLogTime && world.lowLimits["rooms.firingsMax"]) || Infinity;
+    const rules = { ...this.#kind, lateMs, firingsMax, gone: this.gone };
     let [before, pending] = [undefined, ["rest"]];
     for (const endMs = world.nowMs + LATE_AFTER_RESTART_MS; world.nowMs < endMs;) {
       await world.sleep(before === undefined ? REST_MS : REST_MS / 3);
