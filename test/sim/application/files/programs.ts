@@ -5,6 +5,7 @@
  * or descriptor.
  */
 import fs from "node:fs";
+import { dirname } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
@@ -193,6 +194,8 @@ async function onPath(step: Step, values, opened): Promise<unknown> {
   if (step.name === "createWriteStream") return pipeline(["one", "two"], fs.createWriteStream(values[0], values[1]));
   // Which conflict ends such a copy depends on the order of the entries on the disk.
   if (step.name === "cp" && hasEntries(values[0]) && hasEntries(values[1])) return undefined;
+  // Node 24 aborts the process if cpSync meets a broken link as its target.
+  if (step.name === "cp" && step.style === "sync" && isBrokenLink(values[1])) return undefined;
   const result = await call(step, values);
   if (step.name === "open") return void opened.unshift(result);
   if (step.name !== "opendir") return result;
@@ -225,6 +228,11 @@ function isReadable(fd: number): boolean {
 
 function hasEntries(folder: unknown): boolean {
   return typeof folder === "string" && fs.existsSync(`${folder}/.`) && fs.readdirSync(folder).length > 0;
+}
+
+function isBrokenLink(path: unknown): boolean {
+  if (typeof path !== "string" || fs.existsSync(path) || !fs.existsSync(`${dirname(path)}/.`)) return false;
+  return fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
 function copy(value: unknown): unknown {
