@@ -37,6 +37,8 @@ export class LargeRoom {
   readonly #run: Run;
   readonly #id: string;
   readonly #versions: Version[] = [];
+  /** The newest version that each client knows for sure. Its watch begins there, and may lack the writes of others. */
+  readonly #known = new Map<VirtualClient, number>();
   #watchers: Watcher[] = [];
 
   constructor(run: Run, id: string) {
@@ -53,16 +55,18 @@ export class LargeRoom {
   /** Sends all changes at once, from the clients in turn. The room decides their order. */
   async change(clients: readonly VirtualClient[], changes: readonly Change[]): Promise<void> {
     const calls = changes.map(async (wanted, at) => {
-      const call = this.#at(clients[at % clients.length]!).change(treeOf(wanted));
-      if (!wanted.throws) return [{ wanted, result: await call }];
+      const client = clients[at % clients.length]!;
+      const call = this.#at(client).change(treeOf(wanted));
+      if (!wanted.throws) return [{ client, wanted, result: await call }];
       const isThrown = (error) => error.code === "MACHINE_FAULT" && error.message.includes("on purpose");
       return assert.rejects(call, (error) => isThrown(error) || this.#run.hasLostCause(error)).then(() => []);
     });
     const applied = (await Promise.all(calls)).flat().sort((one, other) => one.result.version - other.result.version);
-    for (const { wanted, result } of applied) {
+    for (const { client, wanted, result } of applied) {
       const state = treeOf(this.#present.state);
       assertSameData(result, change(state, treeOf(wanted)));
       this.#add(treeOf(state));
+      this.#known.set(client, this.#versions.length - 1);
     }
   }
 
@@ -79,6 +83,7 @@ export class LargeRoom {
       transaction: () => client.transact((tx) => tx.room(shelves).at(this.#id).read()),
     };
     const answer = await amid(this.#run, client, races, readers[how] ?? (() => this.#at(client).look(how)));
+    this.#known.set(client, Math.max(began, this.#known.get(client) ?? 0));
     const possible = this.#versions.slice(began);
     if (possible.length > 1 && possible[0]!.fingerprint.length > RESULT_BYTES_MAX)
       this.#run.hit("change amid a read in pieces");
@@ -107,7 +112,7 @@ export class LargeRoom {
 
   /** @param readerMs - after each state, the reader is busy for this long. */
   watch(caller: Caller, watchesAll: boolean, readerMs: number): void {
-    const [stop, oldest] = [new AbortController(), watchesAll ? 0 : this.#versions.length - 1];
+    const [stop, oldest] = [new AbortController(), watchesAll ? 0 : (this.#known.get(caller.client) ?? 0)];
     const watcher: Watcher = { caller, stop, watchesAll, seen: [], oldest };
     this.#watchers.unshift(watcher);
     for (const surplus of this.#watchers.splice(WATCHERS_MAX)) surplus.stop.abort();
