@@ -189,6 +189,22 @@ test("after a request to any node has failed, the next one goes to another; a na
   }
 });
 
+test("a request to the only node waits just for the short pause that follows an aborted one", async () => {
+  const clock = new TestClock();
+  const cluster = new FakeCluster(clock, 1);
+  cluster.leaders = [];
+  cluster.intercept = (frame) => frame.kind === "node-request";
+  const client = createClient({ endpoints: cluster.endpoints, dial: cluster.dial, clock, seed: 5 });
+  const stop = new AbortController();
+  const aborted = assert.rejects(client.askNode(null, "load", NO_BYTES, { signal: stop.signal }), { code: "ABORTED" });
+  await clock.pass(500);
+  stop.abort();
+  await aborted;
+  track(client.askNode(null, "load", NO_BYTES));
+  await clock.pass(50);
+  assert.equal(cluster.frames.filter(({ frame }) => frame.kind === "node-request").length, 2);
+});
+
 test("of the requests at a silent node, only those that any node may answer and that change nothing move on", async () => {
   const { clock, client, connect } = scriptedClient();
   const silent = await connect(1, {});

@@ -251,6 +251,8 @@ export class EndpointRequests {
       if (request.state === "waiting" && request.link?.state === "idle")
         request.link = this.#options.endpoints.linkToEndpoint(request.link.endpoint);
       const link = (request.link ??= this.#replicas.choose());
+      // All replicas may be avoided for a moment.
+      if (link === null) this.#options.wakeAt(this.#replicas.nextUseMs(this.#options.clock.nowMs()));
       if (link === null || link.isLeft) continue;
       if (link.isOpen) this.#send(request, link);
       else if (link.state === "idle") {
