@@ -240,6 +240,19 @@ testModel("transactions over rooms and keyspaces in several groups are strictly 
     "a call is answered across a restart",
     "a caller vanishes during its commit",
   ],
+  examples: {
+    "a range without keys is read after a write around it": {
+      commands: [
+        [
+          "transact",
+          [
+            ["write", ["stock/", "deleteRange", { prefix: "" }, {}]],
+            ["read", ["stock/", "range", { from: "b", end: "d" }, { after: "a", descending: true }]],
+          ],
+        ],
+      ],
+    },
+  },
   start: (run) => new TransactionsModel(run).start(),
   cluster: { groups: 3, machines: Object.values(MACHINES) },
   agesMs: [7_200_000, 0, 14_400_000],

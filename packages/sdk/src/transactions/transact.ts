@@ -195,7 +195,7 @@ class Scope implements TransactionRun {
     const reading = (async (): Promise<T> => {
       noteUse();
       this.accesses.push({ machine, span, writes: false });
-      if (this.#writes.some((write) => machineNameOf(write.address) === machine && overlaps(write.span, span)))
+      if (this.#writes.some((write) => machineNameOf(write.address) === machine && shareKeys(write.span, span)))
         throw misuse(
           "transact: the transaction reads a key that it has written, and would not see that write. Read first.",
         );
@@ -283,4 +283,9 @@ class Scope implements TransactionRun {
     const message = `The transaction has read more than ${READ_KEYS_MAX} keys, so it was not sent. Split it.`;
     throw new QuorateError("TOO_LARGE", "not-applied", message, { keys: this.#keysRead, keysMax: READ_KEYS_MAX });
   }
+}
+
+/** The span of a range without keys may end before it begins. */
+function shareKeys(one: Span, other: Span): boolean {
+  return one.from < one.end && other.from < other.end && overlaps(one, other);
 }
