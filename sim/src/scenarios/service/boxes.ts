@@ -155,7 +155,7 @@ async function mirror(client: VirtualClient, copy: Map<string, unknown>, signal:
     for await (const event of client.keyed(boxes(1)).watchAll({ signal, timeoutMs: 0 })) {
       if (event.kind === "changed") copy.set(event.key, event.state.content);
       if (event.kind === "deleted") copy.delete(event.key);
-      if (event.kind === "reset") for (const key of KEYS) if (event.includes(key)) copy.delete(key);
+      if (event.kind === "reset") for (const key of copy.keys()) if (event.includes(key)) copy.delete(key);
     }
   } catch (error) {
     if (!signal.aborted) throw error;
