@@ -52,7 +52,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
     waitingCommandsMax: { default: 65_536, unit: "commands", min: 1,
       meaning: "How many of a group's commands may wait for a batch; further ones get `OVERLOADED`. The limit is doubled for session renewals and for sessions without a backlog." },
     inboxMessagesMax: { default: 65_536, unit: "messages", floor: 1,
-      meaning: "How many messages from peers a group handles in one turn; further ones are dropped." },
+      meaning: "How many messages from peers a group handles in one turn; further ones are dropped, except the rest of the entries that it has asked for." },
     readsMax: { default: 65_536, unit: "reads", floor: 1,
       meaning: "How many reads may wait at a replica; further ones get `OVERLOADED`. While reads wait for their turn, a client that has none among them may use twice this limit. Reads that wait for reserved keys have a separate limit of the same size." },
     answerBytesPerTurn: { default: 16 * MIB, unit: "bytes", min: 1,

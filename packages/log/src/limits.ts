@@ -45,7 +45,7 @@ export interface LogLimits {
   readonly waitingCommandsMax: number;
   /**
    * Greatest number of messages from other nodes that one group handles in a turn. If more arrive,
-   * they are dropped and counted. The default is 65,536.
+   * they are dropped and counted, except the rest of the entries that the group has asked for. The default is 65,536.
    */
   readonly inboxMessagesMax: number;
   /**

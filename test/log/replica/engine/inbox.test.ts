@@ -38,6 +38,16 @@ test("calls run before messages, each once, and messages above the limit are cou
   assert.deepEqual([deliver(), deliver()], [["inbox-full", "wake", "call", "accept", "promise"], []]);
 });
 
+test("a full inbox takes the rest of an answer to a fetch, but nothing after a gap or from another peer", () => {
+  const { inbox, deliver } = start();
+  const learn = (node: number, slot: number): void =>
+    inbox.receive(senderOf(node), { kind: "learn", entries: [entryOf(slot)] } as never);
+  for (const slot of [1, 2, 3, 4]) learn(2, slot);
+  learn(3, 5);
+  learn(2, 6);
+  assert.deepEqual(deliver(), ["inbox-full", "inbox-full", "learn", "learn", "learn", "learn"]);
+});
+
 test("an entry that is too large is dropped; if it is chosen, a snapshot is requested once per second", () => {
   const { clock, receive, deliver } = start();
   const callsOf = (kind: string, nowMs: number): string[] => ((clock.ms = nowMs), receive(kind, 11), deliver());

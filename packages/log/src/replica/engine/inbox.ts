@@ -49,8 +49,20 @@ export class Inbox {
     if (oversizeEntry !== null) return this.#refuseOversize(from, message, oversizeEntry);
     const dropReason = this.#intake.findDropReason(message);
     if (dropReason !== null) return this.#counters.add(dropReason);
-    if (this.#messages.length >= this.#context.limits.inboxMessagesMax) return this.#counters.add("inbox-full");
+    const isFull = this.#messages.length >= this.#context.limits.inboxMessagesMax;
+    if (isFull && !this.#continuesSupply(from, message)) return this.#counters.add("inbox-full");
     this.#messages.push({ from, message });
+  }
+
+  /**
+   * The answer to one fetch may have more messages than the inbox takes. The peer repeats a lost rest only after a growing
+   * pause, so this node might never catch up. The peer's send window limits their number.
+   */
+  #continuesSupply(from: Sender, message: Message): boolean {
+    const last = this.#messages.at(-1);
+    if (message.kind !== "learn" || last?.message.kind !== "learn" || last.from.node !== from.node) return false;
+    const lastSlot = last.message.entries.at(-1)?.slot;
+    return lastSlot !== undefined && message.entries[0]?.slot === lastSlot + 1;
   }
 
   /** Runs the queued calls, then passes the queued messages to the engine. */
