@@ -119,6 +119,10 @@ class StandbyRun {
     await this.#mix.prepare(plan.layout.rttMs);
     // Faults may cause a failover, which one cut link must not.
     if (plan.prelude !== "faults" && !plan.isDisturbed && plan.climax !== "one link") await this.#disturbBriefly();
+    if (this.#hasFailedOverEarly) {
+      await this.#requireNothingLost(sites.connect());
+      return this.#verifyWorkloads();
+    }
     const lasting = await PRELUDES[plan.prelude](run, sites, this.#mix);
     if (plan.prelude === "switchover" || plan.prelude === "new replica") await this.#requireReady();
     this.#lastLoad = this.#mix.load(3 * LEAD_MS);
@@ -224,7 +228,16 @@ class StandbyRun {
   async #disturbBriefly(): Promise<void> {
     await Promise.all([this.#mix.load(BRIEF_MS), disturbSites(this.#run, this.#sites, this.#mix, BRIEF_MS)]);
     await awaitRecovery(this.#sites.cluster);
-    await this.#requireReady();
+    if (!this.#hasFailedOverEarly) await this.#requireReady();
+  }
+
+  /** A node retries a destroyed block for 10 s before it starts. If the primary needs that node, the standby takes over. */
+  get #hasFailedOverEarly(): boolean {
+    const sites = this.#sites;
+    const hasLostBlock = this.#run.world.coverage.count("block of a log destroyed by a power cut") > 0;
+    return (
+      this.#plan.isAutomatic && hasLostBlock && sites.cluster.nodes.some((node) => (sites.timelineOf(node) ?? 0) > 0)
+    );
   }
 
   /** Returns the function that brings the site back. */
