@@ -142,7 +142,7 @@ export class AtRest {
       const bytes = chains.map((chain) => sum(chain.map((each) => each.bytes)));
       assert.deepEqual([stated, data!.diskBytes], [bytes, sum(bytes)]);
       for (const [index, group] of GROUPS.entries()) {
-        // A group with few entries needs no checkpoint. It has one at the second check, which follows a backup.
+        // A group with few entries has no snapshot yet, so there is no size to compare its estimate with.
         if (bytes[index] === 0) continue;
         const estimate = this.#nodes.replica(node, group)!.estimateBytes();
         // Files of rows also keep overwritten data, which the estimate leaves out.

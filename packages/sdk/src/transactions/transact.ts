@@ -285,7 +285,7 @@ class Scope implements TransactionRun {
   }
 }
 
-/** The span of a range without keys may end before it begins. */
+/** `overlaps` alone is also true for an empty span that lies within the other. */
 function shareKeys(one: Span, other: Span): boolean {
   return one.from < one.end && other.from < other.end && overlaps(one, other);
 }
