@@ -62,6 +62,29 @@ test("the clock is refused where SQLite refuses it, and only there", NEEDS_SQLIT
   }
 });
 
+test(
+  "a restart does not change when FTS5 writes its index, in a call that reads the clock",
+  NEEDS_SQLITE,
+  async (t) => {
+    const open = storesOf(t);
+    const [steady, restarted] = [open("steady.db"), open("restarted.db")];
+    const [note, index] = [["INSERT INTO notes DEFAULT VALUES"], ["INSERT INTO f VALUES (changes())"]];
+    const commands = [
+      at([["CREATE TABLE notes (at DEFAULT (unixepoch()))"], ["CREATE VIRTUAL TABLE f USING fts5 (a)"]]),
+      at([note]),
+      at([index, note, index, note, index]),
+    ];
+    steady.batch(...commands);
+    for (const command of commands) {
+      restarted.close();
+      restarted.open();
+      restarted.batch(command);
+    }
+    assert.deepEqual(steady.column("SELECT a FROM f"), [0, 1, 1]);
+    assert.equal(await steady.digest(), await restarted.digest());
+  },
+);
+
 test("random values depend only on the seed of the call", NEEDS_SQLITE, (t) => {
   const open = storesOf(t);
   const draw = () =>

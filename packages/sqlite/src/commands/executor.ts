@@ -313,6 +313,7 @@ export class Executor {
   #beginDraft(draft: Draft): StatementResult[] | null {
     this.dropDraft();
     this.#draft = draft;
+    this.#purity.beginCommand();
     if (draft.header.foreignKeys === false) this.#setForeignKeys("OFF");
     this.#begin(draft.header, "", draft.isMigration);
     return this.#results.find({ ...draft.header, sql: null });
@@ -369,6 +370,7 @@ export class Executor {
       this.#staged.cleanUpAfter(command);
       return result;
     };
+    this.#purity.beginCommand();
     if (command?.foreignKeys === false) this.#setForeignKeys("OFF");
     try {
       let result = this.#tellFullDiskApart(attempt);

@@ -1,6 +1,9 @@
 /**
  * SQLite's date functions refuse the clock and the time zone in an index, a CHECK or a generated column, because an index
  * would no longer match its table. Ours are not told where they are called, so this looks at the statement's bytecode.
+ *
+ * Invariant: the cache has no effect on the file. The EXPLAIN of a write resets changes(), and the statement that restores it
+ * makes FTS5 write out its buffer. So a command runs that statement wherever it would with an empty cache, as after a restart.
  */
 import { type Connection, Refusal, type Statement } from "../driver.ts";
 import { DATE_FUNCTIONS, type DateFunction, impureWordsAt } from "./functions.ts";
@@ -19,12 +22,20 @@ interface Instruction {
   readonly p4: string | null;
 }
 
+interface Finding {
+  readonly pure: readonly DateFunction[];
+  /** Whether the EXPLAIN of the statement resets changes(). Null if that was 0 already. */
+  readonly resetsChanges: boolean | null;
+}
+
 export class PurityCheck {
   readonly #db: Connection;
   readonly #getChanges: Statement;
   readonly #setChanges: Statement;
-  readonly #cache = new Map<string, readonly DateFunction[]>();
+  readonly #cache = new Map<string, Finding>();
   #cachedLength = 0;
+  /** The statements that this command has checked. */
+  readonly #checked = new Map<string, readonly DateFunction[]>();
 
   constructor(db: Connection) {
     this.#db = db;
@@ -32,32 +43,50 @@ export class PurityCheck {
     this.#setChanges = db.prepare(SET_CHANGES);
   }
 
+  beginCommand(): void {
+    this.#checked.clear();
+  }
+
   forgetSchema(): void {
-    this.#cache.clear();
-    this.#cachedLength = 0;
+    this.#checked.clear();
+    this.#clearCache();
   }
 
   /** Returns the date functions that must stay pure in this statement. */
   findPure(sql: string): readonly DateFunction[] {
+    const checked = this.#checked.get(sql);
+    if (checked !== undefined) return checked;
+    const count = this.#countChanges();
     const known = this.#cache.get(sql);
-    if (known !== undefined) return known;
-    const program = this.#explain(sql);
-    const names = (Object.keys(DATE_FUNCTIONS) as DateFunction[]).filter((name) => mustBePure(name, program));
-    if (this.#cachedLength > CACHE_LENGTH_MAX) this.forgetSchema();
-    this.#cache.set(sql, names);
-    this.#cachedLength += sql.length;
-    return names;
+    const isKnown = known !== undefined && (count === 0 || known.resetsChanges !== null);
+    const { pure, resetsChanges } = isKnown ? known : this.#examine(sql, count);
+    if (count > 0 && resetsChanges === true) this.#setChanges.run(count);
+    this.#checked.set(sql, pure);
+    return pure;
   }
 
-  #explain(sql: string): Instruction[] {
+  /** @param count - the present value of changes(). */
+  #examine(sql: string, count: number): Finding {
     // EXPLAIN can precede neither an empty statement nor itself.
     const bare = skipBlanks(sql);
-    if (/^explain/iu.test(bare)) return [];
-    const { count } = this.#getChanges.get()!;
-    const program = this.#db.prepare(`EXPLAIN ${bare}`).all<Instruction>();
-    // The EXPLAIN of a write resets changes(), which the next statement may use.
-    if (this.#getChanges.get()!["count"] !== count) this.#setChanges.run(count);
-    return program;
+    const program = /^explain/iu.test(bare) ? [] : this.#db.prepare(`EXPLAIN ${bare}`).all<Instruction>();
+    const finding = {
+      pure: (Object.keys(DATE_FUNCTIONS) as DateFunction[]).filter((name) => mustBePure(name, program)),
+      resetsChanges: count === 0 ? null : this.#countChanges() !== count,
+    };
+    if (this.#cachedLength > CACHE_LENGTH_MAX) this.#clearCache();
+    this.#cache.set(sql, finding);
+    this.#cachedLength += sql.length;
+    return finding;
+  }
+
+  #countChanges(): number {
+    return this.#getChanges.get<{ count: number }>()!.count;
+  }
+
+  #clearCache(): void {
+    this.#cache.clear();
+    this.#cachedLength = 0;
   }
 }
 
