@@ -131,7 +131,10 @@ class TablesModel {
       if (outcome.stamp < stamp) this.#run.hit("idempotency key returns an earlier result");
       if (outcome.error === "not-unique") this.#run.hit("unique index refuses a transaction");
       if (outcome.error === "NOT_ACTIVE") this.#run.hit("migration shuts out an older client");
-      // Of several errors, any may come first.
+      // Of several errors, any may come first. One tenant may refuse before another asks for its unique index or migration.
+      const places = [...new Set<string>(parts.map(([place]) => place))];
+      const mayPrepare = release >= UNIQUE_SINCE || places.some((place) => migrates(place, release));
+      if (outcome.error !== undefined && places.length > 1 && mayPrepare) this.#run.stopComparing();
       return outcome.answers;
     });
   }

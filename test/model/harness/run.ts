@@ -117,6 +117,7 @@ export class Run {
   readonly #answers: unknown[] = [];
   /** The last step of each lane of callers, and of the lanes `restart` and `move`. */
   readonly #lanes = new Map<number | string, Promise<void>>();
+  #isCompared = true;
   #rival: Caller | undefined;
   #model!: Model;
   #fail!: (error: unknown) => void;
@@ -189,6 +190,11 @@ export class Run {
     return this.wasUpset && code === "MACHINE_FAULT" && message.includes("the machine failed at the command.");
   }
 
+  /** Chance has decided a state on which later answers depend. So these are not compared with those of a run without faults. */
+  stopComparing(): void {
+    this.#isCompared = false;
+  }
+
   /** Fails the run if `work` fails. Nothing waits for it. */
   spawn(work: Promise<unknown>): void {
     work.catch(this.#fail);
@@ -248,7 +254,8 @@ export class Run {
     const index = this.#answers.push(undefined) - 1;
     return async () => {
       const caller = this.callers[lane]!;
-      this.#answers[index] = await whileAlive(caller.client, this.#model[name](caller, ...parameters));
+      const answer = await whileAlive(caller.client, this.#model[name](caller, ...parameters));
+      if (this.#isCompared) this.#answers[index] = answer;
     };
   }
 
