@@ -384,13 +384,14 @@ export class Acquisition {
 
   #explains(error): boolean {
     const { code, reason, outcome, detail } = error;
+    const { run, patience } = this.#context;
     if (["ABORTED", "DEADLINE", "OVERLOADED"].includes(code) && this.held === null) {
       assert.equal(outcome, "not-applied");
       if (code === "DEADLINE") this.#judgeBlame(error);
     }
     if (code === "OVERLOADED" || code === "BAD_COMMAND") {
       this.wasRefused = true;
-      if (code === "OVERLOADED") this.#context.run.hit("a claim is refused at a limit");
+      if (code === "OVERLOADED") run.hit("a claim is refused at a limit");
       return detail.reason === this.outcome && (code === "BAD_COMMAND") === (this.outcome === "permits-differ");
     }
     if (reason === "lock-unanswered" && !this.mayWait && this.outcome === "busy") return true;
@@ -399,9 +400,12 @@ export class Acquisition {
       if (!this.mayWait) return this.outcome === "busy";
     }
     if (code === "ABORTED") return this.#abort.signal.aborted;
+    // Several faults in a row can outlast the timeout of a release.
+    if (code === "DEADLINE" && this.held !== null)
+      return outcome === "unknown" && patience.wasTroubled(this.caller.client, run.world.nowMs);
     // The client sheds a command that has waited for most of its time, as for a new leader.
     if (code === "DEADLINE" && error.cause?.code === "OVERLOADED") return this.isPastHalfTime;
-    if (code === "DEADLINE") return this.#context.run.world.nowMs >= this.deadlineMs - 0.001;
+    if (code === "DEADLINE") return run.world.nowMs >= this.deadlineMs - 0.001;
     if (code === "LOCK_LOST" && this.held === null) return this.wasForcedNow || this.#wasRevoked || this.#isExcused();
     return (code === "SESSION_ENDED" || code === "CLOSED") && this.#isExcused();
   }
