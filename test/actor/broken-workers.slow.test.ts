@@ -11,6 +11,8 @@ import { COUNTER, SESSION_MS, setUp } from "./setup.ts";
 
 const RUNS = Number(process.env["MODEL_RUNS"] ?? (IS_ABRIDGED ? 4 : 8));
 const LOAD_MS_MAX = 1000;
+/** Callers learn within this time that a worker has left. */
+const NOTICE_MS = 20;
 const KEYS = ["k0", "k1", "k2", "k3"];
 const KEY_OF_B = KEYS.find((key) => chooseWorker(["http://a/", "http://b/"], key) === "http://b/");
 const FLAWS = ["throws", "throws late", "hangs", "is denied"];
@@ -66,12 +68,22 @@ for (let seed = 1; seed <= RUNS; seed++)
     const first = await startWorker("a", "none", idleMs);
     const endMs = world.nowMs + 10 * SESSION_MS;
     const sums = new Map(KEYS.map((key) => [key, [] as number[]]));
+    let leftMs = Infinity;
+    const addPoison = (add) => {
+      const beganMs = world.nowMs;
+      // Without a time limit, a call that circles would never end.
+      return assert.rejects(add("poison", 0), ({ outcome, message }) => {
+        // A caller waits for no reply from a worker that has left.
+        const mayLackReply = beganMs <= leftMs + NOTICE_MS && leftMs <= world.nowMs;
+        assert.ok(outcome === "not-applied" || (outcome === "unknown" && mayLackReply), outcome);
+        return /"load"|wrong token/.test(message);
+      });
+    };
     const use = async (add) => {
       for (; world.nowMs < endMs; await world.sleep(pick([10, SESSION_MS, 2 * SESSION_MS])))
         await Promise.all([
           ...KEYS.map(async (key) => sums.get(key)!.push(await add(key))),
-          // Without a time limit, a call that circles would never end.
-          random() < 0.3 && assert.rejects(add("poison", 0), { outcome: "not-applied", message: /"load"|wrong token/ }),
+          random() < 0.3 && addPoison(add),
         ]);
     };
     const changeWorkers = async () => {
@@ -80,7 +92,10 @@ for (let seed = 1; seed <= RUNS; seed++)
         await startWorker(name, name === "b" ? FLAWS[seed % FLAWS.length] : pick(["none", ...FLAWS]), idleMs);
       }
       await world.sleep(pick([1, 5]) * SESSION_MS);
-      if (pick([false, true])) await startWorker("e").then(() => first.close());
+      if (pick([true, false])) return;
+      await startWorker("e");
+      leftMs = world.nowMs;
+      await first.close();
     };
     await Promise.all([use(startCaller()), use(startCaller(true)), changeWorkers()]);
     for (const all of sums.values())
