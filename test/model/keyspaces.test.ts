@@ -68,7 +68,7 @@ class KeyspacesModel {
       fc.pre(kind === "changes");
       const restarts = this.#run.cluster.nodes.reduce((sum, node) => sum + node.startCount - Number(node.isUp), 0);
       // A change of leader may leave an intent behind too. Its keys do not expire until it is resolved.
-      const upsets = restarts + Number(this.#run.troubledUntilMs > -Infinity);
+      const upsets = restarts + Number(this.#run.small?.hasChangedLeader === true);
       if (changes.some(({ cause }) => cause === "expired")) this.#run.hit("a key expires");
       for (const { key, entry = null, cause = "command" } of changes)
         this.#ledger.witness(space, key, { revision, entry, cause }, LATE_MS + upsets * RESTART_MS);

@@ -51,10 +51,10 @@ export class AtRest {
     await this.#untilWell();
     // A transfer keeps its files for up to this long after its last chunk.
     if (all.length > 1) await world.sleep(2 * (world.lowLimits["snapshot.giveUpMs"] ?? LIMITS.giveUpMs));
-    await this.#checkFiles(intact, isSnapshot);
+    await this.#checkFiles(intact, false);
     for (const node of intact) await this.#checkRows(node);
     for (const node of all) await this.#eventually(() => this.#checkMemory(node));
-    await this.#checkFiles(intact, (path) => !isReserve(path));
+    await this.#checkFiles(intact, true);
     for (const node of intact) await this.#eventually(() => this.#checkReserves(node));
     for (const node of all) this.#checkReports(node);
     if (rotting !== undefined) await this.#checkScrubbing(rotting);
@@ -127,8 +127,13 @@ export class AtRest {
       assert.ok(coldGroups > 0, `node ${node.id} keeps its rows in memory`);
   }
 
-  /** After a checkpoint of any group, a node has only the newest snapshots. Its status says how large they are. */
-  async #checkFiles(nodes: VirtualNode[], isJudged: (path: string) => boolean): Promise<void> {
+  /**
+   * After a checkpoint of any group, a node has only the newest snapshots. Its status says how large they are.
+   *
+   * @param wereRead - whether a snapshot of each group has just been read from these nodes.
+   */
+  async #checkFiles(nodes: VirtualNode[], wereRead: boolean): Promise<void> {
+    const isJudged = (path: string) => (wereRead ? !isReserve(path) : isSnapshot(path));
     await this.#forceCheckpoints();
     const checkNode = async (node: VirtualNode) => {
       const [paths, open] = [node.disk.memory.paths(), pathsOf(this.#nodes.disks.get(node)!.openFiles)];
@@ -143,7 +148,7 @@ export class AtRest {
       assert.deepEqual([stated, data!.diskBytes], [bytes, sum(bytes)]);
       for (const [index, group] of GROUPS.entries()) {
         // A group with few entries has no snapshot yet, so there is no size to compare its estimate with.
-        if (bytes[index] === 0) continue;
+        if (bytes[index] === 0 && !wereRead) continue;
         const estimate = this.#nodes.replica(node, group)!.estimateBytes();
         // Files of rows also keep overwritten data, which the estimate leaves out.
         const [least, most] = [group === 1 ? bytes[index]! / 2 : 1, 2 * bytes[index]!];

@@ -44,6 +44,7 @@ export class SmallWorld {
   troubledUntilMs = -Infinity;
   /** Whether a message between nodes may have been lost, such as the end of a relayed connection. */
   mayHaveLostRelays = false;
+  hasChangedLeader = false;
   readonly #world: VirtualWorld;
   readonly #agesMs: readonly number[];
   readonly #logs = new Map<number, SharedLog>();
@@ -95,6 +96,7 @@ export class SmallWorld {
    * applied. It believes that it leads for `unawareMs` more, while the node `index` has taken over after `gapMs`.
    */
   changeLeader(choice: number, index: number, silentMs: number, keptShare: number, unawareMs: number, gapMs: number) {
+    this.hasChangedLeader = true;
     const successor = (index % this.#machines.length) + 1;
     for (const log of this.#pickLogs(choice)) {
       log.hold(silentMs + 1);
