@@ -269,7 +269,8 @@ class EtcdModel {
     const [caller, timeline] = [this.#run.callers[0]!, this.#timeline];
     const isShort = ({ lease }) => this.#leases.find(lease)?.seconds < LONG_SECONDS;
     const haveExpired = () => ![...timeline.latest.keys.values()].some(isShort);
-    await this.#patience.until("short leases expire", haveExpired, 1000 * SHORT_SECONDS_MAX);
+    const resumesInMs = Math.max(0, this.#leases.resumedMs - this.#run.world.nowMs);
+    await this.#patience.until("short leases expire", haveExpired, resumesInMs + 1000 * SHORT_SECONDS_MAX);
     await this.#patience.end();
     await this.listLeases();
     await this.range(caller, ALL_KEYS, false);

@@ -51,19 +51,20 @@ export class Lease {
 
 export class Leases {
   readonly all: Lease[] = [];
+  /** Until then, the start of the cluster may renew any lease. */
+  readonly resumedMs: number;
   readonly #run: Run;
   readonly #patience: Patience;
-  readonly #resumedMs: number;
 
   constructor(run: Run, patience: Patience) {
-    this.#resumedMs = run.world.nowMs + RESUME_MS;
+    this.resumedMs = run.world.nowMs + RESUME_MS;
     this.#run = run;
     this.#patience = patience;
   }
 
   add(id: string, askedSeconds: number, grant: Period): Lease {
     assert.ok(id !== NO_LEASE && this.find(id) === undefined, `the id ${id} is granted again`);
-    this.all.push(new Lease(id, askedSeconds, grant, this.#resumedMs));
+    this.all.push(new Lease(id, askedSeconds, grant, this.resumedMs));
     return this.all.at(-1)!;
   }
 
