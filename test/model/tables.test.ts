@@ -13,6 +13,7 @@ import {
   FILLED_PLACES,
   flip,
   IDS,
+  isOutdated,
   MAIN_PLACE,
   MIGRATED_PLACE,
   migrates,
@@ -91,13 +92,15 @@ class TablesModel {
   }
 
   #callAlone(release: number, place: string, drawn, send) {
-    return this.#during(({ marks }) => {
+    return this.#during(async ({ marks }) => {
       const operation = this.#prepare(marks, release, place, drawn);
-      return this.#history.call(
+      const outcome = await this.#history.call(
         `release ${release}: ${place} ${show(operation)}`,
         () => outcomeOf(send(operation)),
         ({ tenants }, real) => commit(tenants, release, [[place, operation]], real),
       );
+      // A client reads the record and the layout at once, and either may refuse one that is outdated.
+      return "error" in outcome && isOutdated(place, release) ? { error: "any" } : outcome;
     });
   }
 

@@ -20,6 +20,7 @@ const RELEASES = [
 /** The only migration. It changes an indexed field, and undoes itself. */
 export const flip = (record) => (typeof record.size === "number" ? { ...record, size: 0 - record.size } : record);
 export const migrates = (place: string, release: number): boolean => place.startsWith("parts") && release >= 2;
+export const isOutdated = (place: string, release: number) => migrates(place, Infinity) && !migrates(place, release);
 const releasesOf = (name: string) =>
   RELEASES.map((each, release) =>
     table({ name, key: "id", ...each, ...(migrates(name, release) && { migrations: { flip } }) }),

@@ -1,5 +1,5 @@
 /** A tenant of a table as a map, which every query filters and sorts. */
-import { flip, migrates, NAMED_SINCE, SIZE_INDEXES, UNIQUE_SINCE } from "./commands.ts";
+import { flip, isOutdated, migrates, NAMED_SINCE, SIZE_INDEXES, UNIQUE_SINCE } from "./commands.ts";
 
 type Records = Map<unknown, Record<string, unknown>>;
 
@@ -61,11 +61,10 @@ export function commit(tenants: Record<string, Tenant>, release: number, parts, 
   const [certain, possible] = [[], []];
   for (const [place, draft] of drafts) {
     const { isUnique, isMigrated, deletions } = tenants[place];
-    const isOutdated = migrates(place, Infinity) && !migrates(place, release);
     if (deletions > 0) possible.push(real?.error);
     const errors = deletions > 0 ? [] : certain;
     errors.push(...draft.errors);
-    if (isOutdated) (isMigrated && changedIds(draft).length > 0 ? errors : possible).push("NOT_ACTIVE");
+    if (isOutdated(place, release)) (isMigrated && changedIds(draft).length > 0 ? errors : possible).push("NOT_ACTIVE");
     const triesUniqueness = migrates(place, release) && release >= UNIQUE_SINCE && !isMigrated;
     if (triesUniqueness && [...draft.before.values()].some((each) => sharesSlug(draft.before, each)))
       possible.push("not-unique");
