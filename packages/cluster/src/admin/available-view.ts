@@ -1,3 +1,4 @@
+import { hasClass } from "@quorate/base";
 import { catalogMachine, type CatalogState } from "@quorate/catalog";
 import { isTransient, type Quorate } from "@quorate/sdk";
 import { addReports, type ClusterView } from "../groups/cluster-view.ts";
@@ -31,11 +32,19 @@ export async function readAvailableCatalog(
   try {
     state = await catalog.read(null, { ...limit, timeoutMs: Math.min(limit.timeoutMs || Infinity, LEADER_TIMEOUT_MS) });
   } catch (error) {
-    if (!isTransient(error)) throw error;
+    if (!mayLackLeader(error)) throw error;
     state = await catalog.read(null, { ...limit, level: "stale" });
     warn(
       "the main group does not answer, so the list of nodes and their states may be out of date. To see why, run: quorate status",
     );
   }
   return state;
+}
+
+/**
+ * Whether a read has failed in a way that a stale one may not. A read that times out has the code of its last refusal,
+ * which may come from a single halted node.
+ */
+export function mayLackLeader(error: unknown): boolean {
+  return isTransient(error) || hasClass(error, "stopped");
 }

@@ -13,6 +13,7 @@ import { isTransient, type Quorate } from "@quorate/sdk";
 import { createAskNode } from "../groups/cluster-view.ts";
 import { NodeAccess } from "../groups/node-access.ts";
 import { unlessBug } from "../runtime/bugs.ts";
+import { mayLackLeader } from "./available-view.ts";
 import { reportsOf } from "./members/member-reports.ts";
 import { adviseOnOldData } from "./old-data.ts";
 import { passingRefusal } from "./passing-refusal.ts";
@@ -96,7 +97,7 @@ export class StandbyOperator {
       .machine(catalogMachine)
       .read(null, { timeoutMs: LEADER_TIMEOUT_MS })
       .catch((error: unknown) => {
-        if (!isTransient(error)) throw error;
+        if (!mayLackLeader(error)) throw error;
         return this.#readOldCatalog();
       });
     const status = await readStandbyStatus(catalog, createAskNode(this.#quorate.client));
