@@ -47,8 +47,12 @@ export function hasFlags(flags: number, wanted: number | undefined): boolean {
   return wanted !== undefined && (flags & wanted) === wanted;
 }
 
-export function followsOnOpen(flags: number): boolean {
-  return !hasFlags(flags, constants.O_NOFOLLOW) && !hasFlags(flags, constants.O_CREAT | constants.O_EXCL);
+/** Whether a link at the end of a path is followed. To create a file, Linux follows no name that ends in a slash. */
+export type Following = boolean | "until-slash";
+
+export function followsOnOpen(flags: number): Following {
+  if (hasFlags(flags, constants.O_NOFOLLOW) || hasFlags(flags, constants.O_CREAT | constants.O_EXCL)) return false;
+  return hasFlags(flags, constants.O_CREAT) ? "until-slash" : true;
 }
 
 /** Returns one of the constants `S_IF…`. */

@@ -9,7 +9,6 @@
  * Invariant: nothing here writes to a real file.
  */
 import { constants } from "node:fs";
-import { sep } from "node:path";
 import { fail } from "./errors.ts";
 import {
   type Attributes,
@@ -39,7 +38,7 @@ export class Overlay implements FileSystem {
   open(path: string, flags: number, mode: number): OpenFile {
     const follows = followsOnOpen(flags);
     if (hasFlags(flags, O_CREAT)) {
-      const at = this.#tree.locate(path, follows && !path.endsWith(sep));
+      const at = this.#tree.locate(path, follows);
       if (at.endsInSlash && !isDots(at.name)) fail("EISDIR");
       if (at.inode === null) {
         const created = new File(this.#createStatus(S_IFREG | (mode & 0o7777 & ~this.#writer.umask())), null);
@@ -48,7 +47,7 @@ export class Overlay implements FileSystem {
       }
       if (hasFlags(flags, O_EXCL)) fail("EEXIST");
     }
-    const inode = this.#tree.find(path, follows);
+    const inode = this.#tree.find(path, follows !== false);
     if (inode instanceof Directory) {
       if ((flags & WRITE_FLAGS) !== 0) fail("EISDIR");
     } else if (hasFlags(flags, O_DIRECTORY)) fail("ENOTDIR");

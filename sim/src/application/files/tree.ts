@@ -1,6 +1,7 @@
 /** Resolves paths in the inodes of one host, as path_resolution(7) describes. */
 import { isAbsolute, join, parse, sep } from "node:path";
 import { fail } from "./errors.ts";
+import type { Following } from "./file-system.ts";
 import { Directory, type Inode, Link, mirror } from "./inodes.ts";
 import { realFs } from "./real-files.ts";
 
@@ -40,7 +41,7 @@ export class Tree {
     return inode instanceof Link || inode?.isChanged === true;
   }
 
-  locate(absolute: string, follows: boolean): Location {
+  locate(absolute: string, follows: Following): Location {
     let ancestors = [this.#rootOf(absolute)];
     const names = namesOf(absolute);
     let endsInSlash = absolute.endsWith(sep);
@@ -55,7 +56,8 @@ export class Tree {
       const path = join(parent.path, name);
       if (inode !== null) inode.path = path;
       isChanged ||= parent.hasSet(name);
-      if (inode instanceof Link && (follows || names.length > 0)) {
+      const followsLast = follows === "until-slash" ? !endsInSlash : follows;
+      if (inode instanceof Link && (followsLast || names.length > 0)) {
         links += 1;
         if (links > LINKS_MAX) fail("ELOOP");
         if (isAbsolute(inode.target)) ancestors = [this.#rootOf(inode.target)];

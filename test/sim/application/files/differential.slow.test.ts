@@ -21,6 +21,10 @@ const RARE = [
   step("sync", "open", "dir", "r"),
   onFile("readv", [], 0),
   onFile("readv", [Buffer.alloc(0)], 0),
+  step("sync", "cp", "dangling", "b", {}),
+  step("sync", "cp", "folder-link", "new", {}),
+  step("sync", "symlink", "new/", "new"),
+  step("sync", "open", "new", "w+"),
 ];
 
 /** Returns a new folder, and the function that resets the working directory within it. */

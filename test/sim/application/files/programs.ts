@@ -32,6 +32,7 @@ const plain = oneOf("a", "b", "new", "dir", "dir/a", "dir/new", "empty", "link",
 const odd = oneOf("dir/up", "dangling", "new/a", "new/b/c", "a/b", "a/", "new/", "dir/", "dir/.", "./dir//a", "ä ö");
 const path = fc.oneof({ arbitrary: plain, weight: 3 }, odd);
 const anyPath = fc.oneof({ arbitrary: path, weight: 4 }, oneOf(".", "dir/../a", "folder-link/..", "x".repeat(256)));
+const copied = oneOf("a", "dir", "empty", "link", "folder-link", "dangling");
 const flag = fc.oneof(
   oneOf("r", "r+", "w", "w+", "wx", "a", "a+", "ax", "as+"),
   oneOf("r+", "w+", "a+", O_CREAT, O_DIRECTORY, O_RDWR | O_NOFOLLOW, O_WRONLY | O_TRUNC, O_RDWR | O_APPEND),
@@ -77,7 +78,7 @@ const ON_PATHS: Table = [
   ["link", path, path],
   ["symlink", path, path],
   ["copyFile", path, path, oneOf(0, COPYFILE_EXCL)],
-  ["cp", oneOf("a", "dir", "empty"), oneOf("b", "new", "new/a", "empty"), options({ recursive: yes })],
+  ["cp", copied, oneOf("b", "new", "new/a", "empty"), options({ recursive: yes })],
   ["chmod", path, mode],
   ["utimes", path, seconds, seconds],
   ["lutimes", path, seconds, seconds],
@@ -173,8 +174,7 @@ export async function runProgram(steps: readonly Step[]): Promise<unknown[]> {
         buffers: describe(values.flat().filter(Buffer.isBuffer)),
       });
     } catch (error) {
-      // Node's native rmSync has an empty code for EINVAL.
-      outcomes.push({ step: step.name, error: error.code === "" ? "EINVAL" : (error.code ?? error.name) });
+      outcomes.push({ step: step.name, error: codeOf(error) });
     }
   }
   for (const file of opened) {
@@ -182,6 +182,12 @@ export async function runProgram(steps: readonly Step[]): Promise<unknown[]> {
     else if (file !== CLOSED_FD) fs.closeSync(file);
   }
   return [...outcomes, describeTree("..")];
+}
+
+/** Node's native rmSync has an empty code for EINVAL and ELOOP. */
+function codeOf({ code, name, message }): string {
+  if (code !== "") return code ?? name;
+  return message.includes("symbolic links") ? "ELOOP" : "EINVAL";
 }
 
 function call({ name, style }: Step, values: unknown[]): unknown {

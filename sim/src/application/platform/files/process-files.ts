@@ -15,7 +15,14 @@ import { halt } from "../death.ts";
 import { Reference } from "../event-loop.ts";
 import { findDevice, STANDARD_STREAMS } from "../../files/devices.ts";
 import { attempt, fail } from "../../files/errors.ts";
-import { type FileSystem, followsOnOpen, isWithin, type OpenFile, WRITE_FLAGS } from "../../files/file-system.ts";
+import {
+  type FileSystem,
+  type Following,
+  followsOnOpen,
+  isWithin,
+  type OpenFile,
+  WRITE_FLAGS,
+} from "../../files/file-system.ts";
 import { Overlay } from "../../files/overlay.ts";
 import type { FileSettings } from "../../files/settings.ts";
 import { RealFile } from "../../files/real-files.ts";
@@ -136,7 +143,7 @@ export class ProcessFiles {
     return (file && this.settings.faults?.beginSync(file.path)) ?? CALL_MS;
   }
 
-  route(given: string, follows: boolean, use: Use = "read"): Route {
+  route(given: string, follows: Following, use: Use = "read"): Route {
     const route = this.#choose(absoluteOf(given), follows);
     if (use !== "read" && route.system !== this.overlay) this.#beforeRealWrite(route.path, use);
     return route;
@@ -197,7 +204,7 @@ export class ProcessFiles {
     return this.#caller === "tooling" || (this.#caller === "synchronous" && this.settings.access.kind !== "isolated");
   }
 
-  #choose(path: string, follows: boolean): Route {
+  #choose(path: string, follows: Following): Route {
     const { access } = this.settings;
     const { real } = this.#run.volumes;
     const { tree } = this.volume;
