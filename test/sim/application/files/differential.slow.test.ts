@@ -25,6 +25,7 @@ const RARE = [
   step("sync", "cp", "folder-link", "new", {}),
   step("sync", "symlink", "new/", "new"),
   step("sync", "open", "new", "w+"),
+  step("sync", "rm", "new/", { recursive: true, force: true }),
 ];
 
 /** Returns a new folder, and the function that resets the working directory within it. */

@@ -68,10 +68,12 @@ export function makeFolders(
 }
 
 export function removeTree(files: ProcessFiles, given: string): void {
-  const status = attempt(() => statOf(files, given, false), ["ENOENT", "ENOTDIR"]);
-  if (status === undefined) return;
+  const find = (): Status | null => attempt(() => statOf(files, given, false), ["ENOENT", "ENOTDIR"]) ?? null;
+  // Node takes a loop of links for a file, and reports the error of its removal.
+  const status = attempt(find, ["ELOOP"]);
+  if (status === null) return;
   const { system, path } = files.route(given, false, "write");
-  if (!isDirectory(status)) return system.unlink(path);
+  if (status === undefined || !isDirectory(status)) return system.unlink(path);
   const folder = system.realpath(path);
   for (const name of system.list(path)) removeTree(files, folder + sep + name);
   attempt(() => system.rmdir(path), ["ENOENT"]);
