@@ -200,6 +200,8 @@ async function onPath(step: Step, values, opened): Promise<unknown> {
   if (step.name === "createWriteStream") return pipeline(["one", "two"], fs.createWriteStream(values[0], values[1]));
   // Which conflict ends such a copy depends on the order of the entries on the disk.
   if (step.name === "cp" && hasEntries(values[0]) && hasEntries(values[1])) return undefined;
+  // An asynchronous copy looks at both paths at once, so either may give the error.
+  if (step.name === "cp" && step.style !== "sync" && hasTwoErrors(values[0], values[1])) return undefined;
   // Node 24 aborts the process if cpSync meets a broken link as its target.
   if (step.name === "cp" && step.style === "sync" && isBrokenLink(values[1])) return undefined;
   const result = await call(step, values);
@@ -234,6 +236,18 @@ function isReadable(fd: number): boolean {
 
 function hasEntries(folder: unknown): boolean {
   return typeof folder === "string" && fs.existsSync(`${folder}/.`) && fs.readdirSync(folder).length > 0;
+}
+
+function hasTwoErrors(source: unknown, target: unknown): boolean {
+  const errorOf = (path): string => {
+    try {
+      fs.lstatSync(path);
+      return "";
+    } catch (error) {
+      return error.code;
+    }
+  };
+  return errorOf(source) !== "" && ["ENOTDIR", "ELOOP"].includes(errorOf(target));
 }
 
 function isBrokenLink(path: unknown): boolean {
