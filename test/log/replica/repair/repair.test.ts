@@ -480,6 +480,19 @@ test("a failed rebuild is retried with exponential backoff, and reported for its
   assert.doesNotMatch(repair.halt!.message, /cannot go on/);
 });
 
+test("a starved replica installs a stored snapshot that is ahead of it, from which no rebuild can succeed", () => {
+  const installsOf = (slot: number): string[] => {
+    const { repair, world, calls, turn } = start({ obstacle: null });
+    world.stored = { slot };
+    repair.rowsLost(errorOf("OVERLOADED"));
+    turn(0);
+    turn(SHORT_MS);
+    world.reads.pop()({ ...RESTORED, head: { slot, orderState: {} } });
+    return calls.take("install");
+  };
+  assert.deepEqual([5, 6].map(installsOf), [[], ["install 6"]]);
+});
+
 test("a halted replica is due when its next request for a snapshot is", () => {
   const { repair, turn, hear } = start();
   for (const nowMs of [0, 100, 300]) turn(nowMs);

@@ -528,8 +528,7 @@ export class Repair {
     this.#rebuildError = error;
     this.#rebuildRetryMs = error === null ? ASK_MS_MIN : nextBackoffMs(this.#rebuildRetryMs, REBUILD_RETRY_MS_MAX);
     this.#rebuildAtMs = error === null ? 0 : nowMs + Math.max(this.#rebuildRetryMs, restMs);
-    if (error !== null && this.#wait !== null) this.#wait.failedRebuilds++;
-    if (error !== null) return health.state.kind === "starved" ? this.rowsLost(error) : undefined;
+    if (error !== null) return this.#handleFailedRebuild(error);
     must(health.isTorn || health.lacksRows, "a rebuilt state replaces only one that is torn or lacks rows");
     must(applier.appliedTo === slotTo, "a rebuilt state ends at the last applied slot");
     // A mend may have saved the state, but has not trimmed the log.
@@ -541,5 +540,15 @@ export class Repair {
     health.rebuilt();
     audits.plan.stateReplaced();
     counters.add("states-rebuilt");
+  }
+
+  #handleFailedRebuild(error: QuorateError): void {
+    const { context, applier, health, checkpoints } = this.#parts;
+    if (this.#wait !== null) this.#wait.failedRebuilds++;
+    if (health.state.kind !== "starved") return;
+    // The shortage may have kept a peer's snapshot from being installed. No rebuild can end before that snapshot.
+    const stored = context.store.head;
+    if (stored !== null && stored.slot > applier.appliedTo && !checkpoints.isInstalling) checkpoints.install(stored);
+    this.rowsLost(error);
   }
 }
