@@ -30,7 +30,7 @@ export interface OpenedFolder {
    * a node writes and syncs together.
    */
   readonly unitAtStart: number;
-  /** See `SpaceFacts`. Infinity if it is unknown. */
+  /** The free space of the disk, plus the files of the log, the snapshots and the reserves. Infinity if it is unknown. */
   readonly capacityBytes: number;
 }
 

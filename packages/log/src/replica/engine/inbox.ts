@@ -55,8 +55,8 @@ export class Inbox {
   }
 
   /**
-   * The answer to one fetch may have more messages than the inbox takes. The peer repeats a lost rest only after a growing
-   * pause, so this node might never catch up. The peer's send window limits their number.
+   * Whether `message` continues the last queued answer to a fetch. A full inbox still takes it: the peer sends dropped
+   * entries again only with backoff, so this node might never catch up. The peer's send window bounds the size of an answer.
    */
   #continuesSupply(from: Sender, message: Message): boolean {
     const last = this.#messages.at(-1);
