@@ -13,7 +13,7 @@ import { isTransient, type Quorate } from "@quorate/sdk";
 import { createAskNode } from "../groups/cluster-view.ts";
 import { NodeAccess } from "../groups/node-access.ts";
 import { unlessBug } from "../runtime/bugs.ts";
-import { mayLackLeader } from "./available-view.ts";
+import { readStaleCatalog } from "./available-view.ts";
 import { reportsOf } from "./members/member-reports.ts";
 import { adviseOnOldData } from "./old-data.ts";
 import { passingRefusal } from "./passing-refusal.ts";
@@ -96,10 +96,7 @@ export class StandbyOperator {
     const catalog = await this.#quorate
       .machine(catalogMachine)
       .read(null, { timeoutMs: LEADER_TIMEOUT_MS })
-      .catch((error: unknown) => {
-        if (!mayLackLeader(error)) throw error;
-        return this.#readOldCatalog();
-      });
+      .catch((error: unknown) => readStaleCatalog(this.#quorate, this.#limit, error));
     const status = await readStandbyStatus(catalog, createAskNode(this.#quorate.client));
     if (status === null) throw refusal("the cluster has no standby site. To set one, see: quorate site set --help");
     return status;
