@@ -28,14 +28,34 @@ interface Finding {
   readonly resetsChanges: boolean | null;
 }
 
+/** Keeps a value for each statement, and forgets them all once their texts are too long. */
+class StatementCache<Value> {
+  readonly #values = new Map<string, Value>();
+  #length = 0;
+
+  get(sql: string): Value | undefined {
+    return this.#values.get(sql);
+  }
+
+  set(sql: string, value: Value): void {
+    if (this.#length > CACHE_LENGTH_MAX) this.clear();
+    this.#values.set(sql, value);
+    this.#length += sql.length;
+  }
+
+  clear(): void {
+    this.#values.clear();
+    this.#length = 0;
+  }
+}
+
 export class PurityCheck {
   readonly #db: Connection;
   readonly #getChanges: Statement;
   readonly #setChanges: Statement;
-  readonly #cache = new Map<string, Finding>();
-  #cachedLength = 0;
+  readonly #cache = new StatementCache<Finding>();
   /** The statements that this command has checked. */
-  readonly #checked = new Map<string, readonly DateFunction[]>();
+  readonly #checked = new StatementCache<readonly DateFunction[]>();
 
   constructor(db: Connection) {
     this.#db = db;
@@ -49,7 +69,7 @@ export class PurityCheck {
 
   forgetSchema(): void {
     this.#checked.clear();
-    this.#clearCache();
+    this.#cache.clear();
   }
 
   /** Returns the date functions that must stay pure in this statement. */
@@ -74,19 +94,12 @@ export class PurityCheck {
       pure: (Object.keys(DATE_FUNCTIONS) as DateFunction[]).filter((name) => mustBePure(name, program)),
       resetsChanges: count === 0 ? null : this.#countChanges() !== count,
     };
-    if (this.#cachedLength > CACHE_LENGTH_MAX) this.#clearCache();
     this.#cache.set(sql, finding);
-    this.#cachedLength += sql.length;
     return finding;
   }
 
   #countChanges(): number {
     return this.#getChanges.get<{ count: number }>()!.count;
-  }
-
-  #clearCache(): void {
-    this.#cache.clear();
-    this.#cachedLength = 0;
   }
 }
 
