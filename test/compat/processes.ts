@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { quorate } from "../quorate/command.ts";
@@ -51,6 +52,12 @@ export class Processes {
     child.kill(signal);
     const [code] = await once(child, "close");
     if (signal !== "SIGKILL") assert.equal(code, 0, `node ${id} did not stop in good order:\n${this.log.slice(-2000)}`);
+  }
+
+  /** Returns the paths of the files of a node's log. */
+  listSegments(id: number): string[] {
+    const folder = join(this.#folder, String(id), "wal");
+    return readdirSync(folder).flatMap((name) => (name.endsWith(".seg") ? join(folder, name) : []));
   }
 
   async killAll(): Promise<void> {

@@ -9,13 +9,13 @@ import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
 import { type Commit, isSince, PRESENT, type Release, THIRD_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
+const CHECKPOINT_ENTRIES = 20;
 /** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
 const FLAGS = [
   ...["--cluster", "rolling", "--groups", "3", "--election-timeout", "1s"],
-  ...Object.entries({ ...LIMITS, checkpointEntries: 20, heldEntriesMax: 1 }).flatMap(([name, value]) => [
-    "--limit",
-    `${name}=${value}`,
-  ]),
+  ...Object.entries({ ...LIMITS, checkpointEntries: CHECKPOINT_ENTRIES, heldEntriesMax: 1 }).flatMap(
+    ([name, value]) => ["--limit", `${name}=${value}`],
+  ),
 ];
 /** So many rounds of the load give each group a checkpoint. */
 const MISSED_ROUNDS = 8;
@@ -43,29 +43,47 @@ class Upgrade {
     await this.progress();
   }
 
-  /** Keeps a node down for `rounds` of the load, and starts it with `release`. */
-  async replace(id: number, signal: NodeJS.Signals, release: Release, rounds: number): Promise<void> {
+  /** Keeps a node down while the load goes on, and starts it with `release`. */
+  async replace(id: number, signal: NodeJS.Signals, release: Release, needsSnapshot = false): Promise<void> {
     // The signal comes while the load runs at full speed, so that it meets calls in flight.
     await Promise.all([this.progress(3), this.progress(1).then(() => this.nodes.stop(id, signal))]);
-    await this.progress(rounds);
+    await (needsSnapshot ? this.#leaveBehind(id) : this.progress(1));
     await this.nodes.start(id, release);
     await this.nodes.run(release, "member", "wait", String(id), "--timeout", "60s");
+  }
+
+  /**
+   * Runs the load until no other node has the entries that node `away` needs next. A log supplies entries until their
+   * segment is deleted, and may copy them to a later one until a checkpoint covers them.
+   */
+  async #leaveBehind(away: number): Promise<void> {
+    const { client } = this.loads[0]!.client;
+    const others = [1, 2, 3].filter((id) => id !== away);
+    const read = (field: "chosen" | "checkpoint"): Promise<number[]> =>
+      Promise.all(
+        others.map(async (id) => Number((await client.status(`ws://${this.nodes.endpoints[id - 1]}`))[field])),
+      );
+    const goal = Math.max(...(await read("chosen"))) + 2 * CHECKPOINT_ENTRIES;
+    await this.progress(MISSED_ROUNDS);
+    await until("both other nodes have later checkpoints", async () => Math.min(...(await read("checkpoint"))) > goal);
+    const segments = others.flatMap((id) => this.nodes.listSegments(id));
+    await until("their present segments are deleted", () => this.progress(1).then(() => !segments.some(existsSync)));
   }
 
   async roll(old: Release): Promise<void> {
     await this.progress();
     const held = await this.loads[0]!.client.lock.acquire("held throughout");
     // A new node replays the log of an old one that crashed, and catches up from an old leader.
-    await this.replace(1, "SIGKILL", PRESENT, MISSED_ROUNDS);
+    await this.replace(1, "SIGKILL", PRESENT, true);
     await this.lead(1);
     // An old node gets a snapshot from a new leader.
-    await this.replace(3, "SIGKILL", old, MISSED_ROUNDS);
-    await this.replace(2, "SIGTERM", PRESENT, 1);
+    await this.replace(3, "SIGKILL", old, true);
+    await this.replace(2, "SIGTERM", PRESENT);
     await this.lead(3);
     // Until all nodes run the new release, the old one reads what the new one has stored.
-    await this.replace(2, "SIGTERM", old, 1);
-    await this.replace(2, "SIGKILL", PRESENT, 1);
-    await this.replace(3, "SIGTERM", PRESENT, 1);
+    await this.replace(2, "SIGTERM", old);
+    await this.replace(2, "SIGKILL", PRESENT);
+    await this.replace(3, "SIGTERM", PRESENT);
     await until("the new versions are in force", () => this.isUpgraded());
     await this.progress(MISSED_ROUNDS);
     held.assertHeld();
