@@ -43,6 +43,20 @@ test("a full cluster moves to larger disks, also if the node of the placement co
     remedy: "move",
   }));
 
+test("overwrites of a store wait for its snapshot, also once no more data is said to fit", () =>
+  tell({
+    seed: 111_485,
+    diskBytes: [2_537_421, 2_537_421, 2_537_421],
+    groups: 1,
+    isCold: false,
+    kinds: ["store"],
+    valueBytes: 43_174,
+    writers: 1,
+    traffic: [],
+    waitMs: 1_000,
+    overwrites: true,
+  }));
+
 releaseTest("the status says which full node must move first, because it no longer stores entries", () =>
   tell({
     seed: 18_871,

@@ -65,11 +65,10 @@ export class SnapshotKeeper {
     if (this.#bytesWhileSaving !== null) this.#bytesWhileSaving += bytes;
   }
 
-  /** Whether the log uses up the space while a snapshot is being saved. If a disk is full already, waiting saves nothing. */
+  /** Whether the log uses up the space while a snapshot is being saved. The gauge reaches 0 before a disk refuses writes. */
   get isOutrun(): boolean {
-    const { bytesMax } = this.#gauge;
-    if (this.saving === null || this.#bytesWhileSaving === null || bytesMax === 0) return false;
-    return 2 * this.#bytesWhileSaving > bytesMax && this.#isWorthSaving && this.#isShortOfSpace;
+    if (this.saving === null || this.#bytesWhileSaving === null) return false;
+    return 2 * this.#bytesWhileSaving > this.#gauge.bytesMax && this.#isWorthSaving && this.#isShortOfSpace;
   }
 
   hear(order: SaveOrder | null): void {
