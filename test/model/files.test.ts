@@ -174,6 +174,17 @@ testModel("the files of a group keep its rows for all their readers, and go when
   runs: 5,
   quickRuns: 1,
   commands: COMMANDS,
+  examples: {
+    "a node stops before it has written the snapshot that a reader waits for": {
+      world: "cluster",
+      commands: [
+        ["write", "keyspace", "r10", 100],
+        ["lackDescriptors", 0, true, 30],
+        ["download", 0, 2, true, { pauseMs: 0 }],
+        ["restart", 0, "stop", 50],
+      ],
+    },
+  },
   conditions: [
     "a node restarts as it renames or removes a snapshot",
     "the copy of a group is interrupted",

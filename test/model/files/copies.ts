@@ -117,7 +117,8 @@ export class Copies {
       if (parts.length === abandonsAfter) return null;
       if (slot > 0 && parts.length <= 1) await this.#run.world.sleep(pauseMs);
       const read = () => ask<SnapshotChunk>(process, (done) => replica.snapshot(slot, position, revision, done));
-      let part = await read();
+      // A replica that closes gives up its frozen state. Only the next answer shows that it has closed.
+      let part = await read().catch((error) => (error.code === "COMPACTED" ? read() : Promise.reject(error)));
       // A client asks again if it has lost the answer.
       if (parts.length === 1 && position + part.bytes.length < part.bytesTotal) part = await read();
       assert.deepEqual([part.slot, part.position, part.checksum], [slot || part.slot, position, crc32c(part.bytes)]);
