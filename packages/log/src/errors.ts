@@ -150,12 +150,12 @@ export function mendAborted(group: number): QuorateError {
   return new QuorateError("TOO_STALE", "not-applied", words, { group });
 }
 
-/** Creates the error for the download of a snapshot that was replaced by a newer one. */
+/** Creates the error for the download of a snapshot that a newer one has replaced, or that a stopping replica gave up. */
 export function snapshotGone(group: number, slot: number): QuorateError {
   return new QuorateError(
     "COMPACTED",
     "not-applied",
-    `the snapshot of group ${group} at slot ${slot} was replaced by a newer one: start the download again`,
+    `the snapshot of group ${group} at slot ${slot} is no longer kept: start the download again`,
     { group, slot },
   );
 }

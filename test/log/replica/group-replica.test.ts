@@ -118,6 +118,20 @@ test("a replica that ends gives up its activations, its frozen state and its pla
   );
 });
 
+test("a replica that ends says that its frozen state is gone, not that a newer one exists", () => {
+  const { replica, context, turn, lead } = startReplica({ members: membersOf([1]), composite: compose([words]) });
+  for (const group of [2, 3]) context.checkpointQueue.enter(group);
+  lead();
+  turn({ chosen: [batchAt(1)] });
+  replica.freeze(nothing);
+  const messages = [];
+  replica.snapshot(1, 0, 0, (error) => messages.push(error.message));
+  turn();
+  replica.end(null);
+  turn();
+  assert.deepEqual(messages, ["the snapshot of group 1 at slot 1 is no longer kept: start the download again"]);
+});
+
 test("holdings are settled only if they are durable and nothing is about to change them", () => {
   const changes: ((scripted: Scripted) => unknown)[] = [
     ({ engine }) => (engine.knownMembers.isDurable = false),
