@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { freePorts } from "quorate";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
@@ -10,7 +11,7 @@ import { Processes, until } from "./processes.ts";
 import { type Commit, isSince, PRESENT, type Release, THIRD_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
 const CHECKPOINT_ENTRIES = 20;
-/** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
+/** The logs keep few entries, so the releases exchange snapshots. */
 const FLAGS = [
   ...["--cluster", "rolling", "--groups", "3", "--election-timeout", "1s"],
   ...Object.entries({ ...LIMITS, checkpointEntries: CHECKPOINT_ENTRIES, heldEntriesMax: 1 }).flatMap(
@@ -18,7 +19,7 @@ const FLAGS = [
   ),
 ];
 /** So many rounds of the load give each group a checkpoint. */
-const MISSED_ROUNDS = 8;
+const CHECKPOINT_ROUNDS = 8;
 
 class Upgrade {
   readonly nodes: Processes;
@@ -48,13 +49,18 @@ class Upgrade {
     // The signal comes while the load runs at full speed, so that it meets calls in flight.
     await Promise.all([this.progress(3), this.progress(1).then(() => this.nodes.stop(id, signal))]);
     await (needsSnapshot ? this.#leaveBehind(id) : this.progress(1));
+    const logStart = this.nodes.log.length;
     await this.nodes.start(id, release);
     await this.nodes.run(release, "member", "wait", String(id), "--timeout", "60s");
+    if (!needsSnapshot) return;
+    const event = `"node":${id},"event":"snapshot-received"`;
+    await until(`node ${id} of ${release.name} gets a snapshot`, () => this.nodes.log.includes(event, logStart));
   }
 
   /**
-   * Runs the load until no other node has the entries that node `away` needs next. A log supplies entries until their
-   * segment is deleted, and may copy them to a later one until a checkpoint covers them.
+   * Runs the load until no other node has the entries that node `away` needs next. A leader may keep the entries of the
+   * last `windowSlots` slots in memory. A log supplies entries until their segment is deleted, and may copy them to a
+   * later one until a checkpoint covers them.
    */
   async #leaveBehind(away: number): Promise<void> {
     const { client } = this.loads[0]!.client;
@@ -63,9 +69,11 @@ class Upgrade {
       Promise.all(
         others.map(async (id) => Number((await client.status(`ws://${this.nodes.endpoints[id - 1]}`))[field])),
       );
-    const goal = Math.max(...(await read("chosen"))) + 2 * CHECKPOINT_ENTRIES;
-    await this.progress(MISSED_ROUNDS);
-    await until("both other nodes have later checkpoints", async () => Math.min(...(await read("checkpoint"))) > goal);
+    const goal = Math.max(...(await read("chosen"))) + ENGINE_DEFAULTS.limits.windowSlots + 2 * CHECKPOINT_ENTRIES;
+    await until("both other nodes have later checkpoints", async () => {
+      await this.progress(1);
+      return Math.min(...(await read("checkpoint"))) > goal;
+    });
     const segments = others.flatMap((id) => this.nodes.listSegments(id));
     await until("their present segments are deleted", () => this.progress(1).then(() => !segments.some(existsSync)));
   }
@@ -85,7 +93,7 @@ class Upgrade {
     await this.replace(2, "SIGKILL", PRESENT);
     await this.replace(3, "SIGTERM", PRESENT);
     await until("the new versions are in force", () => this.isUpgraded());
-    await this.progress(MISSED_ROUNDS);
+    await this.progress(CHECKPOINT_ROUNDS);
     held.assertHeld();
     await held.release();
   }
@@ -133,8 +141,6 @@ export function testRollingUpgrade(commit: Commit): void {
         balances,
         balances.map((_, index) => index + 1),
       );
-      for (const id of [1, 3])
-        assert.ok(nodes.log.includes(`"node":${id},"event":"snapshot-received"`), `node ${id} got no snapshot`);
       assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(nodes.log)?.[0], undefined);
 
       await t.test("the commands of the old release work with the new nodes", async () => {
