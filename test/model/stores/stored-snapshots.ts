@@ -49,6 +49,14 @@ export class StoredSnapshots {
     });
   }
 
+  /** Returns how many replicas report that they load a snapshot. */
+  async countLoading(): Promise<number> {
+    let count = 0;
+    for await (const { text } of this.keys.scan({ prefix: "replica/" }))
+      if (JSON.parse(text).state === "loading") count++;
+    return count;
+  }
+
   untilNobodySaves(): Promise<void> {
     return eventually(this.#replicas.run, async () => assert.equal(await this.keys.get("saving"), null));
   }

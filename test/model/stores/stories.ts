@@ -101,6 +101,9 @@ export class Story {
     replica.allowed.push(/cannot load a snapshot/u);
     await replicas.barrier(replica);
     assert.equal(replica.warnings.length, 1, "a damaged snapshot causes one warning");
+    // A fault may refuse a report.
+    if (!this.#run.hasFaults)
+      assert.equal(await snapshots.countLoading(), 0, "comparisons leave out a running replica");
     await snapshots.causeAnother();
     // Only a load notices damage within a snapshot. A writer notices what a failover leaves: a missing end.
     const isNoticed = how.startsWith("entry") || (how === "chunk is lost" && (chunks + part) % chunks === chunks - 1);

@@ -163,6 +163,16 @@ test("compare warns only if the stores differ, and no store gets its marker", as
   assert.match(warnings[0], /differs from another one at entry 3/u);
 });
 
+test("compare awaits a replica that has just loaded a snapshot", async (t) => {
+  const { world, open, outrun } = await start(t);
+  const writer = await outrun();
+  const late = await open();
+  await late.barrier();
+  assert.equal(late.store.counts.loads, 1);
+  late.store.digest = () => world.sleep(200).then(writer.store.digest);
+  assert.deepEqual((await writer.compare()).agreeing, [late.client.owner]);
+});
+
 test("a store that breaks its contract gets a clear error, and a replica ends with its connection", async (t) => {
   const { open } = await start(t);
   await assert.rejects(open({ ...listStore(), load: undefined }), /both "save" and "load"/u);

@@ -300,6 +300,8 @@ export class StoreFeeder<Command, Result> {
     this.state.enter("following");
     if (isLoaded) this.loadedTo = this.#store.place.index;
     this.#stops.pass(isLoaded ? this.loadedTo : this.place.index);
+    // Comparisons leave out a replica that reports a load, so that report must be replaced before a barrier can pass.
+    if (this.#reporter.reportedState === "loading") await this.#reporter.flush();
     if (isLoaded) this.#advance([this.#store.place]);
     return isLoaded;
   }
@@ -327,7 +329,7 @@ export class StoreFeeder<Command, Result> {
     return {
       owner: this.#keys.log.connection.owner,
       state: this.state.current === "loading" ? "loading" : this.#comparer.isOutvoted ? "outvoted" : "following",
-      index: this.place.index,
+      index: Math.max(this.place.index, this.loadedTo),
       position,
       hasSnapshots,
       digestVersion: hasDigest ? digestVersion : null,

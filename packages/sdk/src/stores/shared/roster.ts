@@ -42,6 +42,8 @@ export class Reporter {
   readonly id: string;
   /** Why the last report was refused, such as a missing right; null if it was stored. */
   refusal: QuorateError | null = null;
+  /** The state in the last report, which may still be under way; null before the first. */
+  reportedState: ReplicaReport["state"] | null = null;
   readonly #keys: StoreKeys;
   readonly #describe: () => ReplicaReport;
   readonly #beforeReport: (keys: StoreKeys) => Promise<void> | undefined;
@@ -80,6 +82,7 @@ export class Reporter {
   flush(): Promise<void> {
     this.#lastWrite = (this.#lastWrite ?? Promise.resolve()).then(async () => {
       const report = this.#describe();
+      this.reportedState = report.state;
       await this.#beforeReport(this.#keys);
       this.refusal = await findRefusal(this.#write(this.#keys, report));
       if (this.refusal === null) await this.#recordProgress(this.#keys);
