@@ -87,6 +87,10 @@ export class TimedWindow {
     this.#baseMsMin = settings.allowanceMs;
   }
 
+  get isEmpty(): boolean {
+    return this.#count === 0;
+  }
+
   get targetMs(): number {
     return 2 * (this.#baseMs === Infinity ? 0 : this.#baseMs) + this.#settings.allowanceMs;
   }

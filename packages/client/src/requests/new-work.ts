@@ -16,7 +16,7 @@ const SIMILAR = 1.25;
  */
 export class NewWork<R> {
   /** The misses of new work shed only new work. */
-  readonly shedding: Shedding = new Shedding();
+  readonly shedding: Shedding;
   /** The timeout of the latest call that begins new work. */
   timeoutMs = 0;
   /** When such a call was last sent. */
@@ -28,7 +28,8 @@ export class NewWork<R> {
   readonly #defaultTimeoutMs: number;
   #overloadEndMs = -Infinity;
 
-  constructor(nowMs: () => number, defaultTimeoutMs: number) {
+  constructor(nowMs: () => number, latencyMs: () => number, defaultTimeoutMs: number) {
+    this.shedding = new Shedding(latencyMs);
     this.#defaultTimeoutMs = defaultTimeoutMs || Infinity;
     this.#deferred = new FairQueue(() => 1, nowMs);
   }

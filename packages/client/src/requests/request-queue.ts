@@ -75,7 +75,7 @@ export class RequestQueue<R extends Queued<R>> {
   readonly #waiting: FairQueue<Flow, R>;
   readonly #plainFlow: Flow = { key: null, window: null, openCount: 0, backlog: null };
   readonly #flows = new Map<unknown, Flow>();
-  readonly #shedding = new Shedding();
+  readonly #shedding: Shedding;
   readonly #newWork: NewWork<R>;
   /** The calls in `#waiting` that begin work, and those that wait again. */
   #beginningCount = 0;
@@ -95,7 +95,9 @@ export class RequestQueue<R extends Queued<R>> {
     this.#clock = clock;
     this.#settings = { allowanceMs: ALLOWANCE_MS, countMin, firstCount };
     this.#window = new TimedWindow(this.#settings);
-    this.#newWork = new NewWork(() => clock.nowMs(), defaultTimeoutMs);
+    const latencyMs = (): number => this.#window.latestMs;
+    this.#shedding = new Shedding(latencyMs);
+    this.#newWork = new NewWork(() => clock.nowMs(), latencyMs, defaultTimeoutMs);
     this.#waiting = new FairQueue(
       ({ content }) => 1 / TURN.requests + content.bytes.length / TURN.bytes,
       () => clock.nowMs(),
@@ -129,8 +131,8 @@ export class RequestQueue<R extends Queued<R>> {
     if (request.work === "begins") this.#newWork.timeoutMs = request.timeoutMs;
     if (mayPass) {
       if (request.work === "begins") this.#newWork.flowedMs = request.startedMs;
-      this.#shedding.stop();
-      this.#newWork.shedding.stop();
+      this.#shedding.notePass(this.#window.isEmpty);
+      this.#newWork.shedding.notePass(this.#window.isEmpty);
     }
     return mayPass;
   }

@@ -1,7 +1,9 @@
 /** While it sheds, a client lets a request wait for this share of its timeout. */
 const PATIENCE_SHARE = 0.1;
-/** Shedding ends when nothing was missed or shed for this long, plus that wait. */
+/** Shedding ends when nothing was missed or shed for this long, plus that wait and one latency. */
 const QUIET_MS = 1_000;
+/** A client has not caught up while its requests in flight take longer than this. */
+const SLOW_ANSWER_MS = 1_000;
 /** Timeouts that differ by less than this factor count as equal, because a lookup may have taken a part of one. */
 const SIMILAR = 1.25;
 
@@ -11,10 +13,16 @@ const SIMILAR = 1.25;
  * overload. Requests with a longer timeout than the missed ones are spared. Shedding ends when the client has caught up.
  */
 export class Shedding {
+  readonly #latencyMs: () => number;
   #timeoutMs = 0;
   #firstMissMs = 0;
   #endMs = -Infinity;
   #isOn = false;
+
+  /** @param latencyMs - returns how long the last answer took. */
+  constructor(latencyMs: () => number) {
+    this.#latencyMs = latencyMs;
+  }
 
   /** Notes that a request cannot succeed in time, although others are answered. */
   noteMiss(timeoutMs: number, nowMs: number): void {
@@ -28,9 +36,14 @@ export class Shedding {
     this.#prolong(nowMs);
   }
 
-  /** Must be called if a request need not wait. Otherwise, each shed burst would prolong the shedding for the next. */
-  stop(): void {
-    this.#endMs = -Infinity;
+  /**
+   * Must be called if a request need not wait. Otherwise, each shed burst would prolong the shedding for the next.
+   *
+   * @param isAlone - whether no other request is in flight.
+   */
+  notePass(isAlone: boolean): void {
+    // Slow answers widen the window, which empties the queue once. The backlog has then only moved to the server.
+    if (isAlone || this.#latencyMs() <= SLOW_ANSWER_MS) this.#endMs = -Infinity;
   }
 
   /** Returns whether a request that has waited this long is shed. */
@@ -42,6 +55,8 @@ export class Shedding {
   }
 
   #prolong(nowMs: number): void {
-    this.#endMs = nowMs + QUIET_MS + PATIENCE_SHARE * this.#timeoutMs;
+    // A request is shed only in its turn, which comes with an answer. So a pause between answers is not quiet.
+    const untilTurnMs = this.#isOn ? this.#latencyMs() : 0;
+    this.#endMs = nowMs + QUIET_MS + PATIENCE_SHARE * this.#timeoutMs + untilTurnMs;
   }
 }
