@@ -156,7 +156,7 @@ export const INVARIANTS = {
   V13: "All replicas have the steps that any node has completed, and no others.",
   V14: "A halted group serves again, by itself or after the documented remedy.",
   V15: "Every replica has what the first release acknowledged, and its locks last until their sessions expire.",
-  V16: "A program that lacks a machine of the old log stops, and a client of the first release is told why it is refused.",
+  V16: "A program that lacks a machine of the old log stops.",
   V17: "A local state is the frozen state after the last applied entry, and never goes back. A removed node refuses to show it.",
   V18: "After a barrier, a local state has every write and linearizable read that was answered before the barrier began.",
   V19: "A subscriber of a local state is soon told the newest state or the removal of its node, and nothing after it has unsubscribed.",

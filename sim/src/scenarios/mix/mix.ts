@@ -205,7 +205,7 @@ export class Mix {
     await client.close();
   }
 
-  /** Clients of older releases follow no forwards, so they need the root table. */
+  /** The wire protocol lets a client route by the map alone, without following forwards, so the root table must be right. */
   async #checkCatalog(client: VirtualClient): Promise<void> {
     const read = () => client.machine(catalogMachine).read(null, PATIENT);
     await eventually(this.#run.world, "V4", async () => {

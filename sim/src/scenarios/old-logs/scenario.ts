@@ -13,7 +13,6 @@ import { codeOf, insist } from "../patience.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { encodeOldValue, startFirstRelease } from "./first-release.ts";
 import { ledger } from "./ledger.ts";
-import { connectAsOldClient } from "./old-client.ts";
 import { type Acknowledged, LOCK, writeOldLog } from "./old-load.ts";
 
 const FAULTS_MS = 1_500;
@@ -55,9 +54,7 @@ export const oldLogs: Scenario = {
     await awaitRecovery(cluster);
     await checkReplicas(run, cluster, client, acknowledged);
     const node = random.pick(cluster.nodes);
-    const codes = (await connectAsOldClient(cluster, node)).join(", ");
-    if (codes !== "TOO_STALE, DENIED") run.fail("V16", `a client of the first release got ${codes}`);
-    // The node suspects this client, too.
+    // A new entry behind the old ones must survive a power loss with them.
     await insist(run, () =>
       cluster
         .connect({ endpoints: [node.endpoint] })
