@@ -63,7 +63,7 @@ test("a log that has not begun has no machine", () => {
   assert.deepEqual(
     [...begun(composite).versions],
     [
-      ["session", 10],
+      ["session", 11],
       ["notes", 1],
     ],
   );

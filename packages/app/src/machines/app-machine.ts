@@ -8,7 +8,7 @@ import {
   type RoomsDefinition,
   rulesOf,
 } from "@quorate/machine";
-import { InLogLogic } from "../legacy/in-log-logic.ts";
+import { InLogLogic } from "../old-logs/in-log-logic.ts";
 import { outcomeCodec, outcomeKinds } from "../outcomes/outcome.ts";
 import { type AppAnswer, type AppCall, type AppQuery, checkCall } from "./app-messages.ts";
 import { EncodedResult } from "./apply-outcome.ts";

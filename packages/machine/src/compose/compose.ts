@@ -27,7 +27,7 @@ import { activate, notifyOfLoss } from "./activations.ts";
 import { compositeImage, compositeRestore, createFaultReportingImage, type LogPosition } from "./composite-image.ts";
 import type { Composite, FrozenMachine, MachineHistory, SupportedMachine } from "../contract/composite.ts";
 import { checkDefinitions } from "./definitions.ts";
-import { OldLog } from "./legacy/log.ts";
+import { OldLog } from "./old-logs/log.ts";
 import { ComposedRows } from "./log-rows.ts";
 import { QueryWatches } from "./query-watches.ts";
 import type { LogRows } from "../rows/row-machine.ts";

@@ -20,7 +20,7 @@ import {
 } from "@quorate/base";
 import { isReplicaFailure } from "../contract/replica-failure.ts";
 import type { ActiveMachines } from "../step/active-machines.ts";
-import type { OldLog } from "./legacy/log.ts";
+import type { OldLog } from "./old-logs/log.ts";
 import { corruptImage, recordImage, recordRestore } from "../contract/record-image.ts";
 import { SESSION_MACHINE } from "../session/command.ts";
 import { SESSION_LIMITS, type SessionLimits } from "../session/limits.ts";

@@ -7,7 +7,7 @@
  *
  * A new kind of command needs no row. It states its version in its `commandUnion`.
  */
-export const LOG_VERSION_MAX = 10;
+export const LOG_VERSION_MAX = 11;
 
 const LOG_RULES = {
   /** The log calls `StateMachine.advanceFor` before a command. */
@@ -20,7 +20,7 @@ const LOG_RULES = {
   sealsStates: { since: 3 },
   /** A timer that is still due after it has fired fires again. */
   repeatsLateTimers: { since: 3 },
-  /** The functions of a reducer get the argument `room`. */
+  /** The functions of a reducer get the argument `room`, unless their source shows a literal default in its place. */
   passesRoom: { since: 3 },
   /** Even a parameter with a literal default gets it. */
   passesRoomOverDefaults: { since: 3, until: 3 },
@@ -67,6 +67,8 @@ const LOG_RULES = {
   evictionsAwaitExpiry: { since: 8 },
   /** A command for a reducer, and an imported room, may hold a `PersistentMap`. */
   knowsMaps: { since: 9 },
+  /** Every function of a reducer gets `room`, whatever its parameters are. Nothing reads its source. */
+  alwaysPassesRoom: { since: 11 },
 } as const;
 
 export const MAPS_LOG_VERSION: number = LOG_RULES.knowsMaps.since;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cbor, encodeCbor, encodeTuple, tupleCodec } from "@quorate/base";
 import { fromReducer, PersistentMap, readWholeImage } from "@quorate/machine";
-import { oldMachine } from "../../../../packages/machine/src/compose/legacy/machines.ts";
+import { oldMachine } from "../../../../packages/machine/src/compose/old-logs/machines.ts";
 
 const AT = { revision: 1, logTimeMs: 0, session: 1, version: 2 };
 const oldReducer = (fields = {}) =>

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeOldValue, withSortedKeys } from "../../../../packages/machine/src/compose/legacy/values.ts";
+import { decodeOldValue, withSortedKeys } from "../../../../packages/machine/src/compose/old-logs/values.ts";
 
 const decode = (hex: string) => decodeOldValue(Buffer.from(hex, "hex"));
 

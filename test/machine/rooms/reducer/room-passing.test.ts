@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runInThisContext } from "node:vm";
 import { compose, fromReducer, keyed } from "@quorate/machine";
-import { readRoomParameter } from "../../../../packages/machine/src/rooms/legacy/room-parameter.ts";
+import { readRoomParameter } from "../../../../packages/machine/src/rooms/old-logs/room-parameter.ts";
 import { KINDS, OneReducer } from "../../one-reducer.ts";
 
 /** The bundler of the tests must not rewrite these functions. */
@@ -62,6 +62,8 @@ for (const [kind, setup] of KINDS) {
     { logVersion: 2, own: "sold", room: "sold" },
     { logVersion: 3, own: "withdrawn", room: "withdrawn" },
     { logVersion: 4, own: "sold", room: "withdrawn" },
+    { logVersion: 10, own: "sold", room: "withdrawn" },
+    { logVersion: 11, own: "withdrawn", room: "withdrawn" },
   ]) {
     test(`under log version ${logVersion}, a ${kind} reducer gets the arguments that its entries had`, () => {
       for (const [parameter, name, expected] of [
@@ -84,6 +86,55 @@ for (const [kind, setup] of KINDS) {
     });
   }
 
+  test(`in a new log, each function of a ${kind} reducer gets the room, and nothing reads its source`, (t) => {
+    const warnings = t.mock.method(process, "emitWarning", () => undefined);
+    for (const parameter of ["own = false", "own = BY_DEFAULT", "own"]) {
+      const seen = '(own ? "room" : "default")';
+      const apply = compile(`(s, c, at, ${parameter}) => ["open", ${seen}]`);
+      const fire = compile(`(s, at, ${parameter}) => ${seen}`);
+      const query = compile(`(s, q, ${parameter}) => [s, ${seen}]`);
+      const sessionEnded = compile(`(s, session, at, ${parameter}) => "ended with " + ${seen}`);
+      const reads = t.mock.method(Function.prototype, "toString");
+      const timer = { dueMs: (state: string) => (state === "open" ? 1 : Infinity), fire };
+      const reducer = fromReducer({ name: "new", version: 1, initial: "", apply, query, sessionEnded, timer });
+      const log = new OneReducer(reducer, { ...setup, restarts: true });
+      assert.equal(log.call(null), "room", parameter);
+      log.pass(10);
+      assert.deepEqual(log.read(), ["room", "room"], parameter);
+      log.pass(2 * 3_600_000);
+      assert.deepEqual(log.read(), ["ended with room", "room"], parameter);
+      assert.equal(reads.mock.callCount(), 0);
+      reads.mock.restore();
+    }
+    assert.equal(warnings.mock.callCount(), 0);
+  });
+
+  test(`an own parameter of a ${kind} reducer keeps its default until the log is upgraded, with a warning`, (t) => {
+    const warnings = t.mock.method(process, "emitWarning", () => undefined);
+    const query = compile("(s, q, limit = 10) => typeof limit");
+    const reducer = reducerOf("(s, c, at, fee = 1) => [s, typeof fee]", { name: `own ${kind}`, query });
+    const log = new OneReducer(reducer, { ...setup, logVersion: 10 });
+    assert.deepEqual([log.call(null), log.read()], ["number", "number"]);
+    const [ofApply, ofQuery] = warnings.mock.calls.map((call) => call.arguments[0] as Error & { code: string });
+    assert.equal(ofApply!.code, "QUORATE_OWN_PARAMETER");
+    assert.match(ofApply!.message, /^"apply" of .* Wrap it now: apply: \(state, command, at\) => yourFunction/);
+    assert.match(ofQuery!.message, /^"query" of .* argument 3/);
+    log.activate("session", 11);
+    assert.deepEqual([log.call(null), log.read()], ["object", "object"]);
+  });
+
+  test(`a ${kind} reducer that is wrapped as the warning says replays its old entries, and keeps its default`, () => {
+    const charge = "(s, c, at, fee = 1) => [s + fee, s + fee]";
+    const wrapped = `(state, command, at) => (${charge})(state, command, at)`;
+    const [written, replayed] = [charge, wrapped].map(
+      (apply) => new OneReducer(reducerOf(apply), { ...setup, logVersion: 10 }),
+    );
+    assert.deepEqual([written!.call(null), replayed!.call(null)], ["1", "1"]);
+    assert.equal(replayed!.log.composite.digest, written!.log.composite.digest);
+    replayed!.activate("session", 11);
+    assert.equal(replayed!.call(null), "11");
+  });
+
   test(`a ${kind} reducer that needs its room fails as on a node of 0.1.0, until the log passes it`, () => {
     const log = new OneReducer(reducerOf("(s, c, at, room) => [s, typeof room.key]"), { ...setup, logVersion: 2 });
     assert.match(log.call(null) as string, /^MACHINE_FAULT: .*Cannot read properties of undefined/);
@@ -100,7 +151,7 @@ for (const [kind, setup] of KINDS) {
     assert.equal(new OneReducer(reducer, { ...setup, logVersion: 3 }).call(null), true);
   });
 
-  test(`a ${kind} reducer whose default a minifier may inline joins no log, as two builds would differ`, () => {
+  test(`a ${kind} reducer whose default a minifier may inline joins no old log, as two builds would differ`, () => {
     const reducer = reducerOf("(s, c, at, isByOwner = BY_DEFAULT) => [s, isByOwner ? 1 : 2]");
     assert.throws(() => new OneReducer(reducer, { ...setup, logVersion: 4 }), {
       code: "LOG_OLDER",

@@ -17,7 +17,7 @@ import type { TimedStates } from "../logic/timed-states.ts";
 import type { ReducerMachineDefinition } from "../reducer/definition.ts";
 import { type CommandCodec, createCommandCodec } from "../reducer/command-codec.ts";
 import { createCommandCheck, createQueryCheck } from "../reducer/message-checks.ts";
-import { checkRoomParameters } from "../legacy/room-passing.ts";
+import { checkRoomParameters } from "../old-logs/room-passing.ts";
 import { ReducerLogic } from "../reducer/reducer-logic.ts";
 import type { MachineContext } from "../../contract/state-machine.ts";
 import {

@@ -6,7 +6,7 @@ import { refuse } from "../../contract/refuse.ts";
 import type { At } from "../../contract/shape.ts";
 import type { MachineContext } from "../../contract/state-machine.ts";
 import { DATE_BASE_MS, inLogTime, isDate } from "../../system/date/due-dates.ts";
-import { FROZEN_STATES } from "../legacy/frozen-states.ts";
+import { FROZEN_STATES } from "../old-logs/frozen-states.ts";
 import { encodeState, SEALED_STATES, type StateRules, weighState } from "../state/state-rules.ts";
 
 /** A state, and the log time at which its timer fires. */

@@ -101,6 +101,14 @@ export type AnyReducerDefinition<State, Command, Result, Query, Answer> = Reduce
   ReducerTimer<State> | ReducerDateTimer<State>
 >;
 
+/** The functions of a reducer whose last argument is the room. */
+export interface RoomFunctions<State, Command, Result, Query, Answer> extends Pick<
+  ReducerFunctions<State, Command, Result, Query, Answer>,
+  "apply" | "sessionEnded" | "query"
+> {
+  readonly timer?: Pick<ReducerTimer<State>, "fire">;
+}
+
 /** The versions that a reducer supports. */
 export type ReducerVersions<Command> =
   | {

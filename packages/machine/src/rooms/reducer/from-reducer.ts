@@ -14,7 +14,7 @@ import type {
 } from "./definition.ts";
 import { type LocalReducer, shareState } from "./local-reducer.ts";
 import { createCommandCheck, createQueryCheck } from "./message-checks.ts";
-import { checkRoomParameters } from "../legacy/room-passing.ts";
+import { checkRoomParameters } from "../old-logs/room-passing.ts";
 import { reducerImage, restoreReducer } from "./reducer-image.ts";
 import { hasSloppyCaller } from "./sloppy-mode.ts";
 import { StateWatches } from "./state-watches.ts";

@@ -16,7 +16,7 @@ import { notReady } from "../../contract/refuse.ts";
 import type { MachineContext } from "../../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX } from "../../contract/versions.ts";
 import type { Room, RoomJobOptions, RoomTarget } from "./definition.ts";
-import { findJsonChange } from "../legacy/strict-jobs.ts";
+import { findJsonChange } from "../old-logs/strict-jobs.ts";
 
 type Log = LogServices & Pick<MachineContext, "logVersion">;
 

@@ -10,9 +10,9 @@ import { POSTPONED_MS, type TimedState, TimedStates } from "../logic/timed-state
 import { hasDequeued, weighBesideMaps } from "../state/map-queues.ts";
 import { type Guard, SEALED_STATES, sealedForm } from "../state/state-rules.ts";
 import { isSloppy } from "./check-definition.ts";
-import type { AnyReducerDefinition, ReducerTimer } from "./definition.ts";
+import type { AnyReducerDefinition, RoomFunctions } from "./definition.ts";
 import { CallRoom } from "./room.ts";
-import { passingRoom } from "../legacy/room-passing.ts";
+import { withOldArguments } from "../old-logs/room-passing.ts";
 
 /** The machines reuse one `At` for all steps, but a reducer may store it in its state. */
 function copyAt(at: At): At {
@@ -39,10 +39,8 @@ const MAP_FIRINGS_MAX = /* @__PURE__ */ new Knob("maps.firingsMax", 2_000);
 export class TimedReducer<State, Command, Result, Query, Answer> extends TimedStates<State> {
   readonly #definition: AnyReducerDefinition<State, Command, Result, Query, Answer>;
   readonly #room: CallRoom;
-  readonly #functions: Required<
-    Pick<AnyReducerDefinition<State, Command, Result, Query, Answer>, "apply" | "sessionEnded" | "query">
-  > &
-    Pick<ReducerTimer<State>, "fire">;
+  /** Made at the first call under an old log version, because that reads the source of the functions. */
+  #oldFunctions: RoomFunctions<State, Command, Result, Query, Answer> | null = null;
   /** The guard for the functions that return a state. Others cannot lose a change. */
   readonly #stepGuard: Guard;
 
@@ -54,13 +52,12 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
     super(log);
     this.#definition = definition;
     this.#room = new CallRoom(definition, log);
-    this.#functions = {
-      apply: passingRoom(definition, "apply", log),
-      sessionEnded: passingRoom(definition, "sessionEnded", log),
-      fire: passingRoom(definition, "fire", log),
-      query: passingRoom(definition, "query", log),
-    };
     this.#stepGuard = stepGuard;
+  }
+
+  get #functions(): RoomFunctions<State, Command, Result, Query, Answer> {
+    if (rulesOf(this.log.logVersion).alwaysPassesRoom) return this.#definition;
+    return (this.#oldFunctions ??= withOldArguments(this.#definition, this.log));
   }
 
   /** Whether its timer can add jobs. */
@@ -168,7 +165,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   sessionEnded(state: State, session: number, at: At, key: string = ""): TimedState<State> {
     if (!this.handlesSessionEnd(at.version)) return this.timed(state, at.version);
     const end = (lent: State): State =>
-      this.#functions.sessionEnded(lent, session, copyAt(at), this.#room.begin(key, true));
+      this.#functions.sessionEnded!(lent, session, copyAt(at), this.#room.begin(key, true));
     return this.#withEffects(this.#step("sessionEnded", state, at, end));
   }
 
@@ -188,7 +185,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   query(state: State, query: Query, key: string = ""): Answer {
     if (this.#definition.query === undefined) return state as unknown as Answer;
     const loan = this.rules.lend(state, "small");
-    const answer = this.#functions.query(loan.state, query, this.#room.begin(key, false));
+    const answer = this.#functions.query!(loan.state, query, this.#room.begin(key, false));
     try {
       return loan.check("query", answer);
     } catch (error) {
@@ -200,7 +197,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   #fireOnce(state: State, at: At, key: string, earlier?: readonly Effect[]): TimedState<State> {
     const { timer } = this.#definition;
     if (timer === undefined) return { state, dueMs: Infinity };
-    const fire = (lent: State): State => this.#functions.fire(lent, copyAt(at), this.#room.begin(key, true));
+    const fire = (lent: State): State => this.#functions.timer!.fire(lent, copyAt(at), this.#room.begin(key, true));
     return this.#withEffects(this.#step("fire", state, at, fire), earlier);
   }
 

@@ -27,8 +27,8 @@ const AFTER_VALUE = String.raw`(?=\s*(?:[-+*/%<>]|&&|\?[^.?]))`;
 const ROOM_NAME = /^_?room(?:\$?\d+)?$/;
 
 /**
- * Reads parameter number `index` (from 0) in the source of a function. `own` decides results from log
- * version 4 on, so its definition must not change without a new log version.
+ * Reads parameter number `index` (from 0) in the source of a function. The answer decides the results of
+ * stored entries, so it must never change.
  */
 export function readRoomParameter(fn: (...all: never[]) => unknown, index: number): RoomParameter {
   const source = Function.prototype.toString.call(fn);

@@ -1,8 +1,8 @@
 import { type Codec, concatenate, decodeWithMaps, encodeCbor, encodeWithMaps } from "@quorate/base";
-import type { ReducerDefinition } from "../../rooms/reducer/definition.ts";
+import type { ReducerDefinition, RoomFunctions } from "../../rooms/reducer/definition.ts";
 import { fromReducer } from "../../rooms/reducer/from-reducer.ts";
 import { CallRoom } from "../../rooms/reducer/room.ts";
-import { checkRoomParameters, passingRoom } from "../../rooms/legacy/room-passing.ts";
+import { checkRoomParameters, withOldArguments } from "../../rooms/old-logs/room-passing.ts";
 import type {
   At,
   Image,
@@ -83,20 +83,19 @@ function withState({ name, version }: Reducer, state: unknown): Reducer {
 class OldReducerMachine implements StateMachine<Shape> {
   readonly #reducer: Reducer;
   readonly #context: MachineContext;
-  readonly #apply: Reducer["apply"];
-  readonly #sessionEnded: Required<Reducer>["sessionEnded"];
+  readonly #functions: RoomFunctions<unknown, unknown, unknown, null, unknown>;
   #state: unknown;
 
   constructor(reducer: Reducer, context: MachineContext, state: unknown) {
     this.#reducer = reducer;
     this.#context = context;
-    this.#apply = passingRoom(reducer, "apply", context);
-    this.#sessionEnded = passingRoom(reducer, "sessionEnded", context);
+    this.#functions = withOldArguments(reducer, context);
     this.#state = state;
   }
 
   apply(command: unknown, at: At): unknown {
-    const [state, result] = this.#apply(this.#state, command, at, new CallRoom(this.#reducer, { logVersion: 1 }));
+    const room = new CallRoom(this.#reducer, { logVersion: 1 });
+    const [state, result] = this.#functions.apply(this.#state, command, at, room);
     this.#state = state;
     return result;
   }
@@ -104,7 +103,7 @@ class OldReducerMachine implements StateMachine<Shape> {
   sessionEnded(session: number, at: At): void {
     const reducer = this.#reducer;
     if (reducer.sessionEnded !== undefined && at.version >= (reducer.sessionEndedSince ?? 1))
-      this.#state = this.#sessionEnded(this.#state, session, at, new CallRoom(reducer, { logVersion: 1 }));
+      this.#state = this.#functions.sessionEnded!(this.#state, session, at, new CallRoom(reducer, { logVersion: 1 }));
   }
 
   image(): Image {
